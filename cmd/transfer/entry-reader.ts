@@ -128,7 +128,9 @@ export class EntryReader {
     for (const [name, each] of Object.entries(lost)) if (isGiven(each)) this.#ignored.add(name);
     if (isGiven(lease)) this.#counts.leased++;
     const type = contentType === "" ? undefined : contentType;
-    const rest = { contentType: type, ...this.#lasting(ttl, ttlMs) };
+    // An export always writes `contentType`.
+    const isOfExport = isGiven(ttlMs) && contentType !== undefined;
+    const rest = { contentType: type, ...this.#lasting(ttl, ttlMs, isOfExport) };
     const due =
       isJob && isGiven(dueInMs) ? { dueInMs: Math.ceil(millisecondsIn("dueInMs", dueInMs)) } : {};
     if (isBytes || isEmpty) return { ...this.#entry(key, { valueBase64, ...rest }), ...due };
@@ -143,11 +145,14 @@ export class EntryReader {
     return { ...this.#entry(key, { ...rest, ...content }), ...due };
   }
 
-  #lasting(ttl: unknown, ttlMs: unknown): { readonly ttl?: string } {
+  /** The time to live in an export is no guess, so it gets no remark. */
+  #lasting(ttl: unknown, ttlMs: unknown, isOfExport: boolean): { readonly ttl?: string } {
     if (!isGiven(ttl) && !isGiven(ttlMs)) return {};
-    this.#counts.expiring++;
     this.#lastTtlName = isGiven(ttlMs) ? "ttlMs" : "ttl";
-    this.#ttlName ||= this.#lastTtlName;
+    if (!isOfExport) {
+      this.#counts.expiring++;
+      this.#ttlName ||= this.#lastTtlName;
+    }
     const text = plainText(isGiven(ttlMs) ? ttlMs : ttl);
     if (/^[1-9]\d{0,2}\.\d{3}$/.test(text)) this.#doubtfulTime ??= text;
     if (isGiven(ttlMs)) return { ttl: `${Math.ceil(millisecondsIn("ttlMs", ttlMs))}ms` };

@@ -135,6 +135,11 @@ test("keys that will expire are reported, and an empty key gets no prefix", asyn
   }
 });
 
+test("the time to live in a line of an export needs no remark", async () => {
+  const line = '{"key":"a","value":"x","contentType":null,"ttlMs":5000}';
+  assert.equal((await readImport(line, {})).notes, []);
+});
+
 test("the index keys of pending calls are stored last, and not after wrong input", async () => {
   const due = "show///due.call.00000000000001{show/a}/alarm/x";
   const others = ["show///{show/a}/alarm/x", "show/a"];
