@@ -2,7 +2,7 @@
 
 import { KvError } from "../values/error.ts";
 import { callError } from "./call-error.ts";
-import { NoJson, storedJson, type OnBuffer } from "./stored-json.ts";
+import { LostNumber, NoJson, pathOfLostNumber, storedJson, type OnBuffer } from "./stored-json.ts";
 import { bytesBeyond } from "./stored-size.ts";
 
 /** The nodes refuse larger values. */
@@ -32,7 +32,9 @@ export function checkedJson(value: unknown, what: string, onBuffer: OnBuffer): s
     return storedJson(value, onBuffer);
   } catch (error) {
     if (!(error instanceof NoJson)) throw error;
-    const detail = `${what} contains ${error.message}, which JSON cannot hold`;
+    const path = error instanceof LostNumber ? pathOfLostNumber(value) : "";
+    const place = path === "" ? "" : ` at \`${path}\``;
+    const detail = `${what} contains ${error.message}${place}, which JSON cannot hold`;
     throw callError("internal", detail, error);
   }
 }

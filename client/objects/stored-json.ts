@@ -3,6 +3,9 @@
 /** What a value is that cannot be stored, such as "a Map". */
 export class NoJson extends Error {}
 
+/** `NaN` or an infinity. */
+export class LostNumber extends NoJson {}
+
 /**
  * Is called if a value contains a `Buffer`. Other bytes are rejected. A `Buffer` has a `toJSON`, and released programs
  * read that form back with `Buffer.from`, so it only gives a warning.
@@ -30,13 +33,28 @@ export function storedJson(value: unknown, onBuffer?: OnBuffer): string | undefi
   }
 }
 
+/** The path of the first number in `value` that is not finite, such as `seats[1].free`. Empty if there is none, or it is `value` itself. */
+export function pathOfLostNumber(value: unknown): string {
+  const paths = new Map<unknown, string>();
+  let found: string | undefined;
+  JSON.stringify(value, function (this: unknown, key, each: unknown) {
+    const parent = paths.get(this);
+    const step = Array.isArray(this) ? `[${key}]` : parent === "" ? key : `.${key}`;
+    const path = parent === undefined ? "" : parent + step;
+    if (typeof each === "number" && !Number.isFinite(each)) found ??= path;
+    if (typeof each === "object") paths.set(each, path);
+    return found === undefined ? each : undefined;
+  });
+  return found ?? "";
+}
+
 const isJsonOfBuffer = (value: unknown): boolean =>
   typeof value === "object" && value !== null && "type" in value && value.type === "Buffer";
 
 function refuseLosses(value: unknown): unknown {
   switch (typeof value) {
     case "number":
-      if (!Number.isFinite(value)) throw new NoJson(String(value));
+      if (!Number.isFinite(value)) throw new LostNumber(String(value));
       return value;
     case "bigint":
     case "function":
