@@ -12,8 +12,10 @@ interface Counted {
 
 export class CallCounts {
   readonly #byKind: ReadonlyMap<string, Counted>;
+  readonly #waits: Map<string, number>;
 
   constructor(kinds: readonly string[]) {
+    this.#waits = new Map(kinds.map((kind) => [kind, 0]));
     this.#byKind = new Map(
       kinds.map((kind) => [kind, { late: new Histogram(), retried: 0, failed: 0 }]),
     );
@@ -25,6 +27,11 @@ export class CallCounts {
 
   threw(kind: string, isFinal: boolean): void {
     this.#of(kind)[isFinal ? "failed" : "retried"]++;
+  }
+
+  /** A call has begun to wait for code. This process may lack its kind. */
+  waits(kind: string): void {
+    this.#waits.set(kind, (this.#waits.get(kind) ?? 0) + 1);
   }
 
   get metrics(): Metric[] {
@@ -47,6 +54,11 @@ export class CallCounts {
         "kv_object_pending_failures_total",
         "Pending calls that have failed for good.",
         each("failed"),
+      ),
+      counter(
+        "kv_object_pending_waits_total",
+        "Pending calls that have begun to wait for code that no process has.",
+        [...this.#waits].map(([kind, value]) => ({ labels: { kind }, value })),
       ),
     ];
   }

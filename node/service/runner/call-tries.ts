@@ -142,7 +142,7 @@ export class CallTries {
     if (nowMs - call.at < (isNoted ? lackingMsMax : lackNoticeMs)) return "left";
     if (isNoted) return this.#fail(call, { error, isFinal: true }, nowMs);
     const tried = await this.#commit(replacingCall(call, { ...call, at: nowMs, error }));
-    if (tried === "ended") this.#options.log.failed(`${labelOf(call)} waits for other code`, error);
+    if (tried === "ended") reportWait(this.#options, call, error);
     return tried;
   }
 
@@ -180,5 +180,16 @@ export class CallTries {
   }
 }
 
-export const labelOf = ({ kind, id, type, name }: CallPlace): string =>
+export interface WaitReporters {
+  readonly counts: Pick<CallCounts, "waits">;
+  readonly log: Pick<RunnerLog, "failed">;
+}
+
+/** Counts and logs a call whose record has got `error`, because no process has its code. */
+export function reportWait({ counts, log }: WaitReporters, call: CallPlace, error: string): void {
+  counts.waits(call.kind);
+  log.failed(`${labelOf(call)} waits for other code`, error);
+}
+
+const labelOf = ({ kind, id, type, name }: CallPlace): string =>
   `the ${type} ${JSON.stringify(name)} of ${JSON.stringify(`${kind}/${id}`)}`;

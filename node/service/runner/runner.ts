@@ -7,7 +7,8 @@
  *   wrong-times.ts   corrects the times that a wrong clock has written
  *   duty.ts          says whether this node runs the due calls, or leaves them to another node
  *   call-tries.ts    tries one call, and stores its next try or its failure; a shard that is down delays no other one
- *   unserved-calls.ts  shows that messages wait for a kind that no process serves
+ *   unserved-calls.ts  shows that calls wait for a kind that no process serves
+ *   kind-search.ts   finds such kinds in the keys
  *   runner-shard.ts  the data of a shard: on this node, or on others
  *
  * The runner only decides when and where a call is tried. The try itself checks that the call is due, and removes it in the
@@ -106,7 +107,13 @@ export class Runner {
     }
     for (const shard of shards) {
       if (this.#shards.has(shard.group)) continue;
-      const options = { ...this.#options, shard, tries: this.#tries, log: this.#log };
+      const options = {
+        ...this.#options,
+        shard,
+        tries: this.#tries,
+        counts: this.#counts,
+        log: this.#log,
+      };
       this.#shards.set(shard.group, new ShardRunner(options));
     }
   }

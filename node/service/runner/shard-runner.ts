@@ -1,20 +1,25 @@
 /** The lanes of one shard. They share one watcher, because the clients of the node need the others. */
 
-import { callsPrefix } from "../../../client/objects/call-rows.ts";
+import { callsPrefix, indexPrefix } from "../../../client/objects/call-rows.ts";
 import type { AnyKind } from "../../../client/objects/kind.ts";
 import type { Watcher } from "../../../server/replica/watch/watcher.ts";
 import type { Watches } from "../../../server/replica/watch/watches.ts";
+import { KindSearch } from "./kind-search.ts";
 import { IndexLane, type LaneOptions } from "./lane.ts";
+import type { ReplicaView } from "./runner-shard.ts";
 import { UnservedCalls, unservedKinds, type UnservedOptions } from "./unserved-calls.ts";
 import { WrongTimes, type WrongTimesOptions } from "./wrong-times.ts";
 
 export interface ShardRunnerOptions extends Omit<LaneOptions, "name" | "kind">, WrongTimesOptions {
   readonly kinds: readonly AnyKind[];
   readonly log: UnservedOptions["log"];
+  readonly counts: UnservedOptions["counts"];
 }
 
 /** Matches the part of an index key before its time. */
 const laneForm = /^[^/]+\/\/\/due\.[a-z]+\./;
+/** Maximum number of kinds that get a lane because the search has found them. */
+const foundKindsMax = 100;
 
 export class ShardRunner {
   readonly #options: ShardRunnerOptions;
@@ -22,23 +27,41 @@ export class ShardRunner {
   readonly #lanes = new Map<string, IndexLane>();
   readonly #prefixes: readonly string[];
   readonly #wrongTimes: WrongTimes;
+  readonly #search = new KindSearch();
+  #foundCount = 0;
   #open: { readonly watches: Watches; readonly watcher: Watcher } | null = null;
 
   constructor(options: ShardRunnerOptions) {
     this.#options = options;
     this.#wrongTimes = new WrongTimes(options);
     const unserved = unservedKinds(options.kinds);
-    this.#prefixes = [...options.kinds, ...unserved].map(({ name }) => callsPrefix(name));
+    this.#prefixes = [...options.kinds.map(({ name }) => name), ...unserved].map(callsPrefix);
     for (const kind of options.kinds) {
       for (const name of ["due.call", "due.send"] as const) {
         this.#addLane({ ...options, name, kind });
       }
     }
-    // Only a node with a replica looks at these messages.
+    for (const name of unserved) this.#addUnserved(name);
+  }
+
+  #addUnserved(name: string): void {
+    const options = this.#options;
+    // Only a node with a replica looks at these calls.
     const shard = { ...options.shard, fetchKeys: null };
-    for (const kind of unserved) {
-      const tries = new UnservedCalls(options);
-      this.#addLane({ ...options, name: "due.call", kind, shard, tries });
+    const kind = { name, initial: {}, methods: {} };
+    this.#addLane({ ...options, name: "due.call", kind, shard, tries: new UnservedCalls(options) });
+  }
+
+  /** The lane of a kind that is found has no watch. It sees new calls when it returns to the start of its index. */
+  #searchKinds(replica: ReplicaView): void {
+    const { clock, log } = this.#options;
+    try {
+      for (const name of this.#search.step(replica, clock.monotonicMs())) {
+        if (this.#lanes.has(indexPrefix(name, "due.call"))) continue;
+        if (this.#foundCount++ < foundKindsMax) this.#addUnserved(name);
+      }
+    } catch (error) {
+      log.waiting("other kinds", error);
     }
   }
 
@@ -55,6 +78,7 @@ export class ShardRunner {
   tick(): void {
     const replica = this.#options.shard.replica();
     const isWatched = this.#follow(replica?.watches ?? null);
+    if (replica !== null) this.#searchKinds(replica);
     for (const lane of this.#lanes.values()) lane.tick(replica, isWatched);
     void this.#wrongTimes.correct();
   }

@@ -1,6 +1,6 @@
 /**
- * Shows that messages wait for a kind that no process serves. This process sends to the kind and lacks its code. Another program
- * may serve the kind, so a message gets the error only if no message before it has run for some time. It never fails.
+ * Shows that alarms and messages wait for a kind that no process serves. This process lacks the code of the kind. Another program
+ * may serve the kind, so a call gets the error only if no call before it has run for some time. It never fails.
  */
 
 import { commitPlan, indexPrefix, replacingCall } from "../../../client/objects/call-rows.ts";
@@ -8,23 +8,27 @@ import type { PlanClient } from "../../../client/objects/call-rows.ts";
 import type { AnyKind } from "../../../client/objects/kind.ts";
 import { kindForm } from "../../../client/objects/object-id.ts";
 import type { Clock } from "../../../server/ports.ts";
-import { labelOf, lackNoticeMs, type DueCall, type Tried } from "./call-tries.ts";
+import {
+  lackNoticeMs,
+  reportWait,
+  type DueCall,
+  type Tried,
+  type WaitReporters,
+} from "./call-tries.ts";
 import type { RunnerLog } from "./runner-log.ts";
 import type { RunnerShard } from "./runner-shard.ts";
 
-export interface UnservedOptions {
+export interface UnservedOptions extends WaitReporters {
   readonly kv: PlanClient;
   readonly clock: Clock;
   readonly log: Pick<RunnerLog, "failed" | "waiting">;
 }
 
 /** The names in `sendsTo` that are not among `kinds`. Some are queues, which have no calls. */
-export function unservedKinds(kinds: readonly AnyKind[]): AnyKind[] {
+export function unservedKinds(kinds: readonly AnyKind[]): string[] {
   const names = new Set(kinds.flatMap(({ sendsTo = [] }) => sendsTo));
   for (const { name } of kinds) names.delete(name);
-  return [...names]
-    .filter((name) => kindForm.test(name))
-    .map((name) => ({ name, initial: {}, methods: {} }));
+  return [...names].filter((name) => kindForm.test(name));
 }
 
 /** Takes the place of `CallTries` in the lane of one such kind. */
@@ -50,7 +54,7 @@ export class UnservedCalls {
       if (call === null || call.error !== undefined) return "left";
       const error = `no process has the kind ${name}`;
       if ((await commitPlan(kv, replacingCall(call, { ...call, error }))) === null) return "lost";
-      log.failed(`${labelOf(call)} waits for other code`, error);
+      reportWait(this.#options, call, error);
     } catch (error) {
       log.waiting(name, error);
     }

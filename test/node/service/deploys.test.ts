@@ -4,9 +4,11 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { z } from "zod";
 import { connect, type PendingCall } from "../../../client/client.ts";
+import { commitPlan, replacingCall } from "../../../client/objects/call-rows.ts";
 import { object } from "../../../client/objects/object.ts";
 import { simulate, type Lab } from "../../../lab/simulate.ts";
 import { serve } from "../../../node/service/service.ts";
+import { must } from "../../../server/base/assert.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { startMembers } from "../embedded-nodes.ts";
@@ -96,6 +98,16 @@ test("a message to a kind that no process serves says so, and does not fail", ()
     assert.is(call && (await scriptOn(lab.kv, bank).fire(call)).is, "done");
   }));
 
+test("an alarm of a kind that no process has or sends to says so", () =>
+  simulate({ ...one, objects: [oldTill] }, async (lab) => {
+    // The search has to pass keys that belong to no kind, in groups and alone.
+    await lab.times(300, (at) => lab.kv.put(at % 2 === 0 ? `a${at}` : `b/${at}`, ""));
+    await lab.kv.object(euros, "a").later();
+    await lab.sleep("5m");
+    const [call] = await pendingOf(lab, "purse", "a");
+    assert.equal([call?.error, call?.isFailed], ["no process has the kind purse", undefined]);
+  }));
+
 const newUser = object(
   "user",
   {
@@ -117,6 +129,20 @@ test("a call that needs a new nested field gets it, and a deleted entry of a map
     assert.is(await kv.object(newUser, "a").tag("x"), 1);
     assert.is(await kv.object(newUser, "b").login(), 1);
     assert.not("apple" in (await kv.object(newUser, "b").stock()));
+  }));
+
+test("the error for a nested number that is missing names its path", () =>
+  simulate(one, async ({ kv }) => {
+    const club = object(
+      "club",
+      { seats: [{ free: 5 }] },
+      { book: ({ state }) => state.seats.forEach((seat) => seat.free--) },
+    );
+    await kv.put("club/a", '{"seats":[{"free":1},{}]}');
+    assert.is(
+      await failureLine(kv.object(club, "a").book()),
+      "internal: the state of club/a contains NaN at `seats[1].free`, which JSON cannot hold",
+    );
   }));
 
 const euros = object(
@@ -212,6 +238,19 @@ test("a wrong version or migration is rejected with the definition", () => {
     assert.throws(defining({ version }), /whole number from 1 on/);
   assert.throws(defining({ migrate: () => ({}) }), /from 2 on, because the kind has `migrate`/);
   assert.throws(defining({ version: 2, migrate: {} }), /is not a function/);
+});
+
+scenario("a metric counts the calls that wait for code", async (scope) => {
+  const { nodes } = await startMembers(scope, (each) => serve([euros], each));
+  const [{ kv }] = nodes;
+  await kv.object(cents, "a").later();
+  const call = must((await all(kv.objects(cents).pending("a")))[0], "the alarm waits");
+  await commitPlan(kv, replacingCall(call, { ...call, at: call.at - 120_000 }));
+  await until("a node has counted the call", 30_000, async () => {
+    const asked = nodes.map((node) => node.kv.request({ method: "GET", path: "/metrics" }));
+    const texts = (await Promise.all(asked)).map(({ bytes }) => new TextDecoder().decode(bytes));
+    return texts.join("").includes('kv_object_pending_waits_total{kind="purse"} 1\n');
+  });
 });
 
 for (const keyspace of [{}, { keyspace: "tills" }]) {
