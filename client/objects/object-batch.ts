@@ -173,7 +173,7 @@ export class ObjectBatch {
   // ------------------------------------------------------------------ calls of callers
 
   #call({ call, settled }: FromCaller): Step {
-    const { method, args, once, ended } = call;
+    const { method, args, once, ended, trial } = call;
     if (ended?.aborted === true) {
       return { settle: () => settled.reject(callError("unauthorized", accessLost)) };
     }
@@ -182,7 +182,7 @@ export class ObjectBatch {
       return { settle: (revision) => settleAgain(settled, call, { stored, revision }) };
     }
     try {
-      const called = this.#runMethod({ call, method }, args);
+      const called = this.#runMethod({ call, method, trial }, args);
       const { result } = called;
       const remembered = once && this.#resultRow(once, { result });
       if (remembered !== undefined) {

@@ -42,6 +42,7 @@ export interface BegunMethod {
   readonly call: object;
   readonly method: string;
   readonly due?: PendingCall;
+  readonly trial?: MethodCall["trial"];
 }
 
 export interface MethodCall {
@@ -49,6 +50,8 @@ export interface MethodCall {
   /** Must not change during the call. Each run of the method gets a copy. */
   readonly args: readonly unknown[];
   readonly once?: OnceCall | undefined;
+  /** Names the call for the guard, if an earlier run may have ended a process. */
+  readonly trial?: string | undefined;
   /** Aborts when the caller loses its access. */
   readonly ended?: AbortSignal | undefined;
 }

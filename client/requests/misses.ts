@@ -10,6 +10,7 @@ import {
 } from "../values/error.ts";
 import type { Silence } from "../sockets/silence.ts";
 import type { Limit } from "./limit.ts";
+import { mayHaveEndedNode } from "./lost-calls.ts";
 
 /** One try without a result. */
 export interface Miss {
@@ -58,6 +59,8 @@ function closenessOf(error: KvError | null): number {
 export class Misses {
   /** The id of the keyspace in the first answer that had one. */
   keyspaceId: string | null = null;
+  /** The first node whose process the call may have ended. */
+  endedNode: string | null = null;
   readonly #call: Call;
   #perhapsDone = false;
   /** The last error that a node has answered with. It says more than a node that was silent. */
@@ -78,6 +81,7 @@ export class Misses {
     const { url, error, silence, perhapsDone } = miss;
     this.#perhapsDone ||= perhapsDone;
     this.keyspaceId ??= miss.keyspaceId ?? null;
+    if (mayHaveEndedNode(this.#call, miss)) this.endedNode ??= url;
     if (perhapsDone) this.#call.onDoubt?.();
     if (miss.lacksMethod === true) {
       this.#undecided?.delete(url);

@@ -35,6 +35,7 @@
  *   cluster-pin.ts     notices that another cluster has taken the addresses
  *   history-gaps.ts    finds a node that has the past which a call reads
  *   longest-history.ts finds the node that has the most versions of a key
+ *   lost-calls.ts      keeps a method that ends its process from ending a majority
  *   misses.ts          makes one error of all tries that have failed
  */
 
@@ -47,6 +48,7 @@ import { HistoryGaps, withMoreHistory } from "./history-gaps.ts";
 import { Limit } from "./limit.ts";
 import { isLongRead, LongRead } from "./long-read.ts";
 import { LongestHistory } from "./longest-history.ts";
+import { resentHeaders, restartOf } from "./lost-calls.ts";
 import { Misses, type Miss } from "./misses.ts";
 import { NodeProbes } from "./node-probes.ts";
 import { checkRequest, requestHeaders, requestInit } from "./request-parts.ts";
@@ -288,7 +290,11 @@ export class RequestLoop {
           if (asked.size === 1) await this.#options.discovery?.finish();
           continue;
         }
+        const { endedNode } = misses;
         misses.add(got);
+        if (misses.endedNode !== endedNode && got.passing && this.#probes !== null) {
+          await restartOf(got.url, this.#probes, limit);
+        }
         // Otherwise nodes that hold a read and then reject it would keep the call going.
         if (got.silence === null) limit.stopExtending();
         if (got.lacksMethod === true && !hasMore) await this.#options.discovery?.finish();
@@ -337,7 +343,9 @@ export class RequestLoop {
       metId: misses.keyspaceId,
       perhapsDone: misses.perhapsDone || running.size > 0,
     });
-    const request = { method, path, headers: this.#headers(url, call, keyspaceId), body };
+    const usual = this.#headers(url, call, keyspaceId);
+    const headers = misses.endedNode === null ? usual : { ...usual, ...resentHeaders };
+    const request = { method, path, headers, body };
     const isOnce = !repeatable || call.isExclusive === true;
     const connectMs = isOnce && left > 1 ? turnMs : undefined;
     const shareMs = mayLeave ? times.shareMs + times.waitMs : Infinity;

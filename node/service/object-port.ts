@@ -8,6 +8,8 @@ import { noSuchKind, type AskedCall, type ObjectPort } from "../../server/store/
 import { requestKeptMs, shortRequestKeptMs } from "../../server/state/keys/stored-requests.ts";
 import { hasShortLife } from "../../server/store/options.ts";
 import { Refusal, refusalJson } from "../../client/objects/refusal.ts";
+import { keyOfObject } from "../../client/objects/object-run.ts";
+import type { DoubtedCall, Trials } from "./guard/trials.ts";
 import type { ObjectRegistry } from "./object-registry.ts";
 import { wrongArgument } from "../../client/objects/checked-arguments.ts";
 import type { AnyKind } from "../../client/objects/kind.ts";
@@ -18,12 +20,20 @@ import { badArgument, KvError } from "../../client/values/error.ts";
 export const objectPort = (
   registry: ObjectRegistry,
   report: (text: string) => void,
+  trials?: Trials,
 ): ObjectPort => ({
   async call(asked) {
     const kind = registry.kind(asked.kind);
     if (kind === undefined) return noSuchKind(asked.kind);
     try {
-      const answer = await registry.objects.call(kind, asked.id, { ...asked, once: onceOf(asked) });
+      const { objects } = registry;
+      const call = { ...asked, once: onceOf(asked) };
+      const doubted = asked.isResent === true ? doubtedCall(asked, call.once) : null;
+      const answer = await (doubted === null || trials === undefined
+        ? objects.call(kind, asked.id, call)
+        : trials.run(doubted, () =>
+            objects.call(kind, asked.id, { ...call, trial: doubted.record }),
+          ));
       return { ok: true, result: answer.result ?? "null", revision: answer.revision };
     } catch (error) {
       const failure = failureFor(error, `${asked.kind}.${asked.method}`, report);
@@ -33,6 +43,12 @@ export const objectPort = (
     }
   },
 });
+
+/** Null without an idempotency key, because only that key names a call on every node. */
+const doubtedCall = ({ kind, id }: AskedCall, once: OnceCall | undefined): DoubtedCall | null =>
+  once === undefined
+    ? null
+    : { object: keyOfObject(kind, id), record: `${once.fingerprint} ${once.key}` };
 
 function onceOf(asked: AskedCall): OnceCall | undefined {
   const { idempotencyKey: key, fingerprint = new Uint8Array() } = asked;

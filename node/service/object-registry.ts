@@ -14,7 +14,7 @@ export interface RegistryOptions {
   readonly kinds: readonly AnyKind[];
   readonly host: Omit<ObjectHost, "guard" | "kindNamed" | "ran" | "warn"> &
     Pick<GuardOptions, "clock">;
-  readonly guard: Pick<GuardOptions, "firstRunMs" | "logError" | "note">;
+  readonly guard: Pick<GuardOptions, "firstRunMs" | "logError" | "note" | "trials">;
   readonly warn: (text: string) => void;
 }
 

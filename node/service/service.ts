@@ -31,6 +31,7 @@ import type { EmbeddedNode, EmbeddedNodeOptions, ProgramFlags } from "../options
 import { changesOf, type ChangesOptions, type ObjectChange } from "./changes.ts";
 import { firstRunMs } from "./guard/method-guard.ts";
 import { MethodNote } from "./guard/method-note.ts";
+import { Trials } from "./guard/trials.ts";
 import { objectPort } from "./object-port.ts";
 import { ObjectRegistry } from "./object-registry.ts";
 import type { GivenKind, Kind, Stub, AnyKind } from "../../client/objects/kind.ts";
@@ -124,7 +125,8 @@ export async function serve(
   const host = { kv, ...stored, clock: server.clock };
   const logError = (text: string): void => server.log.error(text);
   let note: MethodNote | null = null;
-  const guard = { firstRunMs, logError, note: () => note };
+  const trials = new Trials({ kv, nodeId: () => server.id, note: () => note });
+  const guard = { firstRunMs, logError, note: () => note, trials };
   const registry = new ObjectRegistry({ kinds: kinds as readonly AnyKind[], host, guard, warn });
   const viewOf = (keeper: Pick<ReplicaKeeper, "reader" | "running"> | null): ReplicaView | null => {
     const reader = keeper?.reader();
@@ -135,6 +137,7 @@ export async function serve(
     kinds: kinds as readonly AnyKind[],
     objects: registry.objects,
     logError,
+    trials,
     shards: () => {
       // The source of a standby runs the calls.
       if (server.store.isStandby) return [];
@@ -142,7 +145,7 @@ export async function serve(
       return keyspaceShards(kv, find, (shard) => viewOf(replicas.preferred(shard)));
     },
   });
-  const port = objectPort(registry, logError);
+  const port = objectPort(registry, logError, trials);
   server.host({
     keyspace,
     port,
@@ -157,6 +160,10 @@ export async function serve(
   if (ofNode === undefined) void endWithNode(node);
   const { ready, ...served } = node;
   await ready();
+  void trials.report(
+    kinds.map(({ name }) => name),
+    stopping,
+  );
   if (!stopping.aborted) runner.start();
   node.failed.catch(() => runner.stop());
   if (!isOfDefault && find() === null) warn(awaitedKeyspace(keyspace));

@@ -18,6 +18,8 @@ export interface AskedCall {
   readonly isShortLived?: boolean;
   /** 32 bytes that tell this call from others with its key. */
   readonly fingerprint?: Uint8Array;
+  /** The connection of an earlier try was closed, so the call may have ended a process. */
+  readonly isResent?: boolean;
   /** Aborts when the caller loses its access. If the call still waits then, it is not executed. */
   readonly ended?: AbortSignal;
 }

@@ -122,4 +122,24 @@ test("a stub that is awaited or printed sends nothing", async () => {
   assert.is(asked.length, 1);
 });
 
+test("after a closed connection, a call waits for that node, and its retry is marked", async () => {
+  const { kv, asked } = fakeClient(
+    ({ path }, turn) => {
+      if (turn === 1) throw new TypeError("fetch failed", { cause: new Error("ECONNRESET") });
+      return path === "/readyz" && turn === 2 ? "refused" : result("5");
+    },
+    { timeout: "60s" },
+  );
+  assert.is(await visits(kv).add(), 5);
+  assert.equal(
+    asked.map(({ origin, path, headers }) => [origin + path, headers.get("kv-resent")]),
+    [
+      ["http://one:1/v1/objects/counter/visits/add", null],
+      ["http://one:1/readyz", null],
+      ["http://one:1/readyz", null],
+      ["http://two:2/v1/objects/counter/visits/add", "1"],
+    ],
+  );
+});
+
 test.run();

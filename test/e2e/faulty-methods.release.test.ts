@@ -98,8 +98,8 @@ scenario("slow calls wait while their method loops for another object", async (s
   assert.is(await direct, "no failure");
 });
 
-scenario("an alarm that kills its process uses up its tries", async (scope) => {
-  const { cluster, kv, countOf } = await start(scope);
+/** Restarts each node that has died. Returns a function that counts the deaths. */
+function supervise(scope: Scope, cluster: Cluster): () => number {
   let deaths = 0;
   const supervisor = setInterval(() => {
     for (const node of cluster.nodes.filter(({ isRunning }) => !isRunning)) {
@@ -108,15 +108,43 @@ scenario("an alarm that kills its process uses up its tries", async (scope) => {
     }
   }, 50);
   scope.onEnd(() => clearInterval(supervisor));
+  return () => deaths;
+}
+
+scenario("a direct call that kills its process fails after two deaths", async (scope) => {
+  const { cluster, kv } = await start(scope);
+  const deaths = supervise(scope, cluster);
+  const line = await failureLine(objectOf(kv, "a").die());
+  assert.is(line, 'internal: the process has ended while faulty.die of "faulty/a" ran');
+  await cluster.whole();
+  assert.is(await objectOf(kv, "a").add(), 1);
+  assert.ok(deaths() <= 2, `${deaths()} deaths`);
+});
+
+scenario("calls in flight succeed once if their node is killed and stays down", async (scope) => {
+  const { cluster, kv, ofEachNode } = await start(scope);
+  const one = objectOf(kv, "a");
+  await one.add();
+  const [first] = cluster.nodes;
+  first?.process.signal("SIGSTOP");
+  const calls = Array.from({ length: 20 }, () => one.add());
+  await until("the other nodes serve", formationMs, () => objectOf(ofEachNode[1] ?? kv, "b").add());
+  await first?.kill();
+  assert.is(new Set(await Promise.all(calls)).size, 20);
+  assert.is(await one.count(), 21);
+});
+
+scenario("an alarm that kills its process uses up its tries", async (scope) => {
+  const { cluster, kv, countOf } = await start(scope);
+  const deaths = supervise(scope, cluster);
   await objectOf(kv, "a").later("die");
   const failed = await until("the alarm has failed", 4 * formationMs, () => failedCall(kv));
   const error = 'the process has ended while faulty.die of "faulty/a" ran';
   assert.equal([failed.attempt, failed.error], [2, error]);
-  // Each try ends each node at most once.
-  assert.ok(deaths >= 2 && deaths <= 6, `${deaths} deaths`);
   assert.ok(countOf(/ERROR +the last process has ended while faulty\.die of "faulty\/a" ran/) > 0);
   await cluster.whole();
   assert.is(await objectOf(kv, "a").add(), 1);
+  assert.ok(deaths() >= 2 && deaths() <= 3, `${deaths()} deaths`);
 });
 
 test.run();

@@ -13,11 +13,11 @@
  *
  * A run may end anywhere. A batch writes nothing, reads leave the caches whole at every point, and no read of SQLite
  * begins near the end.
- * If a pending call ends the process itself, `method-note.ts` tells the next start, and the call uses up a try.
+ * If a call ends the process itself, `method-note.ts` tells the next start, and `trials.ts` tells the other nodes.
  */
 
 import { endedError, postponedError } from "../../../client/objects/call-error.ts";
-import { recordKey, type PlanClient } from "../../../client/objects/call-rows.ts";
+import type { PlanClient } from "../../../client/objects/call-rows.ts";
 import type { AnyKind } from "../../../client/objects/kind.ts";
 import type { BegunMethod, ObjectGuard } from "../../../client/objects/object-host.ts";
 import { keyOfObject } from "../../../client/objects/object-run.ts";
@@ -27,6 +27,7 @@ import { readMarginMs, runWithin, type Ending } from "./interruption.ts";
 import type { MethodNote } from "./method-note.ts";
 import { SharedRuns } from "./shared-runs.ts";
 import { claimRun, suspicionMs, type Claim } from "./slow-claims.ts";
+import { recordOf, trialNeededError, type Trials } from "./trials.ts";
 
 const timeoutMsDefault = 5_000;
 /** With the margin for a read and the time since the last heartbeat, this is less than the shortest wait for an election. */
@@ -34,6 +35,7 @@ export const firstRunMs = 500;
 /** A suspected method gets ten times its mean time, and at least this. */
 const shortRunMsMin = 5;
 const suspectedObjectsMax = 10_000;
+const processEnded = "the process has ended while";
 
 export interface GuardOptions {
   readonly kv: PlanClient;
@@ -44,6 +46,7 @@ export interface GuardOptions {
   readonly meanMs: (method: string) => number;
   /** Null if the process has no directory. */
   readonly note: () => MethodNote | null;
+  readonly trials?: Pick<Trials, "find">;
   readonly warn: (text: string) => void;
   readonly logError: (text: string) => void;
 }
@@ -130,7 +133,7 @@ class MethodGuard implements ObjectGuard {
   method<T>(begun: BegunMethod, run: () => T): T {
     if (this.#errors?.has(begun.call) === true) throw this.#errors.get(begun.call);
     // A note for each call of a caller would cost more than most methods.
-    if (begun.due !== undefined || this.#suspected !== null) this.#note(begun);
+    if ((begun.due ?? begun.trial) !== undefined || this.#suspected !== null) this.#note(begun);
     else this.#shared.note()?.clear();
     this.#begun = begun;
     if (this.#suspected === null) return run();
@@ -161,16 +164,22 @@ class MethodGuard implements ObjectGuard {
     return `${this.#kind.name}.${method} of ${JSON.stringify(this.#key)}`;
   }
 
-  /** Throws if this run of a pending call has ended the last process. */
+  /** Throws if a run of this call has ended a process, or if the call needs a trial first. */
   #note(begun: BegunMethod): void {
     const note = this.#shared.note();
     if (note === null) return;
     const [label, { due }] = [this.#labelOf(begun), begun];
-    const record = due === undefined ? null : `${recordKey(due)} ${due.revision}`;
-    if (record !== null && record === note.fatal?.record) {
-      throw endedError(`the process has ended while ${label} ran`);
+    const record = due === undefined ? (begun.trial ?? null) : recordOf(due);
+    if (record !== null) {
+      const trial = this.#shared.trials?.find(record);
+      if (trial?.isFatal === true || record === note.fatal?.record) {
+        throw endedError(`${processEnded} ${label} ran`);
+      }
+      // A program may have written any value into the record.
+      if (trial === undefined && String(due?.error).startsWith(processEnded))
+        throw trialNeededError();
     }
-    note.write({ label, record });
+    note.write({ label, object: this.#key, record });
   }
 
   // ------------------------------------------------------------------ suspected methods

@@ -3,19 +3,24 @@
  * not synced, because the operating system keeps it when a process dies. A node works without it, so its errors are ignored.
  */
 
+import { Buffer } from "node:buffer";
 import { closeSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { objectIn } from "../../../client/values/error.ts";
 
 export interface NotedRun {
   /** Such as `cart.pay of cart/7`. */
   readonly label: string;
-  /** The key and the revision of the record, if it is a pending call. */
+  /** The key of the object. */
+  readonly object: string | null;
+  /** Names a pending call, or a direct call that is on trial (`trials.ts`). */
   readonly record: string | null;
 }
 
 export class MethodNote {
   /** The run during which the last process has ended. */
   readonly fatal: NotedRun | null;
+  /** Whether the last process has left the file, so it has not stopped in order. */
+  readonly isLeftOver: boolean;
   readonly #path: string;
   #file: number | null = null;
   #isWritten = false;
@@ -24,12 +29,15 @@ export class MethodNote {
   /** The node must hold the lock of `directory`. */
   constructor(directory: string) {
     this.#path = `${directory}/running-method`;
-    const [line = ""] = ignoringErrors(() => readFileSync(this.#path, "utf8"))?.split("\n") ?? [];
-    const { label, record } = objectIn(line);
+    const text = ignoringErrors(() => readFileSync(this.#path, "utf8"));
+    this.isLeftOver = text !== undefined;
+    const { label, object, record } = objectIn(text?.split("\n", 1)[0] ?? "");
     this.fatal =
-      typeof label === "string"
-        ? { label, record: typeof record === "string" ? record : null }
-        : null;
+      typeof label === "string" ? { label, object: textIn(object), record: textIn(record) } : null;
+  }
+
+  create(): void {
+    if (this.#file === null) this.#writeLine("");
   }
 
   write(run: NotedRun): void {
@@ -54,11 +62,15 @@ export class MethodNote {
   /** Only the first line counts, so the rest of a longer note may stay. */
   #writeLine(line: string): void {
     if (this.#isClosed) return;
+    // With a string, Deno ignores the position 0 and appends.
+    const bytes = Buffer.from(`${line}\n`);
     ignoringErrors(() =>
-      writeSync((this.#file ??= openSync(this.#path, "w", 0o600)), `${line}\n`, 0),
+      writeSync((this.#file ??= openSync(this.#path, "w", 0o600)), bytes, 0, bytes.length, 0),
     );
   }
 }
+
+const textIn = (value: unknown): string | null => (typeof value === "string" ? value : null);
 
 function ignoringErrors<T>(use: () => T): T | undefined {
   try {

@@ -26,6 +26,10 @@ export interface SlowCall {
   readonly timeoutMs: number;
 }
 
+/** After another error of a claim, the call runs without one. A standby or a full disk takes no write, and the call may need none. */
+export const isOutage = (error: unknown): boolean =>
+  !KvError.is(error) || isPassing(error) || error.code === "aborted";
+
 export interface Claim {
   /** Never rejects. */
   readonly release: (wasEnded: boolean) => Promise<void>;
@@ -72,11 +76,7 @@ export async function claimRun(
       await delay(clock, lookMs);
     } while (clock.monotonicMs() < endMs);
   } catch (error) {
-    if (!KvError.is(error) || isPassing(error) || error.code === "aborted") {
-      return withOutcome("not_applied")(error);
-    }
-    // A standby or a full disk takes no write, and the call may need none.
-    return { release: async () => {} };
+    return isOutage(error) ? withOutcome("not_applied")(error) : { release: async () => {} };
   }
   throw callError("overloaded", `other slow calls of ${kind}.${method} run; try again later`);
 }

@@ -15,10 +15,12 @@ import {
 } from "../../../client/objects/call-rows.ts";
 import type { AnyKind } from "../../../client/objects/kind.ts";
 import type { ObjectHost } from "../../../client/objects/object-host.ts";
+import { keyOfObject } from "../../../client/objects/object-run.ts";
 import type { ObjectsInUse } from "../../../client/objects/objects-in-use.ts";
 import type { Clock } from "../../../server/ports.ts";
 import { unreachable } from "../../../server/base/assert.ts";
 import { retryMsDefault } from "../../../server/state/commands/job-rows.ts";
+import { needsTrial, recordOf, type Trials } from "../guard/trials.ts";
 import type { CallCounts } from "./call-counts.ts";
 import { Deliveries } from "./deliveries.ts";
 import type { DeliveryPauses } from "./delivery-pauses.ts";
@@ -41,12 +43,16 @@ export interface TriesOptions extends Pick<ObjectHost, "layout"> {
   readonly counts: CallCounts;
   readonly pauses: DeliveryPauses;
   readonly log: RunnerLog;
+  /** Left out if no method can end the process. */
+  readonly trials?: Pick<Trials, "run">;
 }
 
 export interface DueCall {
   /** Its index key. */
   readonly key: string;
   readonly place: CallPlace & { readonly at: number };
+  /** Whether the node that had the duty before may have died of this call. */
+  readonly isDoubted?: boolean;
 }
 
 /**
@@ -85,7 +91,7 @@ export class CallTries {
     try {
       const fired = await (place.type === "outgoing"
         ? this.#options.pauses.outside(() => this.#deliveries.run(kind, place))
-        : this.#fire(kind, place));
+        : this.#fire(kind, place, due.isDoubted === true));
       return fired === null ? "postponed" : await this.#settle(fired, due, shard);
     } catch (error) {
       const { clock, log } = this.#options;
@@ -94,10 +100,15 @@ export class CallTries {
     }
   }
 
-  async #fire(kind: AnyKind, place: CallPlace): Promise<Fired> {
+  async #fire(kind: AnyKind, place: CallPlace, isDoubted: boolean): Promise<Fired> {
+    const { objects, trials } = this.#options;
     try {
-      return await this.#options.objects.fire(kind, place);
+      const doubted = isDoubted && trials !== undefined ? await this.#callAt(place) : null;
+      if (doubted === null || trials === undefined) return await objects.fire(kind, place);
+      const call = { object: keyOfObject(place.kind, place.id), record: recordOf(doubted) };
+      return await trials.run(call, () => objects.fire(kind, place));
     } catch (error) {
+      if (!isDoubted && needsTrial(error)) return this.#fire(kind, place, true);
       // No method of this object can run, such as if a program has overwritten its state. That is no outage.
       if (!KvError.is(error, "undecodable", "bad_request")) throw error;
       const call = await this.#callAt(place);

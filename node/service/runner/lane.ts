@@ -20,12 +20,10 @@ import { compareAsNodes } from "../../../client/values/key-order.ts";
 import type { Clock, Timer } from "../../../server/ports.ts";
 import type { RunnerLog } from "./runner-log.ts";
 import type { CallTries, DueCall } from "./call-tries.ts";
-import { Duty } from "./duty.ts";
+import { begunMax, Duty } from "./duty.ts";
 import type { IndexPage, ReplicaView, RunnerShard } from "./runner-shard.ts";
 
 export const tickMs = 1_000;
-/** Maximum calls of a lane that have begun and not ended. */
-const begunMax = 256;
 /** Maximum calls that a lane begins in one turn of the event loop, because their methods block the node. */
 const turnCallsMax = 8;
 /** The lane returns to the start after this time, or after `outageMs` if an outage has kept a call from running. */
@@ -90,6 +88,7 @@ export class IndexLane {
   /** `isWatched` says whether `written` has got every new key since the last tick. */
   tick(replica: ReplicaView | null, isWatched: boolean): void {
     const nowMs = this.#options.clock.monotonicMs();
+    this.#duty.notice(replica, nowMs);
     if (replica === null && !this.#duty.isStandIn && nowMs < this.#fetchAtMs) return;
     // Without a watch, a key may have been written anywhere.
     if (!isWatched) this.#returnWithin(0);
@@ -178,7 +177,8 @@ export class IndexLane {
         if (place.at > nowMs) return this.#rest(place.at, nowMs);
         const waitMs = this.#waitMsFor({ key, place }, replica, nowMs);
         if (waitMs > 0) return this.#lookAfter(waitMs);
-        void this.#run({ key, place });
+        const dueMs = this.#options.clock.monotonicMs() - (nowMs - place.at);
+        void this.#run({ key, place, isDoubted: this.#duty.doubts(key, dueMs) });
       }
       this.#position = `${key}\u0001`;
     }
@@ -219,6 +219,7 @@ export class IndexLane {
     if (tried === "lost") this.#duty.resign();
     if (tried === "left" || tried === "postponed") this.#leftCount++;
     if (tried === "postponed") this.#returnWithin(outageMs);
+    else this.#duty.settled(call.key);
     if (isWrittenAgain) this.#include(call.key);
     if (wasFull) this.#lookSoon();
   }

@@ -35,6 +35,12 @@ export const callObject = operation({
     id: documented(idSegment, "The name of the object, percent-encoded."),
     method: documented(v.string(), "Such as `add`."),
   },
+  headers: {
+    "KV-Resent": documented(
+      v.optional(v.string()),
+      "Send `1` with a retry after a closed connection, so that a method that ends its process does not end every node. Needs an `Idempotency-Key`.",
+    ),
+  },
   ownBody: {
     description: "The arguments. Without a body there are none.",
     types: { "application/json": v.array(v.unknown()) },
@@ -63,6 +69,7 @@ export const callObject = operation({
       id: decoded.text,
       method,
       args: json.value,
+      isResent: head.headers.has("kv-resent"),
       ...once,
     });
     if (!called.ok) return called;

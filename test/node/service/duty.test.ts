@@ -41,4 +41,14 @@ test("a node stands in until it loses a race, or the leader changes", () => {
   assert.is(firstMs(duty, follower(0, 2), { fromMs: 30_000 }), 2_000);
 });
 
+test("a new leader doubts the first calls that were overdue, until they are settled", () => {
+  const duty = new Duty();
+  duty.notice({ ...follower(0, 2), isLeader: true }, 10_000);
+  assert.is(duty.doubts("later", 10_001), false);
+  const doubts = Array.from({ length: 300 }, (_, at) => duty.doubts(`key ${at}`, 9_000));
+  assert.is(doubts.indexOf(false), 256);
+  duty.settled("key 0");
+  assert.equal([duty.doubts("key 0", 9_000), duty.doubts("key 1", 9_000)], [false, true]);
+});
+
 test.run();
