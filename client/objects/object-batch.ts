@@ -74,6 +74,8 @@ interface Step {
   readonly settle: Settling;
   readonly called?: Called;
   readonly remembered?: ResultRow | undefined;
+  /** The call was ended. Its caller must not wait while later calls are ended too. */
+  readonly isLast?: boolean;
 }
 
 interface BatchOptions {
@@ -119,6 +121,7 @@ export class ObjectBatch {
       // The call runs again in the next batch.
       if (!this.#fits(step) && !isFirst) break;
       this.#keep(step);
+      if (step.isLast === true) break;
     }
     return this;
   }
@@ -191,6 +194,7 @@ export class ObjectBatch {
       return { called, remembered, settle: (revision) => settled.resolve({ result, revision }) };
     } catch (error) {
       const settle = (): void => settled.reject(error);
+      if (wasEnded(error) || wasPostponed(error)) return { settle, isLast: true };
       // Other errors are not remembered, because the same call may succeed later.
       if (once === undefined || !(error instanceof Refusal)) return { settle };
       const refused = error.message.slice(0, refusalMax);

@@ -2,7 +2,7 @@
 
 import type { AnyKind } from "../../client/objects/kind.ts";
 import type { ObjectHost } from "../../client/objects/object-host.ts";
-import { histogramSamples, type Metric } from "../../server/api/metrics/metrics.ts";
+import { counter, histogramSamples, type Metric } from "../../server/api/metrics/metrics.ts";
 import { Histogram } from "../../server/base/histogram.ts";
 import { ObjectsInUse } from "../../client/objects/objects-in-use.ts";
 import { methodGuards, type GuardOptions } from "./guard/method-guard.ts";
@@ -26,6 +26,8 @@ export class ObjectRegistry {
   readonly #warn: (text: string) => void;
   /** By method, such as `cart.pay`. */
   readonly #durations = new Map<string, Histogram>();
+  /** By method. */
+  readonly #endedRuns = new Map<string, number>();
 
   constructor({ kinds, host, guard: ofGuard, warn }: RegistryOptions) {
     this.#kinds = new Map(kinds.map((kind) => [kind.name, kind]));
@@ -33,7 +35,9 @@ export class ObjectRegistry {
     const ran = (kind: string, method: string, ms: number): void =>
       this.#ran(`${kind}.${method}`, ms);
     const meanMs = (method: string): number => this.#meanMs(method);
-    const guard = methodGuards({ ...host, ...ofGuard, meanMs, warn });
+    const ended = (method: string): void =>
+      void this.#endedRuns.set(method, (this.#endedRuns.get(method) ?? 0) + 1);
+    const guard = methodGuards({ ...host, ...ofGuard, meanMs, ended, warn });
     const kindNamed = (name: string): AnyKind | undefined => this.kind(name);
     this.guard = guard;
     this.objects = new ObjectsInUse({ ...host, guard, kindNamed, ran, warn });
@@ -42,14 +46,16 @@ export class ObjectRegistry {
     throw new TypeError(`two kinds have the same name; the names are ${names}`);
   }
 
-  /** Times of the methods. */
-  get metric(): Metric {
-    return {
+  get metrics(): Metric[] {
+    const durations: Metric = {
       name: "kv_object_call_seconds",
       type: "histogram",
       help: "Time that the methods of objects ran, while the node did nothing else.",
       samples: [...this.#durations].flatMap(([method, each]) => histogramSamples(each, { method })),
     };
+    const ended = [...this.#endedRuns].map(([method, value]) => ({ labels: { method }, value }));
+    const help = "Runs of methods that did not return within their time limit.";
+    return [durations, counter("kv_object_ended_runs_total", help, ended)];
   }
 
   kind(name: string): AnyKind | undefined {

@@ -150,7 +150,7 @@ export async function serve(
     keyspace,
     port,
     pauses: runner.pauses,
-    metrics: () => [registry.metric, ...runner.metrics],
+    metrics: () => [...registry.metrics, ...runner.metrics],
   });
   stopping.addEventListener("abort", () => runner.stop());
   await start();

@@ -9,6 +9,7 @@
  *
  * For a suspected method, step 1 takes only some milliseconds. If the method was ended before, step 2 is left out. So calls that
  * return quickly still succeed, and a stream of endless calls costs little. A pause of the machine only leads to step 2.
+ * A method that is too slow for several objects is suspected for all of them (`suspicions.ts`).
  * After step 3, the method *rests*: calls of other objects that need step 2 are postponed. They are not at fault, so they use no try.
  *
  * A run may end anywhere. A batch writes nothing, reads leave the caches whole at every point, and no read of SQLite
@@ -27,6 +28,7 @@ import { readMarginMs, runWithin, type Ending } from "./interruption.ts";
 import type { MethodNote } from "./method-note.ts";
 import { SharedRuns } from "./shared-runs.ts";
 import { claimRun, suspicionMs, type Claim } from "./slow-claims.ts";
+import { Suspicions, type SuspectedMethods } from "./suspicions.ts";
 import { recordOf, trialNeededError, type Trials } from "./trials.ts";
 
 const timeoutMsDefault = 5_000;
@@ -34,7 +36,6 @@ const timeoutMsDefault = 5_000;
 export const firstRunMs = 500;
 /** A suspected method gets ten times its mean time, and at least this. */
 const shortRunMsMin = 5;
-const suspectedObjectsMax = 10_000;
 const processEnded = "the process has ended while";
 
 export interface GuardOptions {
@@ -44,6 +45,8 @@ export interface GuardOptions {
   readonly firstRunMs: number;
   /** The mean time of the runs of a method that have returned, such as for `cart.pay`. */
   readonly meanMs: (method: string) => number;
+  /** Counts a run of a method that was ended. */
+  readonly ended: (method: string) => void;
   /** Null if the process has no directory. */
   readonly note: () => MethodNote | null;
   readonly trials?: Pick<Trials, "find">;
@@ -51,25 +54,15 @@ export interface GuardOptions {
   readonly logError: (text: string) => void;
 }
 
-interface Suspicion {
-  /** By method. True if a run was ended after its whole time. */
-  readonly methods: Map<string, boolean>;
-  /** A monotonic time. */
-  readonly untilMs: number;
-}
-
 interface Shared extends GuardOptions {
   readonly runs: SharedRuns;
-  /** By the key of the object, the oldest first. */
-  readonly suspicions: Map<string, Suspicion>;
-  /** The monotonic time until which a method rests, such as for `cart.pay`. */
-  readonly rests: Map<string, number>;
+  readonly suspicions: Suspicions;
 }
 
 /** Returns the function that makes the guard of an object. */
 export function methodGuards(options: GuardOptions): (kind: AnyKind, id: string) => ObjectGuard {
   const runs = new SharedRuns(options.clock);
-  const shared: Shared = { ...options, runs, suspicions: new Map(), rests: new Map() };
+  const shared: Shared = { ...options, runs, suspicions: new Suspicions(options.clock) };
   return (kind, id) => new MethodGuard(shared, kind, id);
 }
 
@@ -97,7 +90,7 @@ class MethodGuard implements ObjectGuard {
   /** The call that gets the whole time in the next batch. */
   #claimed: { readonly call: object; readonly claim: Claim } | null = null;
   /** While a batch runs in which each method has a limit of its own: the suspected methods. */
-  #suspected: Suspicion["methods"] | null = null;
+  #suspected: SuspectedMethods | null = null;
   /** The last method that the running batch has begun. */
   #begun: BegunMethod | null = null;
   #overrun: Overrun | null = null;
@@ -110,13 +103,15 @@ class MethodGuard implements ObjectGuard {
   }
 
   get isSuspected(): boolean {
-    return this.#suspicion !== undefined;
+    return this.#shared.suspicions.of(this.#key) !== undefined;
   }
 
   async batch(fill: () => void): Promise<boolean> {
-    const { runs, note } = this.#shared;
+    const { runs, note, suspicions } = this.#shared;
     if (runs.pause !== null) return runs.pause.then(() => false);
-    const suspected = this.#suspicion?.methods;
+    const suspected = suspicions.isEmpty
+      ? undefined
+      : suspicions.concerning(this.#kind.name, this.#key);
     if (suspected !== undefined) return this.#suspectedBatch(fill, suspected);
     this.#begun = null;
     const end = await runs.run(this.#firstMs, () => {
@@ -160,8 +155,12 @@ class MethodGuard implements ObjectGuard {
     return keyOfObject(this.#kind.name, this.#id);
   }
 
-  #labelOf({ method }: BegunMethod): string {
-    return `${this.#kind.name}.${method} of ${JSON.stringify(this.#key)}`;
+  #nameOf({ method }: BegunMethod): string {
+    return `${this.#kind.name}.${method}`;
+  }
+
+  #labelOf(begun: BegunMethod): string {
+    return `${this.#nameOf(begun)} of ${JSON.stringify(this.#key)}`;
   }
 
   /** Throws if a run of this call has ended a process, or if the call needs a trial first. */
@@ -184,46 +183,31 @@ class MethodGuard implements ObjectGuard {
 
   // ------------------------------------------------------------------ suspected methods
 
-  get #suspicion(): Suspicion | undefined {
-    const { suspicions, clock } = this.#shared;
-    if (suspicions.size === 0) return undefined;
-    const suspicion = suspicions.get(this.#key);
-    if (suspicion === undefined || clock.monotonicMs() < suspicion.untilMs) return suspicion;
-    suspicions.delete(this.#key);
-    return undefined;
-  }
-
   #suspect({ method }: BegunMethod, wasEnded: boolean): void {
-    const { suspicions, clock } = this.#shared;
-    const methods = this.#suspicion?.methods ?? new Map<string, boolean>();
-    suspicions.delete(this.#key);
-    suspicions.set(this.#key, {
-      methods: methods.set(method, wasEnded),
-      untilMs: clock.monotonicMs() + suspicionMs,
-    });
-    const [oldest = ""] = suspicions.keys();
-    if (suspicions.size > suspectedObjectsMax) suspicions.delete(oldest);
+    this.#shared.suspicions.add(this.#key, method, wasEnded);
   }
 
-  #restMs({ method }: BegunMethod): number {
-    const { clock, rests } = this.#shared;
-    return (rests.get(`${this.#kind.name}.${method}`) ?? -Infinity) - clock.monotonicMs();
+  #restMs(begun: BegunMethod): number {
+    return this.#shared.suspicions.restMs(this.#nameOf(begun));
   }
 
   #restError(begun: BegunMethod): unknown {
     const reason = "is slow, and the method was just ended for another object";
-    const restMs = Math.max(0, Math.ceil(this.#restMs(begun)));
-    return postponedError(`${this.#labelOf(begun)} ${reason}; try again in ${restMs} ms`);
+    return postponedError(
+      `${this.#labelOf(begun)} ${reason}; try again in ${this.#restMs(begun)} ms`,
+    );
   }
 
-  #limitMs({ call, method }: BegunMethod, suspected: Suspicion["methods"]): number {
-    if (call === this.#claimed?.call) return this.#timeoutMs;
-    if (!suspected.has(method)) return this.#firstMs;
-    const usualMs = 10 * this.#shared.meanMs(`${this.#kind.name}.${method}`);
+  #limitMs(begun: BegunMethod, suspected: SuspectedMethods): number {
+    if (begun.call === this.#claimed?.call) return this.#timeoutMs;
+    const name = this.#nameOf(begun);
+    if (!suspected.has(begun.method) && !this.#shared.suspicions.isForAll(name))
+      return this.#firstMs;
+    const usualMs = 10 * this.#shared.meanMs(name);
     return Math.min(this.#firstMs, Math.max(shortRunMsMin, Math.ceil(usualMs)));
   }
 
-  async #suspectedBatch(fill: () => void, suspected: Suspicion["methods"]): Promise<boolean> {
+  async #suspectedBatch(fill: () => void, suspected: SuspectedMethods): Promise<boolean> {
     const { clock, note, runs, suspicions } = this.#shared;
     const startMs = clock.monotonicMs();
     this.#suspected = suspected;
@@ -234,12 +218,13 @@ class MethodGuard implements ObjectGuard {
     const tookMs = clock.monotonicMs() - startMs;
     const wasSlow = tookMs >= this.#firstMs;
     if (wasSlow) runs.beginPause();
+    else if (overrun !== null) runs.lost(tookMs);
     const isClaimEnded = claimed !== null && claimed.call === overrun?.begun.call;
     if (claimed !== null && !isClaimEnded) void claimed.claim.release(false);
     if (overrun === null) {
       const isCleared = claimed !== null && !wasSlow && ![...suspected.values()].includes(true);
       // The machine was busy, and not the method.
-      if (isCleared) suspicions.delete(this.#key);
+      if (isCleared) suspicions.clear(this.#key);
       return true;
     }
     await this.#judge(overrun, isClaimEnded ? claimed.claim : null);
@@ -250,11 +235,13 @@ class MethodGuard implements ObjectGuard {
 
   /** Decides whether the call fails, or gets the whole time. `claim` is the claim with which it has run. */
   async #judge({ begun, ms }: Overrun, claim: Claim | null): Promise<void> {
-    const { clock, logError, rests, warn } = this.#shared;
+    const { ended, logError, suspicions, warn } = this.#shared;
     const [label, timeoutMs] = [this.#labelOf(begun), this.#timeoutMs];
     const fail = (error: unknown): void =>
       void (this.#errors ??= new WeakMap()).set(begun.call, error);
-    const wasEnded = this.#suspicion?.methods.get(begun.method);
+    const wasEnded = suspicions.of(this.#key)?.get(begun.method);
+    ended(this.#nameOf(begun));
+    if (ms >= this.#firstMs) suspicions.blocked(this.#nameOf(begun), this.#key);
     // No text states the outcome, because a client may have sent the call to another node too.
     const text = `${label} did not return within ${ms} ms, so it was ended`;
     if (ms >= timeoutMs) {
@@ -263,7 +250,7 @@ class MethodGuard implements ObjectGuard {
       fail(endedError(text));
       return claim?.release(true);
     }
-    const again = `${text}; it gets no more time, because a run of it has already taken the whole ${timeoutMs} ms`;
+    const again = `${text}; it gets no more time for up to ${suspicionMs / 60_000} minutes, because a run of it has already taken the whole ${timeoutMs} ms`;
     if (wasEnded === true) {
       return fail(endedError(again));
     }
@@ -274,7 +261,7 @@ class MethodGuard implements ObjectGuard {
       this.#suspect(begun, true);
       fail(endedError(again));
     } else if ("restMs" in claimed) {
-      rests.set(`${this.#kind.name}.${begun.method}`, clock.monotonicMs() + claimed.restMs);
+      suspicions.rest(this.#nameOf(begun), claimed.restMs);
       fail(this.#restError(begun));
     } else {
       this.#claimed = { call: begun.call, claim: claimed };

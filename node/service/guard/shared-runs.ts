@@ -24,6 +24,8 @@ export class SharedRuns {
   readonly #clock: Clock;
   #waiting: Waiting[] = [];
   #pause: Promise<void> | null = null;
+  /** The time of the short runs that were ended since the last pause. */
+  #lostMs = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -34,7 +36,14 @@ export class SharedRuns {
     return this.#pause;
   }
 
+  /** Counts a short run that was ended. Many of them block the node like a long one. */
+  lost(ms: number): void {
+    this.#lostMs += ms;
+    if (this.#lostMs >= pauseMs) this.beginPause();
+  }
+
   beginPause(): void {
+    this.#lostMs = 0;
     this.#pause ??= delay(this.#clock, pauseMs).then(() => void (this.#pause = null));
   }
 

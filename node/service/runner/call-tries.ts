@@ -35,6 +35,8 @@ export const lackNoticeMs = 60_000;
 const lackingMsMax = 3_600_000;
 /** A call that is early moves by at least this time. */
 const moveMsMin = 100;
+/** A method that throws while its node stops may have caused the stop. Its next try waits until the node can be back. */
+const stoppedPauseMs = 60_000;
 
 export interface TriesOptions extends Pick<ObjectHost, "layout"> {
   readonly kv: Pick<Client, "get" | "txn">;
@@ -67,6 +69,7 @@ export class CallTries {
   readonly #options: TriesOptions;
   readonly #begun = new Set<Promise<Tried>>();
   readonly #deliveries: Deliveries;
+  #pauseMsMin = 0;
 
   constructor(options: TriesOptions) {
     this.#options = options;
@@ -76,6 +79,11 @@ export class CallTries {
   /** The tries that have begun and not ended. */
   get begun(): readonly Promise<Tried>[] {
     return [...this.#begun];
+  }
+
+  /** Call it when the node begins to stop. */
+  stop(): void {
+    this.#pauseMsMin = stoppedPauseMs;
   }
 
   /** Never rejects. */
@@ -164,7 +172,8 @@ export class CallTries {
   ): Promise<Tried> {
     const { counts, log } = this.#options;
     const attempt = (call.attempt ?? 0) + 1;
-    const pauseMs = isFinal ? undefined : retryMsDefault[attempt - 1];
+    const usualMs = isFinal ? undefined : retryMsDefault[attempt - 1];
+    const pauseMs = usualMs === undefined ? undefined : Math.max(usualMs, this.#pauseMsMin);
     const next =
       pauseMs === undefined ? { at: nowMs, isFailed: true as const } : { at: nowMs + pauseMs };
     const plan = replacingCall(call, { ...call, ...next, attempt, error: firstErrorLine(error) });

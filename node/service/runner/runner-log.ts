@@ -12,9 +12,10 @@ const errorCharactersMax = 300;
 
 export class RunnerLog {
   readonly #clock: Clock;
-  #write: (text: string) => void;
+  readonly #write: (text: string) => void;
   /** The failed tries since the monotonic time `sinceMs`. */
   #period: { readonly sinceMs: number; count: number } | null = null;
+  /** The monotonic time of the last line about calls that wait. */
   #waitedMs = -Infinity;
 
   constructor(clock: Clock, write: (text: string) => void) {
@@ -47,9 +48,9 @@ export class RunnerLog {
     );
   }
 
-  /** The calls that have begun fail when the node stops, and that is no error. */
+  /** The calls that have begun cannot go on when the node stops, and that is no error. A failed try is still logged. */
   close(): void {
-    this.#write = () => {};
+    this.#waitedMs = Infinity;
   }
 }
 

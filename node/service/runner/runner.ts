@@ -73,6 +73,7 @@ export class Runner {
   stop(): void {
     this.#timer?.cancel();
     this.#log.close();
+    this.#tries.stop();
     this.#keep([]);
   }
 

@@ -58,6 +58,10 @@ export const isTombstone = (row: Row | null): boolean =>
 /** Whether the key belongs to an alarm, a message or a deletion. */
 export const isPendingCall = (key: string): boolean => /^[^/]+\/\/\//.test(key);
 
+/** Whether the row lets one node at a time run a method that is slow, or that may end its process (`node/service/guard/`). */
+export const isMethodLock = ({ key, expiresMs, value }: Row): boolean =>
+  expiresMs !== undefined && value.byteLength <= 16 && /^[^/]+\/\/\/(?:slow\/|trial\.)/.test(key);
+
 /** Whether the key belongs to the deletion or the expiry of an object. */
 export const isOfDeletion = (key: string): boolean =>
   isPendingCall(key) && key.endsWith("/deletion/");

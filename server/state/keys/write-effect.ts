@@ -24,6 +24,7 @@ import {
   isCallResult,
   isJobState,
   isLeaseOrPlace,
+  isMethodLock,
   isOfDeletion,
   isPendingCall,
   isTombstone,
@@ -227,7 +228,7 @@ class Trial {
 /** The purpose of a write whose rows are larger than those that it replaces. */
 function purposeOfGrowth(changes: SizeChanges, rowGrowth: number): WritePurpose {
   const { written, removedKeys, createdKeys } = changes;
-  if (written.every(({ key }) => isLeaseOrPlace(key))) return "neutral";
+  if (written.every((row) => isLeaseOrPlace(row.key) || isMethodLock(row))) return "neutral";
   // A job that fails for good may leave its value in several keys.
   const endsJob = removedKeys.some(isJobState) && !written.some(({ key }) => isJobState(key));
   if (endsJob) return "neutral";

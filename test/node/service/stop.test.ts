@@ -76,6 +76,33 @@ scenario("an alarm that has run when `stop` begins is stored", async (scope) => 
   assert.equal((await kv.get("counter/a"))?.json(), { value: 1 });
 });
 
+scenario(
+  "an alarm that stops its node and throws is logged, and waits for its next try",
+  async (scope) => {
+    const lines: string[] = [];
+    const service = await (
+      await starter(scope)
+    )({
+      log: (line) => void lines.push(line),
+      clock: (own) => ({
+        ...own,
+        after: (ms, run) => (ms === begunCallsMs ? { cancel() {} } : own.after(ms, run)),
+      }),
+    });
+    const stopped = Promise.withResolvers<void>();
+    onRing = () => {
+      queueMicrotask(() => stopped.resolve(service.stop()));
+      throw new Error("fatal");
+    };
+    await outcomeOf(service.get(counter, "a").later());
+    await stopped.promise;
+    assert.match(
+      lines.join("\n"),
+      /try 1 of the alarm "ring".* next try is in 60000 ms: Error: fatal/,
+    );
+  },
+);
+
 /** A service in which the time for handlers passes only with `timeOut`. */
 async function startWithJobs(scope: Scope) {
   const start = await starter(scope);
