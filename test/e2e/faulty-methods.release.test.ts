@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, type Client, type PendingCall } from "../../client/client.ts";
+import { callWrites } from "../../client/objects/call-rows.ts";
 import { failureLine } from "../node/service/scripted-objects.ts";
 import { Cluster, formationMs } from "./cluster.ts";
 import { root } from "./executable.ts";
@@ -96,6 +97,28 @@ scenario("slow calls wait while their method loops for another object", async (s
   });
   assert.is(countOf(/try \d+ of the alarm "spin" of "faulty\/alarm"/), 0);
   assert.is(await direct, "no failure");
+});
+
+scenario("other calls are served while hundreds of alarms loop", async (scope) => {
+  const { kv, countOf } = await start(scope);
+  const after = { at: Date.now(), method: "spin", args: [] };
+  const writes = Array.from({ length: 300 }, (_, at) =>
+    callWrites(
+      { kind: "faulty", id: `o${at}`, type: "alarm", name: "spin" },
+      { before: null, after },
+    ),
+  );
+  const commits = Array.from({ length: 6 }, (_, at) => writes.slice(50 * at, 50 * at + 50).flat());
+  await Promise.all(
+    commits.map((part) =>
+      kv
+        .txn()
+        .do(...part)
+        .commit(),
+    ),
+  );
+  await until("an alarm was ended", 60_000, () => countOf(/look for an endless loop/) > 0);
+  for (let count = 1; count <= 20; count++) assert.is(await objectOf(kv, "other").add(), count);
 });
 
 /** Restarts each node that has died. Returns a function that counts the deaths. */

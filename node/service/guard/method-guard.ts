@@ -133,10 +133,16 @@ class MethodGuard implements ObjectGuard {
     this.#begun = begun;
     if (this.#suspected === null) return run();
     // Thousands of pending calls may wait for the end of a rest, so they get not even a short run.
-    const isSlow = begun.due !== undefined && this.#suspected.get(begun.method) === false;
-    if (isSlow && begun.call !== this.#claimed?.call && this.#restMs(begun) > 0) {
+    const mayWait = begun.due !== undefined && begun.call !== this.#claimed?.call;
+    const wasEnded = this.#suspected.get(begun.method);
+    if (mayWait && wasEnded === false && this.#restMs(begun) > 0) {
       this.#suspect(begun, false);
       throw this.#restError(begun);
+    }
+    if (mayWait && this.#shared.suspicions.isHeld(this.#nameOf(begun))) {
+      throw postponedError(
+        `${this.#labelOf(begun)} waits, because the method is slow for other objects`,
+      );
     }
     if (this.#overrun === null) {
       const ms = this.#limitMs(begun, this.#suspected);
@@ -242,6 +248,7 @@ class MethodGuard implements ObjectGuard {
     const wasEnded = suspicions.of(this.#key)?.get(begun.method);
     ended(this.#nameOf(begun));
     if (ms >= this.#firstMs) suspicions.blocked(this.#nameOf(begun), this.#key);
+    if (begun.due !== undefined) suspicions.hold(this.#nameOf(begun));
     // No text states the outcome, because a client may have sent the call to another node too.
     const text = `${label} did not return within ${ms} ms, so it was ended`;
     if (ms >= timeoutMs) {

@@ -7,6 +7,7 @@ const suspectedObjectsMax = 10_000;
 /** A method is suspected for all objects if it has blocked the node for this many, with at most `spreadMs` between them. */
 const spreadObjects = 3;
 const spreadMs = 60_000;
+const holdMs = 1_500;
 
 /** By the name of a method without its kind. True if a run was ended after its whole time. */
 export type SuspectedMethods = ReadonlyMap<string, boolean>;
@@ -22,6 +23,7 @@ export class Suspicions {
   readonly #blocking = new Map<string, { readonly objects: Set<string>; untilMs: number }>();
   /** By method. */
   readonly #restEnds = new Map<string, number>();
+  readonly #holdEnds = new Map<string, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -87,6 +89,18 @@ export class Suspicions {
       0,
       Math.ceil((this.#restEnds.get(method) ?? -Infinity) - this.#clock.monotonicMs()),
     );
+  }
+
+  /**
+   * A run of a pending call was ended. If the method is suspected for all objects, its pending calls are postponed for a moment.
+   * Otherwise every other call would wait for the short runs of hundreds of endless alarms.
+   */
+  hold(method: string): void {
+    if (this.isForAll(method)) this.#holdEnds.set(method, this.#clock.monotonicMs() + holdMs);
+  }
+
+  isHeld(method: string): boolean {
+    return this.#isBefore(this.#holdEnds.get(method) ?? -Infinity);
   }
 
   #isBefore(ms: number): boolean {
