@@ -169,21 +169,26 @@ export class LabServer {
     Uint8Array.from({ length }, () => this.#setting.random.below(256));
 
   #objectHost() {
-    const { clock, replica, shards } = this.process;
+    const { clock, replica, shards, store } = this.process;
     if (shards === null)
-      return { kv: this.#kv, clock, data: localData(this.#kv, () => this.#readerOf(replica)) };
+      return {
+        kv: this.#kv,
+        clock,
+        data: localData(this.#kv, () => this.#readerOf(replica, store)),
+      };
     const { catalog, replicas } = shards.process;
     const kv = this.#kv.keyspace(shards.keyspace);
     const find = () => catalog.table.find(shards.keyspace);
     const stored = keyspaceData(kv, find, (shard) => {
       const keeper = replicas.preferred(shard);
-      return keeper ? this.#readerOf(keeper.replica) : null;
+      return keeper ? this.#readerOf(keeper.replica, keeper.store) : null;
     });
     return { kv, clock, ...stored };
   }
 
-  #readerOf({ machine, logTime }: Replica) {
+  #readerOf({ machine, logTime }: Replica, store: ReplicaStore | null = null) {
     return {
+      store,
       lookup: (query: Parameters<typeof machine.lookup>[0]) => machine.lookup(query),
       limitedDeadlines: () => limitedDeadlinesOf(machine),
       logTimeMs: logTime.ms,

@@ -262,7 +262,7 @@ export class ObjectCalls {
     const { run, conditions, operations } = batch;
     const { key, revision } = run;
     const confirmed = async (): Promise<number | null> =>
-      (await this.#isCurrent({ key, revision }, conditions)) ? revision : null;
+      (await this.#isCurrent(batch, conditions)) ? revision : null;
     if (operations.length === 0) return isNewest ? revision : confirmed();
     let committed;
     try {
@@ -282,12 +282,16 @@ export class ObjectCalls {
   }
 
   /** A transaction without writes is a read too: it has no entry in the log. */
-  async #isCurrent(state: KeyRevision, others: readonly KeyRevision[]): Promise<boolean> {
+  async #isCurrent({ run, data }: ObjectBatch, others: readonly KeyRevision[]): Promise<boolean> {
     const { kv } = this.#host;
-    if (others.length === 0) return ((await kv.get(state.key))?.revision ?? 0) === state.revision;
+    const { key, revision } = run;
+    if (others.length === 0) {
+      const newest = (await data.newestRevision?.(key)) ?? (await kv.get(key))?.revision ?? 0;
+      return newest === revision;
+    }
     const { succeeded } = await kv
       .txn()
-      .when(state, ...others)
+      .when({ key, revision }, ...others)
       .commit();
     return succeeded;
   }

@@ -18,6 +18,11 @@ export interface ObjectData {
    * they missed nothing.
    */
   readonly fetchMissing?: () => Promise<boolean>;
+  /**
+   * For data on this node: the revision of a key by a linearizable read, which costs less than a request of the client. 0 if the key
+   * does not exist. Null after a failure, because only the client retries.
+   */
+  newestRevision?(key: string): Promise<number | null>;
   /** Whether a majority has confirmed that all of this was the newest state at one moment. */
   readonly isConfirmed?: boolean;
 }

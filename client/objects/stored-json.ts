@@ -18,6 +18,8 @@ export const bufferWarning = (subject: string): string =>
 
 /** Undefined if `value` is undefined. Throws `NoJson`. */
 export function storedJson(value: unknown, onBuffer?: OnBuffer): string | undefined {
+  // A replacer takes several times as long as the rest, and most results are a number or a text.
+  if (typeof value !== "object") return JSON.stringify(refuseLosses(value));
   try {
     return JSON.stringify(value, function (this: Readonly<Record<string, unknown>>, key, each) {
       // `each` is the result of `toJSON`. The original is read only then, because it may be a getter.

@@ -29,6 +29,8 @@ export interface LocalReader {
   readonly wallMs: number;
   /** The number of rows that count against `deadlinesMax`. Throws if the data is damaged. */
   readonly limitedDeadlines: () => number;
+  /** For linearizable reads of this replica. Without it, the caller reads through its client. */
+  readonly store?: Pick<ReplicaStore, "get"> | null;
 }
 
 /** Maximum number of repairs of one group in one process. More damage means that the disk is failing. */
@@ -125,6 +127,7 @@ export abstract class ReplicaKeeper {
     return {
       lookup: (query) => this.#reporting(() => replica.machine.lookup(query)),
       limitedDeadlines: () => this.#reporting(() => limitedDeadlinesOf(replica.machine)),
+      store: this.store,
       logTimeMs: replica.logTime.ms,
       wallMs: this.#options.clock.wallMs(),
     };

@@ -83,6 +83,11 @@ class LocalData implements ObjectData {
     return found.type !== "get" || found.row === null ? null : stored(found.row);
   }
 
+  async newestRevision(key: string): Promise<number | null> {
+    const answer = await this.#reader.store?.get(key);
+    return answer?.ok === true ? (answer.row?.revision ?? 0) : null;
+  }
+
   list({ limit, reverse, prefix, start, end }: RowRange): readonly StoredRow[] {
     const found: StoredRow[] = [];
     const range = rangeOf({ prefix, start, ...(end === undefined ? {} : { end }) });

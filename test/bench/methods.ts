@@ -47,14 +47,17 @@ async function measure(checkout: string): Promise<Record<string, number>> {
     services.find(({ id }) => id === leaderId),
     "a ready node knows its leader",
   );
-  const costs = {
+  const measureAll = async (): Promise<Record<string, number>> => ({
     "64 callers, one object": await costOf(many, () => leader.get(counter, "hot").add()),
     "64 callers, 64 objects": await costOf(many, (caller) =>
       leader.get(counter, `${caller}`).add(),
     ),
     "one caller": await costOf(one, () => leader.get(counter, "hot").add()),
     "one caller that reads": await costOf(one, () => leader.get(counter, "hot").get()),
-  };
+  });
+  // During the first pass, the compiler takes about half of the processor time.
+  await measureAll();
+  const costs = await measureAll();
   await Promise.all(services.map((service) => service.stop()));
   rmSync(dataDir, { recursive: true, force: true });
   return costs;
