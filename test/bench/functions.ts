@@ -3,7 +3,8 @@
  * `perf` (Debian: `linux-perf`) samples them, with what they call of the runtime; by system call; and how
  * many system calls there are. `--get` measures gets, and `--clients N` changes the number of
  * clients. `--size` is that of the values in bytes (100). With `--calls N`, the load is one
- * JavaScript program with N calls under way, as in `npm run bench -- program`; with `--series N`, it adds values to N
+ * JavaScript program with N calls under way, as in `npm run bench -- program`, and `--case NAME` selects one
+ * of its cases, with the default client; with `--series N`, it adds values to N
  * series, as in `npm run bench -- series`.
  */
 
@@ -19,6 +20,7 @@ import { measure } from "./h2load.ts";
 import { isInstalled } from "./peers.ts";
 import { HttpWords } from "./http-words.ts";
 import { JitDump } from "./jit-dump.ts";
+import type { CaseName } from "./program/cases.ts";
 import type { Figures, LoadArguments } from "./program/load.ts";
 import { addValues } from "./series-load.ts";
 import { OwnCluster, profiledLoad, type ProfiledLoad } from "./own.ts";
@@ -28,6 +30,7 @@ const { values: flags } = parseArgs({
   options: {
     size: { type: "string", default: "100" },
     calls: { type: "string" },
+    case: { type: "string" },
     series: { type: "string" },
     get: { type: "boolean", default: false },
     clients: { type: "string", default: String(profiledLoad.clients) },
@@ -180,7 +183,8 @@ async function loadFor(loadSeconds: number): Promise<number> {
   }
   const ports = [await cluster.port("leader")];
   const words: LoadArguments = {
-    ...{ store: "kv", kind, ports, processIds: [], packages: "", seconds: loadSeconds },
+    ...{ store: "kv", ports, processIds: [], packages: "", seconds: loadSeconds },
+    ...{ kind: (flags.case ?? kind) as CaseName, hasOwnRevisions: true },
     ...{ calls: Number(flags.calls), keyCount: profiled.keyCount, valueBytes },
   };
   const file = fileURLToPath(new URL("program/load.ts", import.meta.url));
@@ -197,7 +201,7 @@ async function showNode(place: AskedRole, load: Promise<number>): Promise<void> 
   await run("perf", ["record", ...sampled, ...which, "sleep", `${seconds}`]);
   const calls = await countCalls(processId);
   const count = Math.round(seconds * (await load));
-  const what = flags.series === undefined ? kind : "value";
+  const what = flags.series === undefined ? (flags.case ?? kind) : "value";
   console.log(`a ${what} on the ${place} (${count} in ${seconds} s)`);
   // The executable starts itself once more in the same process, and writes another dump then: the last one counts.
   const dumps = readdirSync(scratch).filter((name) => name.endsWith(`-${processId}.dump`));

@@ -6,7 +6,8 @@
  *     mkdir /tmp/clients && npm install --prefix /tmp/clients ioredis etcd3
  *     npm run bench -- program --packages /tmp/clients --etcd /opt/etcd/etcd
  *
- * The calls of `cases.ts` are measured on kv alone, with 64 calls, and compared with plain puts. A short run:
+ * The calls of `cases.ts` are measured on kv alone, with 64 calls, and compared with plain puts. Each is measured
+ * with `sharedRevisions`, and with the default client, whose cells end in `own`. A short run:
  *
  *     npm run bench -- program --runtimes node --cases put,incr --calls 64 --rounds 1
  */
@@ -35,6 +36,8 @@ const { values: flags } = parseArgs({
     cases: { type: "string", default: caseNames.join(",") },
     /** The numbers of calls under way. Default: 1, 64 and 512 for plain puts and gets, otherwise 64. */
     calls: { type: "string" },
+    /** The clients for the calls of `cases.ts`: with `sharedRevisions`, and the default client. */
+    revisions: { type: "string", default: "shared,own" },
     rounds: { type: "string", default: "3" },
     seconds: { type: "string", default: "1.5" },
     /** All of them exist before the first measurement, because a missing one is found faster. */
@@ -62,9 +65,19 @@ interface Cell {
   readonly runtime: string;
   readonly kind: CaseName;
   readonly calls: number;
+  readonly hasOwnRevisions: boolean;
 }
 
-const cellName = ({ runtime, kind, calls }: Cell): string => `${runtime}, ${kind}, ${calls}`;
+const cellName = ({ runtime, kind, calls, hasOwnRevisions }: Cell): string =>
+  `${runtime}, ${kind}, ${calls}${hasOwnRevisions ? ", own" : ""}`;
+
+/** Plain puts and gets are measured once, because both clients send the same requests for them. */
+function cellsOf(runtime: string, kind: CaseName): Cell[] {
+  const clients = isKvCase(kind) ? flags.revisions.split(",") : ["shared"];
+  return callCountsOf(kind).flatMap((calls) =>
+    clients.map((client) => ({ runtime, kind, calls, hasOwnRevisions: client === "own" })),
+  );
+}
 
 const runLoad = (runtime: string, words: LoadArguments): Promise<string> =>
   outputOfLoad(runtime, new URL("load.ts", import.meta.url), words);
@@ -125,13 +138,13 @@ async function startAll(directory: string): Promise<Store[]> {
 type Results = Map<StoreName, Figures[]>;
 
 async function measure(cell: Cell, stores: readonly Store[], results: Results, round: number) {
-  const { runtime, kind, calls } = cell;
+  const { runtime, kind } = cell;
   const asked = stores.filter(
     ({ name }) => name === "kv" || (runtime === "node" && !isKvCase(kind)),
   );
   for (const store of round % 2 === 0 ? asked : asked.toReversed()) {
     const { name } = store;
-    const output = await runLoad(runtime, { ...common, ...store, store: name, kind, calls });
+    const output = await runLoad(runtime, { ...common, ...store, ...cell, store: name });
     const figures = JSON.parse(output) as Figures;
     if (figures.missing > 0) throw new Error(`${name}: ${figures.missing} gets found no value`);
     results.set(name, [...(results.get(name) ?? []), figures]);
@@ -143,8 +156,8 @@ async function measure(cell: Cell, stores: readonly Store[], results: Results, r
 
 /** The median of the ratios to plain puts, each within one round. Empty if these were not measured. */
 function putRatio(cell: Cell, all: ReadonlyMap<Cell, Results>): string {
-  const [, plain] =
-    [...all].find(([other]) => cellName(other) === cellName({ ...cell, kind: "put" })) ?? [];
+  const plainName = cellName({ ...cell, kind: "put", hasOwnRevisions: false });
+  const [, plain] = [...all].find(([other]) => cellName(other) === plainName) ?? [];
   const [own = [], puts] = [all.get(cell)?.get("kv"), plain?.get("kv")];
   if (puts === undefined || !isKvCase(cell.kind)) return "";
   const ratios = own.map(({ perSecond }, round) => perSecond / (puts[round]?.perSecond ?? NaN));
@@ -183,9 +196,7 @@ if (unknown !== undefined)
 const wanted = new RegExp(flags.only);
 const cells = flags.runtimes
   .split(",")
-  .flatMap((runtime) =>
-    kinds.flatMap((kind) => callCountsOf(kind).map((calls) => ({ runtime, kind, calls }))),
-  )
+  .flatMap((runtime) => kinds.flatMap((kind) => cellsOf(runtime, kind)))
   .filter((cell) => wanted.test(cellName(cell)));
 
 const stores = await startAll(directoryOfOthers());

@@ -7,13 +7,10 @@ import { percentile } from "../disk-sync.ts";
 import { cpuUs } from "../processor-time.ts";
 import { keyOf } from "../subject.ts";
 import { isKvCase, kvCases, type CaseName } from "./cases.ts";
-import { openStore, type StoreName } from "./stores.ts";
+import { openStore, type StoreName, type StoreOptions } from "./stores.ts";
 
-export interface LoadArguments {
+export interface LoadArguments extends StoreOptions {
   readonly store: StoreName;
-  readonly ports: readonly number[];
-  /** The directory whose `node_modules` has the clients of other stores. */
-  readonly packages: string;
   /** `fill`: every key is written once. */
   readonly kind: CaseName | "fill";
   /** Number of calls that are under way at the same time. */

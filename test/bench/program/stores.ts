@@ -44,14 +44,21 @@ type Etcd = new (options: { readonly hosts: readonly string[] }) => {
 export const load = (directory: string, name: string): unknown =>
   createRequire(join(directory, "package.json"))(name);
 
+export interface StoreOptions {
+  readonly ports: readonly number[];
+  /** The directory whose `node_modules` has the clients of other stores. */
+  readonly packages: string;
+  /** Use the default client of kv. Otherwise the client has `sharedRevisions`. */
+  readonly hasOwnRevisions?: boolean;
+}
+
 export function openStore(
   name: StoreName,
-  { ports, packages }: { readonly ports: readonly number[]; readonly packages: string },
+  { ports, packages, hasOwnRevisions = false }: StoreOptions,
 ): Calls {
   const hosts = ports.map((port) => `127.0.0.1:${port}`);
   if (name === "kv") {
-    // The published figures are those of calls that share revisions.
-    const kv = connect(hosts, { sharedRevisions: true });
+    const kv = connect(hosts, { sharedRevisions: !hasOwnRevisions });
     return {
       put: (key, value) => kv.put(key, value),
       get: async (key) => (await kv.get(key))?.text(),
