@@ -73,6 +73,12 @@ export class MapRequests implements RequestStore {
     this.#hash.add(checksumOf(record), record.number, record.number);
   }
 
+  replaceNewest(record: RequestRecord): void {
+    const replaced = must(this.#queue(queueIdOf(record.number)).pop(), "the queue has a record");
+    this.#hash.remove(checksumOf(replaced), replaced.number, replaced.number);
+    this.add(record);
+  }
+
   dropOldest({ id }: RequestQueue): void {
     const oldest = this.#queue(id).shift();
     if (oldest === undefined) return;

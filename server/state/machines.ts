@@ -86,6 +86,7 @@ const keys: Machine = {
       remembersCodes,
       keepsKeys,
       hasExactLeases,
+      joinsResults: isActive(configuration, "joined-results"),
     });
   },
   isNewer: isNewerCommand,

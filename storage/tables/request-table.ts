@@ -90,12 +90,24 @@ export class RequestTable implements RequestStore {
   }
 
   add(record: RequestRecord): void {
+    this.#queueWith(record.number).add(this.#noted(record));
+    this.writtenBytes += requestBytes(record);
+  }
+
+  replaceNewest(record: RequestRecord): void {
+    const { number } = record;
+    const replaced = this.#queueWith(number).replaceNewest(this.#noted(record));
+    this.#held.hash.remove(replaced.checksum, number, number);
+    this.writtenBytes += record.bytesEver - replaced.bytesEver;
+  }
+
+  /** Makes the row of a record, and adds it to the hash and to the keys. */
+  #noted(record: RequestRecord): RequestRow {
     const row = requestRowOf(record);
     const { number, key, checksum } = row;
-    this.#queueWith(number).add(row);
     this.#held.addedByKey.set(key, row);
     this.#held.hash.add(checksum, number, number);
-    this.writtenBytes += requestBytes(record);
+    return row;
   }
 
   dropOldest({ id }: RequestQueue): void {

@@ -8,7 +8,7 @@
  *                   └ deleted, until a flush removes them
  */
 
-import { must } from "../../server/base/assert.ts";
+import { assert, must } from "../../server/base/assert.ts";
 import {
   queueIdOf,
   requestQueues,
@@ -48,7 +48,7 @@ interface QueueFlush {
 export class StoredQueue {
   readonly #path: string;
   readonly #statements: RequestStatements;
-  /** Rows that are not in the table yet, by their number, in its order. */
+  /** Rows that are not in the table yet, by their number, in its order. The first one may replace a row of the table. */
   readonly #added = new Map<number, RequestRow>();
   /** The rows in the table after the last flush. */
   #stored: Numbers;
@@ -122,6 +122,16 @@ export class StoredQueue {
     this.#oldest ??= row;
   }
 
+  /** Returns the row that `row` replaces. */
+  replaceNewest(row: RequestRow): QueueEnd {
+    const replaced = this.#newest;
+    assert(replaced?.number === row.number, "only the newest row is replaced");
+    this.#added.set(row.number, row);
+    this.#newest = row;
+    if (this.#oldest?.number === row.number) this.#oldest = row;
+    return replaced;
+  }
+
   dropOldest(): void {
     const { number, key } = must(this.#oldest, "the queue has a row");
     this.#droppedKeys.add(key);
@@ -151,27 +161,31 @@ export class StoredQueue {
     const droppedCount = dropped.end - dropped.first;
     const from = this.#flushedCount;
     const to = Math.min(from + rowsMax, droppedCount + added.length);
-    if (from < droppedCount) {
-      const count = Math.min(to, droppedCount) - from;
-      const first = dropped.first + from;
-      // A hidden row would stay, and could be the oldest one after the next start.
-      if (this.#statements.drop.run(first, first + count).changes < count) {
-        throw new StateDamaged(this.#path, `a stored request after ${first - 1} is missing`);
-      }
-    }
+    if (from < droppedCount) this.#delete(dropped.first + from, Math.min(to, droppedCount) - from);
     for (let at = Math.max(from, droppedCount); at < to; at++) {
       const row = must(added[at - droppedCount], "a row is left");
       const { number, key, fingerprint, answer, timeMs, bytesEver, checksum } = row;
+      if (number === this.#stored.end - 1) this.#delete(number, 1);
       this.#statements.add.run(number, key, fingerprint, answer, timeMs, bytesEver, checksum);
     }
     this.#flushedCount = to;
     return to - from;
   }
 
+  #delete(first: number, count: number): void {
+    // A hidden row would stay, and could be the oldest one after the next start.
+    if (this.#statements.drop.run(first, first + count).changes < count) {
+      throw new StateDamaged(this.#path, `a stored request after ${first - 1} is missing`);
+    }
+  }
+
   /** The transaction of the flush is committed. */
   flushed(): void {
     const { added, stored } = must(this.#flush, "a flush is under way");
-    for (const { number } of added) this.#added.delete(number);
+    for (const row of added) {
+      // A row that was replaced during the flush waits for the next one.
+      if (this.#added.get(row.number) === row) this.#added.delete(row.number);
+    }
     this.#stored = stored;
     this.#flush = null;
     this.#addedKeys.flushed();

@@ -351,6 +351,7 @@ export class RowsClient implements DenoBase {
       entry,
       remembersCodes: true,
       keepsKeys: true,
+      joinsResults: true,
     });
     this.#history.recorder.applied(entry.index);
     this.#watches?.applied(entry.index);

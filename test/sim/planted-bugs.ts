@@ -183,9 +183,9 @@ const replicaBugs: readonly PlantedBug[] = [
   {
     name: "a repeated batch is applied again",
     file: "server/state/keys/once.ts",
-    find: "const known = requests.find(key);",
+    find: "const known = isNew ? null : findRequest(requests, key, timeMs);",
     replace:
-      'const isBatch = command.op === "transaction" && command.then.length > 1 && command.then.every(({ op }) => op === "put" || op === "delete");\n  const known = isBatch ? null : requests.find(key);',
+      'const isBatch = command.op === "transaction" && command.then.length > 1 && command.then.every(({ op }) => op === "put" || op === "delete");\n  const known = isBatch || isNew ? null : findRequest(requests, key, timeMs);',
   },
   {
     name: "a forwarded write that comes twice is written twice",

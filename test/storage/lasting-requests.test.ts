@@ -22,7 +22,7 @@ import {
   shortRequestKeptMs,
 } from "../../server/state/keys/stored-requests.ts";
 import { Random } from "../raft/random.ts";
-import { failing, members, none, roomy, withScene, type Scene } from "./store-scene.ts";
+import { copyState, failing, members, none, withScene, type Scene } from "./store-scene.ts";
 
 const fingerprint = new Uint8Array(fingerprintBytes);
 const increment = transactionOf([], { op: "incr", key: "n", by: 1n, min: null, max: null });
@@ -148,18 +148,6 @@ test("before the feature, requests are deleted exactly as in released versions",
   });
 });
 
-/** Installs a snapshot of `scene` in `other`. That verifies the rows of the table against their hash. */
-function copy(scene: Scene, other: Scene): void {
-  const view = roomy(scene.store.prepareSnapshot());
-  const recovery = other.store.beginRecovery(view.applied, view.digest);
-  for (let batch = view.read(4_000); batch; batch = view.read(4_000))
-    assert.is(recovery.add(batch), null);
-  view.close();
-  assert.is(recovery.finish(), null);
-  recovery.install();
-  other.goOnAt(view.applied.appliedIndex);
-}
-
 test("the table answers as the store in memory does, over partial and failed flushes, restarts and snapshots", () => {
   for (const seed of [1, 2, 3]) {
     withScene((first, second) => {
@@ -203,7 +191,7 @@ test("the table answers as the store in memory does, over partial and failed flu
         failing.sql = null;
         if (step % 200 === 99) scene.reopen();
         if (step % 200 !== 199) continue;
-        copy(scene, other);
+        copyState(scene, other);
         [scene, other] = [other, scene];
       }
     });

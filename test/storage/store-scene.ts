@@ -169,6 +169,18 @@ export class Scene {
   }
 }
 
+/** Installs a snapshot of `scene` in `other`. That verifies the rows of the table against their hash. */
+export function copyState(scene: Scene, other: Scene): void {
+  const view = roomy(scene.store.prepareSnapshot());
+  const recovery = other.store.beginRecovery(view.applied, view.digest);
+  for (let batch = view.read(4_000); batch; batch = view.read(4_000))
+    assert.is(recovery.add(batch), null);
+  view.close();
+  assert.is(recovery.finish(), null);
+  recovery.install();
+  other.goOnAt(view.applied.appliedIndex);
+}
+
 const full = ({ path }: SqliteDatabase): SqliteError =>
   new SqliteError(path, "SQLITE_FULL", "database or disk is full");
 

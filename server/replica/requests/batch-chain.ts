@@ -12,6 +12,7 @@ import {
 } from "../../state/commands/batch.ts";
 import { requestKeyBytesMax } from "../../state/commands/command.ts";
 import type { TransactionCommand } from "../../state/commands/transaction.ts";
+import { partKey } from "../../state/keys/joined-results.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import {
   hasShortLife,
@@ -90,8 +91,7 @@ export async function writeLinked<Part, R>(
   const { idempotencyKey: first = "" } = options;
   const isShortLived = hasShortLife(options);
   const stem = first.length <= stemLengthMax ? first : textOf(fingerprintOf(Buffer.from(first)));
-  // No header ends with a space, so no other request has such a key.
-  const keyOf = (at: number): string => (at === 0 ? first : `${stem} ${at} `);
+  const keyOf = (at: number): string => (at === 0 ? first : partKey(stem, at));
   const written = await Promise.all(
     parts.map((part, at) => {
       const link = { after: at === 0 ? null : keyOf(at - 1), hasNext: at + 1 < parts.length };

@@ -14,6 +14,7 @@ import type {
 import { writeDeno } from "./deno-execution.ts";
 import { expiredPerEntry } from "./deadlines.ts";
 import { leaseOfKey } from "./hidden-rows.ts";
+import { findRequest } from "./joined-results.ts";
 import { rejectionCode } from "../commands/rejection.ts";
 import { decodeResult } from "../commands/result-codec.ts";
 import { releasedSentence } from "./released-sentences.ts";
@@ -33,12 +34,21 @@ export interface Execution {
   readonly keepsKeys?: boolean;
   /** The feature `exact-lease-counts` is in force. Default: false. */
   readonly hasExactLeases?: boolean;
+  /** The feature `joined-results` is in force. Default: false. */
+  readonly joinsResults?: boolean;
 }
 
 export function execute(
   rows: Rows,
   requests: RequestStore,
-  { command, entry, remembersCodes, keepsKeys = false, hasExactLeases = false }: Execution,
+  {
+    command,
+    entry,
+    remembersCodes,
+    keepsKeys = false,
+    hasExactLeases = false,
+    joinsResults = false,
+  }: Execution,
 ): CommandResult {
   const { index: revision, timeMs } = entry;
   rows.timeMs = timeMs;
@@ -50,18 +60,29 @@ export function execute(
     return executePlain(rows, command, { revision, isOnce: false, hasExactLeases });
   const run = (plain: PlainCommand): CommandResult => {
     const result =
-      failedAfterLarge(requests, plain) ??
+      failedAfterLarge(requests, plain, timeMs) ??
       executePlain(rows, plain, { revision, isOnce: true, hasExactLeases });
     return remembersCodes ? result : withSentence(result);
   };
   const after = linkOf(command.command)?.after ?? null;
-  return executeOnce(requests, command, { index: revision, timeMs, keepsKeys, run, after });
+  return executeOnce(requests, command, {
+    index: revision,
+    timeMs,
+    keepsKeys,
+    joinsResults,
+    run,
+    after,
+  });
 }
 
 /** The result of a batch that fails because of the entry before it. It is stored, so a retry does not execute the batch either. */
-function failedAfterLarge(requests: RequestStore, command: PlainCommand): BatchResult | null {
+function failedAfterLarge(
+  requests: RequestStore,
+  command: PlainCommand,
+  timeMs: number,
+): BatchResult | null {
   if (command.op !== "batch" || command.failsAfterLarge !== true) return null;
-  const record = command.after === null ? null : requests.find(command.after);
+  const record = command.after === null ? null : findRequest(requests, command.after, timeMs);
   const before = record === null ? null : decodeResult(record.answer);
   const large = before?.op === "batch" ? before.results.find(isTooLarge) : undefined;
   if (large === undefined) return null;

@@ -32,6 +32,8 @@ export const knownFeatures = [
   "exact-lease-counts",
   /** The calls of a request can have an entry each. The log may have entries that fail after a result that was too large. */
   "ordered-calls",
+  /** Successive entries of a chain store their results in one record. */
+  "joined-results",
   /** The log may have commands of the catalog, the cluster more than 16 members, and the peer port frames of shards. */
   "keyspaces",
   /** A keyspace may have several shards. An earlier version would take the first one for the whole keyspace. */

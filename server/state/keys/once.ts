@@ -14,7 +14,7 @@
  * survive what the rows survive. Only time deletes a key. A small result is stored with its key. Large results are
  * stored apart, and the oldest are deleted early if they have too many bytes. The key then still tells the
  * revision at which the request was executed. The results of a batch are always stored with its key, because each of
- * them is small.
+ * them is small. The entries of a chain share records (`joined-results.ts`).
  *
  * Until the feature `lasting-requests` is in force, a node must do what older versions do: it stores each result
  * with its key, and deletes the oldest keys early if there are too many.
@@ -26,6 +26,7 @@ import type { CommandResult, LargeResult, OnceCommand } from "../commands/comman
 import { decodeResult, encodeResult } from "../commands/result-codec.ts";
 import { areEqualBytes } from "../commands/row.ts";
 import { isReadOperation, type TransactionCommandResult } from "../commands/transaction.ts";
+import { findRequest, joinResult, recordBefore } from "./joined-results.ts";
 import {
   dayLife,
   numberAtIndex,
@@ -35,6 +36,7 @@ import {
   requestKnownMs,
   requestQueues,
   shortLife,
+  type RequestLife,
   type RequestMark,
   type RequestQueue,
   type RequestRecord,
@@ -67,6 +69,8 @@ export interface OnceExecution<Inner> {
   readonly timeMs: number;
   /** The feature `lasting-requests` is in force. */
   readonly keepsKeys: boolean;
+  /** The feature `joined-results` is in force. Default: false. */
+  readonly joinsResults?: boolean;
   /** Executes the inner command. */
   readonly run: (command: Inner) => CommandResult;
   /** The key of an earlier part of this request. The command is executed only after that part. Default: none. */
@@ -78,9 +82,12 @@ type NewRecord = Pick<RequestRecord, "key" | "fingerprint" | "timeMs" | "answer"
 export function executeOnce<Inner>(
   requests: RequestStore,
   { requestKey: key, fingerprint, command, isShortLived }: OnceCommand<Inner>,
-  { index, timeMs, keepsKeys, run, after = null }: OnceExecution<Inner>,
+  { index, timeMs, keepsKeys, joinsResults = false, run, after = null }: OnceExecution<Inner>,
 ): CommandResult {
-  const known = requests.find(key);
+  const life = isShortLived ? shortLife : dayLife;
+  const before = after === null ? null : recordBefore(requests, life.keys, { key, after, timeMs });
+  const isNew = before !== null && requests.find(key) === null;
+  const known = isNew ? null : findRequest(requests, key, timeMs);
   const ageMs = timeMs - (known?.timeMs ?? -Infinity);
   if (known !== null && ageMs < requestKnownMs) {
     if (!areEqualBytes(known.fingerprint, fingerprint))
@@ -88,13 +95,17 @@ export function executeOnce<Inner>(
     if (ageMs >= requestKeptMs) return { op: "mismatch", why: "expired" };
     return storedResult(requests, known);
   }
-  if (after !== null && !isResultKept(requests.find(after), fingerprint, timeMs)) {
+  if (
+    after !== null &&
+    !isResultKept(before ?? findRequest(requests, after, timeMs), fingerprint, timeMs)
+  ) {
     // Nothing is stored, so that a repeated request executes this part.
     return { op: "mismatch", why: "out of order" };
   }
   const result = run(command);
   const request = { key, fingerprint, timeMs, answer: encodeResult(result) };
-  if (keepsKeys) remember(requests, request, { index, result, isShortLived });
+  if (keepsKeys)
+    remember(requests, request, { index, result, life, before: joinsResults ? before : null });
   else rememberAsBefore(requests, request);
   return result;
 }
@@ -142,16 +153,19 @@ function dropOutdated(
 interface Executed {
   readonly index: Index;
   readonly result: CommandResult;
-  readonly isShortLived: boolean | undefined;
+  readonly life: RequestLife;
+  /** The record that may take the result too. */
+  readonly before: RequestRecord | null;
 }
 
 function remember(requests: RequestStore, request: NewRecord, executed: Executed): void {
-  const { index, result, isShortLived } = executed;
-  const { keys, results } = isShortLived ? shortLife : dayLife;
+  const { index, result, life, before } = executed;
+  const { keys, results } = life;
   const append = (queue: RequestQueue, record: NewRecord): number =>
     // An entry adds at most one record to a queue. So this number is above all that an empty queue has had.
     addAfter(requests, requests.newest(queue) ?? emptyAt(numberAtIndex(queue, index)), record);
   dropOutdated(requests, keys, { timeMs: request.timeMs, countMax: outdatedPerRequest });
+  if (before !== null && joinResult(requests, before, request.answer)) return;
   if (
     request.answer.byteLength <= requests.limits.smallResultBytesMax ||
     result.op !== "transaction"

@@ -72,7 +72,7 @@ export interface RequestRecord extends RequestMark {
   readonly key: string;
   /** Hash of the request. It detects another request with an equal key. */
   readonly fingerprint: Uint8Array;
-  /** The result, as `encodeResult` writes it. */
+  /** The result, as `encodeResult` writes it, or the results of several entries (`joined-results.ts`). */
   readonly answer: Uint8Array;
 }
 
@@ -101,6 +101,8 @@ export interface RequestStore extends RequestReader {
   readonly limits: ResultLimits;
   /** `record` must have the next number of its queue or, if the queue is empty, any higher one. */
   add(record: RequestRecord): void;
+  /** Replaces the newest record of a queue. `record` must have its number, its key and its time. */
+  replaceNewest(record: RequestRecord): void;
   dropOldest(queue: RequestQueue): void;
 }
 

@@ -18,6 +18,7 @@ import {
   type TransactionOperation,
 } from "../commands/transaction.ts";
 import { executePlain } from "./execute.ts";
+import { findRequest } from "./joined-results.ts";
 import { isActive } from "./known-features.ts";
 import type { StateMachine } from "./port.ts";
 import {
@@ -141,10 +142,11 @@ class Trial {
   /** False for a repeated request, and for an entry of a chain that has lost the entry before it. */
   #isExecuted({ requestKey, command }: OnceCommand): boolean {
     const { requests, applied } = this.#state;
-    const known = requests.find(requestKey);
+    const find = (key: string) => findRequest(requests, key, applied.appliedTimeMs);
+    const known = find(requestKey);
     if (known !== null && applied.appliedTimeMs - known.timeMs < requestKnownMs) return false;
     const after = command.op === "batch" ? command.after : null;
-    return after === null || this.#requestKeys.includes(after) || requests.find(after) !== null;
+    return after === null || this.#requestKeys.includes(after) || find(after) !== null;
   }
 
   /** `result` is null if the command was not executed. */

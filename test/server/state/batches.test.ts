@@ -249,6 +249,29 @@ test("no call overtakes a read that is too large for a batch, also in a retry", 
   assert.is(found.ok && found.row?.value.length, 1);
 });
 
+test("if the leader changes in the middle of a chain, a retry executes each call once", async () => {
+  const { nodes, store } = cluster(knownFeatures, { appendBytesMax: 1 });
+  const leader = nodes.awaitLeader();
+  let forwards = 0;
+  nodes.onMessage = (_from, _to, { type }) => (type === "forward" && forwards++ >= 20 ? "lost" : 1);
+  const calls = Array.from({ length: 40 }, () => incr("a"));
+  const ask = () => untilSettled(nodes, store.transactEach(calls, own));
+  const count = async () => {
+    const found = await untilSettled(nodes, store.get("a"));
+    return found.ok && new TextDecoder().decode(found.row?.value);
+  };
+  const failed = await ask();
+  assert.equal([!failed.ok && failed.outcome, await count()], ["unknown", "20"]);
+  nodes.onMessage = (from, to) => (from === leader || to === leader ? "lost" : 1);
+  nodes.time.run(5_000);
+  const all = counted(await ask());
+  assert.equal(
+    all.map(({ value }) => Number(value)),
+    calls.map((_, at) => at + 1),
+  );
+  assert.equal([counted(await ask()), await count()], [all, "40"]);
+});
+
 test("a write of Deno KV in a chain is executed only after the write before it", () => {
   const { run } = machine();
   const linked = (requestKey: string, after: string | null): Command => {
