@@ -2,7 +2,7 @@
 
 import { placeOfIndexKey } from "../client/objects/call-rows.ts";
 import { nowMsOf } from "../node/service/runner/runner-shard.ts";
-import { jobStateIn } from "../server/features/jobs/job-state.ts";
+import { jobStateIn } from "../server/state/keys/job-state.ts";
 import { partsOfToken } from "../server/state/commands/job-rows.ts";
 import type { Row } from "../server/state/commands/row.ts";
 import { leaseOfKey } from "../server/state/keys/hidden-rows.ts";

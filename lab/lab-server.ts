@@ -220,7 +220,11 @@ export class LabServer {
       clusterId: () => clusterId,
       responses: store.responses,
       notReady: () => store.notReady,
-      jobs: { time: () => store.logTime, random: { bytes: this.#randomBytes } },
+      jobs: {
+        time: () => store.logTime,
+        hasSteps: () => store.hasJobSteps,
+        random: { bytes: this.#randomBytes },
+      },
     };
   }
 }

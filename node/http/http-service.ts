@@ -304,7 +304,7 @@ export class HttpService {
       version,
       usesHttps,
       wallMs: () => this.#options.clock.wallMs(),
-      jobs: { time: () => store.logTime, random: systemRandom },
+      jobs: { time: () => store.logTime, hasSteps: () => store.hasJobSteps, random: systemRandom },
       responses: store.responses,
       page: loadConsole,
       leaderId: () => (store.isStandby ? null : (keeper.replica?.leadership.leaderId ?? null)),

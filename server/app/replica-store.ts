@@ -436,6 +436,10 @@ export class ReplicaStore implements Store, DenoBase {
     return this.#formed?.replica.logTime ?? { ms: 0, isRecent: false };
   }
 
+  get hasJobSteps(): boolean {
+    return this.#isActive("job-steps");
+  }
+
   // ------------------------------------------------------------------ databases of Deno KV: `DenoBase`
 
   denoObstacle(): Failure | null {

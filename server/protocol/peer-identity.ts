@@ -10,7 +10,8 @@ import * as v from "valibot";
 import { isAddressText } from "../socket/address.ts";
 import { membersMax } from "../raft/configuration.ts";
 import type { NodeId } from "../raft/entry.ts";
-import { nodeIdShape, shaped, isCount } from "./peer-json.ts";
+import { isCount } from "../base/json.ts";
+import { nodeIdShape, shaped } from "./peer-json.ts";
 
 export interface PeerMember {
   readonly id: NodeId;

@@ -6,15 +6,6 @@ import { isNodeId, type NodeId } from "../raft/entry.ts";
 export const encodeJson = (value: unknown): Uint8Array =>
   new TextEncoder().encode(JSON.stringify(value));
 
-/** Undefined if the bytes are not JSON in UTF-8. */
-export function decodeJson(bytes: Uint8Array): unknown {
-  try {
-    return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
-  } catch {
-    return undefined;
-  }
-}
-
 /** The value as `shape` describes it. Null if it has another shape. */
 export function shaped<T>(shape: v.GenericSchema<unknown, T>, value: unknown): T | null {
   const { success, output } = v.safeParse(shape, value, { abortEarly: true });
@@ -27,6 +18,3 @@ export function objectOf(value: unknown): Record<string, unknown> | null {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return null;
   return value as Record<string, unknown>;
 }
-
-export const isCount = (value: unknown): value is number =>
-  typeof value === "number" && Number.isSafeInteger(value) && value >= 0;

@@ -1,5 +1,6 @@
 /** The keys, ranges and leases that a transaction names, on both of its sides. A lock or an election counts as the key of its name. */
 
+import { duePrefix } from "../state/commands/job-rows.ts";
 import type { KeyRange } from "../state/commands/key-range.ts";
 import type { TransactionCommand } from "../state/commands/transaction.ts";
 
@@ -24,6 +25,7 @@ export function namedIn({ conditions, then, otherwise }: TransactionCommand): Na
   for (const { kind, key } of conditions) add(key, kind === "holder");
   for (const each of [...then, ...otherwise]) {
     if ("key" in each) add(each.key, each.op === "join" || "token" in each);
+    if (each.op === "nextJobs") keys.push(duePrefix(each.queue));
     if ("range" in each) ranges.push(each.range);
     if ("lease" in each && typeof each.lease === "number") leases.push(each.lease);
   }

@@ -29,6 +29,7 @@ export async function checkJobBatches(tape: Tape): Promise<void> {
   };
   for (let step = 0; step < 8; step++) {
     const path = tape.pick(["add", "next", "back", "txn"] as const);
+    scene.store.hasJobSteps = !tape.once(3);
     const { writes } = scene.store;
     const { status, json } = await scene.ask(
       "POST",

@@ -30,7 +30,8 @@ function operationsOf({ command, machineNumber }: OfferedWrite): readonly Transa
 /** Tells by the form of a write, not by its size, whether it is work that must go on. */
 function mustGoOn(operations: readonly TransactionOperation[]): boolean {
   const isOnLease = ({ op }: TransactionOperation) => /^(lease|join|leave|setValue)/.test(op);
-  const movesJob = (each: TransactionOperation) => each.op === "delete" && /\/due\//.test(each.key);
+  const movesJob = (each: TransactionOperation) =>
+    each.op === "nextJobs" || (each.op === "delete" && /\/due\//.test(each.key));
   const deletesObject = (each: TransactionOperation) =>
     each.op === "put" && new TextDecoder().decode(each.value) === tombstone;
   const onlyDeletes = operations.length > 0 && operations.every(({ op }) => op.includes("del"));

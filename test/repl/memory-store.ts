@@ -79,7 +79,13 @@ const zeros = { bytes: (length: number) => new Uint8Array(length) };
 export class MemoryStore extends RowsClient implements CommandStore {
   readonly #reach = {
     port: { store: this },
-    node: { jobs: { time: () => ({ ms: this.timeMs, isRecent: true }), random: zeros } },
+    node: {
+      jobs: {
+        time: () => ({ ms: this.timeMs, isRecent: true }),
+        hasSteps: () => true,
+        random: zeros,
+      },
+    },
   } as unknown as Reach;
   readonly #options = {
     ...this.#reach.node,

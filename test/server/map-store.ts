@@ -10,6 +10,8 @@ import { RowsClient } from "./rows-client.ts";
 
 export class MapStore extends RowsClient implements Store {
   readonly changes: { change: MemberChange; revision: number | undefined }[] = [];
+  /** Whether the feature `job-steps` is in force. */
+  hasJobSteps = true;
 
   async status(): Promise<Result<{ readonly status: Status }>> {
     if (this.failure !== null) return this.failure;

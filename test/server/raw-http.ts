@@ -99,7 +99,11 @@ export function optionsOf(store: MapStore, options: Partial<HttpOptions> = {}): 
     notReady: () => null,
     version: "1.2.3",
     wallMs: () => store.timeMs,
-    jobs: { time: () => ({ ms: store.timeMs, isRecent: true }), random: systemRandom },
+    jobs: {
+      time: () => ({ ms: store.timeMs, isRecent: true }),
+      hasSteps: () => store.hasJobSteps,
+      random: systemRandom,
+    },
     responses: new ResponseBudget(defaultLimits, systemClock),
     page: async () => testPage,
     hosts: new Set(["localhost", "127.0.0.1"]),

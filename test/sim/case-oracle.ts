@@ -235,6 +235,8 @@ class Trial {
         this.#write({ key, value, contentType: null }, row);
         return { op, revision };
       }
+      case "nextJobs":
+        throw new Error("no case has jobs");
       default:
         return unreachable(op);
     }

@@ -10,7 +10,7 @@ import type { TransactionCommand } from "../../state/commands/transaction.ts";
 import type { Clock } from "../../ports.ts";
 import { withoutTokens, type Failure } from "../../store/failure.ts";
 import type { GuardedCall } from "./guard.ts";
-import { needOfOperation } from "./needs.ts";
+import { needsOfOperation } from "./needs.ts";
 import type { Need } from "./rights.ts";
 import type { KnownToken } from "./token-table.ts";
 
@@ -131,7 +131,7 @@ function changesOf(
 const needsOfSide = (
   { then, otherwise }: TransactionCommand,
   { succeeded }: { readonly succeeded?: boolean },
-): readonly Need[] => (succeeded === true ? then : otherwise).map(needOfOperation);
+): readonly Need[] => (succeeded === true ? then : otherwise).flatMap(needsOfOperation);
 
 function keysOf(need: Need): AuditEvent["fields"] {
   if (need.kind === "key") return { key: need.key };

@@ -3,6 +3,7 @@
  * operation or a condition that is missing here does not compile.
  */
 
+import { duePrefix, jobValueKey } from "../../state/commands/job-rows.ts";
 import type {
   TransactionCondition,
   TransactionOperation,
@@ -206,7 +207,10 @@ function needsOfTransaction({
   then,
   otherwise,
 }: TransactionCommand): Need | readonly Need[] {
-  const all = [...conditions.map(needOfCondition), ...[...then, ...otherwise].map(needOfOperation)];
+  const all = [
+    ...conditions.map(needOfCondition),
+    ...[...then, ...otherwise].flatMap(needsOfOperation),
+  ];
   // Also without keys, a transaction is an entry in the log.
   return all.length === 0 ? { kind: "anyWrite" } : all;
 }
@@ -219,7 +223,7 @@ function needOfCondition({ kind, key }: TransactionCondition): Need {
 const operationNeeds: {
   readonly [Name in TransactionOperation["op"]]: (
     operation: Extract<TransactionOperation, { readonly op: Name }>,
-  ) => Need;
+  ) => Need | readonly Need[];
 } = {
   put: ({ key }) => onKey("write")(key),
   touch: ({ key }) => onKey("write")(key),
@@ -233,6 +237,10 @@ const operationNeeds: {
   revision: ({ key }) => onKey("read")(key),
   range: ({ range }) => ({ kind: "range", action: "read", range }),
   deleteRange: ({ range }) => ({ kind: "range", action: "write", range }),
+  nextJobs: ({ queue, finish }) => [
+    onRange("write")({ prefix: duePrefix(queue) }),
+    onRange(finish.length === 0 ? "read" : "write")({ prefix: jobValueKey(queue, "") }),
+  ],
   // Requests cannot contain these. `SessionPort` makes them, and has needs of its own.
   leaseGrant: one("admin"),
   leaseRenew: one("admin"),
@@ -242,5 +250,7 @@ const operationNeeds: {
   setValue: one("admin"),
 };
 
-export const needOfOperation = (operation: TransactionOperation): Need =>
-  (operationNeeds[operation.op] as (given: TransactionOperation) => Need)(operation);
+export const needsOfOperation = (operation: TransactionOperation): Need | readonly Need[] =>
+  (operationNeeds[operation.op] as (given: TransactionOperation) => Need | readonly Need[])(
+    operation,
+  );

@@ -29,6 +29,8 @@ export interface NodeFacts extends ClusterGuardOptions {
 export interface JobSurroundings {
   /** The time of the log. If it is not `isRecent`, this node may be behind. */
   readonly time: () => { readonly ms: number; readonly isRecent: boolean };
+  /** Whether the feature `job-steps` is in force. */
+  readonly hasSteps: () => boolean;
   readonly random: Pick<Random, "bytes">;
 }
 

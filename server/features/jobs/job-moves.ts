@@ -12,6 +12,7 @@ import {
   jobValueKey,
   partsOfToken,
   tokenOfDueKey,
+  valueKeyOfJob,
   type JobState,
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
@@ -39,10 +40,6 @@ const hasToken = (queue: string, token: string): TransactionCondition => ({
   not: false,
 });
 
-/** The key of the value of the job with this token. */
-export const valueKeyOfJob = (queue: string, token: string): string =>
-  jobValueKey(queue, partsOfToken(token)?.id ?? "");
-
 const asHolder = (
   queue: string,
   token: string,
@@ -63,13 +60,6 @@ export interface JobMove {
 /** The result ends with the row of the new token. If the request is repeated, its answer has the first token again. */
 export const moveOf = (queue: string, { from, to, state }: JobMove): TransactionCommand =>
   asHolder(queue, from, [stateRow(queue, to, state), { op: "get", key: dueKey(queue, to) }]);
-
-/** The result ends with the value. */
-export const claimOf = (queue: string, { from, to, state }: JobMove): TransactionCommand =>
-  asHolder(queue, from, [
-    stateRow(queue, to, state),
-    { op: "get", key: valueKeyOfJob(queue, from) },
-  ]);
 
 export const finishOf = (queue: string, token: string): TransactionCommand =>
   asHolder(queue, token, [remove(valueKeyOfJob(queue, token))]);
@@ -97,7 +87,7 @@ export function additionOf(
 }
 
 /**
- * Finishes some jobs and takes others. If it takes any, the result ends with the row of the first new token. If a
+ * Finishes some jobs and takes others, without the feature `job-steps`. If it takes any, the result ends with the row of the first new token. If a
  * condition fails, the result has the revision of each token in `finished`, and so tells which of these jobs are lost.
  */
 export function exchangeOf(

@@ -8,8 +8,8 @@
  *              └── given back, or the lease has ended ──► failed, if no try is left
  *
  * A job is two ordinary rows (`commands/job-rows.ts`), and each arrow is one transaction on them (`job-moves.ts`). So
- * jobs need nothing new in the log, and the rights on keys are those on jobs. Many jobs can share a transaction:
- * `addAll` adds them, and `job-exchange.ts` finishes and takes them.
+ * the rights on keys are those on jobs. Many jobs can share a transaction: `addAll` adds them, and `job-exchange.ts`
+ * finishes and takes them. A taker of a single job first looks whether one is due, so that it writes nothing while it waits.
  *
  * A job is due by the time of the log, not by a wall clock. Each node knows that time to some milliseconds.
  */
@@ -24,6 +24,7 @@ import {
   partsOfToken,
   tokenAt,
   tokenOfDueKey,
+  valueKeyOfJob,
   type JobState,
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
@@ -41,24 +42,15 @@ import type {
 import { jobIdsOf, recentLogTime, type JobIds } from "../../store/new-jobs.ts";
 import type { ListAnswer, Store } from "../../store/store.ts";
 import { JobExchange } from "./job-exchange.ts";
-import {
-  additionOf,
-  claimOf,
-  finishOf,
-  lastMoveOf,
-  moveOf,
-  tokenInResults,
-  valueKeyOfJob,
-} from "./job-moves.ts";
+import { additionOf, finishOf, lastMoveOf, moveOf, tokenInResults } from "./job-moves.ts";
 import {
   dueMsOf,
   freeJobs,
   isUsedUp,
   jobStateIn,
-  takenState,
   triedState,
   untriedState,
-} from "./job-state.ts";
+} from "../../state/keys/job-state.ts";
 import type { WatchBatches } from "../../store/watching.ts";
 
 type Waiting = Pick<Taking, "waitMs" | "gone">;
@@ -117,6 +109,7 @@ export class JobQueues {
       store,
       claiming: this.#claiming,
       now: () => this.#now(),
+      hasSteps: options.hasSteps,
       fail: (queue, token, state) => this.#failOrPostpone(queue, token, state),
       below: (count) => this.#below(count),
       seenMax,
@@ -164,6 +157,8 @@ export class JobQueues {
   ): Promise<Result<T> | null> {
     let endMs: number | null = null;
     let wasSlower = false;
+    /** The first job of the listing before the last call of `use`. */
+    let firstKey: string | undefined;
     for (;;) {
       const listed = await this.#look(queue);
       if (!listed.ok) return notApplied(listed);
@@ -174,7 +169,11 @@ export class JobQueues {
       const free = freeJobs(queue, listed.rows, { nowMs, claiming: this.#claiming });
       // Takers on other nodes begin with the oldest job too.
       const due = free[wasSlower ? this.#below(free.length) : 0];
-      if (due !== undefined) {
+      const first = listed.rows.find(({ key }) => dueMsOf(queue, key) <= nowMs)?.key;
+      // A step moves the first job if it is due. If it has not, the time of this node is ahead of the log.
+      const isEarly = first !== undefined && first === firstKey && this.#options.hasSteps();
+      firstKey = due === undefined || isEarly ? undefined : first;
+      if (due !== undefined && !isEarly) {
         const answer = await use(due);
         if (answer !== null) return answer;
         wasSlower = true;
@@ -183,7 +182,7 @@ export class JobQueues {
       const times = listed.rows.map(({ key }) => dueMsOf(queue, key));
       const areAllDue = times.every((dueMs) => dueMs <= nowMs);
       // Other takers of this node are claiming all listed jobs. The next listing is longer.
-      if (areAllDue && listed.more) continue;
+      if (areAllDue && listed.more && !isEarly) continue;
       if (nowMs >= endMs) return null;
       const next = times.map((dueMs) => (dueMs <= nowMs ? nowMs + againMs : dueMs));
       const failure = await untilDue(this.#store, () => this.#options.time().ms, {
@@ -215,7 +214,7 @@ export class JobQueues {
     return this.#store.list({ prefix: duePrefix(queue), limit: seenMax + this.#claiming.size });
   }
 
-  /** Returns null if there is nothing to take after all. */
+  /** Takes a job, because `due` is due. Returns null if there is nothing to take after all. */
   async #claim(
     queue: string,
     due: Row,
@@ -229,22 +228,14 @@ export class JobQueues {
         const failed = await this.#failOrPostpone(queue, from, before);
         return failed.ok || failed.code === "conflict" ? null : failed;
       }
-      const to = this.#tokenAfter(from, leaseMs);
-      const state = takenState(before);
-      const answer = await this.#store.transact(claimOf(queue, { from, to, state }));
-      if (!answer.ok) return answer;
-      if (!answer.succeeded) return null;
-      const last = answer.results.at(-1);
-      const row = last?.op === "get" ? last.row : null;
-      if (row === null) {
-        // A program has deleted the value.
-        await this.#store.transact(finishOf(queue, to));
-        return null;
-      }
-      if (!gone.aborted)
-        return { ok: true, job: { token: to, attempt: state.attempt, value: row } };
-      // The client does not learn that it has the job, so the job gets its place again.
-      await this.#store.transact(moveOf(queue, { from: to, to: from, state: before }));
+      const nowMs = this.#options.time().ms;
+      const taken = await this.exchange.takeOne({ queue, leaseMs, gone }, { row: due, nowMs });
+      if (!taken.ok) return taken;
+      const [job] = taken.jobs;
+      if (job === undefined) return null;
+      if (!gone.aborted) return { ok: true, job };
+      // The client does not learn that it has the job, so the job is the first again.
+      await this.giveBack(queue, job.token, { delayMs: undefined, wasTried: false, once: {} });
       return { ok: true, job: null };
     } finally {
       this.#claiming.delete(due.key);

@@ -31,7 +31,7 @@ import type {
 import { Fields, isShortKey, parseJson, reading } from "../../store/format/json-fields.ts";
 import { defaultLimits } from "../../limits.ts";
 import { badRequest, invalidValue, type Failure, type Result } from "../../store/failure.ts";
-import { isCount } from "../../protocol/peer-json.ts";
+import { isCount } from "../../base/json.ts";
 
 const lineFeed = "\n".charCodeAt(0);
 const { batchOperationsMax } = defaultLimits;

@@ -37,7 +37,7 @@ import {
 import type { Match } from "../../store/options.ts";
 import { keyOfItem, batchItemsIn } from "./batch-body.ts";
 import { pathIn } from "./transaction.ts";
-import { isCount } from "../../protocol/peer-json.ts";
+import { isCount } from "../../base/json.ts";
 
 export interface BatchCall {
   readonly op: "put" | "delete" | "incr" | "txn";

@@ -28,7 +28,7 @@ import { changeOperation } from "./atomic.ts";
 import { batchItemsIn } from "./batch-body.ts";
 import { deleteOperation, putOperation } from "./key.ts";
 import { transactionIn, transactOperation } from "./transaction.ts";
-import { isCount } from "../../protocol/peer-json.ts";
+import { isCount } from "../../base/json.ts";
 
 export interface BatchedRequest {
   readonly operation: HttpOperation;

@@ -5,7 +5,8 @@ import type { PeerMessage } from "../../protocol/peer-message.ts";
 import { index, type Index } from "../../raft/entry.ts";
 import type { Marks } from "../../replica/loop/replica-comparison.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
-import { decodeJson, encodeJson, isCount, shaped } from "../../protocol/peer-json.ts";
+import { decodeJson, isCount } from "../../base/json.ts";
+import { encodeJson, shaped } from "../../protocol/peer-json.ts";
 
 /** Checksums of a state machine after the entry `index`. */
 export interface StateMarks extends Marks {

@@ -6,7 +6,8 @@
 import { Buffer } from "node:buffer";
 import * as v from "valibot";
 import type { Network } from "../../ports.ts";
-import { decodeJson, nodeIdShape, shaped } from "../../protocol/peer-json.ts";
+import { decodeJson } from "../../base/json.ts";
+import { nodeIdShape, shaped } from "../../protocol/peer-json.ts";
 import { index, type NodeId } from "../../raft/entry.ts";
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));

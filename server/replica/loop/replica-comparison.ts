@@ -31,7 +31,8 @@ import type { Clock } from "../../ports.ts";
 import { must } from "../../base/assert.ts";
 import { voters } from "../../raft/configuration.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
-import { decodeJson, encodeJson, isCount, objectOf } from "../../protocol/peer-json.ts";
+import { decodeJson, isCount } from "../../base/json.ts";
+import { encodeJson, objectOf } from "../../protocol/peer-json.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 
 /** Two checksums of 32 bits as of one index. Equal replicas have equal marks at equal indexes. */

@@ -14,7 +14,8 @@ import * as v from "valibot";
 import type { Ask, Answer } from "../../protocol/peer-message.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
-import { shaped, decodeJson, encodeJson } from "../../protocol/peer-json.ts";
+import { decodeJson } from "../../base/json.ts";
+import { shaped, encodeJson } from "../../protocol/peer-json.ts";
 import type { ReplicaPorts } from "../../ports.ts";
 
 export interface BarriersOptions extends Pick<

@@ -14,7 +14,8 @@ import type { ClusterAnswer, ClusterRequest, Membership, Verdict } from "./membe
 import type { Answer, Ask } from "../../protocol/peer-message.ts";
 import { memberOf, decodeConfiguration, type Configuration } from "../../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../raft/entry.ts";
-import { encodeJson, nodeIdShape, shaped, decodeJson } from "../../protocol/peer-json.ts";
+import { decodeJson } from "../../base/json.ts";
+import { encodeJson, nodeIdShape, shaped } from "../../protocol/peer-json.ts";
 import { knownFeatures } from "../../state/keys/known-features.ts";
 import type { ReplicaPorts } from "../../ports.ts";
 import type { Raft } from "../../raft/raft.ts";

@@ -5,7 +5,8 @@ import type { DataRequests } from "../../base/histogram.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { MemberStatus, Status } from "../../store/store.ts";
 import type { ReceivedReport } from "./node-reports.ts";
-import { shaped, decodeJson, encodeJson } from "../../protocol/peer-json.ts";
+import { decodeJson } from "../../base/json.ts";
+import { shaped, encodeJson } from "../../protocol/peer-json.ts";
 
 const count = v.pipe(v.number(), v.finite(), v.minValue(0));
 const counts = v.pipe(v.array(count), v.maxLength(64), v.readonly());

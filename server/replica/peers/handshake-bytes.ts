@@ -3,7 +3,8 @@
 import { Buffer } from "node:buffer";
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { assert, must } from "../../base/assert.ts";
-import { encodeJson, decodeJson } from "../../protocol/peer-json.ts";
+import { decodeJson } from "../../base/json.ts";
+import { encodeJson } from "../../protocol/peer-json.ts";
 
 export const nonceBytes = 16;
 export const macBytes = 32;

@@ -3,7 +3,7 @@
 import { keptBytes } from "../../state/commands/msgpack.ts";
 import { index, term, type Index, type Term } from "../../raft/entry.ts";
 import { payloadBytesMax } from "./frame.ts";
-import { isCount } from "../../protocol/peer-json.ts";
+import { isCount } from "../../base/json.ts";
 
 /** Largest entry or command. It fits into a frame together with the other fields of the message. */
 export const entryDataBytesMax = payloadBytesMax - 256;

@@ -1,7 +1,8 @@
 /** What a node tells the others about its replicas. It is a part of the node's report (`members/node-report.ts`). */
 
 import * as v from "valibot";
-import { decodeJson, shaped } from "../../protocol/peer-json.ts";
+import { decodeJson } from "../../base/json.ts";
+import { shaped } from "../../protocol/peer-json.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { LastEntry } from "../../state/catalog/last-entry.ts";
 import { requestUse } from "../../state/keys/stored-requests.ts";

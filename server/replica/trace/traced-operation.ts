@@ -6,8 +6,10 @@ import {
   machineNumbers,
 } from "../../state/commands/command-header.ts";
 import type { Command } from "../../state/commands/command.ts";
+import { duePrefix } from "../../state/commands/job-rows.ts";
 import { decodeSeriesCommand } from "../../state/commands/series-codec.ts";
 import type { SeriesCommand } from "../../state/commands/series.ts";
+import type { TransactionOperation } from "../../state/commands/transaction.ts";
 import type { LogEntry } from "../../raft/entry.ts";
 import { commandOf } from "../../state/keys/newer-entry.ts";
 import { tracedKeysMax, type WriteTrace } from "../../store/trace.ts";
@@ -38,6 +40,11 @@ function seriesIn(command: SeriesCommand): string[] {
   return [...new Set(command.values.map(({ name }) => name))];
 }
 
+function keysOf(operation: TransactionOperation): string[] {
+  if (operation.op === "nextJobs") return [duePrefix(operation.queue)];
+  return "key" in operation ? [operation.key] : [];
+}
+
 function nameOf(command: Command): TracedOperation {
   switch (command.op) {
     case "put":
@@ -55,7 +62,7 @@ function nameOf(command: Command): TracedOperation {
     case "transaction": {
       const { then, otherwise } = command;
       const operations = [...then, ...otherwise];
-      const keys = new Set(operations.flatMap((each) => ("key" in each ? [each.key] : [])));
+      const keys = new Set(operations.flatMap(keysOf));
       const [only, second] = operations;
       const operation = only !== undefined && second === undefined ? only.op : command.op;
       return { operation, keys: [...keys].slice(0, tracedKeysMax) };

@@ -37,7 +37,8 @@ import { EntryTimes, ownSteps, type EntryRecord, type OwnStep } from "./entry-ti
 import type { Hooks } from "./hooks.ts";
 import { mergedTrace, type NodeRecord } from "./merged-trace.ts";
 import { operationOf } from "./traced-operation.ts";
-import { shaped, decodeJson, encodeJson, isCount, objectOf } from "../../protocol/peer-json.ts";
+import { decodeJson, isCount } from "../../base/json.ts";
+import { shaped, encodeJson, objectOf } from "../../protocol/peer-json.ts";
 
 export interface TracerOptions extends Pick<
   ReplicaPorts,

@@ -4,7 +4,7 @@ import { index, type Index } from "../../raft/entry.ts";
 import type { Row, RowRevisions } from "../../state/commands/row.ts";
 import type { HistoryRow, SavedHistory, SnapshotValue } from "../../state/keys/port.ts";
 import { ChangeHistory, type RetainedChange, type HistoryBounds } from "./change-history.ts";
-import { isCount } from "../../protocol/peer-json.ts";
+import { isCount } from "../../base/json.ts";
 
 const rowColumns = 7;
 const columns = 5 + 2 * rowColumns;

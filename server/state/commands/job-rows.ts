@@ -69,6 +69,10 @@ export const tokenOfDueKey = (queue: string, key: string): string =>
 
 export const jobValueKey = (queue: string, id: string): string => `${queue}/job/${id}`;
 
+/** The key of the value of the job with this token. */
+export const valueKeyOfJob = (queue: string, token: string): string =>
+  jobValueKey(queue, partsOfToken(token)?.id ?? "");
+
 /** The queue that gets the failed jobs of `queue`. */
 export const failedQueue = (queue: string): string => `${queue}/failed`;
 
@@ -82,6 +86,6 @@ export const rowsOfJob = (
   token: string,
   { state, value, contentType }: { readonly state: JobState } & Pick<Row, "value" | "contentType">,
 ): readonly Pick<Row, "key" | "value" | "contentType">[] => [
-  { key: jobValueKey(queue, partsOfToken(token)?.id ?? ""), value, contentType },
+  { key: valueKeyOfJob(queue, token), value, contentType },
   { key: dueKey(queue, token), value: jobStateBytes(state), contentType: "application/json" },
 ];

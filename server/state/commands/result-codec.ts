@@ -23,7 +23,9 @@ import {
   type FailedResult,
   type TransactionOperationResult,
   leaseKeysMax,
+  stepJobsMax,
 } from "./transaction.ts";
+import { jobTokensBytes, readJobTokens, writeJobTokens } from "./transaction-codec.ts";
 
 /** The position of a name is its code. Position 0 is not used. */
 const resultCodes = [
@@ -59,6 +61,7 @@ const operationCodes = [
   "join",
   "leave",
   "setValue",
+  "nextJobs",
 ] as const;
 const failureCodes = ["conflict", "too_large", "not_found"] as const;
 
@@ -162,6 +165,8 @@ function resultBytes(result: CommandResult): number {
   for (const one of result.results) {
     bytes += overheadBytes;
     if (one.op === "append") bytes += one.value.byteLength;
+    if (one.op === "nextJobs")
+      bytes += one.finished.length + jobTokensBytes(one.taken) + jobTokensBytes(one.usedUp);
     if (one.op === "range") for (const row of one.rows) bytes += rowBytes(row);
     if (one.op === "get" || one.op === "getdel" || one.op === "touch")
       bytes += one.row === null ? 0 : rowBytes(one.row);
@@ -221,6 +226,12 @@ function writeResult(writer: Writer, result: TransactionOperationResult): void {
       return;
     case "setValue":
       writer.count(result.revision);
+      return;
+    case "nextJobs":
+      writer.array(result.finished.length);
+      for (const isFinished of result.finished) writer.boolean(isFinished);
+      writeJobTokens(writer, result.taken);
+      writeJobTokens(writer, result.usedUp);
       return;
     default:
       unreachable(op);
@@ -358,6 +369,10 @@ function readResult(reader: Reader): TransactionOperationResult | null {
       return { op, left: reader.boolean() };
     case "setValue":
       return { op, revision: readIndex(reader) };
+    case "nextJobs": {
+      const finished = reader.list(stepJobsMax, () => reader.boolean());
+      return { op, finished, taken: readJobTokens(reader), usedUp: readJobTokens(reader) };
+    }
     default:
       return unreachable(op);
   }

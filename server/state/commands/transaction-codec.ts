@@ -9,12 +9,14 @@
 import { unreachable } from "../../base/assert.ts";
 import { ttlMsMax } from "./command.ts";
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "./row.ts";
-import { bytesPerUnit, isKey, Writer, type Reader } from "./msgpack.ts";
+import { partsOfToken } from "./job-rows.ts";
+import { bytesPerUnit, fieldBytes, isKey, Writer, type Reader } from "./msgpack.ts";
 import type { KeyRange } from "./key-range.ts";
 import {
   conditionsMax,
   operationsMax,
   rangeRowsMax,
+  stepJobsMax,
   type TransactionCondition,
   type TransactionOperation,
   type TransactionCommand,
@@ -55,6 +57,7 @@ const operationCodes = [
   "join",
   "leave",
   "setValue",
+  "nextJobs",
 ] as const;
 
 // ------------------------------------------------------------------ writing
@@ -95,11 +98,23 @@ function operationBytes(operation: TransactionOperation): number {
   if ("range" in operation) {
     bytes += (operation.range.start.length + operation.range.end.length) * bytesPerUnit;
   }
+  if (operation.op === "nextJobs") {
+    bytes += operation.queue.length * bytesPerUnit + jobTokensBytes(operation.finish);
+  }
   if (operation.op === "put") bytes += (operation.contentType?.length ?? 0) * bytesPerUnit;
   if ("value" in operation && operation.value instanceof Uint8Array) {
     bytes += operation.value.byteLength;
   }
   return bytes;
+}
+
+/** Maximum bytes of the encoded tokens. */
+export const jobTokensBytes = (tokens: readonly string[]): number =>
+  tokens.reduce((bytes, token) => bytes + fieldBytes(token.length * bytesPerUnit), 0);
+
+export function writeJobTokens(writer: Writer, tokens: readonly string[]): void {
+  writer.array(tokens.length);
+  for (const token of tokens) writer.text(token);
 }
 
 function writeCondition(writer: Writer, condition: TransactionCondition): void {
@@ -188,6 +203,10 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
       writer.text(key).count(token).bytes(value);
       return;
     }
+    case "nextJobs":
+      writeJobTokens(writer.text(operation.queue), operation.finish);
+      writer.count(operation.take).count(operation.leaseMs);
+      return;
     default:
       unreachable(op);
   }
@@ -245,6 +264,12 @@ function readRange(reader: Reader): KeyRange {
   const end = reader.text(boundBytesMax) ?? "";
   return { start, end };
 }
+
+export const readJobTokens = (reader: Reader): string[] =>
+  reader.list(stepJobsMax, () => {
+    const token = reader.text(keyBytesMax);
+    return token !== null && partsOfToken(token) !== null ? token : null;
+  });
 
 function readCondition(reader: Reader): TransactionCondition | null {
   const kind = reader.oneOf(conditionCodes);
@@ -323,6 +348,11 @@ function readOperation(reader: Reader): TransactionOperation | null {
       return { op, key: readKey(reader), token: reader.count() };
     case "setValue":
       return { op, key: readKey(reader), token: reader.count(), value: readValue(reader) };
+    case "nextJobs": {
+      const queue = readKey(reader);
+      const finish = readJobTokens(reader);
+      return { op, queue, finish, take: reader.count(stepJobsMax), leaseMs: readTtl(reader) };
+    }
     default:
       return unreachable(op);
   }

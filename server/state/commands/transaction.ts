@@ -34,6 +34,8 @@ export const leasedKeysMax = 500_000;
 export const leaseKeysMax = 4_000;
 /** Maximum length of the name of a lock or an election in UTF-8. */
 export const queueNameBytesMax = 1_024;
+/** Maximum number of jobs that `nextJobs` finishes, and maximum number that it takes. */
+export const stepJobsMax = 128;
 
 interface ConditionBase {
   /** The key of the row, or the name of the queue for `holder`. */
@@ -52,6 +54,28 @@ export type TransactionCondition = ConditionBase &
     /** The first place of the queue has this token. An empty queue has token 0. */
     | { readonly kind: "holder"; readonly token: number }
   );
+
+/** Finishes jobs of a queue of jobs, and takes those that are due first (`keys/next-jobs.ts`). It needs the feature `job-steps`. */
+export interface NextJobsOperation {
+  readonly op: "nextJobs";
+  readonly queue: string;
+  /** The tokens of the jobs to finish. */
+  readonly finish: readonly string[];
+  /** Maximum number of jobs to take. Their values have at most `valueBytesMax` together. */
+  readonly take: number;
+  /** The taken jobs are due again this long after the entry's log time. */
+  readonly leaseMs: number;
+}
+
+export interface NextJobsResult {
+  readonly op: "nextJobs";
+  /** For each token to finish: false if no job had it. */
+  readonly finished: readonly boolean[];
+  /** The new tokens of the taken jobs, in the order in which they were due. */
+  readonly taken: readonly string[];
+  /** The tokens of due jobs that cannot be tried again. Their rows are unchanged. */
+  readonly usedUp: readonly string[];
+}
 
 /** Numbers of type `bigint` are signed 64-bit integers. */
 export type TransactionOperation =
@@ -109,7 +133,8 @@ export type TransactionOperation =
       readonly key: string;
       readonly token: number;
       readonly value: Uint8Array;
-    };
+    }
+  | NextJobsOperation;
 
 export interface TransactionCommand {
   readonly op: "transaction";
@@ -168,7 +193,8 @@ export type TransactionOperationResult =
       readonly isFirst: boolean;
     }
   | { readonly op: "leave"; readonly left: boolean }
-  | { readonly op: "setValue"; readonly revision: Index };
+  | { readonly op: "setValue"; readonly revision: Index }
+  | NextJobsResult;
 
 export interface TransactionCommandResult {
   readonly op: "transaction";

@@ -34,6 +34,8 @@ export const knownFeatures = [
   "ordered-calls",
   /** Successive entries of a chain store their results in one record. */
   "joined-results",
+  /** A transaction may have the operation `nextJobs`, which finishes jobs and takes the next ones. */
+  "job-steps",
   /** The log may have commands of the catalog, the cluster more than 16 members, and the peer port frames of shards. */
   "keyspaces",
   /** A keyspace may have several shards. An earlier version would take the first one for the whole keyspace. */

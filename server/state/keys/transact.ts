@@ -23,6 +23,7 @@ import {
   tooManyDeadlines,
   type Failed,
 } from "./lease-operations.ts";
+import { nextJobs } from "./next-jobs.ts";
 import { Overlay, type RowReader, type Rows } from "./rows.ts";
 import {
   isReadOperation,
@@ -61,13 +62,13 @@ export function transact(
 
 /**
  * Whether the transaction may fail after a change. Reads change nothing, and a put or an increment fails before it changes
- * its row, so one of these may follow the reads.
+ * its row, and `nextJobs` never fails. So one of these may follow the reads.
  */
 function needsOverlay(operations: readonly TransactionOperation[], options: RunOptions): boolean {
   const first = operations.findIndex((operation) => !isReadOperation(operation));
   const op = operations[first]?.op;
   if (op === undefined) return false;
-  if (first === operations.length - 1) return op !== "put" && op !== "incr";
+  if (first === operations.length - 1) return op !== "put" && op !== "incr" && op !== "nextJobs";
   return !endsWithOwnRow(operations, options);
 }
 
@@ -209,6 +210,8 @@ class Run {
       case "leave":
       case "setValue":
         return runOnLeases(this.#rows, operation, this.#revision);
+      case "nextJobs":
+        return nextJobs(this.#rows, operation, this.#revision);
       default:
         return unreachable(op);
     }

@@ -191,10 +191,12 @@ class Trial {
     const changes = new SizeChanges(this.#rows, this.#overlay, this.#state.applied.appliedIndex);
     const keptBytes = this.#requestBytes + changes.resultBytes;
     const rowGrowth = changes.growthDownTo(-keptBytes - 1);
+    // `nextJobs` chooses its rows when it is applied, and writes a row only in place of another one.
+    const isJobStep = this.#done.length === 1 && this.#done[0]?.op === "nextJobs";
     return {
       purpose: this.#purpose(changes, rowGrowth, keptBytes),
       growthBytes: Math.max(0, rowGrowth + keptBytes),
-      writtenBytes: changes.writtenBytes + keptBytes,
+      writtenBytes: (isJobStep ? Math.max(0, rowGrowth) : changes.writtenBytes) + keptBytes,
       skippedBytes: this.#skippedBytes,
       changedKeys: [
         ...this.#overlay.changes.keys(),

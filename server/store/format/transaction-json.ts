@@ -246,6 +246,7 @@ export function resultJson(result: TransactionOperationResult): unknown {
     case "leaseRevoke":
     case "join":
     case "leave":
+    case "nextJobs":
       return { ...result, op: undefined };
     default:
       return unreachable(op);

@@ -1,5 +1,6 @@
 /** Commands in bytes: what goes in comes out, and bytes that are no command are refused and harm nothing. */
 
+import { Buffer } from "node:buffer";
 import { decode, encode } from "@msgpack/msgpack";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -289,6 +290,7 @@ const transaction: TransactionCommand = {
     { op: "join", key: "election/ä", value: utf8("me"), lease: 3, ttlMs: 1, waits: true },
     { op: "leave", key: "lock/a", token: 9 },
     { op: "setValue", key: "election/ä", token: 9, value: utf8("you") },
+    { op: "nextJobs", queue: "mail/ä", finish: ["00000000000001-a"], take: 128, leaseMs: 1 },
   ],
 };
 
@@ -302,6 +304,7 @@ test("the results of all operations on leases and queues come back as they were"
     { op: "leave", left: true },
     { op: "leave", left: false },
     { op: "setValue", revision: index(2 ** 40) },
+    { op: "nextJobs", finished: [false, true], taken: ["00000000000001-a"], usedUp: [] },
     { op: "get", row: rowOf(leased, { revision: index(9), createRevision: index(8) }) },
   ];
   const transacted = { op: "transaction", succeeded: true, results, revision: index(9) } as const;
@@ -323,6 +326,32 @@ test("a transaction comes back as it was, with every kind of condition and opera
   assert.equal(decodeCommand(encodeCommand(transaction)), transaction);
   const empty: Command = { op: "transaction", conditions: [], then: [], otherwise: [] };
   assert.equal(decodeCommand(encodeCommand(empty)), empty);
+});
+
+test("a step of jobs and its result keep their bytes, and invalid fields are refused", () => {
+  const token = "00000000000001-a";
+  const step = { op: "nextJobs", queue: "q", finish: [token], take: 2, leaseMs: 3 } as const;
+  const bytesOf = (fields: object): Uint8Array =>
+    encodeCommand({
+      ...transaction,
+      conditions: [],
+      then: [{ ...step, ...fields }],
+      otherwise: [],
+    });
+  const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
+  assert.is(
+    hexOf(bytesOf({})),
+    "9403dc0000dc000116d90171dc0001d91030303030303030303030303030312d61d30000000000000002d30000000000000003dc0000",
+  );
+  const results = [{ op: "nextJobs", finished: [true], taken: [token], usedUp: [] }] as const;
+  const result = encodeResult({ op: "transaction", succeeded: true, results, revision: index(9) });
+  assert.is(
+    hexOf(result),
+    "03c3d30000000000000009dc000113dc0001c3dc0001d91030303030303030303030303030312d61dc0000",
+  );
+  for (const wrong of [{ queue: "" }, { finish: ["../a"] }, { take: 129 }, { leaseMs: 0 }]) {
+    assert.is(decodeCommand(bytesOf(wrong)).op, "refused", JSON.stringify(wrong));
+  }
 });
 
 test("a transaction that is cut short, too long or too large is refused", () => {

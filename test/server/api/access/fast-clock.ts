@@ -16,5 +16,6 @@ export const fastClock: Clock = {
 
 export const fastJobs: JobSurroundings = {
   time: () => ({ ms: Math.floor(fastClock.monotonicMs()), isRecent: true }),
+  hasSteps: () => true,
   random: systemRandom,
 };

@@ -1,10 +1,11 @@
 /** Batches of jobs over HTTP. */
 
+import { Buffer } from "node:buffer";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { defaultLimits } from "../../../../server/limits.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
-import { JobScene, type JobJson } from "./job-scene.ts";
+import { JobScene, testBothWays, type JobJson } from "./job-scene.ts";
 
 const { jobBatchMax } = defaultLimits;
 const numbers = (length: number): string[] => Array.from({ length }, (_, at) => String(at));
@@ -23,31 +24,34 @@ async function next(scene: JobScene, body: object, headers: JobJson = {}) {
   return json as { finished: boolean[]; jobs: JobJson[] };
 }
 
-test("the largest batches are added, taken and finished with one write each", async () => {
-  const scene = new JobScene();
-  await addAll(scene, numbers(jobBatchMax));
-  const { jobs } = await next(scene, { take: jobBatchMax });
-  assert.equal(fieldOf(jobs, "value"), numbers(jobBatchMax));
-  const { finished } = await next(scene, { finish: fieldOf(jobs, "token") });
-  assert.equal([new Set(finished), scene.store.rows.size], [new Set([true]), 0]);
-  assert.is(scene.store.writes, 3);
-});
+testBothWays(
+  "the largest batches are added, taken and finished with one write each",
+  async (scene) => {
+    await addAll(scene, numbers(jobBatchMax));
+    const { jobs } = await next(scene, { take: jobBatchMax });
+    assert.equal(fieldOf(jobs, "value"), numbers(jobBatchMax));
+    const { finished } = await next(scene, { finish: fieldOf(jobs, "token") });
+    assert.equal([new Set(finished), scene.store.rows.size], [new Set([true]), 0]);
+    assert.is(scene.store.writes, 3);
+  },
+);
 
-test("each job of a batch has its own delay, and a repeated request gets the same tokens", async () => {
-  const scene = new JobScene();
-  const jobs = [{ value: "late", delay: "2s" }, { value: "now" }, { value: "soon", delay: "1s" }];
-  const once = { "idempotency-key": "a" };
-  const added = await scene.ask("POST", "mail/add", { jobs }, once);
-  for (const value of ["now", "soon", "late"]) {
-    assert.equal(fieldOf((await next(scene, { take: 3 })).jobs, "value"), [value]);
-    await scene.run(1_000);
-  }
-  assert.equal(await scene.ask("POST", "mail/add", { jobs }, once), added);
-  assert.equal(await scene.count("mail"), [0, 3]);
-});
+testBothWays(
+  "each job of a batch has its own delay, and a repeated request gets the same tokens",
+  async (scene) => {
+    const jobs = [{ value: "late", delay: "2s" }, { value: "now" }, { value: "soon", delay: "1s" }];
+    const once = { "idempotency-key": "a" };
+    const added = await scene.ask("POST", "mail/add", { jobs }, once);
+    for (const value of ["now", "soon", "late"]) {
+      assert.equal(fieldOf((await next(scene, { take: 3 })).jobs, "value"), [value]);
+      await scene.run(1_000);
+    }
+    assert.equal(await scene.ask("POST", "mail/add", { jobs }, once), added);
+    assert.equal(await scene.count("mail"), [0, 3]);
+  },
+);
 
-test("a lost job concerns no other one, also in a repeated request", async () => {
-  const scene = new JobScene();
+testBothWays("a lost job concerns no other one, also in a repeated request", async (scene) => {
   await addAll(scene, numbers(5));
   const finish = fieldOf((await next(scene, { take: 3 })).jobs, "token");
   await scene.ask("POST", `mail/${String(finish[1])}/renew`, { ttl: "1h" });
@@ -61,39 +65,40 @@ test("a lost job concerns no other one, also in a repeated request", async () =>
   assert.equal(await scene.count("mail"), [1, 3]);
 });
 
-test("a lost job does not change the order in which the next ones are taken", async () => {
-  const scene = new JobScene();
-  await addAll(scene, numbers(20));
-  for (const value of numbers(10)) {
-    const { jobs } = await next(scene, { finish: ["00000000000001-a"], take: 1 });
-    assert.equal(fieldOf(jobs, "value"), [value]);
-  }
-});
+testBothWays(
+  "a lost job does not change the order in which the next ones are taken",
+  async (scene) => {
+    await addAll(scene, numbers(20));
+    for (const value of numbers(10)) {
+      const { jobs } = await next(scene, { finish: ["00000000000001-a"], take: 1 });
+      assert.equal(fieldOf(jobs, "value"), [value]);
+    }
+  },
+);
 
-test("a request does not take a job that it finishes, although its lease has ended", async () => {
-  const scene = new JobScene();
-  await addAll(scene, ["one"]);
-  const finish = fieldOf((await next(scene, { take: 1, ttl: "1s" })).jobs, "token");
-  await scene.run(1_100);
-  assert.equal(await next(scene, { finish, take: 1 }), { finished: [true], jobs: [] });
-});
+testBothWays(
+  "a request does not take a job that it finishes, although its lease has ended",
+  async (scene) => {
+    await addAll(scene, ["one"]);
+    const finish = fieldOf((await next(scene, { take: 1, ttl: "1s" })).jobs, "token");
+    await scene.run(1_100);
+    assert.equal(await next(scene, { finish, take: 1 }), { finished: [true], jobs: [] });
+  },
+);
 
-test("batches that are asked for together get different jobs", async () => {
-  const scene = new JobScene();
+testBothWays("batches that are asked for together get different jobs", async (scene) => {
   await addAll(scene, numbers(50));
   const answers = await Promise.all(numbers(5).map(() => next(scene, { take: 10 })));
   assert.is(new Set(answers.flatMap(({ jobs }) => fieldOf(jobs, "value"))).size, 50);
 });
 
-test("a batch takes only as many large values as fit into its answer", async () => {
-  const scene = new JobScene();
+testBothWays("a batch takes only as many large values as fit into its answer", async (scene) => {
   for (const bytes of [1 << 20, 500_000, 500_000, 500_000])
     await addAll(scene, ["x".repeat(bytes)]);
   for (const count of [1, 2, 1]) assert.is((await next(scene, { take: 10 })).jobs.length, count);
 });
 
-test("a batch ends jobs without a try or a value, and skips other keys", async () => {
-  const scene = new JobScene();
+testBothWays("a batch ends jobs without a try or a value, and skips other keys", async (scene) => {
   await addAll(scene, ["used up"], { retry: [] });
   await next(scene, { take: 1, ttl: "1s" });
   await scene.run(1_100);
@@ -106,19 +111,22 @@ test("a batch ends jobs without a try or a value, and skips other keys", async (
   assert.not.ok(scene.store.rows.has("mail/due/00000000000001-a"));
 });
 
-test("jobs that are given back together are first again, in their order and with their tries", async () => {
-  const scene = new JobScene();
-  for (const delay of ["300ms", "200ms", "100ms", "400ms"]) await addAll(scene, [delay], { delay });
-  await scene.run(500);
-  const tokens = [...fieldOf((await next(scene, { take: 3 })).jobs, "token"), "00000000000001-a"];
-  const back = () => scene.ask("POST", "mail/back", { tokens }, { "idempotency-key": "a" });
-  for (const { json } of [await back(), await back()]) {
-    assert.equal(json["givenBack"], [true, true, true, false]);
-  }
-  const { jobs } = await next(scene, { take: 4 });
-  assert.equal(fieldOf(jobs, "value"), ["100ms", "200ms", "300ms", "400ms"]);
-  assert.equal(fieldOf(jobs, "attempt"), [1, 1, 1, 1]);
-});
+testBothWays(
+  "jobs that are given back together are first again, in their order and with their tries",
+  async (scene) => {
+    for (const delay of ["300ms", "200ms", "100ms", "400ms"])
+      await addAll(scene, [delay], { delay });
+    await scene.run(500);
+    const tokens = [...fieldOf((await next(scene, { take: 3 })).jobs, "token"), "00000000000001-a"];
+    const back = () => scene.ask("POST", "mail/back", { tokens }, { "idempotency-key": "a" });
+    for (const { json } of [await back(), await back()]) {
+      assert.equal(json["givenBack"], [true, true, true, false]);
+    }
+    const { jobs } = await next(scene, { take: 4 });
+    assert.equal(fieldOf(jobs, "value"), ["100ms", "200ms", "300ms", "400ms"]);
+    assert.equal(fieldOf(jobs, "attempt"), [1, 1, 1, 1]);
+  },
+);
 
 test("a wrong batch changes nothing, and its error says what would be right", async () => {
   const scene = new JobScene();
@@ -148,8 +156,7 @@ test("a wrong batch changes nothing, and its error says what would be right", as
   assert.is(scene.store.writes, 0);
 });
 
-test("a token needs the right to write the keys of the queue", async () => {
-  const scene = new JobScene();
+testBothWays("a token needs the right to write the keys of the queue", async (scene) => {
   const tokens = await addAll(scene, ["a", "b"]);
   const bodies = [
     ["add", { jobs: [{ value: "c" }] }],
@@ -170,5 +177,78 @@ test("a token needs the right to write the keys of the queue", async () => {
   assert.equal(await statusesOf({ write: ["mailbox/"] }), [403, 403, 403, 403]);
   assert.equal(await statusesOf({ write: ["mail/"] }), [201, 200, 200, 200]);
 });
+
+test("a step lists nothing, and needs one write although a job is lost", async () => {
+  const scene = new JobScene();
+  await addAll(scene, numbers(3));
+  scene.store.list = () => assert.unreachable("a listing") as never;
+  const { finished, jobs } = await next(scene, { finish: ["00000000000001-a"], take: 2 });
+  assert.equal([finished, fieldOf(jobs, "value"), scene.store.writes], [[false], ["0", "1"], 2]);
+});
+
+test("a step leaves the same rows and the same response as a listing and a transaction", async () => {
+  const after = async (hasJobSteps: boolean) => {
+    const scene = new JobScene(hasJobSteps);
+    const states = ['{"attempt":1,"retryMs":[5],"keysIfFailed":["mail/x"]}', "{", '{"attempt":4}'];
+    for (const [at, state] of states.entries()) {
+      await scene.store.put(`mail/due/0000000000000${at}-${9 - at}`, Buffer.from(state));
+      await scene.store.put(`mail/job/${9 - at}`, Buffer.from([at]));
+    }
+    const answer = await next(scene, { finish: ["00000000000002-7"], take: 3 });
+    return [answer, [...scene.store.rows.values()]];
+  };
+  assert.equal(await after(true), await after(false));
+});
+
+for (const hasJobSteps of [false, true]) {
+  const when = hasJobSteps ? "a node that does not know of the feature yet" : "the feature is new";
+  test(`a repeated request gets the same jobs with ${when}`, async () => {
+    const scene = new JobScene(hasJobSteps);
+    await addAll(scene, numbers(6));
+    const finish = [...fieldOf((await next(scene, { take: 1 })).jobs, "token"), "00000000000001-a"];
+    const ask = () => next(scene, { finish, take: 2 }, { "idempotency-key": "a" });
+    const first = await ask();
+    scene.store.hasJobSteps = !hasJobSteps;
+    assert.equal([first.finished, first.jobs.length], [[true, false], 2]);
+    assert.equal([await ask(), await scene.count("mail")], [first, [3, 2]]);
+  });
+}
+
+testBothWays("a repeated request leaves out a job that another taker has by now", async (scene) => {
+  await addAll(scene, numbers(2));
+  const ask = () => next(scene, { take: 2, ttl: "1s" }, { "idempotency-key": "a" });
+  await ask();
+  await scene.run(1_100);
+  await scene.take("mail");
+  assert.equal(fieldOf((await ask()).jobs, "value"), ["1"]);
+});
+
+test("a job whose state would exceed the size of a value fails, and holds up no other job", async () => {
+  const scene = new JobScene();
+  const state = JSON.stringify({ keysIfFailed: ["x".repeat(defaultLimits.valueBytesMax - 24)] });
+  await scene.store.put("mail/due/00000000000001-a", Buffer.from(state));
+  await scene.store.put("mail/job/a", new Uint8Array(1));
+  await addAll(scene, ["good"]);
+  assert.is((await scene.take("mail"))?.["value"], "good");
+  assert.equal(await scene.count("mail%2Ffailed"), [1, 0]);
+});
+
+testBothWays(
+  "taking needs the right to read the values, and finishing to write them",
+  async (scene) => {
+    const [first, , ...finish] = await addAll(scene, numbers(3));
+    const statusesOf = async (rights: Rights): Promise<number[]> => {
+      const made = await scene.store.tokens.create({ name: "a", rights });
+      const headers = { authorization: `Bearer ${made.ok ? made.text : ""}` };
+      const taking = await scene.ask("POST", "mail/next", { take: 1 }, headers);
+      return [taking.status, (await scene.ask("POST", "mail/next", { finish }, headers)).status];
+    };
+    assert.equal(await statusesOf({ write: ["mail/due/"] }), [403, 403]);
+    assert.is(scene.store.rows.has(`mail/due/${first}`), true);
+    assert.equal(await statusesOf({ write: ["mail/job/"], read: ["mail/"] }), [403, 403]);
+    assert.equal(await statusesOf({ write: ["mail/due/"], read: ["mail/"] }), [200, 403]);
+    assert.equal(await statusesOf({ write: ["mail/due/", "mail/job/"] }), [200, 200]);
+  },
+);
 
 test.run();

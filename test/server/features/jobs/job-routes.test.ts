@@ -10,29 +10,30 @@ import { JobIds } from "../../../../server/store/new-jobs.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
 import { MapStore } from "../../map-store.ts";
 import { appOf } from "../../raw-http.ts";
-import { JobScene, type JobJson } from "./job-scene.ts";
+import { JobScene, testBothWays, type JobJson } from "./job-scene.ts";
 
 const valueOf = (job: JobJson | null): unknown => job?.["value"];
 const tokenOf = (job: JobJson | null): string => String(job?.["token"]);
 
-test("jobs are taken once, in the order in which they were added, and are gone when they are finished", async () => {
-  const scene = new JobScene();
-  for (const value of ["one", "two", "three"]) await scene.add("mail", value);
-  assert.equal(await scene.count("mail"), [3, 0]);
-  const jobs = [await scene.take("mail"), await scene.take("mail"), await scene.take("mail")];
-  assert.equal(jobs.map(valueOf), ["one", "two", "three"]);
-  assert.is(jobs[0]?.["attempt"], 1);
-  assert.is(await scene.take("mail"), null);
-  assert.equal(await scene.count("mail"), [0, 3]);
-  for (const job of jobs) {
-    const { status, json } = await scene.ask("DELETE", `mail/${tokenOf(job)}`);
-    assert.equal([status, json["finished"]], [200, true]);
-  }
-  assert.is(scene.store.rows.size, 0);
-});
+testBothWays(
+  "jobs are taken once, in the order in which they were added, and are gone when they are finished",
+  async (scene) => {
+    for (const value of ["one", "two", "three"]) await scene.add("mail", value);
+    assert.equal(await scene.count("mail"), [3, 0]);
+    const jobs = [await scene.take("mail"), await scene.take("mail"), await scene.take("mail")];
+    assert.equal(jobs.map(valueOf), ["one", "two", "three"]);
+    assert.is(jobs[0]?.["attempt"], 1);
+    assert.is(await scene.take("mail"), null);
+    assert.equal(await scene.count("mail"), [0, 3]);
+    for (const job of jobs) {
+      const { status, json } = await scene.ask("DELETE", `mail/${tokenOf(job)}`);
+      assert.equal([status, json["finished"]], [200, true]);
+    }
+    assert.is(scene.store.rows.size, 0);
+  },
+);
 
-test("the row of a job tells whether a taker has it", async () => {
-  const scene = new JobScene();
+testBothWays("the row of a job tells whether a taker has it", async (scene) => {
   const isTaken = (): boolean =>
     [...scene.store.rows.values()].some(({ value }) =>
       Buffer.from(value).includes('"isTaken":true'),
@@ -90,15 +91,13 @@ test("a pause that is neither a text nor a number is refused", async () => {
   assert.equal([status, json["field"]], [400, "retry"]);
 });
 
-test("takers that ask together get different jobs", async () => {
-  const scene = new JobScene();
+testBothWays("takers that ask together get different jobs", async (scene) => {
   for (let at = 0; at < 20; at++) await scene.add("mail", `${at}`);
   const jobs = await Promise.all(Array.from({ length: 20 }, () => scene.take("mail")));
   assert.is(new Set(jobs.map(valueOf)).size, 20);
 });
 
-test("a job with a delay is due after it", async () => {
-  const scene = new JobScene();
+testBothWays("a job with a delay is due after it", async (scene) => {
   await scene.add("mail", "later", { delay: "10s" });
   const taking = scene.take("mail", { wait: "60s" });
   let taken: JobJson | null | undefined;
@@ -109,26 +108,27 @@ test("a job with a delay is due after it", async () => {
   assert.is(valueOf(taken ?? null), "later");
 });
 
-test("a job whose taker dies goes to another one, and the first one can no longer finish it", async () => {
-  const scene = new JobScene();
-  await scene.add("mail", "hello");
-  const first = await scene.take("mail", { ttl: "5s" });
-  const waiting = scene.take("mail", { wait: "60s" });
-  await scene.run(4_900);
-  assert.is(await scene.take("mail"), null);
-  await scene.run(200);
-  const second = await waiting;
-  assert.equal([valueOf(second), second?.["attempt"]], ["hello", 2]);
-  const late = await scene.ask("DELETE", `mail/${tokenOf(first)}`);
-  assert.equal(
-    [late.status, late.json["code"], late.json["outcome"]],
-    [409, "conflict", "not_applied"],
-  );
-  assert.is((await scene.ask("DELETE", `mail/${tokenOf(second)}`)).status, 200);
-});
+testBothWays(
+  "a job whose taker dies goes to another one, and the first one can no longer finish it",
+  async (scene) => {
+    await scene.add("mail", "hello");
+    const first = await scene.take("mail", { ttl: "5s" });
+    const waiting = scene.take("mail", { wait: "60s" });
+    await scene.run(4_900);
+    assert.is(await scene.take("mail"), null);
+    await scene.run(200);
+    const second = await waiting;
+    assert.equal([valueOf(second), second?.["attempt"]], ["hello", 2]);
+    const late = await scene.ask("DELETE", `mail/${tokenOf(first)}`);
+    assert.equal(
+      [late.status, late.json["code"], late.json["outcome"]],
+      [409, "conflict", "not_applied"],
+    );
+    assert.is((await scene.ask("DELETE", `mail/${tokenOf(second)}`)).status, 200);
+  },
+);
 
-test("a renewed lease keeps the job, under a new token", async () => {
-  const scene = new JobScene();
+testBothWays("a renewed lease keeps the job, under a new token", async (scene) => {
   await scene.add("mail", "hello");
   let token = tokenOf(await scene.take("mail", { ttl: "5s" }));
   for (let times = 0; times < 4; times++) {
@@ -142,8 +142,7 @@ test("a renewed lease keeps the job, under a new token", async () => {
   assert.is((await scene.ask("DELETE", `mail/${token}`)).status, 200);
 });
 
-test("a job that is given back returns after its pauses, and then fails", async () => {
-  const scene = new JobScene();
+testBothWays("a job that is given back returns after its pauses, and then fails", async (scene) => {
   await scene.add("mail", "hello", { retry: ["2s", "4s"] });
   for (const pauseMs of [2_000, 4_000]) {
     const { json } = await scene.ask("POST", `mail/${tokenOf(await scene.take("mail"))}/back`);
@@ -170,20 +169,21 @@ test("a job that is given back returns after its pauses, and then fails", async 
   }
 });
 
-test("a job that was not tried is the first again, and keeps its only try", async () => {
-  const scene = new JobScene();
-  for (const value of ["one", "two"]) await scene.add("mail", value, { retry: [] });
-  await scene.run(100);
-  for (let times = 0; times < 3; times++) {
-    const job = await scene.take("mail");
-    assert.equal([valueOf(job), job?.["attempt"]], ["one", 1]);
-    await scene.ask("POST", `mail/${tokenOf(job)}/back`, { tried: false });
-  }
-  assert.equal(await scene.count("mail"), [2, 0]);
-});
+testBothWays(
+  "a job that was not tried is the first again, and keeps its only try",
+  async (scene) => {
+    for (const value of ["one", "two"]) await scene.add("mail", value, { retry: [] });
+    await scene.run(100);
+    for (let times = 0; times < 3; times++) {
+      const job = await scene.take("mail");
+      assert.equal([valueOf(job), job?.["attempt"]], ["one", 1]);
+      await scene.ask("POST", `mail/${tokenOf(job)}/back`, { tried: false });
+    }
+    assert.equal(await scene.count("mail"), [2, 0]);
+  },
+);
 
-test("a client can wait until a job is due without taking it", async () => {
-  const scene = new JobScene();
+testBothWays("a client can wait until a job is due without taking it", async (scene) => {
   await scene.add("mail", "later", { delay: "1s" });
   const waits = ["", "?wait=500ms", "?wait=1m"].map((query) =>
     scene.ask("GET", `mail/due${query}`),
@@ -194,8 +194,7 @@ test("a client can wait until a job is due without taking it", async () => {
   assert.equal(await scene.count("mail"), [1, 0]);
 });
 
-test("a delay, a pause or a wait may be zero in any unit, or negative", async () => {
-  const scene = new JobScene();
+testBothWays("a delay, a pause or a wait may be zero in any unit, or negative", async (scene) => {
   for (const zero of [0, "0", "0s", "0ms", -5, "-5s"]) {
     await scene.add("mail", "hello", { delay: zero, retry: [zero, "1h"] });
     for (const body of [{}, { delay: zero }]) {
@@ -213,62 +212,69 @@ test("a delay, a pause or a wait may be zero in any unit, or negative", async ()
   assert.match(String(json["detail"]), "0 or a duration of at most 3650d");
 });
 
-test("the value of a job that nobody finishes goes to the keys that it names", async () => {
-  const scene = new JobScene();
-  const keysIfFailed = ["mail/lost/1", "mail/lost/2"];
-  await scene.add("mail", "hello", { retry: [], keysIfFailed, contentType: "text/plain" });
-  await scene.take("mail", { ttl: "1s" });
-  await scene.run(1_100);
-  assert.is(await scene.take("mail"), null);
-  const rows = [...scene.store.rows.values()];
-  assert.equal(rows.map(({ key }) => key).sort(), keysIfFailed);
-  assert.equal(
-    rows.map(({ contentType }) => contentType),
-    ["text/plain", "text/plain"],
-  );
-  assert.is(new TextDecoder().decode(rows[0]?.value), "hello");
-});
+testBothWays(
+  "the value of a job that nobody finishes goes to the keys that it names",
+  async (scene) => {
+    const keysIfFailed = ["mail/lost/1", "mail/lost/2"];
+    await scene.add("mail", "hello", { retry: [], keysIfFailed, contentType: "text/plain" });
+    await scene.take("mail", { ttl: "1s" });
+    await scene.run(1_100);
+    assert.is(await scene.take("mail"), null);
+    const rows = [...scene.store.rows.values()];
+    assert.equal(rows.map(({ key }) => key).sort(), keysIfFailed);
+    assert.equal(
+      rows.map(({ contentType }) => contentType),
+      ["text/plain", "text/plain"],
+    );
+    assert.is(new TextDecoder().decode(rows[0]?.value), "hello");
+  },
+);
 
-test("a repeated request gets the answer of the first one, and moves nothing", async () => {
-  const scene = new JobScene();
-  const once = (name: string): JobJson => ({ "idempotency-key": name });
-  const added = await scene.ask("POST", "mail", { value: "hello" }, once("a"));
-  assert.equal(await scene.ask("POST", "mail", { value: "hello" }, once("a")), added);
-  assert.equal(await scene.count("mail"), [1, 0]);
-  const taken = `mail/${tokenOf(await scene.take("mail"))}`;
-  const renewed = await scene.ask("POST", `${taken}/renew`, {}, once("b"));
-  scene.store.timeMs += 10;
-  assert.equal(await scene.ask("POST", `${taken}/renew`, {}, once("b")), renewed);
-  const held = `mail/${String(renewed.json["token"])}`;
-  const back = await scene.ask("POST", `${held}/back`, { delay: 0 }, once("c"));
-  assert.is(back.status, 200);
-  assert.equal(await scene.ask("POST", `${held}/back`, { delay: 0 }, once("c")), back);
-  const refused = await scene.ask("POST", "mail/take", {}, once("d"));
-  assert.equal([refused.status, refused.json["field"]], [400, "idempotency-key"]);
-});
+testBothWays(
+  "a repeated request gets the answer of the first one, and moves nothing",
+  async (scene) => {
+    const once = (name: string): JobJson => ({ "idempotency-key": name });
+    const added = await scene.ask("POST", "mail", { value: "hello" }, once("a"));
+    assert.equal(await scene.ask("POST", "mail", { value: "hello" }, once("a")), added);
+    assert.equal(await scene.count("mail"), [1, 0]);
+    const taken = `mail/${tokenOf(await scene.take("mail"))}`;
+    const renewed = await scene.ask("POST", `${taken}/renew`, {}, once("b"));
+    scene.store.timeMs += 10;
+    assert.equal(await scene.ask("POST", `${taken}/renew`, {}, once("b")), renewed);
+    const held = `mail/${String(renewed.json["token"])}`;
+    const back = await scene.ask("POST", `${held}/back`, { delay: 0 }, once("c"));
+    assert.is(back.status, 200);
+    assert.equal(await scene.ask("POST", `${held}/back`, { delay: 0 }, once("c")), back);
+    const refused = await scene.ask("POST", "mail/take", {}, once("d"));
+    assert.equal([refused.status, refused.json["field"]], [400, "idempotency-key"]);
+  },
+);
 
-test("a client that disconnects while it gets a job does not delay it", async () => {
-  const { store } = new JobScene();
-  const gone = new AbortController();
-  const options = {
-    time: () => ({ ms: store.timeMs, isRecent: true }),
-    random: { bytes: (n: number) => new Uint8Array(n) },
-  };
-  const queues = new JobQueues(store, new JobIds(options.random), options);
-  const job = { value: new Uint8Array(1), contentType: null, delayMs: 0 };
-  await queues.add("mail", { ...job, retryMs: [], keysIfFailed: [] }, {});
-  const transact = store.transact.bind(store);
-  store.transact = async (transaction, more) => {
-    gone.abort();
-    return transact(transaction, more);
-  };
-  const lost = await queues.take("mail", { leaseMs: 60_000, waitMs: 0, gone: gone.signal });
-  assert.equal(lost, { ok: true, job: null });
-  store.timeMs++;
-  const { signal } = new AbortController();
-  const found = await queues.take("mail", { leaseMs: 60_000, waitMs: 0, gone: signal });
-  assert.is(found.ok && found.job?.attempt, 1);
-});
+testBothWays(
+  "a client that disconnects while it gets a job does not delay it",
+  async ({ store }) => {
+    const gone = new AbortController();
+    const options = {
+      time: () => ({ ms: store.timeMs, isRecent: true }),
+      hasSteps: () => store.hasJobSteps,
+      random: { bytes: (n: number) => new Uint8Array(n) },
+    };
+    const queues = new JobQueues(store, new JobIds(options.random), options);
+    const job = { value: new Uint8Array(1), contentType: null, delayMs: 0 };
+    await queues.add("mail", { ...job, retryMs: [], keysIfFailed: [] }, {});
+    const transact = store.transact.bind(store);
+    store.transact = async (transaction, more) => {
+      gone.abort();
+      return transact(transaction, more);
+    };
+    const lost = await queues.take("mail", { leaseMs: 60_000, waitMs: 0, gone: gone.signal });
+    assert.equal(lost, { ok: true, job: null });
+    store.timeMs++;
+    const { signal } = new AbortController();
+    const found = await queues.take("mail", { leaseMs: 60_000, waitMs: 0, gone: signal });
+    assert.is(found.ok && found.job?.attempt, 1);
+  },
+);
 
 test("a node that is behind learns the time before it says when a job is due", async () => {
   const { store } = new JobScene();
@@ -276,10 +282,21 @@ test("a node that is behind learns the time before it says when a job is due", a
   const random = { bytes: (n: number) => new Uint8Array(n) };
   const isRecent = (): boolean => store.writes > 0;
   const time = () => ({ ms: store.timeMs - (isRecent() ? 0 : behindMs), isRecent: isRecent() });
-  const queues = new JobQueues(store, new JobIds(random), { time, random });
+  const queues = new JobQueues(store, new JobIds(random), { time, hasSteps: () => true, random });
   const job = { value: new Uint8Array(1), contentType: null, retryMs: [], keysIfFailed: [] };
   const added = await queues.add("mail", { ...job, delayMs: 60_000 }, {});
   assert.is(added.ok && added.token?.slice(0, 14), String(store.timeMs + 60_000).padStart(14, "0"));
+});
+
+test("a node whose time is ahead of the log does not try to take a job again and again", async () => {
+  const { store } = new JobScene();
+  const random = { bytes: (n: number) => new Uint8Array(n) };
+  const time = () => ({ ms: store.timeMs + 5_000, isRecent: true });
+  const queues = new JobQueues(store, new JobIds(random), { time, hasSteps: () => true, random });
+  const job = { value: new Uint8Array(1), contentType: null, retryMs: [], keysIfFailed: [] };
+  await queues.add("mail", { ...job, delayMs: 0 }, {});
+  const asked = { leaseMs: 1_000, waitMs: 0, gone: new AbortController().signal };
+  assert.equal([await queues.take("mail", asked), store.writes], [{ ok: true, job: null }, 2]);
 });
 
 test("the largest value fits into a request, whatever its bytes become in JSON", () => {
@@ -321,8 +338,7 @@ test("wrong requests are rejected, and say what would be right", async () => {
   assert.is(scene.store.rows.size, 0);
 });
 
-test("a token needs the right to write the keys of the queue", async () => {
-  const scene = new JobScene();
+testBothWays("a token needs the right to write the keys of the queue", async (scene) => {
   const headersOf = async (rights: Rights): Promise<JobJson> => {
     const made = await scene.store.tokens.create({ name: "a", rights });
     assert.ok(made.ok && made.text !== null);
@@ -339,8 +355,7 @@ test("a token needs the right to write the keys of the queue", async () => {
   assert.is(valueOf(json["job"] as JobJson), "a");
 });
 
-test("a program cannot make a taker with more rights write other keys", async () => {
-  const scene = new JobScene();
+testBothWays("a program cannot make a taker with more rights write other keys", async (scene) => {
   const state = JSON.stringify({ attempt: 1, retryMs: [], keysIfFailed: ["bill/7"] });
   await scene.store.put("mail/due/00000000000001-a", new TextEncoder().encode(state));
   await scene.store.put("mail/job/a", new Uint8Array(1));
@@ -349,8 +364,7 @@ test("a program cannot make a taker with more rights write other keys", async ()
   assert.equal(await scene.count("mail%2Ffailed"), [1, 0]);
 });
 
-test("other keys below the name of a queue are no jobs", async () => {
-  const scene = new JobScene();
+testBothWays("other keys below the name of a queue are no jobs", async (scene) => {
   for (const key of ["mail/due/x", "mail/due/00000000000001-a", "mail/job/b"]) {
     await scene.store.put(key, new TextEncoder().encode("{"));
   }

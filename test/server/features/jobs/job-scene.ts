@@ -1,5 +1,6 @@
 /** Requests about jobs, for tests of their routes. */
 
+import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MapStore } from "../../map-store.ts";
 import { appOf } from "../../raw-http.ts";
@@ -7,13 +8,20 @@ import { VirtualTime } from "../../simulated-nodes.ts";
 
 export type JobJson = Record<string, unknown>;
 
+/** Adds a test with the feature `job-steps`, and a test without it. */
+export function testBothWays(name: string, run: (scene: JobScene) => Promise<void>): void {
+  test(name, () => run(new JobScene()));
+  test(`without job steps: ${name}`, () => run(new JobScene(false)));
+}
+
 /** A store whose time goes on only when the test says so. */
 export class JobScene {
   readonly store = new MapStore();
   readonly #time = new VirtualTime();
   readonly #app = appOf(this.store);
 
-  constructor() {
+  constructor(hasJobSteps = true) {
+    this.store.hasJobSteps = hasJobSteps;
     this.store.timeMs = 1_000_000;
     this.store.beginWatches(this.#time.clock());
   }

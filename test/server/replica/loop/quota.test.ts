@@ -19,7 +19,7 @@ import {
 } from "../../../../server/state/commands/transaction.ts";
 import { dueKey, jobToken, rowsOfJob } from "../../../../server/state/commands/job-rows.ts";
 import {
-  claimOf,
+  exchangeOf,
   finishOf,
   lastMoveOf,
   moveOf,
@@ -137,7 +137,7 @@ const addingJob = (id: string): TransactionCommand =>
     ),
   );
 const takingJob = (id: string): TransactionCommand =>
-  claimOf("mail", { from: jobToken(1, id), to: jobToken(2, id), state: taken });
+  exchangeOf("mail", [], [{ from: jobToken(1, id), to: jobToken(2, id), state: taken }]);
 
 test("writes are rejected as soon as the data is above the quota, through every node", () => {
   const { nodes, leader, follower, put, fill } = cluster();
@@ -287,6 +287,26 @@ test("when renewals have used their part of the reserve, jobs are still worked o
     type: "get",
     row: null,
   });
+});
+
+test("steps in flight take and finish jobs when the reserve is used up", () => {
+  const { nodes, write, writeAll, flood } = cluster();
+  writeAll(times(200, (at) => addingJob(`job-${at}`)));
+  write(putOf("k", 1));
+  nodes.quotaBytes = 1;
+  flood(() => times(200, () => forMinutes(doing({ op: "touch", key: "k", ttlMs: 600_000 }))));
+  const step = { op: "nextJobs", queue: "mail", finish: [], take: 2, leaseMs: 600_000 } as const;
+  const resultsOf = (answers: readonly WriteAnswer[]) =>
+    answers
+      .flatMap((each) => (each.ok && each.result.op === "transaction" ? each.result.results : []))
+      .filter((result) => result.op === "nextJobs");
+  const tokens = resultsOf(writeAll(times(100, () => doing(step)))).map((each) => each.taken);
+  assert.is(new Set(tokens.flat()).size, 200);
+  const ends = resultsOf(writeAll(tokens.map((finish) => forMinutes(doing({ ...step, finish })))));
+  assert.equal(
+    ends.flatMap(({ finished }) => finished),
+    times(200, () => true),
+  );
 });
 
 test("a backlog whose idempotency keys are larger than the reserve is worked off without a rejection", () => {

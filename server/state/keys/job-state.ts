@@ -1,9 +1,13 @@
-/** Reads the state of a job. Its row is an ordinary key, so a program may have written anything there. */
+/**
+ * Reads and changes the state of a job. Its row is an ordinary key, so a program may have written anything there.
+ *
+ * The state machine uses `jobStateIn`, `takenState` and `isUsedUp` (`next-jobs.ts`). So another result of one of them needs
+ * a new feature.
+ */
 
-import { partsOfToken, tokenOfDueKey, type JobState } from "../../state/commands/job-rows.ts";
-import type { Row } from "../../state/commands/row.ts";
-import { parseJson } from "../../store/format/json-fields.ts";
-import { isCount } from "../../protocol/peer-json.ts";
+import { partsOfToken, tokenOfDueKey, type JobState } from "../commands/job-rows.ts";
+import type { Row } from "../commands/row.ts";
+import { decodeJson, isCount } from "../../base/json.ts";
 
 const isKey = (value: unknown): value is string =>
   typeof value === "string" && value !== "" && value.isWellFormed() && !value.includes("\0");
@@ -15,9 +19,9 @@ const listOf = <T>(
 
 /** Fields that are missing or invalid are left out. */
 export function jobStateIn(bytes: Uint8Array): JobState {
-  const json = parseJson(bytes);
-  if (!json.ok || typeof json.value !== "object" || json.value === null) return { attempt: 0 };
-  const fields = json.value as Readonly<Record<string, unknown>>;
+  const json = decodeJson(bytes);
+  if (typeof json !== "object" || json === null) return { attempt: 0 };
+  const fields = json as Readonly<Record<string, unknown>>;
   const retryMs = listOf(fields["retryMs"], isCount);
   const keysIfFailed = listOf(fields["keysIfFailed"], isKey);
   return {
