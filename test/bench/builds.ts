@@ -5,6 +5,7 @@
  * both meet the same noise of the machine. New processes in each round average out how well the
  * compiler has optimized one of them. A cluster first answers `--warm-up N` requests of each kind, because the compiler takes
  * half of the processor time during the first 10,000. Prints the medians, and fails if this build needs over 3 % more, or `--percent N`.
+ * With `--calls N`, the load is one JavaScript program with N calls in flight, as in `npm run bench -- program`.
  */
 
 import { execFile } from "node:child_process";
@@ -12,6 +13,8 @@ import { parseArgs, promisify } from "node:util";
 import type { BenchReport } from "../../cmd/bench/report.ts";
 import { BenchCluster, kvExecutable } from "./cluster.ts";
 import { cpuUs } from "./processor-time.ts";
+import type { Figures, LoadArguments } from "./program/load.ts";
+import { outputOfLoad } from "./program/processes.ts";
 
 const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
@@ -21,6 +24,7 @@ const { values: flags, positionals } = parseArgs({
     "warm-up": { type: "string", default: "30000" },
     keys: { type: "string", default: "1000" },
     percent: { type: "string", default: "3" },
+    calls: { type: "string" },
     nodes: { type: "string", default: "3" },
   },
 });
@@ -29,15 +33,41 @@ if (other === undefined) throw new Error("name the executable of the other build
 const ratioMax = 1 + Number(flags.percent) / 100;
 const reads = { put: "0", get: "100" };
 
+interface Load {
+  readonly kind: keyof typeof reads;
+  readonly seconds: number;
+  /** Every key is written first. */
+  readonly fills: boolean;
+}
+
 /** Returns the number of requests, and the processor time of all nodes for one. The same program loads both builds. */
 async function loadOnce(
   cluster: BenchCluster,
-  share: string,
-  more: readonly string[],
+  { kind, seconds, fills }: Load,
 ): Promise<{ count: number; costUs: number }> {
-  const endpoint = `127.0.0.1:${(await cluster.leader()).httpPort}`;
+  const port = (await cluster.leader()).httpPort;
   const ids = cluster.nodes.map(({ process }) => process.pid ?? 0);
-  const load = ["--reads", share, "--keys", flags.keys, "--endpoints", endpoint, ...more];
+  if (flags.calls !== undefined) {
+    const words: LoadArguments = {
+      ...{ store: "kv", kind, seconds, ports: [port], processIds: ids, packages: "" },
+      ...{ calls: Number(flags.calls), keyCount: Number(flags.keys), valueBytes: 100 },
+    };
+    const run = (given: LoadArguments) =>
+      outputOfLoad("node", new URL("program/load.ts", import.meta.url), given);
+    if (fills) await run({ ...words, kind: "fill" });
+    const { perSecond, nodesUs } = JSON.parse(await run(words)) as Figures;
+    return { count: perSecond * seconds, costUs: nodesUs };
+  }
+  const more = ["--duration", `${seconds}`, ...(fills ? ["--fill"] : [])];
+  const load = [
+    "--reads",
+    reads[kind],
+    "--keys",
+    flags.keys,
+    "--endpoints",
+    `127.0.0.1:${port}`,
+    ...more,
+  ];
   const before = cpuUs(ids);
   const { stdout } = await promisify(execFile)(kvExecutable, ["bench", ...load, "-o", "json"]);
   const { count, errorCount } = JSON.parse(stdout) as BenchReport;
@@ -55,14 +85,14 @@ for (let round = 0; round < Number(flags.rounds); round++) {
     await BenchCluster.start(Number(flags.nodes), [], other),
   ];
   for (const kind of ["put", "get"] as const) {
-    const both = (...more: string[]) =>
-      Promise.all(clusters.map((cluster) => loadOnce(cluster, reads[kind], more)));
+    const both = (seconds: number, fills = false) =>
+      Promise.all(clusters.map((cluster) => loadOnce(cluster, { kind, seconds, fills })));
     let answered = 0;
     do {
-      const loads = await both("--duration", "3", ...(kind === "put" ? ["--fill"] : []));
+      const loads = await both(3, kind === "put" && answered === 0);
       answered += Math.min(...loads.map(({ count }) => count));
     } while (answered < Number(flags["warm-up"]));
-    costs[kind].push((await both("--duration", flags.seconds)).map(({ costUs }) => costUs));
+    costs[kind].push((await both(Number(flags.seconds))).map(({ costUs }) => costUs));
   }
   for (const cluster of clusters) cluster.end();
 }
