@@ -1,6 +1,8 @@
 /**
  * Changed rows that are not flushed yet. If a key is written many times between two flushes, only the last
  * row is written to the database. After a crash, the changes are applied again from the Raft log.
+ *
+ * A scan needs the order of the keys that are added or deleted. It finds a replaced row in the table, so these keys are not sorted.
  */
 
 import { firstWhere } from "../../server/state/commands/first-where.ts";
@@ -22,13 +24,15 @@ export interface WaitingRow {
   row: Row | null;
   /** Checksum of `row`. Unused if `row` is null. */
   checksum: number;
+  /** Whether `within` yields the row. Only the buffer sets it. */
+  isOrdered: boolean;
 }
 
 /** New keys are collected up to this number and then sorted together. */
 const recentMax = 1_024;
 
 interface KeyOrder {
-  /** All keys except the newest ones, in sorted runs. Each run is at least twice as long as the next one. */
+  /** All ordered keys except the newest ones, in sorted runs. Each run is at least twice as long as the next one. */
   readonly runs: readonly string[][];
   readonly recent: string[];
 }
@@ -37,6 +41,7 @@ export class RowBuffer {
   readonly #rows = new Map<string, WaitingRow>();
   /** It is replaced in one step, because the runtime may end a method at any point of its read. */
   #keys: KeyOrder = { runs: [], recent: [] };
+  #orderedCount = 0;
   #replacing = 0;
   #addedBytes = 0;
 
@@ -64,12 +69,26 @@ export class RowBuffer {
     this.#rows.set(key, waiting);
     if (waiting.stored !== null) this.#replacing++;
     else this.#addedBytes += bytesOf(waiting.row);
+    if (waiting.stored === null || waiting.row === null) this.order(key, waiting);
+  }
+
+  /** From now on, `within` yields this row. */
+  order(key: string, waiting: WaitingRow): void {
+    if (waiting.isOrdered) return;
+    waiting.isOrdered = true;
+    this.#orderedCount++;
     if (this.#keys.recent.push(key) === recentMax) this.#sortRecent();
+  }
+
+  /** Whether a row is missing in `within`, because it only replaces a row of the table. */
+  get hasUnordered(): boolean {
+    return this.#orderedCount < this.#rows.size;
   }
 
   /** Changes a row of the buffer again. */
   replace(waiting: WaitingRow, row: Row | null, checksum: number): void {
     if (waiting.stored === null) this.#addedBytes += bytesOf(row) - bytesOf(waiting.row);
+    if (row === null && waiting.row !== null) this.order(waiting.row.key, waiting);
     waiting.row = row;
     waiting.checksum = checksum;
   }
@@ -79,7 +98,7 @@ export class RowBuffer {
     return this.#rows.values();
   }
 
-  /** Keys and rows of a range, in the order of a scan. Add no rows during the iteration. */
+  /** The ordered keys of a range and their rows, in the order of a scan. Add no rows during the iteration. */
   *within({ start, end }: KeyRange, reverse: boolean): Generator<[string, WaitingRow]> {
     this.#sortRecent();
     const left: Cursor[] = [];
@@ -191,7 +210,10 @@ export function* writeOrder(
     if (row === null || stored === null) continue;
     if (placed.length === placedMax) waiting.rowid = 0;
     else if (waiting.rowid === 0) waiting.rowid = rowidOf(row.key);
-    if (waiting.rowid === 0) continue;
+    if (waiting.rowid === 0) {
+      rows.order(row.key, waiting);
+      continue;
+    }
     order[placed.length] = waiting.rowid * orderedMax + placed.length;
     placed.push(waiting);
   }

@@ -156,7 +156,7 @@ export class RowTable implements MachineRows {
       }
       if (before === null || after === null) this.#keyScatter.add(key);
       if (after?.expiresMs !== undefined) this.#deadlineScatter.add(after.expiresMs);
-      this.#buffer.add(key, { stored: before, rowid, row: after, checksum });
+      this.#buffer.add(key, { stored: before, rowid, row: after, checksum, isOrdered: false });
     } else {
       this.#buffer.replace(waiting, after, checksum);
     }
@@ -227,6 +227,7 @@ export class RowTable implements MachineRows {
     let rows: Iterable<Row> = this.#stored.scan(range, options);
     for (const buffer of [this.#frozen, this.#buffer]) {
       if (buffer === null || buffer.size === 0) continue;
+      if (buffer.hasUnordered) rows = withReplaced(rows, buffer, options);
       rows = mergeRows(rows, changesOf(buffer, range, options), options);
     }
     return rows;
@@ -400,12 +401,26 @@ function waitingVersion({ row, checksum }: WaitingRow): StoredVersion | null {
   return { checksum, revision, createRevision, rowid: 0, hasDeadline, lease };
 }
 
+const asScanned = (row: Row, keysOnly: boolean): Row =>
+  keysOnly ? { ...row, value: noBytes } : row;
+
+function* withReplaced(
+  rows: Iterable<Row>,
+  buffer: RowBuffer,
+  { keysOnly }: ScanOptions,
+): Generator<Row> {
+  for (const row of rows) {
+    const replacing = buffer.get(row.key)?.row;
+    yield replacing ? asScanned(replacing, keysOnly) : row;
+  }
+}
+
 function* changesOf(
   buffer: RowBuffer,
   range: KeyRange,
   { reverse, keysOnly }: ScanOptions,
 ): Generator<RowChange> {
   for (const [key, { row }] of buffer.within(range, reverse)) {
-    yield [key, row !== null && keysOnly ? { ...row, value: noBytes } : row];
+    yield [key, row && asScanned(row, keysOnly)];
   }
 }

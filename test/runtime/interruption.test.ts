@@ -112,7 +112,13 @@ test("the buffer of rows lists every key after ends in the middle of a listing",
   let at = 0;
   for (let round = 0; round < 64; round++) {
     for (let count = 0; count < 1_000; count++) {
-      buffer.add(`${(++at * 7_919) % 100_003}`, { stored: null, rowid: 0, row: null, checksum: 0 });
+      buffer.add(`${(++at * 7_919) % 100_003}`, {
+        stored: null,
+        rowid: 0,
+        row: null,
+        checksum: 0,
+        isOrdered: false,
+      });
     }
     runWithin(1, listed);
   }

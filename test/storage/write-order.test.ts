@@ -23,6 +23,7 @@ function waiting(key: string, rowid: number, kind: "new" | "changed" | "gone"): 
     rowid,
     row: kind === "gone" ? null : row,
     checksum: 5,
+    isOrdered: false,
   };
 }
 
