@@ -127,7 +127,8 @@ export class RecordFile {
 
   #append(kind: RecordKind, end: number): number {
     const offset = this.bytes;
-    writeRecordHead(this.#buffer.subarray(this.#bufferedBytes, end), kind, this.#seedAt(offset));
+    const start = this.#bufferedBytes;
+    writeRecordHead(this.#buffer, { kind, start, end, seed: this.#seedAt(offset) });
     this.#bufferedBytes = end;
     return offset;
   }

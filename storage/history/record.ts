@@ -128,11 +128,19 @@ export function readRowBody(type: RowKind, body: Buffer): RowRecord {
 export const isRowKind = (kind: RecordKind): kind is RowKind =>
   kind !== "mark" && kind !== "index" && kind !== "end";
 
-/** Writes the head of `record`, whose body is complete. `seed` is the first value of the checksum. */
-export function writeRecordHead(record: Buffer, kind: RecordKind, seed: number): void {
-  record.writeUInt32LE(record.byteLength, 4);
-  record[8] = recordKinds.indexOf(kind);
-  record.writeUInt32LE(crc32(record.subarray(4), seed), 0);
+interface RecordHead {
+  readonly kind: RecordKind;
+  readonly start: number;
+  readonly end: number;
+  /** The first value of the checksum. */
+  readonly seed: number;
+}
+
+/** Writes the head of a record in `target`, whose body is complete. */
+export function writeRecordHead(target: Buffer, { kind, start, end, seed }: RecordHead): void {
+  target.writeUInt32LE(end - start, start + 4);
+  target[start + 8] = recordKinds.indexOf(kind);
+  target.writeUInt32LE(crc32(target.subarray(start + 4, end), seed), start);
 }
 
 /** The length that the record at the start of `bytes` claims to have. 0 if its head is incomplete. */

@@ -11,8 +11,8 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   {
     name: "watch: a key is told of as often as an entry changes it",
     file: hub,
-    find: "  if (changes.length === 1) return changes;\n",
-    replace: "  if (changes.length > 0) return [...changes];\n",
+    find: "isRepeating ? netChanges(this.#entry) : this.#entry;",
+    replace: "isRepeating ? [...this.#entry] : this.#entry;",
   },
   {
     name: "watch: of a key that an entry changes twice what was in between is told",

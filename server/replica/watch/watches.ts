@@ -285,8 +285,9 @@ export class Watches implements ChangeSink {
   }
 
   applied(appliedIndex: Index): void {
+    const isRepeating = mayRepeatKey(this.#entry, this.#appliedIndex);
     this.#appliedIndex = appliedIndex;
-    const changes = this.#entry.length > 0 ? netChanges(this.#entry) : this.#entry;
+    const changes = isRepeating ? netChanges(this.#entry) : this.#entry;
     this.stored?.applied(changes);
     if (this.#entry.length > 0) {
       const isWatched = this.#all.size > 0;
@@ -373,9 +374,18 @@ export class Watches implements ChangeSink {
   }
 }
 
+/** Whether the entry after `revision` may have changed a key twice. The second change then finds a newer row, or follows a deletion. */
+function mayRepeatKey(changes: readonly RowChanged[], revision: Index): boolean {
+  let hasDeleted = false;
+  for (const { row, revisionsBefore } of changes) {
+    if (revisionsBefore === null ? hasDeleted : revisionsBefore.revision > revision) return true;
+    hasDeleted ||= row === null;
+  }
+  return false;
+}
+
 /** Merges the changes of one entry into one change for each key. A key that was created and deleted has none. */
 function netChanges(changes: readonly RowChanged[]): readonly RowChanged[] {
-  if (changes.length === 1) return changes;
   const net = new Map<string, RowChanged>();
   for (const change of changes) {
     const first = net.get(change.key);
