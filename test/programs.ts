@@ -23,6 +23,10 @@ const bench: Record<string, Program> = {
       "CPU time of a get and of a put beside another executable; fails from --percent N more",
     command: ["node", "test/bench/builds.ts"],
   },
+  "crash-start": {
+    summary: "time from a start after kill -9 under load to a read; fails above two seconds",
+    command: ["node", "test/bench/crash-start.ts"],
+  },
   lone: {
     summary: "the time of a lone call beside another checkout; fails from --percent N more",
     command: ["node", "test/bench/lone-calls.ts"],
