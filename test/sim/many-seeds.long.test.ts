@@ -6,6 +6,8 @@ import { leaseFaults } from "./lease-faults.ts";
 import { describeFailure, describeTotals, emptyTotals, runSeed } from "./runs.ts";
 
 const seedCount = Number(process.env["KV_SIM_SEEDS"] ?? 100);
+/** Few seeds reach "a snapshot continues", so these seeds run too. */
+const rareSeeds = [161, 198].filter((seed) => seedCount >= 100 && seed > seedCount);
 const totals = emptyTotals();
 
 /** What so many seeds reach for certain: a simulator that does not go there proves nothing about it. */
@@ -145,7 +147,8 @@ const places: readonly { readonly seeds: number; readonly names: readonly string
 ];
 
 test(`the seeds from 1 to ${seedCount} hold`, async () => {
-  for (let seed = 1; seed <= seedCount && totals.failures.length < 3; seed++) {
+  for (const seed of [...Array.from({ length: seedCount }, (_, at) => at + 1), ...rareSeeds]) {
+    if (totals.failures.length >= 3) break;
     const result = await runSeed({ seed }, totals);
     if (result.failure) console.log(describeFailure(result, 100));
   }

@@ -157,6 +157,8 @@ scenario("every node answers for a keyspace, and rejects what is wrong", async (
   assertProblem(await ask(2, "GET /keyspaces/lost/v1/kv"), "503 stale", /kv keyspace restore lost/);
   await planAt(serverOf(1), (catalog) => withoutKeyspace(catalog, 1));
   const id = await recordKeyspace(serverOf(1), { name: "shop", on: [2] });
+  const { catalog } = serverOf(3).shards;
+  await until("node 3 knows it", settleMs, () => catalog.table.find("shop")?.keyspace.id === id);
   const old = await ask(3, "GET /keyspaces/shop/v1/kv", { headers: { "X-KV-Keyspace": "1" } });
   assertProblem(old, "404 no_keyspace", new RegExp(`the present one has the id ${id}`));
 });
