@@ -35,7 +35,7 @@ export function storedJson(value: unknown, onBuffer?: OnBuffer): string | undefi
   }
 }
 
-/** The path of the first number in `value` that is not finite, such as `seats[1].free`. Empty if there is none, or it is `value` itself. */
+/** Returns the path of the first `NaN` or infinity in `value`, such as `seats[1].free`. The path is empty if no field has such a number. */
 export function pathOfLostNumber(value: unknown): string {
   const paths = new Map<unknown, string>();
   let found: string | undefined;

@@ -404,6 +404,7 @@ function waitingVersion({ row, checksum }: WaitingRow): StoredVersion | null {
 const asScanned = (row: Row, keysOnly: boolean): Row =>
   keysOnly ? { ...row, value: noBytes } : row;
 
+/** Replaces each row by its newer version in `buffer`. A deleted row stays, because `mergeRows` removes it. */
 function* withReplaced(
   rows: Iterable<Row>,
   buffer: RowBuffer,

@@ -103,7 +103,8 @@ class MethodGuard implements ObjectGuard {
   }
 
   get isSuspected(): boolean {
-    return this.#shared.suspicions.of(this.#key) !== undefined;
+    const { suspicions } = this.#shared;
+    return !suspicions.isEmpty && suspicions.of(this.#key) !== undefined;
   }
 
   async batch(fill: () => void): Promise<boolean> {

@@ -1,4 +1,4 @@
-/** What this process remembers of methods that have not returned in time. A method is named with its kind, such as `cart.pay`. */
+/** Records the methods that have exceeded a time limit in this process. The name of a method includes its kind, such as `cart.pay`. */
 
 import type { Clock } from "../../../server/ports.ts";
 import { suspicionMs } from "./slow-claims.ts";
