@@ -25,12 +25,15 @@ import { usableRowid, type StoredVersion } from "./row-versions.ts";
 const firstScanRows = 16;
 /** A scan of keys doubles the number of rows that it reads at a time, up to this one. */
 const keysPerScanMax = 256;
+const emptyRangesMax = 256;
 
 export class StoredRows {
   readonly #path: string;
   readonly #statements: Statements;
   /** The last row that `get` has verified. A command often changes it next, and then needs its version. */
   #last: { readonly key: string; readonly found: SqliteRow | null } | null = null;
+  /** The ends of ranges without rows, by their starts. Each call of an object scans the queue of a lock, which is usually empty. */
+  readonly #emptyRanges = new Map<string, string>();
 
   constructor(path: string, statements: Statements) {
     this.#path = path;
@@ -47,6 +50,7 @@ export class StoredRows {
   /** Call this when the table changes. */
   changed(): void {
     this.#last = null;
+    if (this.#emptyRanges.size > 0) this.#emptyRanges.clear();
   }
 
   version(key: string): StoredVersion | null {
@@ -66,6 +70,7 @@ export class StoredRows {
   }
 
   *scan({ start, end }: KeyRange, { reverse, keysOnly }: ScanOptions): Generator<Row> {
+    if (this.#emptyRanges.get(start) === end) return;
     const scans = keysOnly ? this.#statements.scanKeys : this.#statements.scanRows;
     let [from, to] = [start, end];
     let last: string | null = null;
@@ -78,11 +83,17 @@ export class StoredRows {
         if (keysOnly) this.#verifyHead(last, found);
         yield keysOnly ? readRow(last, found, noBytes) : this.#wholeRow(last, found);
       }
-      if (page.length < rowsMax || last === null) return;
+      if (last === null) return this.#noteEmpty(start, end);
+      if (page.length < rowsMax) return;
       if (reverse) to = last;
       else from = last;
       if (keysOnly) rowsMax = Math.min(keysPerScanMax, 2 * rowsMax);
     }
+  }
+
+  #noteEmpty(start: string, end: string): void {
+    if (this.#emptyRanges.size === emptyRangesMax) this.#emptyRanges.clear();
+    this.#emptyRanges.set(start, end);
   }
 
   /** Reads the value if the scan has left it out. */

@@ -26,6 +26,8 @@ export const firstKey = "\u0001";
 
 /** The smallest text that is greater than every key that begins with `prefix`. */
 export function afterPrefix(prefix: string): string {
+  const lastUnit = prefix.charCodeAt(prefix.length - 1);
+  if (lastUnit < 0xd7ff) return prefix.slice(0, -1) + String.fromCharCode(lastUnit + 1);
   const points = [...prefix];
   // The last code point has no successor, so the one before it is raised.
   while (points.at(-1) === lastCodePoint) points.pop();
