@@ -4,6 +4,7 @@
  * `@msgpack/msgpack`, which makes an array and a view for each entry. `npm run bench -- codecs` compares them.
  */
 
+import { Buffer } from "node:buffer";
 import { keptBytes } from "../../state/commands/msgpack.ts";
 import { assert } from "../../base/assert.ts";
 
@@ -13,14 +14,12 @@ export const uintBytesMax = 9;
 export const headBytesMax = 5;
 
 export class MsgpackWriter {
-  readonly #bytes: Uint8Array;
-  readonly #view: DataView;
+  readonly #bytes: Buffer;
   #at = 0;
 
   /** `bytesMax` must be enough for everything that will be written. */
   constructor(bytesMax: number) {
-    this.#bytes = new Uint8Array(bytesMax);
-    this.#view = new DataView(this.#bytes.buffer);
+    this.#bytes = Buffer.allocUnsafe(bytesMax);
   }
 
   /** The head of a list. `count` values follow. */
@@ -39,16 +38,16 @@ export class MsgpackWriter {
       this.#bytes[this.#at++] = value;
     } else if (value < 0x10000) {
       this.#bytes[this.#at] = 0xcd;
-      this.#view.setUint16(this.#at + 1, value);
+      this.#bytes.writeUInt16BE(value, this.#at + 1);
       this.#at += 3;
     } else if (value < 0x100000000) {
       this.#bytes[this.#at] = 0xce;
-      this.#view.setUint32(this.#at + 1, value);
+      this.#bytes.writeUInt32BE(value, this.#at + 1);
       this.#at += 5;
     } else {
       this.#bytes[this.#at] = 0xcf;
-      this.#view.setUint32(this.#at + 1, Math.floor(value / 2 ** 32));
-      this.#view.setUint32(this.#at + 5, value >>> 0);
+      this.#bytes.writeUInt32BE(Math.floor(value / 2 ** 32), this.#at + 1);
+      this.#bytes.writeUInt32BE(value >>> 0, this.#at + 5);
       this.#at += 9;
     }
   }
@@ -74,11 +73,11 @@ export class MsgpackWriter {
   #head(code16: number, length: number): void {
     if (length < 0x10000) {
       this.#bytes[this.#at] = code16;
-      this.#view.setUint16(this.#at + 1, length);
+      this.#bytes.writeUInt16BE(length, this.#at + 1);
       this.#at += 3;
     } else {
       this.#bytes[this.#at] = code16 + 1;
-      this.#view.setUint32(this.#at + 1, length);
+      this.#bytes.writeUInt32BE(length, this.#at + 1);
       this.#at += 5;
     }
   }

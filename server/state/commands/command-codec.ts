@@ -57,8 +57,6 @@ const lastCode = linkedDenoCode;
 /** Maximum code: the greatest number that MessagePack writes in one byte. */
 const codeMax = 0x7f;
 
-const encoder = new TextEncoder();
-
 export function encodeCommand(command: Command): Uint8Array {
   if (command.op === "once") return encodeOnce(command, encodeCommand(command.command));
   if (command.op === "expire") return Uint8Array.of(0x92, expireCode, 0xc0);
@@ -85,11 +83,10 @@ export function encodeOnce(
   { requestKey, fingerprint, isShortLived }: Omit<OnceCommand, "command">,
   command: Uint8Array,
 ): Uint8Array {
-  const key = encoder.encode(requestKey);
-  const bytes = fieldBytes(key.byteLength) + fieldBytes(fingerprint.byteLength);
+  const bytes = textFieldBytes(requestKey) + fieldBytes(fingerprint.byteLength);
   const writer = new Writer(2 + bytes + command.byteLength);
   const code = isShortLived ? shortOnceCode : onceCode;
-  writer.byte(0x94).byte(code).field(0xd9, key).bytes(fingerprint);
+  writer.byte(0x94).byte(code).text(requestKey).bytes(fingerprint);
   return writer.encoded(command).done();
 }
 

@@ -56,12 +56,17 @@ export const bytesPerUnit = 3;
 /** Converts integers of 64 bits, which is much faster than shifts of a `bigint`. */
 const int64 = new DataView(new ArrayBuffer(8));
 
+/** The buffer of the last writer, for the next one. Most writers know only a bound of their size, and would allocate twice. */
+let spare: Uint8Array | null = null;
+const spareBytesMax = 64 << 10;
+
 export class Writer {
   readonly #data: Uint8Array;
   #at = 0;
 
   constructor(bytesMax: number) {
-    this.#data = new Uint8Array(bytesMax);
+    this.#data = spare !== null && bytesMax <= spare.byteLength ? spare : new Uint8Array(bytesMax);
+    if (this.#data === spare) spare = null;
   }
 
   byte(value: number): this {
@@ -158,8 +163,12 @@ export class Writer {
       .byte(value);
   }
 
+  /** Returns the written bytes. The writer must not be used afterwards. */
   done(): Uint8Array {
-    return this.#at === this.#data.byteLength ? this.#data : this.#data.slice(0, this.#at);
+    const data = this.#data;
+    if (this.#at === data.byteLength) return data;
+    if (data.byteLength <= spareBytesMax) spare = data;
+    return data.slice(0, this.#at);
   }
 }
 
