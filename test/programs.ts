@@ -23,6 +23,10 @@ const bench: Record<string, Program> = {
       "CPU time of a get and of a put beside another executable; fails from --percent N more",
     command: ["node", "test/bench/builds.ts"],
   },
+  hot: {
+    summary: "puts of hot keys on a cluster that has just started, beside etcd",
+    command: ["node", "test/bench/hot-keys.ts"],
+  },
   "crash-start": {
     summary: "time from a start after kill -9 under load to a read; fails above two seconds",
     command: ["node", "test/bench/crash-start.ts"],
@@ -297,7 +301,7 @@ const program = programs.get(name ?? "");
 if (program === undefined) {
   if (name !== undefined) console.error(`${script}: unknown name "${name}"`);
   console.error(`use: npm run ${script} -- NAME [argument …]\n`);
-  for (const [each, { summary }] of programs) console.error(`  ${each.padEnd(13)}${summary}`);
+  for (const [each, { summary }] of programs) console.error(`  ${each.padEnd(16)}${summary}`);
   process.exit(2);
 }
 // The simulators run the source.

@@ -16,7 +16,7 @@ export interface Cell {
 
 /** Of 100-byte values against the leader, by clients. */
 const goals: Readonly<Record<"put" | "get", Readonly<Record<number, number>>>> = {
-  put: { 64: 2, 256: 2 },
+  put: { 1: 1.8, 64: 3, 256: 3 },
   get: { 64: 2.5, 256: 2 },
 };
 

@@ -6,9 +6,9 @@
  */
 
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { cpus, tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { writeFileSync } from "node:fs";
+import { cpus } from "node:os";
+import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import type { BenchReport } from "../../cmd/bench/report.ts";
 import { BareCluster, BareSubject } from "./bare.ts";
@@ -16,7 +16,7 @@ import { cellName, isForBareNodes, plannedCells, syncsPerPutGoal, type Cell } fr
 import { kvExecutable } from "./cluster.ts";
 import { percentile, syncTimes } from "./disk-sync.ts";
 import { BodyFiles, EtcdCluster } from "./etcd.ts";
-import { measure, type Generator, type Measured } from "./h2load.ts";
+import { measure, scratchDirectory, type Generator, type Measured } from "./h2load.ts";
 import { HttpWords } from "./http-words.ts";
 import { OwnCluster } from "./own.ts";
 import { isInstalled, versionOf } from "./peers.ts";
@@ -64,15 +64,6 @@ afterwards. CPU: processor time of all three nodes for one request that was done
 included. etcd's history is dropped between measurements. Values of 64 KiB are under 2,048 keys, all others under 100,000.
 Bare: three nodes over the same runtime, of one thread each, that only receive, send and sync, without an
 algorithm, checks or a state.`;
-
-/** In memory where the system has such a place: what h2load reads and writes is not to be measured. */
-function scratchDirectory(): string {
-  try {
-    return mkdtempSync("/dev/shm/kv-bench-");
-  } catch {
-    return mkdtempSync(join(tmpdir(), "kv-bench-"));
-  }
-}
 
 /** The clients of one operation, divided among processes. */
 async function generators(
@@ -218,7 +209,6 @@ if (!isOtherThere && (flags.beside ?? flags.etcd) !== undefined) {
   process.exit(2);
 }
 const scratch = scratchDirectory();
-process.once("exit", () => rmSync(scratch, { recursive: true, force: true }));
 for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(1));
 
 const words = new HttpWords(scratch);

@@ -4,12 +4,13 @@
  */
 
 import { spawn } from "node:child_process";
-import { readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { percentile } from "./disk-sync.ts";
 
 /** Before anything counts: connections stand, caches are warm, compilers done. */
-const warmUpSeconds = 1;
+const warmUpSecondsDefault = 1;
 /** How long the start of a process may take: more than the last, where that was too little. */
 const startSecondsMax = 0.25;
 let startSeconds = 1 / 60;
@@ -100,7 +101,11 @@ interface Window {
 }
 
 /** When all processes ran, after the warm-up; null where that was for less than half of the time. */
-function commonWindow(logs: readonly Requests[], seconds: number): Window | null {
+function commonWindow(
+  logs: readonly Requests[],
+  seconds: number,
+  warmUpSeconds: number,
+): Window | null {
   const fromUs = Math.max(...logs.map(({ firstUs }) => firstUs)) + 1e6 * warmUpSeconds;
   const toUs = Math.min(fromUs + 1e6 * seconds, ...logs.map(({ lastUs }) => lastUs));
   return toUs - fromUs > 5e5 * seconds ? { fromUs, toUs } : null;
@@ -118,10 +123,23 @@ function durations(logs: readonly Requests[], { fromUs, toUs }: Window): Float64
   return Float64Array.from(took).sort();
 }
 
-/** `scratch`: a directory for the logs, better not on the disk that is measured. */
+interface Measuring {
+  /** A directory for the logs, better not on the disk that is measured. */
+  readonly scratch: string;
+  readonly seconds: number;
+  readonly warmUpSeconds?: number;
+}
+
+/** Makes the `scratch` of a measurement, in memory if possible. It is deleted when the process ends. */
+export function scratchDirectory(): string {
+  const scratch = mkdtempSync(join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), "kv-bench-"));
+  process.once("exit", () => rmSync(scratch, { recursive: true, force: true }));
+  return scratch;
+}
+
 export async function measure(
   generators: readonly Generator[],
-  { scratch, seconds }: { scratch: string; seconds: number },
+  { scratch, seconds, warmUpSeconds = warmUpSecondsDefault }: Measuring,
 ): Promise<Measured> {
   const allSeconds = seconds + warmUpSeconds + generators.length * startSeconds;
   const finished = await Promise.all(
@@ -129,7 +147,7 @@ export async function measure(
   );
   const logs = finished.map(({ log }) => readLog(log));
   for (const { log } of finished) rmSync(log);
-  const window = commonWindow(logs, seconds);
+  const window = commonWindow(logs, seconds, warmUpSeconds);
   if (window === null) {
     startSeconds = Math.min(startSecondsMax, 2 * startSeconds);
     throw new Error("the processes of h2load did not run side by side for long enough");
