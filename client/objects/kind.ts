@@ -63,6 +63,7 @@ export interface Kind<S = unknown, M = unknown> extends CodeOptions<unknown> {
   /** The other kinds to which methods send messages, and the queues to which they add jobs. */
   readonly sendsTo?: readonly string[];
   readonly timeoutMs?: number;
+  readonly earlyEnd?: boolean;
 }
 
 /** The kinds of a service. Their methods are called with what a client sends. */
@@ -90,6 +91,11 @@ export interface KindOptions<Schemas, S = object> extends CodeOptions<Partial<S>
   readonly sendsTo?: readonly string[];
   /** A node ends a method that runs longer, from 10ms to 1h. Default: 5s. */
   readonly timeout?: Duration;
+  /**
+   * Whether a node ends a run after half a second, and runs the call again for the whole `timeout`. With false, an endless
+   * method can block all nodes for that time. Default: true.
+   */
+  readonly earlyEnd?: boolean;
 }
 
 /**

@@ -67,13 +67,15 @@ function checkedOptions(
   if (!isRecord(options)) {
     throw new TypeError(`the options of ${name} are not an object; use { args, sendsTo }`);
   }
-  const { args, sendsTo, version, migrate, timeout, ...others } = options;
+  const { args, sendsTo, version, migrate, timeout, earlyEnd, ...others } = options;
   const [other] = Object.keys(others);
   if (other !== undefined) {
     throw new TypeError(
-      `there is no option \`${other}\` of ${name}; the options are args, sendsTo, version, migrate, timeout`,
+      `there is no option \`${other}\` of ${name}; the options are args, sendsTo, version, migrate, timeout, earlyEnd`,
     );
   }
+  if (earlyEnd !== undefined && typeof earlyEnd !== "boolean")
+    throw new TypeError(`\`earlyEnd\` of ${name} must be true or false`);
   if (sendsTo !== undefined && !isListOf(sendsTo, isName)) {
     const form = 'use a list of kinds and queues by name, such as ["account", "mail"]';
     throw new TypeError(`\`sendsTo\` of ${name} is invalid; ${form}`);
@@ -83,6 +85,7 @@ function checkedOptions(
     ...(sendsTo === undefined ? {} : { sendsTo: [...sendsTo] }),
     ...checkedVersion(name, version, migrate),
     ...(timeout === undefined ? {} : { timeoutMs: checkedTimeoutMs(name, timeout) }),
+    ...(earlyEnd === undefined ? {} : { earlyEnd }),
   };
 }
 

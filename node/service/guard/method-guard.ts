@@ -134,9 +134,12 @@ class MethodGuard implements ObjectGuard {
     this.#begun = begun;
     if (this.#suspected === null) return run();
     // Thousands of pending calls may wait for the end of a rest, so they get not even a short run.
-    const mayWait = begun.due !== undefined && begun.call !== this.#claimed?.call;
+    const isClaimed = begun.call === this.#claimed?.call;
+    const mayWait = begun.due !== undefined && !isClaimed;
+    // If the method is slow for all objects, the retries of direct calls would fill the node too.
+    const mayRetry = !isClaimed && this.#shared.suspicions.isForAll(this.#nameOf(begun));
     const wasEnded = this.#suspected.get(begun.method);
-    if (mayWait && wasEnded === false && this.#restMs(begun) > 0) {
+    if ((mayWait || mayRetry) && wasEnded === false && this.#restMs(begun) > 0) {
       this.#suspect(begun, false);
       throw this.#restError(begun);
     }
@@ -155,6 +158,7 @@ class MethodGuard implements ObjectGuard {
   }
 
   get #firstMs(): number {
+    if (this.#kind.earlyEnd === false) return this.#timeoutMs;
     return Math.min(this.#shared.firstRunMs, this.#timeoutMs);
   }
 
@@ -275,7 +279,8 @@ class MethodGuard implements ObjectGuard {
       this.#claimed = { call: begun.call, claim: claimed };
       if (wasEnded !== undefined) return;
       warn(
-        `${label} did not return within ${ms} ms; this node runs it again for at most ${timeoutMs} ms`,
+        `${label} did not return within ${ms} ms; this node runs it again for at most ${timeoutMs} ms; ` +
+          "if the method changes variables outside of its object, give its kind `earlyEnd: false`",
       );
     }
   }

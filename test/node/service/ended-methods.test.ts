@@ -30,6 +30,20 @@ const top = object(
   { timeout: "600ms" },
 );
 
+let begunRuns = 0;
+const lazy = object(
+  "lazy",
+  {},
+  {
+    prepare(): number {
+      begunRuns++;
+      for (const endMs = performance.now() + 900; performance.now() < endMs;);
+      return begunRuns;
+    },
+  },
+  { earlyEnd: false, timeout: "1m" },
+);
+
 scenario(
   "a call that was ended on another node is not blamed on an earlier call",
   async (scope) => {
@@ -59,7 +73,7 @@ async function startOne(scope: Scope, more: { keyspace?: string } = {}) {
   const [raft = 0, http = 0] = await freePorts(2);
   const cluster = `1=127.0.0.1:${raft}/127.0.0.1:${http}`;
   const dataDir = scope.temporaryDirectory();
-  const service = await serve([top], { id: 1, cluster, dataDir, log: () => {}, ...more });
+  const service = await serve([top, lazy], { id: 1, cluster, dataDir, log: () => {}, ...more });
   scope.onEnd(() => service.stop());
   return service;
 }
@@ -90,6 +104,26 @@ scenario(
     assert.ok(count < 15, `${count} runs before the first response`);
   },
 );
+
+scenario(
+  "while a method loops for many objects, the retry of a postponed call does not run",
+  async (scope) => {
+    const service = await startOne(scope);
+    // Another node has just ended the method.
+    await service.kv.put("top///slow/spinIf", '"ended"', { ttl: "1h" });
+    const call = (id: string) => failureLine(service.get(top, id).spinIf(true));
+    for (const id of "abc") assert.match(await call(id), /^overloaded: /);
+    const count = await endedRunsOf(service);
+    for (const id of "abc") assert.match(await call(id), /^overloaded: /);
+    assert.is(await endedRunsOf(service), count);
+  },
+);
+
+scenario("with `earlyEnd: false`, a slow method runs once", async (scope) => {
+  const service = await startOne(scope);
+  assert.is(await service.get(lazy, "a").prepare(), 1);
+  assert.throws(() => object("x", {}, {}, { earlyEnd: "no" as never }), /must be true or false/);
+});
 
 scenario("above a quota, the other nodes still learn that a method was ended", async (scope) => {
   const service = await startOne(scope, { keyspace: "shop" });
