@@ -14,7 +14,7 @@ import { must, unreachable } from "../../server/base/assert.ts";
 import { index } from "../../server/raft/entry.ts";
 import { replicasOnNodeMax } from "../../server/features/keyspaces/placement.ts";
 import { FollowedShards, keyspacesWithout } from "../../server/features/standby/followed-shards.ts";
-import { progressOf, shardWarning } from "../../server/features/standby/progress.ts";
+import { lagWarning, progressOf, shardWarning } from "../../server/features/standby/progress.ts";
 import { SendRate } from "../../server/features/standby/send-rate.ts";
 import { Standby } from "../../server/features/standby/standby.ts";
 import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts";
@@ -420,6 +420,9 @@ export class Following implements StandbyPort {
       return conflict(detail);
     }
     const revision = replica.appliedIndex;
+    const warning = lack?.mayLose
+      ? `${lack.text}; stop the source, and keep its data directories`
+      : lagWarning(shards.infos);
     const promotion = { promotedAt: log.lastIndex, promotedGroups: shards.release() };
     this.close();
     const { nodeId, plan } = this.#options.config;
@@ -435,9 +438,7 @@ export class Following implements StandbyPort {
       clusterId,
       revision,
       ...(missingKeyspaces.length > 0 && { missingKeyspaces }),
-      ...(lack?.mayLose === true && {
-        warning: `${lack.text}; stop the source, and keep its data directories`,
-      }),
+      ...(warning !== null && { warning }),
     };
   }
 

@@ -46,3 +46,15 @@ export function shardWarning(
   const isOld = (lagMs ?? 0) > oldMs;
   return isOld ? finding(`the data of this standby is more than ${oldMs / 1000} s old`) : null;
 }
+
+/** The warning of a promotion about the shards that are known to lack entries. Null if there are none. */
+export function lagWarning(
+  shards: readonly Pick<FollowedShardInfo, "keyspace" | "shard" | "lagEntries">[],
+): string | null {
+  const lags = shards
+    .filter(({ lagEntries }) => lagEntries > 0)
+    .map(({ keyspace, shard, lagEntries }) => `${lagEntries} of ${keyspace}, shard ${shard}`);
+  if (lags.length === 0) return null;
+  const risk = "messages between shards may be lost or count twice";
+  return `the new cluster lacks entries of its source: at least ${lags.join("; ")}; ${risk}`;
+}

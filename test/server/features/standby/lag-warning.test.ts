@@ -1,0 +1,11 @@
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { lagWarning } from "../../../../server/features/standby/progress.ts";
+
+test("a promotion names only the shards that lack entries", () => {
+  const shards = [0, 1_183].map((lagEntries, shard) => ({ keyspace: "bank", shard, lagEntries }));
+  assert.match(String(lagWarning(shards)), "at least 1183 of bank, shard 1; messages");
+  assert.is(lagWarning(shards.slice(0, 1)), null);
+});
+
+test.run();
