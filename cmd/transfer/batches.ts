@@ -46,6 +46,8 @@ export class BatchWriter implements Batches {
   readonly #layout: ShardLayout | null;
   /** By shard. */
   readonly #parts = new Map<number, Part>();
+  /** False if a node is too old for `/v1/batch`. */
+  #sendsBytes = true;
 
   /** `layout` is null if the keyspace has one shard. */
   constructor(store: Pick<CommandStore, "send">, layout: ShardLayout | null = null) {
@@ -73,8 +75,7 @@ export class BatchWriter implements Batches {
   async flush(): Promise<void> {
     const failures = await Promise.all(
       [...this.#parts].map(async ([shard, { puts }]) => {
-        const mayBeOne = this.#layout === null || puts.length === 1;
-        const failure = await (mayBeOne ? inTransaction : inCalls)(this.#store, puts);
+        const failure = await this.#send(puts);
         if (failure !== null) return [failure];
         this.count += puts.length;
         this.#parts.delete(shard);
@@ -84,7 +85,37 @@ export class BatchWriter implements Batches {
     const [failure] = failures.flat();
     if (failure !== undefined) throw new StoreRefused(failure);
   }
+
+  async #send(puts: readonly Exported[]): Promise<Failure | null> {
+    if (this.#layout !== null && puts.length > 1) return inCalls(this.#store, puts);
+    const body = this.#sendsBytes ? plainBatchOf(puts) : null;
+    if (body !== null) {
+      const sent = await this.#store.send({ method: "POST", path: "/v1/batch", body }, {});
+      if (sent.ok) return null;
+      if (sent.outcome === "unknown" || !lacksRoute.includes(sent.code)) return sent;
+      this.#sendsBytes = false;
+    }
+    return inTransaction(this.#store, puts);
+  }
 }
+
+const lacksRoute: readonly string[] = ["not_found", "method_not_allowed"];
+
+/** The body of `/v1/batch`, which is a transaction whose values need no JSON. Null if that route cannot take these puts. */
+function plainBatchOf(puts: readonly Exported[]): Uint8Array | null {
+  const arePlain = puts.every(
+    ({ contentType, ttlMs }) => contentType === null && ttlMs === undefined,
+  );
+  if (!arePlain || new Set(puts.map(({ key }) => key)).size < puts.length) return null;
+  const body = bodyOf(
+    puts.map(({ key, value }) => ["put", key, value.length]),
+    puts,
+  );
+  return body.length <= batchBytesMax ? body : null;
+}
+
+const bodyOf = (items: readonly unknown[], puts: readonly Exported[]): Uint8Array =>
+  Buffer.concat([Buffer.from(`${JSON.stringify(items)}\n`), ...puts.map(({ value }) => value)]);
 
 async function inTransaction(
   store: Pick<CommandStore, "send">,
@@ -107,10 +138,7 @@ async function inCalls(
     value.length,
     { contentType: contentType ?? undefined, ttl: ttlMs && `${ttlMs}ms` },
   ]);
-  const body = Buffer.concat([
-    Buffer.from(`${JSON.stringify(items)}\n`),
-    ...puts.map(({ value }) => value),
-  ]);
+  const body = bodyOf(items, puts);
   const sent = await store.send({ method: "POST", path: "/v1/batch/calls", body }, {});
   if (!sent.ok) return sent;
   const results = JSON.parse(Buffer.from(sent.bytes).toString()) as (unknown[] | Failure)[];

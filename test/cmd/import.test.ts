@@ -328,6 +328,29 @@ test("each batch is one transaction, and a refused one counts none of its keys",
   assert.equal([writer.count, writer.line], [128, 129]);
 });
 
+test("plain values are sent as bytes, unless a key repeats or the node lacks that route", async () => {
+  const pathsFor = async (batches: string[], isOld: boolean) => {
+    const paths: string[] = [];
+    const writer = new BatchWriter({
+      send: async ({ path }) => {
+        paths.push(path);
+        if (isOld && path === "/v1/batch") return { ok: false, code: "not_found", detail: "" };
+        const bytes = Buffer.from(JSON.stringify({ succeeded: true, results: [], revision: 1 }));
+        return { ok: true, status: 200, headers: new Headers(), bytes };
+      },
+    });
+    for (const keys of batches) {
+      for (const key of keys)
+        await writer.add({ key, value: Uint8Array.of(1), contentType: null }, null);
+      await writer.flush();
+    }
+    assert.is(writer.count, batches.join("").length);
+    return paths;
+  };
+  assert.equal(await pathsFor(["ab", "cc", "d"], false), ["/v1/batch", "/v1/txn", "/v1/batch"]);
+  assert.equal(await pathsFor(["ab", "d"], true), ["/v1/batch", "/v1/txn", "/v1/txn"]);
+});
+
 test("a text file is not imported into the ordinary keys if a database is named", async () => {
   const error: unknown = await runImport(
     "package.json",
