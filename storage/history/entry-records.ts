@@ -18,8 +18,15 @@ export class EntryRecords {
   keep(segment: HistorySegment, row: Row): void {
     const { key, revision } = row;
     if (this.#kept.has(key) || this.owed.has(key)) return;
-    const record = { key, revision, row, revisionsBefore: null, offsetBefore: null };
-    this.#kept.set(key, segment.add({ type: "row", ...record }));
+    const record = {
+      type: "row",
+      key,
+      revision,
+      row,
+      revisionsBefore: null,
+      offsetBefore: null,
+    } as const;
+    this.#kept.set(key, segment.add(record));
     this.keptBytes += row.value.byteLength;
   }
 

@@ -271,13 +271,14 @@ export function encodeRun(
   place: RecordPlace,
   target: Buffer,
 ): EncodedRun {
+  const { salt, syncedOffset } = place;
   let { chain } = place;
   let at = 0;
   const offsets: number[] = [];
   const chains: number[] = [];
   for (const entry of run) {
     const offset = place.offset + at;
-    chain = encodeRecord(entry, { ...place, offset, chain }, { target, at });
+    chain = encodeRecord(entry, { offset, salt, chain, syncedOffset }, { target, at });
     offsets.push(offset);
     chains.push(chain);
     at += recordBytes(entry.data.byteLength);

@@ -313,7 +313,21 @@ export class RowTable implements MachineRows {
   #writeRow(row: Row, { stored, rowid, checksum }: WaitingRow): number {
     const { key, value, contentType, createRevision, revision } = row;
     const { expiresMs = null, lease = null } = row;
-    const { insert, update, updateByRowid } = this.#statements;
+    const { insert, update, updateByRowid, updatePlain } = this.#statements;
+    const wasPlain = stored?.hasDeadline === false && stored.lease === undefined;
+    if (wasPlain && expiresMs === null && lease === null && rowid !== 0 && updatePlain !== null) {
+      const done = updatePlain.run(
+        value,
+        contentType,
+        createRevision,
+        revision,
+        checksum,
+        rowid,
+        key,
+      );
+      this.#expectChange(key, done);
+      return rowid;
+    }
     const columns = [contentType, createRevision, revision, checksum, expiresMs, lease] as const;
     if (stored === null) {
       try {

@@ -32,6 +32,8 @@ export class StoredRows {
   readonly #statements: Statements;
   /** The last row that `get` has verified. A command often changes it next, and then needs its version. */
   #last: { readonly key: string; readonly found: SqliteRow | null } | null = null;
+  /** The last small row that `version` has verified. The history often needs its value next. */
+  #lastHead: { readonly key: string; readonly found: SqliteRow } | null = null;
   /** The ends of ranges without rows, by their starts. Each call of an object scans the queue of a lock, which is usually empty. */
   readonly #emptyRanges = new Map<string, string>();
 
@@ -41,6 +43,7 @@ export class StoredRows {
   }
 
   get(key: string): Row | null {
+    if (this.#lastHead?.key === key) return readRow(key, this.#lastHead.found);
     const found = this.#confirmed(key, this.#statements.get.get(key));
     if (found !== null) this.#verify(key, found);
     this.#last = { key, found };
@@ -49,7 +52,7 @@ export class StoredRows {
 
   /** Call this when the table changes. */
   changed(): void {
-    this.#last = null;
+    this.#last = this.#lastHead = null;
     if (this.#emptyRanges.size > 0) this.#emptyRanges.clear();
   }
 
@@ -65,7 +68,9 @@ export class StoredRows {
 
   #head(key: string): SqliteRow | null {
     const found = this.#confirmed(key, this.#statements.getVersion.get(key));
-    if (found !== null) this.#verifyHead(key, found);
+    if (found === null) return null;
+    this.#verifyHead(key, found);
+    if (found["value"] !== null) this.#lastHead = { key, found };
     return found;
   }
 

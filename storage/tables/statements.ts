@@ -96,6 +96,12 @@ export function prepareStatements(database: SqliteDatabase) {
     update: database.prepare(`${update} WHERE key = ?`),
     // Faster, because SQLite does not search the index.
     updateByRowid: hasRowids ? database.prepare(`${update} WHERE rowid = ? AND key = ?`) : null,
+    // For a row that neither had nor gets a deadline or a lease. SQLite then opens none of their four indexes.
+    updatePlain: hasRowids
+      ? database.prepare(
+          "UPDATE kv SET value = ?, content_type = ?, create_revision = ?, revision = ?, checksum = ? WHERE rowid = ? AND key = ?",
+        )
+      : null,
     delete: database.prepare("DELETE FROM kv WHERE key = ?"),
     scanRows: scan(`iif(length(value) > ${scannedValueBytesMax}, NULL, value) AS value`),
     scanKeys: scan(smallValue),
