@@ -20,6 +20,12 @@ const reckonedBytes = 400_000_000;
 
 const threads = 16;
 
+/**
+ * A function gets the last tier of the compiler after this much use, 16 times Bun's default. With the default, that
+ * tier takes a quarter of the processor time of a node that has just started under load.
+ */
+const lastTierThreshold = 1_000_000;
+
 /** Executables are started with their own files under this path. */
 const embeddedPath = "/$bunfs/";
 
@@ -59,6 +65,7 @@ export function useSmallHeap(): void {
   try {
     process.execve(execPath, [execPath, ...argv.slice(2)], {
       UV_THREADPOOL_SIZE: String(threads),
+      BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: String(lastTierThreshold),
       ...env,
       [variable]: String(reckonedBytes),
     });
