@@ -25,6 +25,8 @@ const threads = 16;
  * tier takes a quarter of the processor time of a node that has just started under load.
  */
 const lastTierThreshold = 1_000_000;
+/** The allocator returns free pages to the system at this interval. With Bun's 100 ms, a busy node maps the same pages again and again. */
+const purgeIntervalMs = 2_000;
 
 /** Executables are started with their own files under this path. */
 const embeddedPath = "/$bunfs/";
@@ -66,6 +68,7 @@ export function useSmallHeap(): void {
     process.execve(execPath, [execPath, ...argv.slice(2)], {
       UV_THREADPOOL_SIZE: String(threads),
       BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: String(lastTierThreshold),
+      MIMALLOC_PURGE_HOLES_MIN_INTERVAL: String(purgeIntervalMs),
       ...env,
       [variable]: String(reckonedBytes),
     });
