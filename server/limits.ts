@@ -183,6 +183,13 @@ const defaults = {
   applyBytesMax: 2 << 20,
   /** Applied changes are flushed to SQLite after this many bytes of entries. */
   flushBytes: 4 << 20,
+  /** Applied changes are flushed after this many changes of rows. It bounds the time to apply them again after a crash. */
+  flushChanges: 40_000,
+  /**
+   * While the changed rows are small and the disk has plenty of space, `flushBytes`, `flushPages` and `checkpointBytes` count
+   * this many times, so that more rows share a page. SQLite's cache grows by this factor too.
+   */
+  flushFactor: 3,
   /**
    * Applied changes are flushed at the latest after this time. After a crash they are applied again from
    * the log.
@@ -286,11 +293,14 @@ const goldenRatio = 0.618_034;
  * would have its disks free for new entries. Multiples of the golden ratio are far apart for any few
  * successive ids (Knuth, TAOCP 3, §6.4).
  */
-export function flushLimitsOf(self: number): Pick<Limits, "flushBytes" | "flushPages"> {
+export function flushLimitsOf(
+  self: number,
+): Pick<Limits, "flushBytes" | "flushChanges" | "flushPages"> {
   const part = 1 - ((self * goldenRatio) % 1) / 5;
-  const { flushBytes, flushPages } = defaultLimits;
+  const { flushBytes, flushChanges, flushPages } = defaultLimits;
   return {
     flushBytes: Math.floor(part * flushBytes),
+    flushChanges: Math.floor(part * flushChanges),
     flushPages: Math.floor(part * flushPages),
   };
 }

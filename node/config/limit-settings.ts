@@ -83,7 +83,10 @@ export const withHttpLimits = (http: Partial<Http1Limits>): Http1Limits => ({
 /** The total of all queues in `defaultLimits`. */
 export const defaultMemoryBytes = 4 * defaultLimits.pendingWriteBytesMax;
 
-/** Divides the memory among the queues, in the proportion of the defaults. */
+/** A checkpoint blocks the node while it copies its pages, so it must not grow without a bound. */
+const flushFactorMax = 6;
+
+/** Divides the memory among the queues and the rows that wait for a flush, in the proportion of the defaults. */
 export function queueLimits(bytes: number): Partial<Limits> {
   const share = (limit: number): number => Math.floor(bytes * (limit / defaultMemoryBytes));
   return {
@@ -91,6 +94,7 @@ export function queueLimits(bytes: number): Partial<Limits> {
     uncommittedBytesMax: share(defaultLimits.uncommittedBytesMax),
     responseBytesMax: share(defaultLimits.responseBytesMax),
     inflightBytesMax: Math.max(defaultLimits.appendBytesMax, share(defaultLimits.inflightBytesMax)),
+    flushFactor: Math.min(flushFactorMax, Math.max(1, share(defaultLimits.flushFactor))),
   };
 }
 

@@ -111,7 +111,7 @@ export class RunningReplica {
       historyBytes: () => stored.bytes,
       resize: (part) => {
         group.log.resize(part);
-        machine.resize(part);
+        machine.resize(part * limits.flushFactor);
         this.watches.trim();
       },
     };

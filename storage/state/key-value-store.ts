@@ -144,7 +144,7 @@ export class KeyValueStore implements StateMachine {
     if (obstacle !== null) this.#engine.warn(unmigratedWarning(this.#state.path, obstacle));
   }
 
-  /** From now on, caches and buffers have at most `part` of their size, because the node has other databases too. */
+  /** From now on, caches and buffers have at most `part` of their size. Above 1, only the buffers and the cache of pages grow. */
   resize(part: number): void {
     if (part === this.#cachePart) return;
     this.#cachePart = part;

@@ -348,7 +348,7 @@ export class StateDatabase {
   /** From now on, caches and buffers have at most `part` of their size. */
   resize(part: number): void {
     resizePageCache(this.#database, part);
-    this.current.rows.resize(part);
+    this.current.rows.resize(Math.min(1, part));
     // A flush of everything at once blocks all replicas, so it has to stay rare.
     this.#bufferPart = Math.max(part, 1 / 4);
   }

@@ -179,6 +179,7 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
     uncommittedBytesMax: random.pick([500, 4_000, 64 << 20]),
     applyBytesMax: random.pick([1, 300, 2 << 20]),
     flushBytes: random.pick([1, 500, 8 << 20]),
+    flushFactor: 1,
     checkpointBytes: random.pick([100, 2_000, 24 << 20]),
     checkpointIdleMs: electionTimeoutMs * Math.min(random.pick([0.5, 5]), isQuiet ? 0.5 : Infinity),
     logEntriesMax: random.pick([2, 30, 65_536]),

@@ -60,6 +60,11 @@ const heldFactorMax = 2;
 const tickPartsMax = 16;
 const quietPartsMax = 64;
 
+/** Changes with more bytes on average fill their pages anyway, so a larger flush saves no writes. */
+const smallChangeBytesMax = 512;
+/** Larger flushes need free space for this many of their checkpoints, above the watermark. */
+const spareCheckpointsMin = 8;
+
 export class Applier {
   readonly #options: ApplierOptions;
   /** The disk is full: neither flushes nor checkpoints run until `resume`. */
@@ -80,6 +85,8 @@ export class Applier {
   /** End of the last flush, by the monotonic clock. */
   #flushedMs = -Infinity;
   #changedIndex: Index;
+  /** About the number of changes of rows since the last flush began. */
+  #changes = 0;
 
   constructor(options: ApplierOptions) {
     this.#options = options;
@@ -129,6 +136,7 @@ export class Applier {
       if (entries.length === 0) break;
       const applied = this.#apply(entries, turnRowsMax - rows);
       rows += applied.rows;
+      this.#changes += applied.rows;
       this.#left = entries.slice(applied.count);
       // Flush more rows than were changed. Otherwise the flush would never end.
       this.#flush(Math.max(limits.flushRows, 2 * applied.rows));
@@ -196,9 +204,11 @@ export class Applier {
     if (this.#isPaused || this.#isSyncing || this.#awaitsHistory) return;
     if (!machine.isFlushing) {
       // Scattered rows share no pages, so one checkpoint for several flushes would save nothing.
-      const isScattered = machine.scatteredPages(limits.flushBytes) >= limits.flushPages;
+      const isScattered =
+        machine.scatteredPages(limits.flushBytes) >= this.#factor * limits.flushPages;
       if (isScattered) this.#owesCheckpoint = true;
       if (!this.#isFlushDue()) return;
+      this.#changes = 0;
     }
     let outcome = machine.flushSome(rowsMax);
     while (outcome === "full" && disk.foundFull("state")) outcome = machine.flushSome(rowsMax);
@@ -214,14 +224,26 @@ export class Applier {
 
   #isFlushDue(): boolean {
     const { machine, limits } = this.#options;
+    const factor = this.#factor;
     return (
       this.#owesFlush ||
       this.#owesCheckpoint ||
       this.#options.quota?.needsFlush === true ||
-      machine.unflushedBytes >= limits.flushBytes ||
-      machine.unsyncedBytes >= this.#checkpointBytes ||
+      this.#changes >= limits.flushChanges ||
+      machine.unflushedBytes >= factor * limits.flushBytes ||
+      machine.unsyncedBytes >= factor * this.#checkpointBytes ||
       this.#nowMs - this.#flushedMs >= limits.flushMs
     );
+  }
+
+  /** `flushFactor` if a larger flush saves writes and fits on the disk, otherwise 1. */
+  get #factor(): number {
+    const { disk, limits, machine } = this.#options;
+    const { flushFactor, checkpointBytes } = limits;
+    const areSmall = machine.unflushedBytes <= smallChangeBytesMax * this.#changes;
+    const spareBytes = disk.freeBytes - disk.neededBytes;
+    const fits = spareBytes >= spareCheckpointsMin * flushFactor * checkpointBytes;
+    return areSmall && fits && disk.own === "ok" ? flushFactor : 1;
   }
 
   /** On a follower: too much is unsynced, so the checkpoint goes first. A leader's clients would have to wait. */

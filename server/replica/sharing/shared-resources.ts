@@ -79,9 +79,10 @@ export class SharedResources {
 
   #divide(): void {
     const count = Math.max(1, this.#sharers.size);
+    const { flushFactor } = this.limits;
     Object.assign(this.limits, limitsOfOne(this.#whole, count));
     const part = cachePartOf(count);
-    if (part === this.#cachePart) return;
+    if (part === this.#cachePart && flushFactor === this.limits.flushFactor) return;
     this.#cachePart = part;
     for (const sharer of this.#sharers) sharer.resize(part);
   }
@@ -108,6 +109,7 @@ function limitsOfOne(whole: Limits, replicas: number): Partial<Limits> {
     uncommittedBytesMax: queue("uncommittedBytesMax"),
     inflightBytesMax: queue("inflightBytesMax"),
     flushBytes: cache("flushBytes", 128 << 10),
+    flushFactor: partOf(whole.flushFactor, 1 / replicas, 1),
     checkpointBytes: cache("checkpointBytes", 4 << 20),
     watchChangesMax: cache("watchChangesMax", 1_024),
     watchBytesMax: cache("watchBytesMax", 256 << 10),

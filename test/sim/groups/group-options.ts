@@ -16,6 +16,7 @@ export function drawGroupOptions(random: SeededRandom): GroupRunOptions {
     ...defaultLimits,
     ...{ diskFreeBytesMin: 0, diskReserveBytes: 0 },
     flushBytes: random.pick([1, 500, 8 << 20]),
+    flushFactor: 1,
     checkpointBytes: random.pick([100, 2_000, 24 << 20]),
     logEntriesMax: random.pick([2, 30, 65_536]),
     snapshotChunkBytes: random.pick([200, 128 << 10]),

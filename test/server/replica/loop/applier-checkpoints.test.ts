@@ -13,7 +13,14 @@ import type { StateMachine } from "../../../../server/state/keys/port.ts";
 const limits = { ...defaultLimits, flushBytes: 100, checkpointBytes: 1_000 };
 
 /** Entries of ten bytes, one at a time and without end; a transaction is as large as what is in it. */
-function endless(syncSome: () => Index | "more", role = { kind: "follower" }) {
+function endless(
+  syncSome: () => Index | "more",
+  role = { kind: "follower" },
+  { entryBytes = 10, freeBytes = 0, ...changed } = {} as Partial<typeof limits> & {
+    entryBytes?: number;
+    freeBytes?: number;
+  },
+) {
   let applied = 0;
   const machine = {
     applied: { appliedIndex: 0 },
@@ -24,8 +31,8 @@ function endless(syncSome: () => Index | "more", role = { kind: "follower" }) {
     shrinkSome: (_bytesMax: number): number => 0,
     apply(_entry: LogEntry) {
       applied++;
-      this.unflushedBytes += 10;
-      this.unsyncedBytes += 10;
+      this.unflushedBytes += entryBytes;
+      this.unsyncedBytes += entryBytes;
       return null;
     },
     flushSome() {
@@ -46,8 +53,8 @@ function endless(syncSome: () => Index | "more", role = { kind: "follower" }) {
   const applier = new Applier({
     machine: machine as unknown as StateMachine,
     raft: raft as unknown as Raft,
-    disk: { own: "ok", foundRoom: () => {} } as unknown as DiskMonitor,
-    limits,
+    disk: { own: "ok", freeBytes, neededBytes: 0, foundRoom: () => {} } as unknown as DiskMonitor,
+    limits: { ...limits, ...changed },
     marks: { note: () => {} } as unknown as AppliedMarks,
     answer: () => {},
     synced: () => {
@@ -116,6 +123,30 @@ test("what is given back of the file is cut off by a checkpoint, on the way and 
   assert.is(syncs, 2);
   for (let ms = 1; ms < 5; ms++) applier.tick(ms);
   assert.is(syncs, 3);
+});
+
+/** The number of entries between two flushes. */
+function entriesPerFlush(options: Parameters<typeof endless>[2]) {
+  const sizes = { flushBytes: 10_000, checkpointBytes: 1e6, freeBytes: 1e12, ...options };
+  const { applier, machine, applied } = endless(() => index(1), undefined, sizes);
+  const flushedAt: number[] = [];
+  machine.flushSome = () => {
+    flushedAt.push(applied());
+    machine.unflushedBytes = 0;
+    return "done";
+  };
+  while (flushedAt.length < 3) applier.run();
+  return Number(flushedAt[2]) - Number(flushedAt[1]);
+}
+
+test("only small rows on a disk with plenty of space wait for a larger flush", () => {
+  assert.is(entriesPerFlush({ entryBytes: 100 }), 300);
+  assert.is(entriesPerFlush({ entryBytes: 1_000 }), 10);
+  assert.is(entriesPerFlush({ entryBytes: 100, freeBytes: 1e7 }), 100);
+});
+
+test("the changes that a crash makes a node apply again are limited, however small they are", () => {
+  assert.is(entriesPerFlush({ entryBytes: 1, flushChanges: 70 }), 70);
 });
 
 test.run();
