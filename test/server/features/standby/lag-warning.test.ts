@@ -1,3 +1,5 @@
+/** The warning of a promotion about shards that lag. */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { lagWarning } from "../../../../server/features/standby/progress.ts";

@@ -16,10 +16,14 @@ const limits = { ...defaultLimits, flushBytes: 100, checkpointBytes: 1_000 };
 function endless(
   syncSome: () => Index | "more",
   role = { kind: "follower" },
-  { entryBytes = 10, freeBytes = 0, ...changed } = {} as Partial<typeof limits> & {
+  {
+    entryBytes = 10,
+    freeBytes = 0,
+    ...changed
+  }: Partial<typeof limits> & {
     entryBytes?: number;
     freeBytes?: number;
-  },
+  } = {},
 ) {
   let applied = 0;
   const machine = {
