@@ -113,7 +113,8 @@ export async function withFreshLease(port: TakingPort, job: HeldJob): Promise<He
     return { ...job, token: await renewedToken(port.writeUncut, job), from };
   } catch (error) {
     if (!KvError.is(error, "not_found")) return job;
-    const what = `the job ${job.path}/${job.token} was lost before this program could begin it`;
+    const queue = decodeURIComponent(job.path.slice(job.path.lastIndexOf("/") + 1));
+    const what = `a job of ${queue} was lost before this program could begin it`;
     port.warn(`kv: ${what}, which has used up a try; use a \`ttl\` above ${job.ttlMs} ms`);
     return undefined;
   }

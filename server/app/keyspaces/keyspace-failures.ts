@@ -27,7 +27,7 @@ export const ofShard = ({ shard, shards }: ShardPlace, failure: Failure): Failur
 export const missingShard = (place: ShardPlace): Failure =>
   ofShard(place, {
     ...staleFailure(
-      `${subjectOf(place)} is missing, because this cluster was made from the data of another one; fill it with kv keyspace restore ${place.keyspace}`,
+      `${subjectOf(place)} is missing, because its restore has not ended, or this cluster was made from the data of another one; fill it with kv keyspace restore ${place.keyspace}`,
     ),
     retryAfterSeconds: 5,
   });
