@@ -6,12 +6,13 @@
  * `run` loads that code with `import()`.
  */
 
+import { archiveCommand } from "./archive/archive-command.ts";
 import { benchCommand } from "./bench/bench-command.ts";
 import { certCommand } from "./certificates/cert.ts";
 import { secretCommand } from "./certificates/secret.ts";
 import type { Subcommand, Subcommands } from "./command-line/subcommand.ts";
 import { completionCommand } from "./completion.ts";
-import { operatorCommands } from "./directory/operator-commands.ts";
+import { operatorCommands } from "./operator-commands.ts";
 import { helpCommand } from "./help.ts";
 import { callCommand } from "./requests/call.ts";
 import { requestCommands } from "./requests/client-commands.ts";
@@ -34,6 +35,7 @@ const declared: readonly Subcommand[] = [
   benchCommand,
   standbyCommand,
   ...operatorCommands,
+  archiveCommand,
   certCommand,
   secretCommand,
   completionCommand,

@@ -173,3 +173,12 @@ groups:
         annotations:
           summary: The standby {{ $labels.instance }} is behind its source
           description: If the source were lost now, its last writes would be missing. `kv standby` says what is wrong.
+
+      # A node that is cut off has an old report, so the least lag counts.
+      - alert: KvArchiveLags
+        expr: min by (job, archive) (kv_archive_lag_seconds) > 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The archive {{ $labels.archive }} is behind its cluster
+          description: The newest writes cannot be restored. `kv health` says what is wrong.

@@ -31,6 +31,19 @@ services:
     environment: { <<: *environment, KV_NODEID: 3 }
     ports: ["127.0.0.1:8003:8001"]
     volumes: ["data-3:/data"]
+  # Starts only with --profile archive. Add ARCHIVE, KV_TOKEN and the variables AWS_… to deploy/.env first.
+  archive:
+    <<: *node
+    profiles: [archive]
+    command: [archive, run, "${ARCHIVE:-}", --keep, 7d]
+    environment:
+      - KV_ENDPOINTS=kv-1:8001,kv-2:8001,kv-3:8001
+      - KV_TOKEN
+      - AWS_ACCESS_KEY_ID
+      - AWS_SECRET_ACCESS_KEY
+      - AWS_REGION
+      - AWS_ENDPOINT_URL
+    healthcheck: { disable: true }
 
 volumes:
   data-1:

@@ -165,6 +165,7 @@ export class NodeServer {
         clusterId: () => this.#directory?.identity.clusterId ?? null,
         origin: () => this.#following.origin,
         ofShards: () => this.shards.followers,
+        catalog: () => this.shards.catalog.table,
         directories: () => [
           this.#directory?.identity.incarnation ?? "",
           ...this.#following.through,

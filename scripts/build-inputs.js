@@ -8,6 +8,7 @@ export const bundledPackages = [
   "@bufbuild/protobuf",
   "@msgpack/msgpack",
   "@valibot/to-json-schema",
+  "aws4fetch",
   "cac",
   "csv-parse",
   "hono",

@@ -27,6 +27,11 @@ const bench: Record<string, Program> = {
     summary: "puts of hot keys on a cluster that has just started, beside etcd",
     command: ["node", "test/bench/hot-keys.ts"],
   },
+  archive: {
+    summary:
+      "lag, memory and idle objects of an archiver, and restores of 100 MB to 1 GB; needs weed",
+    command: ["node", "test/bench/archive.ts"],
+  },
   "crash-start": {
     summary: "time from a start after kill -9 under load to a read; fails above two seconds",
     command: ["node", "test/bench/crash-start.ts"],

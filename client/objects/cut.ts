@@ -1,6 +1,6 @@
 /**
  * The rule for a *consistent cut*: one revision of each shard, such that a copy of the shards at these revisions counts each
- * message and job between them once. Backups and exports follow it. This file has no I/O.
+ * message and job between them once. Backups, exports and archives follow it. This file has no I/O.
  *
  * A delivery (`delivery.ts`) has five *steps*. Each one is committed before the next one begins:
  *
@@ -92,6 +92,28 @@ export function firstCutFrom(
         cut[step.shard] = step.revision;
         hasMoved = true;
       }
+    }
+  }
+  return cut;
+}
+
+/** The last consistent cut at or before `revisions`. `steps` has the steps of a window that contains these revisions. */
+export function lastCutUpTo(
+  revisions: readonly number[],
+  steps: readonly DeliveryStep[],
+): number[] {
+  const cut = [...revisions];
+  const isInCut = ({ shard, revision }: DeliveryStep): boolean => revision <= (cut[shard] ?? 0);
+  const deliveries = deliveriesOf(steps);
+  // An earlier revision of a shard takes steps of other deliveries out of the cut.
+  for (let hasMoved = true; hasMoved;) {
+    hasMoved = false;
+    for (const delivery of deliveries) {
+      const missing = delivery.findIndex((step) => !isInCut(step));
+      const early = missing < 0 ? undefined : delivery.slice(missing).find(isInCut);
+      if (early === undefined) continue;
+      cut[early.shard] = early.revision - 1;
+      hasMoved = true;
     }
   }
   return cut;

@@ -29,6 +29,7 @@ import { directClient } from "../remote/direct-client.ts";
 import { removeOnSignal, withTemporaryFile } from "../process/temporary-file.ts";
 import { BackupParts } from "./backup-parts.ts";
 import { untilSilent } from "../../client/values/time.ts";
+import { HttpTransport } from "../../node/outbound/http-transport.ts";
 
 export interface BackupOptions {
   readonly file: string;
@@ -61,7 +62,7 @@ async function toStandardOutput(options: BackupOptions): Promise<Report> {
     );
   }
   return withTemporaryFile(async (path) => {
-    await fetchFromAny(options, path);
+    await downloadBackup(options, path);
     const summary = await verified(options, path).catch((error: unknown) => {
       throw explainError(error, path);
     });
@@ -90,7 +91,7 @@ async function toFile(options: BackupOptions): Promise<Report> {
   const keep = removeOnSignal(temporary);
   const pause = pausesForSignals();
   try {
-    await fetchFromAny(options, temporary);
+    await downloadBackup(options, temporary);
     const [summary, ...more] = await verified(options, temporary);
     // Handles a signal that has arrived during the verification.
     await pause();
@@ -121,8 +122,13 @@ function renameWithoutReplacing(temporary: string, path: string): void {
   rmSync(temporary);
 }
 
+interface Download extends Pick<BackupOptions, "endpoints" | "keyspaces" | "isLocal"> {
+  /** Selects one shard instead of `keyspaces`. */
+  readonly shard?: { readonly name: string; readonly number: number } | null;
+}
+
 /** Asks one node after the other, unless a node refuses the backup. */
-async function fetchFromAny(options: BackupOptions, path: string): Promise<void> {
+export async function downloadBackup(options: Download, path: string): Promise<void> {
   let last = new StartError("there are no endpoints", exitCodes.unreachable);
   for (const endpoint of options.endpoints) {
     try {
@@ -138,7 +144,7 @@ async function fetchFromAny(options: BackupOptions, path: string): Promise<void>
 /** Throws a `StartError`. Its exit code is `unreachable` if another node may succeed. */
 async function fetchFrom(
   endpoint: string,
-  { keyspaces, isLocal = false }: BackupOptions,
+  { keyspaces, isLocal = false, shard }: Download,
   path: string,
 ): Promise<void> {
   const { host } = new URL(endpoint);
@@ -153,7 +159,12 @@ async function fetchFrom(
   const present = directClient([endpoint], { timeout: presenceMs });
   await present.request({ method: "GET", path: "/livez" }).catch(fail);
   const given = new AbortController();
-  const { cluster } = directClient([endpoint]);
+  // The client library has no call for the backup of one shard.
+  const transport = new HttpTransport();
+  const route = shard && `${endpoint}/keyspaces/${shard.name}/shards/${shard.number}/v1/backup`;
+  const fetch: HttpTransport["fetch"] = (url, init) =>
+    transport.fetch(route && url.includes("/v1/backup") ? route : url, init);
+  const { cluster } = directClient([endpoint], {}, { fetch });
   const level = isLocal ? "local" : "linearizable";
   const bytes = await cluster.backup({ signal: given.signal, keyspaces, level }).catch(fail);
   const sink = createWriteStream(path, { flags: "w", mode: 0o600, flush: true });
@@ -166,6 +177,7 @@ async function fetchFrom(
     throw new StartError(detail, exitCodes.unreachable);
   } finally {
     given.abort();
+    transport.close();
   }
 }
 

@@ -15,6 +15,7 @@ import {
   type RestoreValues,
   type RestoreWait,
 } from "../../server/features/keyspaces/restore-operations.ts";
+import { isIntact } from "../../server/features/keyspaces/restoring.ts";
 import { must } from "../../server/base/assert.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import { notApplied, type Failure, type Result } from "../../server/store/failure.ts";
@@ -76,6 +77,24 @@ export async function restoreFromFile(options: KeyspaceUpload): Promise<ReplyFor
       });
     }),
   );
+}
+
+/** Asks the cluster before a backup is made at some cost. Null unless the restore is sure to fail, whatever the backup has. */
+export async function refusalBeforeUpload(
+  { endpoints, values }: KeyspaceUpload,
+  shardCount: number,
+): Promise<Failure | null> {
+  let refusal: Failure | null = null;
+  for (let at = 0; at < shardCount; at++) {
+    const asked = { ...values, shard: values.shard ?? at, upload: randomUUID(), dryRun: true };
+    const chosen = await firstReady(endpoints, (node) => sendRestore(node, asked));
+    if (chosen.ok) chosen.node.close();
+    else if (["unreachable", "forbidden", "unauthorized"].includes(chosen.code))
+      return notApplied(chosen);
+    if (chosen.ok || !isIntact(chosen)) return null;
+    refusal = notApplied(chosen);
+  }
+  return refusal;
 }
 
 async function restorePart(

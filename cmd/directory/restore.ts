@@ -40,10 +40,14 @@ export interface RestoreOptions {
   readonly keepsTokens: boolean;
 }
 
+export const requireEmptyNodes = ({ dataDir, plan }: RestoreOptions): Promise<void> =>
+  inDirectory(dataDir, async ({ disk, path }) => {
+    for (const { id } of plan) requireEmpty(disk, join(path, `node-${id}`));
+  });
+
 export async function restore(options: RestoreOptions): Promise<Report> {
+  await requireEmptyNodes(options);
   return inDirectory(options.dataDir, async (place) => {
-    const { disk, path } = place;
-    for (const { id } of options.plan) requireEmpty(disk, join(path, `node-${id}`));
     const lines = await restoringFrom({ ...place, path: resolve(options.file) }, (file) => {
       file.warnOfCuts();
       const part = file.parts.find(({ keyspace }) => keyspace === defaultKeyspace);

@@ -13,15 +13,20 @@ const workMs = 20;
  * handled between two turns of the event loop: see `pausesForSignals`.
  */
 export function cleanOnSignal(clean: () => void): () => void {
-  const end = (signal: NodeJS.Signals): void => {
-    clean();
-    process.exit(signalCode + constants.signals[signal]);
-  };
-  const signals = shutdownSignals();
-  for (const signal of signals) process.on(signal, end);
+  if (cleanups.size === 0) for (const signal of shutdownSignals()) process.on(signal, end);
+  cleanups.add(clean);
   return () => {
-    for (const signal of signals) process.off(signal, end);
+    cleanups.delete(clean);
+    if (cleanups.size === 0) for (const signal of shutdownSignals()) process.off(signal, end);
   };
+}
+
+/** One handler runs all of them, because it ends the process. */
+const cleanups = new Set<() => void>();
+
+function end(signal: NodeJS.Signals): void {
+  for (const clean of [...cleanups].toReversed()) clean();
+  process.exit(signalCode + constants.signals[signal]);
 }
 
 /** Returns a function that long work awaits regularly. It lets the event loop handle signals. */

@@ -11,7 +11,8 @@ export async function withTemporaryFile<T>(
   run: (path: string) => Promise<T>,
   parent?: string,
 ): Promise<T> {
-  const directory = parent === undefined ? makeDirectory() : mkdtempSync(join(parent, ".kv-"));
+  const directory =
+    parent === undefined ? temporaryDirectory("kv-") : mkdtempSync(join(parent, ".kv-"));
   const keep = removeOnSignal(directory);
   try {
     return await run(join(directory, "backup.sqlite"));
@@ -21,9 +22,10 @@ export async function withTemporaryFile<T>(
   }
 }
 
-function makeDirectory(): string {
+/** Creates a directory in `TMPDIR`. The caller removes it. */
+export function temporaryDirectory(prefix: string): string {
   try {
-    return mkdtempSync(join(tmpdir(), "kv-"));
+    return mkdtempSync(join(tmpdir(), prefix));
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     throw new StartError(

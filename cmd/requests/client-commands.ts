@@ -51,6 +51,7 @@ import { OutputError, printStderr, write } from "../../node/process/output.ts";
 import { assert } from "../../server/base/assert.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { shutdownSignals } from "../process/signals.ts";
+import { restoreTargetOf, targetFlags } from "../archive/restore/target.ts";
 
 /** The last paragraphs of the help of each command that sends a request. */
 export const aboutRequests =
@@ -68,6 +69,13 @@ const shellFlags: Readonly<Record<string, FlagTable>> = {
   txn: { file: { ...fileFlag, help: "Read the JSON from a file (-: standard input)" } },
   keyspace: {
     file: { value: "FILE", help: "restore: Take the data from this backup", actions: ["restore"] },
+    archive: {
+      value: "LOCATION",
+      help: "restore: Take the data from this archive",
+      actions: ["restore"],
+    },
+    at: { ...targetFlags.at, actions: ["restore"] },
+    revision: { ...targetFlags.revision, actions: ["restore"] },
     "from-keyspace": {
       value: "NAME",
       help: "restore: The name of the keyspace in the backup, if it differs",
@@ -157,8 +165,8 @@ async function runClientCommand(
     showProgress: (said) => progress.show(said),
   });
   const tell = mode === "json" ? undefined : printStderr;
-  const upload = { endpoints, file: text("file"), source: text("from-keyspace"), tell };
-  const answer = await (restoreOf(command, upload) ?? answerOf(store, command, mode));
+  const answer = await (restoreOf(command, text, { endpoints, tell }) ??
+    answerOf(store, command, mode));
   progress.clear();
   if (answer === null) process.exit(exitCodes.done);
   if (!answer.ok) refuse(answer, mode);
@@ -191,20 +199,30 @@ function storedIn(
   }
 }
 
-/** Null unless the command restores a keyspace from a file. */
+/** Null unless the command restores a keyspace from a file or an archive. `text` returns the value of a flag. */
 function restoreOf(
   { command, values }: DeclaredQuestion,
-  {
-    file,
-    ...rest
-  }: Pick<KeyspaceUpload, "endpoints" | "source" | "tell"> & { readonly file: string | undefined },
+  text: (flag: string) => string | undefined,
+  given: Pick<KeyspaceUpload, "endpoints" | "tell">,
 ): Promise<ReplyForms | Failure> | null {
   if (command.name !== "keyspace restore") return null;
-  if (file === undefined && rest.source !== undefined)
+  const [file, archive, source] = [text("file"), text("archive"), text("from-keyspace")];
+  const upload = { ...given, source, values: values as KeyspaceUpload["values"] };
+  const target = restoreTargetOf({ at: text("at"), revision: text("revision") }, Date.now());
+  if (archive !== undefined) {
+    if (file !== undefined)
+      throw new UsageError("--archive cannot be combined with --file; use one of them");
+    return import("../archive/restore/commands.ts").then(({ restoreKeyspaceFromArchive }) =>
+      restoreKeyspaceFromArchive({ ...upload, file: archive }, target),
+    );
+  }
+  if (target.kind !== "newest")
+    throw new UsageError("--at and --revision need an archive; add --archive LOCATION");
+  if (file === undefined && source !== undefined)
     throw new UsageError("--from-keyspace names a keyspace in a backup; add --file BACKUP");
   if (file === undefined) return null;
   return import("../directory/keyspace-upload.ts").then(({ restoreFromFile }) =>
-    restoreFromFile({ ...rest, file, values: values as KeyspaceUpload["values"] }),
+    restoreFromFile({ ...upload, file }),
   );
 }
 

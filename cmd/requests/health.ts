@@ -46,7 +46,7 @@ interface Health {
   /** Present if there are findings about keyspaces or idempotency keys. A problem makes the node count as not ready. */
   readonly problems?: readonly string[];
   readonly warnings?: readonly string[];
-  /** Present if self-repair has something to say, and the token may see it. */
+  /** Present if self-repair or an archive has something to say, and the token may see it. */
   readonly notes?: readonly string[];
 }
 

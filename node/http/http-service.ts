@@ -137,7 +137,7 @@ export class HttpService {
         backup: (keyspaces, level) => backups.backup(keyspaces, level),
         uploadBackup: (piece) => backups.uploadBackup(piece),
         restoreKeyspace: (asked) => backups.restoreKeyspace(asked),
-        source: (isNewest) => offer.source(isNewest),
+        source: (...asked) => offer.source(...asked),
         follow: (asked) => offer.follow(asked),
         followers: () => offer.followers(),
         changeFollower: (change) => offer.changeFollower(change),

@@ -104,6 +104,7 @@ export class NodeShards {
       whenMember: () => options.ofDefault.store.becomeNewest(),
       ownReport: () => this.report,
       ownWarnings: () => [...options.following().warnings, ...this.#growthWarnings],
+      archives: () => options.ofDefault.offer.archiveLags,
     });
   }
 

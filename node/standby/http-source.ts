@@ -71,7 +71,7 @@ type Answer =
 const isOther = (code: string | null): boolean => code === "not_found" || code === "wrong_host";
 
 /** A shard of the source, and the name of its keyspace. */
-type NamedShard = Pick<Shard, "group" | "keyspace" | "number"> & { readonly name: string };
+export type NamedShard = Pick<Shard, "group" | "keyspace" | "number"> & { readonly name: string };
 
 /** With these codes, a node refuses a shard until an operator acts. */
 const lastingCodes: readonly unknown[] = ["not_found", "unauthorized", "forbidden"];
@@ -90,7 +90,7 @@ export class HttpSource implements Source {
   }
 
   /** The source of one shard, on the same connections. */
-  ofShard(shard: NamedShard): Source {
+  ofShard(shard: NamedShard): HttpSource {
     const source = new HttpSource(this.#options);
     source.#shard = shard;
     source.#transport = this.#transport;
@@ -124,8 +124,12 @@ export class HttpSource implements Source {
   }
 
   /** Returns the description of the source, or why it cannot be followed. Never rejects. */
-  async info(address: string, query = ""): Promise<FormedSource | SourceProblem> {
-    const given = await this.#get(address, `/v1/log${query}`, AbortSignal.timeout(answerMs));
+  async info(
+    address: string,
+    query = "",
+    waitMs = answerMs,
+  ): Promise<FormedSource | SourceProblem> {
+    const given = await this.#get(address, `/v1/log${query}`, AbortSignal.timeout(waitMs));
     if (!given.ok) {
       const isAlive = given.code !== null && !isOther(given.code);
       return { detail: given.detail, isSelf: false, isAlive, code: given.code };
@@ -149,7 +153,16 @@ export class HttpSource implements Source {
       this.#through = directories;
       // While the source changes to HTTPS, the nodes that answer for its shards disagree.
       if (this.#shard === null) this.#options.toldHttps(https);
-      return { clusterId, revision, members, isLeader, asksForTokens, https, origin };
+      return {
+        clusterId,
+        revision,
+        members,
+        isLeader,
+        asksForTokens,
+        https,
+        origin,
+        state: info.state,
+      };
     } catch (error) {
       return problem(`sent no valid answer (${reasonOf(error)})`);
     }
@@ -176,13 +189,16 @@ export class HttpSource implements Source {
     const rate = rateBytes();
     const all = { ...query, name, ...(rate === null ? {} : { rate: String(rate) }) };
     const ended = new AbortController();
+    const late = setTimeout(() => ended.abort(), answerMs);
     const given = await this.#get(address, `${path}?${new URLSearchParams(all)}`, ended.signal);
+    clearTimeout(late);
     if (given.ok) return { ok: true, stream: new FrameStream(given.response, ended) };
     return this.#unopened(given);
   }
 
   #unopened({ code, detail }: Pick<SourceProblem, "code" | "detail">): OpenedStream {
     if (code === "compacted") return { ok: false, reason: "compacted", detail };
+    if (code === "conflict") return { ok: false, reason: "failed", detail, isDiverged: true };
     const isLasting = this.#shard !== null && lastingCodes.includes(code);
     return { ok: false, reason: isLasting ? "refused" : "failed", detail };
   }

@@ -1,4 +1,4 @@
-/** The metrics of a standby, and those of a node about its standbys. */
+/** The metrics of a standby, and those of a node about its standbys and archives. */
 
 import { counter, gauge, type Metric } from "../../server/api/metrics/metrics.ts";
 import {
@@ -7,6 +7,7 @@ import {
   type FollowerInfo,
   type StandbyInfo,
 } from "../../server/store/standby.ts";
+import type { ArchiveLag } from "../../server/features/standby/archives.ts";
 
 const connected: readonly StandbyInfo["state"][] = ["following", "copying"];
 
@@ -92,3 +93,10 @@ export const followerMetrics = (
   ),
   counter("kv_follower_sent_bytes_total", "Bytes sent to standbys.", sentBytes),
 ];
+
+export const archiveMetric = (lags: readonly ArchiveLag[]): Metric =>
+  gauge(
+    "kv_archive_lag_seconds",
+    "Time for which an archive may lack writes.",
+    lags.map(({ location, lagMs }) => ({ labels: { archive: location }, value: lagMs / 1_000 })),
+  );

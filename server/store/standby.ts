@@ -14,6 +14,7 @@ import {
   optionalField,
   type ValueOf,
 } from "./field.ts";
+import { sourceStateJson } from "./archive.ts";
 
 /**
  * Minimum of the limit for the bytes in a second. Below it, the pauses between two messages would look like a broken
@@ -26,7 +27,7 @@ export const rateBytesMax = 1e12;
 /** What a node offers to its standbys. */
 export interface SourcePort {
   /** `isNewest`: the revision includes every entry that was committed before the call. This needs a leader. */
-  source(isNewest: boolean): Promise<Result<{ readonly source: SourceInfo }>>;
+  source(isNewest: boolean, withState?: boolean): Promise<Result<{ readonly source: SourceInfo }>>;
   /** Streams committed entries, or a copy of the whole state. The body must be read or canceled. */
   follow(asked: FollowRequest): Promise<Result<{ readonly body: ReadableStream<Uint8Array> }>>;
   followers(): Promise<FollowersAnswer>;
@@ -52,6 +53,7 @@ export const sourceJson = openObject({
     natural,
     "Of a shard: its group. A shard that is restored gets another one.",
   ),
+  state: optionalField(sourceStateJson, "With the parameter `state` and the right `admin`."),
   origin: v.nullable(v.looseObject({})),
   members: v.optional(v.array(v.unknown())),
 });

@@ -135,7 +135,7 @@ export function* restoreGroup(options: RestoreGroupOptions, backup: GroupSource)
     configuration: options.members,
   };
   yield* making(options, function* ({ machine, log, hardState }) {
-    yield* fill(machine, { ...options, applied }, backup);
+    yield* fillState(machine, { ...options, applied }, backup);
     for (const change of options.changes?.(machine) ?? [])
       machine.apply(nextEntry(machine, encodeCommand(change), machineNumbers.keys));
     if (options.catalog) replaceCatalog(machine, options.catalog);
@@ -170,7 +170,7 @@ export function* fillSeed(
 ): MakingSteps {
   const { machine, hardState } = files;
   const { log } = options;
-  yield* fill(machine, { ...options, applied: source.head.applied }, source);
+  yield* fillState(machine, { ...options, applied: source.head.applied }, source);
   if (log) yield* applyRest(options, { machine, log });
   const { appliedTerm, appliedTimeMs: timeMs, configuration: last } = machine.applied;
   hardState.save({ term: appliedTerm, vote: null });
@@ -194,7 +194,7 @@ function* making(options: Opening, work: (files: Files) => MakingSteps): MakingS
 }
 
 /** The caller deletes the files after a failure, so the log may follow the state. */
-function* fill(
+export function* fillState(
   machine: StateMachine,
   target: Pick<GroupOptions, "directory"> & { readonly applied: AppliedState },
   source: GroupSource,

@@ -6,6 +6,7 @@ import { recordKey } from "../../client/objects/call-rows.ts";
 import {
   firstCutFrom,
   isEveryCutConsistent,
+  lastCutUpTo,
   stepOf,
   type DeliveryStep,
 } from "../../client/objects/cut.ts";
@@ -59,7 +60,7 @@ function historyOf(seed: number) {
   const read = (): number[] => shards.map((shard) => moments[(now += below(6))]?.[shard] ?? 0);
   const [start, chosen, end] = [read(), read(), read()];
   const window = steps.filter((step) => !has(start, step) && has(end, step));
-  return { steps, chosen, end, window };
+  return { steps, start, chosen, end, window };
 }
 
 const has = (cut: readonly number[], { shard, revision }: DeliveryStep): boolean =>
@@ -93,6 +94,15 @@ test("the steps of a window lead to a cut that is consistent in the whole histor
     else moved++;
   }
   assert.ok(moved > 50, `${moved}`);
+});
+
+test("the last consistent cut up to some revisions lies within their window", () => {
+  for (const { steps, start, chosen, window } of histories) {
+    const cut = lastCutUpTo(chosen, window.toReversed());
+    assert.ok(isConsistent(cut, steps));
+    assert.ok(cut.every((each, at) => each >= (start[at] ?? 0) && each <= (chosen[at] ?? 0)));
+    if (isConsistent(chosen, steps)) assert.equal(cut, chosen);
+  }
 });
 
 test("a window in which every cut counts as consistent has no other cut", () => {

@@ -22,13 +22,15 @@ test("every variable is one of kv", () => {
   assert.equal(unknownVariables(environment), []);
 });
 
-test("every flag of a node is one of kv", () => {
+test("every flag of a unit is one of its command", () => {
   const started = files.flatMap(({ text }) => text.match(/^ExecStart=.*$/gm) ?? []);
-  const flags = started.flatMap((line) => line.match(/--[a-z-]+/g) ?? []);
-  assert.ok(flags.length >= 3, `${flags.length} flags`);
-  const known = Object.keys(commands.get("")?.flags ?? {}).map((flag) => `--${flag}`);
+  const flags = started.flatMap((line) => {
+    const known = commands.get(/\/kv ([a-z]+)/.exec(line)?.[1] ?? "")?.flags ?? {};
+    return [...line.matchAll(/--([a-z-]+)/g)].map(([, name = ""]) => ({ name, known }));
+  });
+  assert.ok(flags.length >= 4, `${flags.length} flags`);
   assert.equal(
-    flags.filter((flag) => !known.includes(flag)),
+    flags.filter(({ name, known }) => !(name in known)).map(({ name }) => name),
     [],
   );
 });

@@ -1,6 +1,7 @@
 /** Every fuzz target by name. */
 
 import { listen } from "../../server/api/http/server.ts";
+import { checkArchiveSegment, checkArchiveTexts } from "./archive-segment.ts";
 import { checkArchive, checkArchiveContents } from "./backup-archive.ts";
 import { checkBatch } from "./batch.ts";
 import { checkDeno } from "./deno.ts";
@@ -63,6 +64,8 @@ export const targets: readonly Target[] = [
   onTape("truncation-note", { tapeBytesMax: 64, testRuns: 1_000 }, smallFiles.checkNote),
   onTape("backup-archive", { tapeBytesMax: 128, testRuns: 300 }, checkArchive),
   onTape("backup-contents", { tapeBytesMax: 64, testRuns: 1_000 }, checkArchiveContents),
+  onTape("archive-segment", { tapeBytesMax: 128, testRuns: 300 }, checkArchiveSegment),
+  onTape("archive-texts", { tapeBytesMax: 64, testRuns: 1_000 }, checkArchiveTexts),
   onTape("token-row", { tapeBytesMax: 128, testRuns: 2_000 }, checkTokenRow),
   onTape("trace-record", { tapeBytesMax: 128, testRuns: 2_000 }, checkTraceRecord),
   onTape("standby-marks", { tapeBytesMax: 128, testRuns: 2_000 }, checkMarks),

@@ -94,7 +94,7 @@ const table: readonly Rule[] = [
     from: "cmd/",
     may: [
       ...["cmd/", "server/", "storage/", "repl/", "client/", "node/"],
-      ...["cac", "csv-parse", "node:", "package.json"],
+      ...["@msgpack/msgpack", "aws4fetch", "cac", "csv-parse", "valibot", "node:", "package.json"],
     ],
   },
   {
@@ -193,7 +193,23 @@ const shellRooms: Readonly<Record<string, readonly string[]>> = {
   "cmd/certificates/": ["cmd/process/", "cmd/command-line/"],
   "cmd/directory/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
   "cmd/serve/": ["cmd/process/", "cmd/command-line/", "cmd/remote/", "cmd/directory/"],
-  "cmd/requests/": ["cmd/process/", "cmd/command-line/", "cmd/remote/", "cmd/directory/"],
+  "cmd/archive/store/": [],
+  "cmd/archive/read/": ["cmd/process/", "cmd/remote/", "cmd/archive/store/"],
+  "cmd/archive/record/": [
+    ...["cmd/process/", "cmd/remote/", "cmd/directory/"],
+    ...["cmd/archive/store/", "cmd/archive/read/"],
+  ],
+  "cmd/archive/restore/": [
+    "cmd/process/",
+    "cmd/directory/",
+    "cmd/archive/store/",
+    "cmd/archive/read/",
+  ],
+  "cmd/archive/": ["cmd/command-line/", "cmd/serve/"],
+  "cmd/requests/": [
+    ...["cmd/process/", "cmd/command-line/", "cmd/remote/"],
+    ...["cmd/directory/", "cmd/archive/restore/"],
+  ],
   "cmd/transfer/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
   "cmd/bench/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
 };
@@ -424,7 +440,8 @@ function loadedBy(path: string): string[] {
 }
 
 test("the start of the program, and of a node, loads nothing slow that it may not need", () => {
-  const optional = /^(?:node:(?:http[s2]?|child_process|readline)$|@bufbuild|csv-parse|string-w)/;
+  const optional =
+    /^(?:node:(?:http[s2]?|child_process|readline)$|@bufbuild|aws4fetch|csv-parse|string-w)/;
   const ofNodes = /^(?:node:(?:zlib|tls)|hono|@msgpack\/msgpack|repl\/repl\.ts)$/;
   const among = (path: string, slow: RegExp) => loadedBy(path).filter((name) => slow.test(name));
   assert.equal(among("cmd/program.ts", optional), []);

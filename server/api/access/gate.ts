@@ -466,17 +466,18 @@ function keyspacesFor(port: KeyspacePort, rights: Rights): KeyspacePort {
 }
 
 /**
- * Leaves the members out of `GET /v1/log` for tokens that may not see them.
+ * Leaves the members out of `GET /v1/log` for tokens that may not see them. Only an admin gets the `state`.
  * The members have addresses, which need `monitor` elsewhere too. A token that reads the log finds them there, and a
  * standby needs them to follow another node.
  */
 function sourceFor(operations: OperationsPort, rights: Rights): OperationsPort {
-  if (allows(rights, { kind: "monitor" }) || allows(rights, everyKey)) return operations;
+  if (allows(rights, { kind: "admin" })) return operations;
+  const seesMembers = allows(rights, { kind: "monitor" }) || allows(rights, everyKey);
   return {
     ...operations,
     source: async (isNewest) => {
       const answer = await operations.source(isNewest);
-      if (!answer.ok) return answer;
+      if (!answer.ok || seesMembers) return answer;
       const { members: _members, ...source } = answer.source;
       return { ok: true, source };
     },

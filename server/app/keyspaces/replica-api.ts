@@ -86,7 +86,7 @@ export class ReplicaApi {
       operations: {
         ...port.operations,
         backup: (_, level) => backups.make(level),
-        source: async (isNewest) => offer?.source(isNewest) ?? noOffer,
+        source: async (...asked) => offer?.source(...asked) ?? noOffer,
         follow: async (asked) => offer?.follow(asked) ?? noOffer,
       },
     };

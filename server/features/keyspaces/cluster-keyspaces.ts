@@ -60,7 +60,7 @@ import {
 import type { ClusterSurvey } from "./default-survey.ts";
 import { findingLines } from "./finding-lines.ts";
 import { findingsIn } from "./findings.ts";
-import { ClusterHealth } from "./health.ts";
+import { ClusterHealth, type ClusterHealthOptions } from "./health.ts";
 import { nodesAre } from "./phrases.ts";
 import { withReplicasBalanced, type Topology } from "./placement.ts";
 import { SelfRepair } from "./self-repair.ts";
@@ -77,6 +77,7 @@ export interface ClusterKeyspacesOptions
   readonly ownReport: () => ReplicasReport;
   /** Warnings about this node alone, such as the shards that a standby lacks. Default: there are none. */
   readonly ownWarnings?: () => string[];
+  readonly archives?: ClusterHealthOptions["archives"];
 }
 
 /** The longest wait for a new keyspace's leader, or for the end of a deleted one. Commands wait twice as long for an answer. */
@@ -109,6 +110,7 @@ export class ClusterKeyspaces implements KeyspacePort {
       clock: options.clock,
       survey: () => (options.cluster() === null ? null : this.#clusterSurvey()),
       ownWarnings: () => options.ownWarnings?.() ?? [],
+      archives: options.archives,
       repairFindings: (survey) => this.selfRepair.findingsIn(survey),
     });
   }

@@ -29,6 +29,10 @@ export interface ClusterHealthOptions {
   readonly survey: () => Promise<ClusterSurvey> | null;
   /** Warnings about this node alone, such as the shards that a standby lacks. */
   readonly ownWarnings: () => readonly string[];
+  /** The lag of each archive, as a warning or a note. Default: there are no archives. */
+  readonly archives?:
+    | (() => readonly { readonly isWarning: boolean; readonly text: string }[])
+    | undefined;
   readonly repairFindings: (survey: ClusterSurvey) => RepairFindings;
 }
 
@@ -63,7 +67,12 @@ export class ClusterHealth {
     // A node that is slow to report is no finding, because its connection ends if it hangs. But no restart may rely on it,
     // unless the members are too old to be asked.
     const canAsk = survey !== null && isActive(survey.configuration, "node-reports");
-    const { waits = [], notes = [] } = (survey && this.#options.repairFindings(survey)) ?? {};
+    const { waits = [], notes: repairs = [] } =
+      (survey && this.#options.repairFindings(survey)) ?? {};
+    const archives = (survey && this.#options.archives?.()) ?? [];
+    const ofArchives = (areWarnings: boolean): string[] =>
+      archives.flatMap(({ isWarning, text }) => (isWarning === areWarnings ? [text] : []));
+    const notes = [...repairs, ...ofArchives(false)];
     const findings = [
       ...surveysIn(survey, true).flatMap((each) => findingsIn(each, self)),
       ...waits,
@@ -76,7 +85,7 @@ export class ClusterHealth {
       health: {
         ok: true,
         problems,
-        warnings: [...warnings, ...ownWarnings()],
+        warnings: [...warnings, ...ownWarnings(), ...ofArchives(true)],
         ...(notes.length > 0 && { notes }),
       },
       fragileShardCount: fragile.length,

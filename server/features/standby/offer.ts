@@ -22,6 +22,8 @@ import { frameHeader } from "../../replica/peers/frame.ts";
 import { PeerEncoder } from "../../replica/peers/peer-codec.ts";
 import type { PeerMessage } from "../../protocol/peer-message.ts";
 import type { Fed } from "./feed.ts";
+import type { CatalogTable } from "../../state/catalog/catalog-table.ts";
+import { archiveLagsOf, sourceStateOf, type ArchiveLag } from "./archives.ts";
 
 /** The running node, and the files that its standbys get. */
 export interface OfferedReplica {
@@ -36,7 +38,7 @@ export interface OfferOptions extends Pick<FollowersOptions, "ofNode"> {
   readonly clock: Clock;
   /** Null before the cluster has formed. */
   readonly running: () => OfferedReplica | null;
-  /** Called when reading the log has failed. */
+  /** Called when reading the log or the state has failed. */
   readonly failed?: (error: unknown) => void;
   readonly clusterId: () => string | null;
   readonly asksForTokens: () => boolean;
@@ -44,6 +46,8 @@ export interface OfferOptions extends Pick<FollowersOptions, "ofNode"> {
   /** The data directories through which the entries come: that of this node, and those that it follows. */
   readonly directories: () => readonly string[];
   readonly origin: () => SourceInfo["origin"];
+  /** Default: the node has no keyspaces. */
+  readonly catalog?: () => CatalogTable | null;
   /** Set for a replica of a shard. */
   readonly group?: number;
   /** The streams of the node's replicas to standbys. Default: there are none. */
@@ -77,14 +81,37 @@ export class Offer extends Followers implements SourcePort {
   /** Makes the offer of a replica on the same node. */
   forShard(shard: Required<Pick<OfferOptions, "group" | "running" | "failed">>): Offer {
     const [origin, ofShards] = [() => null, () => []];
-    return new Offer({ ...this.#options, ...shard, origin, ofShards, ofNode: this });
+    return new Offer({
+      ...this.#options,
+      ...shard,
+      origin,
+      ofShards,
+      catalog: () => null,
+      ofNode: this,
+    });
   }
 
   override get list(): readonly FollowerInfo[] {
     return [...super.list, ...(this.#options.ofShards?.() ?? [])];
   }
 
-  async source(isNewest: boolean): Promise<Result<{ readonly source: SourceInfo }>> {
+  /** The archives of the cluster, as their archivers have reported them. */
+  get archiveLags(): readonly ArchiveLag[] {
+    const { running, clusterId, failed } = this.#options;
+    const replica = running()?.replica;
+    try {
+      return replica ? archiveLagsOf(replica, clusterId()) : [];
+    } catch (error) {
+      if (failed === undefined) throw error;
+      failed(error);
+      return [];
+    }
+  }
+
+  async source(
+    isNewest: boolean,
+    withState = false,
+  ): Promise<Result<{ readonly source: SourceInfo }>> {
     const { running, clusterId, directories, origin, asksForTokens, usesHttps } = this.#options;
     const { group } = this.#options;
     const replica = running()?.replica;
@@ -102,7 +129,13 @@ export class Offer extends Followers implements SourcePort {
     if (!replica) return { ok: true, source: { ...common, revision: index(0), members: [] } };
     if (isNewest && !(await whenCurrent(replica)).ok) return noLeader;
     const members = memberInfos(replica.configurations.committed);
-    return { ok: true, source: { ...common, revision: replica.appliedIndex, members } };
+    const source = { ...common, revision: replica.appliedIndex, members };
+    if (!withState) return { ok: true, source };
+    const state = sourceStateOf(replica, this.#options.catalog?.() ?? null, common.clusterId);
+    return {
+      ok: true,
+      source: { ...source, isLeader: replica.leadership.role === "leader", state },
+    };
   }
 
   async follow(

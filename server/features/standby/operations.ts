@@ -117,6 +117,7 @@ const readLog = operation({
   route: "GET /v1/log",
   query: {
     newest: mark("The revision includes all writes that were acknowledged before."),
+    state: mark("For archivers: adds the hashes, the time of the log and the keyspaces."),
     after: optionalField(wholeNumber, "Stream the entries after this one."),
     term: streamParameter({ type: "integer", minimum: 0 }, "The term of that entry."),
     ...streamParameters,
@@ -131,9 +132,9 @@ const readLog = operation({
     409: "The standby has entries that this cluster lacks.",
     410: "The log does not go back so far. Get a copy.",
   },
-  async run({ operations }, { newest, after, ...given }, call) {
+  async run({ operations }, { newest, state, after, ...given }, call) {
     if (after === undefined) {
-      const found = await operations.source(isSet(newest));
+      const found = await operations.source(isSet(newest), isSet(state));
       return found.ok ? plainJson(found.source) : found;
     }
     if (given.term === undefined) return invalidValue("term", null, "a whole number");

@@ -22,6 +22,8 @@ export type OpenedStream =
       readonly ok: false;
       readonly reason: "compacted" | "refused" | "failed";
       readonly detail: string;
+      /** The log of the source has another entry at the position. Default: false. */
+      readonly isDiverged?: boolean;
     };
 
 export interface WantedCopy {

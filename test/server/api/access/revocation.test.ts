@@ -89,7 +89,7 @@ class World {
     const { tokenTable: tokens } = store;
     store.formed(replica, "c", watchesOf(replica, { clock, limits: defaultLimits, tokens }));
     const none = async () => notValid;
-    const operations = new Proxy({}, { get: () => none }) as never;
+    const operations = new Proxy({ follow: none }, { get: () => none }) as never;
     const gate = new Gate({
       table: tokens,
       open: {

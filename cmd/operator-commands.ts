@@ -9,15 +9,16 @@
  *     group-G/             a replica of a keyspace: the files of a group, and an `identity` of its own
  */
 
-import { keyspaceNameProblem } from "../../client/keyspaces/keyspace-name.ts";
-import { UsageError } from "../../node/process/exit.ts";
-import { connectionFlags, endpointsOf } from "../../node/config/endpoints.ts";
-import { standardInputName } from "../../node/process/input.ts";
-import type { Setting } from "../../node/config/flag.ts";
-import { nodeFlags, type NodeFlagValues } from "../../node/config/node-flags.ts";
-import { NodeSettings } from "../../node/config/node-settings.ts";
-import { report } from "../../node/process/output.ts";
-import { subcommand } from "../command-line/subcommand.ts";
+import { keyspaceNameProblem } from "../client/keyspaces/keyspace-name.ts";
+import { UsageError } from "../node/process/exit.ts";
+import { connectionFlags, endpointsOf } from "../node/config/endpoints.ts";
+import { standardInputName } from "../node/process/input.ts";
+import type { Setting } from "../node/config/flag.ts";
+import { nodeFlags, type NodeFlagValues } from "../node/config/node-flags.ts";
+import { NodeSettings } from "../node/config/node-settings.ts";
+import { report } from "../node/process/output.ts";
+import { subcommand } from "./command-line/subcommand.ts";
+import { isArchiveLocation, restoreTargetOf, targetFlags } from "./archive/restore/target.ts";
 
 const backupCommand = subcommand({
   usage: "backup <file>",
@@ -43,19 +44,20 @@ const backupCommand = subcommand({
     const file = backupName(words);
     const isLocal = level === "local";
     const options = { file, keyspaces: keyspacesIn(keyspace), isLocal, replaces: force === true };
-    const { backup } = await import("./backup.ts");
+    const { backup } = await import("./directory/backup.ts");
     return backup({ ...options, endpoints: endpointsOf(endpoints) }).then(report);
   },
 });
 
 const restoreCommand = subcommand({
   usage: "restore <file>",
-  help: "Create the data directories of a new cluster from a backup (-: standard input)",
+  help: "Create the data directories of a new cluster from a backup (-: standard input) or an archive",
   group: "data",
   flags: {
     "data-dir": nodeFlags["data-dir"],
     cluster: nodeFlags.cluster,
     "no-tokens": { help: "Leave out the access tokens of the backup" },
+    ...targetFlags,
   },
   example: "kv restore monday.sqlite --data-dir new-data",
   async run({ words, flags }) {
@@ -65,7 +67,16 @@ const restoreCommand = subcommand({
       plan: settingsOf(flags).value("cluster"),
       keepsTokens: flags["no-tokens"] !== true,
     };
-    const { restore, restoreInput } = await import("./restore.ts");
+    const target = restoreTargetOf(flags, Date.now());
+    if (isArchiveLocation(options.file)) {
+      const { restoreFromArchive } = await import("./archive/restore/commands.ts");
+      return restoreFromArchive(options, target).then(report);
+    }
+    if (target.kind !== "newest")
+      throw new UsageError(
+        `${options.file} is no archive; --at and --revision need the location of kv archive run`,
+      );
+    const { restore, restoreInput } = await import("./directory/restore.ts");
     return (options.file === standardInputName ? restoreInput : restore)(options).then(report);
   },
 });
@@ -77,7 +88,7 @@ const checkCommand = subcommand({
   flags: { "data-dir": nodeFlags["data-dir"] },
   example: "kv check --data-dir kv-data",
   async run({ flags }) {
-    const { check } = await import("./check.ts");
+    const { check } = await import("./directory/check.ts");
     return check(dataDirOf(flags)).then(report);
   },
 });
@@ -93,8 +104,8 @@ const recoverCommand = subcommand({
   },
   example: "kv recover --nodeid 2",
   async run({ flags }) {
-    const { recover } = await import("./recover.ts");
-    const { askMemberOverHttp } = await import("./other-copies.ts");
+    const { recover } = await import("./directory/recover.ts");
+    const { askMemberOverHttp } = await import("./directory/other-copies.ts");
     return recover({
       askMember: askMemberOverHttp,
       dataDir: dataDirOf(flags),

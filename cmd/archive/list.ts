@@ -1,0 +1,67 @@
+/** `kv archive list`: the times that can be restored. It reads the newest head and the names of the objects, and not their content. */
+
+import { exitCodes, type Report } from "../../node/process/exit.ts";
+import { counted } from "../../server/store/format/counted.ts";
+import { jsonLine, renderLine } from "../../server/store/format/terminal-text.ts";
+import type { Archive } from "./read/archive.ts";
+import type { SegmentHead } from "./read/format.ts";
+import {
+  basesOf,
+  isoTime,
+  oldestNeededBy,
+  restorableTimes,
+  spanText,
+  type RestorableTimes,
+} from "./read/heads.ts";
+
+export async function listArchive(archive: Archive, isJson: boolean): Promise<Report> {
+  const problems: string[] = [];
+  const newest = await archive.newest((text) => problems.push(text));
+  const missing = await missingCount(archive, newest);
+  if (missing > 0)
+    problems.push(
+      `${counted(missing, "object is", "objects are")} missing; kv archive verify shows the times that are lost`,
+    );
+  const { clusterId } = newest;
+  const times = restorableTimes(newest);
+  const keyspaces = times.map(({ name, state, spans }) => {
+    return {
+      name,
+      state,
+      spans: spans.map(({ fromMs, toMs }) => ({ from: isoTime(fromMs), to: isoTime(toMs) })),
+    };
+  });
+  const width = Math.max(...times.map(({ name }) => name.length));
+  const rows = times.flatMap((each) =>
+    rowsOf(each).map((row) => renderLine(`${each.name.padEnd(width)}  ${row}`)),
+  );
+  const lines = isJson
+    ? [jsonLine({ clusterId, keyspaces, problems })]
+    : [`archive of cluster ${clusterId}`, ...rows, ...problems.map((text) => `problem: ${text}`)];
+  return { lines, code: problems.length === 0 ? exitCodes.done : exitCodes.refused };
+}
+
+function rowsOf({ spans, state }: RestorableTimes): string[] {
+  const rows = spans.flatMap((span, at) => {
+    const before = spans[at - 1];
+    return before
+      ? [`gap: ${spanText({ fromMs: before.toMs, toMs: span.fromMs })}`, spanText(span)]
+      : [spanText(span)];
+  });
+  if (state === "recorded") return rows;
+  return [...rows, state === "deleted" ? "deleted afterwards" : "gap: no base yet"];
+}
+
+async function missingCount(archive: Archive, newest: SegmentHead): Promise<number> {
+  const first = (await archive.headFrom(newest.first.sequence, newest.sequence)) ?? newest;
+  const oldest = Math.min(newest.first.sequence, oldestNeededBy(first));
+  let count = newest.sequence - oldest + 1;
+  for await (const sequence of archive.sequences(oldest)) if (sequence <= newest.sequence) count--;
+  const bases = new Set([first, newest].flatMap(basesOf).map(({ name }) => name));
+  for (const name of await archive.store.list("base")) bases.delete(`base/${name}`);
+  // The archiver may have deleted the oldest objects meanwhile.
+  const now = count + bases.size === 0 ? newest : await archive.newest(() => {});
+  return now.first.sequence === newest.first.sequence
+    ? count + bases.size
+    : missingCount(archive, now);
+}

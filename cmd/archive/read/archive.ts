@@ -1,0 +1,172 @@
+/**
+ * # The archive: a continuous backup
+ *
+ *   cluster ──feeds──► record/ ──► store/ ──► read/ ──► restore/ ──► a backup file ──► kv restore, kv keyspace restore
+ *
+ * - A *base* is the backup of one group. The archiver makes one from time to time.
+ * - A *segment* has the log entries of all groups that have arrived since the segment before it. Segments are numbered
+ *   without holes. An object is never replaced, so only one of two archivers can write the next segment.
+ * - A *point* has the newest revisions of a keyspace at a time of the archiver's clock, with the hashes of that state.
+ * - The *head* of a segment has the newest point of each keyspace, and everything else that an archiver continues from.
+ * - A *gap* is a time whose entries the cluster had deleted before they were archived. A new base ends it.
+ *
+ * No index is stored. Heads grow in time and revision, so a binary search over the segments finds a point.
+ * This file reads and verifies the objects. Its methods reject with a `StartError`.
+ */
+
+import { createHash } from "node:crypto";
+import { StartError } from "../../../node/process/exit.ts";
+import { decodeSegment, folderOfSegment, nameOfSegment } from "./format.ts";
+import type { ArchiveBase, ArchiveSegment, SegmentHead } from "./format.ts";
+import { objectPartBytes, type ObjectStore } from "../store/object-store.ts";
+
+/** An object is missing, or has other content than the archiver wrote. */
+export class ArchiveDamaged extends StartError {
+  override name = "ArchiveDamaged";
+  /** Such as `log/…/….kva is missing`. */
+  readonly detail: string;
+
+  constructor({ location }: ObjectStore, detail: string) {
+    super(
+      `${location}: ${detail}; choose a time that does not need it, as kv archive verify shows`,
+    );
+    this.detail = detail;
+  }
+}
+
+/** Makes damage a result. */
+export function asDamageResult(error: unknown): ArchiveDamaged {
+  if (error instanceof ArchiveDamaged) return error;
+  throw error;
+}
+
+/** Segments that are requested ahead, because most are small and a store may be far away. */
+const readAhead = 8;
+
+export class Archive {
+  readonly store: ObjectStore;
+
+  constructor(store: ObjectStore) {
+    this.store = store;
+  }
+
+  /** The numbers of the stored segments from `first` on, in order. */
+  async *sequences(first: number): AsyncGenerator<number> {
+    for (const folder of await this.#folders()) {
+      if (folder >= folderOfSegment(first))
+        yield* (await this.#sequencesIn(folder)).filter((each) => each >= first);
+    }
+  }
+
+  async #folders(): Promise<string[]> {
+    return (await this.store.list("log")).filter((name) => /^\d{9}$/.test(name));
+  }
+
+  async #sequencesIn(folder: string): Promise<number[]> {
+    const names = await this.store.list(`log/${folder}`);
+    return names
+      .filter((name) => /^\d{12}\.kva$/.test(name))
+      .map((name) => Number(name.slice(0, 12)));
+  }
+
+  /** The number of the last segment, or 0, and the newest head that is whole. `warn` gets the damage after that head. */
+  async end(
+    warn: (text: string) => void,
+  ): Promise<{ readonly last: number; readonly head: SegmentHead | null }> {
+    let last = 0;
+    for (const folder of (await this.#folders()).toReversed()) {
+      for (const sequence of (await this.#sequencesIn(folder)).toReversed()) {
+        last ||= sequence;
+        const head = await this.head(sequence).catch(asDamageResult);
+        if (!(head instanceof ArchiveDamaged)) return { last, head };
+        warn(`${head.detail}, so the archive ends before it`);
+      }
+    }
+    return { last, head: null };
+  }
+
+  /** Like `end`, but rejects if there is no head. */
+  async newest(warn: (text: string) => void): Promise<SegmentHead> {
+    const { head } = await this.end(warn);
+    if (head !== null) return head;
+    throw new StartError(
+      `${this.store.location} has no archive; name the location of kv archive run`,
+    );
+  }
+
+  async head(sequence: number): Promise<SegmentHead> {
+    const found = this.#decoded(sequence, await this.store.read(nameOfSegment(sequence)));
+    if (found instanceof ArchiveDamaged) throw found;
+    return found.head;
+  }
+
+  /** The first whole head from `first` to `last`. */
+  async headFrom(first: number, last: number): Promise<SegmentHead | null> {
+    const head = await this.head(first).catch(asDamageResult);
+    if (!(head instanceof ArchiveDamaged)) return head;
+    for await (const sequence of this.sequences(first + 1)) {
+      if (sequence > last) break;
+      const later = await this.head(sequence).catch(asDamageResult);
+      if (!(later instanceof ArchiveDamaged)) return later;
+    }
+    return null;
+  }
+
+  /** Finds the neighbours between which `isAfter` becomes true, among the whole heads that `newest` keeps. */
+  async search(newest: SegmentHead, isAfter: (head: SegmentHead) => boolean) {
+    if (!isAfter(newest)) return { before: newest, after: null };
+    let before: SegmentHead | null = null;
+    let after = newest;
+    for (let [low, high] = [newest.first.sequence, newest.sequence - 1]; low <= high;) {
+      const middle = Math.floor((low + high) / 2);
+      const head = await this.headFrom(middle, high);
+      if (head === null || isAfter(head)) [after, high] = [head ?? after, middle - 1];
+      else [before, low] = [head, head.sequence + 1];
+    }
+    return { before, after };
+  }
+
+  /** Yields one result for each number from `first` to `last`. */
+  async *segments(
+    first: number,
+    last: number,
+  ): AsyncGenerator<[sequence: number, ArchiveSegment | ArchiveDamaged]> {
+    const reads: Promise<Uint8Array | null>[] = [];
+    for (let sequence = first; sequence <= last; sequence++) {
+      while (reads.length < readAhead && sequence + reads.length <= last) {
+        const read = this.store.read(nameOfSegment(sequence + reads.length));
+        // The caller may not need this segment.
+        read.catch(() => {});
+        reads.push(read);
+      }
+      yield [sequence, this.#decoded(sequence, (await reads.shift()) ?? null)];
+    }
+  }
+
+  #decoded(sequence: number, bytes: Uint8Array | null): ArchiveSegment | ArchiveDamaged {
+    const found = bytes === null ? "missing" : decodeSegment(bytes);
+    if (found === "newer")
+      throw new StartError(`${this.store.location} was written by a later version; upgrade kv`);
+    if (typeof found !== "string" && found.head.sequence === sequence) return found;
+    return new ArchiveDamaged(
+      this.store,
+      `${nameOfSegment(sequence)} is ${found === "missing" ? found : "damaged"}`,
+    );
+  }
+
+  /** The bytes of a base. They are verified only after the last part. */
+  async *partsOf({ name, bytes, sha256 }: ArchiveBase): AsyncGenerator<Uint8Array> {
+    const hash = createHash("sha256");
+    for (let offset = 0; offset < bytes; offset += objectPartBytes) {
+      const part = await this.store.readPart(
+        name,
+        offset,
+        Math.min(objectPartBytes, bytes - offset),
+      );
+      if (part === null) throw new ArchiveDamaged(this.store, `${name} is missing`);
+      hash.update(part);
+      yield part;
+    }
+    if (hash.digest("hex") !== sha256) throw new ArchiveDamaged(this.store, `${name} is damaged`);
+  }
+}

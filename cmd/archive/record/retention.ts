@@ -1,0 +1,42 @@
+/**
+ * Deletes the objects that no kept time needs. It takes two steps, so that a reader can tell a deleted object from a lost one:
+ *
+ *   1. `firstToKeep` finds the last segment before the kept time. The next heads name it as `first`.
+ *   2. When the store has such a head, `removeBefore` deletes the objects that neither that segment nor a later one needs.
+ */
+
+import type { Archive } from "../read/archive.ts";
+import { nameOfSegment, placeOfBase, type SegmentHead } from "../read/format.ts";
+import { basesOf, oldestNeededBy } from "../read/heads.ts";
+
+export async function firstToKeep(
+  archive: Archive,
+  newest: SegmentHead,
+  keptFromMs: number,
+): Promise<SegmentHead["first"]> {
+  const { before } = await archive.search(newest, ({ timeMs }) => timeMs > keptFromMs);
+  // A base in progress needs the segments since its beginning, which no head names yet.
+  if (before === null || before.keyspaces.some(({ hasGap }) => hasGap)) return newest.first;
+  return { sequence: before.sequence, timeMs: before.timeMs };
+}
+
+/** `newest` is a head in the store. */
+export async function removeBefore(archive: Archive, newest: SegmentHead): Promise<void> {
+  const { store } = archive;
+  const first = await archive.headFrom(newest.first.sequence, newest.first.sequence);
+  if (first === null) return;
+  const oldest = oldestNeededBy(first);
+  for await (const sequence of archive.sequences(0)) {
+    if (sequence >= oldest) break;
+    await store.remove(nameOfSegment(sequence));
+  }
+  const needed = basesOf(first).flatMap(({ name }) => placeOfBase(name) ?? []);
+  for (const name of await store.list("base")) {
+    const base = placeOfBase(`base/${name}`);
+    if (base === null || base.sequence >= first.sequence) continue;
+    const isNeeded = needed.some(
+      ({ group, sequence }) => group === base.group && sequence <= base.sequence,
+    );
+    if (!isNeeded) await store.remove(`base/${name}`);
+  }
+}

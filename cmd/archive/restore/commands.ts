@@ -1,0 +1,79 @@
+/** `kv restore ARCHIVE` and `kv keyspace restore --archive`. */
+
+import { UsageError, type Report } from "../../../node/process/exit.ts";
+import { printStderr } from "../../../node/process/output.ts";
+import { defaultKeyspace, indexesOfShard } from "../../../server/state/catalog/catalog.ts";
+import {
+  refusalBeforeUpload,
+  restoreFromFile,
+  type KeyspaceUpload,
+} from "../../directory/keyspace-upload.ts";
+import { requireEmptyNodes, restore, type RestoreOptions } from "../../directory/restore.ts";
+import { Archive } from "../read/archive.ts";
+import { openStore } from "../store/open-store.ts";
+import { RestorePlanner, type RestoreWish } from "./plan.ts";
+import { withRebuiltState } from "./rebuild.ts";
+import type { RestoreTarget } from "./target.ts";
+
+const warn = (text: string): void => printStderr(`kv: warning: ${text}`);
+
+async function planned(location: string, wish: Omit<RestoreWish, "warn">) {
+  const archive = new Archive(openStore(location));
+  const newest = await archive.newest(warn);
+  const plans = await new RestorePlanner(archive, newest).plan({ ...wish, warn });
+  return { archive, plans, clusterId: newest.clusterId };
+}
+
+/** `options.file` is the location of the archive. */
+export async function restoreFromArchive(
+  options: RestoreOptions,
+  target: RestoreTarget,
+): Promise<Report> {
+  await requireEmptyNodes(options);
+  const { archive, plans, clusterId } = await planned(options.file, {
+    target,
+    keyspace: defaultKeyspace,
+    withOthers: true,
+  });
+  return withRebuiltState(archive, plans, async ({ lines, toFile }) => {
+    const file = await toFile(clusterId);
+    printStderr("creating the data directories");
+    const made = await restore({ ...options, file });
+    return { ...made, lines: [...lines, ...made.lines] };
+  });
+}
+
+/** `upload.file` is the location of the archive. */
+export async function restoreKeyspaceFromArchive(
+  upload: KeyspaceUpload,
+  target: RestoreTarget,
+): ReturnType<typeof restoreFromFile> {
+  const { values, source: keyspace = values.name } = upload;
+  if (values.fromNode !== undefined || values.empty === true)
+    throw new UsageError(
+      "--archive cannot be combined with --from-node or --empty; use one of them",
+    );
+  if (keyspace === defaultKeyspace)
+    throw new UsageError(
+      "only kv restore restores the keyspace default; to get some of its keys back, restore the archive as a cluster of one node, and copy them with kv export and kv import",
+    );
+  const { archive, plans, clusterId } = await planned(upload.file, {
+    target,
+    keyspace,
+    withOthers: false,
+  });
+  if (target.kind === "revision" && plans[0]?.settings?.shardDepth !== undefined) {
+    const shard = Math.floor(target.revision / indexesOfShard);
+    if (values.shard !== shard)
+      throw new UsageError(
+        `that revision concerns only shard ${shard} of keyspace ${keyspace}; add --shard ${shard}, or use --at for all shards`,
+      );
+  }
+  const refusal = await refusalBeforeUpload(upload, plans.flatMap(({ shards }) => shards).length);
+  if (refusal !== null) return refusal;
+  return withRebuiltState(archive, plans, async ({ lines, toFile }) => {
+    const file = await toFile(clusterId);
+    lines.forEach((line) => printStderr(line));
+    return restoreFromFile({ ...upload, file });
+  });
+}

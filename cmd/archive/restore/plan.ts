@@ -1,0 +1,245 @@
+/**
+ * Finds the points around the target of a restore, and the entries between them that belong to it.
+ *
+ * An entry has the time of its log, which is not the wall clock: it stands still while a cluster is down. But it never runs
+ * faster. So an entry that is 5 s of log time older than the next point was made at least 5 s before that point.
+ */
+
+import { StartError } from "../../../node/process/exit.ts";
+import { must } from "../../../server/base/assert.ts";
+import { indexesOfShard } from "../../../server/state/catalog/catalog.ts";
+import type { Archive } from "../read/archive.ts";
+import type {
+  ArchivePoint,
+  RecordedKeyspace,
+  SegmentHead,
+  ShardPoint,
+  TimeSpan,
+} from "../read/format.ts";
+import { isoTime, recordedId, recordedName, restorableTimes, spanText } from "../read/heads.ts";
+import type { RestoreTarget } from "./target.ts";
+
+export interface ShardPlan {
+  /** The point before the target. */
+  readonly point: ShardPoint;
+  /** The point after the target. It is `point` if no later entry is wanted. */
+  readonly next: ShardPoint;
+  /** The target ends at this revision, or before the first entry after `point` that is not older than `logMs`. */
+  readonly revision: number;
+  readonly logMs: number;
+  /** The segments up to this one have the entries of `next`. */
+  readonly lastSequence: number;
+}
+
+export interface KeyspacePlan extends Pick<RecordedKeyspace, "settings"> {
+  /** With a revision as the target, only its shard. */
+  readonly shards: readonly ShardPlan[];
+  /** The result has every write that was acknowledged before this time. */
+  readonly reachedMs: number;
+}
+
+export interface RestoreWish {
+  readonly target: RestoreTarget;
+  /** The target must be among the times of this keyspace. */
+  readonly keyspace: string;
+  /** Whether the other keyspaces of that time are restored too. */
+  readonly withOthers: boolean;
+  readonly warn: (text: string) => void;
+}
+
+interface Neighbours {
+  readonly head: SegmentHead;
+  readonly keyspace: RecordedKeyspace;
+  readonly point: ArchivePoint;
+  /** Null if a gap, the deletion of the keyspace or the end of the archive follows `point`. */
+  readonly next: ArchivePoint | null;
+}
+
+/** Times are whole milliseconds, on both clocks. */
+const roundingMs = 2;
+/** The points of two keyspaces in one segment are usually closer than this. */
+const usualDistanceMs = 2_000;
+
+export class RestorePlanner {
+  readonly #archive: Archive;
+  readonly #newest: SegmentHead;
+
+  constructor(archive: Archive, newest: SegmentHead) {
+    this.#archive = archive;
+    this.#newest = newest;
+  }
+
+  /** The first plan is for `wish.keyspace`. Rejects with a `StartError` if the archive lacks the target. */
+  async plan({ target, keyspace: name, withOthers, warn }: RestoreWish): Promise<KeyspacePlan[]> {
+    const found = await this.#find(name, target);
+    if (found === null) throw await this.#outside(name, target);
+    const isDeleted = !this.#newest.keyspaces.some(
+      (each) => recordedId(each) === recordedId(found.keyspace),
+    );
+    if (isDeleted && target.kind === "newest")
+      warn(
+        `keyspace ${name} was deleted after ${isoTime(found.point.startMs)}; its writes between that time and the deletion may be missing`,
+      );
+    const ms =
+      target.kind === "time"
+        ? target.ms
+        : target.kind === "newest"
+          ? Infinity
+          : found.point.startMs;
+    const main =
+      target.kind === "revision" ? planOfRevision(found, target.revision) : planOfTime(found, ms);
+    const plans = [main];
+    for (const other of withOthers
+      ? found.head.keyspaces.filter((each) => each !== found.keyspace)
+      : []) {
+      const around = await this.#around(found.head, other, ({ endMs }) => endMs > ms);
+      const lacks = `the archive lacks keyspace ${recordedName(other)}`;
+      if (around === null) warn(`${lacks} at that time, because it had no base yet`);
+      else plans.push(planOfTime(around, ms));
+      if (around?.next === null && around.point.endMs < main.reachedMs - usualDistanceMs)
+        warn(
+          `${lacks} from ${isoTime(around.point.endMs)} to that time, so it is restored to an earlier time`,
+        );
+    }
+    return plans;
+  }
+
+  async #find(name: string, target: RestoreTarget): Promise<Neighbours | null> {
+    if (target.kind === "time") {
+      const found = await this.#aroundTime(name, target.ms);
+      return found?.next === null && found.point.endMs < target.ms ? null : found;
+    }
+    const spans = this.#spansOf(name);
+    if (target.kind === "newest") return this.#aroundTime(name, spans.at(-1)?.toMs ?? Infinity);
+    const { revision } = target;
+    // The spans may belong to several keyspaces of this name.
+    for (const { toMs } of spans.toReversed()) {
+      const last = await this.#aroundTime(name, toMs);
+      const found =
+        last &&
+        (await this.#around(
+          last.head,
+          last.keyspace,
+          (each) => revisionAt(each, revision) > revision,
+        ));
+      if (found && (found.next !== null || revisionAt(found.point, revision) === revision))
+        return found;
+    }
+    return null;
+  }
+
+  /** A name can belong to one keyspace after the other, so the heads near the time say which one is meant. */
+  async #aroundTime(name: string, ms: number): Promise<Neighbours | null> {
+    const { before, after } = await this.#archive.search(this.#newest, ({ timeMs }) => timeMs > ms);
+    for (const head of [after, before]) {
+      const keyspace = head?.keyspaces.find((each) => recordedName(each) === name);
+      const found =
+        head && keyspace && (await this.#around(head, keyspace, ({ endMs }) => endMs > ms));
+      if (found) return found;
+    }
+    return null;
+  }
+
+  /** `known` is a head that has the keyspace. Null if the keyspace has no point before the target. */
+  async #around(
+    known: SegmentHead,
+    wanted: RecordedKeyspace,
+    isAfter: (point: ArchivePoint) => boolean,
+  ): Promise<Neighbours | null> {
+    const keyspaceIn = (head: SegmentHead | null) =>
+      head?.keyspaces.find((each) => recordedId(each) === recordedId(wanted));
+    const { before: head, after } = await this.#archive.search(this.#newest, (each) => {
+      const point = keyspaceIn(each)?.point;
+      return point === undefined
+        ? each.sequence > known.sequence
+        : point !== null && isAfter(point);
+    });
+    const [keyspace, next] = [keyspaceIn(head), keyspaceIn(after)?.point];
+    if (head === null || !keyspace?.point) return null;
+    const { point } = keyspace;
+    return { head, keyspace, point, next: next?.sinceMs === point.sinceMs ? next : null };
+  }
+
+  #spansOf(name: string) {
+    const all = restorableTimes(this.#newest).flatMap((each) =>
+      each.name === name ? each.spans : [],
+    );
+    return all.sort((a, b) => a.fromMs - b.fromMs);
+  }
+
+  async #outside(name: string, target: RestoreTarget): Promise<StartError> {
+    const [{ location }, spans] = [this.#archive.store, this.#spansOf(name).slice(-5)];
+    if (spans.length === 0 || target.kind === "newest")
+      return new StartError(
+        `${location} has no base of keyspace ${name}; kv archive list shows what it has`,
+      );
+    const [wanted, flag, present] =
+      target.kind === "time"
+        ? [isoTime(target.ms), "--at", spans.map(spanText)]
+        : [
+            `revision ${target.revision}`,
+            "--revision",
+            await this.#revisionsOf(name, spans, target.revision),
+          ];
+    return new StartError(
+      `${location} does not have keyspace ${name} at ${wanted}; it has ${present.join(", ")}; without ${flag}, the newest state is restored`,
+    );
+  }
+
+  /** The revisions of each span, in the shard of `near` or else in shard 0. */
+  #revisionsOf(name: string, spans: readonly TimeSpan[], near: number): Promise<string[]> {
+    const textAt = async (ms: number): Promise<number | string> => {
+      const point = (await this.#aroundTime(name, ms))?.point;
+      return point ? revisionAt(point, near) || revisionAt(point, 0) : isoTime(ms);
+    };
+    return Promise.all(
+      spans.map(async ({ fromMs, toMs }) => `${await textAt(fromMs)} to ${await textAt(toMs)}`),
+    );
+  }
+}
+
+const shardOf = ({ shards }: ArchivePoint, revision: number): number =>
+  shards.length === 1 ? 0 : Math.floor(revision / indexesOfShard);
+
+/** The revision of the shard to which `near` belongs, or 0. */
+const revisionAt = (point: ArchivePoint, near: number): number =>
+  point.shards[shardOf(point, near)]?.revision ?? 0;
+
+function planOfRevision({ keyspace, point, next }: Neighbours, revision: number): KeyspacePlan {
+  const shardIn = (each: ArchivePoint) =>
+    must(each.shards[shardOf(point, revision)], "the revision was found");
+  const last = next ?? point;
+  const shard = {
+    point: shardIn(point),
+    next: shardIn(last),
+    revision,
+    logMs: Infinity,
+    lastSequence: last.sequence,
+  };
+  return { settings: keyspace.settings, shards: [shard], reachedMs: point.startMs };
+}
+
+export function planOfTime(
+  { keyspace, point, next }: Omit<Neighbours, "head">,
+  ms: number,
+): KeyspacePlan {
+  // At the time of a point, the segments after it are not needed, and may be damaged.
+  const last = next === null || ms === point.endMs ? point : next;
+  const shards = point.shards.map((shard, at): ShardPlan => {
+    const later = must(last.shards[at], "the number of shards never changes");
+    const logMs = later.logMs - (last.endMs - ms) - roundingMs;
+    return {
+      point: shard,
+      next: later,
+      revision: later.revision,
+      logMs,
+      lastSequence: last.sequence,
+    };
+  });
+  // An entry that is left out is this much log time after the first point, and so at least as much real time.
+  const reached = shards.map((each) =>
+    each.point.isOfLeader ? point.startMs + each.logMs - each.point.logMs - roundingMs : 0,
+  );
+  const reachedMs = Math.max(point.startMs, Math.min(ms, last.startMs, ...reached));
+  return { settings: keyspace.settings, shards, reachedMs };
+}

@@ -1,0 +1,105 @@
+/** Turns a time of an archive into a temporary backup file, which the commands restore like any other backup. */
+
+import { createReadStream, createWriteStream, rmSync, statSync } from "node:fs";
+import { dirname } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { StartError } from "../../../node/process/exit.ts";
+import { must } from "../../../server/base/assert.ts";
+import { NewerEntry } from "../../../server/state/keys/newer-entry.ts";
+import { archiveLayout } from "../../../storage/snapshots/backup-archive.ts";
+import { loadSqlite } from "../../../storage/sqlite/open.ts";
+import { isFullDatabase } from "../../../storage/sqlite/port.ts";
+import { withTemporaryFile } from "../../process/temporary-file.ts";
+import type { Archive } from "../read/archive.ts";
+import { isoTime, recordedName } from "../read/heads.ts";
+import { ArchiveProgress } from "../read/progress.ts";
+import type { KeyspacePlan } from "./plan.ts";
+import { replayPlans } from "./replay.ts";
+import { noTemporaryRoom, type ShardReplay } from "./shard-replay.ts";
+
+export interface RebuiltState {
+  /** Says for each keyspace which time and revisions it has reached. */
+  readonly lines: readonly string[];
+  /** Writes the backup, and returns its path. Call it at most once. */
+  readonly toFile: (clusterId: string) => Promise<string>;
+}
+
+/** The files exist while `use` runs. */
+export function withRebuiltState<T>(
+  archive: Archive,
+  plans: readonly KeyspacePlan[],
+  use: (state: RebuiltState) => Promise<T>,
+): Promise<T> {
+  const shown = new ArchiveProgress();
+  const finished = <Result>(work: Promise<Result>) =>
+    work.catch(explain).finally(() => shown.end());
+  return withTemporaryFile(async (path) => {
+    const shardCount = plans.flatMap(({ shards }) => shards).length;
+    const place = {
+      archive,
+      driver: await loadSqlite(),
+      directory: dirname(path),
+      shardCount,
+      progress: shown.show,
+    };
+    const replays = await finished(replayPlans(place, plans));
+    const keyspaces = plans.map((plan, at) => ({
+      ...plan,
+      replays: must(replays[at], "each plan has replays"),
+    }));
+    return use({
+      lines: keyspaces.map(reachedLine),
+      toFile: (clusterId) => finished(writeBackup(keyspaces, clusterId, path)),
+    });
+  });
+}
+
+type RebuiltKeyspace = KeyspacePlan & { readonly replays: readonly ShardReplay[] };
+
+function reachedLine(keyspace: RebuiltKeyspace): string {
+  const revisions = keyspace.replays.map(({ revision }) => revision);
+  const place =
+    revisions.length === 1
+      ? `revision ${revisions[0]}`
+      : `a consistent cut of ${revisions.length} shards`;
+  return `keyspace ${recordedName(keyspace)} reached ${isoTime(keyspace.reachedMs)}, ${place}; hashes verified`;
+}
+
+async function writeBackup(
+  rebuilt: readonly RebuiltKeyspace[],
+  clusterId: string,
+  path: string,
+): Promise<string> {
+  const files: string[] = [];
+  for (const replay of rebuilt.flatMap(({ replays }) => replays))
+    files.push(await replay.toBackup());
+  const { settings: first, reachedMs: createdMs } = must(rebuilt[0], "a restore has a keyspace");
+  // `default` alone, and one of several shards, are plain databases.
+  if (files.length === 1 && (first === null || first.shardDepth !== undefined))
+    return must(files[0], "there is one file");
+  const sizes = files.map((file) => statSync(file).size);
+  const defaultBytes = first === null ? (sizes.shift() ?? null) : null;
+  const keyspaces = rebuilt.flatMap(({ settings, replays }) =>
+    settings === null ? [] : [{ ...settings, shardBytes: sizes.splice(0, replays.length) }],
+  );
+  const { frames } = archiveLayout({ clusterId, createdMs, defaultBytes, keyspaces });
+  await pipeline(async function* () {
+    for (const [at, frame] of frames.entries()) {
+      yield frame;
+      const file = files[at];
+      if (file === undefined) return;
+      yield* createReadStream(file);
+      rmSync(file);
+    }
+  }, createWriteStream(path));
+  return path;
+}
+
+function explain(error: unknown): never {
+  if (error instanceof NewerEntry)
+    throw new StartError("the archive has entries of a later version; upgrade kv");
+  const isFull =
+    isFullDatabase(error) ||
+    /^(?:ENOSPC|EDQUOT)$/.test((error as NodeJS.ErrnoException).code ?? "");
+  throw isFull ? noTemporaryRoom() : error;
+}

@@ -1,0 +1,34 @@
+/** The place of an archive: a directory, or a prefix in a bucket. A name has the form of a relative path. */
+
+import { StartError } from "../../../node/process/exit.ts";
+
+/** All methods reject with a `StoreError`. An object appears whole or not at all, and is durable when its write has resolved. */
+export interface ObjectStore {
+  /** An absolute path or an `s3://` address. It contains no secret. */
+  readonly location: string;
+  /** Resolves to false, and changes nothing, if the object exists. */
+  create(name: string, bytes: Uint8Array): Promise<boolean>;
+  /** Null if the object does not exist. */
+  read(name: string): Promise<Uint8Array | null>;
+  /** Stores a file of any size. */
+  upload(name: string, path: string): Promise<void>;
+  /** Reads at most `bytes` from `offset`. Null if the object does not exist. */
+  readPart(name: string, offset: number, bytes: number): Promise<Uint8Array | null>;
+  /** The names of the objects and folders directly in a folder, in order. */
+  list(folder: string): Promise<string[]>;
+  /** A missing object is no error. */
+  remove(name: string): Promise<void>;
+}
+
+/** The store has failed. The message is one line without secrets. */
+export class StoreError extends StartError {
+  override name = "StoreError";
+}
+
+/** The store has rejected the credentials, or their rights. */
+export class StoreRefusal extends StoreError {
+  override name = "StoreRefusal";
+}
+
+/** Large objects are written and read in parts of this size. */
+export const objectPartBytes = 8 << 20;

@@ -1,0 +1,129 @@
+/** What a real S3 server does not do on demand: errors, lost responses and ignored conditions. */
+
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { createServer, type IncomingMessage } from "node:http";
+import type { AddressInfo } from "node:net";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { Spool } from "../../../cmd/archive/record/spool.ts";
+import { Troubles } from "../../../cmd/archive/record/troubles.ts";
+import { s3SettingsOf } from "../../../cmd/archive/store/s3-settings.ts";
+import { S3Store } from "../../../cmd/archive/store/s3-store.ts";
+import { createLog } from "../../../node/process/log.ts";
+import { scenario, type Scope } from "../../e2e/scope.ts";
+
+const keys = {
+  AWS_ACCESS_KEY_ID: "hidden-id\r",
+  AWS_SECRET_ACCESS_KEY: "hidden-key",
+  AWS_SESSION_TOKEN: "hidden-token",
+};
+const error = (status: number, code: string) =>
+  [status, `<Error><Code>${code}</Code><Message>hidden-token</Message></Error>`] as const;
+
+async function storeWith(scope: Scope, ...responses: (readonly [number, string])[]) {
+  const requests: IncomingMessage[] = [];
+  const server = createServer((request, response) => {
+    const [status, body] = responses[requests.push(request) - 1] ?? [200, ""];
+    request.resume().on("end", () => response.writeHead(status, { Connection: "close" }).end(body));
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  scope.onEnd(() => void server.close());
+  const AWS_ENDPOINT_URL = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return {
+    requests,
+    store: new S3Store(s3SettingsOf("s3://bucket/p", { ...keys, AWS_ENDPOINT_URL })),
+  };
+}
+
+/** Stores one segment, and returns the lines of the log and the error that ends the archiver. */
+async function spooled(scope: Scope, store: S3Store): Promise<string[]> {
+  const lines: string[] = [];
+  const write = (line: unknown): void => void lines.push(String(line).replace(/^1970\S+ /, ""));
+  const troubles = new Troubles(
+    createLog({ level: "info", format: "text", wallMs: () => 0, write }),
+  );
+  const spool = new Spool({
+    store,
+    troubles,
+    directory: scope.temporaryDirectory(),
+    bytesMax: 1,
+    stored() {},
+    fatal: write,
+  });
+  spool.add({ sequence: 1, coveredMs: 0 }, Buffer.from("own"));
+  assert.ok(spool.isFull);
+  await spool.drained;
+  return lines;
+}
+
+scenario("a busy server gets the request again, with the signed session token", async (scope) => {
+  const { store, requests } = await storeWith(
+    scope,
+    error(503, "SlowDown"),
+    error(409, "ConditionalRequestConflict"),
+  );
+  assert.is(await store.create("a", Uint8Array.of(1)), true);
+  assert.equal(
+    requests.map(({ headers }) => headers["x-amz-security-token"]),
+    Array(3).fill("hidden-token"),
+  );
+  assert.match(
+    String(requests[2]?.headers.authorization),
+    /hidden-id\/.*if-none-match;.*x-amz-security-token/,
+  );
+});
+
+scenario("a full store gets one line without secrets, and the segment later", async (scope) => {
+  const full = error(507, "StorageFull");
+  const { store } = await storeWith(scope, full, full, [200, ""], error(412, "PreconditionFailed"));
+  assert.equal(await spooled(scope, store), [
+    "WARN  the upload fails, and is retried: s3://bucket/p: the store responds with 507 StorageFull; the store is full; give it more space",
+    "INFO  the upload works again",
+  ]);
+});
+
+scenario("a write whose response was lost is no sign of another archiver", async (scope) => {
+  const { store } = await storeWith(scope, [504, ""], error(412, "PreconditionFailed"), [
+    200,
+    "own",
+  ]);
+  assert.equal(await spooled(scope, store), []);
+});
+
+scenario("a store that replaces objects ends the archiver", async (scope) => {
+  assert.match(
+    (await spooled(scope, (await storeWith(scope)).store)).join(),
+    "ignores If-None-Match",
+  );
+});
+
+scenario("an upload whose completion fails after the status 200 is aborted", async (scope) => {
+  const { store, requests } = await storeWith(
+    scope,
+    [200, "<UploadId>a+b</UploadId>"],
+    [200, ""],
+    [200, ""],
+    error(200, "InvalidPart"),
+  );
+  const path = `${scope.temporaryDirectory()}/file`;
+  writeFileSync(path, Buffer.alloc(9e6));
+  assert.match(String(await store.upload("a", path).catch(String)), "200 InvalidPart");
+  assert.is(`${requests[4]?.method} ${requests[4]?.url}`, "DELETE /bucket/p/a?uploadId=a%2Bb");
+});
+
+scenario("a web page is not taken for an empty listing", async (scope) => {
+  const { store } = await storeWith(scope, [200, "<html></html>"]);
+  assert.match(String(await store.list("log").catch(String)), "is not one of S3");
+});
+
+test("the address of a bucket follows from its name and region", () => {
+  const urlOf = (location: string) =>
+    s3SettingsOf(location, { ...keys, AWS_REGION: "eu-west-1" }).bucketUrl;
+  assert.is(urlOf("s3://abc/"), "https://abc.s3.eu-west-1.amazonaws.com");
+  assert.is(urlOf("s3://a.c/d"), "https://s3.eu-west-1.amazonaws.com/a.c");
+  for (const wrong of ["s3://", "s3://id:hidden@abc/d", "s3://abc/../d", "s3://abc/d?key=hidden"])
+    assert.throws(() => urlOf(wrong), /^(?!.*hidden).*is not s3:/);
+});
+
+test.run();

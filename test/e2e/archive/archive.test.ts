@@ -1,0 +1,83 @@
+/** An archive in a directory: restores to a time and a revision, and its lag. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { createKeyspaceAt } from "../keyspaces.ts";
+import { scenario } from "../scope.ts";
+import { until } from "../wait.ts";
+import { archivedNode, clientOfCluster, contentOf, patienceMs } from "./scene.ts";
+
+scenario("a wrong deletion is undone by a time and by a revision", async (scope) => {
+  const { scene, archiver, kv } = await archivedNode(scope);
+  const { revision } = await kv.put("a", "1");
+  const beforeMs = await scene.reached((await kv.put("b", "2")).revision);
+  await kv.delete("a");
+  await scene.stop(archiver);
+  assert.equal(await scene.content(`--at ${new Date(beforeMs).toISOString()}`), { a: "1", b: "2" });
+  assert.equal(await scene.content(`--revision ${revision}`), { a: "1" });
+  assert.equal(await scene.content(), { b: "2" });
+  assert.match(
+    await scene.run("archive list @"),
+    /^0 archive of cluster \w+\ndefault {2}\S+Z to \S+Z\n$/,
+  );
+  assert.match(await scene.run("archive verify @"), /^0 .*hashes verified\nthe archive is whole/);
+  const restore = (flag: string) =>
+    scene.run(`restore @ --data-dir ${scope.temporaryDirectory()} ${flag}`);
+  for (const flag of ["--at 2020-01-01", "--at 2999-01-01"])
+    assert.match(await restore(flag), /^1 kv: \S+ does not have .*; it has \S+Z to \S+Z; .*\n$/);
+  assert.match(await restore("--revision 99999"), /^1 kv: .*; it has \d+ to \d+; .*\n$/);
+});
+
+scenario(
+  "a keyspace that was created and deleted meanwhile returns under a new name",
+  async (scope) => {
+    const { cluster, scene, archiver } = await archivedNode(scope);
+    await createKeyspaceAt(cluster.node(1), { name: "shop", replicas: 1, shards: 2 });
+    await scene.head(() => true, 2);
+    const shop = clientOfCluster(scope, cluster, "shop");
+    const { revision } = await shop.put("a/1", "x");
+    const last = await shop.put("a/1", "y");
+    await scene.head(
+      ({ shards }) => shards.length === 1 || shards.some((each) => each.revision === last.revision),
+      2,
+    );
+    assert.match(await scene.run("keyspace delete shop --confirm shop"), /^0 /);
+    await scene.head(() => true, 1);
+    assert.match(await scene.run("archive list @"), /shop +deleted afterwards/);
+    const restore = (more: string) =>
+      scene.run(`keyspace restore ${more} --archive @ --from-keyspace shop`);
+    assert.match(archiver.stderr, /keyspace shop was deleted; the archive has it up to \S+Z\n/);
+    assert.not.match(archiver.stderr, "kv keyspace create");
+    assert.match(await restore("old"), /^0 [^]*warning: keyspace shop was deleted after /);
+    assert.match(await restore("old"), /^1 (?![^]*reached)[^]*nothing to restore/);
+    assert.equal(await contentOf(clientOfCluster(scope, cluster, "old")), { "a/1": "y" });
+    // Another keyspace gets the name.
+    await createKeyspaceAt(cluster.node(1), { name: "shop", replicas: 1, shards: 1 });
+    await scene.head(() => true, 3);
+    const [advice] = /--shard \d/.exec(await restore(`older --revision ${revision}`)) ?? [];
+    assert.match(await restore(`older --revision ${revision} ${advice}`), /^0 /);
+    assert.is((await clientOfCluster(scope, cluster, "older").get("a/1"))?.text(), "x");
+  },
+);
+
+scenario(
+  "health and metrics show the lag, also after a restart, until it is forgotten",
+  async (scope) => {
+    const { cluster, scene, archiver } = await archivedNode(scope);
+    const node = cluster.node(1);
+    const metrics = async () => (await node.ask("GET", "/metrics")).text;
+    await until("the metric exists", patienceMs, async () =>
+      (await metrics()).includes(`kv_archive_lag_seconds{archive="${scene.location}"}`),
+    );
+    await archiver.kill();
+    await node.stop();
+    node.start();
+    await cluster.whole();
+    assert.match(await scene.run("health"), /: the archive \S+ is .* behind/);
+    assert.match(await scene.run("archive forget @"), /^0 /);
+    assert.not.match(await scene.run("health"), "archive");
+    assert.not.match(await metrics(), "kv_archive_lag_seconds{");
+  },
+);
+
+test.run();

@@ -1,0 +1,153 @@
+/** Each bad case of an archive gets one line, and loses nothing. */
+
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { nameOfSegment } from "../../../cmd/archive/read/format.ts";
+import { scenario } from "../scope.ts";
+import { inTime, until } from "../wait.ts";
+import { archivedNode, patienceMs, says } from "./scene.ts";
+
+scenario("of two archivers one ends, and the archive stays whole", async (scope) => {
+  const { scene, archiver, kv } = await archivedNode(scope);
+  const both = [archiver, scene.start("archive run @")];
+  let count = 0;
+  const loser = await until("one ends", patienceMs, async () => {
+    await kv.put("count", `${++count}`);
+    return both.find(({ isRunning }) => !isRunning);
+  });
+  assert.match(loser.stderr, /\nkv: \S+ has another archiver, which continues; .*\n$/);
+  await scene.reached((await kv.put("last", "1")).revision);
+  assert.equal(await scene.content(), { count: `${count}`, last: "1" });
+});
+
+scenario("another cluster gets no place in the archive, also at the old address", async (scope) => {
+  const { cluster, scene, archiver, kv } = await archivedNode(scope);
+  await scene.reached((await kv.put("a", "1")).revision);
+  await cluster.killAll();
+  cluster.moveToEmptyDirectory();
+  assert.match(
+    await scene.run(`restore @ --data-dir ${cluster.dataDirectory} --cluster ${cluster.spec}`),
+    /^0 /,
+  );
+  cluster.startAll();
+  await cluster.whole();
+  assert.is((await inTime("the end", patienceMs, archiver.ended)).code, 1);
+  assert.match(archiver.stderr, /\nkv: the endpoints now belong to another cluster; .*\n$/);
+  assert.match(
+    await scene.run("archive run @"),
+    /^1 kv: \S+ has the archive of cluster .*another location\n$/,
+  );
+  assert.not.match(await scene.run("health"), "archive");
+  assert.equal(await scene.content(), { a: "1" });
+});
+
+scenario(
+  "after a gap a new base begins, and the times on both sides are restored",
+  async (scope) => {
+    const { scene, archiver, kv } = await archivedNode(scope);
+    const beforeMs = await scene.reached((await kv.put("a", "1")).revision);
+    await archiver.kill();
+    for (let count = 0; count < 10; count++) await kv.put("a", "x".repeat(1e6));
+    const gapMs = Date.now();
+    const { revision } = await kv.put("a", "2");
+    assert.match(await scene.run("compact"), /^0 /);
+    await says(
+      scene.start("archive run @"),
+      /keyspace default has a gap after \S+, so a new base begins/,
+    );
+    await scene.reached(revision);
+    assert.match(await scene.run("archive list @"), /Z\ndefault {2}gap: \S+ to \S+\ndefault {2}\d/);
+    assert.match(
+      await scene.run(`restore @ --data-dir ${scope.temporaryDirectory()} --at ${gapMs}`),
+      /^1 .*does not have/,
+    );
+    assert.equal(await scene.content(`--at ${beforeMs}`), { a: "1" });
+    assert.equal(await scene.content(), { a: "2" });
+    assert.is(
+      readdirSync(scene.environment["TMPDIR"] ?? "").filter((name) => name.startsWith("kv-"))
+        .length,
+      1,
+    );
+  },
+);
+
+scenario(
+  "while the store is down, the changes wait, although the cluster deletes its log",
+  async (scope) => {
+    const { scene, archiver, kv } = await archivedNode(scope);
+    const incoming = join(scene.location, ".incoming");
+    await until("no object can be written", patienceMs, () => {
+      rmSync(incoming, { recursive: true, force: true });
+      writeFileSync(incoming, "");
+      return true;
+    });
+    const { revision } = await kv.put("a", "1");
+    await says(archiver, /the upload fails, and is retried: .*ENOTDIR/);
+    for (let count = 0; count < 10; count++) await kv.put("a", "x".repeat(1e6));
+    const last = await kv.put("a", "2");
+    await until("the archiver has all entries", patienceMs, async () =>
+      /archive .* 0 entries behind/.test(await scene.run("standby list")),
+    );
+    assert.match(await scene.run("compact"), /^0 /);
+    rmSync(incoming);
+    await scene.reached(last.revision);
+    assert.equal(await scene.content(`--revision ${revision}`), { a: "1" });
+    assert.not.match(archiver.stderr, "gap");
+    assert.is(archiver.stderr.match(/the upload fails/g)?.length, 1);
+  },
+);
+
+scenario(
+  "a damaged or missing object is named, and the advice repairs the archive",
+  async (scope) => {
+    const { scene, archiver, kv } = await archivedNode(scope);
+    const beforeMs = await scene.reached((await kv.put("a", "1")).revision);
+    await scene.reached((await kv.put("a", "2")).revision);
+    const name = nameOfSegment((await scene.head(() => true)).sequence);
+    await scene.reached((await kv.put("a", "3")).revision);
+    await scene.stop(archiver);
+    const restore = () => scene.run(`restore @ --data-dir ${scope.temporaryDirectory()}`);
+    const base = `base/${readdirSync(join(scene.location, "base"))[0]}`;
+    for (const each of [base, name]) {
+      const path = join(scene.location, each);
+      renameSync(path, `${path}.away`);
+      assert.match(await restore(), new RegExp(`^1 kv: .*${each} is missing; .*\n$`));
+      assert.match(await scene.run("archive list @"), /^1 [^]*1 object is missing/);
+      writeFileSync(
+        path,
+        readFileSync(`${path}.away`).map((byte, at) => (at === 150 ? byte ^ 1 : byte)),
+      );
+      assert.match(await restore(), new RegExp(`^1 kv: .*${each} is damaged; .*\n$`));
+      if (each === base) renameSync(`${path}.away`, path);
+    }
+    const said = await scene.run("archive verify @");
+    assert.match(said, /^1 [^]*--new-base/);
+    assert.match(said, `cannot be restored to times after ${new Date(beforeMs).toISOString()}\n`);
+    assert.equal(await scene.content(`--at ${beforeMs}`), { a: "1" });
+    scene.start("archive run @ --new-base");
+    await scene.head(({ shards }) => shards[0]?.base.name !== base);
+    assert.equal(await scene.content(), { a: "3" });
+  },
+);
+
+scenario("old objects are deleted, and the oldest kept time is restored", async (scope) => {
+  const { scene, archiver, kv } = await archivedNode(scope, "--keep 4s --base-every 1s");
+  const bases = () => readdirSync(join(scene.location, "base"));
+  const [firstBase = ""] = bases();
+  await until("the first objects are gone", patienceMs, async () => {
+    await kv.put("time", `${Date.now()}`);
+    return (
+      !bases().includes(firstBase) && (await scene.archive.store.read(nameOfSegment(2))) === null
+    );
+  });
+  await scene.stop(archiver);
+  const { first, timeMs } = await scene.head(() => true);
+  assert.ok(first.timeMs <= timeMs - 4_000);
+  assert.ok(Number((await scene.content(`--at ${first.timeMs}`))["time"]) <= first.timeMs);
+  assert.match(await scene.run("archive verify @"), /^0 /);
+  assert.match(await scene.run("archive list @"), /^0 /);
+});
+
+test.run();

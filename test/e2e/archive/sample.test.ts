@@ -1,0 +1,71 @@
+/** An archive of format 1 stays readable. The sample has `default`, and a keyspace with two shards. */
+
+import { execFileSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import {
+  decodeSegment,
+  encodeEntryRun,
+  encodeSegment,
+  nameOfSegment,
+} from "../../../cmd/archive/read/format.ts";
+import { Cluster } from "../cluster.ts";
+import { root } from "../executable.ts";
+import { scenario, type Scope } from "../scope.ts";
+import { ArchiveScene, clientOfCluster, contentOf } from "./scene.ts";
+
+async function unpackedSample(scope: Scope): Promise<ArchiveScene> {
+  const scene = new ArchiveScene(scope, await Cluster.prepare(scope, { size: 1 }));
+  execFileSync("tar", [
+    "xzf",
+    join(root, "test/e2e/archive/format-1.tgz"),
+    "-C",
+    dirname(scene.location),
+  ]);
+  return scene;
+}
+
+scenario(
+  "the sample is restored to its end, and to a time at which no archiver ran",
+  async (scope) => {
+    const scene = await unpackedSample(scope);
+    for (const [flags, value] of [
+      ["", "third"],
+      ["--at 2026-12-28T18:09:46.645Z", "second"],
+    ]) {
+      const { cluster, kv } = await scene.restored(flags);
+      assert.equal(await contentOf(kv), { old: "first", new: value });
+      assert.equal(await contentOf(clientOfCluster(scope, cluster, "shop")), {
+        a: value,
+        b: value,
+        c: value,
+        d: value,
+      });
+    }
+  },
+);
+
+scenario(
+  "a changed entry with a valid checksum is found by the hash of the state",
+  async (scope) => {
+    const scene = await unpackedSample(scope);
+    for await (const sequence of scene.archive.sequences(0)) {
+      const path = join(scene.location, nameOfSegment(sequence));
+      const segment = decodeSegment(readFileSync(path));
+      assert.ok(typeof segment === "object");
+      for (const { data } of segment.runs.flatMap(({ entries }) => entries)) {
+        const at = Buffer.from(data).indexOf("third");
+        if (at >= 0) data[at] = 0;
+      }
+      writeFileSync(path, encodeSegment(segment.head, segment.runs.map(encodeEntryRun)));
+    }
+    assert.match(
+      await scene.run("archive verify @"),
+      /^1 .*does not have the hash that the cluster had/,
+    );
+  },
+);
+
+test.run();
