@@ -1,6 +1,7 @@
 /**
  * A call of a method whose connection was closed may have ended the process of its node. If the next node got it at once, two nodes
  * would be down together. So the client gives the node time to restart, and marks the further tries (`node/service/guard/trials.ts`).
+ * If a relaying node or a proxy has lost the call, the client cannot tell which node had it, and waits for all of them.
  */
 
 import { pause } from "../values/time.ts";
@@ -17,16 +18,26 @@ const waitShare = 1 / 4;
 const waitMsMax = 5_000;
 const lookMs = 100;
 
-export const mayHaveEndedNode = ({ needsMethod }: Call, { silence }: Miss): boolean =>
-  needsMethod === true && silence?.isClosed === true;
+export function mayHaveEndedNode({ needsMethod }: Call, { error, silence }: Miss): boolean {
+  if (needsMethod !== true) return false;
+  if (silence !== null) return silence.isClosed === true;
+  return error.outcome === "unknown" && (error.code === "timeout" || error.status === 502);
+}
 
-/** Resolves when the node at `url` is ready, or the wait is over. */
-export async function restartOf(url: string, probes: NodeProbes, limit: Limit): Promise<void> {
+/** Resolves when the node that had the call is ready, or the wait is over. `urls` are the addresses of all nodes. */
+export async function restartAfter(
+  { url, silence }: Miss,
+  { urls, probes }: { readonly urls: readonly string[]; readonly probes: NodeProbes },
+  limit: Limit,
+): Promise<void> {
   const ready = new AbortController();
   const waiting = AbortSignal.any([ready.signal, limit.signal]);
-  const look = async (): Promise<void> => {
-    while (!waiting.aborted && !(await probes.isReady(url))) await pause(lookMs, waiting);
+  const look = async (each: string): Promise<void> => {
+    while (!waiting.aborted && !(await probes.isReady(each))) await pause(lookMs, waiting);
   };
-  await Promise.race([look(), pause(Math.min(waitMsMax, limit.leftMs * waitShare), waiting)]);
+  await Promise.race([
+    Promise.all((silence === null ? urls : [url]).map(look)),
+    pause(Math.min(waitMsMax, limit.leftMs * waitShare), waiting),
+  ]);
   ready.abort();
 }

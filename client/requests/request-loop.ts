@@ -48,7 +48,7 @@ import { HistoryGaps, withMoreHistory } from "./history-gaps.ts";
 import { Limit } from "./limit.ts";
 import { isLongRead, LongRead } from "./long-read.ts";
 import { LongestHistory } from "./longest-history.ts";
-import { resentHeaders, restartOf } from "./lost-calls.ts";
+import { resentHeaders, restartAfter } from "./lost-calls.ts";
 import { Misses, type Miss } from "./misses.ts";
 import { NodeProbes } from "./node-probes.ts";
 import { checkRequest, requestHeaders, requestInit } from "./request-parts.ts";
@@ -293,7 +293,8 @@ export class RequestLoop {
         const { endedNode } = misses;
         misses.add(got);
         if (misses.endedNode !== endedNode && got.passing && this.#probes !== null) {
-          await restartOf(got.url, this.#probes, limit);
+          const urls = [...endpoints.candidates(), ...endpoints.absent()];
+          await restartAfter(got, { urls, probes: this.#probes }, limit);
         }
         // Otherwise nodes that hold a read and then reject it would keep the call going.
         if (got.silence === null) limit.stopExtending();

@@ -9,6 +9,7 @@ import { requestKeptMs, shortRequestKeptMs } from "../../server/state/keys/store
 import { hasShortLife } from "../../server/store/options.ts";
 import { Refusal, refusalJson } from "../../client/objects/refusal.ts";
 import { keyOfObject } from "../../client/objects/object-run.ts";
+import { exitText } from "./guard/interruption.ts";
 import type { DoubtedCall, Trials } from "./guard/trials.ts";
 import type { ObjectRegistry } from "./object-registry.ts";
 import { wrongArgument } from "../../client/objects/checked-arguments.ts";
@@ -36,7 +37,10 @@ export const objectPort = (
           ));
       return { ok: true, result: answer.result ?? "null", revision: answer.revision };
     } catch (error) {
-      const failure = failureFor(error, `${asked.kind}.${asked.method}`, report);
+      const label = `${asked.kind}.${asked.method}`;
+      const failure = failureFor(error, label, report);
+      if (failure.detail === exitText)
+        report(`${label} of ${JSON.stringify(keyOfObject(asked.kind, asked.id))}: ${exitText}`);
       // A thrown error is in the log in both cases, because the mistake is a guess.
       const mistake = failure.code === "internal" ? mistakeBehind(error, kind, asked) : null;
       return mistake === null ? failure : failureOf(mistake);

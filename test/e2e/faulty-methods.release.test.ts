@@ -9,16 +9,18 @@ import { failureLine } from "../node/service/scripted-objects.ts";
 import { Cluster, formationMs } from "./cluster.ts";
 import { root } from "./executable.ts";
 import type { faulty } from "./faulty-service.ts";
+import { createKeyspaceAt } from "./keyspaces.ts";
 import { scenario, type Scope } from "./scope.ts";
 import { until } from "./wait.ts";
 
 const runtimes = [["node"], ["bun"], ["deno", "run", "-A"]] as const;
 
-async function start(scope: Scope) {
+async function start(scope: Scope, keyspace = "default") {
   const cluster = await Cluster.prepare(scope);
   for (const [at, node] of cluster.nodes.entries()) {
     const [runtime, ...words] = runtimes[at] ?? runtimes[0];
     node.program = [
+      ...["env", `FAULTY_KEYSPACE=${keyspace}`],
       join(root, "node_modules/.bin", runtime),
       ...words,
       join(root, "test/e2e/faulty-service.ts"),
@@ -26,10 +28,12 @@ async function start(scope: Scope) {
   }
   cluster.startAll();
   await cluster.whole();
+  if (keyspace !== "default")
+    await createKeyspaceAt(cluster.node(1), { name: keyspace, replicas: 3, shards: 2 });
   const clientOf = (ports: readonly number[]): Client => {
     const kv = connect(
       ports.map((port) => `127.0.0.1:${port}`),
-      { timeout: "60s", discover: false },
+      { timeout: "60s", discover: false, keyspace },
     );
     scope.onEnd(() => kv.close());
     return kv;
@@ -82,6 +86,11 @@ scenario(
       assert.match(exit, /^internal: a method has called `exit`/);
     }
     assert.is(countOf(wholeTime), 1);
+    await until(
+      "the log names the method",
+      formationMs,
+      () => countOf(/faulty\.exit of "faulty\/b": a method has called `exit`/) > 0,
+    );
     assert.is(await objectOf(kv, "a").add(), 1);
   },
 );
@@ -142,6 +151,20 @@ scenario("a direct call that kills its process fails after two deaths", async (s
   await cluster.whole();
   assert.is(await objectOf(kv, "a").add(), 1);
   assert.ok(deaths() <= 2, `${deaths()} deaths`);
+});
+
+scenario("a relayed call that kills its process is not carried to every node", async (scope) => {
+  const { cluster, ofEachNode } = await start(scope, "bank");
+  const deaths = supervise(scope, cluster);
+  // At most one of the three nodes runs the call itself.
+  for (const [at, kv] of ofEachNode.slice(0, 2).entries()) {
+    await until("the keyspace serves", formationMs, () => objectOf(kv, "a").add());
+    const before = deaths();
+    const line = await failureLine(objectOf(kv, `${at}`).die());
+    assert.match(line, /^internal: the process has ended while faulty\.die/);
+    await cluster.whole();
+    assert.ok(deaths() - before <= 2, `${deaths() - before} deaths`);
+  }
 });
 
 scenario("calls in flight succeed once if their node is killed and stays down", async (scope) => {

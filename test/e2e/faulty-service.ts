@@ -23,4 +23,5 @@ export const faulty = object(
   { timeout: "3s" },
 );
 
-if (import.meta.main) await serve([faulty]);
+if (import.meta.main)
+  await serve([faulty], { keyspace: process.env["FAULTY_KEYSPACE"] ?? "default" });

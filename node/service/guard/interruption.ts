@@ -119,8 +119,11 @@ const exiting: readonly Exiting[] = [
   ...("Deno" in globalThis ? [Reflect.get(globalThis, "Deno") as Exiting] : []),
 ];
 
+export const exitText =
+  "a method has called `exit`, which would end its node; throw an error instead";
+
 function throwExit(): never {
-  throw endedError("a method has called `exit`, which would end its node; throw an error instead");
+  throw endedError(exitText);
 }
 
 function forbidExit(): () => void {

@@ -109,6 +109,8 @@ export class Trials {
       const verdict = { op: "put", key, value: fatal, contentType, ttl: suspicionMs } as const;
       await commitPlan(kv, { when: [], do: [verdict] });
     }
+    // Otherwise the next start would name this run again, whatever has ended the process.
+    note.create();
     for (const kind of kinds) {
       for await (const entry of kv.list({ prefix: trialPrefix(kind) })) {
         const isOpen = [...this.#open.values()].some(({ key }) => key === entry.key);
