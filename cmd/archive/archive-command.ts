@@ -84,7 +84,7 @@ async function runAction(
       "base-every",
       flags["base-every"] ?? archiveFlags["base-every"].default,
     ),
-    basesSinceMs: flags["new-base"] ? Date.now() : 0,
+    makesNewBases: flags["new-base"] === true,
     spoolBytes: spoolBytesOf(flags["spool-bytes"] ?? archiveFlags["spool-bytes"].default),
   });
 }

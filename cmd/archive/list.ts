@@ -55,13 +55,12 @@ function rowsOf({ spans, state }: RestorableTimes): string[] {
 async function missingCount(archive: Archive, newest: SegmentHead): Promise<number> {
   const first = (await archive.headFrom(newest.first.sequence, newest.sequence)) ?? newest;
   const oldest = Math.min(newest.first.sequence, oldestNeededBy(first));
-  let count = newest.sequence - oldest + 1;
-  for await (const sequence of archive.sequences(oldest)) if (sequence <= newest.sequence) count--;
-  const bases = new Set([first, newest].flatMap(basesOf).map(({ name }) => name));
-  for (const name of await archive.store.list("base")) bases.delete(`base/${name}`);
+  const count = await archive.missingCount(
+    [first, newest].flatMap(basesOf),
+    oldest,
+    newest.sequence,
+  );
   // The archiver may have deleted the oldest objects meanwhile.
-  const now = count + bases.size === 0 ? newest : await archive.newest(() => {});
-  return now.first.sequence === newest.first.sequence
-    ? count + bases.size
-    : missingCount(archive, now);
+  const now = count === 0 ? newest : await archive.newest(() => {});
+  return now.first.sequence === newest.first.sequence ? count : missingCount(archive, now);
 }

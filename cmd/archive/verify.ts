@@ -23,16 +23,21 @@ export async function verifyArchive(archive: Archive, isJson: boolean): Promise<
   const now = await archive.newest(() => {});
   const damage = check.problemsFrom(now.first.sequence);
   problems.push(...damage);
+  // A gap is no damage.
+  const notes: string[] = [];
+  const note = (text: string): void => void notes.push(text);
   const wish = {
     target: { kind: "newest" },
     keyspace: defaultKeyspace,
     withOthers: true,
-    warn,
+    warn: note,
   } as const;
   const plans = await new RestorePlanner(archive, now).plan(wish);
-  const rebuilt = await withRebuiltState(archive, plans, async ({ lines }) => lines).catch(
-    asDamageResult,
-  );
+  const rebuilt = await withRebuiltState(
+    { archive, warn: note },
+    plans,
+    async ({ lines }) => lines,
+  ).catch(asDamageResult);
   if (rebuilt instanceof ArchiveDamaged)
     warn(
       `the newest state cannot be restored, because ${rebuilt.detail}; start kv archive run again with --new-base`,
@@ -41,13 +46,14 @@ export async function verifyArchive(archive: Archive, isJson: boolean): Promise<
   const read = `${counted(segments, "segment", "segments")} and ${counted(bases, "base", "bases")}`;
   const lines = [
     ...(rebuilt instanceof ArchiveDamaged ? [] : rebuilt),
+    ...notes.map((text) => `note: ${text}`),
     ...problems.map((text) => `problem: ${text}`),
     problems.length === 0
       ? `the archive is whole: ${read}`
       : `the archive is not whole: read ${read}`,
   ];
   const code = problems.length === 0 ? exitCodes.done : exitCodes.refused;
-  return { lines: isJson ? [jsonLine({ segments, bases, problems })] : lines, code };
+  return { lines: isJson ? [jsonLine({ segments, bases, notes, problems })] : lines, code };
 }
 
 /** The times of a keyspace that need a damaged object. Null stands for an end of the archive. */
@@ -65,6 +71,8 @@ class ObjectCheck {
   readonly #progress = new ArchiveProgress();
   /** By name. Null if the base is whole. */
   readonly #bases = new Map<string, ArchiveDamaged | null>();
+  /** The last whole base of each group and span. A restore begins there if later bases are damaged. */
+  readonly #wholeBases = new Map<string, ArchiveBase>();
   /** For each damaged object, the last segment that needs it. */
   readonly #damage = new Map<string, number>();
   #lastDamaged: { readonly sequence: number; readonly detail: string } | null = null;
@@ -116,9 +124,14 @@ class ObjectCheck {
     for (const { point, settings } of keyspaces) {
       if (point === null) continue;
       const name = recordedName({ settings });
-      const causes = point.shards.flatMap(({ base }) => {
-        const isPassed = base.logFrom <= damaged.sequence && damaged.sequence <= point.sequence;
-        return this.#bases.get(base.name)?.detail ?? (isPassed ? damaged.detail : []);
+      const causes = point.shards.flatMap(({ base, group }) => {
+        const [key, detail] = [`${group} ${point.sinceMs}`, this.#bases.get(base.name)?.detail];
+        if (detail === undefined) this.#wholeBases.set(key, base);
+        else this.#damage.set(detail, sequence);
+        const usable = this.#wholeBases.get(key);
+        if (usable === undefined) return detail ?? [];
+        const isPassed = usable.logFrom <= damaged.sequence && damaged.sequence <= point.sequence;
+        return isPassed ? damaged.detail : [];
       });
       for (const detail of causes) this.#damage.set(detail, sequence);
       const known = this.#keyspaces.get(name) ?? { endMs: null, sequence };

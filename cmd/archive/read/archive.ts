@@ -17,7 +17,7 @@
 import { createHash } from "node:crypto";
 import { StartError } from "../../../node/process/exit.ts";
 import { decodeSegment, folderOfSegment, nameOfSegment } from "./format.ts";
-import type { ArchiveBase, ArchiveSegment, SegmentHead } from "./format.ts";
+import type { ArchiveBase, ArchiveSegment, SegmentHead, ShardPoint } from "./format.ts";
 import { objectPartBytes, type ObjectStore } from "../store/object-store.ts";
 
 /** An object is missing, or has other content than the archiver wrote. */
@@ -152,6 +152,28 @@ export class Archive {
       this.store,
       `${nameOfSegment(sequence)} is ${found === "missing" ? found : "damaged"}`,
     );
+  }
+
+  /** How many of these bases, and of the segments from `first` to `last`, are not in the store. It reads only names. */
+  async missingCount(bases: readonly ArchiveBase[], first: number, last: number): Promise<number> {
+    let count = Math.max(0, last - first + 1);
+    for await (const sequence of this.sequences(first)) if (sequence <= last) count--;
+    const names = new Set(bases.map(({ name }) => name));
+    for (const name of await this.store.list("base")) names.delete(`base/${name}`);
+    return count + names.size;
+  }
+
+  /** The base of a group before this one. Null if no kept point has one. */
+  async baseBefore({ group, base }: ShardPoint): Promise<ArchiveBase | null> {
+    const baseIn = (head: SegmentHead | null) =>
+      head?.keyspaces
+        .flatMap(({ point }) => point?.shards ?? [])
+        .find((each) => each.group === group)?.base;
+    const { before } = await this.search(
+      await this.newest(() => {}),
+      (head) => (baseIn(head)?.madeMs ?? head.timeMs) >= base.madeMs,
+    );
+    return baseIn(before) ?? null;
   }
 
   /** The bytes of a base. They are verified only after the last part. */

@@ -44,11 +44,11 @@ export function restorableTimes({ keyspaces, deleted, first }: SegmentHead): Res
   return [...present, ...deleted.map((each) => ({ ...each, state: "deleted" as const }))];
 }
 
-export const basesOf = ({ keyspaces }: SegmentHead): ArchiveBase[] =>
+export const basesOf = ({ keyspaces }: Pick<SegmentHead, "keyspaces">): ArchiveBase[] =>
   keyspaces.flatMap(({ feeds, point }) =>
     [...feeds, ...(point?.shards ?? [])].flatMap(({ base }) => base ?? []),
   );
 
 /** The oldest segment that the points of this head need. */
-export const oldestNeededBy = (head: SegmentHead): number =>
+export const oldestNeededBy = (head: Pick<SegmentHead, "keyspaces" | "sequence">): number =>
   Math.min(head.sequence, ...basesOf(head).map(({ logFrom }) => logFrom));

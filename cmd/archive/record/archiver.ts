@@ -7,7 +7,7 @@
  *   2. The recorders follow the keyspaces that the cluster has now.
  *   3. If a point has new writes, or a minute has passed, the segment is sealed, and waits for the store (`spool.ts`).
  *
- * Beside the turns, bases are made (`base-maker.ts`), old objects are deleted (`retention.ts`), and the cluster is told the
+ * Beside the turns, bases are made (`base-maker.ts`), old objects are deleted (`retention.ts`), lost ones are noticed, and the cluster is told the
  * lag (`lag-report.ts`). The archiver keeps no state of its own: a new process continues from the newest head in the store.
  */
 
@@ -16,6 +16,7 @@ import { pause } from "../../../client/values/time.ts";
 import { StartError } from "../../../node/process/exit.ts";
 import type { Log } from "../../../node/process/log.ts";
 import { archiveReportMs, type SourceState } from "../../../server/store/archive.ts";
+import { counted } from "../../../server/store/format/counted.ts";
 import type { Archive } from "../read/archive.ts";
 import {
   encodeEntryRun,
@@ -24,7 +25,15 @@ import {
   type RecordedKeyspace,
   type SegmentHead,
 } from "../read/format.ts";
-import { isoTime, recordedId, recordedName, spansFrom, spansOf } from "../read/heads.ts";
+import {
+  basesOf,
+  isoTime,
+  oldestNeededBy,
+  recordedId,
+  recordedName,
+  spansFrom,
+  spansOf,
+} from "../read/heads.ts";
 import { BaseMaker } from "./base-maker.ts";
 import { GroupSource } from "./group-source.ts";
 import { KeyspaceRecorder } from "./keyspace-recorder.ts";
@@ -42,10 +51,9 @@ const retentionMsMax = 600_000;
 /** A stop waits this long for the last points, and then twice as long for the store. */
 const stopMs = 3_000;
 
-export interface ArchiverOptions extends Pick<
-  Recording,
-  "keepMs" | "baseEveryMs" | "basesSinceMs"
-> {
+export interface ArchiverOptions extends Pick<Recording, "keepMs" | "baseEveryMs"> {
+  /** Whether all bases are replaced at the start. */
+  readonly makesNewBases: boolean;
   readonly archive: Archive;
   readonly endpoints: readonly string[];
   readonly spoolBytes: number;
@@ -73,6 +81,7 @@ export class Archiver {
   /** The last segment that this process has stored, or 0. The store has all writes before `coveredMs`. */
   #stored: { readonly sequence: number; readonly coveredMs: number };
   #nowMs: number;
+  #basesSinceMs: number;
 
   constructor(options: ArchiverOptions) {
     const { archive, directory, endpoints, log, start } = options;
@@ -81,6 +90,7 @@ export class Archiver {
     this.#deleted = start.deleted;
     this.#first = start.first;
     this.#nowMs = start.timeMs;
+    this.#basesSinceMs = options.makesNewBases ? Date.now() : 0;
     this.#open = { sequence: start.sequence + 1, runs: [], bytes: 0 };
     const shared = {
       log,
@@ -100,6 +110,7 @@ export class Archiver {
     this.#recording = {
       ...options,
       ...shared,
+      basesSinceMs: () => this.#basesSinceMs,
       cluster: GroupSource.ofCluster(endpoints, clusterId),
       bases: new BaseMaker({ ...shared, store, clusterId, path: join(directory, "base.sqlite") }),
       add: (run) => this.#add(run),
@@ -126,6 +137,7 @@ export class Archiver {
     await this.#turn();
     this.#repeat("the report to the cluster", archiveReportMs, () => this.#sendReport());
     this.#repeat("deleting old objects", retentionMs, () => this.#removeOld());
+    this.#repeat("looking for lost objects", retentionMs, () => this.#replaceLost());
     while (!signal.aborted) await Promise.all([this.#turn(), pause(turnMs, signal)]);
     // A point in progress may have begun before the last writes.
     if (this.#failure === null)
@@ -137,10 +149,10 @@ export class Archiver {
     for (const recorder of this.#recorders) recorder.end();
     await within(2 * stopMs, this.#spool.drained);
     if (this.#failure !== null) throw this.#failure.error;
-    const isEmpty = this.#options.start.sequence === 0 && this.#stored.sequence === 0;
-    const reached = isEmpty
-      ? "nothing is stored yet"
-      : `the archive reaches ${isoTime(this.#stored.coveredMs)}`;
+    const reached =
+      this.#lastStored === 0
+        ? "nothing is stored yet"
+        : `the archive reaches ${isoTime(this.#stored.coveredMs)}`;
     if (!this.#spool.isEmpty)
       throw new StartError(
         `the store lacks the last writes: ${reached}; start the archiver again soon`,
@@ -249,13 +261,35 @@ export class Archiver {
 
   // ------------------------------------------------------------------ beside the turns
 
+  /** The last segment in the store, or 0. */
+  get #lastStored(): number {
+    return this.#stored.sequence || this.#options.start.sequence;
+  }
+
   async #removeOld(): Promise<void> {
     const { archive, keepMs } = this.#options;
-    if (this.#stored.sequence === 0) return;
-    const newest = await archive.head(this.#stored.sequence);
-    await removeBefore(archive, newest);
+    const { isStuck } = this.#spool;
+    if ((isStuck ? this.#lastStored : this.#stored.sequence) === 0) return;
+    const newest = await archive.head(this.#lastStored);
     const first = await firstToKeep(archive, newest, Date.now() - keepMs);
     if (first.sequence > this.#first.sequence) this.#first = first;
+    // A full store takes no head that announces the deletion.
+    await removeBefore(archive, (isStuck ? first : newest.first).sequence);
+  }
+
+  /** If the store has lost an object that the newest points need, no later time could be restored either. */
+  async #replaceLost(): Promise<void> {
+    const { archive, log } = this.#options;
+    const head = { keyspaces: this.#recorded, sequence: this.#lastStored };
+    const bases = basesOf(head);
+    if (bases.length === 0 || bases.some(({ madeMs }) => madeMs < this.#basesSinceMs)) return;
+    const first = Math.max(1, oldestNeededBy(head));
+    const count = await archive.missingCount(bases, first, head.sequence);
+    if (count === 0) return;
+    this.#basesSinceMs = this.#recording.nowMs();
+    log.warn(
+      `the store has lost ${counted(count, "object", "objects")} of the newest state, so new bases begin; kv archive verify shows the times that are lost`,
+    );
   }
 
   async #sendReport(): Promise<void> {

@@ -127,7 +127,7 @@ export class GroupFeed {
   get #isBaseDue(): boolean {
     const { baseEveryMs, keepMs, basesSinceMs, nowMs } = this.#options.recording;
     const { base, logBytes, through } = this.state;
-    if (base === null || base.madeMs < basesSinceMs) return true;
+    if (base === null || base.madeMs < basesSinceMs()) return true;
     if (through <= base.revision) return false;
     const ageMsMax =
       logBytes === 0 ? Math.max(Math.min(keepMs, idleBaseMs), baseEveryMs) : baseEveryMs;

@@ -10,7 +10,7 @@ export interface Recording {
   readonly keepMs: number;
   readonly baseEveryMs: number;
   /** A base from before this time is replaced at once. */
-  readonly basesSinceMs: number;
+  readonly basesSinceMs: () => number;
   /** The source of group 0. */
   readonly cluster: GroupSource;
   readonly bases: BaseMaker;

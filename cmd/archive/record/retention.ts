@@ -20,10 +20,9 @@ export async function firstToKeep(
   return { sequence: before.sequence, timeMs: before.timeMs };
 }
 
-/** `newest` is a head in the store. */
-export async function removeBefore(archive: Archive, newest: SegmentHead): Promise<void> {
+export async function removeBefore(archive: Archive, firstSequence: number): Promise<void> {
   const { store } = archive;
-  const first = await archive.headFrom(newest.first.sequence, newest.first.sequence);
+  const first = await archive.headFrom(firstSequence, firstSequence);
   if (first === null) return;
   const oldest = oldestNeededBy(first);
   for await (const sequence of archive.sequences(0)) {

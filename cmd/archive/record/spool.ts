@@ -31,6 +31,7 @@ interface Waiting extends SealedSegment {
 
 /** A file takes at least one block. This also limits the number of waiting segments. */
 const fileBytesMin = 4 << 10;
+const subject = "the upload";
 const { signal: never } = new AbortController();
 
 export class Spool {
@@ -49,6 +50,11 @@ export class Spool {
 
   get isEmpty(): boolean {
     return this.#waiting.length === 0;
+  }
+
+  /** Whether the store has not taken the oldest waiting segment at the last attempt. */
+  get isStuck(): boolean {
+    return this.#options.troubles.has(subject);
   }
 
   get isFull(): boolean {
@@ -85,7 +91,7 @@ export class Spool {
         nameOfSegment(next.sequence),
         next.bytes ?? readFileSync(this.#pathOf(next)),
       ];
-      const obstacle = await troubles.retry("the upload", never, () =>
+      const obstacle = await troubles.retry(subject, never, () =>
         this.#store(name, bytes).catch((error: unknown) => {
           // Credentials that have never worked are a wrong setting, and no outage.
           if (error instanceof StoreRefusal && !this.#isProven) return error.message;

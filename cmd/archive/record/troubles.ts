@@ -26,6 +26,10 @@ export class Troubles {
     return reason;
   }
 
+  has(subject: string): boolean {
+    return this.#open.has(subject);
+  }
+
   /** Throws `error` unless it is a `StartError`. */
   failed(subject: string, error: unknown): void {
     if (!(error instanceof StartError)) throw error;

@@ -10,6 +10,7 @@ import {
 } from "../../directory/keyspace-upload.ts";
 import { requireEmptyNodes, restore, type RestoreOptions } from "../../directory/restore.ts";
 import { Archive } from "../read/archive.ts";
+import { isoTime } from "../read/heads.ts";
 import { openStore } from "../store/open-store.ts";
 import { RestorePlanner, type RestoreWish } from "./plan.ts";
 import { withRebuiltState } from "./rebuild.ts";
@@ -35,7 +36,7 @@ export async function restoreFromArchive(
     keyspace: defaultKeyspace,
     withOthers: true,
   });
-  return withRebuiltState(archive, plans, async ({ lines, toFile }) => {
+  return withRebuiltState({ archive, warn }, plans, async ({ lines, toFile }) => {
     const file = await toFile(clusterId);
     printStderr("creating the data directories");
     const made = await restore({ ...options, file });
@@ -71,9 +72,14 @@ export async function restoreKeyspaceFromArchive(
   }
   const refusal = await refusalBeforeUpload(upload, plans.flatMap(({ shards }) => shards).length);
   if (refusal !== null) return refusal;
-  return withRebuiltState(archive, plans, async ({ lines, toFile }) => {
+  return withRebuiltState({ archive, warn }, plans, async ({ lines, toFile }) => {
     const file = await toFile(clusterId);
     lines.forEach((line) => printStderr(line));
-    return restoreFromFile({ ...upload, file });
+    const restored = await restoreFromFile({ ...upload, file });
+    if (restored.ok && values.shard !== undefined && plans[0]?.settings?.shardDepth !== undefined)
+      warn(
+        `only shard ${values.shard} is restored; if others are missing, run the command again without --shard and --revision, with --at ${isoTime(plans[0].reachedMs)}`,
+      );
+    return restored;
   });
 }

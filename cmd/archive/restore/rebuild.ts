@@ -10,12 +10,11 @@ import { archiveLayout } from "../../../storage/snapshots/backup-archive.ts";
 import { loadSqlite } from "../../../storage/sqlite/open.ts";
 import { isFullDatabase } from "../../../storage/sqlite/port.ts";
 import { withTemporaryFile } from "../../process/temporary-file.ts";
-import type { Archive } from "../read/archive.ts";
 import { isoTime, recordedName } from "../read/heads.ts";
 import { ArchiveProgress } from "../read/progress.ts";
 import type { KeyspacePlan } from "./plan.ts";
 import { replayPlans } from "./replay.ts";
-import { noTemporaryRoom, type ShardReplay } from "./shard-replay.ts";
+import { noTemporaryRoom, type ReplayPlace, type ShardReplay } from "./shard-replay.ts";
 
 export interface RebuiltState {
   /** Says for each keyspace which time and revisions it has reached. */
@@ -26,7 +25,7 @@ export interface RebuiltState {
 
 /** The files exist while `use` runs. */
 export function withRebuiltState<T>(
-  archive: Archive,
+  { archive, warn }: Pick<ReplayPlace, "archive" | "warn">,
   plans: readonly KeyspacePlan[],
   use: (state: RebuiltState) => Promise<T>,
 ): Promise<T> {
@@ -41,6 +40,7 @@ export function withRebuiltState<T>(
       directory: dirname(path),
       shardCount,
       progress: shown.show,
+      warn,
     };
     const replays = await finished(replayPlans(place, plans));
     const keyspaces = plans.map((plan, at) => ({

@@ -17,7 +17,8 @@ import {
 } from "../../../storage/snapshots/backup-file.ts";
 import type { SqliteDriver } from "../../../storage/sqlite/port.ts";
 import { KeyValueStore } from "../../../storage/state/key-value-store.ts";
-import { ArchiveDamaged, type Archive } from "../read/archive.ts";
+import { ArchiveDamaged, asDamageResult, type Archive } from "../read/archive.ts";
+import type { ArchiveBase, ShardPoint } from "../read/format.ts";
 import type { ShardPlan } from "./plan.ts";
 
 export interface ReplayPlace {
@@ -28,6 +29,7 @@ export interface ReplayPlace {
   readonly shardCount: number;
   /** Shows the progress, and lets the process handle signals. */
   readonly progress: (text: string) => Promise<void>;
+  readonly warn: (text: string) => void;
 }
 
 const unsyncedBytesMax = 64 << 20;
@@ -69,19 +71,12 @@ export class ShardReplay {
     this.#base = base;
   }
 
-  static async ofBase(place: ReplayPlace, plan: ShardPlan): Promise<ShardReplay> {
-    const { archive, directory, driver, progress } = place;
-    const { base, group } = plan.point;
+  static async ofBase(place: ReplayPlace, wanted: ShardPlan): Promise<ShardReplay> {
+    const { directory, driver, progress } = place;
+    const { group } = wanted.point;
     const file = `${directory}/base.sqlite`;
-    await pipeline(async function* () {
-      let bytes = 0;
-      for await (const part of archive.partsOf(base)) {
-        await progress(
-          `reading ${base.name}: ${byteSizeText((bytes += part.length))} of ${byteSizeText(base.bytes)}`,
-        );
-        yield part;
-      }
-    }, createWriteStream(file));
+    const base = await downloadWholeBase(place, wanted.point, file);
+    const plan = { ...wanted, point: { ...wanted.point, base } };
     const backup = BackupReader.open(driver, file);
     try {
       const replay = new ShardReplay(place, plan, {
@@ -179,4 +174,28 @@ export class ShardReplay {
     this.machine.close();
     rmSync(this.#path);
   }
+}
+
+/** Takes an earlier base if that of the point is damaged, because the log leads from there to the same state. */
+async function downloadWholeBase(
+  place: ReplayPlace,
+  point: ShardPoint,
+  file: string,
+): Promise<ArchiveBase> {
+  const { archive, progress, warn } = place;
+  const { base } = point;
+  const damage = await pipeline(async function* () {
+    let bytes = 0;
+    for await (const part of archive.partsOf(base)) {
+      await progress(
+        `reading ${base.name}: ${byteSizeText((bytes += part.length))} of ${byteSizeText(base.bytes)}`,
+      );
+      yield part;
+    }
+  }, createWriteStream(file)).catch(asDamageResult);
+  if (!(damage instanceof ArchiveDamaged)) return base;
+  const earlier = await archive.baseBefore(point);
+  if (earlier === null) throw damage;
+  warn(`${damage.detail}, so the restore begins with ${earlier.name}`);
+  return downloadWholeBase(place, { ...point, base: earlier }, file);
 }

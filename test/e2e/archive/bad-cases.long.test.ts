@@ -4,10 +4,10 @@ import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "no
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { nameOfSegment } from "../../../cmd/archive/read/format.ts";
+import { nameOfSegment, type ArchivePoint } from "../../../cmd/archive/read/format.ts";
 import { scenario } from "../scope.ts";
 import { inTime, until } from "../wait.ts";
-import { archivedNode, patienceMs, says } from "./scene.ts";
+import { archivedNode, contentOf, patienceMs, says } from "./scene.ts";
 
 scenario("of two archivers one ends, and the archive stays whole", async (scope) => {
   const { scene, archiver, kv } = await archivedNode(scope);
@@ -131,6 +131,63 @@ scenario(
     assert.equal(await scene.content(), { a: "3" });
   },
 );
+
+scenario("a restore passes a lost base, and the archiver replaces it", async (scope) => {
+  const { scene, archiver, kv } = await archivedNode(scope);
+  const baseOf = ({ shards }: ArchivePoint) => `${shards[0]?.base.name}`;
+  const other = async (old: string) => {
+    const { keyspaces } = await scene.head((point) => baseOf(point) !== old);
+    return baseOf(keyspaces[0]?.point as ArchivePoint);
+  };
+  const first = await other("");
+  await kv.put("a", "1");
+  await scene.stop(archiver);
+  const second = scene.start("archive run @ --new-base");
+  const lost = await other(first);
+  await kv.put("b", "2");
+  await scene.stop(second);
+  rmSync(join(scene.location, lost));
+  const restored = await scene.restored();
+  assert.match(restored.said, `warning: ${lost} is missing, so the restore begins with ${first}\n`);
+  assert.equal(await contentOf(restored.kv), { a: "1", b: "2" });
+  const verified = await scene.run("archive verify @");
+  assert.match(verified, new RegExp(`^1 [^]*problem: ${lost} is missing`));
+  assert.not.match(verified, "cannot be restored");
+
+  rmSync(join(scene.location, first));
+  await says(scene.start("archive run @"), /WARN +the store has lost 1 object .* new bases begin/);
+  await other(lost);
+  assert.equal(await scene.content(), { a: "1", b: "2" });
+});
+
+scenario("a running archiver makes a deleted archive restorable again", async (scope) => {
+  const { scene, archiver, kv } = await archivedNode(scope, "--keep 4s");
+  await scene.reached((await kv.put("a", "1")).revision);
+  renameSync(scene.location, `${scene.location}.away`);
+  await says(archiver, /the store has lost [^]* has a new base/);
+  await kv.put("b", "2");
+  await scene.stop(archiver);
+  assert.equal(await scene.content(), { a: "1", b: "2" });
+});
+
+scenario("old objects are deleted while the store takes no new ones", async (scope) => {
+  const { scene, archiver, kv } = await archivedNode(scope, "--base-every 1s");
+  const bases = () => readdirSync(join(scene.location, "base"));
+  const [firstBase = ""] = bases();
+  await kv.put("a", "1");
+  await scene.head(({ shards }) => shards[0]?.base.name !== `base/${firstBase}`);
+  await scene.stop(archiver);
+  const incoming = join(scene.location, ".incoming");
+  rmSync(incoming, { recursive: true });
+  writeFileSync(incoming, "");
+  const next = scene.start("archive run @ --keep 1s");
+  await until("the first base is gone", patienceMs, () => !bases().includes(firstBase));
+  rmSync(incoming);
+  await scene.reached((await kv.put("b", "2")).revision);
+  await scene.stop(next);
+  assert.equal(await scene.content(), { a: "1", b: "2" });
+  assert.match(await scene.run("archive verify @"), /^0 /);
+});
 
 scenario("old objects are deleted, and the oldest kept time is restored", async (scope) => {
   const { scene, archiver, kv } = await archivedNode(scope, "--keep 4s --base-every 1s");
