@@ -45,6 +45,7 @@ const kind = flags.get ? "get" : "put";
 const profiled: ProfiledLoad = {
   ...profiledLoad,
   clients: Number(flags.clients),
+  parts: Math.min(profiledLoad.parts, Number(flags.clients)),
   valueBytes,
   keyCount: keyCountFor(valueBytes),
 };
