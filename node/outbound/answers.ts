@@ -12,7 +12,12 @@ import {
 import type { ReadMeta } from "../../server/store/options.ts";
 import { index } from "../../server/raft/entry.ts";
 
-const tokenAdvice = "use --token-file, or KV_TOKEN_FILE or KV_TOKEN";
+/** A node knows only programs that send headers. */
+export const withTokenAdvice = (detail: string): string =>
+  detail.replace(
+    "send `Authorization: Bearer TOKEN`",
+    "use --token-file, or KV_TOKEN_FILE or KV_TOKEN",
+  );
 
 /** The result of `ask`, or the failure that its `KvError` stands for. */
 export async function answered<T extends object>(ask: () => Promise<T>): Promise<Result<T>> {
@@ -31,8 +36,7 @@ export function failureOf(error: KvError): Failure {
   const given = Object.entries({ ...more, keys, shard, refusal }).filter(
     ([, value]) => value !== undefined,
   );
-  // The node knows only programs that send headers.
-  const detail = error.message.replace("send `Authorization: Bearer TOKEN`", tokenAdvice);
+  const detail = withTokenAdvice(error.message);
   return { ok: false, code: codeOf(error), detail, ...Object.fromEntries(given) };
 }
 

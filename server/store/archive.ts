@@ -1,5 +1,5 @@
 /**
- * What a cluster and an archiver (`cmd/archive/read/archive.ts`) tell each other besides the log.
+ * The messages between a cluster and an archiver (`cmd/archive/read/archive.ts`), besides the log.
  *
  * An archiver reports its lag as the value of an election. So the report is replicated, outlives the archiver and a restart
  * of the nodes, and is in no listing of keys.

@@ -1,4 +1,4 @@
-/** What follows from the head of a segment: names, the times that can be restored, and the objects that they need. */
+/** Reads the head of a segment: names, the times that can be restored, and the objects that they need. */
 
 import { defaultKeyspace } from "../../../server/state/catalog/catalog.ts";
 import type { ArchiveBase, RecordedKeyspace, SegmentHead, TimeSpan } from "./format.ts";

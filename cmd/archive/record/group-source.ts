@@ -1,6 +1,7 @@
 /** Asks the nodes for one group: its newest state, its entries and its backup. All methods reject with a `StartError`. */
 
 import { accessToken } from "../../../node/outbound/access-token.ts";
+import { withTokenAdvice } from "../../../node/outbound/answers.ts";
 import { exitCodes, StartError } from "../../../node/process/exit.ts";
 import {
   HttpSource,
@@ -84,7 +85,7 @@ export class GroupSource {
     }
     if (problems.some(({ code }) => code === "no_keyspace")) throw new KeyspaceGone("deleted");
     const alive = problems.find(({ isAlive }) => isAlive);
-    if (alive !== undefined) throw new StartError(alive.detail);
+    if (alive !== undefined) throw new StartError(withTokenAdvice(alive.detail));
     if (this.#shard === null && problems.some(({ code }) => code === "wrong_host"))
       throw new OtherCluster(`the endpoints now belong to another cluster; ${otherClusterAdvice}`);
     throw new StartError(
@@ -125,10 +126,10 @@ export class GroupSource {
     return downloadBackup(asked, path).catch((error: unknown) => this.fail(error));
   }
 
-  /** Rejects with `error`, or with `KeyspaceGone` if that is the cause. */
-  async fail(error: unknown): Promise<never> {
+  /** Rejects with `reason`, or with `KeyspaceGone` if that is the cause. */
+  async fail(reason: unknown): Promise<never> {
     const cause = this.#shard && (await this.state().catch((found: unknown) => found));
-    throw cause instanceof KeyspaceGone ? cause : error;
+    throw cause instanceof KeyspaceGone ? cause : reason;
   }
 
   #addressAt(turn: number): string {

@@ -1,4 +1,4 @@
-/** What the keyspaces and feeds of one archiver share. */
+/** The settings and services that the keyspaces and feeds of one archiver share. */
 
 import type { Log } from "../../../node/process/log.ts";
 import type { EntryRun } from "../read/format.ts";

@@ -4,6 +4,7 @@ import { Buffer } from "node:buffer";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { StartError } from "../../../node/process/exit.ts";
+import type { Log } from "../../../node/process/log.ts";
 import { nameOfSegment } from "../read/format.ts";
 import { StoreRefusal, type ObjectStore } from "../store/object-store.ts";
 import type { Troubles } from "./troubles.ts";
@@ -12,6 +13,7 @@ export interface SpoolOptions {
   readonly store: ObjectStore;
   readonly directory: string;
   readonly bytesMax: number;
+  readonly log: Log;
   readonly troubles: Troubles;
   readonly stored: (segment: SealedSegment) => void;
   readonly fatal: (error: unknown) => void;
@@ -41,6 +43,7 @@ export class Spool {
   readonly #waiting: Waiting[] = [];
   #bytes = 0;
   #isDiskFull = false;
+  #hasWarned = false;
   /** The store has shown that it does not replace a segment. */
   #isProven = false;
 
@@ -67,6 +70,12 @@ export class Spool {
     const isInFile = !isFirst && this.#write(segment, bytes);
     this.#waiting.push({ ...segment, size, bytes: isInFile ? null : bytes });
     this.#bytes += size;
+    if (this.isFull && this.isStuck && !this.#hasWarned) {
+      this.#hasWarned = true;
+      this.#options.log.warn(
+        "TMPDIR or --spool-bytes has no room for more changes, so they wait in the log of the cluster; a gap begins if the cluster deletes them",
+      );
+    }
     if (isFirst) this.drained = this.#drain().catch(this.#options.fatal);
   }
 
@@ -104,7 +113,7 @@ export class Spool {
       this.#bytes -= next.size;
       stored(next);
     }
-    this.#isDiskFull = false;
+    this.#isDiskFull = this.#hasWarned = false;
   }
 
   /** Resolves to null, or to the reason why this archiver must end. */

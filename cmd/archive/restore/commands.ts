@@ -1,6 +1,6 @@
 /** `kv restore ARCHIVE` and `kv keyspace restore --archive`. */
 
-import { UsageError, type Report } from "../../../node/process/exit.ts";
+import { StartError, UsageError, type Report } from "../../../node/process/exit.ts";
 import { printStderr } from "../../../node/process/output.ts";
 import { defaultKeyspace, indexesOfShard } from "../../../server/state/catalog/catalog.ts";
 import {
@@ -9,11 +9,11 @@ import {
   type KeyspaceUpload,
 } from "../../directory/keyspace-upload.ts";
 import { requireEmptyNodes, restore, type RestoreOptions } from "../../directory/restore.ts";
-import { Archive } from "../read/archive.ts";
+import { Archive, ArchiveDamaged } from "../read/archive.ts";
 import { isoTime } from "../read/heads.ts";
 import { openStore } from "../store/open-store.ts";
 import { RestorePlanner, type RestoreWish } from "./plan.ts";
-import { withRebuiltState } from "./rebuild.ts";
+import { withRebuiltState, type RebuiltState } from "./rebuild.ts";
 import type { RestoreTarget } from "./target.ts";
 
 const warn = (text: string): void => printStderr(`kv: warning: ${text}`);
@@ -22,7 +22,17 @@ async function planned(location: string, wish: Omit<RestoreWish, "warn">) {
   const archive = new Archive(openStore(location));
   const newest = await archive.newest(warn);
   const plans = await new RestorePlanner(archive, newest).plan({ ...wish, warn });
-  return { archive, plans, clusterId: newest.clusterId };
+  const explain = async (error: unknown): Promise<never> => {
+    const now = error instanceof ArchiveDamaged ? await archive.newest(() => {}) : newest;
+    const isDeleted = plans.some(({ reachedMs }) => reachedMs < now.first.timeMs);
+    if (now.first.sequence === newest.first.sequence || !isDeleted) throw error;
+    throw new StartError(
+      `${archive.store.location}: that time has become older than --keep during the restore; choose a later one, or stop the archiver first`,
+    );
+  };
+  const rebuilt = <T>(use: (state: RebuiltState) => Promise<T>): Promise<T> =>
+    withRebuiltState({ archive, warn }, plans, use).catch(explain);
+  return { plans, clusterId: newest.clusterId, rebuilt };
 }
 
 /** `options.file` is the location of the archive. */
@@ -31,12 +41,12 @@ export async function restoreFromArchive(
   target: RestoreTarget,
 ): Promise<Report> {
   await requireEmptyNodes(options);
-  const { archive, plans, clusterId } = await planned(options.file, {
+  const { clusterId, rebuilt } = await planned(options.file, {
     target,
     keyspace: defaultKeyspace,
     withOthers: true,
   });
-  return withRebuiltState({ archive, warn }, plans, async ({ lines, toFile }) => {
+  return rebuilt(async ({ lines, toFile }) => {
     const file = await toFile(clusterId);
     printStderr("creating the data directories");
     const made = await restore({ ...options, file });
@@ -58,7 +68,7 @@ export async function restoreKeyspaceFromArchive(
     throw new UsageError(
       "only kv restore restores the keyspace default; to get some of its keys back, restore the archive as a cluster of one node, and copy them with kv export and kv import",
     );
-  const { archive, plans, clusterId } = await planned(upload.file, {
+  const { plans, clusterId, rebuilt } = await planned(upload.file, {
     target,
     keyspace,
     withOthers: false,
@@ -72,7 +82,7 @@ export async function restoreKeyspaceFromArchive(
   }
   const refusal = await refusalBeforeUpload(upload, plans.flatMap(({ shards }) => shards).length);
   if (refusal !== null) return refusal;
-  return withRebuiltState({ archive, warn }, plans, async ({ lines, toFile }) => {
+  return rebuilt(async ({ lines, toFile }) => {
     const file = await toFile(clusterId);
     lines.forEach((line) => printStderr(line));
     const restored = await restoreFromFile({ ...upload, file });

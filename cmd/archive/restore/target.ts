@@ -42,7 +42,8 @@ function timeOf(text: string, nowMs: number): number {
     .trim()
     .replace(/^(\S+[a-z]) ago$/, "-$1")
     .replace(/^(\d{4}-\d\d-\d\d) /, "$1T")
-    .replace(/(:\d\d)[.,](\d{1,3})\d*/, "$1.$2");
+    .replace(/(:\d\d)[.,](\d{1,3})\d*/, "$1.$2")
+    .replace(/(:[\d.]+) ?([+-]\d\d)(\d\d)$/, "$1$2:$3");
   const time = parseTimePoint(plain);
   if (time !== null && !isLikeSeconds(time)) return time > 0 ? time : nowMs + time;
   throw new UsageError(

@@ -1,4 +1,4 @@
-/** What a real S3 server does not do on demand: errors, lost responses and ignored conditions. */
+/** Faults that a real S3 server does not have on demand: errors, lost responses and ignored conditions. */
 
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
@@ -40,12 +40,11 @@ async function storeWith(scope: Scope, ...responses: (readonly [number, string])
 async function spooled(scope: Scope, store: S3Store): Promise<string[]> {
   const lines: string[] = [];
   const write = (line: unknown): void => void lines.push(String(line).replace(/^1970\S+ /, ""));
-  const troubles = new Troubles(
-    createLog({ level: "info", format: "text", wallMs: () => 0, write }),
-  );
+  const log = createLog({ level: "info", format: "text", wallMs: () => 0, write });
   const spool = new Spool({
     store,
-    troubles,
+    log,
+    troubles: new Troubles(log),
     directory: scope.temporaryDirectory(),
     bytesMax: 1,
     stored() {},
