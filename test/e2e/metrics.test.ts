@@ -102,9 +102,11 @@ async function allSamples(scope: Scope): Promise<string[]> {
     return found.some(isListed) ? [found, [...(await metricsOf(cluster().node(1))).keys()]] : null;
   });
   await kvOutput(scope, [leader], "keyspace", "delete", "measured", "--confirm", "measured");
-  // A healthy cluster has no sample of it. `bad-states.release.test.ts` sees its samples.
-  assert.match((await leader.ask("GET", "/metrics")).text, /^# TYPE kv_finding gauge$/m);
-  return [...new Set(["kv_finding", ...ofShards, ...(own ?? []), ...(others ?? [])])];
+  // This cluster has no samples of them. `bad-states.release.test.ts` and `archive/archive.test.ts` see their samples.
+  const empty = ["kv_finding", "kv_archive_lag_seconds"];
+  const { text } = await leader.ask("GET", "/metrics");
+  for (const name of empty) assert.match(text, `\n# TYPE ${name} gauge\n`);
+  return [...new Set([...empty, ...ofShards, ...(own ?? []), ...(others ?? [])])];
 }
 
 scenario("the manual knows every metric", async (scope) => {
