@@ -3,6 +3,9 @@
  *
  *   1. `firstToKeep` finds the last segment before the kept time. The next heads name it as `first`.
  *   2. When the store has such a head, `removeBefore` deletes the objects that neither that segment nor a later one needs.
+ *
+ * While the store takes no segment, step 2 does not wait, because the store may be full. Until the next heads arrive, a reader
+ * then takes the deleted objects for lost ones.
  */
 
 import type { Archive } from "../read/archive.ts";
