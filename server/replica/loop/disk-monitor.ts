@@ -1,5 +1,5 @@
 /**
- * Watches the free space on this node's disk and, on the leader, on the disks of the other voters. The leader
+ * Watches the free space on this node's disk and on the disks of the other voters. The leader
  * rejects writes while any voter has too little space, because every voter has to store what is committed.
  *
  *   - ok     writes are accepted
@@ -68,8 +68,8 @@ function rank(room: Room): number {
 
 export class DiskMonitor {
   readonly #options: DiskMonitorOptions;
-  /** The last report of each member, with the monotonic time of its arrival. */
-  readonly #reports = new Map<NodeId, { readonly room: Room; readonly atMs: number }>();
+  /** The last report of each member. Its age counts in checks, so a stall of this process does not end a shortage. */
+  readonly #reports = new Map<NodeId, { readonly room: Room; checksLeft: number }>();
   #freeBytes = 0;
   #neededBytes = 0;
   /** Bytes written since the last measurement. */
@@ -105,6 +105,8 @@ export class DiskMonitor {
   tick(nowMs: number): boolean {
     if (nowMs - this.#checkedMs < this.#options.limits.diskCheckMs) return false;
     this.#checkedMs = nowMs;
+    for (const [id, report] of this.#reports)
+      if (--report.checksLeft <= 0) this.#reports.delete(id);
     const before = this.own;
     this.#measure();
     this.#logChange(before);
@@ -137,14 +139,15 @@ export class DiskMonitor {
     if (this.#full.delete(use)) this.#logChange(before);
   }
 
-  /** Called on the leader with the report of another member. */
-  report(from: NodeId, room: Room, nowMs: number): void {
-    this.#reports.set(from, { room, atMs: nowMs });
+  /** Called with the report of another member. A follower keeps it too, because it may be the next leader. */
+  report(from: NodeId, room: Room): void {
+    const { leaderlessHoldMs, diskCheckMs } = this.#options.limits;
+    this.#reports.set(from, { room, checksLeft: leaderlessHoldMs / diskCheckMs });
   }
 
   /** "full" if every command is rejected. Null if this node and all of `voters` have enough space. */
-  shortage(voters: readonly NodeId[], nowMs: number): Shortage | "full" | null {
-    const room = this.#worstAmong(voters, nowMs);
+  shortage(voters: readonly NodeId[]): Shortage | "full" | null {
+    const room = this.#worstAmong(voters);
     if (room !== "low") return room === "ok" ? null : room;
     const leftBytes = this.#freeBytes + this.#options.machine.reusableBytes;
     return {
@@ -155,13 +158,11 @@ export class DiskMonitor {
     };
   }
 
-  /** The least space that this node or one of `voters` has reported. Old reports do not count. */
-  #worstAmong(voters: readonly NodeId[], nowMs: number): Room {
-    const oldestMs = nowMs - this.#options.limits.leaderlessHoldMs;
+  /** The least space that this node or one of `voters` has reported. */
+  #worstAmong(voters: readonly NodeId[]): Room {
     let room = this.own;
     for (const [id, report] of this.#reports) {
-      if (report.atMs < oldestMs) this.#reports.delete(id);
-      else if (voters.includes(id)) room = worse(room, report.room);
+      if (voters.includes(id)) room = worse(room, report.room);
     }
     return room;
   }

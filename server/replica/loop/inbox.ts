@@ -51,7 +51,7 @@ const nothing: readonly Received[] = [];
 
 export interface DispatcherOptions extends Pick<
   ReplicaParts,
-  "comparison" | "disk" | "freshness" | "maintenance" | "nowMs" | "raft" | "tracer"
+  "comparison" | "disk" | "freshness" | "maintenance" | "raft" | "tracer"
 > {
   readonly router: WriteRouter;
   readonly clusterRequests: ClusterRequests;
@@ -97,9 +97,7 @@ export class Dispatcher {
         else router.reject(from, "notLeader", message.commands);
         break;
       case "diskReport":
-        if (raft.isMember(from, incarnation)) {
-          disk.report(from, message.room, this.#options.nowMs());
-        }
+        if (raft.isMember(from, incarnation)) disk.report(from, message.room);
         break;
       case "forwardRefused":
         router.rejectedBy(message);

@@ -587,9 +587,8 @@ export class Replica {
     for (const received of this.#promise.takeDue()) this.#dispatcher.deliver(received);
   }
 
-  /** Retries writes that found the disk full. A follower reports a disk with little space to the leader. */
+  /** Retries writes that found the disk full. Reports a disk with little space to all voters, so a new leader knows it at once. */
   #retryDisk(): void {
-    const { leaderId } = this.#raft;
     const { own } = this.#disk;
     if (own !== "ok") this.#maintenance.makeRoom(own);
     this.#raft.resumeWrites();
@@ -597,9 +596,12 @@ export class Replica {
     // A snapshot may have replaced the entries that were held back.
     if (!this.#raft.log.hasUnwritten) this.#disk.foundRoom("log");
     this.#applier.resume();
-    if (own === "ok" || leaderId === null || leaderId === this.#options.self) return;
-    this.#options.network.send(leaderId, { type: "diskReport", room: own });
-    this.#options.network.flush();
+    if (own === "ok") return;
+    const { network, self } = this.#options;
+    for (const id of this.#raft.voters) {
+      if (id !== self) network.send(id, { type: "diskReport", room: own });
+    }
+    network.flush();
   }
 
   // ------------------------------------------------------------------ reads

@@ -137,7 +137,7 @@ export class WriteRouter {
 
   /** Empty if there is room for every command. Also empty unless this node leads, because its data may be out of date. */
   #shortages(): readonly FoundShortage[] {
-    const { disk, quota, raft, clock } = this.#options;
+    const { disk, quota, raft } = this.#options;
     if (raft.role.kind !== "leader") return [];
     if (raft.term !== this.#reservesTerm) this.#reserves.clear();
     this.#reservesTerm = raft.term;
@@ -146,7 +146,7 @@ export class WriteRouter {
       if (shortage === null) this.#reserves.delete(reason);
       else found.push({ reason, shortage });
     };
-    note("noSpace", disk.shortage(raft.voters, clock.monotonicMs()));
+    note("noSpace", disk.shortage(raft.voters));
     note("overQuota", quota.shortage);
     return found;
   }

@@ -23,6 +23,7 @@ const session = object(
       self.state.visits++;
       self.rows.set("data", "x".repeat(bytes));
     },
+    add: ({ rows }, bytes: number) => rows.set("more", "x".repeat(bytes)),
     /** Ten such results do not fit into a reserve. */
     report: () => "x".repeat(500_000),
     has: ({ rows }) => rows.get("data") !== undefined,
@@ -147,8 +148,9 @@ for (const [name, begin] of Object.entries(shortages)) {
     await kv.remote(session, "expire").endAfter("10ms");
     await relayed.objects(session).delete("delete");
     const mixed = relayed.object(session, "mixed");
-    const together = [mixed.clear(), mixed.fill(50_000), mixed.has()];
-    assert.equal(await Promise.all(together.map(codeOf)), ["ok", "no_space", "ok"]);
+    // The addition comes first, because one behind a write of the same key may use the reserve.
+    const together = [mixed.add(50_000), mixed.clear(), mixed.has()];
+    assert.equal(await Promise.all(together.map(codeOf)), ["no_space", "ok", "ok"]);
     await until("the expiry and the alarm have run", settleMs, async () => {
       const left = (await all(kv.objects(session).list())).map(({ id }) => id);
       return left.join() === "alarm,clear,mixed,read" && !(await kv.remote(session, "alarm").has());

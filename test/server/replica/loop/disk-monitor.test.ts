@@ -1,4 +1,4 @@
-/** Which commands with an idempotency key a leader rejects while its disk has little space. */
+/** Which commands with an idempotency key a leader rejects while a disk has little space, and how long a report counts. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -23,14 +23,9 @@ const forDay = (command: PlainCommand) =>
 const forMinutes = (command: PlainCommand) => ({ ...forDay(command), isShortLived: true }) as const;
 
 /** `freePart` is the free space as a part of the watermark. */
-function ruleAt(freePart: number, features = ["lasting-requests"]): (command: Command) => boolean {
+function monitorAt(freePart: number, machine = new MemoryMachine()): DiskMonitor {
   const freeBytes = freePart * defaultLimits.diskFreeBytesMin;
-  const members = [
-    { id: self, role: "voter", raft: "a:1", http: "a:2", incarnation: "0" },
-  ] as const;
-  const machine = new MemoryMachine();
-  machine.applied = { ...machine.applied, configuration: configuration(members, { features }) };
-  const disk = new DiskMonitor({
+  return new DiskMonitor({
     self,
     limits: defaultLimits,
     machine,
@@ -41,7 +36,15 @@ function ruleAt(freePart: number, features = ["lasting-requests"]): (command: Co
     },
     warn: () => {},
   });
-  const shortage = disk.shortage([self], 0);
+}
+
+function ruleAt(freePart: number, features = ["lasting-requests"]): (command: Command) => boolean {
+  const members = [
+    { id: self, role: "voter", raft: "a:1", http: "a:2", incarnation: "0" },
+  ] as const;
+  const machine = new MemoryMachine();
+  machine.applied = { ...machine.applied, configuration: configuration(members, { features }) };
+  const shortage = monitorAt(freePart, machine).shortage([self]);
   if (shortage === null || shortage === "full") return () => shortage === "full";
   const { appliedIndex } = machine.applied;
   return (command) => {
@@ -65,6 +68,17 @@ test("below half of the watermark, a delete is rejected if its key would be stor
 
 test("before keys can state a short life, every delete is accepted on a low disk", () => {
   assert.not.ok(ruleAt(0.1, ["result-codes"])(forDay(remove)));
+});
+
+test("the report of a voter outlasts a stall of this process, and ends if it is not repeated", () => {
+  const [disk, other] = [monitorAt(2), nodeId(2)];
+  disk.tick(0);
+  disk.report(other, "full");
+  const found = [60_000, 60_500, 61_000, 61_500].map((nowMs) => {
+    disk.tick(nowMs);
+    return disk.shortage([self, other]);
+  });
+  assert.equal(found, ["full", "full", "full", null]);
 });
 
 test.run();

@@ -63,6 +63,18 @@ function assertAlive(nodes: SimulatedNodes): void {
   for (const id of nodes.ids) assert.is(nodes.host(id).died, null, `node ${id}`);
 }
 
+test("a new leader knows at once that the disk of a voter is low", () => {
+  const nodes = new SimulatedNodes({ count: 5, limits: { diskFreeBytesMin: 1_000 } });
+  const first = nodes.awaitLeader();
+  const low = other(nodes, first, other(nodes, first));
+  fill(nodes, low, 500);
+  nodes.time.run(reportMs);
+  nodes.crash(first);
+  const next = nodes.awaitLeader();
+  assert.is.not(next, low);
+  assert.equal(answered(nodes, nodes.put(next, "b", "2")), refused);
+});
+
 test("little room on any voter's disk refuses puts on every node; deletes and reads go on", () => {
   for (const poor of ["leader", "follower"]) {
     const { nodes, leader } = started({ diskFreeBytesMin: 1_000 });
