@@ -6,13 +6,13 @@
  * loop, as those of a node with one Raft group do.
  */
 
-import { createRequire } from "node:module";
 import type * as workerThreads from "node:worker_threads";
 import type { BackgroundSync } from "./background-sync.ts";
+import { startThread } from "./start-thread.ts";
 
 /**
- * The program of a thread. It is text, so that it needs no file in a bundle. It sends one message when it is ready, and one
- * after each sync. On Deno, `node:fs` does not know the descriptors of another thread.
+ * The program of a thread. It sends one message when it is ready, and one after each sync.
+ * On Deno, `node:fs` does not know the descriptors of another thread.
  */
 const program = `
 const { parentPort } = require("node:worker_threads");
@@ -92,7 +92,7 @@ export class SyncThreads {
   }
 
   #start(): void {
-    const { startWorker = startRuntimeWorker } = this.#options;
+    const { startWorker = () => startThread(program) } = this.#options;
     try {
       const thread: Thread = { worker: startWorker(), sync: null };
       this.#isStarting = true;
@@ -125,10 +125,4 @@ export class SyncThreads {
     this.#assign();
     done?.(error);
   }
-}
-
-/** The worker gets no flags and no variables, because they may name code that the runtime loads first. */
-function startRuntimeWorker(): workerThreads.Worker {
-  const { Worker } = createRequire(import.meta.url)("node:worker_threads") as typeof workerThreads;
-  return new Worker(program, { eval: true, execArgv: [], env: {} });
 }

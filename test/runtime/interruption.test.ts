@@ -4,12 +4,15 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { wasEnded } from "../../client/objects/call-error.ts";
 import { runWithin } from "../../node/service/guard/interruption.ts";
+import { lookMs, runsBeforeStart } from "../../node/service/guard/watchdog.ts";
 import { afterEveryKey } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { RowBuffer } from "../../storage/rows/row-buffer.ts";
 import { RowCache } from "../../storage/rows/row-cache.ts";
 import { scenario } from "../e2e/scope.ts";
+import { until } from "../e2e/wait.ts";
+import { skipped } from "../harness/skipped.ts";
 
 const longMs = 600_000;
 
@@ -24,7 +27,7 @@ test("code that returns has its result or its error", () => {
   );
 });
 
-test("a loop, a wait and a loop that catches everything are ended, and the program continues", async () => {
+async function assertEachEnds(ms: number): Promise<void> {
   const works = [
     () => {
       for (;;);
@@ -42,14 +45,17 @@ test("a loop, a wait and a loop that catches everything are ended, and the progr
   ];
   for (const work of works) {
     const queued = Promise.resolve().then(() => "ran");
-    assert.is(runWithin(20, work), "ended");
+    assert.is(runWithin(ms, work), "ended");
     assert.is(await queued, "ran");
     assert.equal(
       runWithin(longMs, () => 1),
       { value: 1 },
     );
   }
-});
+}
+
+test("a loop, a wait and a loop that catches everything are ended, and the program continues", () =>
+  assertEachEnds(20));
 
 test("code that returns just as its time is over does not end the code after it", async () => {
   let count = 0;
@@ -123,6 +129,39 @@ test("the buffer of rows lists every key after ends in the middle of a listing",
     runWithin(1, listed);
   }
   assert.is(listed(), at);
+});
+
+scenario("on Node.js, the watchdog takes over after many runs", async (scope) => {
+  if ("Bun" in globalThis || "Deno" in globalThis) return skipped("only Node.js needs a watchdog");
+  const { prototype } = process.getBuiltinModule("node:inspector").Session;
+  const post = Reflect.get(prototype, "post");
+  let timeouts = 0;
+  scope.onEnd(() => void Reflect.set(prototype, "post", post));
+  Reflect.set(prototype, "post", function (this: unknown, method: string, asked: object) {
+    if ("timeout" in asked) timeouts++;
+    Reflect.apply(post, this, [method, asked]);
+  });
+  for (let run = 0; run < runsBeforeStart; run++) runWithin(longMs, () => 1);
+  await until("a run needs no timeout", 10_000, () => {
+    timeouts = 0;
+    runWithin(longMs, () => 1);
+    return timeouts === 0;
+  });
+  // This run returns as soon as the watchdog has replaced its deadline. If the end came after the run, it would end this test.
+  const { store } = Atomics;
+  let cell = new BigInt64Array(1);
+  Reflect.set(Atomics, "store", (given: typeof cell, at: number, value: bigint) =>
+    store((cell = given), at, value),
+  );
+  scope.onEnd(() => void (Atomics.store = store));
+  const returned = runWithin(lookMs, () => {
+    while (Atomics.load(cell, 0) > 0n);
+    return 1;
+  });
+  for (const endMs = performance.now() + 100; performance.now() < endMs;);
+  assert.equal(returned, { value: 1 });
+  await assertEachEnds(lookMs);
+  assert.is(timeouts, 0);
 });
 
 test.run();

@@ -1,14 +1,15 @@
 /**
  * Runs synchronous code, and lets the runtime end it after a time. No `catch` or `finally` of the code runs then.
  *
- * All three runtimes have the timeout of `node:vm`. Node.js starts a thread for each such run, so there the timeout of its
- * inspector is used, which costs a fraction of that. A watchdog thread of our own could only end the whole process.
+ * All three runtimes have the timeout of `node:vm`. Node.js starts a thread for each such run, so there its inspector is used,
+ * which costs a fraction of that. The inspector ends a run after its own timeout, or when `watchdog.ts` asks for it.
  */
 
 import type { Session } from "node:inspector";
 import { runInThisContext, Script } from "node:vm";
 import { endedError } from "../../../client/objects/call-error.ts";
 import { readHook } from "../../../storage/sqlite/native.ts";
+import { Watchdog } from "./watchdog.ts";
 
 /** A test runner may load this file into a context of its own, and scripts run in the main one. */
 const mainGlobal = runInThisContext("globalThis") as Record<symbol, unknown>;
@@ -103,10 +104,17 @@ function inspectorEvaluate(): Evaluate | null {
     const inspector = process.getBuiltinModule("node:inspector");
     const session: Session = new inspector.Session();
     session.connect();
+    // A test runner may load this file again for each of its files, and a thread would stay for each.
+    const watchdog = (mainGlobal[Symbol.for("kv.watchdog")] ??= new Watchdog()) as Watchdog;
     return (timeout) => {
       if (inspector.url() !== undefined) return runDirectly();
       // In its own thread, a session evaluates before `post` returns.
-      session.post("Runtime.evaluate", { expression, timeout });
+      if (!watchdog.accepts(timeout))
+        return session.post("Runtime.evaluate", { expression, timeout });
+      const run = mainGlobal[slot] as () => void;
+      mainGlobal[slot] = (): void => watchdog.watch(timeout, run);
+      session.post("Runtime.evaluate", { expression });
+      watchdog.release();
     };
   } catch {
     return null;
