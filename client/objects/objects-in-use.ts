@@ -1,6 +1,6 @@
 /**
  * The objects that this process calls. An object is in memory while it has calls. It stays for a moment if other nodes
- * have changed it too.
+ * have changed it too, or if it was the last one in use.
  */
 
 import { errorWith } from "../values/error.ts";
@@ -21,6 +21,8 @@ export class ObjectsInUse {
   readonly #host: ObjectHost;
   readonly #objects = new Map<string, ObjectCalls>();
   #sweptMs = -Infinity;
+  /** The key of the object that has answered last. Its caller often calls it again at once. */
+  #lastKey = "";
 
   constructor(host: ObjectHost) {
     this.#host = host;
@@ -55,14 +57,15 @@ export class ObjectsInUse {
     const known = this.#objects.get(key);
     if (known?.kind === kind) return known;
     this.#sweep();
-    const object: ObjectCalls = new ObjectCalls(kind, id, {
-      host: this.#host,
-      idle: () => {
-        if (!object.isNeeded && this.#objects.get(key) === object) this.#objects.delete(key);
-      },
-    });
+    const object = new ObjectCalls(kind, id, { host: this.#host, idle: () => this.#idle(key) });
     this.#objects.set(key, object);
     return object;
+  }
+
+  #idle(key: string): void {
+    const last = this.#lastKey;
+    if (last !== key && this.#objects.get(last)?.isNeeded === false) this.#objects.delete(last);
+    this.#lastKey = key;
   }
 
   #sweep(): void {
@@ -93,8 +96,10 @@ function localStub(
   run: (call: MethodCall) => Promise<CallAnswer>,
   warn: ObjectHost["warn"],
 ): LocalStub {
-  const methods = Object.keys(kind.methods).map((method) => {
-    const call: StubMethod = async (...given) => {
+  // A program makes a stub for each call, and a copy of an object is much faster than `Object.fromEntries`.
+  const stub: Record<string, StubMethod> = { ...(kind.methods as object) };
+  for (const method of Object.keys(stub)) {
+    stub[method] = async (...given) => {
       const args = copyOfArguments(given, (className, isShared) => {
         // The schemas of a method get the JSON form of its arguments.
         if (!Object.hasOwn(kind.args ?? {}, method))
@@ -103,9 +108,8 @@ function localStub(
       const { result } = await run({ method, args });
       return result === undefined ? undefined : (JSON.parse(result) as unknown);
     };
-    return [method, call] as const;
-  });
-  return Object.fromEntries(methods);
+  }
+  return stub;
 }
 
 function notJson(method: string, className: string, isShared: boolean): string {

@@ -18,9 +18,10 @@ export const bufferWarning = (subject: string): string =>
 
 /** Undefined if `value` is undefined. Throws `NoJson`. */
 export function storedJson(value: unknown, onBuffer?: OnBuffer): string | undefined {
-  // A replacer takes several times as long as the rest, and most results are a number or a text.
   if (typeof value !== "object") return JSON.stringify(refuseLosses(value));
   try {
+    // A replacer takes several times as long as the rest, and most values need none.
+    if (isBareJson(value, bareDepthMax)) return JSON.stringify(value);
     return JSON.stringify(value, function (this: Readonly<Record<string, unknown>>, key, each) {
       // `each` is the result of `toJSON`. The original is read only then, because it may be a getter.
       if (isJsonOfBuffer(each) && ArrayBuffer.isView(this[key])) onBuffer?.();
@@ -48,6 +49,18 @@ export function pathOfLostNumber(value: unknown): string {
     return found === undefined ? each : undefined;
   });
   return found ?? "";
+}
+
+/** The search for bare JSON ends here, so it also ends in a cycle. */
+const bareDepthMax = 32;
+
+/** Whether `value` has only what `JSON.parse` returns, and `undefined`. */
+function isBareJson(value: unknown, depth: number): boolean {
+  if (typeof value === "number") return Number.isFinite(value);
+  if (value === null || value === undefined) return true;
+  if (typeof value !== "object") return typeof value === "string" || typeof value === "boolean";
+  if (depth === 0 || "toJSON" in value || !isPlain(value)) return false;
+  return Object.values(value).every((each) => isBareJson(each, depth - 1));
 }
 
 const isJsonOfBuffer = (value: unknown): boolean =>
