@@ -109,11 +109,20 @@ function migratedForReader<S>(kind: StateReader<S>["kind"], key: string, stored:
   try {
     return migrated({ ...kind, initial: structuredClone(kind.initial) }, key, stored) as S;
   } catch (error) {
-    if (KvError.is(error)) throw error;
-    // A reader of many objects cannot tell which one has failed.
-    const reason = error instanceof Error ? error.message : String(error);
-    const text = `\`migrate\` has failed for ${key}: ${reason}; correct it, or delete the object`;
-    throw callError("internal", text, error);
+    throw error instanceof FailedMigration
+      ? callError("internal", error.message, error.cause)
+      : error;
+  }
+}
+
+/** Names the object, and keeps the blame from the method. It is no `KvError`, because a client over HTTP must not see its text. */
+class FailedMigration extends Error {
+  constructor(key: string, cause: unknown) {
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    super(`\`migrate\` has failed for ${key}: ${reason}; correct it, or delete the object`, {
+      cause,
+    });
+    if (cause instanceof Error) this.stack = `${this.message}\n${cause.stack}`;
   }
 }
 
@@ -124,7 +133,12 @@ function migrated(kind: StateKind, key: string, stored: StoredState): Fields {
   if (version === undefined) return { ...initial, ...stored.state };
   let { state } = stored;
   if (migrate !== undefined && stored.version < version) {
-    const returned = migrate(state, stored.version);
+    let returned: unknown;
+    try {
+      returned = migrate(state, stored.version);
+    } catch (error) {
+      throw KvError.is(error) ? error : new FailedMigration(key, error);
+    }
     const what = `the result of \`migrate\` for ${key}`;
     if (!isRecord(returned) || typeof returned["then"] === "function") {
       throw callError("internal", `${what} is not a state; return the new state at once`);

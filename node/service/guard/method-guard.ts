@@ -257,7 +257,8 @@ class MethodGuard implements ObjectGuard {
     // No text states the outcome, because a client may have sent the call to another node too.
     const text = `${label} did not return within ${ms} ms, so it was ended`;
     if (ms >= timeoutMs) {
-      logError(`${text}; look for an endless loop, or raise the \`timeout\` of the kind`);
+      const place = this.#kind.migrate === undefined ? "" : ", also in `migrate`";
+      logError(`${text}; look for an endless loop${place}, or raise the \`timeout\` of the kind`);
       this.#suspect(begun, true);
       fail(endedError(text));
       return claim?.release(true);

@@ -210,11 +210,10 @@ test("old code leaves a newer state alone, and its alarms too", () =>
 test("a migration that fails changes nothing, and its object can still be deleted", () =>
   simulate(one, async ({ kv }) => {
     await kv.object(euros, "a").add(-1);
-    assert.is(await failureLine(kv.object(cents, "a").add(1)), "a debt of version 1");
-    assert.is(
-      await failureLine(all(kv.objects(cents).list())),
-      "internal: `migrate` has failed for purse/a: a debt of version 1; correct it, or delete the object",
-    );
+    const text =
+      "`migrate` has failed for purse/a: a debt of version 1; correct it, or delete the object";
+    assert.is(await failureLine(kv.object(cents, "a").add(1)), text);
+    assert.is(await failureLine(all(kv.objects(cents).list())), `internal: ${text}`);
     for (const migrate of [() => undefined, async () => ({})]) {
       const wrong = object(
         "purse",
