@@ -166,7 +166,10 @@ export async function serve(
   );
   if (!stopping.aborted) runner.start();
   node.failed.catch(() => runner.stop());
-  if (!isOfDefault && find() === null) warn(awaitedKeyspace(keyspace));
+  const isMissing = (): boolean => !isOfDefault && find() === null;
+  // After a restart, the catalog of this node may be behind.
+  if (isMissing()) await catalog.newest();
+  if (isMissing()) warn(awaitedKeyspace(keyspace));
   const guardsOf = (kind: Kind) => (id: string) => registry.guard(kind as AnyKind, id);
   return {
     ...served,
