@@ -137,7 +137,7 @@ function notLost(
   const subject = subjectOfShard({ keyspaces: [keyspace] }, shard);
   const ofBackup =
     upload !== null
-      ? `; to read the backup, restore it under another name with --from-keyspace ${name}; ` +
+      ? `; to read the backup, restore it under another name, and name its keyspace with --from-keyspace; ` +
         `to lose all present data of the keyspace for good, delete it first`
       : "";
   if (silent.length === 0 || 2 * silent.length < shard.voters.length) {
