@@ -596,7 +596,7 @@ export class Replica {
     // A snapshot may have replaced the entries that were held back.
     if (!this.#raft.log.hasUnwritten) this.#disk.foundRoom("log");
     this.#applier.resume();
-    if (own === "ok") return;
+    if (own === "ok" || this.#raft.leaderId === null) return;
     const { network, self } = this.#options;
     for (const id of this.#raft.voters) {
       if (id !== self) network.send(id, { type: "diskReport", room: own });
