@@ -18,11 +18,10 @@ import type { HttpAnswer, Requester } from "../../server/api/http/answer.ts";
 import { wholeBody } from "../../server/api/http/pieces.ts";
 import type { DirectHandler, HttpApp } from "../../server/app/app.ts";
 import { withTurns } from "./event-loop-turns.ts";
+import { neverAborted } from "../../server/base/never-aborted.ts";
 
 /** The endpoint that the client is given. No request leaves the process. */
 export const localOrigin = "http://localhost";
-
-const { signal: never } = new AbortController();
 
 export const localFetch =
   (app: () => HttpApp): Fetch =>
@@ -34,7 +33,7 @@ export const localFetch =
       target: url.slice(localOrigin.length),
       // The client sends only texts and bytes.
       body: bytesOfBody(body as string | Uint8Array | null),
-      requester: { disconnectSignal: () => signal ?? never },
+      requester: { disconnectSignal: () => signal ?? neverAborted },
     });
     return signal ? unlessAborted(Promise.resolve(answer), signal) : answer;
   };

@@ -19,6 +19,7 @@ import type { Failure } from "../store/failure.ts";
 import { targetOf } from "../store/format/key-path.ts";
 import { servedOperations } from "./openapi.ts";
 import { declared } from "./operations.ts";
+import { neverAborted } from "../base/never-aborted.ts";
 
 export const routes = new Routes(servedOperations, declared.prefixes);
 
@@ -45,9 +46,8 @@ export function createDirect(options: HttpOptions): DirectHandler {
 
 export type HttpApp = Hono<{ Bindings: HttpEnv }>;
 
-const { signal: never } = new AbortController();
 /** The client of a request that did not arrive over a connection. It never disconnects. */
-const unknownRequester: Requester = { disconnectSignal: () => never };
+const unknownRequester: Requester = { disconnectSignal: () => neverAborted };
 
 export function createApp(options: HttpOptions): HttpApp {
   const dispatcher = new HttpDispatcher(options);

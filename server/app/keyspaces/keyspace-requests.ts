@@ -86,6 +86,7 @@ import {
   type ServedReplica,
 } from "./replica-api.ts";
 import { chooseShard, type ShardChoice } from "./shard-choice.ts";
+import { neverAborted } from "../../base/never-aborted.ts";
 
 export interface KeyspaceRequestsOptions extends Pick<
   ReplicaApiOptions,
@@ -126,7 +127,6 @@ interface ReplicaRequest extends Pick<ShardRequest, "call" | "resource"> {
 /** `map`: the node answers from its catalog. */
 type Choice = Exclude<ShardChoice, "any"> | "map";
 
-const { signal: never } = new AbortController();
 /** A count and a read at a revision may have much work. They end this long after their client has disconnected. */
 const longReadGraceMs = 1_000;
 const longReadQuery = /[?&](?:count|revision)(?:[=&]|$)/;
@@ -437,7 +437,7 @@ export class KeyspaceRequests {
   }
 
   #signalOfShort({ head, target, requester }: Arrived): AbortSignal {
-    if (head.method !== "GET" || !longReadQuery.test(target)) return never;
+    if (head.method !== "GET" || !longReadQuery.test(target)) return neverAborted;
     const gone = requester.disconnectSignal();
     const later = new AbortController();
     const begin = (): void => void this.#options.clock.after(longReadGraceMs, () => later.abort());

@@ -34,6 +34,7 @@ import {
   type TransactionCommand,
 } from "../../state/commands/transaction.ts";
 import type { WatchBatches, WatchOver } from "../../store/watching.ts";
+import { neverAborted } from "../../base/never-aborted.ts";
 
 const taken = conflict(
   "another client is first in the queue; `wait` sets how long to wait for your turn",
@@ -55,8 +56,6 @@ const ofOne = (failure: Failure): Failure => ({
   ...failure,
   detail: failure.detail.replace(/^operation 1: /, ""),
 });
-
-const never = new AbortController().signal;
 
 const queueOf = ({ kind, name }: QueueName): Queue => `${kind}/${name}`;
 
@@ -137,7 +136,7 @@ export class StoreSessions implements SessionPort {
   async #enter(
     name: QueueName,
     { value, lease, ttlMs, waitMs, keepsPlace = false }: Entering,
-    { signal: gone = never, ended, ...once }: OnceOptions & { readonly ended: AbortSignal },
+    { signal: gone = neverAborted, ended, ...once }: OnceOptions & { readonly ended: AbortSignal },
   ): Promise<EnterAnswer> {
     const store = this.#store;
     const queue = queueOf(name);
