@@ -12,6 +12,8 @@ const accessCodes =
  * the error has another cause.
  */
 export function whyNotWritable(path: string, errorCode: string): string | null {
+  if (errorCode === "ERR_ACCESS_DENIED")
+    return "the permission model of Node.js forbids it; start Node.js without --permission";
   if (!accessCodes.test(errorCode)) return null;
   for (const each of [path, dirname(path)]) {
     try {
