@@ -1,6 +1,7 @@
 /** One run of one method: its `self`, and the changes that it makes through it. Nothing outside of this run is changed. */
 
 import { checkOptions, warnOnce } from "../requests/option-names.ts";
+import { dropIfPromise, isAsyncFunction } from "./async-code.ts";
 import { callError } from "./call-error.ts";
 import { tombstone, type PendingCall } from "./call-rows.ts";
 import type { FullMethod, ObjectRows, RowsOptions, FullSelf } from "./kind.ts";
@@ -58,6 +59,8 @@ export class MethodRun {
   /** `before` is the JSON of the state. */
   call(method: FullMethod<object>, args: readonly unknown[], before: string): Called {
     const label = this.#label;
+    // The code after an `await` would run without a time limit.
+    if (isAsyncFunction(method)) throw asyncError(label);
     const self = this.#self(before);
     let returned: unknown;
     try {
@@ -65,13 +68,7 @@ export class MethodRun {
     } finally {
       this.#hasEnded = true;
     }
-    if (isThenable(returned)) {
-      // Nothing else handles the promise if it rejects.
-      returned.then(undefined, () => {});
-      const advice =
-        "Methods have to return at once; to do work later, add a job with `self.addJob`.";
-      throw callError("internal", `${label} is async. ${advice}`);
-    }
+    if (dropIfPromise(returned)) throw asyncError(label);
     const result = checkedJson(returned, `the result of ${label}`, this.#onBuffer);
     const { key, kind } = this.#scope;
     const state = this.#effects?.isDeleting
@@ -193,7 +190,7 @@ export class MethodRun {
   }
 }
 
-const isThenable = (value: unknown): value is PromiseLike<unknown> =>
-  typeof value === "object" &&
-  value !== null &&
-  typeof (value as { then?: unknown }).then === "function";
+function asyncError(label: string): Error {
+  const advice = "Methods have to return at once; to do work later, add a job with `self.addJob`.";
+  return callError("internal", `${label} is async. ${advice}`);
+}

@@ -2,7 +2,14 @@
 
 import { KvError } from "../values/error.ts";
 import { callError } from "./call-error.ts";
-import { LostNumber, NoJson, pathOfLostNumber, storedJson, type OnBuffer } from "./stored-json.ts";
+import {
+  LostNumber,
+  NoJson,
+  pathOfLostNumber,
+  storedJson,
+  withArticle,
+  type OnBuffer,
+} from "./stored-json.ts";
 import { bytesBeyond } from "./stored-size.ts";
 
 /** The nodes refuse larger values. */
@@ -33,11 +40,15 @@ export function checkedJson(value: unknown, what: string, onBuffer: OnBuffer): s
   } catch (error) {
     if (!(error instanceof NoJson)) throw error;
     const path = error instanceof LostNumber ? pathOfLostNumber(value) : "";
-    const place = path === "" ? "" : ` at \`${path}\``;
-    const detail = `${what} contains ${error.message}${place}, which JSON cannot hold`;
-    throw callError("internal", detail, error);
+    const detailAt = (place: string): string =>
+      `${what} contains ${error.message}${place}, which JSON cannot hold`;
+    if (path === "") throw callError("internal", detailAt(""), error);
+    throw callError("internal", detailAt(` at \`${path}\``), new PrivatePath(detailAt("")));
   }
 }
+
+/** The cause of an error whose text has a path, which may repeat stored keys. Its own message is that text without the path. */
+export class PrivatePath extends NoJson {}
 
 /** The JSON of a state or a row. */
 export function checkedValue(value: unknown, what: string, onBuffer: OnBuffer): string {
@@ -92,6 +103,3 @@ export function checkRememberedResult(label: string, json: string): void {
 
 const typeOf = (value: unknown): string =>
   value === null ? "null" : Array.isArray(value) ? "array" : typeof value;
-
-const withArticle = (type: string): string =>
-  type === "null" || type === "undefined" ? type : `${/^[ao]/.test(type) ? "an" : "a"} ${type}`;

@@ -26,6 +26,7 @@ import type {
 } from "./kind.ts";
 import { isMethodName, kindNameProblem } from "./object-id.ts";
 import { NoJson, storedJson } from "./stored-json.ts";
+import { isAsyncFunction } from "./async-code.ts";
 
 /** Like `NoInfer`, which TypeScript 5.2 lacks. */
 type NotInferred<T> = [T][T extends unknown ? 0 : never];
@@ -112,6 +113,9 @@ function checkedVersion(
     throw new TypeError(`\`version\` of ${name} must be a whole number from ${least} on${reason}`);
   }
   if (migrate === undefined) return { version };
+  if (isAsyncFunction(migrate)) {
+    throw new TypeError(`\`migrate\` of ${name} is async; it has to return the new state at once`);
+  }
   if (typeof migrate === "function") return { version, migrate: migrate as () => unknown };
   const form = "use one such as (stored, from) => ({ cents: stored.euros * 100 })";
   throw new TypeError(`\`migrate\` of ${name} is not a function; ${form}`);

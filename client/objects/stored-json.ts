@@ -32,7 +32,7 @@ export function storedJson(value: unknown, onBuffer?: OnBuffer): string | undefi
     // A getter or `toJSON` may throw, and deep nesting overflows the stack. Their text may repeat stored data.
     const { name = "error", message } = (error ?? {}) as Partial<Error>;
     const isCycle = name === "TypeError" && /circular|cyclic/i.test(String(message));
-    throw new NoJson(isCycle ? "a cycle" : `a value that throws a ${name}`);
+    throw new NoJson(isCycle ? "a cycle" : `a value that throws ${withArticle(name)}`);
   }
 }
 
@@ -63,6 +63,9 @@ function isBareJson(value: unknown, depth: number): boolean {
   return Object.values(value).every((each) => isBareJson(each, depth - 1));
 }
 
+export const withArticle = (type: string): string =>
+  type === "null" || type === "undefined" ? type : `${/^[aeio]/i.test(type) ? "an" : "a"} ${type}`;
+
 const isJsonOfBuffer = (value: unknown): boolean =>
   typeof value === "object" && value !== null && "type" in value && value.type === "Buffer";
 
@@ -78,7 +81,7 @@ function refuseLosses(value: unknown): unknown {
     case "object":
       if (isPlain(value)) return value;
       throw new NoJson(
-        value?.constructor?.name ? `a ${value.constructor.name}` : "an object of a class",
+        value?.constructor?.name ? withArticle(value.constructor.name) : "an object of a class",
       );
     default:
       return value;

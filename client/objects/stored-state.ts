@@ -7,6 +7,7 @@
 
 import { KvError, errorWith } from "../values/error.ts";
 import { isRecord } from "./argument-copy.ts";
+import { dropIfPromise } from "./async-code.ts";
 import { callError } from "./call-error.ts";
 import type { Kind } from "./kind.ts";
 import type { ObjectGuard } from "./object-host.ts";
@@ -119,9 +120,12 @@ function migratedForReader<S>(kind: StateReader<S>["kind"], key: string, stored:
 class FailedMigration extends Error {
   constructor(key: string, cause: unknown) {
     const reason = cause instanceof Error ? cause.message : String(cause);
-    super(`\`migrate\` has failed for ${key}: ${reason}; correct it, or delete the object`, {
-      cause,
-    });
+    super(
+      `\`migrate\` has failed for ${key}: ${reason}; the stored state is unchanged, so correct \`migrate\``,
+      {
+        cause,
+      },
+    );
     if (cause instanceof Error) this.stack = `${this.message}\n${cause.stack}`;
   }
 }
@@ -140,7 +144,7 @@ function migrated(kind: StateKind, key: string, stored: StoredState): Fields {
       throw KvError.is(error) ? error : new FailedMigration(key, error);
     }
     const what = `the result of \`migrate\` for ${key}`;
-    if (!isRecord(returned) || typeof returned["then"] === "function") {
+    if (dropIfPromise(returned) || !isRecord(returned)) {
       throw callError("internal", `${what} is not a state; return the new state at once`);
     }
     state = JSON.parse(checkedValue(returned, what, () => {})) as Fields;

@@ -14,7 +14,7 @@ import type { DoubtedCall, Trials } from "./guard/trials.ts";
 import type { ObjectRegistry } from "./object-registry.ts";
 import { wrongArgument } from "../../client/objects/checked-arguments.ts";
 import type { AnyKind } from "../../client/objects/kind.ts";
-import { comesFromUndefined } from "../../client/objects/object-values.ts";
+import { comesFromUndefined, PrivatePath } from "../../client/objects/object-values.ts";
 import { badArgument, KvError } from "../../client/values/error.ts";
 
 /** `report` gets the errors that a client does not see. */
@@ -73,7 +73,14 @@ function failureFor(error: unknown, label: string, report: (text: string) => voi
       ...(refusal && { refusal }),
     };
   }
-  if (KvError.is(error)) return failureOf(error);
+  if (KvError.is(error)) {
+    if (!(error.cause instanceof PrivatePath)) return failureOf(error);
+    report(`${label} has failed: ${error.message}`);
+    return {
+      ...failureOf(error),
+      detail: `${error.cause.message}; the log of the node has its path`,
+    };
+  }
   const said = error instanceof Error ? (error.stack ?? error.message) : String(error);
   report(`${label} has thrown an error: ${said}`);
   const detail = `${label} failed because of a bug in the service; see the log of the node`;

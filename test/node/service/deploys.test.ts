@@ -211,10 +211,10 @@ test("a migration that fails changes nothing, and its object can still be delete
   simulate(one, async ({ kv }) => {
     await kv.object(euros, "a").add(-1);
     const text =
-      "`migrate` has failed for purse/a: a debt of version 1; correct it, or delete the object";
+      "`migrate` has failed for purse/a: a debt of version 1; the stored state is unchanged, so correct `migrate`";
     assert.is(await failureLine(kv.object(cents, "a").add(1)), text);
     assert.is(await failureLine(all(kv.objects(cents).list())), `internal: ${text}`);
-    for (const migrate of [() => undefined, async () => ({})]) {
+    for (const migrate of [() => undefined, () => Promise.reject(new Error("nobody waits"))]) {
       const wrong = object(
         "purse",
         {},
@@ -237,6 +237,7 @@ test("a wrong version or migration is rejected with the definition", () => {
     assert.throws(defining({ version }), /whole number from 1 on/);
   assert.throws(defining({ migrate: () => ({}) }), /from 2 on, because the kind has `migrate`/);
   assert.throws(defining({ version: 2, migrate: {} }), /is not a function/);
+  assert.throws(defining({ version: 2, migrate: async () => ({}) }), /`migrate` of purse is async/);
 });
 
 scenario("a metric counts the calls that wait for code", async (scope) => {

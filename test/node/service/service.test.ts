@@ -43,6 +43,10 @@ const cart = object(
   },
 );
 
+async function loopLater(): Promise<void> {
+  for (;;) await Promise.resolve();
+}
+
 const odd = object(
   "odd",
   { value: 0, text: "", any: null },
@@ -59,6 +63,8 @@ const odd = object(
       self.state.value = 99;
       return Promise.reject(new Error("nobody waits for this"));
     },
+    loopLater: loopLater as never,
+    divide: (self, by: number) => void Object.assign(self.state, { any: { "a secret": 1 / by } }),
     turn: (self, value: unknown) => void Object.assign(self.state, { value }),
     fill: (self, count: number) => {
       for (let at = 0; at < count; at++) self.rows.set(`row-${at}`, at);
@@ -380,6 +386,13 @@ scenario("clients call methods over HTTP, and do not see the errors of the servi
     ),
   );
   await assertProblem(post("odd/http/later"), 500, "odd.later is async.");
+  await assertProblem(post("odd/http/loopLater"), 500, "odd.loopLater is async.");
+  await assertProblem(
+    post("odd/http/divide", "[0]"),
+    500,
+    "the state of odd/http contains Infinity, which JSON cannot hold; the log of the node has its path",
+  );
+  assert.match(started().lines.join("\n"), /ERROR odd\.divide has failed: .* at `any\.a secret`/);
   await assertProblem(
     post("counter/http/add", '["5"]'),
     400,
