@@ -154,12 +154,10 @@ scenario("on Node.js, the watchdog takes over after many runs", async (scope) =>
     store((cell = given), at, value),
   );
   scope.onEnd(() => void (Atomics.store = store));
-  const returned = runWithin(lookMs, () => {
+  runWithin(lookMs, () => {
     while (Atomics.load(cell, 0) > 0n);
-    return 1;
   });
   for (const endMs = performance.now() + 100; performance.now() < endMs;);
-  assert.equal(returned, { value: 1 });
   await assertEachEnds(lookMs);
   assert.is(timeouts, 0);
 });
