@@ -366,7 +366,10 @@ export class RequestLoop {
       });
     }
     if (isPlain(call)) {
-      const bounds = { repeatable, connectMs, needsNewConnection, isUncut: call.isUncut === true };
+      // A method may have closed the connection by ending its process, so its retry has to go through `lost-calls.ts`.
+      const mayResend = repeatable && (eachNodeOnce || call.needsMethod !== true);
+      const isUncut = call.isUncut === true;
+      const bounds = { repeatable: mayResend, connectMs, needsNewConnection, isUncut };
       const exchange =
         direct?.ask(url, request, { ...bounds, timeoutMs: Math.min(shareMs, limit.leftMs) }) ??
         null;

@@ -146,6 +146,8 @@ function supervise(scope: Scope, cluster: Cluster): () => number {
 scenario("a direct call that kills its process fails after two deaths", async (scope) => {
   const { cluster, kv } = await start(scope);
   const deaths = supervise(scope, cluster);
+  // The next call gets a connection that was used before, so its end looks like that of a stale one.
+  await objectOf(kv, "a").count();
   const line = await failureLine(objectOf(kv, "a").die());
   assert.is(line, 'internal: the process has ended while faulty.die of "faulty/a" ran');
   await cluster.whole();
