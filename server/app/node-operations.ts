@@ -62,7 +62,7 @@ const checkReady = operation({
   id: "ready",
   summary: "Whether the node has caught up with a leader; 503 if not",
   route: "GET /readyz",
-  ignoresParameters: "unrelated",
+  ignoresParameters: "all",
   scope: "keyspace",
   shardBy: () => "any",
   access: "public",
@@ -101,7 +101,7 @@ const checkSafe = operation({
   id: "safeToStop",
   summary: "Whether any one node may be stopped now; 503 if a shard could lose its majority",
   route: "GET /safez",
-  ignoresParameters: "unrelated",
+  ignoresParameters: "all",
   access: "public",
   answer: plainKind("One node may be stopped.", v.looseObject({ safe: v.boolean() })),
   async serve(_, node) {

@@ -88,7 +88,7 @@ function withoutOperation({ operations, failure, prefix }: Resource, call: Arriv
 /** The failure if the operation would drop a part of the request, or null. */
 function droppedPart(resource: Resource, call: Arrived, sender: RequestSource): Failure | null {
   const operation = resource.operations.get(call.head.method);
-  if (operation === undefined) return null;
+  if (operation === undefined || operation.ignoresParameters === "all") return null;
   // A read about the cluster has the same response for the clients of all keyspaces.
   const isOfCluster = operation.scope === undefined && !isWrite(call.head.method, call.target);
   const reachesDefault = sender === "client" && call.keyspace === undefined && !isOfCluster;

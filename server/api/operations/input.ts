@@ -1,5 +1,6 @@
 /** Checks a request by the fields of its operation, and runs the operation. */
 
+import { defaultKeyspace } from "../../state/catalog/catalog.ts";
 import { badRequest, type Failure, type Result } from "../../store/failure.ts";
 import {
   traitsOf,
@@ -15,6 +16,7 @@ import { idempotencyOf } from "../headers.ts";
 import { isWrite, type RequestHead } from "../http/answer.ts";
 import { problemAnswer } from "../http/problem.ts";
 import { parseQuery } from "../query.ts";
+import { placingParameters, selectingParameters } from "./effective-names.ts";
 import {
   fieldOfSegment,
   methodOf,
@@ -85,39 +87,22 @@ export function givenQuery(operation: HttpOperation, target: string) {
     const given = parseQuery(text, names, listName);
     return given.ok ? given : withBodyAdvice(given, operation);
   }
-  const checked = ignoresParameters === "all" ? names : [...names, ...selectingParameters];
-  return parseQuery(firstParameters(text, checked), names);
+  return parseQuery(firstParameters(text, names, rejectedParameters[ignoresParameters]), names);
 }
 
-/**
- * On some route, each of these parameters selects data, or the time at which it is read. `level` is not among them: it only
- * permits a weaker read, so ignoring it is harmless.
- */
-const selectingParameters = [
-  "keyspace",
-  "keyspaces",
-  "shard",
-  "node",
-  "key",
-  "prefix",
-  "start",
-  "end",
-  "limit",
-  "cursor",
-  "revision",
-  "min_revision",
-  "max_stale",
-  "since",
-  "after",
-  "wait",
-  "watch",
-];
+const rejectedParameters = { unrelated: selectingParameters, ofKeys: placingParameters, all: [] };
 
-/** Keeps the first value of each parameter in `names`, and drops all other parameters. */
-function firstParameters(query: string, names: readonly string[]): string {
+/** Keeps the first value of each parameter in `names` or `rejected`, and drops all other parameters. */
+function firstParameters(
+  query: string,
+  names: readonly string[],
+  rejected: readonly string[],
+): string {
   const kept = new URLSearchParams();
   for (const [name, value] of new URLSearchParams(query)) {
-    if (names.includes(name) && !kept.has(name)) kept.set(name, value);
+    const namesDefault = name === "keyspace" && value === defaultKeyspace;
+    const isKept = names.includes(name) || (rejected.includes(name) && !namesDefault);
+    if (isKept && !kept.has(name)) kept.set(name, value);
   }
   return kept.toString();
 }
@@ -199,7 +184,7 @@ const asRead = (call: Admitted): Checked => ({
 
 function asWrite(operation: HttpOperation, call: Admitted): Checked {
   const { head, target } = call;
-  const body = operation.ignoresEmptyJson === true ? noBytes : call.body;
+  const body = operation.ignoresUnrelatedJson === true ? noBytes : call.body;
   const { refusesKey } = operation;
   if (refusesKey !== undefined && head.headers.has("idempotency-key")) {
     return badRequest(refusesKey, "idempotency-key");

@@ -97,7 +97,7 @@ function invalidPrefix({ call, path: { name, shard } }: KeyspaceRequest): Failur
 /** Returns the failure if a request without `/keyspaces/NAME` is meant for another keyspace than `default`. */
 export function missingPrefix(head: RequestHead): Failure | null {
   const meant = meantKeyspace(head);
-  if (meant === null || meant === String(defaultId)) return null;
+  if (meant === null || meant === String(defaultId) || meant === defaultKeyspace) return null;
   const advice = "to select a keyspace, put /keyspaces/NAME before the path";
   const field = keyspaceIdHeader.toLowerCase();
   if (!numberForm.test(meant)) {

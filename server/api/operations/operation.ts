@@ -110,7 +110,7 @@ export interface HttpOperation<
   readonly route: `${HttpMethod} /${string}`;
   readonly path?: Path;
   readonly query?: Query;
-  /** The headers that the operation reads itself. The dispatcher rejects other conditions, times to live, leases and `X-KV-` headers. */
+  /** The headers that the operation reads itself. The dispatcher rejects other conditions, times to live and leases. */
   readonly headers?: FieldSet;
   /** The advice if a request has a condition, a time to live or a lease in a header that `headers` lacks. */
   readonly inPlaceOfHeaders?: string;
@@ -148,14 +148,18 @@ export interface HttpOperation<
   /** A command sends the request to one node at a time, because it must not run twice. */
   readonly isExclusive?: boolean;
   /**
-   * For an operation that changes nothing, and whose released versions ignore parameters that `query` lacks. `unrelated` still
-   * rejects those that select data on other routes, such as `revision` and `keyspace`. Of a repeated parameter, the first counts.
+   * For an operation that changes nothing, and whose released versions ignore parameters that `query` lacks. Of a repeated
+   * parameter, the first counts.
+   *
+   *   unrelated   still rejects the parameters that select data on other routes, such as `prefix` and `revision`
+   *   ofKeys      for a read about the cluster: also ignores the parameters that select keys, such as `prefix` and `limit`
+   *   all         for probes and metrics: ignores undeclared headers too
    */
-  readonly ignoresParameters?: "unrelated" | "all";
+  readonly ignoresParameters?: "unrelated" | "ofKeys" | "all";
   /** Headers that the operation accepts, although the OpenAPI document does not name them. */
   readonly otherHeaders?: readonly string[];
-  /** The write takes no body, but accepts one such as `{}`. That body is no part of the fingerprint of an idempotency key. */
-  readonly ignoresEmptyJson?: boolean;
+  /** The write takes no body, but accepts one such as `{"reason":"x"}`. That body is no part of the fingerprint of an idempotency key. */
+  readonly ignoresUnrelatedJson?: boolean;
   /** The write declares no body, and decides itself whether a request may have one. */
   readonly checksBody?: boolean;
   /** The answer may be a `Response`. */

@@ -2,19 +2,21 @@
  * Rejects a request with a part that its operation does not declare, if that part could change the effect of the request. An
  * operation that dropped a condition, a time to live, a lease or a keyspace would change other data than its client means.
  *
- *   headers      Only the headers of kv are checked, because proxies, browsers and tracers add many others.
+ *   headers      Only the names of `effective-names.ts` are checked, because proxies, browsers and tracers add many others.
  *   parameters   All are checked, unless the operation has `ignoresParameters`.
- *   body         A write takes a body only if it declares one. `input.ts` checks the fields of a declared body.
+ *   body         A write takes a body only if it declares one, or has `ignoresUnrelatedJson`. `input.ts` checks the fields of a declared body.
  */
 
+import { defaultKeyspace } from "../../state/catalog/catalog.ts";
 import { badRequest, notImplemented, shownName, type Failure } from "../../store/failure.ts";
 import { clusterIdHeader } from "../access/cluster-guard.ts";
 import type { RequestHead } from "../http/answer.ts";
+import { isEffectiveName } from "./effective-names.ts";
 import { givenQuery } from "./input.ts";
 import { keyspaceIdHeader } from "./keyspace-request.ts";
 import type { Arrived, HttpOperation } from "./operation.ts";
 
-type Request = Pick<Arrived, "head" | "target" | "body">;
+type Request = Pick<Arrived, "head" | "target" | "body" | "keyspace">;
 
 /** `node`: a node has checked the request before, and may have added `X-KV-` headers of its own. */
 export type RequestSource = "client" | "node";
@@ -27,7 +29,7 @@ export function undeclaredPart(
 ): Failure | null {
   return (
     undeclaredParameter(operation, request.target) ??
-    undeclaredHeader(operation, request.head, sender) ??
+    undeclaredHeader(operation, request, sender) ??
     undeclaredBody(operation, request)
   );
 }
@@ -46,11 +48,12 @@ function undeclaredParameter(operation: HttpOperation, target: string): Failure 
 // ------------------------------------------------------------------ headers
 
 /**
- * The names of headers that could change the effect of a request. RFC 9110 §13.1.3 and §13.1.4 tell a server without modification
+ * The forms of headers that could change the effect of a request. RFC 9110 §13.1.3 and §13.1.4 tell a server without modification
  * dates to ignore `If-Modified-Since` and `If-Unmodified-Since`, so they are not here.
  */
 const effectiveHeader =
   /^(?:x-(?:kv-|ttl|lease|keyspace)|(?:if|if-match|if-none-match|ttl|lease|keyspace)$)/;
+const headerPrefix = /^x-(?:kv-)?/;
 
 /** The dispatcher obeys these headers for every operation. */
 const commonHeaders: ReadonlySet<string> = new Set([
@@ -78,12 +81,15 @@ const harmlessInReads: ReadonlySet<string> = new Set([
 
 function undeclaredHeader(
   operation: HttpOperation,
-  head: RequestHead,
+  { head, keyspace }: Request,
   sender: RequestSource,
 ): Failure | null {
   for (const name of head.headers.keys?.() ?? []) {
     if (!effectiveHeader.test(name) || commonHeaders.has(name)) continue;
     if (acceptedHeadersOf(operation).has(name)) continue;
+    if (!isEffectiveName(name.replace(headerPrefix, ""))) continue;
+    const namesDefault = name.includes("keyspace") && head.headers.get(name) === defaultKeyspace;
+    if (namesDefault && keyspace === undefined) continue;
     if (isRead(head) && harmlessInReads.has(name)) continue;
     if (sender === "node" && name.startsWith("x-kv-")) continue;
     return headerFailure(operation, shownName(name));
@@ -113,7 +119,7 @@ function headerFailure(operation: HttpOperation, name: string): Failure {
 
 function adviceFor({ query = {}, inPlaceOfHeaders }: HttpOperation, name: string): string {
   if (name.includes("keyspace")) return "put /keyspaces/NAME before the path";
-  const parameter = name.replace(/^x-(?:kv-)?/, "").replaceAll("-", "_");
+  const parameter = name.replace(headerPrefix, "").replaceAll("-", "_");
   if (Object.hasOwn(query, parameter)) return `use the parameter \`${parameter}\``;
   return (name.startsWith("x-kv-") ? undefined : inPlaceOfHeaders) ?? "remove the header";
 }
@@ -125,16 +131,28 @@ const takesNoBody = badRequest(
   "body",
 );
 
-const emptyJson = /^\s*(?:\{\s*\}|null|"")?\s*$/;
-const emptyJsonBytesMax = 64;
+const emptyJson = /^\s*(?:null|"")?\s*$/;
+const unrelatedJsonBytesMax = 16_384;
 
-const isEmptyJson = (body: Uint8Array): boolean =>
-  body.byteLength <= emptyJsonBytesMax && emptyJson.test(String.fromCharCode(...body));
+/** Whether the body is empty JSON, or an object without an effective name at any depth. An array or text could be a list of keys. */
+function isUnrelatedJson(body: Uint8Array): boolean {
+  if (body.byteLength > unrelatedJsonBytesMax) return false;
+  const text = new TextDecoder().decode(body);
+  if (!text.trimStart().startsWith("{")) return emptyJson.test(text);
+  const names: string[] = [];
+  try {
+    JSON.parse(text, (name) => names.push(name));
+  } catch {
+    return false;
+  }
+  return !names.some(isEffectiveName);
+}
 
 function undeclaredBody(operation: HttpOperation, { head, body }: Request): Failure | null {
   if (operation.body !== undefined || operation.ownBody !== undefined) return null;
   if (isRead(head) || operation.checksBody === true) return null;
   if (!(body instanceof Uint8Array)) return body;
-  const isEmpty = body.byteLength === 0 || (operation.ignoresEmptyJson && isEmptyJson(body));
-  return isEmpty === true ? null : takesNoBody;
+  const isIgnored =
+    body.byteLength === 0 || (operation.ignoresUnrelatedJson && isUnrelatedJson(body));
+  return isIgnored === true ? null : takesNoBody;
 }

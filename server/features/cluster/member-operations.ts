@@ -81,7 +81,7 @@ const listMembers = operation({
   summary: "Lists the members",
   route: "GET /v1/members",
   query: { drained: optionalField(booleanField, "Add the drained nodes, and never answer 304.") },
-  ignoresParameters: "unrelated",
+  ignoresParameters: "ofKeys",
   headers: {
     "If-Match": documented(v.string(), "412 if none of these ETags is the current one."),
     "If-None-Match": documented(v.string(), "304 if one of these ETags is the current one."),
@@ -225,7 +225,7 @@ const removeMember = operation({
   route: "DELETE /v1/members/{id}",
   path: ofMember,
   query: { force: optionalField(booleanField, "Also if the member has replicas of keyspaces.") },
-  ignoresEmptyJson: true,
+  ignoresUnrelatedJson: true,
   run: (_, { id, force }, call) =>
     change(call, { kind: "remove", id, ...(force && { isForced: true }) }),
 });
@@ -237,7 +237,7 @@ const promoteMember = operation({
   route: "POST /v1/members/{id}/promote",
   path: ofMember,
   metricLabel: "/v1/members/{id}",
-  ignoresEmptyJson: true,
+  ignoresUnrelatedJson: true,
   run: (_, { id }, call) => change(call, { kind: "promote", id }),
 });
 

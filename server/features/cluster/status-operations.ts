@@ -29,7 +29,7 @@ const showStatus = operation({
   summary: "Shows the state of this node and of the cluster, as far as the node knows it",
   route: "GET /v1/status",
   scope: "shard",
-  ignoresParameters: "unrelated",
+  ignoresParameters: "ofKeys",
   answer: plainKind("The status, with the limits in force.", component("Status", statusJson)),
   async run({ store }, _, { node }) {
     const found = await store.status();
@@ -88,7 +88,7 @@ const showNodes = operation({
   summary: "Shows role, load, disk and memory of the nodes",
   description: "Counts are totals since the start of each node.",
   route: "GET /v1/nodes",
-  ignoresParameters: "unrelated",
+  ignoresParameters: "ofKeys",
   answer: plainKind("The nodes.", nodesJson),
   async run({ operations }) {
     const found = await operations.nodes();

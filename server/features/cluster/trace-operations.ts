@@ -31,7 +31,7 @@ const showTrace = operation({
   scope: "keyspace",
   shardBy: ({ revision }) => ({ revision }),
   path: { revision: tracedRevision },
-  ignoresParameters: "unrelated",
+  ignoresParameters: "ofKeys",
   answer: plainKind("The steps of all nodes on one time line.", traceJson),
   errors: { 410: "The nodes do not remember the write any more." },
   async run({ store }, { revision }) {

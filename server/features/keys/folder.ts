@@ -118,7 +118,7 @@ export const deleteBelow = operation({
     deletedKind.description,
     namedObject("DeletedFolder", { deleted: natural, ...revisedFields }),
   ),
-  ignoresEmptyJson: true,
+  ignoresUnrelatedJson: true,
   inPlaceOfHeaders: "it is for a single key",
   overShards: (shards, _, call) => mergedDeletion(shards, call),
   async run({ store }, { folder: prefix }, { once }) {

@@ -172,7 +172,7 @@ export const deleteOperation = operation({
   route: "DELETE /v1/kv/{key}",
   ...ofOneKey,
   headers: conditionHeaders,
-  ignoresEmptyJson: true,
+  ignoresUnrelatedJson: true,
   answer: deletedKind,
   errors: conditionFails,
   handle: withKey(remove, true),

@@ -295,7 +295,7 @@ export const deleteRange = operation({
   },
   answer: deletedKind,
   isData: true,
-  ignoresEmptyJson: true,
+  ignoresUnrelatedJson: true,
   inPlaceOfHeaders: "it is for a single key",
   shardBy: (values) =>
     (values.prefix ?? values.start ?? values.end) === undefined ? unselected : bySelection(values),

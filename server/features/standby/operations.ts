@@ -168,7 +168,7 @@ const actionSegment = <const Action extends string>(...actions: Action[]): Field
   });
 
 /** A change without a body. Released commands send an idempotency key with it. */
-const plainChange = { ignoresKey: true, ignoresEmptyJson: true };
+const plainChange = { ignoresKey: true, ignoresUnrelatedJson: true };
 
 const aboutFollowers = {
   answer: plainKind(
@@ -182,7 +182,7 @@ export const listFollowers = operation({
   id: "followers",
   summary: "The standbys that are connected to this node",
   route: "GET /v1/followers",
-  ignoresParameters: "unrelated",
+  ignoresParameters: "ofKeys",
   run: ({ operations }) => operations.followers(),
 });
 
@@ -220,7 +220,7 @@ export const showStandby = operation({
   id: "standby",
   summary: "On a standby: how far it is",
   route: "GET /v1/standby",
-  ignoresParameters: "unrelated",
+  ignoresParameters: "ofKeys",
   patterns: ["/v1/standby", "/v1/standby/"],
   run: ({ operations }) => operations.standby(),
 });

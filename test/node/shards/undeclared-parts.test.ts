@@ -80,13 +80,14 @@ const headersOfReads = {
 const headersOfWrites = { ...headersOfReads, "if-none-match": "*", "x-ttl": "1h", "x-lease": "1" };
 
 /** These routes say the same about every keyspace and every revision. */
-const probes = ["console", "live", "version", "metrics", "describe"];
+const probes = ["console", "live", "ready", "safeToStop", "version", "metrics", "describe"];
 
 /** Each request has one part that the operation does not obey. The key is the name of that part. */
 function wrongRequests(operation: HttpOperation, prefix: string): Map<string, Sent> {
   const valid = validRequest(operation, prefix);
   const isRead = valid.method === "GET";
   const wrong = new Map<string, Sent>();
+  if (probes.includes(operation.id)) return wrong;
   const obeyed = Object.keys(operation.headers ?? {}).map((name) => name.toLowerCase());
   if (operation.id === "deleteBelowInBase") obeyed.push("x-ttl");
   const headers: Record<string, string> = { ...(isRead ? headersOfReads : headersOfWrites) };
@@ -97,7 +98,7 @@ function wrongRequests(operation: HttpOperation, prefix: string): Map<string, Se
   }
   const changesNothing = isRead || /^(?:denoRead|denoWatch|.*[dD]enoMetadata)$/.test(operation.id);
   for (const name of ["revision", "keyspace", ...(changesNothing ? [] : ["dry_run", "lease"])]) {
-    if (name in (operation.query ?? {}) || probes.includes(operation.id)) continue;
+    if (name in (operation.query ?? {})) continue;
     const target = `${valid.target}${valid.target.includes("?") ? "&" : "?"}${name}=1`;
     wrong.set(name, { ...valid, target });
   }
@@ -195,6 +196,18 @@ test("an append does not store a part of a value, or an encoded one, as if it we
   assert.is((await append({ "content-encoding": "gzip" })).status, 415);
 });
 
+test("a deletion rejects a body or a header that may limit it", async () => {
+  const bodies = ['{"reason":"x","dryRun":true}', '{"options":{"if_match":1}}', '["a"]', "a=1"];
+  const names = ["x-kv-dry-run", "x-kv-revision", "x-ttl-ms", "x-lease-id", "x-keyspace"];
+  for (const sent of [
+    ...bodies.map((body) => ({ body })),
+    ...names.map((name) => ({ headers: { [name]: "default" } })),
+  ]) {
+    const { status } = await nodes().ask(1, "DELETE /keyspaces/near/v1/kv?prefix=", sent);
+    assert.is(status, 400, JSON.stringify(sent));
+  }
+});
+
 test("harmless parts are accepted", async () => {
   const ofProxies = {
     ...{ "x-forwarded-for": "10.0.0.1", "x-request-id": "1", traceparent: "00-1-1-01" },
@@ -215,9 +228,19 @@ test("harmless parts are accepted", async () => {
     ["GET /livez?level=1"],
     ["GET /metrics?node=1", { "x-prometheus-scrape-timeout-seconds": "10" }],
     ["GET /openapi.json?v=2"],
+    ["PUT /v1/kv/k", { "x-kv-keyspace": "default" }, "v"],
+    ["GET /v1/kv/k", { "x-keyspace": "default", "x-leaseholder": "a" }],
+    ["PUT /keyspaces/far/v1/kv/k", {}, "v"],
+    ["GET /readyz?wait=1", { "x-kv-keyspace": "far", "if-match": '"1"' }],
+    ["GET /metrics?revision=1", { "x-kv-ttl": "1h" }],
+    ["GET /v1/status?keyspace=default"],
+    ["GET /v1/members?limit=100"],
+    ["DELETE /v1/kv/k", {}, '{"reason":"x"}'],
+    ["DELETE /keyspaces/far/v1/kv?prefix=absent", {}, '{"reason":"x","by":{"user":"a"}}'],
   ];
   for (const [request, headers = {}, body] of harmless) {
-    const { status, text } = await nodes().ask(1, request, { headers, ...(body && { body }) });
+    const sent = { headers: { ...headers, "x-kv-client": "shop" }, ...(body && { body }) };
+    const { status, text } = await nodes().ask(1, request, sent);
     assert.ok(status < 300, `${request}: ${text}`);
   }
 });
