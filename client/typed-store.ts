@@ -20,6 +20,7 @@ import type {
   WaitOptions,
   WriteCallOptions,
 } from "./requests/options.ts";
+import { withoutIndex } from "./requests/deletion-guards.ts";
 import { checkOptions } from "./requests/option-names.ts";
 import { optionsAtCall } from "./requests/options.ts";
 import type { OfAnyRelease } from "./values/released-type.ts";
@@ -157,11 +158,13 @@ export class TypedStore<T> {
   }
 
   delete(key: string, options?: DeleteOptions): ReturnType<UntypedStore["delete"]> {
-    return this.#client.delete(this.#prefix + key, options);
+    return this.#client.delete(this.#prefix + key, withoutIndex(options, arguments));
   }
 
   async getAndDelete(key: string, options?: WriteCallOptions): Promise<TypedEntry<T> | undefined> {
-    return this.#typed(await this.#client.getAndDelete(this.#prefix + key, options));
+    return this.#typed(
+      await this.#client.getAndDelete(this.#prefix + key, withoutIndex(options, arguments)),
+    );
   }
 
   async touch(
@@ -210,7 +213,7 @@ export class TypedStore<T> {
 
   async deleteRange(selection: Selection = {}, options?: DeleteRangeOptions): Deleted {
     const within = this.#selected("the selection of deleteRange", selection);
-    return this.#client.deleteRange({ ...selection, ...within }, options);
+    return this.#client.deleteRange({ ...selection, ...within }, withoutIndex(options, arguments));
   }
 
   watch(

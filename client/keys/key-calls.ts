@@ -250,7 +250,9 @@ export class KeyCalls {
     };
     return new Transaction(
       (json, given) => {
-        const options = optionsAtCall(checkOptions("commit", given, warn));
+        const deletes = json.then.some(isDeletion) || json.else.some(isDeletion);
+        const method = deletes ? "the commit of a deletion" : "commit";
+        const options = optionsAtCall(checkOptions(method, given, warn));
         return this.#commit(json, options, partsOfTxn);
       },
       { ...view, operation },
@@ -356,3 +358,6 @@ async function fetchCount(
     throw error;
   }
 }
+
+const isDeletion = (operation: object): boolean =>
+  "op" in operation && (operation.op === "delete" || operation.op === "deleteRange");

@@ -21,7 +21,7 @@ import { Discovery } from "../requests/discovery.ts";
 import { Endpoints } from "../requests/endpoints.ts";
 import type { Exchange } from "../requests/exchange.ts";
 import { observed } from "../requests/observer.ts";
-import { checkOptions } from "../requests/option-names.ts";
+import { checkOptions, withStrictOptions } from "../requests/option-names.ts";
 import type { ConnectOptions } from "../requests/options.ts";
 import type { RequestChannel } from "../requests/port.ts";
 import { RequestLoop, type RequestLoopOptions } from "../requests/request-loop.ts";
@@ -76,7 +76,9 @@ export class Connections<C> {
     options: ConnectOptions,
     { local, closing, earlier }: ConnectionsOptions,
   ) {
-    const warn = earlier?.warn ?? options.warn ?? ((message) => console.warn(message));
+    const print = options.warn ?? ((message: string) => console.warn(message));
+    const warn =
+      earlier?.warn ?? (options.strictOptions === true ? withStrictOptions(print) : print);
     options = checkOptions("connect", options, warn);
     if (options.keyspace !== undefined) checkKeyspaceName(options.keyspace);
     const { onRequest, fetch: given = fetchOfRuntime } = options;

@@ -3,10 +3,15 @@
  * all keys, and a misspelled condition would not hold a write back.
  *
  * An ignored option gets one warning, and the call continues, because released programs pass one object to several
- * functions. Only the methods in `strictMethods` reject options of which the library knows no name.
+ * functions. There are three exceptions:
+ *
+ * - The methods in `strictMethods` reject options of which the library knows no name.
+ * - A deletion rejects a guard, such as `dryRun`.
+ * - A client with `strictOptions` rejects every option that it would ignore.
  */
 
 import { badArgument } from "../values/error.ts";
+import { isGuard } from "./deletion-guards.ts";
 
 const call = ["signal"] as const;
 const write = [...call, "idempotencyKey"] as const;
@@ -28,6 +33,7 @@ const ofKeyWrites = {
   deleteRange: [...write, "limit"],
   "the selection of deleteRange": range,
   commit: write,
+  "the commit of a deletion": write,
 } as const;
 
 const ofKeyReads = {
@@ -68,6 +74,7 @@ export const optionNames = {
   connect: [
     ...(["timeout", "token", "signal", "idempotencyKeys", "discover", "eachNodeOnce"] as const),
     ...(["warn", "onRequest", "fetch", "keyspace", "longReadTimeout", "sharedRevisions"] as const),
+    "strictOptions",
   ],
   "the selection of watch": watched,
   "the selection of a typed watch": watched,
@@ -99,6 +106,18 @@ const strictMethods: ReadonlySet<Method> = new Set<Method>([
   ...(["objects.delete", "objects.retry", "objects.discard"] as const),
 ]);
 
+/** In these calls, a number in place of the options can only mean a revision or a limit. */
+const keyDeletions: ReadonlySet<Method> = new Set<Method>([
+  "delete",
+  "getAndDelete",
+  "deleteRange",
+]);
+const deletions: ReadonlySet<Method> = new Set<Method>([
+  ...keyDeletions,
+  ...(["the selection of deleteRange", "the commit of a deletion", "series.delete"] as const),
+  ...(["objects.delete", "objects.discard", "cluster.compact", "a change of the members"] as const),
+]);
+
 const namesIn = (table: Readonly<Record<string, readonly string[]>>): string[] =>
   Object.values(table).flat();
 
@@ -118,16 +137,31 @@ type Warn = (message: string) => void;
 const warned = new WeakMap<Warn, Set<string>>();
 const warningsMax = 100;
 
+/** The `warn` of each client with `strictOptions`. */
+const strictClients = new WeakSet<Warn>();
+
+/** Returns a `warn` with which `checkOptions` rejects all unknown options. It is a new function, because clients may share `warn`. */
+export function withStrictOptions(warn: Warn): Warn {
+  const own: Warn = (message) => warn(message);
+  strictClients.add(own);
+  return own;
+}
+
 /**
  * Returns the options for the call: an empty object if the argument is no object of options, such as the index that `map`
- * passes. Calls `warn` once for each option that `method` ignores. A strict method may throw `bad_request` instead.
+ * passes. Calls `warn` once for each option that `method` ignores. The exceptions above throw `bad_request` instead.
  */
 export function checkOptions<T extends object>(method: Method, options: T, warn?: Warn): T {
   const given: unknown = options;
   const isStrict = strictMethods.has(method);
+  if (typeof given === "number" && keyDeletions.has(method)) {
+    const detail = `${method} takes an object of options, not a number; ${adviceFor(method)}`;
+    throw badArgument(detail, "options", { outcome: "not_applied" });
+  }
   if (typeof given !== "object" || given === null || (Array.isArray(given) && !isStrict)) {
     const detail = 'options are an object, such as { prefix: "user/" } or { ttl: "30s" }';
-    if (isStrict) throw badArgument(detail, "options", { outcome: outcomeOf(method) });
+    if (isStrict || hasStrictOptions(warn))
+      throw badArgument(detail, "options", { outcome: outcomeOf(method) });
     if (warn !== undefined) warnOnce(warn, `kv: ${method} ignores an argument; ${detail}`);
     return {} as T;
   }
@@ -135,14 +169,17 @@ export function checkOptions<T extends object>(method: Method, options: T, warn?
   for (const name of Object.keys(options)) {
     if (names.includes(name)) continue;
     const advice =
-      name === "keyspace"
-        ? "call the method on kv.keyspace(name) instead"
-        : `its options are ${names.join(", ")}`;
+      name === "keyspace" ? "call the method on kv.keyspace(name) instead" : adviceFor(method);
     const isShared = hasKnownName(method, options);
-    const isUnset = options[name as keyof T] === undefined;
+    const value = options[name as keyof T];
+    const isUnset = value === undefined;
     // A call that names a keyspace must not read or change another keyspace.
     const namesKeyspace = name === "keyspace" && !isUnset;
-    if ((isStrict || namesKeyspace) && !isShared) {
+    // In a shared object, a name such as `revision` may be meant for another call.
+    const isOfOtherCall = isShared && allOptionNames.includes(name);
+    const guardsDeletion = deletions.has(method) && isGuard(name, value) && !isOfOtherCall;
+    const isNeverIgnored = guardsDeletion || (!isUnset && hasStrictOptions(warn));
+    if (isNeverIgnored || ((isStrict || namesKeyspace) && !isShared)) {
       const detail = `there is no option \`${name}\` in ${method}; ${advice}`;
       throw badArgument(detail, name, { outcome: outcomeOf(method) });
     }
@@ -151,6 +188,11 @@ export function checkOptions<T extends object>(method: Method, options: T, warn?
   }
   return options;
 }
+
+const hasStrictOptions = (warn: Warn | undefined): boolean =>
+  warn !== undefined && strictClients.has(warn);
+
+const adviceFor = (method: Method): string => `its options are ${optionNames[method].join(", ")}`;
 
 function hasKnownName(method: Method, options: object): boolean {
   // Programs pass their whole configuration.

@@ -46,7 +46,9 @@ export interface ConnectOptions {
    * wait for a silent node for long before it asks the next one.
    */
   readonly eachNodeOnce?: boolean;
-  /** Called once for each address that belongs to another cluster. Default: `console.warn`. */
+  /** Whether `connect` and all calls reject an unknown option with `bad_request`. Default: false, which means a warning. */
+  readonly strictOptions?: boolean;
+  /** Called with each warning, such as for an ignored option or an address of another cluster. Default: `console.warn`. */
   readonly warn?: (message: string) => void;
   /** Called after each request to a node, for logs and metrics. */
   readonly onRequest?: (event: RequestEvent) => void;

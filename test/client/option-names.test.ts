@@ -79,10 +79,11 @@ const calls: Readonly<Record<string, (kv: Client, options: never) => unknown>> =
 const strict = /^(?:put|history|count|remote|objects\..*|the selection of .*|a typed deletion)$/;
 
 /** Makes calls against a node that rejects every request. */
-function caller(call: (kv: Client, options: never) => unknown) {
+function caller(call: (kv: Client, options: never) => unknown, strictOptions = false) {
   const warnings: string[] = [];
   const { kv, asked } = fakeClient(() => problem(403, "forbidden"), {
     warn: (text) => warnings.push(text),
+    strictOptions,
   });
   const errorWith = (options: unknown) => kvErrorOf((async () => call(kv, options as never))());
   return { warnings, asked, errorWith };
@@ -101,6 +102,13 @@ for (const [name, call] of Object.entries(calls)) {
   test(`${name}: an unknown option beside a known one gets one warning`, () =>
     assertOneWarning({ dealy: "1h", signal: undefined, prefix: undefined }, ignored));
 
+  test(`${name}: with \`strictOptions\`, an unknown option beside a known one is rejected`, async () => {
+    const { asked, errorWith } = caller(call, true);
+    const { code, field } = await errorWith({ dealy: "1h", signal: undefined });
+    assert.equal([code, field, asked.length], ["bad_request", "dealy", 0]);
+    assert.is((await errorWith({ dealy: undefined, signal: undefined })).code, "forbidden");
+  });
+
   if (strict.test(name)) {
     test(`${name}: options without a known name are rejected`, async () => {
       const { asked, errorWith } = caller(call);
@@ -118,6 +126,7 @@ for (const [name, call] of Object.entries(calls)) {
   if (name === "a typed watch") continue;
   test(`${name}: an argument in place of the options gets one warning, and the call continues`, async () => {
     for (const other of [0, "dealy", true, null, ["a", "b"], () => {}]) {
+      if (other === 0 && /^(?:delete|getAndDelete|deleteRange)$/.test(name)) continue;
       await assertOneWarning(other, "ignores an argument; options are an object");
     }
   });
@@ -153,6 +162,64 @@ test("an option of another call gets a warning, and so does an unknown one of `c
       "kv: the operation incr ignores the option `bye`",
     ],
   );
+});
+
+test("`strictOptions` holds for `connect` and for keyspaces, but not for another client with the same `warn`", async () => {
+  const warn = (): void => {};
+  const clientWith = (options: object) =>
+    fakeClient(() => problem(403, "forbidden"), { warn, ...options }).kv;
+  assert.throws(() => clientWith({ strictOptions: true, timeot: "1s" }), /no option `timeot`/);
+  const shop = clientWith({ strictOptions: true }).keyspace("shop");
+  assert.is((await kvErrorOf(shop.get("k", 1 as never))).code, "bad_request");
+  assert.is((await kvErrorOf(clientWith({}).get("k", 1 as never))).code, "forbidden");
+});
+
+test("a deletion rejects a guard that it would ignore", () =>
+  withStore(async (kv) => {
+    const { revision } = await kv.put("r/a", "1");
+    const typed = kv.typed(json());
+    const { signal } = new AbortController();
+    const assertRejected = async (call: () => Promise<unknown>, name: string): Promise<void> => {
+      const { code, field, outcome } = await kvErrorOf((async () => call())());
+      assert.equal([code, field, outcome], ["bad_request", name, "not_applied"]);
+    };
+    const ofKeys = [kv, typed].flatMap((store) => [
+      (options: never) => store.delete("r/a", options),
+      (options: never) => store.getAndDelete("r/a", options),
+      (options: never) => store.deleteRange({ prefix: "r/" }, options),
+    ]);
+    for (const call of [
+      ...ofKeys,
+      (options: never) => kv.txn().do({ op: "delete", key: "r/a" }).commit(options),
+      (options: never) => kv.objects("r").delete("a", options),
+      (options: never) => kv.series.delete("a", options),
+    ]) {
+      for (const name of ["dryRun", "dry_run", "ifRevision", "expectedVersion"]) {
+        await assertRejected(() => call({ [name]: 1 } as never), name);
+        await assertRejected(() => call({ signal, [name]: 1 } as never), name);
+      }
+    }
+    for (const call of ofKeys) {
+      await assertRejected(() => call(revision as never), "options");
+      await assertRejected(() => call({ revision } as never), "revision");
+    }
+    await assertRejected(() => kv.deleteRange({ prefix: "r/", dryRun: true } as never), "dryRun");
+    assert.is((await kv.get("r/a"))?.revision, revision);
+  }));
+
+test("a deletion continues with a guard that is off, with the index of `map`, and with the options of another call", async () => {
+  const harmless: ((kv: Client) => unknown)[] = [
+    (kv) => kv.delete("k", { dryRun: false, revision: undefined, iframe: 1 } as never),
+    (kv) => kv.deleteRange({ prefix: "k", revision: 5 } as never),
+    (kv) => kv.delete("k", { level: "local", revision: 5 } as never),
+    (kv) => ["k"].map(kv.delete.bind(kv) as never)[0],
+    (kv) => ["k"].map(kv.getAndDelete.bind(kv) as never)[0],
+    (kv) => {
+      const typed = kv.typed(json());
+      return ["k"].map(typed.delete.bind(typed) as never)[0];
+    },
+  ];
+  for (const call of harmless) assert.is((await caller(call).errorWith({})).code, "forbidden");
 });
 
 test.run();
