@@ -37,6 +37,10 @@ export const healthCommand = subcommand({
 /** Short enough for the probes of container runtimes. */
 const timeoutMs = 3_000;
 
+/** A problem such as a full quota outlasts a restart, so a script that waits for this command would never continue. */
+const restartAdvice =
+  "to wait for a restarted node, ask its /safez, or use kv health --ignore-keyspaces";
+
 interface Health {
   readonly endpoint: string;
   readonly ready: boolean;
@@ -96,7 +100,7 @@ async function healthOf(endpoint: string, path: string): Promise<Health> {
   if (problems + warnings + notes === 0) return health;
   const found = await findingsOf(endpoint, { problems, warnings });
   if (found.problems.length === 0) return { ...health, ...nonEmpty(found) };
-  const detail = `${counted(found.problems.length, "problem", "problems")} with keyspaces`;
+  const detail = `${counted(found.problems.length, "problem", "problems")} with keyspaces; ${restartAdvice}`;
   return { ...health, ready: false, detail, ...nonEmpty(found) };
 }
 
