@@ -21,7 +21,7 @@ import { clusterIdOf, type Formed } from "../server/replica/members/formation.ts
 import type { ReplicaStore } from "../server/app/replica-store.ts";
 import { shownHttp1Limits, type Http1Limits } from "../server/api/http/http-limits.ts";
 import { leadershipText, type RoleStatus } from "../server/replica/loop/leadership.ts";
-import type { Clock } from "../server/ports.ts";
+import type { Clock, Timer } from "../server/ports.ts";
 import type { NodeId } from "../server/raft/entry.ts";
 import { defaultKeyspace } from "../server/state/catalog/catalog.ts";
 import { noObjects } from "../server/store/objects.ts";
@@ -58,6 +58,9 @@ const unsyncedNames =
   "the file system of the data directory cannot sync directories: a power loss may remove new files, and " +
   "acknowledged writes with them; use a local disk to prevent this";
 
+/** Time between two checks that the data directory still exists. */
+const directoryCheckMs = 1_000;
+
 export class NodeServer {
   readonly id: NodeId;
   readonly clock: Clock;
@@ -73,6 +76,7 @@ export class NodeServer {
   readonly #bugs: RequestBugs;
   readonly #following: Following;
   #directory: NodeDirectory | null = null;
+  #directoryCheck: Timer | null = null;
   #hasLoggedFirstLines = false;
   #isRemoved = false;
   readonly #removal = Promise.withResolvers<"removed">();
@@ -109,7 +113,7 @@ export class NodeServer {
       shared: new SharedResources(config.limits, clock),
       clock,
       config,
-      failed,
+      failed: (error) => failed(this.#causeOf(error)),
       hooks: this.#hooks,
       log: this.log,
       directory: () => this.#directory,
@@ -154,6 +158,7 @@ export class NodeServer {
       store: {
         ...ofStores,
         plan: this.#config.plan,
+        formationObstacle: () => this.#peers.obstacle,
         isDiskLow: () => this.shards.disk.isLow,
         lowDisks: () => this.shards.keyspaces.checks.lowDisksOf(0),
         identityOf: (peer) => this.#peers.transport.identityOf(peer),
@@ -188,6 +193,7 @@ export class NodeServer {
   #createPeers(): Peers {
     return new Peers({
       ...this.#context,
+      random: systemRandom,
       replica: () => this.#keeper.replica,
       formed: (formed) => this.#form(formed),
       retired: (detail) => this.#retired(detail),
@@ -230,7 +236,7 @@ export class NodeServer {
           return clusterId;
         } catch (error) {
           // A request has asked for it, but the files of the node may be changed in part.
-          this.#options.failed(error);
+          this.#context.failed(error);
           throw error;
         }
       },
@@ -292,6 +298,10 @@ export class NodeServer {
       beforeCreation: () => this.#openPorts(),
     });
     this.#directory = opened;
+    this.#directoryCheck = this.clock.every(directoryCheckMs, () => {
+      const deletion = opened.deletionError();
+      if (deletion) this.#options.failed(deletion);
+    });
     if (!syncDirectory(this.#config.directory)) this.log.warn(unsyncedNames);
     const {
       formerOwner,
@@ -317,6 +327,11 @@ export class NodeServer {
     this.#peers.transport.dial();
   }
 
+  /** If the data directory is gone, any file operation may be the first to fail, and its error would blame the disk. */
+  #causeOf(error: unknown): unknown {
+    return this.#directory?.deletionError() ?? error;
+  }
+
   /** Call it when group 0 runs as a member of a cluster. */
   #startShards(): void {
     this.shards.start();
@@ -334,6 +349,7 @@ export class NodeServer {
 
   /** Releases the ports and the directory after a failed start. */
   async abandon(): Promise<void> {
+    this.#directoryCheck?.cancel();
     await this.http.listener?.close(0);
     this.http.stop();
     this.#peers.close();
@@ -395,6 +411,7 @@ export class NodeServer {
   async shutDown(): Promise<void> {
     if (this.#isOver) return;
     this.#isOver = true;
+    this.#directoryCheck?.cancel();
     this.log.info("stopping");
     this.http.listener?.drain();
     const { listener } = this.http;
@@ -407,9 +424,13 @@ export class NodeServer {
     await this.http.listener?.close(200);
     this.http.stop();
     this.#peers.close();
-    this.#keeper.finish();
-    this.#following.close();
-    this.#closeFiles();
+    try {
+      this.#keeper.finish();
+      this.#following.close();
+      this.#closeFiles();
+    } catch (error) {
+      throw this.#causeOf(error);
+    }
   }
 
   async #openPorts(): Promise<void> {
@@ -448,7 +469,7 @@ export class NodeServer {
       // New connections carry the new identity, which tells nodes that still wait that the cluster has formed.
       this.#peers.transport.redial();
     } catch (error) {
-      this.#options.failed(error);
+      this.#context.failed(error);
     }
   }
 
@@ -488,6 +509,7 @@ export class NodeServer {
    */
   halt(): void {
     this.#isOver = true;
+    this.#directoryCheck?.cancel();
     this.#keeper.halt();
     this.shards.halt();
     this.#following.close();

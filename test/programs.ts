@@ -282,6 +282,10 @@ const sim: Record<string, Program> = {
     summary: "seats and transfers under faults, with and without shards: --seeds A-B, or --seed N",
     command: ["bun", "test/lab/examples/run.ts"],
   },
+  restarts: {
+    summary: "every order of stop, delete and start for three nodes",
+    command: ["bun", "test/sim/restarts/run.ts"],
+  },
   bugs: {
     summary: "plants known bugs in a copy of the source; the simulators have to find each",
     command: ["node", "test/sim/bite.ts"],

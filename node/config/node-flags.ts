@@ -70,7 +70,7 @@ export const nodeFlags = {
   },
   "data-dir": {
     value: "DIR",
-    help: "Store files in DIR/node-N; delete DIR to start over",
+    help: "Store files in DIR/node-N; to start over, stop all nodes first, then delete DIR",
     default: "kv-data",
   },
   cluster: {

@@ -1,7 +1,7 @@
 /** The directory `DIR/node-N` of one node: its lock, its identity and its files. */
 
 import { dirname, resolve } from "node:path";
-import type { Formed } from "../../server/replica/members/formation.ts";
+import { startOverAdvice, type Formed } from "../../server/replica/members/formation.ts";
 import { must } from "../../server/base/assert.ts";
 import { configuration } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
@@ -17,6 +17,7 @@ import {
 } from "../../storage/directory/identity.ts";
 import { groupDirectory, ReplicaFiles } from "../../storage/directory/replica-directories.ts";
 import { ReservedSpace } from "../../storage/disk/reserved-space.ts";
+import { fileAt, type FileIdentity } from "../../storage/disk/held-files.ts";
 import { NodeDisk } from "../../storage/disk/node-disk.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { SqliteError, type SqliteDriver } from "../../storage/sqlite/port.ts";
@@ -33,6 +34,7 @@ interface Parts extends DiskPlace {
 export class NodeDirectory {
   readonly #parts: Parts;
   #identity: Identity;
+  readonly #lockFile: FileIdentity | undefined;
   /** The files of group 0. */
   readonly group: GroupDirectory;
   readonly space: ReservedSpace;
@@ -42,6 +44,7 @@ export class NodeDirectory {
   private constructor(parts: Parts) {
     this.#parts = parts;
     this.#identity = parts.identity;
+    this.#lockFile = lockFileIn(parts.path);
     this.space = new ReservedSpace(parts.disk, parts.path);
     this.group = new GroupDirectory(parts, {
       group: 0,
@@ -86,12 +89,34 @@ export class NodeDirectory {
     return this.#identity;
   }
 
+  /** The error that ends the node if its directory was deleted, moved or replaced. Otherwise null. */
+  deletionError(): StartError | null {
+    const { disk, path } = this.#parts;
+    try {
+      if (lockFileIn(path) === this.#lockFile) return null;
+      // The loss of the lock file alone costs no data.
+      const found = readIdentity(disk, path);
+      if (found.kind === "found" && found.identity.incarnation === this.#identity.incarnation)
+        return null;
+    } catch {
+      // The disk has another fault, which the next read or write reports.
+      return null;
+    }
+    return new StartError(
+      `the data directory ${path} was deleted or moved, so kv stops; ` +
+        `if the other nodes still have the data, start this node again to get it back; ${startOverAdvice}`,
+    );
+  }
+
   /**
    * Call it when the cluster has formed. The identity is written last, after the files of the group. So if
    * the identity contains a cluster id, a missing file was lost, and was not just missing yet.
    */
   saveFormation(formed: Formed, more: Pick<Identity, "standby" | "asksForTokens"> = {}): void {
     const { disk, path } = this.#parts;
+    // Otherwise the directory would be created again, without a lock.
+    const deletion = this.deletionError();
+    if (deletion) throw deletion;
     const directory = groupDirectory(path);
     // The process crashed here. The node has not joined the cluster, so these files contain no promises.
     if (disk.exists(directory)) disk.remove(directory);
@@ -131,6 +156,8 @@ export class NodeDirectory {
     }
   }
 }
+
+const lockFileIn = (path: string): FileIdentity | undefined => fileAt(`${path}/lock`)?.identity;
 
 /** The directories of the replicas in the directory of a node. */
 export const replicaFilesIn = (place: DiskPlace, nodeId: NodeId): ReplicaFiles =>

@@ -6,10 +6,15 @@
 
 import { formatAddress, parseAddress } from "../../server/socket/address.ts";
 import { knownFeatures } from "../../server/state/keys/known-features.ts";
-import { Formation, judgePeer, type Formed } from "../../server/replica/members/formation.ts";
+import {
+  Formation,
+  judgePeer,
+  namesOfNodes,
+  type Formed,
+} from "../../server/replica/members/formation.ts";
 import type { PeerIdentity } from "../../server/protocol/peer-identity.ts";
 import type { PeerMessage } from "../../server/protocol/peer-message.ts";
-import type { ReplicaRoute } from "../../server/ports.ts";
+import type { Random, ReplicaRoute, Timer } from "../../server/ports.ts";
 import type { RelayMessage } from "../../server/protocol/relay-message.ts";
 import type { PeerRejection } from "../../server/replica/members/rejection-reasons.ts";
 import type { Replica } from "../../server/replica/loop/replica.ts";
@@ -22,8 +27,8 @@ import {
 } from "../../server/replica/members/rejection-reasons.ts";
 import { must } from "../../server/base/assert.ts";
 import { Roster, type RosterOptions } from "../../server/replica/members/roster.ts";
-import type { SocketAddress } from "../../server/socket/socket.ts";
-import { formationListenMs } from "../../server/replica/peers/transport-limits.ts";
+import type { SocketAddress, SocketRuntime } from "../../server/socket/socket.ts";
+import { formationListenMs } from "../../server/replica/members/data-holders.ts";
 import { PeerTransport } from "../../server/replica/peers/transport.ts";
 import { addressOf } from "../config/flag-parsers.ts";
 import { StartError } from "../process/exit.ts";
@@ -32,7 +37,6 @@ import { untilTrue } from "../running/last-requests.ts";
 import { MemberMoves } from "./member-moves.ts";
 import { SecretFile } from "./secret-file.ts";
 import { foreignDirectory } from "../config/start-errors.ts";
-import { systemRandom } from "../process/system.ts";
 import type { NodeContext } from "../running/node-context.ts";
 
 /** With `--bootstrap`: time to find nodes that already belong to a cluster. */
@@ -44,8 +48,13 @@ const bootstrapWaitMs = 2_000;
 const partingMs = 500;
 /** Members that are reachable connect within this time after a start. */
 const firstContactMs = 1_000;
+/** An empty node logs advice after this time. A healthy cluster adds a wiped node sooner. */
+const adviceMs = 5_000;
 
 export interface PeersOptions extends NodeContext {
+  readonly random: Random;
+  /** Default: the sockets of this runtime. */
+  readonly sockets?: SocketRuntime;
   /** Null until the cluster has formed. */
   readonly replica: () => Replica | null;
   /** Called when the cluster has formed with this node, or when this node has joined it. */
@@ -74,6 +83,7 @@ export class Peers {
   readonly secrets: SecretFile | null;
   readonly #options: PeersOptions;
   #formation: Formation | null = null;
+  #advice: Timer | null = null;
   /** The members in the log. Null before the cluster has formed. */
   #roster: Roster | null = null;
   /** Resolves when a member has connected for the first time, or `firstContactMs` after it was first waited for. */
@@ -129,7 +139,16 @@ export class Peers {
     const { missing } = this.#formation;
     const waitMs = config.bootstrap ? bootstrapWaitMs : formationListenMs;
     this.#options.clock.after(waitMs, () => this.#mayForm());
-    if (missing.length > 0) log.info(`waiting for ${namesOf(missing)} to form a cluster`);
+    if (missing.length > 0) log.info(`waiting for ${namesOfNodes(missing)} to form a cluster`);
+    this.#advice = this.#options.clock.every(adviceMs, () => {
+      const { obstacle } = this;
+      if (obstacle !== null) this.#warnings.warn(obstacle);
+    });
+  }
+
+  /** Why this empty node forms no cluster, with the remedy. Null if it has a cluster, or only waits for missing nodes. */
+  get obstacle(): string | null {
+    return this.#roster ? null : (this.#formation?.obstacle ?? null);
   }
 
   /** Call it when the cluster has formed. From then on, the members of the log replace the plan. */
@@ -141,6 +160,7 @@ export class Peers {
     );
     const roster = new Roster({ ...options, address, given: isPlanGiven ? plan : [] });
     this.#roster = roster;
+    this.#advice?.cancel();
     this.#moves.compare(options.configurations.current);
     this.#dialMembers(roster);
     this.#moves.follow();
@@ -164,6 +184,7 @@ export class Peers {
   }
 
   close(): void {
+    this.#advice?.cancel();
     this.secrets?.stop();
     this.transport.close();
   }
@@ -189,7 +210,8 @@ export class Peers {
       peers,
       secrets: () => this.secrets?.current ?? [],
       clock: this.#options.clock,
-      random: systemRandom,
+      random: this.#options.random,
+      sockets: this.#options.sockets,
       identity: () => {
         const access = this.#options.asksForTokens() ? ({ asksForTokens: true } as const) : {};
         return { ...this.#identity(), ...access, ...(zone && { zone }) };
@@ -232,14 +254,21 @@ export class Peers {
     }
     const own = this.#identity();
     const formation = this.#formation;
-    const rejection = formation ? formation.judge(own, peer) : judgePeer(own, peer);
+    const nowMs = this.#options.clock.monotonicMs();
+    const rejection = formation ? formation.judge(own, peer, nowMs) : judgePeer(own, peer);
     if (rejection) return rejection;
     if (!formation || peer.clusterId === null) return null;
     // The other node belongs to a cluster. Either this node missed its formation, or it has lost its data.
     const formed = formation.adopt(peer);
     if (formed) this.#options.clock.soon(() => this.#options.formed(formed));
-    else formation.metCluster(peer.nodeId);
+    else this.#metCluster(peer);
     return null;
+  }
+
+  /** An empty node that stayed connected would not learn of the cluster, and could form another one with this node. */
+  #metCluster(peer: PeerIdentity): void {
+    if (!this.#formation?.metCluster(peer)) return;
+    this.#options.clock.soon(() => this.transport.readmit());
   }
 
   /** A member has connected and named its addresses. */
@@ -305,7 +334,8 @@ export class Peers {
         this.#options.retired(detail);
         return;
       case "waiting":
-        if (identity) this.#formation?.rejectedBy(identity);
+        if (identity?.clusterId === null) this.#formation?.rejectedBy(identity.nodeId);
+        else if (identity) this.#metCluster(identity);
         this.#warnings.warn(
           `${config.directory} is new: node ${config.nodeId} waits until the cluster accepts it (${detail})`,
         );
@@ -319,11 +349,4 @@ export class Peers {
         this.#warnings.warn(`node ${peer}: ${detail} (${reason})`);
     }
   }
-}
-
-/** Returns a text such as `nodes 1 and 3`. */
-function namesOf(ids: readonly NodeId[]): string {
-  const last = ids.at(-1);
-  const before = ids.slice(0, -1).join(", ");
-  return before === "" ? `node ${last}` : `nodes ${before} and ${last}`;
 }

@@ -140,6 +140,8 @@ export interface ReplicaStoreOptions extends StatusOptions {
   readonly random: Pick<Random, "bytes">;
   /** On a standby: the failure of every write, and of every read that is not local. Otherwise null. Default: null. */
   readonly standbyFailure?: () => Failure | null;
+  /** Why this empty node forms no cluster. Null, the default, if it has a cluster or only waits for missing nodes. */
+  readonly formationObstacle?: () => string | null;
   /** The last revision before the first write, for which a watch from revision 0 stands. Default: 0. */
   readonly emptyRevision?: () => number;
   /** Whether the catalog of this node has the keyspace. Default: it has none. */
@@ -428,7 +430,8 @@ export class ReplicaStore implements Store, DenoBase {
   /** Why this node should get no requests, and no other node should be stopped. Null if it is ready. */
   get notReady(): Failure | null {
     const { self } = this.#options;
-    return whyNotReady(this.#formed?.replica ?? null, { self, isStandby: this.isStandby });
+    if (this.#formed === null) return this.#noLeader();
+    return whyNotReady(this.#formed.replica, { self, isStandby: this.isStandby });
   }
 
   /** The time by which keys expire and jobs are due. */
@@ -715,7 +718,8 @@ export class ReplicaStore implements Store, DenoBase {
   }
 
   #noLeader(): Failure {
-    return noLeader(this.#formed?.replica ?? null);
+    const failure = noLeader(this.#formed?.replica ?? null);
+    return { ...failure, detail: this.#options.formationObstacle?.() ?? failure.detail };
   }
 }
 

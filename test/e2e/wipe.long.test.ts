@@ -4,8 +4,10 @@ import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Cluster } from "./cluster.ts";
+import { Cluster, type ClusterNode, formationMs } from "./cluster.ts";
+import { kvTo } from "./members-scene.ts";
 import { scenario } from "./scope.ts";
+import { until } from "./wait.ts";
 import { healed } from "./wipe.ts";
 
 scenario("everything deleted and started again is a new cluster", async (scope) => {
@@ -20,6 +22,47 @@ scenario("everything deleted and started again is a new cluster", async (scope) 
   assert.is((await cluster.node(2).get("old")).status, 404);
   await cluster.node(3).mustPut("new", "x");
 });
+
+scenario("two wiped nodes name the third, and start over when it is wiped too", async (scope) => {
+  const cluster = await Cluster.start(scope);
+  const [one, two, three] = [cluster.node(1), cluster.node(2), cluster.node(3)];
+  await one.mustPut("old", "x");
+  for (const node of [one, two]) {
+    await node.kill();
+    node.wipe();
+  }
+  cluster.startAll();
+  const advice = /node 3 may have the data .* to start over .*, stop all nodes/;
+  await until("both log the advice", formationMs, () =>
+    [one, two].every(({ process }) => advice.test(process.stderr)),
+  );
+  assert.match((await kvTo(scope, [one], "health")).error, advice);
+  await three.kill();
+  three.wipe();
+  three.start();
+  await cluster.whole();
+  assert.is((await two.get("old")).status, 404);
+});
+
+async function assertNoticesDeletion({ process }: ClusterNode): Promise<void> {
+  assert.is((await process.endsWithin(formationMs)).code, 1);
+  assert.match(process.errorLines.at(-1) ?? "", /was deleted or moved.* stop all nodes/);
+}
+
+scenario(
+  "nodes that wait or serve end if their shared directory is gone, and say so",
+  async (scope) => {
+    const cluster = await Cluster.prepare(scope);
+    const waiting = cluster.node(1).start();
+    await until("node 1 waits", formationMs, () => waiting.stderr.includes("waiting for nodes"));
+    rmSync(cluster.dataDirectory, { recursive: true });
+    await assertNoticesDeletion(cluster.node(1));
+    cluster.startAll();
+    await cluster.whole();
+    renameSync(cluster.dataDirectory, `${cluster.dataDirectory}-moved`);
+    await Promise.all(cluster.nodes.map(assertNoticesDeletion));
+  },
+);
 
 scenario("a directory that was healed over does not come back", async (scope) => {
   const cluster = await Cluster.start(scope);

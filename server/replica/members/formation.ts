@@ -8,7 +8,8 @@
  *      time. They derive the same cluster id from their incarnations.
  *   2. Each node first listens for `formationListenMs`. The list may be outdated: its nodes may have lost their data,
  *      while members that were added later still have it. Such members keep dialing, and connect in this time.
- *   3. A node that has met a member of a cluster does not form another one. It waits until that cluster adds it.
+ *   3. A node that has met a member of a cluster does not form another one. It waits until that cluster adds it, or until
+ *      every member of that cluster has connected empty (`data-holders.ts`). Then rule 1 applies again, but not rule 4.
  *   4. An operator who knows that the missing nodes hold no data can start one node with `--bootstrap`. Then a majority
  *      is enough, and the other nodes join. If two nodes are started so, there may be two clusters, but at most one has
  *      a majority, because a data directory joins only one cluster.
@@ -17,7 +18,8 @@
 import { createHash } from "node:crypto";
 import type { PeerIdentity, PeerMember } from "../../protocol/peer-identity.ts";
 import type { PeerRejection } from "./rejection-reasons.ts";
-import { assert } from "../../base/assert.ts";
+import { DataHolders } from "./data-holders.ts";
+import { must } from "../../base/assert.ts";
 import { configuration, type Configuration, type Member } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
@@ -130,6 +132,20 @@ function judgeFellowNewcomer(own: PeerIdentity, peer: PeerIdentity): PeerRejecti
 /** Nodes with different lists wait this long before they end. They may still hear of a cluster that they should join. */
 const disagreementMs = 2_000;
 
+/** This order always works. If nodes are wiped one after the other, the cluster gives each of them its data back. */
+export const startOverAdvice =
+  "to start over without the data, stop all nodes, delete their data directories, and then start them";
+
+/** Returns a text such as `nodes 1 and 3`. */
+export function namesOfNodes(ids: readonly NodeId[]): string {
+  const sorted = ids.toSorted((a, b) => a - b);
+  const last = sorted.pop();
+  return sorted.length === 0 ? `node ${last}` : `nodes ${sorted.join(", ")} and ${last}`;
+}
+
+/** A peer that rejects this node sends no members. */
+type MetPeer = Pick<PeerIdentity, "nodeId" | "members">;
+
 /** Keeps track of the connected nodes, and forms the cluster when the rules allow it. */
 export class Formation {
   readonly #self: NodeId;
@@ -137,8 +153,7 @@ export class Formation {
   readonly #plan: readonly PlannedMember[];
   /** Incarnations of the connected empty nodes with the same list. */
   readonly #present = new Map<NodeId, string>();
-  /** Nodes that belong to a cluster which does not name this data directory. */
-  readonly #formed = new Set<NodeId>();
+  readonly #holders: DataHolders;
   /** Empty nodes that have met a member of a cluster. */
   readonly #waiting = new Set<NodeId>();
   /** Empty nodes that were started with another list, and when this node learned it. */
@@ -146,38 +161,38 @@ export class Formation {
   #hasListened = false;
   /** Set by `--bootstrap`. */
   #isMajorityEnough = false;
+  /** Stays set, because that cluster may have members that this node does not know. */
+  #hasMetCluster = false;
 
   constructor(options: { self: NodeId; incarnation: string; plan: readonly PlannedMember[] }) {
     this.#self = options.self;
     this.#incarnation = options.incarnation;
     this.#plan = options.plan;
-    assert(
-      this.#plan.some(({ id }) => id === this.#self),
-      "a node is in its own plan",
-    );
+    const own = this.#plan.find(({ id }) => id === this.#self);
+    this.#holders = new DataHolders(must(own, "a node is in its own plan"));
   }
 
   /** An accepted peer is connected. Returns the cluster if it is known now. */
   connected(peer: PeerIdentity): Formed | null {
     const adopted = this.adopt(peer);
-    if (peer.clusterId !== null) this.metCluster(peer.nodeId);
+    if (peer.clusterId !== null) this.metCluster(peer);
     if (adopted || peer.clusterId !== null) return adopted;
     this.#disagreeing.delete(peer.nodeId);
-    this.#formed.delete(peer.nodeId);
     this.#waiting.delete(peer.nodeId);
     this.#present.set(peer.nodeId, peer.incarnation);
     return this.form();
   }
 
   /**
-   * Returns why this node rejects `peer` while it has no cluster; null if it accepts it. Once this node has met a
-   * member of a cluster, it rejects empty nodes. So they learn of that cluster as well, and do not form another one.
+   * Returns why this node rejects `peer` while it has no cluster; null if it accepts it. While this node knows a
+   * holder of data, it rejects empty nodes. So they learn of that cluster as well, and do not form another one.
    */
-  judge(own: PeerIdentity, peer: PeerIdentity): PeerRejection | null {
-    const [met] = this.#formed;
-    if (met === undefined || peer.clusterId !== null) return judgePeer(own, peer);
+  judge(own: PeerIdentity, peer: PeerIdentity, nowMs: number): PeerRejection | null {
+    if (peer.clusterId !== null) return judgePeer(own, peer);
+    this.#holders.foundEmpty(this.#machineOf(peer), peer.incarnation, nowMs);
+    if (this.#holders.isEmpty) return judgePeer(own, peer);
     const detail =
-      `node ${own.nodeId} has met node ${met}, which belongs to a cluster: ` +
+      `node ${own.nodeId} knows that ${namesOfNodes(this.#holders.named)} may have the data of a cluster: ` +
       `empty nodes wait until that cluster adds them, and do not form another one`;
     return { reason: "unknownMember", detail };
   }
@@ -188,9 +203,36 @@ export class Formation {
     return this.form();
   }
 
-  /** `peer` belongs to a cluster, whether or not it accepts this node. `--bootstrap` does not override that. */
-  metCluster(peer: NodeId): void {
-    this.#formed.add(peer);
+  /**
+   * `peer` belongs to a cluster, whether or not it accepts this node. Returns true if this node has accepted empty nodes
+   * until now. The caller must then disconnect them.
+   */
+  metCluster(peer: MetPeer): boolean {
+    const wasAccepting = this.#holders.isEmpty;
+    this.#hasMetCluster = true;
+    this.#holders.met(this.#machineOf(peer), peer.members);
+    return wasAccepting;
+  }
+
+  /** If the peer names no address of its own, this node has dialed it at the address of the plan. */
+  #machineOf({ nodeId: id, members }: MetPeer): Pick<PeerMember, "id" | "raft"> {
+    return [...members, ...this.#plan].find((member) => member.id === id) ?? { id, raft: "" };
+  }
+
+  get #knowsOfCluster(): boolean {
+    return !this.#holders.isEmpty || this.#waiting.size > 0;
+  }
+
+  /** Says which nodes keep this node from forming a cluster, and what to do. Null if it knows of no existing cluster. */
+  get obstacle(): string | null {
+    if (!this.#knowsOfCluster) return null;
+    const cause = this.#holders.isEmpty
+      ? `${namesOfNodes([...this.#waiting])} reported an existing cluster`
+      : `${namesOfNodes(this.#holders.named)} may have the data of an existing cluster`;
+    return (
+      `this node is empty, and ${cause}; to join that cluster, most of its nodes must be up with their data ` +
+      `(if they are lost, see kv recover), and a new machine needs kv member add; ${startOverAdvice}`
+    );
   }
 
   /**
@@ -200,13 +242,12 @@ export class Formation {
   disagrees(peer: NodeId, nowMs: number): boolean {
     const sinceMs = this.#disagreeing.get(peer) ?? nowMs;
     this.#disagreeing.set(peer, sinceMs);
-    return nowMs - sinceMs >= disagreementMs && this.#formed.size + this.#waiting.size === 0;
+    return nowMs - sinceMs >= disagreementMs && !this.#knowsOfCluster;
   }
 
-  /** A peer has rejected this node because of a cluster that does not name it: its own, or one that it has met. */
-  rejectedBy({ nodeId: id, clusterId }: Pick<PeerIdentity, "nodeId" | "clusterId">): void {
-    if (clusterId === null) this.#waiting.add(id);
-    else this.metCluster(id);
+  /** An empty peer has rejected this node, because that peer has met a member of a cluster. */
+  rejectedBy(peer: NodeId): void {
+    this.#waiting.add(peer);
   }
 
   disconnected(peer: NodeId): void {
@@ -247,10 +288,11 @@ export class Formation {
    * learner without a data directory.
    */
   form(): Formed | null {
-    if (!this.#hasListened || this.#formed.size + this.#waiting.size > 0) return null;
-    const isEnough = this.#isMajorityEnough
-      ? this.#present.size + 1 >= majority(this.#plan.length)
-      : this.missing.length === 0;
+    if (!this.#hasListened || this.#knowsOfCluster) return null;
+    const isEnough =
+      this.#isMajorityEnough && !this.#hasMetCluster
+        ? this.#present.size + 1 >= majority(this.#plan.length)
+        : this.missing.length === 0;
     if (!isEnough) return null;
     const members = this.#plan.map(({ id, raft, http }): Member => {
       const incarnation = id === this.#self ? this.#incarnation : this.#present.get(id);

@@ -20,9 +20,8 @@ import { Outbox } from "./outbox.ts";
 import type { Clock, Random, Timer } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { RejectedHandshake } from "../members/rejection-reasons.ts";
-import { sockets } from "../../socket/runtime.ts";
 import type { LookUp } from "../../socket/names.ts";
-import type { RuntimeSocket, SocketAddress } from "../../socket/socket.ts";
+import type { RuntimeSocket, SocketAddress, SocketRuntime } from "../../socket/socket.ts";
 import type { TransportLimits } from "./transport-limits.ts";
 
 export interface OutboundOptions {
@@ -35,6 +34,7 @@ export interface OutboundOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly lookUp: LookUp;
+  readonly sockets: SocketRuntime;
   readonly events: OutboundEvents;
   /** Gets an exception that has ended a handshake. */
   readonly onBug: (error: unknown) => void;
@@ -207,7 +207,7 @@ export class Outbound {
   }
 
   #dialHost(host: string, otherHosts: readonly string[], attempt = firstAttempt): void {
-    const { clock, handshake, limits, random, to } = this.#options;
+    const { clock, handshake, limits, random, sockets, to } = this.#options;
     const all = this.#options.secrets();
     const secret = all[this.#secretAt % all.length] ?? null;
     const meeting = new DialerHandshake({

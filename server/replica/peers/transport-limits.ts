@@ -2,12 +2,6 @@
 
 import { membersMax } from "../../raft/configuration.ts";
 
-/**
- * How long an empty node waits for connections before it forms a cluster. If its data directory was lost, the members
- * of the old cluster connect in this time.
- */
-export const formationListenMs = 400;
-
 const defaults = {
   /** Maximum frames and bytes of group 0 in the queue of one peer (`outbox.ts`). Further messages are dropped and counted. */
   outboxFramesMax: 4_096,

@@ -39,6 +39,7 @@ import type {
   RuntimeSocket,
   SocketAddress,
   SocketListener,
+  SocketRuntime,
   TlsServer,
 } from "../../socket/socket.ts";
 import { defaultTransportLimits, type TransportLimits } from "./transport-limits.ts";
@@ -61,6 +62,8 @@ export interface TransportOptions {
   readonly limits?: Partial<TransportLimits>;
   /** Default: the name servers of this machine. */
   readonly lookUp?: LookUp;
+  /** Default: the sockets of this runtime. */
+  readonly sockets?: SocketRuntime | undefined;
 }
 
 /**
@@ -99,6 +102,7 @@ export interface PeerCounters {
 export class PeerTransport implements SharedNetwork {
   readonly #options: TransportOptions;
   readonly #limits: TransportLimits;
+  readonly #sockets: SocketRuntime;
   readonly #encoder = new PeerEncoder();
   readonly #links = new Map<NodeId, PeerLink>();
   readonly #inbounds: Inbounds;
@@ -115,6 +119,7 @@ export class PeerTransport implements SharedNetwork {
 
   constructor(options: TransportOptions) {
     this.#options = options;
+    this.#sockets = options.sockets ?? sockets;
     this.#limits = { ...defaultTransportLimits, ...options.limits };
     this.#certificate = options.secrets().length === 0 ? null : ownCertificate(options.random);
     this.#repeated = new RepeatedWarnings(options.clock, (text) => {
@@ -132,7 +137,9 @@ export class PeerTransport implements SharedNetwork {
 
   /** Opens the port. If that fails, rejects with the system's error, for example with `code` `EADDRINUSE`. */
   async listen(): Promise<void> {
-    this.#listener = await sockets.listen(this.#options.listen, (socket) => this.#accept(socket));
+    this.#listener = await this.#sockets.listen(this.#options.listen, (socket) =>
+      this.#accept(socket),
+    );
     this.#ticker = this.#options.clock.every(this.#limits.pingMs, () => this.#tick());
   }
 
@@ -276,6 +283,7 @@ export class PeerTransport implements SharedNetwork {
       clock,
       random,
       lookUp: this.#options.lookUp ?? lookUp,
+      sockets: this.#sockets,
       onBug: (error) => this.#bug(error),
       events,
     });

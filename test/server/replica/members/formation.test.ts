@@ -12,10 +12,8 @@ import {
 import type { PeerIdentity } from "../../../../server/protocol/peer-identity.ts";
 import { must } from "../../../../server/base/assert.ts";
 import { nodeId } from "../../../../server/raft/entry.ts";
-import {
-  defaultTransportLimits,
-  formationListenMs,
-} from "../../../../server/replica/peers/transport-limits.ts";
+import { formationListenMs } from "../../../../server/replica/members/data-holders.ts";
+import { defaultTransportLimits } from "../../../../server/replica/peers/transport-limits.ts";
 
 const place = (id: number) => ({ id: nodeId(id), raft: `r${id}:1`, http: `h${id}:1` });
 const incarnationOf = (id: number): string => `${id}`.repeat(32).slice(0, 32);
@@ -59,7 +57,7 @@ test("whoever hears of a cluster forms none, be all that are planned there and e
   for (const isBootstrap of [false, true]) {
     const met = formation(1, 2);
     // Node 4 came later: the plan does not name it, and it knows node 1 by the directory before.
-    met.metCluster(nodeId(4));
+    met.metCluster(peer(4, [1, 2, 4]));
     met.connected(peer(2));
     assert.is(met.listened(), null);
     if (isBootstrap) assert.is(met.bootstrap(), null);
@@ -68,10 +66,10 @@ test("whoever hears of a cluster forms none, be all that are planned there and e
 
 test("and tells it to other empty nodes by refusing them", () => {
   const met = formation(1, 2);
-  assert.is(met.judge(peer(1), peer(2)), null);
+  assert.is(met.judge(peer(1), peer(2), 0), null);
   met.connected(peer(4, [1, 2, 4]));
-  assert.is(met.judge(peer(1), peer(2))?.reason, "unknownMember");
-  assert.is(met.judge(peer(1), peer(4, [1, 2, 4])), null);
+  assert.is(met.judge(peer(1), peer(2), 0)?.reason, "unknownMember");
+  assert.is(met.judge(peer(1), peer(4, [1, 2, 4]), 0), null);
 });
 
 test("whoever was away at the formation is to vote once it has come", () => {
@@ -97,7 +95,7 @@ test("another list ends a node that has heard of no cluster, and that after a wh
   // Two machines that are to join the same cluster name each other, or do not.
   const joining = formation(1, 2);
   joining.disagrees(nodeId(2), 0);
-  joining.rejectedBy({ nodeId: nodeId(3), clusterId: "c" });
+  joining.metCluster({ nodeId: nodeId(3), members: [] });
   assert.not(joining.disagrees(nodeId(2), 10_000));
 });
 
@@ -115,11 +113,36 @@ test("a machine that calls itself by another address than it was added with is t
   assert.match(judge("r1:1") ?? "", "joins the cluster soon");
 });
 
+/** Whether node 1 accepts an empty node that keeps dialing. */
+function acceptsInTime(judging: Formation, empty: PeerIdentity): boolean {
+  judging.judge(peer(1), empty, 0);
+  return judging.judge(peer(1), empty, formationListenMs) === null;
+}
+
 test("a node that had a cluster and comes back empty does not stand in the way", () => {
   const both = formation(1, 2);
   both.listened();
-  both.metCluster(nodeId(2));
+  both.metCluster(peer(2, [1, 2]));
+  assert.ok(acceptsInTime(both, peer(2)));
   assert.ok(both.connected(peer(2)));
+});
+
+test("an empty node at another address does not stand for the member with its id", () => {
+  const both = formation(1, 2);
+  const member = peer(2, [2]);
+  const members = member.members.map((each) => ({ ...each, raft: "moved:1" }));
+  both.metCluster({ ...member, members });
+  assert.not(acceptsInTime(both, peer(2)));
+});
+
+test("after a cluster was met, --bootstrap does not outvote a missing node", () => {
+  const met = formation(1, 2, 3);
+  met.listened();
+  met.metCluster({ nodeId: nodeId(2), members: [] });
+  assert.ok(acceptsInTime(met, peer(2)));
+  met.connected(peer(2));
+  assert.is(met.bootstrap(), null);
+  assert.is(met.connected(peer(3))?.members.length, 3);
 });
 
 test("a member dials a wiped node again within the time for which that one listens", () => {

@@ -1,0 +1,18 @@
+/** Each order of stop, delete and start ends with a cluster that serves, or with advice that works. */
+
+import { test } from "uvu";
+import { sharedNumbers } from "../../harness/share.ts";
+import { checkOrder, ordersOfSharedDirectory, ordersOfStoppedNodes } from "./orders.ts";
+
+for (const [name, orders] of [
+  ["each directory is deleted while its node is stopped", ordersOfStoppedNodes()],
+  ["the shared directory is deleted at any moment", ordersOfSharedDirectory()],
+] as const) {
+  test(`starting over works in every order if ${name}`, async () => {
+    const share = new Set(sharedNumbers(orders.length));
+    for (const [seed, order] of orders.entries())
+      if (share.has(seed)) await checkOrder(order, seed);
+  });
+}
+
+test.run();
