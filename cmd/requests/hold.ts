@@ -1,7 +1,7 @@
 /** `kv lock acquire NAME -- COMMAND`: holds a lock or a leadership while a command runs. `kv job take` holds a job. */
 
 import { connect, KvError, type Lock } from "../../client/client.ts";
-import type { Failure } from "../../server/store/failure.ts";
+import { partlyApplied, type Failure } from "../../server/store/failure.ts";
 import {
   holdMsDefault,
   withFlag,
@@ -108,5 +108,5 @@ export async function runJob(
     await (code === 0 ? job.finish() : job.giveBack());
     return {};
   });
-  return ended.ok ? code : ended;
+  return ended.ok ? code : partlyApplied(ended, "the job was taken, and the command has run");
 }

@@ -12,7 +12,7 @@ import {
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
-import type { Result } from "../../server/store/failure.ts";
+import { partlyApplied, type Result } from "../../server/store/failure.ts";
 import {
   lackOfStandby,
   type FollowerInfo,
@@ -138,9 +138,12 @@ async function followersOf(
 ): Promise<FollowerInfo[]> {
   const answers = await Promise.all(endpoints.map((endpoint) => ask(nodesAt([endpoint]))));
   const found: FollowerInfo[] = [];
+  const mayHaveChanged = answers.some((sent) => sent.ok || sent.outcome === "unknown");
   for (const sent of answers) {
     if (!sent.ok && sent.code === "unreachable" && answers.some(({ ok }) => ok))
       printStderr(`kv: ${sent.detail}`);
+    else if (!sent.ok && sent.outcome === "not_applied" && mayHaveChanged)
+      refuse(partlyApplied(sent, "other nodes may have made the change"), "text");
     else found.push(...answerIn(sent).followers);
   }
   return found;

@@ -94,6 +94,13 @@ export const staleFailure = (detail: string): Failure => ({
 /** The failure as the answer to a write that was certainly not executed. */
 export const notApplied = (failure: Failure): Failure => ({ ...failure, outcome: "not_applied" });
 
+/** The failure of one step as the answer to a whole command. `done` says what its earlier steps have changed. */
+export const partlyApplied = (failure: Failure, done: string): Failure => ({
+  ...failure,
+  detail: `${failure.detail}; ${done}`,
+  outcome: "unknown",
+});
+
 /** The failure of a write that was not executed, because it does not fit the present state. */
 export const conflict = (detail: string, field?: string): Failure => ({
   ok: false,

@@ -1,7 +1,7 @@
 /** Commands that concern all shards of a keyspace, although a request can concern only one. */
 
 import type { CommandStore } from "./command-store.ts";
-import type { Failure, Result } from "./failure.ts";
+import { partlyApplied, type Failure, type Result } from "./failure.ts";
 
 /**
  * Calls `ask` with the store. If the node rejects that with `cross_shard`, calls it with each shard in turn, up to the first
@@ -25,22 +25,13 @@ export async function shardByShard<Part extends { readonly ok: true }>(
     const part = await ask(shard);
     if (!part.ok) {
       const hasWritten = parts.length > 0 && (isWrite || part.outcome !== undefined);
-      return hasWritten ? afterOthers(part, parts.length) : part;
+      const done = `the shards before shard ${parts.length} are done, and the command can be repeated`;
+      return hasWritten ? partlyApplied(part, done) : part;
     }
     parts.push(part);
   }
   const [first, ...more] = parts;
   return first === undefined ? whole : { ok: true, parts: [first, ...more] };
-}
-
-/** `not_applied` would be wrong for the command as a whole. */
-function afterOthers({ outcome, ...failure }: Failure, shard: number): Failure {
-  const done = `the shards before shard ${shard} are done, and the command can be repeated`;
-  return {
-    ...failure,
-    detail: `${failure.detail}; ${done}`,
-    ...(outcome === "unknown" && { outcome }),
-  };
 }
 
 /** The end of a reply about writes, as text and as JSON: their revision, or that of each shard. */

@@ -9,7 +9,13 @@ import { sendOperation } from "../../api/operations/sending.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import { deleteInSteps } from "../../store/delete-steps.ts";
 import { shardByShard, revisionsOfParts } from "../../store/shard-by-shard.ts";
-import { badRequest, notApplied, type Failure, type Result } from "../../store/failure.ts";
+import {
+  badRequest,
+  notApplied,
+  partlyApplied,
+  type Failure,
+  type Result,
+} from "../../store/failure.ts";
 import { withTraits } from "../../store/field.ts";
 import { counted } from "../../store/format/counted.ts";
 import { eventJson } from "../../store/format/event-json.ts";
@@ -196,8 +202,7 @@ async function deleteAll(
   if (whole.ok || whole.code !== "too_large" || isOne) return whole;
   const { answer, before } = await deleteInSteps(deleting, selection, options);
   if (answer.ok || before === 0) return answer;
-  const { outcome: _, detail, ...failure } = answer;
-  return { ...failure, detail: `${detail}; ${before} keys were deleted before` };
+  return partlyApplied(answer, `${before} keys were deleted before`);
 }
 
 const sinceFlag = withTraits(v.array(revisionField), {

@@ -207,10 +207,9 @@ export async function restoreEach(
     return reply(restored.map((each) => restoredText(each, shardCount)).join("\n"), {
       shards: restored,
     });
-  const { outcome: _, ...failure } = last;
   const detail = `restored ${shardsPhrase(done)}, but not ${shardsPhrase([...failed.keys()])}: ${last.detail}`;
   const rest = untried.length === 0 ? "" : `; not tried: ${shardsPhrase(untried)}`;
-  return { ...failure, detail: detail + rest };
+  return { ...last, detail: detail + rest, outcome: "unknown" };
 }
 
 const isHealthy = ({ detail }: Failure): boolean => detail.includes(nothingToRestore);

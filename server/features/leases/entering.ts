@@ -18,7 +18,7 @@ import { sendOperation } from "../../api/operations/sending.ts";
 import { byName } from "../../api/operations/shard-concern.ts";
 import { waitMsMax } from "../../state/commands/command.ts";
 import type { CommandStore } from "../../store/command-store.ts";
-import type { Failure } from "../../store/failure.ts";
+import { partlyApplied, type Failure } from "../../store/failure.ts";
 import {
   countField,
   documented,
@@ -173,7 +173,7 @@ export async function sendEntering(
 ) {
   const { kind, ttl = holdMsDefault } = values;
   let { lease, wait: leftMs = 0, idempotencyKey: key } = values;
-  for (; ; leftMs -= waitMsMax) {
+  for (let hasPlace = false; ; leftMs -= waitMsMax, hasPlace = true) {
     const waitMs = Math.min(leftMs, waitMsMax);
     const part = {
       ...values,
@@ -187,6 +187,9 @@ export async function sendEntering(
     // If the connection closes before the answer, the node removes the request from the queue.
     const how = { signal, idempotencyKey, waitMs, isExclusive: true } as const;
     const entered = await sendOperation(store, enterOperations[kind], part, how);
+    // These two codes say that the place is gone.
+    if (hasPlace && !entered.ok && entered.code !== "conflict" && entered.code !== "not_found")
+      return partlyApplied(entered, `the place in the queue may stay until lease ${lease} ends`);
     if (!entered.ok || entered.status !== 202) return entered;
     // An idempotency key identifies one request. The lease identifies the place.
     key = undefined;

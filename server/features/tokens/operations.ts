@@ -21,7 +21,7 @@ import {
   keyspaceNameRule,
 } from "../../state/catalog/catalog.ts";
 import type { CommandStore } from "../../store/command-store.ts";
-import { badRequest, type Failure } from "../../store/failure.ts";
+import { badRequest, partlyApplied, type Failure } from "../../store/failure.ts";
 import {
   documented,
   frozenList,
@@ -300,7 +300,7 @@ const revokeCommand = ownCommand({
     const waiting = new Set<number>();
     for (const id of ids) {
       const sent = await sendOperation(store, revokeToken, { id }, { idempotencyKey: false });
-      if (!sent.ok) return sent;
+      if (!sent.ok) return lines.length === 0 ? sent : partlyApplied(sent, lines.join(", "));
       lines.push(`revoked token ${id} "${sent.answer.revoked.name}"`);
       for (const node of sent.answer.waitingFor) waiting.add(node);
     }

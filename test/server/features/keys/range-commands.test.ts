@@ -32,7 +32,7 @@ test("a deletion that fails on the second shard says that the first one is done"
   for (const [answers, detail] of cases) {
     const store = storeWith(["cross_shard"], [storeWith([5]), storeWith(answers)]);
     const failure = await delrange?.run?.(store, { prefix: "a" });
-    assert.equal(failure, { ok: false, code: "no_leader", detail });
+    assert.equal(failure, { ok: false, code: "no_leader", detail, outcome: "unknown" });
   }
 });
 
