@@ -1,6 +1,7 @@
 /** Counters that begin again when their time to live is over, for rate limits. */
 
 import type { Client } from "../client.ts";
+import { asOneWrite, type CallEffect } from "../values/call-effect.ts";
 import { ttlWithin } from "../values/time.ts";
 import { unexpired } from "./unexpired.ts";
 
@@ -23,9 +24,13 @@ export const lifetimeOf = (durationMs: number): { readonly ttl?: number } =>
   durationMs > 0 ? { ttl: ttlWithin(durationMs) } : {};
 
 /** Adds atomically. An existing counter keeps its time to live. */
-export async function addToCounter(
+export const addToCounter = (kv: Client, addition: Addition): Promise<Counter> =>
+  asOneWrite((effect) => addOrRestart(kv, addition, effect));
+
+async function addOrRestart(
   kv: Client,
   { key, by, durationMs }: Addition,
+  effect: CallEffect,
 ): Promise<Counter> {
   const lives = lifetimeOf(durationMs);
   for (;;) {
@@ -33,6 +38,7 @@ export async function addToCounter(
       .txn()
       .do({ op: "get", key }, { op: "incr", key, by, ...lives }, { op: "get", key })
       .commit();
+    effect.mark();
     const [{ entry: before }, , { entry }] = results;
     if (entry === undefined) continue;
     const { revision, ttlMs } = entry;

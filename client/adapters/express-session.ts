@@ -1,10 +1,11 @@
 /** A store for express-session: `session({ store: sessionStore(session, kv), secret, … })`. */
 
 import type { Client } from "../client.ts";
+import { asOneWrite } from "../values/call-effect.ts";
 import { json } from "../values/codec.ts";
 import { millisecondsOf, ttlWithin, type Duration } from "../values/time.ts";
+import { clearPrefix } from "./clear.ts";
 import { unexpired } from "./unexpired.ts";
-import { deletedKeysMax } from "../values/selection.ts";
 
 /** The part of `express-session` that the store uses. The caller passes it, so this library has no dependency. */
 export interface SessionLibrary<Store> {
@@ -56,7 +57,10 @@ export function sessionStore<Store>(
 
     /** Called instead of `set` if only the cookie of the session has changed. */
     touch(id: string, session: SessionData, done?: Done<void>): void {
-      answer(touch(id, session), done);
+      answer(
+        asOneWrite(() => touch(id, session)),
+        done,
+      );
     }
 
     destroy(id: string, done?: Done<void>): void {
@@ -75,7 +79,7 @@ export function sessionStore<Store>(
     }
 
     clear(done?: Done<void>): void {
-      answer(clear(), done);
+      answer(clearPrefix(kv, prefix), done);
     }
   }
 
@@ -105,13 +109,6 @@ export function sessionStore<Store>(
       if (unexpired(entry) !== undefined) found.push([entry.key, entry.value]);
     }
     return Object.fromEntries(found);
-  }
-
-  async function clear(): Promise<void> {
-    for (;;) {
-      const { deleted } = await sessions.deleteRange({}, { limit: deletedKeysMax });
-      if (deleted < deletedKeysMax) return;
-    }
   }
 
   return new SessionStore() as Store;

@@ -22,17 +22,18 @@
  *   - Keys and values count as they were at the call.
  *   - If a library needs an atomic operation, such as an increment, the adapter makes it one request or a
  *     transaction.
- *   - Errors are `KvError`s, as everywhere in the client.
+ *   - Errors are `KvError`s, as everywhere in the client. A function with several requests has one outcome (`asOneWrite`).
  *   - An adapter does what the library's store in memory does. The tests in `test/client/originals` compare them.
  */
 
 import type { Client } from "../client.ts";
+import { asOneWrite } from "../values/call-effect.ts";
 import { encodedBy, json } from "../values/codec.ts";
 import type { Entry } from "../values/entry.ts";
 import { badArgument } from "../values/error.ts";
 import { ttlWithin } from "../values/time.ts";
+import { clearPrefix } from "./clear.ts";
 import { unexpired } from "./unexpired.ts";
-import { deletedKeysMax } from "../values/selection.ts";
 
 const anyJson = json<unknown>();
 const jsonType = anyJson.contentType;
@@ -127,18 +128,19 @@ export class KeyvStore {
    * type is the one that Keyv 5 demands.
    */
   async deleteMany(keys: string[]): Promise<boolean> {
-    const results = await Promise.all(keys.map((key) => this.delete(key)));
+    const results = await asOneWrite(async (effect) => {
+      const deletions = keys.map((key) => effect.of(this.delete(key)));
+      // The outcome is known only when all deletions have ended.
+      await Promise.allSettled(deletions);
+      return Promise.all(deletions);
+    });
     return this.#isOfKeyv6 ? (results as unknown as boolean) : results.every(Boolean);
   }
 
   /** Deletes all keys of the namespace. */
   async clear(): Promise<void> {
     this.#checkNamespace("clear");
-    const prefix = this.#prefixOf(this.namespace);
-    for (;;) {
-      const { deleted } = await this.#kv.deleteRange({ prefix }, { limit: deletedKeysMax });
-      if (deleted < deletedKeysMax) return;
-    }
+    await clearPrefix(this.#kv, this.#prefixOf(this.namespace));
   }
 
   async *iterator<Value>(namespace?: string): AsyncGenerator<[string, Value | undefined], void> {

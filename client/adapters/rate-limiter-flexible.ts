@@ -1,6 +1,7 @@
 /** Rate limits that all processes share: `rateLimiter(library, kv, { points: 5, duration: 1 })`. */
 
 import type { Client } from "../client.ts";
+import { KvError } from "../values/error.ts";
 import { addToCounter, lifetimeOf, type Counter } from "./counter.ts";
 import { takeUnexpired, unexpired } from "./unexpired.ts";
 
@@ -18,9 +19,10 @@ interface Consumed {
   readonly isNew: boolean;
 }
 
-/** The method of the library's class that makes the result of a call. */
+/** The methods of the library's class that make the result of a call. */
 interface ResultMaker {
   _getRateLimiterRes(key: string, points: number, consumed: Consumed): object;
+  _afterConsume(resolve: unknown, reject: (reason: unknown) => void, ...more: unknown[]): void;
 }
 
 const prefix = "rate-limits/";
@@ -60,6 +62,17 @@ export function rateLimiter<Options, Limiter>(
 
     async _delete(name: string): Promise<boolean> {
       return (await takeUnexpired(kv, prefix + name)) !== undefined;
+    }
+
+    /** The points are consumed by now. The library may block the key with a second write, which can fail. */
+    override _afterConsume(
+      resolve: unknown,
+      reject: (reason: unknown) => void,
+      ...more: unknown[]
+    ): void {
+      const fail = (reason: unknown): void =>
+        reject(KvError.is(reason) ? reason.withOutcome("unknown") : reason);
+      super._afterConsume(resolve, fail, ...more);
     }
 
     /** The library takes every consumption from 0 points for the first one, also after a reward. */

@@ -21,7 +21,10 @@ export interface JobPort {
   /** Does what `write` does, also after the client was closed. */
   readonly writeUncut: JobPort["write"];
   /** Sends a write that may be executed twice. `signal` prevents further tries, but does not cut one off. */
-  readonly claim: (call: JobWriteCall, signal: AbortSignal) => Promise<Reply>;
+  readonly claim: (
+    call: JobWriteCall & Pick<Call, "onDoubt">,
+    signal: AbortSignal,
+  ) => Promise<Reply>;
   readonly read: (path: string) => Promise<Reply>;
   /** Sends a read that the node holds for at most `holdMs`. */
   readonly wait: (

@@ -90,7 +90,7 @@ export class Jobs {
       return await this.#batches.add(this.#path, body);
     } catch (error) {
       const isRefused = KvError.is(error, "bad_request") && error.field === "retry";
-      if (!isRefused || job.retry?.includes(0) !== true) throw error;
+      if (!isRefused || error.outcome === "unknown" || job.retry?.includes(0) !== true) throw error;
       // Nodes of older versions refuse a pause of zero.
       const retry = job.retry.map((each) => each || "1ms");
       return this.#add({ ...(JSON.parse(body) as object), retry });

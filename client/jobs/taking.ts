@@ -10,6 +10,7 @@
  * goes to the caller even after an abort.
  */
 
+import { CallEffect } from "../values/call-effect.ts";
 import { abortedBy } from "../requests/limit.ts";
 import { waitInParts, type WaitPart } from "../requests/long-wait.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
@@ -30,6 +31,8 @@ interface Taking {
   readonly signal: AbortSignal;
   /** Is called whenever a claim has got no job. */
   readonly onNone?: () => void;
+  /** Set if the call of the program takes many jobs. */
+  readonly effect?: CallEffect;
 }
 
 /** The time between two claims, if the first has failed or the node cannot wait for a job without taking it. */
@@ -37,6 +40,28 @@ const pollMs = 500;
 
 /** Resolves to undefined if no job is due in time. */
 export async function takeJob(port: TakingPort, taking: Taking): Promise<HeldJob | undefined> {
+  const { effect = new CallEffect() } = taking;
+  try {
+    const job = await takeInTime(markingLosses(port, effect), taking);
+    if (job !== undefined) effect.mark();
+    return job;
+  } catch (error) {
+    throw effect.errorFor(error);
+  }
+}
+
+/** A job may lose a try if the response to its claim is lost, or if the client can neither renew it nor give it back. */
+const markingLosses = (port: TakingPort, effect: CallEffect): TakingPort => ({
+  ...port,
+  claim: (call, signal) => port.claim({ ...call, onDoubt: () => effect.mark() }, signal),
+  writeUncut: (call) =>
+    port.writeUncut(call).catch((error: unknown) => {
+      effect.mark();
+      throw error;
+    }),
+});
+
+async function takeInTime(port: TakingPort, taking: Taking): Promise<HeldJob | undefined> {
   const endMs = performance.now() + taking.waitMs;
   for (;;) {
     try {
@@ -65,8 +90,7 @@ async function awaitDue(
     const { isDue } = jsonOf(await port.wait({ path: `${path}/due`, ...part }, signal));
     return isDue === true || undefined;
   } catch (error) {
-    if (!KvError.is(error)) throw error;
-    if (error.code !== "method_not_allowed") throw error.withOutcome("not_applied");
+    if (!KvError.is(error, "method_not_allowed")) throw error;
     await pause(Math.min(pollMs, part.holdMs), signal);
     return true;
   }
@@ -77,7 +101,7 @@ async function claim(
   { path, ttlMs, signal }: Taking,
 ): Promise<HeldJob | undefined> {
   const throwIfAborted = (): void => {
-    if (signal.aborted) throw abortedBy(signal).withOutcome("not_applied");
+    if (signal.aborted) throw abortedBy(signal);
   };
   throwIfAborted();
   const from = thisMoment();

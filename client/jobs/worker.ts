@@ -9,6 +9,7 @@
  *      the old one has aged, or is given back if the worker has stopped.
  */
 
+import { CallEffect } from "../values/call-effect.ts";
 import { outageMsMax } from "../requests/long-wait.ts";
 import { errorWith, isOutage, KvError } from "../values/error.ts";
 import { pause } from "../values/time.ts";
@@ -48,6 +49,7 @@ export class JobWorker implements LocalWorker {
   readonly #options: JobWorkerOptions;
   /** Aborts with the error that ends the worker. */
   readonly #over = new AbortController();
+  readonly #effect = new CallEffect();
   readonly #stopped = new AbortController();
   readonly #abandoned = new AbortController();
   /** The port of the jobs. They also lose their leases when the worker abandons them. */
@@ -78,8 +80,15 @@ export class JobWorker implements LocalWorker {
 
   async run(): Promise<void> {
     const length = Math.min(this.#options.concurrency, takersMax);
-    await Promise.all(Array.from({ length }, () => this.#keepTaking().catch(this.#end)));
+    const takeErrors: unknown[] = [];
+    const failed = (error: unknown): void => {
+      takeErrors.push(error);
+      this.#end(error);
+    };
+    await Promise.all(Array.from({ length }, () => this.#keepTaking().catch(failed)));
     await Promise.all(this.#running);
+    // Another taker may have got a job since the error.
+    if (takeErrors.includes(this.#over.signal.reason)) throw this.#effect.errorFor(takeErrors[0]);
     this.#over.signal.throwIfAborted();
   }
 
@@ -144,7 +153,14 @@ export class JobWorker implements LocalWorker {
     const signal = this.#until;
     try {
       const onNone = (): void => void (this.#inRow = 0);
-      const job = await takeJob(port, { path, ttlMs, waitMs: outageMsMax, signal, onNone });
+      const job = await takeJob(port, {
+        path,
+        ttlMs,
+        waitMs: outageMsMax,
+        signal,
+        onNone,
+        effect: this.#effect,
+      });
       onTaken();
       return job === undefined ? [] : [job];
     } catch (error) {

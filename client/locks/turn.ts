@@ -7,6 +7,7 @@
  */
 
 import type { Call, Reply } from "../requests/call.ts";
+import { CallEffect } from "../values/call-effect.ts";
 import type { Value } from "../values/bytes.ts";
 import { KvError } from "../values/error.ts";
 import { Lease } from "./lease.ts";
@@ -62,7 +63,7 @@ export async function acquire(
     }
   } catch (error) {
     places.abandon();
-    throw error;
+    throw places.effect.errorFor(error);
   }
 }
 
@@ -86,6 +87,8 @@ class Places {
   readonly #port: LockPort;
   readonly #queue: LockTarget;
   readonly #options: { readonly ttlMs: number; readonly signal: AbortSignal | undefined };
+  /** Marked if a place may outlast the call. */
+  readonly effect = new CallEffect();
   /** The cluster in whose queue the place is. */
   pin = ClusterPin.ofLease();
   /** The lease of the place. Null until a node has named it. */
@@ -132,6 +135,7 @@ class Places {
       if (!keepsPlace || !KvError.is(error, "bad_request") || error.field !== "keepPlace")
         throw error;
       // The node is of an older version.
+      if (error.outcome === "unknown") this.effect.mark();
       this.#canKeep = false;
       this.abandon();
       return null;
@@ -150,6 +154,7 @@ class Places {
     const [lease, unanswered] = [this.#lease, this.#unanswered];
     this.forget();
     if (lease === null && unanswered === null) return;
+    this.effect.mark();
     const signal = AbortSignal.timeout(abandonMs);
     const leave = async (): Promise<void> => {
       // A node removes a waiting client that disconnects, but not one that has just got the lock.

@@ -19,9 +19,9 @@
  */
 
 import type { AnyOperation } from "../keys/transaction.ts";
+import { CallEffect } from "../values/call-effect.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { KvError } from "../values/error.ts";
-import { withOutcome } from "./call-error.ts";
 import {
   callWrites,
   commitPlan,
@@ -86,18 +86,17 @@ export async function deliverOutgoing(
 export async function stopDelivery(
   kv: PlanClient,
   { revision, ...place }: PendingCall,
-  options: CallOptions,
+  { options, effect }: Required<Pick<Delivery, "options" | "effect">>,
 ): Promise<boolean | null> {
   const { call } = await recordAt(kv, place, options);
   if (call?.revision !== revision) return false;
   const { to } = call;
   if (!isTarget(to) || !nameForm.test(call.name)) return null;
   try {
-    return (await deliver(kv, call, { to, writes: [], options })).hasWritten;
+    return (await deliver(kv, call, { to, writes: [], options, effect })).hasWritten;
   } catch (error) {
     if (KvError.is(error, ...rejections)) return null;
-    // An earlier step may have stopped the call.
-    return KvError.is(error, "forbidden") ? Promise.reject(error) : withOutcome("unknown")(error);
+    throw error;
   }
 }
 
@@ -106,21 +105,22 @@ interface Delivery {
   /** The writes of step 3 besides the receipt. */
   readonly writes: readonly AnyOperation<string>[];
   readonly options?: CallOptions;
+  readonly effect?: CallEffect;
 }
 
 /** The result says whether this deliverer has done step 3, and step 6. */
 async function deliver(
   kv: PlanClient,
   first: PendingCall,
-  { to, writes, options = {} }: Delivery,
+  { to, writes, options = {}, effect = new CallEffect() }: Delivery,
 ): Promise<{ hasWritten: boolean; isRemoved: boolean }> {
-  const commit = (plan: CallPlan) => commitPlan(kv, plan, options);
+  const commit = (plan: CallPlan) => effect.of(commitPlan(kv, plan, options));
   let hasWritten = false;
   const key = receiptKey(to, first.name);
   let call: PendingCall | null = first;
   // The loop repeats only if the receipt or the record has changed meanwhile.
   while (call !== null && !call.isDelivered) {
-    const receipt = await openReceipt(kv, key, options);
+    const receipt = await effect.of(openReceipt(kv, key, options));
     ({ call } = await recordAt(kv, first, options));
     if (call === null || call.isDelivered) break;
     const arrival: CallPlan = {

@@ -19,6 +19,8 @@ export interface Exchange {
   readonly isAnswering: boolean;
   /** The connection may be an old one, which has died without a sign. */
   readonly mayBeStale: boolean;
+  /** The request was sent twice, so its response does not tell what the first try has done. */
+  readonly wasResent?: boolean;
   /** The time since the last sign of life of the node. Only a long read knows it (`long-read.ts`). */
   readonly silentMs?: number;
   giveUp(): void;

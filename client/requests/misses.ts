@@ -1,13 +1,9 @@
 /** The tries of one call that brought no result, and the one error that the caller gets for all of them. */
 
 import type { Call } from "./call.ts";
-import {
-  isPassing,
-  isWrongArgument,
-  KvError,
-  type KvErrorCode,
-  type Outcome,
-} from "../values/error.ts";
+import { CallEffect } from "../values/call-effect.ts";
+import { isWrongArgument, KvError, type Outcome } from "../values/error.ts";
+import { isFrameworkSignal } from "../values/framework-signal.ts";
 import type { Silence } from "../sockets/silence.ts";
 import type { Limit } from "./limit.ts";
 import { mayHaveEndedNode } from "./lost-calls.ts";
@@ -28,20 +24,23 @@ export interface Miss {
   readonly lacksMethod?: boolean;
 }
 
+/** Whether the request itself is the reason for the error, so that no node has executed any try. */
+const isOfRequest = (error: unknown): boolean =>
+  KvError.is(error, "cross_shard", "key_too_long", "too_large");
+
 /**
- * Errors that concern only the node that answers. All other errors of a write are the same on every node,
- * because the write has an idempotency key, so they also tell the result of earlier tries.
+ * Whether the replicated state has decided the error. With an idempotency key, the nodes then give the result of the first
+ * try. Any other error may come from one node, an older version or a proxy, and says nothing about earlier tries.
  */
-const errorsOfOneNode: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
-  ...(["unauthorized", "forbidden", "wrong_host", "not_implemented"] as const),
-  ...(["no_space", "internal", "protocol", "no_keyspace"] as const),
-]);
+function isOfState({ code, field, retryAfterSeconds }: KvError): boolean {
+  if (code === "conflict") return retryAfterSeconds === undefined;
+  if (code === "not_found") return field === "lease";
+  return code === "condition_failed" || code === "refused" || code === "idempotency_mismatch";
+}
 
 /** The error of a write with an idempotency key, if an earlier try may have been executed. */
 export const afterDoubt = (error: KvError): KvError =>
-  isPassing(error) || error.code === "aborted" || errorsOfOneNode.has(error.code)
-    ? error.withOutcome("unknown")
-    : error;
+  isOfRequest(error) || isOfState(error) ? error : error.withOutcome("unknown");
 
 /** A node without a leader holds a request for two seconds before it rejects it. */
 const heldMs = 2_500;
@@ -62,7 +61,7 @@ export class Misses {
   /** The first node whose process the call may have ended. */
   endedNode: string | null = null;
   readonly #call: Call;
-  #perhapsDone = false;
+  readonly #effect: CallEffect;
   /** The last error that a node has answered with. It says more than a node that was silent. */
   #answered: KvError | null = null;
   #last: Miss | null = null;
@@ -73,16 +72,25 @@ export class Misses {
   /** The nodes whose last try has not shown whether they have the method. */
   #undecided: Set<string> | null = null;
 
-  constructor(call: Call) {
+  /** `effect` knows of the tries with an earlier token. */
+  constructor(call: Call, effect = new CallEffect()) {
+    this.#effect = effect;
     this.#call = call;
   }
 
+  /** Records that a try may have been executed. */
+  doubt(): void {
+    this.#effect.mark();
+    this.#call.onDoubt?.();
+  }
+
+  /** Throws if the try has ended with a signal of a framework, which no retry can change. */
   add(miss: Miss): void {
     const { url, error, silence, perhapsDone } = miss;
-    this.#perhapsDone ||= perhapsDone;
     this.keyspaceId ??= miss.keyspaceId ?? null;
     if (mayHaveEndedNode(this.#call, miss)) this.endedNode ??= url;
-    if (perhapsDone) this.#call.onDoubt?.();
+    if (perhapsDone) this.doubt();
+    if (isFrameworkSignal(silence?.cause)) throw this.#effect.errorFor(silence?.cause);
     if (miss.lacksMethod === true) {
       this.#undecided?.delete(url);
       if (closenessOf(error) > closenessOf(this.#lacking)) this.#lacking = error;
@@ -99,13 +107,13 @@ export class Misses {
    * timed out, the outcome would be unknown.
    */
   isTooLate(leftMs: number): boolean {
-    if (!this.#call.write || this.#perhapsDone || this.#last === null) return false;
+    if (!this.#call.write || this.perhapsDone || this.#last === null) return false;
     return leftMs < (this.#last.silence === null ? heldMs : connectMs);
   }
 
   /** Whether a node may have executed the call. */
   get perhapsDone(): boolean {
-    return this.#perhapsDone;
+    return this.#effect.isPossible;
   }
 
   /** Whether every node that was asked lacks the method of the call. */
@@ -132,14 +140,18 @@ export class Misses {
 
   /** The error after a node has answered with one that no other node can help with. */
   refusal(error: KvError): KvError {
-    const isOfOlderNode =
-      this.#call.isBatch === true &&
-      (KvError.is(error, "not_found", "method_not_allowed") || error.field === "revisions");
+    return this.perhapsDone && !this.#holdsForAllTries(error)
+      ? error.withOutcome("unknown")
+      : error;
+  }
+
+  #holdsForAllTries(error: KvError): boolean {
+    const { needsMethod, isBatch, headers = {} } = this.#call;
     // An object remembers only results and refusals, so an earlier try may still succeed after another error.
-    const isForgotten = this.#call.needsMethod === true && error.code !== "refused";
-    const isOpen =
-      this.#perhapsDone && (isOfOlderNode || isForgotten || errorsOfOneNode.has(error.code));
-    return isOpen ? error.withOutcome("unknown") : error;
+    if (needsMethod === true) return error.code === "refused";
+    // One wrong call must not fail the other calls of its batch. Versions differ only in the parameter `revisions`.
+    if (isBatch === true && error.code === "bad_request") return error.field !== "revisions";
+    return isOfRequest(error) || ("Idempotency-Key" in headers && isOfState(error));
   }
 
   /** The error after the last try. */
@@ -183,6 +195,6 @@ export class Misses {
 
   get #outcome(): Outcome | undefined {
     if (!this.#call.write) return undefined;
-    return this.#perhapsDone ? "unknown" : "not_applied";
+    return this.perhapsDone ? "unknown" : "not_applied";
   }
 }

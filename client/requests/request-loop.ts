@@ -40,6 +40,7 @@
  */
 
 import type { Call, Reply, Timing } from "./call.ts";
+import { CallEffect } from "../values/call-effect.ts";
 import type { EarlierTries } from "./route.ts";
 import { KvError, keyspaceHeader, type ErrorAnswer } from "../values/error.ts";
 import { FetchExchange, type Exchange, type Ways } from "./exchange.ts";
@@ -125,39 +126,53 @@ export class RequestLoop {
     return this.#options.endpoints.clusterId;
   }
 
-  /** Rejects only with a `KvError`, or with an error of the function that returns the token. */
+  /** Rejects only with a `KvError`, an error of the function that returns the token, or a signal of a framework. */
   ask(call: Call, effort: Effort = this.#options): Promise<Reply> {
     // Set at the first try, because the function that returns the token may take any time.
     let lastWallMs: number | undefined;
+    const effect = new CallEffect();
     const ask = (): Promise<Reply> => {
       lastWallMs ??=
         Date.now() + (call.sendingMs ?? sendingMsOf(call.headers?.["Idempotency-Key"]));
-      return this.#ask(call, effort, lastWallMs);
+      return this.#ask(call, effort, { lastWallMs, effect });
     };
-    return this.#withToken(ask, () => Date.now() < (lastWallMs ?? Infinity));
+    const mayRepeat = (): boolean => Date.now() < (lastWallMs ?? Infinity);
+    return this.#withToken(ask, mayRepeat, call.write ? effect : null);
   }
 
-  /** Repeats a request that was refused if there is another token by now. */
-  async #withToken<T>(ask: () => Promise<T>, mayRepeat = (): boolean => true): Promise<T> {
+  /** Repeats a request that was refused if there is another token by now. `effect` is null for a read. */
+  async #withToken<T>(
+    ask: () => Promise<T>,
+    mayRepeat = (): boolean => true,
+    effect: CallEffect | null = null,
+  ): Promise<T> {
     const { token } = this.#options;
-    if (token.isMissing) await token.renew(null);
+    const renew = (refused: string | null): Promise<boolean> =>
+      token.renew(refused).catch((error: unknown) => {
+        throw effect?.errorFor(error) ?? error;
+      });
+    if (token.isMissing) await renew(null);
     const { current } = token;
     try {
       return await ask();
     } catch (error) {
-      if (!KvError.is(error, "unauthorized") || !(await token.renew(current))) throw error;
+      if (!KvError.is(error, "unauthorized") || !(await renew(current))) throw error;
       if (!mayRepeat()) throw error;
       return ask();
     }
   }
 
   /** No try begins after `lastWallMs`, because the nodes may have forgotten the idempotency key. */
-  async #ask(call: Call, effort: Effort, lastWallMs: number): Promise<Reply> {
+  async #ask(
+    call: Call,
+    effort: Effort,
+    { lastWallMs, effect }: { readonly lastWallMs: number; readonly effect: CallEffect },
+  ): Promise<Reply> {
     const { timeoutMs, eachNodeOnce } = effort;
     const closing = call.isUncut === true ? undefined : this.#options.signal;
     const limit = new Limit(limitMsOf(call, timeoutMs), call.signal, closing);
     limit.lastWallMs = lastWallMs;
-    const misses = new Misses(call);
+    const misses = new Misses(call, effect);
     const gaps = new HistoryGaps(call, this.#options.endpoints);
     const keyspaceIdOf = call.write ? this.#options.keyspace?.idsOfWrite() : undefined;
     const progress = { limit, misses, gaps, keyspaceIdOf, timeoutMs, eachNodeOnce };
@@ -176,6 +191,11 @@ export class RequestLoop {
       }
       const gap = gaps.error;
       throw gap === null ? misses.errorAfter(limit) : (limit.abortion ?? gap);
+    } catch (error) {
+      // An error that no node has sent, such as that of a pin, knows nothing of the earlier tries.
+      throw call.write && KvError.is(error) && error.status === null
+        ? effect.errorFor(error)
+        : error;
     } finally {
       limit.end();
     }
@@ -278,6 +298,7 @@ export class RequestLoop {
         }
         asksNext = true;
         running.delete(exchange);
+        if (call.write && exchange.wasResent === true) misses.doubt();
         const got = this.#verdicts.judged(exchange.url, call, {
           ended: await exchange.ended,
           limit,

@@ -8,6 +8,7 @@ import type { Limit } from "./limit.ts";
 import type { Miss } from "./misses.ts";
 import type { NodeProbes } from "./node-probes.ts";
 import { headerOf } from "./reply.ts";
+import { isFrameworkSignal } from "../values/framework-signal.ts";
 import type { Silence } from "../sockets/silence.ts";
 import {
   clusterHeader,
@@ -114,7 +115,7 @@ export class Verdicts {
     const outcome = call.write ? (sent ? "unknown" : "not_applied") : undefined;
     const code = limit.isOver ? "timeout" : "unreachable";
     const error = new KvError(code, why, { outcome, cause });
-    if (!limit.isOver) this.lost(url);
+    if (!limit.isOver && !isFrameworkSignal(cause)) this.lost(url);
     return { url, error, silence, perhapsDone, passing: !perhapsDone || call.repeatable };
   }
 

@@ -16,6 +16,7 @@ import { bytesOf } from "../values/bytes.ts";
 import { badArgument, errorWith, KvError } from "../values/error.ts";
 import { shardOfKey } from "../values/shard-key.ts";
 import { afterQuietly, elapsedMs, thisMoment, type Moment } from "../values/time.ts";
+import { CallEffect } from "../values/call-effect.ts";
 import { daySendingMsMax, newIdempotencyKey } from "../requests/idempotency-key.ts";
 import { jsonHeaders } from "../requests/request-parts.ts";
 import type { RequestPort } from "../requests/port.ts";
@@ -65,6 +66,8 @@ export class Summing {
   /** The last loss of values, and the last one that `flush` has reported. */
   #loss: KvError | null = null;
   #reported: KvError | null = null;
+  /** Whether the cluster may have any of the values that the next `flush` reports on. */
+  #effect = new CallEffect();
   /** Prevents further tries of the request under way. */
   #tries = new AbortController();
   /** The last sending. Null until the client is closed or the program is at its end. */
@@ -119,17 +122,22 @@ export class Summing {
 
   /** Rejects if values have been lost since the last `flush`, or are still waiting. */
   async flush(): Promise<void> {
-    const reported = this.#reported;
+    const [reported, effect] = [this.#reported, this.#effect];
     const { closing } = this.#port;
     this.#close();
     try {
       if (!closing.aborted) await this.#send();
     } catch (error) {
-      if (!closing.aborted) throw error;
+      if (!closing.aborted) {
+        // The values still wait, and the client sends them again.
+        effect.mark();
+        throw effect.errorFor(error);
+      }
     }
     if (closing.aborted) await this.#parting;
     this.#reported = this.#loss;
-    if (this.#loss !== null && this.#loss !== reported) throw this.#loss;
+    if (this.#batches.length === 0) this.#effect = new CallEffect();
+    if (this.#loss !== null && this.#loss !== reported) throw effect.errorFor(this.#loss);
   }
 
   /** Sends the rest, for a short time. */
@@ -153,7 +161,7 @@ export class Summing {
 
   #lose(how: "were dropped" | "were refused", reason: KvError): void {
     const message = `values for series ${how}: ${reason.message}`;
-    this.#loss = errorWith(reason, { message, outcome: reason.outcome ?? "not_applied" });
+    this.#loss = errorWith(reason, { message });
     this.#warnOnce(`kv: ${message}`);
   }
 
@@ -244,7 +252,9 @@ export class Summing {
       const call = { method: "POST", path: "/v1/series", headers: jsonHeaders, body } as const;
       try {
         const how = { idempotencyKey, signal: this.#tries.signal };
-        await this.#port.request({ ...call, isUncut: true, shardHint: shard }, how);
+        await this.#effect.of(
+          this.#port.request({ ...call, isUncut: true, shardHint: shard }, how),
+        );
         this.#replace(batch);
       } catch (error) {
         if (!isFinal(error)) throw error;

@@ -44,8 +44,14 @@ interface Runtime {
 }
 
 const runtime = globalThis as Runtime;
-/** Null if the program has replaced the global `fetch` before it imports the client. */
-const ownFetch = isOfRuntime(globalThis.fetch, "fetch") ? globalThis.fetch : null;
+/**
+ * Null if the program has replaced the global `fetch` before it imports the client. The `fetch` of Next.js has the same name
+ * in its source, and has to see each read, or the page would keep the values of its build.
+ */
+const ownFetch =
+  isOfRuntime(globalThis.fetch, "fetch") && !("__nextPatched" in globalThis.fetch)
+    ? globalThis.fetch
+    : null;
 /**
  * The names under which Node.js keeps what `fetch` connects with, and under which the package `undici` replaces it.
  * Since version 26 it is under the second name, and a wrapper of it is under the first.

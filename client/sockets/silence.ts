@@ -1,5 +1,7 @@
 /** Why a request has got no answer, and whether it may have reached the node. */
 
+import { isSignalBeforeRequest } from "../values/framework-signal.ts";
+
 export interface Silence {
   /** Whether the request may have reached the node. */
   readonly sent: boolean;
@@ -93,6 +95,7 @@ function nameOf(error: unknown): string {
  * has a different error for a refused connection, and a browser's does not tell it from a lost answer.
  */
 export function isUnsent(error: unknown): boolean {
+  if (isSignalBeforeRequest(error)) return true;
   if (causesOf(error).some((cause) => (cause as { readonly sent?: unknown }).sent === false))
     return true;
   const isRefused = /ECONNREFUSED|ConnectionRefused|ENOTFOUND|connection refused/i.test(

@@ -148,6 +148,8 @@ export class SocketExchange implements Task {
   readonly ended: Promise<SocketAnswer | Silence>;
   /** The status has arrived, and the body is on its way. */
   isAnswering = false;
+  /** The request was sent on a connection that broke, and then on a new one. */
+  wasResent = false;
   readonly #request: SocketRequest;
   /** `endMs` by the wall clock. Only that clock counts while the machine is suspended. */
   readonly #wallEndMs: number;
@@ -202,6 +204,7 @@ export class SocketExchange implements Task {
     this.#wasSent ||= sent;
     // After a suspension, the nodes may have forgotten the idempotency key of the request.
     if (isStale && this.#request.repeatable && Date.now() <= this.#wallEndMs) {
+      this.wasResent = this.#wasSent;
       this.#connection = this.#begin(this, true);
       return;
     }

@@ -206,6 +206,9 @@ export const clusterHeader = "x-kv-cluster";
 /** Names the id of a keyspace, which is new for each creation. A node rejects a request with another id. */
 export const keyspaceHeader = "x-kv-keyspace";
 
+/** Has the outcome of a failed write if the response is text. */
+const outcomeHeader = "x-kv-outcome";
+
 /** Whether a node has rejected the request because it belongs to another cluster, or to none yet. */
 export const isOfOtherCluster = (error: unknown): boolean =>
   KvError.is(error, "wrong_host") && error.field === clusterHeader;
@@ -228,17 +231,19 @@ export interface ErrorAnswer {
 /** The error that the answer describes. If a proxy has answered, the error has the code `protocol`. */
 export function errorOf({ status, headers, body }: ErrorAnswer, write: boolean): KvError {
   const fields = objectIn(body);
-  const { code, detail, outcome, field, revision, succeeded, oldestRevision, leader } = fields;
+  const { code, detail, field, revision, succeeded, oldestRevision, leader } = fields;
   const { keys, shard, refusal } = fields;
   const retryAfterSeconds = Number(headers.get("retry-after"));
   // A proxy that answers with 5xx may have passed the request on. With 4xx it has rejected the request.
   const refused = status >= 400 && status < 500;
+  const outcome = fields["outcome"] ?? outcomeOfText({ status, headers, body });
   const said = outcome === "not_applied" || outcome === "unknown" ? outcome : undefined;
   // For the clients of Deno KV, the nodes answer with text.
   const asksForToken = status === 401 && /^bearer/i.test(headers.get("www-authenticate") ?? "");
   const isOtherCluster = status === 421 && /^this node belongs to (?:no )?cluster /.test(body);
-  const ofOther =
-    status === 404 && body.startsWith("there is no keyspace ") ? "no_keyspace" : "protocol";
+  const lacksKeyspace = status === 404 && body.startsWith("there is no keyspace ");
+  const isUndecided = status === 409 && said === "unknown";
+  const ofOther = lacksKeyspace ? "no_keyspace" : isUndecided ? "timeout" : "protocol";
   const codeOfText = asksForToken ? "unauthorized" : isOtherCluster ? "wrong_host" : ofOther;
   return new KvError(
     known.has(code) ? (code as KvErrorCode) : codeOfText,
@@ -261,14 +266,25 @@ export function errorOf({ status, headers, body }: ErrorAnswer, write: boolean):
   );
 }
 
+/**
+ * A write of Deno KV with an unknown outcome gets status 409, because Deno would repeat it after a 5xx. Nodes before 1.1.0
+ * send no header with it. Their only other 409 says that the feature is not enabled yet.
+ */
+function outcomeOfText({ status, headers, body }: ErrorAnswer): string | null {
+  const isDisabled = /^(?:the cluster has just formed|these nodes do not run)/.test(body);
+  const isUnknown = status === 409 && isPlainText(headers) && !isDisabled;
+  return headers.get(outcomeHeader) ?? (isUnknown ? "unknown" : null);
+}
+
+const isPlainText = (headers: Headers): boolean =>
+  /^text\/plain/i.test(headers.get("content-type") ?? "");
+
 const areTwoKeys = (json: unknown): json is readonly [string, string] =>
   Array.isArray(json) && json.length === 2 && json.every((key) => typeof key === "string");
 
 /** A short answer in plain text, to follow a detail. */
 const sentenceIn = (headers: Headers, body: string): string =>
-  /^text\/plain/i.test(headers.get("content-type") ?? "") && /^.{1,500}$/.test(body.trim())
-    ? `: ${body.trim()}`
-    : "";
+  isPlainText(headers) && /^.{1,500}$/.test(body.trim()) ? `: ${body.trim()}` : "";
 
 /** The JSON object in `text`. Empty if there is none. */
 export function objectIn(text: string): Readonly<Record<string, unknown>> {

@@ -19,6 +19,7 @@ export interface LibrarySessionStore {
   get(id: string, done: (error?: unknown, session?: object) => void): void;
   set(id: string, session: object, done: (error?: unknown) => void): void;
   touch(id: string, session: object, done: (error?: unknown) => void): void;
+  destroy(id: string, done: (error?: unknown) => void): void;
   all(done: (error?: unknown, sessions?: object) => void): void;
   length(done: (error?: unknown, count?: number) => void): void;
   clear(done: (error?: unknown) => void): void;
@@ -44,6 +45,7 @@ interface Limiter {
   penalty(key: string, points: number): Promise<Consumption>;
   reward(key: string, points: number): Promise<Consumption>;
   set(key: string, points: number, seconds: number): Promise<Consumption>;
+  block(key: string, seconds: number): Promise<Consumption>;
   get(key: string): Promise<Consumption | null>;
   delete(key: string): Promise<boolean>;
 }

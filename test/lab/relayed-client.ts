@@ -8,14 +8,16 @@ export type ClientRelay = (request: RawRequest, send: () => Promise<Response>) =
 const statuses = Array.from({ length: 300 }, (_, at) => 300 + at);
 
 export function relayedClient(
-  lab: Lab,
+  lab: Pick<Lab, "kv">,
   relay: ClientRelay = (_request, send) => send(),
-  { sharesRequests = false, sharedRevisions = false } = {},
+  { sharesRequests = false, ...given }: ConnectOptions & { readonly sharesRequests?: boolean } = {},
 ) {
   const warnings: string[] = [];
+  // The paths of a client with a keyspace have their prefix already.
+  const nodes = given.keyspace === undefined ? lab.kv : lab.kv.keyspace("default");
   const options: ConnectOptions = {
     discover: false,
-    sharedRevisions,
+    ...given,
     warn: (message) => warnings.push(message),
     fetch: async (url, { signal, ...init }) => {
       const { pathname, search } = new URL(url);
@@ -23,7 +25,7 @@ export function relayedClient(
       const send = async (): Promise<Response> => {
         const call = { ...request, also: statuses, waitMs: 600_000 };
         const asked = { idempotencyKey: false, ...(signal && { signal }) } as const;
-        const { bytes, status, headers } = await lab.kv.request(call, asked);
+        const { bytes, status, headers } = await nodes.request(call, asked);
         return new Response(bytes as BodyInit, { status, headers });
       };
       const response = await relay(request, send);

@@ -8,7 +8,7 @@ const runsAgain = {
   replace: "    const call = run.reads.call(place) ?? waiting.ran;\n    waiting.ran = null;",
 };
 
-const opening = "    const receipt = await openReceipt(kv, key, options);\n";
+const opening = "    const receipt = await effect.of(openReceipt(kv, key, options));\n";
 const reading = "    ({ call } = await recordAt(kv, first, options));\n";
 
 const bugs: readonly PlantedBug[] = [

@@ -113,8 +113,11 @@ const served = (action: DenoAction, description: string, types: Record<string, F
       401: {
         description: "The token is not valid, or the client has the metadata of another server.",
       },
-      503: { description: "Certainly not executed; repeat the request." },
-      default: { description: "Another failure. The text says why." },
+      503: { description: "Not executed, or harmless if executed twice; repeat the request." },
+      default: {
+        description:
+          "Another failure. The text says why. With `X-KV-Outcome: unknown`, a write may have been executed.",
+      },
     },
   }) as const;
 

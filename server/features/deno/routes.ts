@@ -9,7 +9,7 @@
  * | `POST …/v2/watch` | rows, whenever they change, as one answer without an end |
  *
  * The clients repeat a request after status 503, and fail after any other error. So 503 is for requests that were
- * certainly not executed, and 429 is never used.
+ * certainly not executed or do no harm twice, and 429 is never used. Failures are text, so `X-KV-Outcome` has the outcome.
  */
 
 import { Buffer } from "node:buffer";
@@ -46,11 +46,12 @@ export interface DenoCall {
   readonly requester: Requester;
 }
 
-const text = (status: number, body: string): HttpAnswer => ({
+const text = (status: number, body: string, outcome?: Failure["outcome"]): HttpAnswer => ({
   status,
   headers: {
     "Content-Type": "text/plain; charset=utf-8",
     "X-Content-Type-Options": "nosniff",
+    ...(outcome === undefined ? {} : { "X-KV-Outcome": outcome }),
     ...(status === 503 ? { "Retry-After": "1" } : {}),
     ...(status === 401 ? { "WWW-Authenticate": "Bearer" } : {}),
   },
@@ -66,10 +67,10 @@ const message = (body: Uint8Array | BodyPieces): HttpAnswer => ({
 /** `isUnknown`: the request may have been executed, and executing it twice could do harm. */
 export function denoFailure({ code, detail, outcome }: Failure, isUnknown = false): HttpAnswer {
   const shown = withoutTokens(detail);
-  if (outcome === "unknown" && isUnknown) return text(409, shown);
+  if (outcome === "unknown" && isUnknown) return text(409, shown, outcome);
   const status = httpStatusOf(code);
   const isPassing = status === 429 || status >= 500;
-  return text(isPassing && code !== "internal" ? 503 : status, shown);
+  return text(isPassing && code !== "internal" ? 503 : status, shown, outcome);
 }
 
 /** The answer if a request has failed on its way to the port, which may be on another node. */

@@ -1,0 +1,61 @@
+/** Tries that may have been executed, although the client gets a response that looks like a rejection. */
+
+import * as library from "@deno/kv";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { openKv } from "../../../client/adapters/deno-kv.ts";
+import { connect } from "../../../client/client.ts";
+import { simulate } from "../../../lab/simulate.ts";
+import { fakeClient } from "../../client/fake-server.ts";
+import { lost, rawEntry, rawProblem, RawServer } from "../../client/raw-server.ts";
+import { rejection, relayedClient, type ClientRelay } from "../relayed-client.ts";
+
+for (const nodes of ["this version", "1.0.0"]) {
+  test(`a sum of Deno KV without a majority is retried, and then unknown, with the responses of ${nodes}`, () =>
+    simulate({ seeds: 1 }, async (lab) => {
+      const [keys, said] = [[] as unknown[], [] as unknown[]];
+      const relay: ClientRelay = async ({ path, headers }, send) => {
+        if (path === "/v2/atomic_write") keys.push(headers?.["Idempotency-Key"]);
+        if (keys.length > 1) throw new TypeError("connect ECONNREFUSED");
+        const response = await send();
+        if (!response.ok) said.push(response.status, response.headers.get("x-kv-outcome"));
+        if (nodes === "1.0.0") response.headers.delete("x-kv-outcome");
+        return response;
+      };
+      const { leader } = lab;
+      const direct = await openKv(library, leader.kv);
+      await direct.set(["n"], new library.KvU64(0n));
+      const db = await openKv(library, relayedClient(leader, relay, { timeout: "25s" }).kv);
+      for (const node of lab.nodes) if (node !== leader) node.pause("25s");
+      const error = await rejection(db.atomic().sum(["n"], 1n).commit());
+      assert.equal([error.code, error.outcome], ["timeout", "unknown"]);
+      assert.equal(said, [409, "unknown"]);
+      assert.ok(keys.length > 1 && new Set(keys).size === 1, "the retries have the same key");
+    }));
+}
+
+test("a write of Deno KV that a released node rejects because of older members is not applied", async () => {
+  const text = "these nodes do not run, or run a version that does not know it: 2";
+  const headers = { "Content-Type": "text/plain; charset=utf-8" };
+  const { kv, asked } = fakeClient(() => new Response(text, { status: 409, headers }));
+  const error = await rejection(kv.request({ method: "POST", path: "/v2/atomic_write" }));
+  assert.equal([error.outcome, asked.length], ["not_applied", 1]);
+});
+
+test("a write that is rejected after a kept connection has lost it is unknown", async () => {
+  const server = new RawServer((request, turn) => {
+    if (turn === 1) return rawEntry("1");
+    return turn === 2 ? lost(request) : rawProblem(403, "forbidden", { outcome: "not_applied" });
+  });
+  const kv = connect(await server.listen(), { discover: false });
+  try {
+    await kv.get("k");
+    const error = await rejection(kv.incr("k"));
+    assert.equal([error.code, error.outcome], ["forbidden", "unknown"]);
+  } finally {
+    kv.close();
+    await server.close();
+  }
+});
+
+test.run();
