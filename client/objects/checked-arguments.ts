@@ -5,7 +5,7 @@ import { badArgument, KvError } from "../values/error.ts";
 import { callError } from "./call-error.ts";
 import type { Kind } from "./kind.ts";
 import { Refusal } from "./refusal.ts";
-import { storedJson, type NoJson, type OnBuffer } from "./stored-json.ts";
+import { storedJson, type NoJson, type OnLoss } from "./stored-json.ts";
 
 /** Maximum characters of a schema's message and of its path. Both may repeat the argument. */
 const issueCharactersMax = 300;
@@ -14,18 +14,15 @@ const issueCharactersMax = 300;
  * Returns the JSON of a list of arguments, without `undefined` at its end. Throws `bad_request` if JSON cannot hold an
  * argument. `label` names the method, such as `show.hold`.
  */
-export const argumentsJson = (
-  label: string,
-  args: readonly unknown[],
-  onBuffer?: OnBuffer,
-): string => `[${jsonOfEach(label, args, onBuffer).join(",")}]`;
+export const argumentsJson = (label: string, args: readonly unknown[], onLoss?: OnLoss): string =>
+  `[${jsonOfEach(label, args, onLoss).join(",")}]`;
 
-function jsonOfEach(label: string, args: readonly unknown[], onBuffer?: OnBuffer): string[] {
+function jsonOfEach(label: string, args: readonly unknown[], onLoss?: OnLoss): string[] {
   const count = args.findLastIndex((each) => each !== undefined) + 1;
   return Array.from({ length: count }, (_, at) => {
     let json: string | undefined;
     try {
-      json = storedJson(args[at], onBuffer);
+      json = storedJson(args[at], onLoss);
     } catch (error) {
       const problem = `it contains ${(error as NoJson).message}, which JSON cannot hold`;
       throw wrongArgument(label, at, problem);

@@ -3,15 +3,16 @@
  * so a mistake has to fail the method that makes it.
  */
 
+import { warnOnce } from "../values/warning.ts";
 import { KvError } from "../values/error.ts";
 import { shardKeyOfPrefix, type ShardLayout } from "../values/shard-key.ts";
 import { livesMsMax, pauseMsOf, type Duration } from "../values/time.ts";
 import { callError } from "./call-error.ts";
 import { argumentsJson, checkedArguments } from "./checked-arguments.ts";
 import type { AnyKind } from "./kind.ts";
-import { kindForm, methodForm, remoteIdProblem } from "./object-id.ts";
+import { idProblem, kindForm, methodForm, remoteIdProblem } from "./object-id.ts";
 import { shardFitProblem } from "./shard-fit.ts";
-import { NoJson, storedJson, type OnBuffer } from "./stored-json.ts";
+import { NoJson, storedJson, type OnLoss } from "./stored-json.ts";
 import { bytesBeyond, fitsInKey } from "./stored-size.ts";
 import { isRecord } from "./argument-copy.ts";
 
@@ -39,12 +40,12 @@ export const dueAfter = (delayMs: number, nowMs: number): DueTime => ({
 /** The input of one use of a member of `self`. */
 export class EffectInputs {
   readonly #label: string;
-  readonly #onBuffer: OnBuffer;
+  readonly #onLoss: OnLoss;
 
   /** Each error begins with `label`, such as "alarms.set in show.hold". */
-  constructor(label: string, onBuffer: OnBuffer) {
+  constructor(label: string, onLoss: OnLoss) {
     this.#label = label;
-    this.#onBuffer = onBuffer;
+    this.#onLoss = onLoss;
   }
 
   alarmName(name: unknown): string {
@@ -91,9 +92,12 @@ export class EffectInputs {
     return given as AnyKind | string;
   }
 
-  receiverId(id: unknown, layout: ShardLayout | null): string {
-    const problem = remoteIdProblem(id) ?? shardFitProblem(id as string, layout);
+  receiverId(id: unknown, layout: ShardLayout | null, warn: (text: string) => void): string {
+    const problem = idProblem(id) ?? shardFitProblem(id as string, layout);
     if (problem !== null) throw this.#bad(problem);
+    const ofUrl = remoteIdProblem(id);
+    if (ofUrl !== null)
+      warnOnce(warn, `${this.#label}: ${ofUrl}, or no client can call the receiver over HTTP`);
     return id as string;
   }
 
@@ -107,7 +111,7 @@ export class EffectInputs {
       const names = Object.keys(kind.methods).join(", ");
       throw this.#bad(`${name} has no method ${method}; it has ${names}`);
     }
-    const json = this.#labeled(() => argumentsJson(`${name}.${method}`, args, this.#onBuffer));
+    const json = this.#labeled(() => argumentsJson(`${name}.${method}`, args, this.#onLoss));
     this.#checkSize(json, `the arguments of ${name}.${method} have`, argumentBytesMax);
     // A schema may change its input, so it gets a copy of its own.
     const copy = (): unknown[] => JSON.parse(json) as unknown[];
@@ -128,7 +132,7 @@ export class EffectInputs {
   jobValue(value: unknown): string {
     let json: string | undefined;
     try {
-      json = storedJson(value, this.#onBuffer);
+      json = storedJson(value, this.#onLoss);
     } catch (error) {
       if (!(error instanceof NoJson)) throw error;
       throw this.#bad(`the value contains ${error.message}, which JSON cannot hold`);

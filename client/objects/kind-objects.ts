@@ -92,6 +92,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     const { after, limit = Infinity } = options;
     checkListLimit(limit);
     const prefix = `${this.#name}/`;
+    const get = (key: string) => this.#kv.get(key, signalOf(options));
     // Keys have no NUL, so no key lies between a key and the same key with this character.
     let start = `${prefix}${after ?? ""}\u0001`;
     for (let left = limit; left > 0;) {
@@ -102,7 +103,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
       for await (const entry of page) {
         count++;
         start = `${entry.key}\u0001`;
-        const found = stateIn(this.#reader, entry.key, entry.text());
+        const found = stateIn(this.#reader, { key: entry.key, json: entry.text() }, get);
         const state = found instanceof Promise ? await found : found;
         if (state === null) continue;
         yield { id: entry.key.slice(prefix.length), state, revision: entry.revision };

@@ -15,7 +15,7 @@ import { accepts } from "./checked-arguments.ts";
 import { dueAfter, EffectInputs } from "./effect-inputs.ts";
 import type { PendingAlarm, FullSelf, AnyKind } from "./kind.ts";
 import type { NotedReads } from "./noted-reads.ts";
-import type { OnBuffer } from "./stored-json.ts";
+import type { OnLoss } from "./stored-json.ts";
 import type { ObjectHost } from "./object-host.ts";
 
 /** Each alarm that a call reads is a condition of its transaction, which has at most 128. */
@@ -41,6 +41,7 @@ export interface EffectScope {
   readonly kept: ReadonlyMap<string, CallEffect>;
   readonly randomBytes: (count: number) => Uint8Array;
   readonly kindNamed: ObjectHost["kindNamed"] | undefined;
+  readonly warn: (text: string) => void;
 }
 
 type Members = Pick<FullSelf<object>, "alarms" | "send" | "addJob" | "delete" | "expire">;
@@ -67,17 +68,17 @@ export class MethodEffects {
   readonly #scope: EffectScope;
   /** Such as `show.hold`. */
   readonly #method: string;
-  readonly #onBuffer: OnBuffer;
+  readonly #onLoss: OnLoss;
   readonly #alarmNames = new Set<string>();
   /** The removal of the pending call that runs. */
   #removal: CallEffect | null = null;
   #isDeleting = false;
   #characters = 0;
 
-  constructor(scope: EffectScope, method: string, onBuffer: OnBuffer) {
+  constructor(scope: EffectScope, method: string, onLoss: OnLoss) {
     this.#scope = scope;
     this.#method = method;
-    this.#onBuffer = onBuffer;
+    this.#onLoss = onLoss;
   }
 
   get isDeleting(): boolean {
@@ -174,12 +175,12 @@ export class MethodEffects {
   /** Returns the methods of the receiver. `checkUse` throws if the method that got them has returned. */
   sending(given: { kind: unknown; id: unknown; options: unknown }, checkUse: () => void): object {
     const inputs = this.#inputs("send");
-    const { kind: sender, id: senderId, layout, nowMs, kindNamed } = this.#scope;
+    const { kind: sender, id: senderId, layout, nowMs, kindNamed, warn } = this.#scope;
     const kind = inputs.receiverKind(given.kind, sender);
     const kindName = typeof kind === "string" ? kind : kind.name;
     // The sender exists, so its id is possible, even if no URL can have it.
     const isOwn = kindName === sender.name && given.id === senderId;
-    const to = { kind: kindName, id: isOwn ? senderId : inputs.receiverId(given.id, layout) };
+    const to = { kind: kindName, id: isOwn ? senderId : inputs.receiverId(given.id, layout, warn) };
     const { delay = 0 } = inputs.options(given.options, ["delay"]);
     const { at, delayMs } = dueAfter(inputs.delayMs(delay), nowMs);
     const isDirect = layout === null || isOwn;
@@ -262,6 +263,6 @@ export class MethodEffects {
   }
 
   #inputs(member: string): EffectInputs {
-    return new EffectInputs(`${member} in ${this.#method}`, this.#onBuffer);
+    return new EffectInputs(`${member} in ${this.#method}`, this.#onLoss);
   }
 }

@@ -1,6 +1,7 @@
 /** One run of one method: its `self`, and the changes that it makes through it. Nothing outside of this run is changed. */
 
-import { checkOptions, warnOnce } from "../requests/option-names.ts";
+import { checkOptions } from "../requests/option-names.ts";
+import { warnOnce } from "../values/warning.ts";
 import { dropIfPromise, isAsyncFunction } from "./async-code.ts";
 import { callError } from "./call-error.ts";
 import { tombstone, type PendingCall } from "./call-rows.ts";
@@ -8,7 +9,7 @@ import type { FullMethod, ObjectRows, RowsOptions, FullSelf } from "./kind.ts";
 import { effectMembers, MethodEffects, type EffectScope } from "./method-effects.ts";
 import { checkedJson, checkedState, checkedValue, parsedValue } from "./object-values.ts";
 import { listRows } from "./row-listing.ts";
-import { bufferWarning } from "./stored-json.ts";
+import { warnOfLoss, type OnLoss } from "./stored-json.ts";
 import { fitsInKey } from "./stored-size.ts";
 
 /** A transaction has room for this many writes of a call, the state and the results of calls. */
@@ -22,7 +23,6 @@ export interface MethodScope extends EffectScope {
   readonly key: string;
   /** JSON by key. Null deletes the key. */
   readonly written: ReadonlyMap<string, string | null>;
-  readonly warn: (text: string) => void;
 }
 
 /** The result and the changes of a method that has returned. */
@@ -46,8 +46,8 @@ export class MethodRun {
   /** Null until the method has an effect. */
   #effects: MethodEffects | null = null;
   #hasEnded = false;
-  readonly #onBuffer = (): void =>
-    warnOnce(this.#scope.warn, bufferWarning(`a value of ${this.#label}`));
+  readonly #onLoss: OnLoss = (loss) =>
+    warnOfLoss(this.#scope.warn, `a value of ${this.#label}`, loss);
 
   /** `due` is the pending call that runs. The run removes it. */
   constructor(scope: MethodScope, name: string, due?: PendingCall) {
@@ -69,7 +69,7 @@ export class MethodRun {
       this.#hasEnded = true;
     }
     if (dropIfPromise(returned)) throw asyncError(label);
-    const result = checkedJson(returned, `the result of ${label}`, this.#onBuffer);
+    const result = checkedJson(returned, `the result of ${label}`, this.#onLoss);
     const { key, kind } = this.#scope;
     const state = this.#effects?.isDeleting
       ? tombstone
@@ -78,7 +78,7 @@ export class MethodRun {
           key,
           initial: kind.initial,
           before,
-          onBuffer: this.#onBuffer,
+          onLoss: this.#onLoss,
         });
     this.#checkWriteCount();
     return this.#called(state, result);
@@ -130,7 +130,7 @@ export class MethodRun {
   }
 
   #ownEffects(): MethodEffects {
-    return (this.#effects ??= new MethodEffects(this.#scope, this.#label, this.#onBuffer));
+    return (this.#effects ??= new MethodEffects(this.#scope, this.#label, this.#onLoss));
   }
 
   #objectRows(): ObjectRows {
@@ -166,7 +166,7 @@ export class MethodRun {
 
   #write(member: string, key: string, value: unknown): void {
     this.#checkWrite(member, key);
-    this.#rows.set(key, checkedValue(value, `the value of ${key}`, this.#onBuffer));
+    this.#rows.set(key, checkedValue(value, `the value of ${key}`, this.#onLoss));
   }
 
   #checkWrite(member: string, key: string): void {

@@ -15,6 +15,7 @@ import type { AnyOperation } from "../keys/transaction.ts";
 import { copyOfArguments } from "./argument-copy.ts";
 import { callWrites, recordKey, tombstone, type CallPlace, type PendingCall } from "./call-rows.ts";
 import { checkedArguments } from "./checked-arguments.ts";
+import { DeletedFields, deletedFieldsKey, deletedPaths, type FieldPath } from "./deleted-fields.ts";
 import type { AnyKind } from "./kind.ts";
 import type { CallEffect } from "./method-effects.ts";
 import { MethodRun, type Called, type MethodScope } from "./method-run.ts";
@@ -125,20 +126,48 @@ export class ObjectRun {
   /** `due` is the pending call that runs. The call removes it. */
   call(name: string, args: readonly unknown[], due?: PendingCall): Called {
     const { kind } = this.#scope;
-    const state = (this.#state ??= this.#before = currentState(kind, this.key, this.#stored));
+    let deleted: DeletedFields | undefined;
+    const isDeleted = (path: FieldPath): boolean => (deleted ??= this.#deletedFields()).has(path);
+    const state =
+      (this.#state ??=
+      this.#before =
+        currentState(kind, { key: this.key, json: this.#stored }, isDeleted));
     const method = kind.methods[name];
     if (method === undefined) throw new Error(`${kind.name} has no method ${name}`);
     const checked = checkedArguments(kind, name, args);
-    const runOn = (json: string): Called =>
-      new MethodRun(this.#scope, name, due).call(method, copyOfArguments(checked), json);
+    const runOn = (json: string): Called => {
+      const run = new MethodRun(this.#scope, name, due);
+      return this.#withDeletedFields(run.call(method, copyOfArguments(checked), json), json);
+    };
     try {
       return runOn(state);
     } catch (error) {
-      // A nested field may be new in `initial`, or a method may have deleted it. Only a call that fails without it gets it.
-      const filled = comesFromUndefined(error) ? withEmptyFields(kind, state) : state;
+      // A nested field may be new in `initial`, or an earlier release may have deleted it. Only a call that fails without it gets it.
+      const filled = comesFromUndefined(error) ? withEmptyFields(kind, state, isDeleted) : state;
       if (filled === state) throw error;
       return runOn(filled);
     }
+  }
+
+  #deletedFields(): DeletedFields {
+    const key = deletedFieldsKey(this.key);
+    // An earlier release leaves the record when it deletes an object.
+    const stored = this.revision === 0 ? null : this.reads.get(key);
+    return new DeletedFields(this.#written.get(key) ?? stored?.json);
+  }
+
+  /** Adds the record to the writes of a call that has deleted a field of `initial` from the state `before`. */
+  #withDeletedFields(called: Called, before: string): Called {
+    if (called.state === tombstone) return called;
+    const paths = deletedPaths(this.#scope.kind.initial, before, called.state);
+    const json = paths.length === 0 ? null : this.#deletedFields().jsonWith(paths);
+    if (json === null) return called;
+    return {
+      ...called,
+      rows: new Map(called.rows).set(deletedFieldsKey(this.key), json),
+      operationCount: called.operationCount + 1,
+      characters: called.characters + json.length,
+    };
   }
 
   /** The call that deletes an object that has expired. */

@@ -8,7 +8,7 @@ import {
   pathOfLostNumber,
   storedJson,
   withArticle,
-  type OnBuffer,
+  type OnLoss,
 } from "./stored-json.ts";
 import { bytesBeyond } from "./stored-size.ts";
 
@@ -34,9 +34,9 @@ export const comesFromUndefined = (error: unknown): boolean =>
   error instanceof TypeError || (KvError.is(error, "internal") && error.cause instanceof NoJson);
 
 /** Undefined if `value` is undefined. `what` names the value in an error. */
-export function checkedJson(value: unknown, what: string, onBuffer: OnBuffer): string | undefined {
+export function checkedJson(value: unknown, what: string, onLoss: OnLoss): string | undefined {
   try {
-    return storedJson(value, onBuffer);
+    return storedJson(value, onLoss);
   } catch (error) {
     if (!(error instanceof NoJson)) throw error;
     const path = error instanceof LostNumber ? pathOfLostNumber(value) : "";
@@ -51,8 +51,8 @@ export function checkedJson(value: unknown, what: string, onBuffer: OnBuffer): s
 export class PrivatePath extends NoJson {}
 
 /** The JSON of a state or a row. */
-export function checkedValue(value: unknown, what: string, onBuffer: OnBuffer): string {
-  const json = checkedJson(value, what, onBuffer);
+export function checkedValue(value: unknown, what: string, onLoss: OnLoss): string {
+  const json = checkedJson(value, what, onLoss);
   if (json === undefined)
     throw callError("internal", `${what} is undefined`, new NoJson("undefined"));
   const bytes = bytesBeyond(json, valueBytesMax);
@@ -68,7 +68,7 @@ interface StateChange {
   readonly initial: object;
   /** The JSON of the state that the method got. */
   readonly before: string;
-  readonly onBuffer: OnBuffer;
+  readonly onLoss: OnLoss;
 }
 
 /**
@@ -77,7 +77,7 @@ interface StateChange {
  * another type, the field may keep that one.
  */
 export function checkedState(state: object, given: StateChange): string {
-  const { label, key, initial, before, onBuffer } = given;
+  const { label, key, initial, before, onLoss } = given;
   const what = `the state of ${key}`;
   if (typeOf(state) !== "object") {
     throw callError("internal", `${label} would replace ${what} by ${withArticle(typeOf(state))}`);
@@ -90,7 +90,7 @@ export function checkedState(state: object, given: StateChange): string {
     const change = `change \`${field}\` from ${withArticle(from)} to ${withArticle(to)}`;
     throw callError("bad_request", `${label} would ${change}; check the arguments`);
   }
-  return checkedValue(state, what, onBuffer);
+  return checkedValue(state, what, onLoss);
 }
 
 /** A remembered result is a value of the store. `label` names the method. */

@@ -11,7 +11,7 @@ import { ObjectCalls } from "./object-calls.ts";
 import type { CallAnswer, MethodCall, ObjectHost } from "./object-host.ts";
 import { idProblem } from "./object-id.ts";
 import { keyOfObject } from "./object-run.ts";
-import { warnOnce } from "../requests/option-names.ts";
+import { warnOnce } from "../values/warning.ts";
 import { copyOfArguments } from "./argument-copy.ts";
 
 /** Time between two searches for objects that are no longer needed. */

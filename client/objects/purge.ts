@@ -4,7 +4,7 @@
  *
  *   1. Read the tombstone and some alarms.
  *   2. Delete these alarms and some rows.
- *   3. If nothing is left, delete the tombstone and the pending deletion.
+ *   3. If nothing is left, delete the tombstone, the pending deletion and the record of deleted fields.
  *
  * Each write requires the revision of the tombstone. So a slow process deletes nothing of a later object with this id.
  * Messages, receipts and remembered results stay, because other objects and callers rely on them.
@@ -26,6 +26,7 @@ import {
   type CallPlan,
   type PlanClient,
 } from "./call-rows.ts";
+import { deletedFieldsKey } from "./deleted-fields.ts";
 
 const stepRowsMax = 1_000;
 /** An alarm has three keys, and a transaction at most 128 operations. */
@@ -104,7 +105,10 @@ export async function purgeStep(
     .commit(options);
   const rows = step.results.at(-1);
   if (rows?.op !== "deleteRange" || rows.deleted === stepRowsMax || alarms.more) return false;
-  const end = removing(deletion === undefined ? [] : [deletion]).do({ op: "delete", key });
+  const end = removing(deletion === undefined ? [] : [deletion]).do(
+    { op: "delete", key },
+    { op: "delete", key: deletedFieldsKey(key) },
+  );
   return (await end.commit(options)).succeeded;
 }
 

@@ -1,9 +1,9 @@
 /** The error with which a method rejects a call, and the parts of it that reach callers in other processes. */
 
-import { warnOnce } from "../requests/option-names.ts";
+import { warnOnce } from "../values/warning.ts";
 import { bytesOf } from "../values/bytes.ts";
 import type { RefusalJson } from "../values/error.ts";
-import { bufferWarning, storedJson, type NoJson } from "./stored-json.ts";
+import { storedJson, warnOfLoss, type NoJson, type OnLoss } from "./stored-json.ts";
 
 const codeCharactersMax = 64;
 const dataBytesMax = 8_192;
@@ -91,7 +91,7 @@ function sendableCode(code: unknown): unknown {
 
 function sendableData(data: unknown): unknown {
   try {
-    if (bytesOf(storedJson(data, warnOfBuffer) ?? "").length <= dataBytesMax) return data;
+    if (bytesOf(storedJson(data, onLoss) ?? "").length <= dataBytesMax) return data;
     return leftOut("data", `use at most ${dataBytesMax} bytes of JSON`);
   } catch (error) {
     return leftOut("data", `it contains ${(error as NoJson).message}, which JSON cannot hold`);
@@ -100,7 +100,7 @@ function sendableData(data: unknown): unknown {
 
 const warn = (text: string): void => console.warn(`kv: ${text}`);
 
-const warnOfBuffer = (): void => warnOnce(warn, bufferWarning("the data of a refusal"));
+const onLoss: OnLoss = (loss) => warnOfLoss(warn, "the data of a refusal", loss);
 
 function leftOut(part: string, advice: string): undefined {
   warnOnce(warn, `the ${part} of a refusal is left out; ${advice}`);

@@ -4,7 +4,7 @@
  */
 
 import type { Reply } from "../requests/call.ts";
-import { checkOptions, warnOnce } from "../requests/option-names.ts";
+import { checkOptions } from "../requests/option-names.ts";
 import type { RequestOptions } from "../requests/options.ts";
 import type { RequestPort } from "../requests/port.ts";
 import { notOfNode, revisionOf } from "../requests/reply.ts";
@@ -16,7 +16,7 @@ import type { JsonArguments, JsonOf, NullForUndefined } from "./json-types.ts";
 import type { Kind } from "./kind.ts";
 import { isMethodName, kindNameProblem, remoteIdProblem } from "./object-id.ts";
 import { Refusal } from "./refusal.ts";
-import { bufferWarning } from "./stored-json.ts";
+import { warnOfLoss } from "./stored-json.ts";
 
 /** The methods of an object without `self`. Arguments and results are JSON, so a result `undefined` arrives as null. */
 export type RemoteStub<M> = unknown extends M
@@ -46,8 +46,8 @@ export function remoteStub(port: RequestPort, { kind, id, options }: RemoteObjec
   const asked = { signal, idempotencyKey } as RequestOptions;
   const call = async (method: string, args: readonly unknown[]): Promise<unknown> => {
     const path = `${pathOfObject(name, id)}/${method}`;
-    const body = argumentsJson(`${name}.${method}`, args, () =>
-      warnOnce(port.warn, bufferWarning(`an argument of ${name}.${method}`)),
+    const body = argumentsJson(`${name}.${method}`, args, (loss) =>
+      warnOfLoss(port.warn, `an argument of ${name}.${method}`, loss),
     );
     const request = { method: "POST", path, headers: jsonHeaders, body } as const;
     const routing = { needsMethod: true, shardHint: `${name}/${id}` };

@@ -5,16 +5,19 @@
  * reject every value that is not an object, so no old code overwrites a newer state.
  */
 
+import type { Entry } from "../values/entry.ts";
 import { KvError, errorWith } from "../values/error.ts";
 import { isRecord } from "./argument-copy.ts";
 import { dropIfPromise } from "./async-code.ts";
 import { callError } from "./call-error.ts";
+import { DeletedFields, deletedFieldsKey, type FieldPath } from "./deleted-fields.ts";
 import type { Kind } from "./kind.ts";
 import type { ObjectGuard } from "./object-host.ts";
 import { checkedValue, notAState, parsedValue } from "./object-values.ts";
 
 type StateKind = Pick<Kind, "name" | "initial" | "version" | "migrate">;
 type Fields = Record<string, unknown>;
+type IsDeleted = (path: FieldPath) => boolean;
 
 interface StoredState {
   readonly version: number;
@@ -40,13 +43,18 @@ function storedStateOf(value: unknown): StoredState | null {
 }
 
 /** The JSON of the state that a method gets. `json` is the value of `key`, or null for a new object. */
-export function currentState(kind: StateKind, key: string, json: string | null): string {
+export function currentState(
+  kind: StateKind,
+  { key, json }: { readonly key: string; readonly json: string | null },
+  isDeleted: IsDeleted,
+): string {
   if (json === null) return JSON.stringify(kind.initial);
   const value = parsedValue(key, json);
   const stored = storedStateOf(value);
   if (stored === null) throw notAState(key, value);
   const { version = 1 } = kind;
-  if (stored.version <= version) return JSON.stringify(migrated(kind, key, stored));
+  if (stored.version <= version)
+    return JSON.stringify(completed(kind, migrated(kind, key, stored), isDeleted));
   const detail = `${key} has a state of version ${stored.version}, and this code of ${kind.name} has version ${version}`;
   throw errorWith(callError("not_found", `${detail}; run the newer code`), { field: "version" });
 }
@@ -63,22 +71,41 @@ export interface StateReader<S> {
 
 /**
  * The state in the value of an object's key, for a reader. A newer state is as it was stored. Null if the value is no state.
- * The result is a promise only if `migrate` runs under a guard.
+ * The result is a promise only if `migrate` runs under a guard, or if `get` has to read the record of deleted fields.
  */
 export function stateIn<S>(
-  { kind, guardOf }: StateReader<S>,
-  key: string,
-  json: string,
+  reader: StateReader<S>,
+  { key, json }: { readonly key: string; readonly json: string },
+  get: (key: string) => Promise<Entry | undefined>,
 ): S | null | Promise<S> {
   const stored = storedStateIn(json);
   if (stored === null) return null;
+  if (stored.version > (reader.kind.version ?? 1)) return stored.state as S;
+  const kind = { ...reader.kind, initial: structuredClone(reader.kind.initial) };
+  const complete = (state: Fields): S | Promise<S> => {
+    let lacksNestedField = false;
+    const whole = completed(kind, state, () => (lacksNestedField = true));
+    if (!lacksNestedField) return whole as S;
+    return get(deletedFieldsKey(key)).then((record) => {
+      const deleted = new DeletedFields(record?.text());
+      return completed(kind, state, (path) => deleted.has(path)) as S;
+    });
+  };
+  const state = migrationOf(reader, key, stored);
+  return state instanceof Promise ? state.then(complete) : complete(state);
+}
+
+function migrationOf(
+  { kind, guardOf }: StateReader<unknown>,
+  key: string,
+  stored: StoredState,
+): Fields | Promise<Fields> {
   const { name, version = 1, migrate } = kind;
-  if (stored.version > version) return stored.state as S;
   if (guardOf === undefined || migrate === undefined || stored.version === version) {
     return migratedForReader(kind, key, stored);
   }
   // A run that is ended may have changed its argument.
-  const run = (): S => migratedForReader(kind, key, structuredClone(stored));
+  const run = (): Fields => migratedForReader(kind, key, structuredClone(stored));
   return guardedMigration(guardOf(key.slice(name.length + 1)), run);
 }
 
@@ -106,9 +133,9 @@ async function guardedMigration<S>(guard: ObjectGuard, run: () => S): Promise<S>
   return ending.state;
 }
 
-function migratedForReader<S>(kind: StateReader<S>["kind"], key: string, stored: StoredState): S {
+function migratedForReader(kind: StateKind, key: string, stored: StoredState): Fields {
   try {
-    return migrated({ ...kind, initial: structuredClone(kind.initial) }, key, stored) as S;
+    return migrated(kind, key, stored);
   } catch (error) {
     throw error instanceof FailedMigration
       ? callError("internal", error.message, error.cause)
@@ -130,44 +157,54 @@ class FailedMigration extends Error {
   }
 }
 
-/** The result shares its added fields with `initial`. */
 function migrated(kind: StateKind, key: string, stored: StoredState): Fields {
-  const { version, migrate } = kind;
-  const initial = kind.initial as Fields;
-  if (version === undefined) return { ...initial, ...stored.state };
-  let { state } = stored;
-  if (migrate !== undefined && stored.version < version) {
-    let returned: unknown;
-    try {
-      returned = migrate(state, stored.version);
-    } catch (error) {
-      throw KvError.is(error) ? error : new FailedMigration(key, error);
-    }
-    const what = `the result of \`migrate\` for ${key}`;
-    if (dropIfPromise(returned) || !isRecord(returned)) {
-      throw callError("internal", `${what} is not a state; return the new state at once`);
-    }
-    state = JSON.parse(checkedValue(returned, what, () => {})) as Fields;
+  const { version = 1, migrate } = kind;
+  if (migrate === undefined || stored.version === version) return stored.state;
+  let returned: unknown;
+  try {
+    returned = migrate(stored.state, stored.version);
+  } catch (error) {
+    throw KvError.is(error) ? error : new FailedMigration(key, error);
   }
-  return withFields(state, initial, () => true);
+  const what = `the result of \`migrate\` for ${key}`;
+  if (dropIfPromise(returned) || !isRecord(returned)) {
+    throw callError("internal", `${what} is not a state; return the new state at once`);
+  }
+  return JSON.parse(checkedValue(returned, what, () => {})) as Fields;
+}
+
+/** Adds the new fields of `initial`, and shares them with it. Only a kind with a version gets nested fields here. */
+function completed({ initial, version }: StateKind, state: Fields, isDeleted: IsDeleted): Fields {
+  if (version === undefined) return { ...(initial as Fields), ...state };
+  return withFields(state, initial as Fields, (path) => path.length === 1 || !isDeleted(path));
 }
 
 /**
- * Adds the nested fields that are empty in `initial`, such as 0 or `[]`. Other ones may be entries of a map that a method has
- * deleted, and must not return.
+ * Adds the new nested fields that are empty in `initial`, such as 0 or `[]`. Other fields may be entries of a map that an
+ * earlier release has deleted without a record, and must not return.
  */
-export const withEmptyFields = (kind: StateKind, json: string): string =>
-  JSON.stringify(withFields(JSON.parse(json) as Fields, kind.initial as Fields, isEmpty));
+export function withEmptyFields(kind: StateKind, json: string, isDeleted: IsDeleted): string {
+  const isAdded: IsAdded = (path, value) => isEmpty(value) && !isDeleted(path);
+  return JSON.stringify(withFields(JSON.parse(json) as Fields, kind.initial as Fields, isAdded));
+}
 
 const isEmpty = (value: unknown): boolean =>
   typeof value === "object" && value !== null ? Object.values(value).every(isEmpty) : !value;
 
-function withFields(state: Fields, initial: Fields, isAdded: (value: unknown) => boolean): Fields {
+type IsAdded = (path: FieldPath, value: unknown) => boolean;
+
+function withFields(state: Fields, initial: Fields, isAdded: IsAdded): Fields {
   const fields = new Map(Object.entries(state));
   for (const [name, first] of Object.entries(initial)) {
     const stored = fields.get(name);
-    if (stored === undefined && isAdded(first)) fields.set(name, first);
-    if (isRecord(stored) && isRecord(first)) fields.set(name, withFields(stored, first, isAdded));
+    // JSON never has a field that is undefined, so the record need not be read for it.
+    if (stored === undefined && (first === undefined || isAdded([name], first)))
+      fields.set(name, first);
+    if (!isRecord(stored) || !isRecord(first)) continue;
+    fields.set(
+      name,
+      withFields(stored, first, (path, value) => isAdded([name, ...path], value)),
+    );
   }
   return Object.fromEntries(fields);
 }

@@ -11,6 +11,7 @@
  */
 
 import { badArgument } from "../values/error.ts";
+import { warnOnce, type Warn } from "../values/warning.ts";
 import { isGuard } from "./deletion-guards.ts";
 
 const call = ["signal"] as const;
@@ -131,12 +132,6 @@ const keyNames = [...namesIn(ofKeyWrites), ...namesIn(ofKeyReads), "since", "pre
 /** `keyspace` is left out, because only `connect` has that option. */
 export const allOptionNames = namesIn(optionNames).filter((name) => name !== "keyspace");
 
-type Warn = (message: string) => void;
-
-/** The warnings that each client has given. */
-const warned = new WeakMap<Warn, Set<string>>();
-const warningsMax = 100;
-
 /** The `warn` of each client with `strictOptions`. */
 const strictClients = new WeakSet<Warn>();
 
@@ -203,10 +198,3 @@ function hasKnownName(method: Method, options: object): boolean {
 
 const outcomeOf = (method: Method): "not_applied" | undefined =>
   method in ofKeyWrites || method in ofOtherWrites ? "not_applied" : undefined;
-
-export function warnOnce(warn: Warn, message: string): void {
-  const messages = warned.get(warn) ?? new Set();
-  if (messages.has(message) || messages.size >= warningsMax) return;
-  warned.set(warn, messages.add(message));
-  warn(message);
-}

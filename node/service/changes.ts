@@ -28,7 +28,7 @@ export interface ChangesOptions {
  * node forgets them when it gets a snapshot of the others, or when a standby becomes a cluster.
  */
 export async function* changesOf<S extends object>(
-  whole: Pick<Client, "keys" | "list" | "watch" | "shardOf">,
+  whole: Pick<Client, "get" | "keys" | "list" | "watch" | "shardOf">,
   reader: StateReader<S>,
   { id, since, signal }: ChangesOptions = {},
 ): AsyncGenerator<ObjectChange<S>, void> {
@@ -44,10 +44,11 @@ export async function* changesOf<S extends object>(
     from[from.length === 1 ? 0 : shardOfRevision(revision)] ?? 0;
   const placed = (change: ObjectChange<S>): ObjectChange<S> =>
     from.length === 1 ? change : { ...change, revisions: [...from] };
+  const get = (at: string) => kv.get(at, ended);
   /** Null for a row, a tombstone, and a value that a program has written without a method. */
   const changed = (at: string, text: string, revision: number) => {
     const objectId = at.slice(prefix.length);
-    const state = objectId.includes("/") ? null : stateIn(reader, at, text);
+    const state = objectId.includes("/") ? null : stateIn(reader, { key: at, json: text }, get);
     const changeTo = (to: S): ObjectChange<S> => ({ id: objectId, state: to, revision });
     return state instanceof Promise ? state.then(changeTo) : state && changeTo(state);
   };

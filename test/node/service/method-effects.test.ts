@@ -161,8 +161,6 @@ const mistakes: readonly (readonly [(self: Desk) => unknown, string])[] = [
   [(s) => s.send(wrong(undefined), "a"), "send in desk.does: the receiver is a kind or the name"],
   [(s) => s.send("stranger", "a"), 'option { sendsTo: ["other","mail","{mail}","stranger"] }'],
   [(s) => s.send(desk, "a/b"), 'send in desk.does: "a/b" is not an id'],
-  [(s) => s.send(desk, "."), 'send in desk.does: the id "." cannot be part of a URL'],
-  [(s) => s.send("other", ".."), 'send in desk.does: the id ".." cannot be part of a URL'],
   [(s) => s.send(desk, wrong(7)), "7 is not an id"],
   [(s) => s.send(desk, "a", wrong({ at: 1 })), "there is no option `at`; use delay"],
   [(s) => s.send("desk", "a")["sub"]?.(), "desk has no method sub"],
@@ -197,6 +195,28 @@ test("an object whose id cannot be part of a URL can send a message to itself", 
     await scriptOn(lab.kv).run(({ send, id }) => send(desk, id).add(), "..");
     const [message] = await placesOn(lab.kv);
     assert.equal([message?.type, message?.id], ["message", ".."]);
+  }));
+
+test("a message to an id that cannot be part of a URL arrives, with a warning", () =>
+  simulate(alone, async (lab) => {
+    const { run, fire, count, warnings } = scriptOn(lab.kv);
+    for (const id of [".", ".", ".."]) await run(({ send }) => send(desk, id).add());
+    for (const message of await placesOn(lab.kv)) await fire(message);
+    assert.equal([await count("."), await count(".."), warnings.length], [2, 1, 2]);
+    assert.match(String(warnings[0]), 'send in desk.does: the id "." cannot be part of a URL');
+  }));
+
+test("an invalid date in the state gives one warning with its path", () =>
+  simulate(alone, async (lab) => {
+    const { run, warnings } = scriptOn(lab.kv);
+    for (const name of ["d", "e"])
+      await run(({ state }) => void Object.assign(state, { [name]: new Date("x") }));
+    assert.is((await lab.kv.get("desk/one"))?.text(), '{"count":0,"d":null,"e":null}');
+    assert.is(warnings.length, 1);
+    assert.match(
+      String(warnings[0]),
+      "desk.does has an invalid date at `d`, which JSON turns into null",
+    );
   }));
 
 const bytes = Buffer.from("hi");
