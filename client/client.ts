@@ -118,7 +118,7 @@ export type {
   MemberChangeOptions,
 } from "./cluster.ts";
 export { bytes, json, text } from "./values/codec.ts";
-export type { Codec, StandardSchema } from "./values/codec.ts";
+export type { Codec, JsonOptions, StandardSchema } from "./values/codec.ts";
 export { Entry } from "./values/entry.ts";
 export { KvError } from "./values/error.ts";
 export type { KvErrorCode, Outcome, ShardPart } from "./values/error.ts";

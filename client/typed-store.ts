@@ -1,6 +1,12 @@
 /** The keys under one prefix, with values of one type. */
 
-import { codecOfCondition, codecOfUpdate, encodedBy, type Codec } from "./values/codec.ts";
+import {
+  codecOfCondition,
+  codecOfPut,
+  codecOfUpdate,
+  encodedBy,
+  type Codec,
+} from "./values/codec.ts";
 import type { Entry } from "./values/entry.ts";
 import { badArgument, decoded, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
@@ -113,7 +119,7 @@ export class TypedStore<T> {
   async put(key: string, value: T, options: PutOptions = {}): Written {
     checkOptions("put", options);
     const { contentType } = this.#codec;
-    const encoded = encodedBy(this.#codec, value);
+    const encoded = encodedBy(codecOfPut(this.#codec, this.#warn), value);
     return this.#client.put(this.#prefix + key, encoded, { contentType, ...options });
   }
 
@@ -137,7 +143,7 @@ export class TypedStore<T> {
     return entries.map((entry) => this.#typed(entry));
   }
 
-  /** Calls `change` with the value of the key, and writes what it returns. Stored fields that a schema does not name stay. */
+  /** Calls `change` with the value of the key, and writes what it returns. See `JsonOptions` for stored fields that a schema does not name. */
   async update(
     key: string,
     change: ChangeOf<T | undefined, T>,
@@ -147,7 +153,7 @@ export class TypedStore<T> {
     options = checkOptions("update", options, this.#warn);
     const { contentType } = this.#codec;
     const encodedChange: ChangeOf<Entry | undefined, Value> = (entry) => {
-      const codec = codecOfUpdate(this.#codec, entry?.value);
+      const codec = codecOfUpdate(this.#codec, entry?.value, this.#warn);
       const encoded = (changed: T | undefined): Uint8Array | undefined =>
         changed === undefined ? undefined : encodedBy(codec, changed);
       const changed = change(readable(this.#typed(entry))?.value);
@@ -288,7 +294,12 @@ export class TypedStore<T> {
         const key = this.#prefix + operation.key;
         if (operation.op !== "put") return { ...operation, key };
         const { contentType } = this.#codec;
-        return { contentType, ...operation, key, value: encodedBy(this.#codec, operation.value) };
+        return {
+          contentType,
+          ...operation,
+          key,
+          value: encodedBy(codecOfPut(this.#codec, this.#warn), operation.value),
+        };
       },
       entry: (entry) => this.#typed(entry),
     });

@@ -11,32 +11,41 @@ export interface InputChange {
   readonly after: unknown;
 }
 
-/** With `addsFields`, the result also has the unchanged fields that only the output has, such as defaults. */
-export function changedInput(change: InputChange, addsFields: boolean): unknown {
+export interface InputRules {
+  /** Whether the result also has the unchanged fields that only the output has, such as defaults. */
+  readonly addsFields: boolean;
+  /**
+   * Whether a stored field that no output names stays. `isReplaced`: the field belongs to an element of an array, and
+   * the new element at that position has no equal field.
+   */
+  readonly keeps: (name: string, isReplaced: boolean) => boolean;
+}
+
+export function changedInput(change: InputChange, rules: InputRules): unknown {
   const { input, before, after } = change;
   if (hasFields(input) && hasFields(before) && hasFields(after) && !isOpaque(after)) {
     const named = Object.keys(after).map((name) => {
       const part = { input: partOf(input, name), before: partOf(before, name), after: after[name] };
-      return [name, changedInput(part, addsFields)] as const;
+      return [name, changedInput(part, rules)] as const;
     });
     const isUnnamed = (name: string): boolean =>
       !Object.hasOwn(before, name) && !Object.hasOwn(after, name);
-    const unnamed = Object.entries(input).filter(([name]) => isUnnamed(name));
+    const unnamed = Object.entries(input).filter(
+      ([name]) => isUnnamed(name) && rules.keeps(name, false),
+    );
     return Object.fromEntries([...named, ...unnamed]);
   }
   const areArrays = Array.isArray(input) && Array.isArray(before) && Array.isArray(after);
   if (areArrays && areParallel(input, before)) {
-    return originsOf(after, before).map((origin, at) =>
-      origin === undefined
-        ? (after[at] as unknown)
-        : changedInput(
-            { input: input[origin], before: before[origin], after: after[at] },
-            addsFields,
-          ),
-    );
+    const ofReplaced: InputRules = { ...rules, keeps: (name) => rules.keeps(name, true) };
+    return originsOf(after, before).map((origin, at) => {
+      if (origin === undefined) return after[at] as unknown;
+      const part: InputChange = { input: input[origin], before: before[origin], after: after[at] };
+      return changedInput(part, isReplaced(part) ? ofReplaced : rules);
+    });
   }
   if (!isAlike(before, after)) return after;
-  return input === undefined && addsFields ? after : input;
+  return input === undefined && rules.addsFields ? after : input;
 }
 
 /** Whether each output is at the position of its input. A schema may also filter or sort an array. */
@@ -83,5 +92,12 @@ function originsOf(after: readonly unknown[], before: readonly unknown[]): (numb
   return origins;
 }
 
+/** A position alone does not show that two elements are the same. */
+const isReplaced = ({ before, after }: InputChange): boolean =>
+  hasFields(before) && !sharesField(before, after) && textOf(before) !== textOf(after);
+
 const sharesField = (one: unknown, other: unknown): boolean =>
-  hasFields(one) && Object.keys(one).some((name) => isAlike(one[name], partOf(other, name)));
+  hasFields(one) &&
+  Object.keys(one).some(
+    (name) => one[name] !== undefined && isAlike(one[name], partOf(other, name)),
+  );

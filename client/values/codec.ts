@@ -2,7 +2,9 @@
 
 import { bytesOf, strictTextOf } from "./bytes.ts";
 import { badArgument, reasonIn } from "./error.ts";
-import { inputOfPut, inputOfUpdate, jsonText, type Check } from "./schema-input.ts";
+import { jsonText, type Check } from "./read-back.ts";
+import { inputOfPut, inputOfUpdate, type SchemaWrite } from "./schema-input.ts";
+import { warnOnce, type Warn } from "./warning.ts";
 
 export interface Codec<T> {
   readonly contentType: string;
@@ -43,16 +45,32 @@ export interface StandardSchema<T = unknown> {
   };
 }
 
-/** The checks of the codecs that `json` has made, by their `encode`. A program may copy such a codec and replace its functions. */
-const checks = new WeakMap<object, { readonly check: Check; readonly decode: unknown }>();
+export interface JsonOptions {
+  /**
+   * What `update` does with stored fields that the schema does not name. With `drop`, it also stores unchanged fields as the
+   * schema has normalized them. Default: it keeps them, and gives one warning.
+   */
+  readonly unknownFields?: "keep" | "drop" | undefined;
+}
+
+type CodecSchema = Omit<SchemaWrite, "warn"> & { readonly decode: unknown };
+
+/** The schemas of the codecs that `json` has made, by their `encode`. A program may copy such a codec and replace its functions. */
+const schemas = new WeakMap<object, CodecSchema>();
 
 /**
- * Values as JSON. A schema, or a function that may throw, verifies the values that are read. A write is rejected if
- * a read would not return its value. By default nothing is verified.
+ * Values as JSON. A schema, or a function that may throw, verifies the values that are read. A write is rejected if no read could
+ * decode it, and an update also if the schema would transform a value twice. By default nothing is verified.
  */
-export function json<T>(schema: StandardSchema<T>): Codec<T>;
+export function json<T>(schema: StandardSchema<T>, options?: JsonOptions): Codec<T>;
+export function json<T>(check?: Check<T>, options?: JsonOptions): Codec<T>;
+// With this signature, `checks.map(json)` compiles although `map` passes an index.
 export function json<T>(check?: Check<T>): Codec<T>;
-export function json<T>(given?: StandardSchema<T> | Check<T>): Codec<T> {
+export function json<T>(given?: StandardSchema<T> | Check<T>, options?: JsonOptions): Codec<T> {
+  const unknownFields = options?.unknownFields;
+  if (![undefined, "keep", "drop"].includes(unknownFields)) {
+    throw badArgument('`unknownFields` is invalid; use "keep" or "drop"', "unknownFields");
+  }
   const contentType = "application/json";
   const parsed = (value: Uint8Array): T => JSON.parse(strictTextOf(value)) as T;
   if (given === undefined) {
@@ -60,28 +78,51 @@ export function json<T>(given?: StandardSchema<T> | Check<T>): Codec<T> {
   }
   // Some schemas are functions too.
   const check = "~standard" in given ? checkOf(given) : given;
-  const encode = (value: T): Uint8Array => bytesOf(inputOfPut(check, value));
   const decode = (value: Uint8Array): T => check(parsed(value));
-  checks.set(encode, { check, decode });
+  const schema = { check, unknownFields, decode };
+  const encode = (value: T): Uint8Array => bytesOf(inputOfPut(writeOf(schema), value));
+  schemas.set(encode, schema);
   return { contentType, encode, decode };
 }
 
-function checkIn<T>(codec: Codec<T>): Check | undefined {
+function schemaIn<T>(codec: Codec<T>): CodecSchema | undefined {
   const { encode, decode } = codec as { readonly encode: object; readonly decode: unknown };
-  const made = checks.get(encode);
-  return made?.decode === decode ? made?.check : undefined;
+  const made = schemas.get(encode);
+  return made?.decode === decode ? made : undefined;
+}
+
+const warnOnConsole: Warn = (message) => console.warn(message);
+
+const writeOf = ({ check, unknownFields }: CodecSchema, warn = warnOnConsole): SchemaWrite => ({
+  check,
+  unknownFields,
+  warn: (message, topic) => warnOnce(warn, message, topic),
+});
+
+/** The codec for a put of a client. The warnings about a schema go to `warn`. */
+export function codecOfPut<T>(codec: Codec<T>, warn: Warn | undefined): Encoder<T> {
+  const schema = schemaIn(codec);
+  if (schema === undefined) return codec;
+  return { encode: (value) => bytesOf(inputOfPut(writeOf(schema, warn), value)) };
 }
 
 /** The codec for a value that replaces `stored`. With a schema, it keeps the parts of `stored` that the value does not change. */
-export function codecOfUpdate<T>(codec: Codec<T>, stored: Uint8Array | undefined): Encoder<T> {
-  const check = checkIn(codec);
-  if (check === undefined || stored === undefined) return codec;
-  return { encode: (value) => bytesOf(inputOfUpdate(check, strictTextOf(stored), value)) };
+export function codecOfUpdate<T>(
+  codec: Codec<T>,
+  stored: Uint8Array | undefined,
+  warn: Warn | undefined,
+): Encoder<T> {
+  const schema = schemaIn(codec);
+  if (schema === undefined) return codec;
+  const write = writeOf(schema, warn);
+  return {
+    encode: (value) => bytesOf(inputOfUpdate(write, stored && strictTextOf(stored), value)),
+  };
 }
 
 /** The codec for a value that is compared and not stored. No schema rejects it. */
 export const codecOfCondition = <T>(codec: Codec<T>): Encoder<T> =>
-  checkIn(codec) === undefined ? codec : json<T>();
+  schemaIn(codec) === undefined ? codec : json<T>();
 
 type Encoder<T> = Pick<Codec<T>, "encode">;
 

@@ -3,61 +3,138 @@
  * but only an input may be stored, because every read applies the schema again.
  *
  *   1. A put takes the JSON of its value as the input. An update applies its change to the stored input (`changed-input.ts`).
- *   2. The schema reads this input, as a later read would.
- *   3. The write is rejected if the schema rejects the input, or if the result differs from the value.
+ *   2. The schema reads this input, as a later read would (`read-back.ts`). If it rejects the input, the write is rejected.
+ *   3. If the result differs from the value, a put gives a warning, because its value may be meant as an input. An update is
+ *      rejected, because it would transform a value twice. Fields that the schema derives or hides block no update.
  *
- * Two differences are harmless. The schema may *normalize* a value: add a default, drop an unknown field, or return a result
- * that it would not change again, as a trim does. And a part whose type differs from that of its result is an input already.
+ * Warnings name fields and never values, because a hidden field may be a secret.
  */
 
 import { changedInput, type InputChange } from "./changed-input.ts";
-import { hasFields, isAlike, kindOf, partOf } from "./likeness.ts";
+import { isAlike, kindOf } from "./likeness.ts";
+import {
+  areDerived,
+  attempt,
+  differenceCount,
+  jsonText,
+  readBack,
+  wrongPlaces,
+  type Check,
+  type Place,
+} from "./read-back.ts";
 
-/** Returns the output for an input, or throws. */
-export type Check<T = unknown> = (value: unknown) => T;
-
-export function jsonText(value: unknown): string {
-  const written = JSON.stringify(value) as string | undefined;
-  if (written === undefined) throw new TypeError("this value cannot be written as JSON");
-  return written;
+export interface SchemaWrite {
+  readonly check: Check;
+  readonly unknownFields: "keep" | "drop" | undefined;
+  /** Of several messages with one `topic`, only the first is needed. */
+  readonly warn: (message: string, topic?: string) => void;
 }
 
-/** The JSON to store for `value`. Throws if a read would not return the value. */
-export function inputOfPut(check: Check, value: unknown): string {
-  const text = jsonText(value);
-  verify(check, text, { after: value });
-  return text;
+const inputAdvice = "to store the input of a schema that transforms values, write with `json()`";
+
+/** The JSON to store for `value`. Throws if no read could decode it. */
+export function inputOfPut(write: SchemaWrite, value: unknown): string {
+  warnOfPlace(write, wrongPlaces(write.check, value, { after: value })[0]);
+  return jsonText(value);
 }
 
 /** The JSON to store in place of `stored`. It keeps what the program has not changed. Throws if a read would not return `after`. */
-export function inputOfUpdate(check: Check, stored: string, after: unknown): string {
+export function inputOfUpdate(
+  write: SchemaWrite,
+  stored: string | undefined,
+  after: unknown,
+): string {
+  const { check, unknownFields } = write;
+  if (stored === undefined) {
+    verifyUpdate(write, after, { input: undefined, before: undefined, after });
+    return jsonText(after);
+  }
   // The program may have changed its own copy of the old value.
   const change = { input: exactJson(stored), before: check(JSON.parse(stored)), after };
-  const isExact = (input: unknown): boolean => {
-    const read = attempt(() => check(JSON.parse(jsonText(input))));
-    return read !== null && isAlike(after, read.value);
-  };
+  const isExact = (input: unknown): boolean =>
+    attempt(() => isAlike(after, readBack(check, input)))?.value === true;
   const isOutputStorable = isExact(after);
-  const kept = changedInput(change, isOutputStorable);
-  if (isExact(kept)) return jsonText(kept);
+  if (isOutputStorable && unknownFields === "drop") return jsonText(after);
+  const kept = new UpdatedInput(change, isOutputStorable);
+  if (isExact(kept.input)) return kept.text(write);
   // The stored input has a form that hides the change, such as an older name of a field.
   if (isOutputStorable) return jsonText(after);
-  const withDefaults = changedInput(change, true);
-  const text = attempt(() => verified(check, withDefaults, change));
-  return text?.value ?? verified(check, kept, change);
+  const withDefaults = new UpdatedInput(change, true);
+  if (attempt(() => verifyUpdate(write, withDefaults.input, change)) !== null)
+    return withDefaults.text(write);
+  verifyUpdate(write, kept.input, change);
+  return kept.text(write);
 }
 
-function verified(check: Check, input: unknown, change: InputChange): string {
-  const text = jsonText(input);
-  verify(check, text, change);
-  return text;
+function verifyUpdate(write: SchemaWrite, input: unknown, change: InputChange): void {
+  const { check } = write;
+  const places = wrongPlaces(check, input, change);
+  const changed = places.find(({ before, after }) => !isAlike(before, after));
+  const wrong = changed ?? places[0];
+  if (wrong === undefined) return;
+  // If the value is no input, the schema renames the field, and the change would be lost.
+  const isRenamed = changed !== undefined && attempt(() => readBack(check, change.after)) === null;
+  if (!isRenamed && areDerived(check, input, places)) return warnOfPlace(write, changed);
+  const problem = `${subjectOf(wrong)} is ${shown(wrong.after)}, but a read would return ${shown(wrong.read)}`;
+  throw new TypeError(`${problem}; ${inputAdvice}`);
 }
 
-function attempt<T>(run: () => T): { readonly value: T } | null {
-  try {
-    return { value: run() };
-  } catch {
-    return null;
+/** The stored input with the change of an update. */
+class UpdatedInput {
+  readonly input: unknown;
+  readonly #change: InputChange;
+  readonly #addsFields: boolean;
+  /** The names of the stored fields that no output names: those that `input` has, and those of replaced elements. */
+  readonly #kept = new Set<string>();
+  readonly #replaced = new Set<string>();
+
+  constructor(change: InputChange, addsFields: boolean) {
+    this.#change = change;
+    this.#addsFields = addsFields;
+    this.input = this.#without([]);
+  }
+
+  /** The JSON to store. Keeps or drops the unknown fields. */
+  text({ check, unknownFields, warn }: SchemaWrite): string {
+    if (unknownFields === "drop") return jsonText(this.#without(this.#unknownNames(check)));
+    if (this.#replaced.size > 0) {
+      const what = `drops the stored fields ${listOf([...this.#replaced])} of an element that has no equal field any more`;
+      warn(`kv: update ${what}; to keep them, name them or an \`id\` in the schema`);
+    }
+    const unknown = unknownFields === "keep" ? [] : this.#unknownNames(check);
+    if (unknown.length > 0) {
+      const advice = 'choose with json(schema, { unknownFields: "keep" }) or "drop"';
+      warn(
+        `kv: update keeps the stored fields ${listOf(unknown)}, which the schema does not name; ${advice}`,
+      );
+    }
+    return jsonText(this.input);
+  }
+
+  #without(names: readonly string[]): unknown {
+    const dropped = new Set(names);
+    const keeps = (name: string, isReplaced: boolean): boolean => {
+      (isReplaced ? this.#replaced : this.#kept).add(name);
+      return !isReplaced && !dropped.has(name);
+    };
+    return changedInput(this.#change, { addsFields: this.#addsFields, keeps });
+  }
+
+  /** The kept fields that no read needs. A schema may also require a field, or compute its output from it, without returning it. */
+  #unknownNames(check: Check): string[] {
+    const names = [...this.#kept];
+    if (names.length === 0) return names;
+    const output = readBack(check, this.input);
+    const changesBy = (input: unknown): number =>
+      attempt(() => differenceCount(output, readBack(check, input)))?.value ?? Infinity;
+    // Two reads of one input may differ, for example in a random number.
+    const usual = changesBy(this.input);
+    if (changesBy(this.#without(names)) <= usual) return names;
+    const unknown: string[] = [];
+    for (const name of names) {
+      if (changesBy(this.#without([...unknown, name])) <= usual) unknown.push(name);
+    }
+    return unknown;
   }
 }
 
@@ -74,75 +151,26 @@ function exactJson(text: string): unknown {
   return JSON.parse(text, keepDigits);
 }
 
-/** The values at one place. Only an update has `input` and `before`. */
-interface Place extends Partial<InputChange> {
-  readonly path: readonly string[];
-  readonly after: unknown;
-  /** The result of reading the new input. */
-  readonly read: unknown;
+function warnOfPlace({ warn }: SchemaWrite, place: Place | undefined): void {
+  if (place === undefined) return;
+  const problem = `a read will not return ${subjectOf(place)} as it was written, because the schema changes it`;
+  warn(
+    `kv: ${problem}; ${inputAdvice}`,
+    `a read changes ${place.path.findLast((name) => !/^\d+$/.test(name))}`,
+  );
 }
 
-function verify(
-  check: Check,
-  text: string,
-  change: Partial<InputChange> & Pick<InputChange, "after">,
-): void {
-  const { after } = change;
-  let read: unknown;
-  try {
-    read = check(JSON.parse(text));
-  } catch (cause) {
-    const reason = cause instanceof Error ? cause.message.replace(/\s+/g, " ") : String(cause);
-    throw new TypeError(`the schema rejects its JSON, so no read could decode it: ${reason}`, {
-      cause,
-    });
-  }
-  // The result of an asynchronous function cannot be compared here. Its rejection must not be unhandled.
-  if (read instanceof Promise) return void read.catch(() => {});
-  const places = [...differences({ ...change, path: [], read })];
-  if (places.length === 0) return;
-  const again = attempt(() => {
-    const input = changedInput({ input: JSON.parse(text), before: after, after: read }, false);
-    return check(JSON.parse(jsonText(input)));
-  });
-  const isInput = ({ after: given, read: result }: Place): boolean =>
-    kindOf(given) !== kindOf(result);
-  const isNormalized = ({ path, read: result }: Place): boolean =>
-    again === null ? places.some(isInput) : isAlike(result, path.reduce(partOf, again.value));
-  const wrong = places.find((place) => isLost(place) || !(isInput(place) || isNormalized(place)));
-  if (wrong === undefined) return;
-  const subject = wrong.path.length === 0 ? "the value" : `\`${wrong.path.join(".")}\``;
-  const problem = `${subject} is ${shown(wrong.after)}, but a read would return ${shown(wrong.read)}`;
-  const advice = "to store the input of a schema that transforms values, write with `json()`";
-  throw new TypeError(`${problem}; ${advice}`);
-}
+const subjectOf = ({ path }: Place): string =>
+  path.length === 0 ? "the value" : `\`${path.join(".")}\``;
 
-/** The innermost places where the result differs from the value, except for fields that the schema adds or does not name. */
-function* differences(place: Place): Generator<Place> {
-  const { path, input, before, after, read } = place;
-  if (after === undefined || isAlike(after, read)) return;
-  const areArrays = Array.isArray(after) && Array.isArray(read) && after.length === read.length;
-  if (!areArrays && !(hasFields(after) && hasFields(read))) return yield place;
-  for (const [name, part] of Object.entries(after)) {
-    if (!Object.hasOwn(read, name) && partOf(before, name) === undefined) continue;
-    const old = { input: partOf(input, name), before: partOf(before, name) };
-    const inner = { ...old, path: [...path, name], after: part, read: partOf(read, name) };
-    // Sorting moves a value to another element.
-    if (areArrays && typeof part !== "object" && read.includes(part)) continue;
-    yield* differences(inner);
-  }
-}
+const listedNamesMax = 10;
 
-/** Whether the result has lost the value. Such a result, for example 0, is often one that the schema would not change again. */
-function isLost({ input, before, after, read }: Place): boolean {
-  if (kindOf(after) === "collection" || Number.isNaN(after)) return true;
-  if (read === undefined || read === null) return Boolean(after);
-  if (after === true) return read === false;
-  if (typeof after === "number" && after >= 1 && read === 0) return true;
-  if (Array.isArray(after) && isAlike(read, [])) return after.some(Boolean);
-  if (typeof after === "string" && after.trim() === read) return false;
-  // The schema takes this output from another field of the input, so it has ignored the change.
-  return input === undefined && isAlike(before, read) && !isAlike(before, after);
+function listOf(names: readonly string[]): string {
+  const listed = names
+    .toSorted()
+    .slice(0, listedNamesMax)
+    .map((name) => `\`${name}\``);
+  return listed.join(", ") + (names.length > listedNamesMax ? " and more" : "");
 }
 
 function shown(value: unknown): string {

@@ -20,10 +20,18 @@ const renamed = z
 
 const anyJson = (schema: StandardSchema): Codec<unknown> => json(schema);
 
+/** The warnings of the last `withWarnings`. */
+let warnings: string[] = [];
+
+function withWarnings(run: Parameters<typeof withStore>[0]): Promise<void> {
+  warnings = [];
+  return withStore(run, { warn: (text) => warnings.push(text) });
+}
+
 /** Stores `stored`, updates it, and resolves to the stored text. */
 async function updated<T>(codec: Codec<T>, stored: string, change: (old: T) => T): Promise<string> {
   let text = "";
-  await withStore(async (kv) => {
+  await withWarnings(async (kv) => {
     await kv.put("k", stored);
     await kv.typed(codec).update("k", (old) => change(old as T));
     text = (await kv.get("k"))?.text() ?? "";
@@ -77,7 +85,7 @@ test("unnamed fields stay with their element of an array", async () => {
   const plain = '[{"n":1,"x":"a"},{"n":2,"x":"b"}]';
   const doubled = <T extends { n: number }>(all: T[]) =>
     all.map((each) => ({ ...each, n: each.n * 10 }));
-  assert.is(await updated(codec, plain, doubled), '[{"n":10,"x":"a"},{"n":20,"x":"b"}]');
+  assert.is(await updated(codec, plain, doubled), '[{"n":10},{"n":20}]');
   const shifted = await updated(codec, plain, (all) => [...all.slice(1), { n: 3 }]);
   assert.is(shifted, '[{"n":2,"x":"b"},{"n":3}]');
   const named = '[{"id":"a","n":1,"x":"a"},{"id":"b","n":2,"x":"b"}]';
@@ -110,8 +118,8 @@ test("an update is rejected if a read would not return its change", async () => 
   assert.match((await kvErrorOf(other)).message, '`name` is "Bo", but a read would return "Ada"');
 });
 
-test("every write rejects a value that a read would not return", () =>
-  withStore(async (kv) => {
+test("if a read would not return a value, an update rejects it, and a put warns unless no read could decode it", () =>
+  withWarnings(async (kv) => {
     const map = z.record(z.string(), z.number()).transform((all) => new Map(Object.entries(all)));
     const cases: readonly (readonly [StandardSchema, unknown, string])[] = [
       [price, { cents: 19.99, seen: 0 }, "`cents` is 19.99, but a read would return 0.199"],
@@ -127,17 +135,20 @@ test("every write rejects a value that a read would not return", () =>
     for (const [schema, value, reason] of cases) {
       const store = kv.typed(anyJson(schema));
       const inTxn = async () => store.txn().do({ op: "put", key: "k", value }).commit();
-      for (const write of [
-        () => store.put("k", value),
-        () => store.update("k", () => value),
-        inTxn,
-      ]) {
+      const puts = [() => store.put("k", value), inTxn];
+      const isDecodable = /a read would|a Map/.test(reason);
+      for (const put of isDecodable ? puts : []) {
+        await put();
+        assert.is((await kv.getAndDelete("k"))?.text(), JSON.stringify(value));
+      }
+      for (const write of [() => store.update("k", () => value), ...(isDecodable ? [] : puts)]) {
         const { code, field, outcome, message } = await kvErrorOf(write());
         assert.equal([code, field, outcome], ["bad_request", "value", "not_applied"]);
         assert.ok(message.includes(reason), message);
       }
     }
     assert.is(await kv.get("k"), undefined);
+    assert.match(String(warnings[0]), "a read will not return `cents` as it was written");
     const condition = kv.typed(json(cents)).txn().when({ key: "k", value: 5 });
     assert.is((await condition.commit()).succeeded, false);
   }));
@@ -192,5 +203,132 @@ test("a check that throws rejects its argument or its value, with the reason", (
     const refused = stubWith(v.pipe(v.string(), v.check(refuse))).set("a");
     assert.instance(await refused.catch((error: unknown) => error), Refusal);
   }));
+
+const member = { name: z.string(), mail: z.string() };
+const teams = [
+  z.object({ users: z.array(z.object(member)) }),
+  v.object({ users: v.array(v.object({ name: v.string(), mail: v.string() })) }),
+];
+
+test("an element without an equal field inherits nothing from its position", async () => {
+  const stored = '{"users":[{"name":"a","mail":"a@x","admin":true}]}';
+  for (const codec of teams.map(anyJson)) {
+    const replaced = { users: [{ name: "b", mail: "b@x" }] };
+    assert.is(await updated(codec, stored, () => replaced), JSON.stringify(replaced));
+    assert.match(warnings.join(), "drops the stored fields `admin`");
+    const edited = await updated(codec, stored, () => ({ users: [{ name: "a", mail: "b@x" }] }));
+    assert.is(edited, stored.replace("a@x", "b@x"));
+  }
+  const nested = json(z.array(z.object({ price })));
+  assert.is(
+    await updated(nested, '[{"price":{"cents":5,"seen":0,"x":1},"y":1}]', (all) =>
+      all.map((each) => ({ price: seenAgain(each.price) })),
+    ),
+    '[{"price":{"cents":5,"seen":1}}]',
+  );
+  const grid = json(z.array(z.array(price)));
+  assert.is(
+    await updated(grid, '[[{"cents":5,"seen":0,"x":1}]]', (rows) =>
+      rows.map((row) => row.map(seenAgain)),
+    ),
+    '[[{"cents":5,"seen":1,"x":1}]]',
+  );
+});
+
+const withStock = ({ n }: { n: number }) => ({
+  n,
+  inStock: n > 0,
+  label: n > 0 ? "some" : null,
+  tags: n > 0 ? ["a"] : [],
+  twice: 2 * n,
+});
+type Stock = ReturnType<typeof withStock>;
+const sold = (old: Stock): Stock => ({ ...old, n: old.n - 1 });
+
+test("a derived field blocks no write", async () => {
+  const ofZod = z.object({ n: z.number() }).transform(withStock);
+  const ofValibot = v.pipe(v.object({ n: v.number() }), v.transform(withStock));
+  for (const codec of [json(ofZod), json(ofValibot), json(ofZod, { unknownFields: "drop" })]) {
+    await withWarnings(async (kv) => {
+      const store = kv.typed(codec);
+      for (const n of [1, 2]) {
+        await kv.put("k", JSON.stringify({ n }));
+        for (let left = n; left > 0; left--) await store.update("k", (old) => old && sold(old));
+        assert.equal((await store.get("k"))?.value, withStock({ n: 0 }));
+      }
+      assert.equal(warnings, []);
+      const stale = sold(withStock({ n: 1 }));
+      await store.put("k", stale);
+      for (const key of ["k", "new"])
+        assert.is((await store.update(key, () => stale))?.value.inStock, false);
+      assert.match(warnings.join(), "`inStock`");
+    });
+  }
+  const strict = z.array(z.strictObject({ n: z.number() }).transform(withStock));
+  assert.is(await updated(json(strict), '[{"n":1}]', (all) => all.map(sold)), '[{"n":0}]');
+});
+
+test("a hidden field blocks no write, and no warning shows its value", async () => {
+  const account = z.object({ name: z.string(), password: z.string() });
+  for (const password of [undefined, null, "***"]) {
+    const codec = json<object>((value) => ({ ...account.parse(value), password }));
+    await withWarnings(async (kv) => {
+      const store = kv.typed(codec);
+      await store.put("k", { name: "a", password: "secret 1" });
+      await store.update("new", () => ({ name: "a", password: "secret 1" }));
+      await store.update("k", (old) => ({ ...old, password: "secret 2" }));
+      await store.update("k", (old) => ({ ...old, name: "b" }));
+      assert.is((await kv.get("k"))?.text(), '{"name":"b","password":"secret 2"}');
+      assert.not.match(warnings.join(), "secret");
+    });
+  }
+});
+
+test("an update that would transform twice is rejected, also if the field has a default", async () => {
+  const seconds = z
+    .number()
+    .default(0)
+    .transform((ms) => Math.round(ms / 1000));
+  const url = z
+    .string()
+    .default("")
+    .transform((path) => `https://a.example/${path}`);
+  const codec = json(z.object({ seconds, url }));
+  for (const change of [{ seconds: 30 }, { url: "https://a.example/b" }]) {
+    const { message } = await kvErrorOf(updated(codec, "{}", (old) => ({ ...old, ...change })));
+    assert.match(message, "but a read would return");
+  }
+});
+
+test("`unknownFields` keeps or drops, and without it one warning names the kept fields", async () => {
+  const schemas: StandardSchema<{ name: string }>[] = [
+    z.object({ name: z.string().trim() }),
+    v.object({ name: v.pipe(v.string(), v.trim()) }),
+  ];
+  const stored = '{"name":" a","card":"4111"}';
+  const erase = () => ({ name: "deleted" });
+  for (const schema of schemas) {
+    const dropping = json(schema, { unknownFields: "drop" });
+    assert.equal([await updated(dropping, stored, erase), warnings], ['{"name":"deleted"}', []]);
+    assert.is(await updated(dropping, stored, (old) => old), '{"name":"a"}');
+    const kept = await updated(json(schema, { unknownFields: "keep" }), stored, erase);
+    assert.equal([kept, warnings], ['{"name":"deleted","card":"4111"}', []]);
+    await withWarnings(async (kv) => {
+      await kv.put("k", stored);
+      for (let times = 0; times < 2; times++) await kv.typed(json(schema)).update("k", erase);
+      assert.equal([(await kv.get("k"))?.text(), warnings.length], [kept, 1]);
+      assert.match(warnings.join(), /keeps the stored fields `card`.*unknownFields/);
+    });
+  }
+  assert.throws(() => json(price, { unknownFields: "strip" as never }), /"keep" or "drop"/);
+});
+
+test("a field from which the schema computes its output is not unknown", async () => {
+  const stored = '{"first_name":"Ada","seen":0,"card":"4111"}';
+  const dropped = await updated(json(renamed, { unknownFields: "drop" }), stored, seenAgain);
+  assert.is(dropped, '{"seen":1,"first_name":"Ada"}');
+  await updated(json(renamed), stored, seenAgain);
+  assert.match(warnings.join(), "fields `card`, which");
+});
 
 test.run();
