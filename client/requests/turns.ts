@@ -21,18 +21,22 @@ export class Turns {
   readonly #reads: Lane;
   /** Writes have turns of their own, because a slow disk delays only them. */
   readonly #writes: Lane;
+  /** Calls of methods have turns of their own, because a service stores their changes with this client. */
+  readonly #methods: Lane;
 
   /** `timeoutMs` is the time limit of a call. All waiting calls are rejected when `closing` aborts. */
   constructor(requests: Pick<RequestLoop, "ask">, timeoutMs: number, closing: AbortSignal) {
     this.#requests = requests;
     this.#reads = new Lane(timeoutMs, closing);
     this.#writes = new Lane(timeoutMs, closing);
+    this.#methods = new Lane(timeoutMs, closing);
   }
 
   ask(call: Call): Promise<Reply> {
     // A call that waits for a change would hold up others.
     if ((call.waitMs ?? 0) > 0) return this.#requests.ask(call);
-    return (call.write ? this.#writes : this.#reads).run(call, () => this.#requests.ask(call));
+    const writes = call.needsMethod === true ? this.#methods : this.#writes;
+    return (call.write ? writes : this.#reads).run(call, () => this.#requests.ask(call));
   }
 }
 
