@@ -20,6 +20,8 @@ export interface TakenJob {
   readonly token: string;
   /** 1 for the first taker. */
   readonly attempt: number;
+  /** The job may have killed its earlier takers. */
+  readonly isSuspect?: true;
   readonly value: Pick<Row, "value" | "contentType">;
 }
 

@@ -27,13 +27,23 @@ export const jobLease = v.optional(durationField, `${jobLeaseMsDefault / 1_000}s
 export const takenJob = v.object({
   token: v.string(),
   attempt: documented(natural, "1 for the first taker."),
+  suspect: documented(
+    v.optional(v.boolean()),
+    "If true, the job may have killed its earlier takers. Run it without other jobs.",
+  ),
   ...valueProperties,
   contentType: v.optional(v.string()),
 });
 
-export const takenJobJson = ({ token, attempt, value: { value, contentType } }: TakenJob) => ({
+export const takenJobJson = ({
   token,
   attempt,
+  isSuspect,
+  value: { value, contentType },
+}: TakenJob) => ({
+  token,
+  attempt,
+  ...(isSuspect && { suspect: true }),
   ...valueJson(value),
   contentType: contentType ?? undefined,
 });

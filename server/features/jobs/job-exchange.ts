@@ -91,7 +91,7 @@ export class JobExchange {
     const [first] = answer.results;
     const step = first?.op === "nextJobs" ? first : null;
     const tokens = step?.taken ?? (await this.#listed.tokensOf(queue, answer, chosen));
-    const jobs = "ok" in tokens ? tokens : await this.#jobsWith(queue, tokens);
+    const jobs = "ok" in tokens ? tokens : await this.#jobsWith(queue, tokens, step?.suspects);
     if ("ok" in jobs) return { ...jobs, outcome: "unknown" };
     const finished = finish.map((_, at) => step?.finished[at] ?? answer.succeeded);
     const failure = step?.usedUp.length ? await this.#endAll(queue, step.usedUp) : null;
@@ -101,7 +101,11 @@ export class JobExchange {
   }
 
   /** The jobs that still have these tokens. */
-  async #jobsWith(queue: string, tokens: readonly string[]): Promise<TakenJob[] | Failure> {
+  async #jobsWith(
+    queue: string,
+    tokens: readonly string[],
+    suspects: readonly string[] = [],
+  ): Promise<TakenJob[] | Failure> {
     const { store } = this.#port;
     const jobs: TakenJob[] = [];
     for (const token of tokens) {
@@ -111,7 +115,9 @@ export class JobExchange {
       const value = await store.get(valueKeyOfJob(queue, token), local);
       if (!value.ok) return value;
       const { attempt } = jobStateIn(state.row.value);
-      if (value.row !== null) jobs.push({ token, attempt, value: value.row });
+      if (value.row === null) continue;
+      const job = { token, attempt, value: value.row };
+      jobs.push(suspects.includes(token) ? { ...job, isSuspect: true } : job);
     }
     return jobs;
   }

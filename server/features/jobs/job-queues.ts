@@ -59,6 +59,8 @@ interface GivingBack {
   readonly delayMs: number | undefined;
   /** False if the taker has not begun the job. Default: true. */
   readonly wasTried?: boolean;
+  /** Keeps the sign that the last lease of the job has run out. */
+  readonly isSuspect?: boolean;
   readonly once: JobWrite;
 }
 
@@ -235,7 +237,13 @@ export class JobQueues {
       if (job === undefined) return null;
       if (!gone.aborted) return { ok: true, job };
       // The client does not learn that it has the job, so the job is the first again.
-      await this.giveBack(queue, job.token, { delayMs: undefined, wasTried: false, once: {} });
+      const { token, isSuspect = false } = job;
+      await this.giveBack(queue, token, {
+        delayMs: undefined,
+        wasTried: false,
+        isSuspect,
+        once: {},
+      });
       return { ok: true, job: null };
     } finally {
       this.#claiming.delete(due.key);
@@ -263,23 +271,21 @@ export class JobQueues {
   async giveBack(
     queue: string,
     token: string,
-    { delayMs, wasTried = true, once }: GivingBack,
+    { delayMs, wasTried = true, isSuspect = false, once }: GivingBack,
   ): Promise<MovedAnswer> {
     const state = await this.#stateOf(queue, token);
     if ("ok" in state) return state;
+    const move = (to: string, next: JobState): Promise<MovedAnswer> => {
+      const marked: JobState = isSuspect ? { ...next, isTaken: true } : next;
+      return this.#moved(queue, moveOf(queue, { from: token, to, state: marked }), once);
+    };
     if (!wasTried) {
       const to = delayMs ? this.#tokenAfter(token, delayMs) : await this.#firstToken(queue, token);
-      if (typeof to !== "string") return to;
-      return this.#moved(
-        queue,
-        moveOf(queue, { from: token, to, state: untriedState(state) }),
-        once,
-      );
+      return typeof to === "string" ? move(to, untriedState(state)) : to;
     }
     if (isUsedUp(state)) return this.#fail(queue, token, state, once);
     const pauseMs = delayMs ?? state.retryMs?.[state.attempt - 1] ?? pauseMsDefault;
-    const to = this.#tokenAfter(token, pauseMs);
-    return this.#moved(queue, moveOf(queue, { from: token, to, state: triedState(state) }), once);
+    return move(this.#tokenAfter(token, pauseMs), triedState(state));
   }
 
   /**

@@ -194,15 +194,20 @@ const giveJobBack = operation({
         v.nullish(booleanField),
         "If false, this try does not count, and the job is due first.",
       ),
+      suspect: documented(
+        v.nullish(booleanField),
+        "If true, the next taker gets the job as if its lease had run out, so a suspect stays one.",
+      ),
     },
     isOptional: true,
   },
   answer: writtenKind("The new token, or `null` if the job has failed.", movedJob),
   errors: lost,
-  run: (_, { queue, token, delay, tried }, call) =>
+  run: (_, { queue, token, delay, tried, suspect }, call) =>
     jobsOf(call).giveBack(queue, token, {
       delayMs: delay,
       wasTried: tried ?? true,
+      isSuspect: suspect === true,
       once: call.once,
     }),
   command: {

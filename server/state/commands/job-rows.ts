@@ -17,8 +17,8 @@ export interface JobState {
   /** Number of times that the job was taken. */
   readonly attempt: number;
   /**
-   * The time in the key is the end of a lease, not of a pause. It only informs operators: older versions do not set it, and
-   * it stays after the lease has ended.
+   * The time in the key is the end of a lease, not of a pause. Older versions do not set it. It stays after the lease has
+   * ended, and when a suspect is given back without a try (`isSuspect`).
    */
   readonly isTaken?: true | undefined;
   /** Pauses after a failed try, in milliseconds. After the last one, the job fails for good. Without them, it never does. */

@@ -75,6 +75,8 @@ export interface NextJobsResult {
   readonly taken: readonly string[];
   /** The tokens of due jobs that cannot be tried again. Their rows are unchanged. */
   readonly usedUp: readonly string[];
+  /** The tokens in `taken` whose jobs should run alone. It is not encoded, so it is no part of the state, and a retry lacks it. */
+  readonly suspects?: readonly string[];
 }
 
 /** Numbers of type `bigint` are signed 64-bit integers. */

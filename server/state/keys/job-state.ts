@@ -52,6 +52,13 @@ export const untriedState = (state: JobState): JobState => ({
 export const isUsedUp = ({ attempt, retryMs }: JobState): boolean =>
   retryMs !== undefined && attempt > retryMs.length;
 
+/**
+ * Whether a due job may be killing its takers: its lease has run out, and that was not its first try, or only one try is left. After a
+ * first try, the usual cause is a lost machine, whose jobs must not slow down the other workers.
+ */
+export const isSuspect = (state: JobState): boolean =>
+  state.isTaken === true && (state.attempt > 1 || isUsedUp(takenState(state)));
+
 /** Infinity for keys that are not those of jobs. */
 export const dueMsOf = (queue: string, key: string): number =>
   partsOfToken(tokenOfDueKey(queue, key))?.dueMs ?? Infinity;

@@ -21,7 +21,7 @@ import {
 } from "../commands/job-rows.ts";
 import { valueBytesMax, type Row } from "../commands/row.ts";
 import type { NextJobsOperation, NextJobsResult } from "../commands/transaction.ts";
-import { isUsedUp, jobStateIn, takenState } from "./job-state.ts";
+import { isSuspect, isUsedUp, jobStateIn, takenState } from "./job-state.ts";
 import { ScanEffort, type Rows } from "./rows.ts";
 
 /** Maximum number of rows that one operation looks at. A program may have put other keys among the jobs. */
@@ -39,6 +39,7 @@ export function nextJobs(
   });
   const taken: string[] = [];
   const usedUp: string[] = [];
+  const suspects: string[] = [];
   let valueBytes = 0;
   for (const { row, id } of dueJobs(rows, queue, take)) {
     const value = rows.get(jobValueKey(queue, id))?.value;
@@ -62,8 +63,10 @@ export function nextJobs(
       revision,
     );
     taken.push(token);
+    if (isSuspect(before)) suspects.push(token);
   }
-  return { op: "nextJobs", finished, taken, usedUp };
+  const result = { op: "nextJobs", finished, taken, usedUp } as const;
+  return suspects.length === 0 ? result : { ...result, suspects };
 }
 
 interface DueJob {
