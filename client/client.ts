@@ -592,6 +592,7 @@ export class Client {
       timeoutMs: this.#timeoutMs,
       isInProcess: this.#connections.isInProcess,
       workers: this.#connections.workers,
+      isolation: this.#connections.isolation,
       sharesRequests,
       batch: (call) => this.#locks.enter({ ...call, isBatch: true }),
       newKey: () => this.#sender.newKey({}),

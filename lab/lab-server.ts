@@ -3,6 +3,11 @@
 import { connect, type Client, type Fetch } from "../client/client.ts";
 import type { AnyKind } from "../client/objects/kind.ts";
 import { localFetch, localOrigin } from "../node/http/local-fetch.ts";
+import { guardSettings } from "../node/service/guard/guard-settings.ts";
+import type { GuardOptions } from "../node/service/guard/method-guard.ts";
+import type { Trials } from "../node/service/guard/trials.ts";
+import { BlockedNodes } from "../node/watchdog/blocked-nodes.ts";
+import { runWithin } from "../node/watchdog/interruption.ts";
 import { keyspaceData, localData } from "../node/service/local-data.ts";
 import { objectPort } from "../node/service/object-port.ts";
 import { ObjectRegistry } from "../node/service/object-registry.ts";
@@ -38,7 +43,24 @@ export interface ServerSetting {
   readonly waits: StoryWaits;
   /** Called with each error that a route throws. Default: the route only answers 500. */
   readonly onBug?: (error: unknown) => void;
+  /** Makes the surroundings of the method guard for each new process. Default: `instantMethods`. */
+  readonly guardOf?: ((server: LabServer, kv: Client) => LabGuard) | undefined;
 }
+
+export interface LabGuard extends Omit<GuardOptions, "kv"> {
+  readonly trials?: Trials;
+}
+
+/** Simulated time stands still while a method runs, so no node is blocked. The time limit counts real time. */
+export const instantMethods = ({ clock }: Pick<ServedProcess, "clock">): LabGuard => ({
+  clock,
+  watchdog: { method: (_label, limitMs, work) => runWithin(limitMs, work), ended: () => {} },
+  blocked: new BlockedNodes(clock, () => {}),
+  settings: guardSettings({}, { KV_METHOD_TIMEOUT: process.env["KV_METHOD_TIMEOUT"] }),
+  note: () => null,
+  exit: () => {},
+  logError: (text) => console.warn(text),
+});
 
 /** A running process. `replica`, `watches` and `store` belong to group 0. */
 export interface ServedProcess {
@@ -91,19 +113,20 @@ export class LabServer {
     this.#setting = setting;
     this.process = process;
     this.#kv = connect(localOrigin, { discover: false, fetch: this.fetch });
-    const host = { ...this.#objectHost(), randomBytes: this.#randomBytes };
-    const logError = (text: string): void => console.warn(text);
-    // Simulated time stands still while a method runs, so no election begins, and each run gets the whole timeout.
-    const guard = { firstRunMs: Infinity, logError, note: () => null };
+    const stored = this.#objectHost();
+    const guard = setting.guardOf?.(this, stored.kv) ?? instantMethods(process);
+    const { logError, trials } = guard;
+    const host = { ...stored, clock: guard.clock, randomBytes: this.#randomBytes };
     this.registry = new ObjectRegistry({ ...setting, host, guard, warn: () => {} });
     this.runner = new Runner({
       ...host,
       kinds: setting.kinds,
       objects: this.registry.objects,
       logError,
+      ...(trials && { trials }),
       shards: () => this.#runnerShards(host.kv),
     });
-    const objects = objectPort(this.registry, logError);
+    const objects = objectPort(this.registry, logError, trials);
     const port: ClientPort = {
       ...portsOfStore(store, clock),
       operations,
@@ -169,11 +192,10 @@ export class LabServer {
     Uint8Array.from({ length }, () => this.#setting.random.below(256));
 
   #objectHost() {
-    const { clock, replica, shards, store } = this.process;
+    const { replica, shards, store } = this.process;
     if (shards === null)
       return {
         kv: this.#kv,
-        clock,
         data: localData(this.#kv, () => this.#readerOf(replica, store)),
       };
     const { catalog, replicas } = shards.process;
@@ -183,7 +205,7 @@ export class LabServer {
       const keeper = replicas.preferred(shard);
       return keeper ? this.#readerOf(keeper.replica, keeper.store) : null;
     });
-    return { kv, clock, ...stored };
+    return { kv, ...stored };
   }
 
   #readerOf({ machine, logTime }: Replica, store: ReplicaStore | null = null) {

@@ -3,6 +3,7 @@
 import type { AnyKind } from "../client/objects/kind.ts";
 import { KeyspaceCluster } from "./keyspace-cluster.ts";
 import type { LabKeyspace, FullStory } from "./lab.ts";
+import type { ServerSetting } from "./lab-server.ts";
 import { PlainCluster } from "./plain-cluster.ts";
 import { labOptions } from "./process/options.ts";
 import { simulatedFetch } from "./simulated-fetch.ts";
@@ -19,6 +20,8 @@ export interface StoryOptions {
   readonly kinds: readonly AnyKind[];
   /** Default: the story uses `default`, and the cluster has one Raft group. */
   readonly keyspace?: LabKeyspace | undefined;
+  /** Only without `keyspace`. */
+  readonly guardOf?: ServerSetting["guardOf"];
   /** Stops the run, which then rejects with the reason. */
   readonly signal?: AbortSignal;
 }
@@ -69,8 +72,8 @@ export async function runStory(options: StoryOptions, story: FullStory): Promise
 }
 
 function clusterFor(options: StoryOptions, random: SeededRandom): StoryCluster {
-  const { seed, nodeCount, kinds, keyspace } = options;
-  if (keyspace === undefined) return new PlainCluster({ seed, nodeCount, kinds, random });
+  const { seed, nodeCount, kinds, keyspace, guardOf } = options;
+  if (keyspace === undefined) return new PlainCluster({ seed, nodeCount, kinds, random, guardOf });
   const world = { ...labOptions, syncMs: 0.5, latencyMs: 0.5, hasHistory: true };
   return new KeyspaceCluster(new SeededRandom(seed), { ...world, nodeCount, kinds, keyspace });
 }

@@ -138,7 +138,8 @@ export function setupOfService(options: EmbeddedNodeOptions): NodeSetup {
       throw new UsageError(`${cause}; remove \`programFlags\`, or the options of the node`);
     }
     if (options.id !== undefined || !Object.keys(options).every(isOption)) return setup.config();
-    const advice = "add `id`, or use only the options `keyspace` and `programFlags`";
+    const advice =
+      "add `id`, or use only the options `keyspace` and `programFlags`, and the options for methods";
     throw new UsageError(`id is missing; ${cause}; ${advice}`);
   };
   return { ...setup, config };

@@ -53,6 +53,8 @@ import { gitCommit, version } from "./process/version.ts";
 import { removedAdvice } from "../server/replica/shards/kept-advice.ts";
 import { SharedResources } from "../server/replica/sharing/shared-resources.ts";
 import type { NodeContext } from "./running/node-context.ts";
+import { BlockedNodes } from "./watchdog/blocked-nodes.ts";
+import type { Contacts } from "./watchdog/watchdog-thread.ts";
 
 const unsyncedNames =
   "the file system of the data directory cannot sync directories: a power loss may remove new files, and " +
@@ -68,6 +70,7 @@ export class NodeServer {
   readonly store: ReplicaStore;
   readonly http: HttpService;
   readonly shards: NodeShards;
+  readonly blocked: BlockedNodes;
   readonly #options: NodeServerOptions;
   readonly #config: NodeConfig;
   readonly #context: NodeContext;
@@ -108,6 +111,7 @@ export class NodeServer {
       wallMs: () => clock.wallMs(),
       write: print,
     });
+    this.blocked = new BlockedNodes(clock, (text) => this.log.warn(text));
     this.#hooks = observe ? new Hooks(observe, (text) => this.log.warn(text)) : null;
     this.#context = {
       shared: new SharedResources(config.limits, clock),
@@ -202,6 +206,7 @@ export class NodeServer {
       secretsChanged: () => this.http.gate.secretsChanged(),
       asksForTokens: () => !this.http.gate.isOpen,
       replicaMessage: (from, route, message) => this.shards.replicas.receive(from, route, message),
+      notice: (notice) => this.blocked.receive(notice),
       relayMessage: (from, message) => this.http.keyspaces.relay.receive(from, message),
       disconnected: (peer) => {
         this.shards.replicas.unreachable(peer);
@@ -218,6 +223,7 @@ export class NodeServer {
       ofDefault: this.#keeper,
       cluster: () => this.#member,
       following: () => this.#following,
+      programWarnings: () => [...this.blocked.warnings, ...(this.#objects.warnings?.() ?? [])],
       catalogChanged: () => this.#following.shards?.follow(),
     });
   }
@@ -391,6 +397,10 @@ export class NodeServer {
   /** Reads the data of this node at this moment. Null if this node has no data that it can vouch for. */
   reader(): LocalReader | null {
     return this.#isOver ? null : this.#keeper.reader();
+  }
+
+  get contacts(): Contacts | null {
+    return this.#peers.contacts;
   }
 
   get config(): NodeConfig {

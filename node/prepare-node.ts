@@ -13,6 +13,10 @@ import { NodeServer } from "./node-server.ts";
 import { finishCalls, finishJobs } from "./running/last-jobs.ts";
 import type { NodeServerOptions } from "./running/server-options.ts";
 import type { EmbeddedNode } from "./options.ts";
+import { loggedBlockMs } from "../server/protocol/block-notice.ts";
+import { printStderr } from "./process/output.ts";
+import { jobGuard } from "./watchdog/job-guard.ts";
+import { ThreadWatchdog, type Watchdog } from "./watchdog/watchdog.ts";
 
 export interface NodeSetup extends Pick<
   NodeServerOptions,
@@ -29,6 +33,7 @@ export interface NodeSetup extends Pick<
 export interface PreparedNode {
   readonly node: EmbeddedNode;
   readonly server: NodeServer;
+  readonly watchdog: Watchdog;
   /** Aborts when the node begins to stop: by `stop`, after its removal, or for a reloaded program. */
   readonly stopping: AbortSignal;
   /** Resolves when the ports are open. */
@@ -59,7 +64,9 @@ export function prepareNode(
     failure.reject(reason);
   });
   const ask = localFetch(() => server.http.own.app);
-  const local = new LocalRequests(() => server.http.own.direct);
+  const watchdog = watchdogOf(server, setup);
+  const guard = jobGuard({ watchdog, blocked: server.blocked, clock: server.clock });
+  const local = new LocalRequests(() => server.http.own.direct, guard);
   const kv = new Client(
     localOrigin,
     { discover: false, fetch: (url, init) => withTurns(ask(url, init)) },
@@ -77,6 +84,7 @@ export function prepareNode(
     if (finishing.length > 0) await Promise.all(finishing);
     kv.close();
     await server.shutDown();
+    await watchdog.stop();
     // A node that has failed keeps its files open.
     if (!hasFailed) forgetNode(own);
   };
@@ -112,12 +120,26 @@ export function prepareNode(
       await server.start();
     } catch (error) {
       await server.abandon();
+      await watchdog.stop();
       forgetNode(own);
       const isUsedHere = error instanceof DirectoryInUse && sharesDirectory(own);
       throw publicError(isUsedHere ? new DirectoryInUse(usedHere(directory)) : error);
     }
   };
-  return { node, server, stopping: stopping.signal, start: () => (started = open()) };
+  return { node, server, watchdog, stopping: stopping.signal, start: () => (started = open()) };
+}
+
+/** The watchdog cannot call the `log` of a program. So it writes to standard error even then, but only about a block of this length. */
+const lastingBlockMs = 10_000;
+
+function watchdogOf(server: NodeServer, { print }: NodeSetup): ThreadWatchdog {
+  const { logFormat, logLevel } = server.config;
+  return new ThreadWatchdog({
+    contacts: () => server.contacts,
+    warn: (text) => server.log.warn(text),
+    isJson: logFormat === "json",
+    printMs: print === printStderr && logLevel !== "error" ? loggedBlockMs : lastingBlockMs,
+  });
 }
 
 const usedHere = (directory: string): string =>

@@ -203,7 +203,7 @@ export class JobBatches {
 
   /** Gives back a job that no program has seen. Resolves to false if this client may still have the job. */
   giveBack(job: HeldJob): Promise<boolean> {
-    if (!this.isOn) return gaveBack(this.#port, job);
+    if (!this.isOn || job.isSuspect === true) return gaveBack(this.#port, job);
     return this.#returns
       .call(job.path, job, () => ({
         newRequest: () => roomOf(() => 1),

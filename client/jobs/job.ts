@@ -9,6 +9,7 @@ import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { strictTextOf, textOf } from "../values/bytes.ts";
 import { decoded, KvError } from "../values/error.ts";
 import type { Duration, Moment } from "../values/time.ts";
+import type { JobIsolation } from "../requests/job-isolation.ts";
 import type { LocalWorkers } from "../requests/local-workers.ts";
 
 export type JobWriteCall = Pick<Call, "method" | "path" | "headers" | "body">;
@@ -35,6 +36,7 @@ export interface JobPort {
   readonly isInProcess?: boolean;
   /** Set if the node runs in this process. */
   readonly workers?: LocalWorkers | undefined;
+  readonly isolation: JobIsolation;
   readonly warn: (message: string) => void;
   readonly closing: AbortSignal;
 }
@@ -44,6 +46,8 @@ export interface HeldJob {
   readonly path: string;
   readonly token: string;
   readonly attempt: number;
+  /** Whether the job may have killed its earlier takers. */
+  readonly isSuspect?: boolean;
   readonly value: Uint8Array;
   readonly contentType: string | undefined;
   readonly ttlMs: number;

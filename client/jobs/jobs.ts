@@ -41,7 +41,7 @@ export interface WorkOptions extends Pick<TakeOptions, "ttl" | "signal"> {
   readonly concurrency?: number;
   /** Is called with each error of the handler. Default: `console.error`. */
   readonly onError?: (error: unknown, job: Job) => void;
-  /** Is called if a job cannot be finished or given back, so that it may run again. Default: a message to `warn` of the client. */
+  /** Is called if a job cannot be finished or given back, so that it may run again. Default: a message to `warn` of the client, and a call of `onError`. */
   readonly onLost?: (error: unknown, job: Job) => void;
 }
 
@@ -128,11 +128,12 @@ export class Jobs {
       throw badArgument("`handler` is not a function; use one that does a job", "handler");
     }
     const { onError = (error: unknown) => console.error(error) } = options;
-    const { onLost = (error: unknown) => this.#warnOfLost(error) } = options;
+    const { onLost = (error, job) => this.#reportLost(error, job, options) } = options;
     const ttlMs = millisecondsOf(ttl, "ttl", "not_applied");
     const worker = new JobWorker({
       port: this.#port,
       batches: this.#batches,
+      queue: this.name,
       path: this.#path,
       ttlMs,
       concurrency,
@@ -155,8 +156,14 @@ export class Jobs {
     );
   }
 
-  #warnOfLost(error: unknown): void {
+  async #reportLost(error: unknown, job: Job, { onError }: WorkOptions): Promise<void> {
     this.#port.warn(`kv: in the worker of ${this.name}, ${reasonOf(error)}`);
+    try {
+      const result: unknown = onError?.(error, job);
+      await result;
+    } catch {
+      // A program may rethrow the errors of its handler there, and a lost job must not end its worker.
+    }
   }
 
   /** The number of jobs that can be taken now, and of those that are taken or wait for their time. */

@@ -123,7 +123,17 @@ export function heldJobOf(json: unknown, terms: Pick<HeldJob, "path" | "ttlMs" |
   if (typeof token !== "string" || typeof attempt !== "number") throw notOfNode("unknown");
   const type = typeof contentType === "string" ? contentType : undefined;
   const { path, ttlMs, from } = terms;
-  return { path, token, attempt, ttlMs, from, value: bytesOfJson(job), contentType: type };
+  const isSuspect = job["suspect"] === true;
+  return {
+    path,
+    token,
+    attempt,
+    isSuspect,
+    ttlMs,
+    from,
+    value: bytesOfJson(job),
+    contentType: type,
+  };
 }
 
 /** Whether the lease has to be renewed before a program begins the job. */
@@ -145,11 +155,19 @@ export async function withFreshLease(port: TakingPort, job: HeldJob): Promise<He
 }
 
 /** Gives back a job that no program has seen. Resolves to false if this client may still have the job. */
-export async function gaveBack(port: TakingPort, { path, token }: HeldJob): Promise<boolean> {
+export async function gaveBack(
+  port: TakingPort,
+  job: HeldJob,
+  terms: { readonly tried?: boolean; readonly delay?: string } = {},
+): Promise<boolean> {
+  const body = { tried: false, ...terms, ...(job.isSuspect === true && { suspect: true }) };
   try {
-    await port.writeUncut(jsonPost(`${path}/${token}/back`, { tried: false }));
+    await port.writeUncut(jsonPost(`${job.path}/${job.token}/back`, body));
     return true;
   } catch (error) {
+    // Nodes of older versions know no suspects.
+    if (job.isSuspect === true && KvError.is(error, "bad_request"))
+      return gaveBack(port, { ...job, isSuspect: false }, terms);
     return KvError.is(error, "conflict");
   }
 }

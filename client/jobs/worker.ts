@@ -7,6 +7,8 @@
  *   3. The request that finishes the job of a place also takes its next job. If no job is due, the place is free.
  *   4. A job of a batch may have to wait for the handlers before it. Just before its own handler, it gets a new lease if
  *      the old one has aged, or is given back if the worker has stopped.
+ *   5. A job that may have killed its earlier workers runs alone (`job-isolation.ts`). In the process of a node, a job that
+ *      blocks another node does not run (`JobGuard`).
  */
 
 import { CallEffect } from "../values/call-effect.ts";
@@ -16,11 +18,12 @@ import { pause } from "../values/time.ts";
 import { jobsPerRequestMax, type JobBatches, type JobPlace } from "./job-batches.ts";
 import { Job, type HeldJob, type JobPort } from "./job.ts";
 import type { LocalWorker } from "../requests/local-workers.ts";
-import { hasAged, takeJob, withFreshLease } from "./taking.ts";
+import { gaveBack, hasAged, takeJob, withFreshLease } from "./taking.ts";
 
 export interface JobWorkerOptions {
   readonly port: JobPort;
   readonly batches: JobBatches;
+  readonly queue: string;
   /** The path of the queue. */
   readonly path: string;
   readonly ttlMs: number;
@@ -39,6 +42,8 @@ export interface JobWorkerOptions {
 const takersMax = 4;
 /** The pause after a request that has failed. */
 const againMs = 1_000;
+/** A job that may not run now is due again after this time. */
+const laterDelay = "2s";
 /** Errors that another try would get too, unless they come from a proxy without a node behind it. */
 const lasting = [
   ...(["bad_request", "unauthorized", "forbidden", "not_found", "protocol"] as const),
@@ -58,6 +63,8 @@ export class JobWorker implements LocalWorker {
   readonly #handled = new Map<Job, () => Promise<void>>();
   /** Aborts when the worker must take no more jobs. */
   readonly #until: AbortSignal;
+  /** `signal` aborts with `#until`, or when the workers pause. */
+  #taking: { readonly pausing: AbortSignal; readonly signal: AbortSignal } | null = null;
   /** One promise for each place that has a job. They never reject. */
   readonly #running = new Set<Promise<void>>();
   /** Places without a job that no taker has reserved. */
@@ -79,6 +86,8 @@ export class JobWorker implements LocalWorker {
   }
 
   async run(): Promise<void> {
+    const guard = this.#options.port.workers?.guard;
+    if (guard !== undefined) await guard.start();
     const length = Math.min(this.#options.concurrency, takersMax);
     const takeErrors: unknown[] = [];
     const failed = (error: unknown): void => {
@@ -105,22 +114,39 @@ export class JobWorker implements LocalWorker {
 
   readonly #end = (error: unknown): void => this.#over.abort(error);
 
+  get #mayTake(): boolean {
+    return !this.#until.aborted && this.#options.port.isolation.pause === null;
+  }
+
+  /** Ends a wait for a job. One signal serves many waits, because some runtimes never free the result of `AbortSignal.any`. */
+  get #takingSignal(): AbortSignal {
+    const { pausing } = this.#options.port.isolation;
+    if (this.#taking?.pausing !== pausing)
+      this.#taking = { pausing, signal: AbortSignal.any([this.#until, pausing]) };
+    return this.#taking.signal;
+  }
+
   async #keepTaking(): Promise<void> {
+    const { isolation } = this.#options.port;
     while (!this.#until.aborted) {
+      if (isolation.pause !== null) {
+        await isolation.pause;
+        continue;
+      }
       if (this.#free === 0) {
         await new Promise<void>((resolve) => this.#waiting.push(resolve));
         continue;
       }
       const [job] = await this.#takeFor(1, () => this.#awaitJob());
       if (job === undefined) continue;
-      this.#occupy(this.#do(job));
+      this.#occupy(this.#admit(job));
       if (++this.#inRow > 1) await this.#takeBatches();
     }
   }
 
   async #takeBatches(): Promise<void> {
     const { batches } = this.#options;
-    while (this.#free > 1 && !this.#until.aborted && batches.isOn) {
+    while (this.#free > 1 && this.#mayTake && batches.isOn) {
       const count = Math.min(this.#free, jobsPerRequestMax);
       const jobs = await this.#takeFor(count, () =>
         batches.take(this.#options, count, this.#until),
@@ -133,6 +159,7 @@ export class JobWorker implements LocalWorker {
   /** Reserves `count` places while `take` runs. Afterwards, those that have got no job are free again. */
   async #takeFor(count: number, take: () => Promise<HeldJob[]>): Promise<HeldJob[]> {
     this.#free -= count;
+    this.#options.port.isolation.reserve(count);
     let jobs: HeldJob[] = [];
     try {
       jobs = await take();
@@ -144,13 +171,14 @@ export class JobWorker implements LocalWorker {
 
   #release(places: number): void {
     this.#free += places;
+    this.#options.port.isolation.reserve(-places);
     for (const resume of this.#waiting.splice(0)) resume();
   }
 
   /** Resolves to one job or none. Rejects only with errors that another try would get too. */
   async #awaitJob(): Promise<HeldJob[]> {
     const { port, path, ttlMs, onTaken, onTakeError } = this.#options;
-    const signal = this.#until;
+    const signal = this.#takingSignal;
     try {
       const onNone = (): void => void (this.#inRow = 0);
       const job = await takeJob(port, {
@@ -198,13 +226,47 @@ export class JobWorker implements LocalWorker {
       if (job === undefined) return undefined;
     }
     if (this.#until.aborted && (await batches.giveBack(job))) return undefined;
-    return this.#do(job);
+    return this.#admit(job);
+  }
+
+  /** Does a job, unless it must not run here and now. If it cannot be given back then, its lease runs out. */
+  async #admit(job: HeldJob): Promise<HeldJob | undefined> {
+    const { port, queue, ttlMs } = this.#options;
+    const { isolation, workers } = port;
+    const guard = job.attempt > 1 ? workers?.guard : undefined;
+    const verdict = guard ? await guard.verdictOn({ queue, token: job.token }) : "free";
+    if (verdict !== "free") {
+      const terms =
+        verdict === "guilty" ? { tried: true, delay: `${ttlMs}ms` } : { delay: laterDelay };
+      await gaveBack(port, { ...job, isSuspect: true }, terms);
+    } else if (isolation.pause !== null) await gaveBack(port, job);
+    else if (isolation.hasSuspect && job.isSuspect === true)
+      await gaveBack(port, job, { delay: laterDelay });
+    else return this.#do(job);
+    return undefined;
+  }
+
+  #callHandler(job: Job, { token, isSuspect }: HeldJob): unknown {
+    const { handler, port, queue } = this.#options;
+    const guard = port.workers?.guard;
+    const call = (): unknown =>
+      guard ? guard.run({ queue, token }, () => handler(job)) : handler(job);
+    if (isSuspect !== true) return call();
+    return port.isolation.runAlone(() => {
+      // The node has stopped meanwhile, and has given the job back.
+      if (job.isOver) return undefined;
+      job.signal.throwIfAborted();
+      port.warn(
+        `kv: attempt ${job.attempt} of the job ${token.slice(token.indexOf("-") + 1)} of ${queue} runs alone, because its last worker has died or hung`,
+      );
+      return call();
+    });
   }
 
   /** Calls the handler, and ends the job. Resolves to the next job of its place. */
   async #do(held: HeldJob): Promise<HeldJob | undefined> {
-    const { batches, handler, onError, onLost } = this.#options;
-    const place: JobPlace = { isFree: () => !this.#until.aborted, next: undefined };
+    const { batches, onError, onLost } = this.#options;
+    const place: JobPlace = { isFree: () => this.#mayTake, next: undefined };
     // Only the worker's own call of `finish` gets the place. A handler may call it too, even after it has returned.
     const offered: JobPlace[] = [];
     let isAbandoned = false;
@@ -230,7 +292,7 @@ export class JobWorker implements LocalWorker {
     let hasFailed = false;
     this.#begun++;
     try {
-      await handler(job);
+      await this.#callHandler(job, held);
     } catch (error) {
       hasFailed = true;
       report(onError, error);

@@ -15,6 +15,7 @@
  * Requests for the keyspace `default` have no prefix, so nodes of all versions understand them.
  */
 
+import { JobIsolation } from "../requests/job-isolation.ts";
 import type { LocalWorkers } from "../requests/local-workers.ts";
 import { DirectRequests, type DirectPort } from "../requests/direct.ts";
 import { Discovery } from "../requests/discovery.ts";
@@ -64,6 +65,7 @@ export class Connections<C> {
   readonly isInProcess: boolean;
   /** The workers of all keyspaces, if the node runs in this process. */
   readonly workers: LocalWorkers | undefined;
+  readonly isolation: JobIsolation = new JobIsolation();
   /** Whether calls may share a request. A program that sends the requests itself sees one request for each call. */
   readonly sharesRequests: () => boolean;
   readonly #endpoints: Endpoints;

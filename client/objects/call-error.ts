@@ -23,6 +23,18 @@ export const postponedError = (message: string): KvError =>
 export const wasPostponed = (error: unknown): boolean =>
   KvError.is(error, "overloaded") && error.cause instanceof PostponedRun;
 
+/** The guard throws it in place of a run. The call stays first in its queue, and runs after `until`, or fails with its error. */
+export class DeferredRun extends Error {
+  readonly until: Promise<void>;
+
+  constructor(until: Promise<void>) {
+    super("the run has to wait");
+    this.until = until;
+    // If earlier calls of the batch have run, nothing waits for it yet.
+    until.catch(() => {});
+  }
+}
+
 /** For `catch`: gives the error of one step the outcome of the whole call. */
 export const withOutcome =
   (outcome: "not_applied" | "unknown") =>

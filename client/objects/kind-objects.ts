@@ -53,7 +53,7 @@ interface ObjectsClient extends PlanClient {
   list(options: ListOptions): Listing<Entry>;
 }
 
-interface ObjectsHost<S> extends Pick<StateReader<S>, "guardOf"> {
+interface ObjectsHost<S> extends Pick<StateReader<S>, "guard"> {
   readonly warn: (message: string) => void;
 }
 
@@ -68,7 +68,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
   readonly #reader: StateReader<S>;
   readonly #warn: (message: string) => void;
 
-  constructor(kv: ObjectsClient, kind: Kind<S> | string, { warn, guardOf }: ObjectsHost<S>) {
+  constructor(kv: ObjectsClient, kind: Kind<S> | string, { warn, guard }: ObjectsHost<S>) {
     // A program without types may pass anything.
     const name: unknown = typeof kind === "string" ? kind : (kind as Kind | undefined)?.name;
     const problem = kindNameProblem(name);
@@ -77,7 +77,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     this.#name = String(name);
     this.#reader = {
       kind: typeof kind === "string" ? { name: kind, initial: {} as S } : kind,
-      guardOf,
+      guard,
     };
     this.#warn = warn;
   }

@@ -91,10 +91,7 @@ export interface KindOptions<Schemas, S = object> extends CodeOptions<Partial<S>
   readonly sendsTo?: readonly string[];
   /** A node ends a method that runs longer, from 10ms to 1h. Default: 5s. */
   readonly timeout?: Duration;
-  /**
-   * Whether a node ends a run after half a second, and runs the call again for the whole `timeout`. With false, an endless
-   * method can block all nodes for that time. Default: true.
-   */
+  /** Has no effect: no run is ended before its `timeout`. */
   readonly earlyEnd?: boolean;
 }
 

@@ -11,7 +11,8 @@
 
 import type { AnyOperation } from "../keys/transaction.ts";
 import { isWrongArgument, KvError, type RefusalJson } from "../values/error.ts";
-import { callError, wasEnded, wasPostponed } from "./call-error.ts";
+import type { CallContext } from "./call-context.ts";
+import { callError, DeferredRun, wasEnded, wasPostponed } from "./call-error.ts";
 import { delayKey, isUnreadableCall, recordKey } from "./call-rows.ts";
 import type { CallPlace, Fired, PendingCall } from "./call-rows.ts";
 import type { AnyKind } from "./kind.ts";
@@ -19,7 +20,7 @@ import type { Called } from "./method-run.ts";
 import type { KeyRevision } from "./noted-reads.ts";
 import type { ObjectData } from "./object-data.ts";
 import type { BegunMethod, CallAnswer, MethodCall } from "./object-host.ts";
-import type { ObjectGuard, ObjectHost, OnceCall } from "./object-host.ts";
+import type { ObjectHost, OnceCall } from "./object-host.ts";
 import { ObjectRun } from "./object-run.ts";
 import { checkRememberedResult } from "./object-values.ts";
 import { Refusal, refusalJson } from "./refusal.ts";
@@ -41,6 +42,7 @@ export type QueuedObjectCall = FromCaller | FromRecord;
 
 interface FromCaller {
   readonly call: MethodCall;
+  readonly context: CallContext;
   readonly settled: PromiseWithResolvers<CallAnswer>;
 }
 
@@ -81,7 +83,6 @@ interface Step {
 interface BatchOptions {
   readonly host: ObjectHost;
   readonly data: ObjectData;
-  readonly guard: ObjectGuard | undefined;
 }
 
 export class ObjectBatch {
@@ -92,23 +93,21 @@ export class ObjectBatch {
   readonly #kind: AnyKind;
   readonly #id: string;
   readonly #host: ObjectHost;
-  readonly #guard: ObjectGuard | undefined;
   /** By key. */
   readonly #results = new Map<string, ResultRow>();
   /** The number of noted reads that belong to the calls of the batch. Later ones are of a call that did not fit. */
   #readCount = 0;
   #characters = 0;
 
-  constructor(kind: AnyKind, id: string, { host, data, guard }: BatchOptions) {
+  constructor(kind: AnyKind, id: string, { host, data }: BatchOptions) {
     this.run = new ObjectRun(kind, id, { host, data });
     this.data = data;
     this.#kind = kind;
     this.#id = id;
     this.#host = host;
-    this.#guard = guard;
   }
 
-  /** Runs at most the first `count` calls. Runs none on a tombstone. */
+  /** Runs at most the first `count` calls. Runs none on a tombstone. Throws a `DeferredRun` if the first call has to wait. */
   fill(waiting: readonly QueuedObjectCall[], count: number): this {
     const { clock } = this.#host;
     const endMs = clock.monotonicMs() + batchMsMax;
@@ -118,6 +117,10 @@ export class ObjectBatch {
       // A record that this batch changes has no revision yet.
       if ("place" in each && this.run.hasChanged(each.place)) break;
       const step = "place" in each ? this.#fire(each) : this.#call(each);
+      if (step instanceof DeferredRun) {
+        if (isFirst) throw step;
+        break;
+      }
       // The call runs again in the next batch.
       if (!this.#fits(step) && !isFirst) break;
       this.#keep(step);
@@ -160,7 +163,7 @@ export class ObjectBatch {
 
   #runMethod(begun: BegunMethod, args: readonly unknown[]): Called {
     const run = (): Called => this.#timed(begun, args);
-    return this.#guard === undefined ? run() : this.#guard.method(begun, run);
+    return this.#host.guard?.run(begun, run) ?? begun.context?.runInAsyncScope(run) ?? run();
   }
 
   #timed({ method, due }: BegunMethod, args: readonly unknown[]): Called {
@@ -175,8 +178,8 @@ export class ObjectBatch {
 
   // ------------------------------------------------------------------ calls of callers
 
-  #call({ call, settled }: FromCaller): Step {
-    const { method, args, once, ended, trial } = call;
+  #call({ call, context, settled }: FromCaller): Step | DeferredRun {
+    const { method, args, once, ended } = call;
     if (ended?.aborted === true) {
       return { settle: () => settled.reject(callError("unauthorized", accessLost)) };
     }
@@ -185,7 +188,8 @@ export class ObjectBatch {
       return { settle: (revision) => settleAgain(settled, call, { stored, revision }) };
     }
     try {
-      const called = this.#runMethod({ call, method, trial }, args);
+      const begun = { call, kind: this.#kind, key: this.run.key, method, context, once };
+      const called = this.#runMethod(begun, args);
       const { result } = called;
       const remembered = once && this.#resultRow(once, { result });
       if (remembered !== undefined) {
@@ -193,6 +197,7 @@ export class ObjectBatch {
       }
       return { called, remembered, settle: (revision) => settled.resolve({ result, revision }) };
     } catch (error) {
+      if (error instanceof DeferredRun) return error;
       const settle = (): void => settled.reject(error);
       if (wasEnded(error) || wasPostponed(error)) return { settle, isLast: true };
       // Other errors are not remembered, because the same call may succeed later.
@@ -226,7 +231,7 @@ export class ObjectBatch {
 
   // ------------------------------------------------------------------ pending calls
 
-  #fire(waiting: FromRecord): Step {
+  #fire(waiting: FromRecord): Step | DeferredRun {
     const { run } = this;
     const { place, settled } = waiting;
     const ending = (fired: Fired): Step => ({ settle: () => settled.resolve(fired) });
@@ -250,10 +255,14 @@ export class ObjectBatch {
       const { method, args } = call;
       const called = isDeletion
         ? run.deletion()
-        : this.#runMethod({ call: waiting, method, due: call }, args);
+        : this.#runMethod(
+            { call: waiting, kind: this.#kind, key: run.key, method, due: call },
+            args,
+          );
       waiting.ran = call;
       return { called, ...ending({ is: "done" }) };
     } catch (error) {
+      if (error instanceof DeferredRun) return error;
       if (wasPostponed(error)) return { settle: () => settled.reject(error) };
       // A schema has accepted the arguments when the call was made, so other code can run it.
       if (isNewerState(error) || (isWrongArgument(error) && !call.isUnchecked)) {

@@ -17,13 +17,14 @@
  */
 
 import { KvError } from "../values/error.ts";
-import { callError } from "./call-error.ts";
+import { currentContext } from "./call-context.ts";
+import { DeferredRun, wasPostponed, callError } from "./call-error.ts";
 import type { CallPlace, Fired } from "./call-rows.ts";
 import type { AnyKind } from "./kind.ts";
 import type { KeyRevision } from "./noted-reads.ts";
 import { ObjectBatch, type QueuedObjectCall } from "./object-batch.ts";
 import type { ObjectData } from "./object-data.ts";
-import type { CallAnswer, MethodCall, ObjectGuard, ObjectHost } from "./object-host.ts";
+import type { CallAnswer, MethodCall, ObjectHost } from "./object-host.ts";
 import { keyOfObject } from "./object-run.ts";
 import { ObjectTurn } from "./object-turn.ts";
 import { purgeStep } from "./purge.ts";
@@ -31,10 +32,10 @@ import { shardFitProblem } from "./shard-fit.ts";
 
 /** Maximum calls of one object that wait on this node. */
 const waitingMax = 10_000;
-/** If a method of the object is too slow, further pending calls are postponed, because they would fill the runner. */
-const suspectedWaitingMax = 16;
 /** Maximum time in which other nodes may be faster. */
 const triesMs = 10_000;
+/** While slow methods block nodes, `triesMs` begins anew, for at most this time. */
+const blockedMsMax = 120_000;
 /** Microtasks between an answer and the next call of the same caller. */
 const callerStepsMax = 20;
 /** After this many tries, the node waits for its turn. */
@@ -49,10 +50,11 @@ export class ObjectCalls {
   readonly #idle: () => void;
   readonly #waiting: QueuedObjectCall[] = [];
   readonly #turn: ObjectTurn;
-  readonly #guard: ObjectGuard | undefined;
   #isWorking = false;
   /** Number of the next calls that get a transaction of their own. */
   #alone = 0;
+  /** The time that the methods of the last batch took. */
+  #runMs = 0;
 
   /** `idle` is called when no call is left. */
   constructor(kind: AnyKind, id: string, { host, idle }: { host: ObjectHost; idle: () => void }) {
@@ -60,14 +62,13 @@ export class ObjectCalls {
     this.#id = id;
     this.#host = host;
     this.#idle = idle;
-    this.#guard = host.guard?.(kind, id);
     // No object has an empty id, so a program does not use this name for a lock of its own.
     this.#turn = new ObjectTurn({ kv: host.kv, clock: host.clock, name: `${kind.name}//${id}` });
   }
 
   call(call: MethodCall): Promise<CallAnswer> {
     const settled = Promise.withResolvers<CallAnswer>();
-    this.#add({ call, settled });
+    this.#add({ call, context: currentContext(), settled });
     return settled.promise;
   }
 
@@ -78,8 +79,7 @@ export class ObjectCalls {
   }
 
   #add(waiting: QueuedObjectCall): void {
-    const isHeldUp = "place" in waiting && this.#guard?.isSuspected === true;
-    if (this.#waiting.length >= (isHeldUp ? suspectedWaitingMax : waitingMax)) {
+    if (this.#waiting.length >= waitingMax) {
       const detail = `${this.#waiting.length} calls of ${this.#label} wait in this process; try again later`;
       return waiting.settled.reject(callError("overloaded", detail));
     }
@@ -120,19 +120,21 @@ export class ObjectCalls {
 
   /** Runs the first calls until they are in the log, or have failed. */
   async #next(): Promise<void> {
-    const { clock } = this.#host;
-    const endMs = clock.monotonicMs() + triesMs;
+    const { clock, guard } = this.#host;
+    const startMs = clock.monotonicMs();
+    const endMs = (): number =>
+      Math.max(startMs, Math.min(guard?.lastBlockMs ?? startMs, startMs + blockedMsMax)) + triesMs;
     // Before there is a batch, an error concerns every call.
     let count = this.#alone > 0 ? 1 : Infinity;
     try {
-      for (let tries = 1; clock.monotonicMs() < endMs; tries++) {
+      for (let tries = 1; clock.monotonicMs() < endMs(); tries++) {
         if (tries > (this.#turn.isBusy ? 1 : freeTriesMax)) {
-          await this.#turnBegins(endMs - clock.monotonicMs());
+          if (!(await this.#turnBegins(endMs() - clock.monotonicMs()))) continue;
         }
         const earlyCount = this.#waiting.length;
         let batch = await this.#run(count);
         while (batch.run.hasTombstone) {
-          await this.#purgeUntil(endMs);
+          await this.#purgeUntil(endMs());
           batch = await this.#run(count);
         }
         const problem = shardFitProblem(this.#id, this.#host.layout?.() ?? null);
@@ -148,8 +150,10 @@ export class ObjectCalls {
         this.#alone = Math.max(0, this.#alone - 1);
         return;
       }
-      throw this.#tooBusy();
+      throw callError("overloaded", `other nodes change ${this.#label} all the time; try again`);
     } catch (error) {
+      // The first call has waited in vain. The calls of other methods may run.
+      if (wasPostponed(error)) return this.#reject(1, error);
       const isCause = isImpossible(error) || lacksSpace(error);
       if (isCause && count > 1) {
         // One of the calls is the reason. It must not concern the others.
@@ -178,22 +182,16 @@ export class ObjectCalls {
     return new KvError(code, detail, { status, outcome: "not_applied" });
   }
 
-  async #turnBegins(waitMs: number): Promise<void> {
+  /** Resolves to false if the turn has not come in time. */
+  async #turnBegins(waitMs: number): Promise<boolean> {
     try {
-      await this.#turn.begin(waitMs);
+      await this.#turn.begin(waitMs, this.#runMs);
     } catch (error) {
+      if (KvError.is(error, "conflict")) return false;
       // The calls may free space, and can succeed without a turn.
-      if (lacksSpace(error)) return;
-      throw KvError.is(error, "conflict") ? this.#tooBusy(error) : error;
+      if (!lacksSpace(error)) throw error;
     }
-  }
-
-  #tooBusy(cause?: unknown): KvError {
-    return callError(
-      "overloaded",
-      `other nodes change ${this.#label} all the time; try again`,
-      cause,
-    );
+    return true;
   }
 
   // ------------------------------------------------------------------ deleted objects
@@ -233,18 +231,20 @@ export class ObjectCalls {
         const given = this.#host.data(this.#label);
         data = given instanceof Promise ? await given : given;
       }
-      const options = { host: this.#host, data, guard: this.#guard };
-      let batch = null as ObjectBatch | null;
+      const host = this.#host;
+      const startMs = host.clock.monotonicMs();
+      let batch: ObjectBatch | null = null;
       let failure: unknown;
-      const fill = (): void => {
-        try {
-          batch = new ObjectBatch(this.kind, this.#id, options).fill(this.#waiting, count);
-        } catch (error) {
-          failure = error;
-        }
-      };
-      if (this.#guard === undefined) fill();
-      else if (!(await this.#guard.batch(fill))) continue;
+      try {
+        batch = new ObjectBatch(this.kind, this.#id, { host, data }).fill(this.#waiting, count);
+        this.#runMs = host.clock.monotonicMs() - startMs;
+      } catch (error) {
+        failure = error;
+      }
+      if (failure instanceof DeferredRun) {
+        await failure.until;
+        continue;
+      }
       // Without its data, a method may have failed or have returned anything.
       if (data.fetchMissing !== undefined && (await data.fetchMissing())) continue;
       if (batch === null) throw failure;

@@ -1,6 +1,7 @@
 /** The engine in `object-calls.ts` runs methods. These types describe its process, and the calls that it takes. */
 
 import type { ShardLayout } from "../values/shard-key.ts";
+import type { CallContext } from "./call-context.ts";
 import type { PendingCall } from "./call-rows.ts";
 import type { AnyKind } from "./kind.ts";
 import type { ObjectData } from "./object-data.ts";
@@ -20,29 +21,32 @@ export interface ObjectHost extends Pick<TurnOptions, "clock"> {
   readonly randomBytes?: (count: number) => Uint8Array;
   /** A kind that this process serves. */
   readonly kindNamed?: (name: string) => AnyKind | undefined;
-  /** Makes the guard of an object. Without one, a method may take any time. */
-  readonly guard?: (kind: AnyKind, id: string) => ObjectGuard;
+  /** Without a guard, a method may take any time. */
+  readonly guard?: ObjectGuard;
   /** Called after each method, with the time that it took. */
   readonly ran?: (kind: string, method: string, ms: number) => void;
   readonly warn: (text: string) => void;
 }
 
-/** Ends the methods of one object that do not return. */
+/** Keeps methods that do not return from blocking the cluster. */
 export interface ObjectGuard {
-  /** Calls `fill`, which makes a batch and must not throw. Resolves to false if the batch has to be made again. Rejects in an outage. */
-  batch(fill: () => void): Promise<boolean>;
-  /** Runs each method of the batch. Throws in its place if an earlier run of the call was ended. */
-  method<T>(begun: BegunMethod, run: () => T): T;
-  /** Whether a method of the object has been too slow, so that its calls may take long. */
-  readonly isSuspected: boolean;
+  /** Runs a method in its context. Throws in its place if the call has failed, and throws a `DeferredRun` if it has to wait. */
+  run<T>(begun: BegunMethod, work: () => T): T;
+  /** The monotonic time at which a program has last blocked any node. */
+  readonly lastBlockMs: number;
 }
 
 export interface BegunMethod {
-  /** Identifies the call across its runs. */
+  /** Identifies the call across its runs in this process. */
   readonly call: object;
+  readonly kind: Pick<AnyKind, "migrate" | "name" | "timeoutMs">;
+  /** The key of the object. */
+  readonly key: string;
   readonly method: string;
+  /** Left out for a pending call. */
+  readonly context?: CallContext;
   readonly due?: PendingCall;
-  readonly trial?: MethodCall["trial"];
+  readonly once?: OnceCall | undefined;
 }
 
 export interface MethodCall {
@@ -50,8 +54,6 @@ export interface MethodCall {
   /** Must not change during the call. Each run of the method gets a copy. */
   readonly args: readonly unknown[];
   readonly once?: OnceCall | undefined;
-  /** Names the call for the guard, if an earlier run may have ended a process. */
-  readonly trial?: string | undefined;
   /** Aborts when the caller loses its access. */
   readonly ended?: AbortSignal | undefined;
 }

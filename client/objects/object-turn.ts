@@ -15,7 +15,9 @@ const turnMs = 100;
 /** After a turn, this node expects for this time that other nodes still change the object. */
 const busyMs = 1_000;
 /** If a node dies during its turn, the others wait this long. */
-const ttl = "2s";
+const ttlMs = 2_000;
+/** A method that takes at least this time gets a longer lock, because its node renews nothing meanwhile, and may cause an election. */
+const [slowMs, electionMs] = [250, 3_000];
 
 export interface TurnOptions {
   /** The name of the lock. */
@@ -48,9 +50,11 @@ export class ObjectTurn {
     return this.#options.clock.monotonicMs() < this.#busyUntilMs;
   }
 
-  /** Waits for the turn of this node. Rejects with `conflict` if it does not come in time. */
-  async begin(waitMs: number): Promise<void> {
-    if (this.#lock !== null) return;
+  /** Waits for the turn of this node. Rejects with `conflict` if it does not come in time. `runMs` is the expected time of the methods. */
+  async begin(waitMs: number, runMs: number): Promise<void> {
+    if (this.#lock?.signal.aborted === false) return;
+    this.#lock = null;
+    const ttl = runMs < slowMs ? ttlMs : ttlMs + electionMs + Math.ceil(2 * runMs);
     const { name, kv, clock } = this.#options;
     this.#lock = await kv.lock(name, { ttl, wait: Math.max(1, Math.ceil(waitMs)) });
     this.#endMs = clock.monotonicMs() + turnMs;

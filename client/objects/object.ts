@@ -13,7 +13,7 @@
  */
 
 import type { StandardSchema } from "../values/codec.ts";
-import { millisecondsOf, type Duration } from "../values/time.ts";
+import { methodTimeoutMs } from "./method-timeout.ts";
 import { copyOf, isRecord } from "./argument-copy.ts";
 import type {
   AtOnce,
@@ -91,13 +91,8 @@ function checkedOptions(
 }
 
 function checkedTimeoutMs(name: string, timeout: unknown): number {
-  let ms = 0;
-  try {
-    ms = millisecondsOf(timeout as Duration, "timeout");
-  } catch {
-    // The error below names the kind and the limits.
-  }
-  if (ms >= 10 && ms <= 3_600_000) return ms;
+  const ms = methodTimeoutMs(timeout);
+  if (ms !== null) return ms;
   throw new TypeError(`\`timeout\` of ${name} must be a time from 10ms to 1h, such as "5s"`);
 }
 

@@ -9,7 +9,8 @@ import type { Entry } from "../values/entry.ts";
 import { KvError, errorWith } from "../values/error.ts";
 import { isRecord } from "./argument-copy.ts";
 import { dropIfPromise } from "./async-code.ts";
-import { callError } from "./call-error.ts";
+import { currentContext } from "./call-context.ts";
+import { callError, DeferredRun } from "./call-error.ts";
 import { DeletedFields, deletedFieldsKey, type FieldPath } from "./deleted-fields.ts";
 import type { Kind } from "./kind.ts";
 import type { ObjectGuard } from "./object-host.ts";
@@ -65,8 +66,8 @@ export const isNewerState = (error: unknown): error is KvError =>
 
 export interface StateReader<S> {
   readonly kind: StateKind & { readonly initial: S };
-  /** Makes the guard of an object. Without one, `migrate` may take any time. */
-  readonly guardOf?: ((id: string) => ObjectGuard) | undefined;
+  /** Without a guard, `migrate` may take any time. */
+  readonly guard?: ObjectGuard | undefined;
 }
 
 /**
@@ -96,17 +97,16 @@ export function stateIn<S>(
 }
 
 function migrationOf(
-  { kind, guardOf }: StateReader<unknown>,
+  { kind, guard }: StateReader<unknown>,
   key: string,
   stored: StoredState,
 ): Fields | Promise<Fields> {
-  const { name, version = 1, migrate } = kind;
-  if (guardOf === undefined || migrate === undefined || stored.version === version) {
+  const { version = 1, migrate } = kind;
+  if (guard === undefined || migrate === undefined || stored.version === version) {
     return migratedForReader(kind, key, stored);
   }
-  // A run that is ended may have changed its argument.
-  const run = (): Fields => migratedForReader(kind, key, structuredClone(stored));
-  return guardedMigration(guardOf(key.slice(name.length + 1)), run);
+  const begun = { call: {}, kind, key, method: "migrate", context: currentContext() };
+  return whenAdmitted(() => guard.run(begun, () => migratedForReader(kind, key, stored)));
 }
 
 function storedStateIn(json: string): StoredState | null {
@@ -117,20 +117,15 @@ function storedStateIn(json: string): StoredState | null {
   }
 }
 
-/** The guard treats the migration as a batch of one method. */
-async function guardedMigration<S>(guard: ObjectGuard, run: () => S): Promise<S> {
-  const begun = { call: {}, method: "migrate" };
-  let ending = { error: null } as { readonly state: S } | { readonly error: unknown };
-  const fill = (): void => {
+async function whenAdmitted<S>(run: () => S): Promise<S> {
+  for (;;) {
     try {
-      ending = { state: guard.method(begun, run) };
+      return run();
     } catch (error) {
-      ending = { error };
+      if (!(error instanceof DeferredRun)) throw error;
+      await error.until;
     }
-  };
-  while (!(await guard.batch(fill)));
-  if ("error" in ending) throw ending.error;
-  return ending.state;
+  }
 }
 
 function migratedForReader(kind: StateKind, key: string, stored: StoredState): Fields {

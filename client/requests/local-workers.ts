@@ -9,9 +9,28 @@ export interface LocalWorker {
   run(): Promise<void>;
 }
 
+export interface GuardedJob {
+  readonly queue: string;
+  readonly token: string;
+}
+
+/** Keeps a handler that blocks its node from blocking other nodes (`node/watchdog/`). */
+export interface JobGuard {
+  /** Resolves when handlers may run. */
+  start(): Promise<void>;
+  /** A `confined` job may be blocking another node, and must not run here. A `guilty` job also loses its attempt. */
+  verdictOn(job: GuardedJob): Promise<"free" | "confined" | "guilty">;
+  run(job: GuardedJob, handler: () => unknown): Promise<unknown>;
+}
+
 export class LocalWorkers {
+  readonly guard: JobGuard | undefined;
   readonly #runs = new Map<LocalWorker, Promise<void>>();
   #isStopped = false;
+
+  constructor(guard?: JobGuard) {
+    this.guard = guard;
+  }
 
   get isEmpty(): boolean {
     return this.#runs.size === 0;

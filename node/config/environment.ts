@@ -30,6 +30,10 @@ const variables: readonly string[] = [
   ...Object.keys({ ...nodeFlags, ...connectionFlags, ...keyspaceFlags }).map(variableOf),
   "KV_SECRET",
   "KV_TOKEN",
+  // A service reads these.
+  "KV_METHOD_TIMEOUT",
+  "KV_AFTER_METHOD_TIMEOUT",
+  "KV_EXIT_IN_METHOD",
   lifelineVariable,
   localTokenVariable,
   pipesVariable,

@@ -9,7 +9,7 @@
  */
 
 import type { Fetch, Reply } from "../../client/client.ts";
-import { LocalWorkers } from "../../client/requests/local-workers.ts";
+import { LocalWorkers, type JobGuard } from "../../client/requests/local-workers.ts";
 import type { LocalPort } from "../../client/keyspaces/connections.ts";
 import type { Exchange } from "../../client/requests/exchange.ts";
 import type { PlainRequest } from "../../client/sockets/request.ts";
@@ -39,11 +39,12 @@ export const localFetch =
   };
 
 export class LocalRequests implements LocalPort {
-  readonly workers: LocalWorkers = new LocalWorkers();
+  readonly workers: LocalWorkers;
   readonly #handler: () => DirectHandler;
 
   /** `handler` is called with each request. */
-  constructor(handler: () => DirectHandler) {
+  constructor(handler: () => DirectHandler, guard?: JobGuard) {
+    this.workers = new LocalWorkers(guard);
     this.#handler = handler;
   }
 

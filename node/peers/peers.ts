@@ -12,6 +12,8 @@ import {
   namesOfNodes,
   type Formed,
 } from "../../server/replica/members/formation.ts";
+import type { BlockNotice } from "../../server/protocol/block-notice.ts";
+import type { Contacts } from "../watchdog/watchdog-thread.ts";
 import type { PeerIdentity } from "../../server/protocol/peer-identity.ts";
 import type { PeerMessage } from "../../server/protocol/peer-message.ts";
 import type { Random, ReplicaRoute, Timer } from "../../server/ports.ts";
@@ -71,6 +73,8 @@ export interface PeersOptions extends NodeContext {
   readonly asksForTokens: () => boolean;
   /** Gets a message for a replica of a shard. */
   readonly replicaMessage?: (from: NodeId, route: ReplicaRoute, message: PeerMessage) => void;
+  /** Gets the notice of a member that is blocked by its program. */
+  readonly notice?: (notice: BlockNotice) => void;
   /** Gets a message of the relay. */
   readonly relayMessage?: (from: NodeId, message: RelayMessage) => void;
   /** Called when the connection for this node's messages to `peer` breaks. */
@@ -183,6 +187,17 @@ export class Peers {
     });
   }
 
+  /** The other members, for the notices of the watchdog. Null until the cluster has formed, and on a standby. */
+  get contacts(): Contacts | null {
+    if (this.#roster === null || this.#options.isStandby()) return null;
+    const { nodeId: from, clusterId } = this.#roster.identity;
+    const peers = [...this.#roster.addresses].flatMap(([id, listed]) => {
+      const address = id === from ? null : parseAddress(this.transport.addressOf(id) ?? listed);
+      return address === null ? [] : [{ ...address, id }];
+    });
+    return { from, clusterId: clusterId ?? "", peers, secret: this.secrets?.current[0] ?? null };
+  }
+
   close(): void {
     this.#advice?.cancel();
     this.secrets?.stop();
@@ -228,6 +243,11 @@ export class Peers {
         },
         replicaMessage: (from, route, message) =>
           this.#options.replicaMessage?.(from, route, message),
+        notice: (notice) => {
+          const roster = this.#roster;
+          if (roster?.identity.clusterId === notice.clusterId && roster.addresses.has(notice.from))
+            this.#options.notice?.(notice);
+        },
         onBug: this.#options.onBug,
         warn: (text) => this.#options.log.warn(text),
       },

@@ -4,6 +4,7 @@
  */
 
 import type { LocalWorkers } from "../../client/requests/local-workers.ts";
+import { within } from "../../server/base/delay.ts";
 import type { Clock } from "../../server/ports.ts";
 import type { Log } from "../process/log.ts";
 
@@ -28,15 +29,4 @@ export async function finishJobs(
 /** Waits until the alarms and messages that have begun are stored. A slower one runs again on another node. */
 export async function finishCalls(calls: readonly Promise<unknown>[], clock: Clock): Promise<void> {
   await within(clock, begunCallsMs, Promise.all(calls));
-}
-
-/** Null if `work` takes longer than `ms`. */
-async function within<T>(clock: Clock, ms: number, work: Promise<T>): Promise<T | null> {
-  const late = Promise.withResolvers<null>();
-  const timer = clock.after(ms, () => late.resolve(null));
-  try {
-    return await Promise.race([work, late.promise]);
-  } finally {
-    timer.cancel();
-  }
 }

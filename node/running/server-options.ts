@@ -41,6 +41,8 @@ export interface NodeObjects {
   readonly keyspace: string;
   readonly port: ObjectPort;
   readonly metrics: () => readonly Metric[];
+  /** For `kv health`. */
+  readonly warnings?: () => readonly string[];
   /** Pauses the deliveries between shards. Default: this process delivers nothing. */
   readonly pauses?: { pause(signal: AbortSignal): Promise<void> };
 }

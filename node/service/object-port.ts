@@ -9,8 +9,7 @@ import { requestKeptMs, shortRequestKeptMs } from "../../server/state/keys/store
 import { hasShortLife } from "../../server/store/options.ts";
 import { Refusal, refusalJson } from "../../client/objects/refusal.ts";
 import { keyOfObject } from "../../client/objects/object-run.ts";
-import { exitText } from "./guard/interruption.ts";
-import type { DoubtedCall, Trials } from "./guard/trials.ts";
+import { recordOfOnce, type DoubtedCall, type Trials } from "./guard/trials.ts";
 import type { ObjectRegistry } from "./object-registry.ts";
 import { wrongArgument } from "../../client/objects/checked-arguments.ts";
 import type { AnyKind } from "../../client/objects/kind.ts";
@@ -32,15 +31,11 @@ export const objectPort = (
       const doubted = asked.isResent === true ? doubtedCall(asked, call.once) : null;
       const answer = await (doubted === null || trials === undefined
         ? objects.call(kind, asked.id, call)
-        : trials.run(doubted, () =>
-            objects.call(kind, asked.id, { ...call, trial: doubted.record }),
-          ));
+        : trials.run(doubted, () => objects.call(kind, asked.id, call)));
       return { ok: true, result: answer.result ?? "null", revision: answer.revision };
     } catch (error) {
       const label = `${asked.kind}.${asked.method}`;
       const failure = failureFor(error, label, report);
-      if (failure.detail === exitText)
-        report(`${label} of ${JSON.stringify(keyOfObject(asked.kind, asked.id))}: ${exitText}`);
       // A thrown error is in the log in both cases, because the mistake is a guess.
       const mistake = failure.code === "internal" ? mistakeBehind(error, kind, asked) : null;
       return mistake === null ? failure : failureOf(mistake);
@@ -50,9 +45,7 @@ export const objectPort = (
 
 /** Null without an idempotency key, because only that key names a call on every node. */
 const doubtedCall = ({ kind, id }: AskedCall, once: OnceCall | undefined): DoubtedCall | null =>
-  once === undefined
-    ? null
-    : { object: keyOfObject(kind, id), record: `${once.fingerprint} ${once.key}` };
+  once === undefined ? null : { object: keyOfObject(kind, id), record: recordOfOnce(once) };
 
 function onceOf(asked: AskedCall): OnceCall | undefined {
   const { idempotencyKey: key, fingerprint = new Uint8Array() } = asked;

@@ -5,7 +5,7 @@ import type { ObjectHost } from "../../client/objects/object-host.ts";
 import { counter, histogramSamples, type Metric } from "../../server/api/metrics/metrics.ts";
 import { Histogram } from "../../server/base/histogram.ts";
 import { ObjectsInUse } from "../../client/objects/objects-in-use.ts";
-import { methodGuards, type GuardOptions } from "./guard/method-guard.ts";
+import { MethodGuard, type GuardOptions } from "./guard/method-guard.ts";
 
 /** A method that takes longer is a problem for the whole node. */
 const slowMs = 100;
@@ -14,30 +14,24 @@ export interface RegistryOptions {
   readonly kinds: readonly AnyKind[];
   readonly host: Omit<ObjectHost, "guard" | "kindNamed" | "ran" | "warn"> &
     Pick<GuardOptions, "clock">;
-  readonly guard: Pick<GuardOptions, "firstRunMs" | "logError" | "note" | "trials">;
+  readonly guard: Omit<GuardOptions, "clock" | "kv">;
   readonly warn: (text: string) => void;
 }
 
 export class ObjectRegistry {
   readonly objects: ObjectsInUse;
-  /** Makes the guard of an object. */
-  readonly guard: NonNullable<ObjectHost["guard"]>;
+  readonly guard: MethodGuard;
   readonly #kinds: ReadonlyMap<string, AnyKind>;
   readonly #warn: (text: string) => void;
   /** By method, such as `cart.pay`. */
   readonly #durations = new Map<string, Histogram>();
-  /** By method. */
-  readonly #endedRuns = new Map<string, number>();
 
   constructor({ kinds, host, guard: ofGuard, warn }: RegistryOptions) {
     this.#kinds = new Map(kinds.map((kind) => [kind.name, kind]));
     this.#warn = warn;
     const ran = (kind: string, method: string, ms: number): void =>
       this.#ran(`${kind}.${method}`, ms);
-    const meanMs = (method: string): number => this.#meanMs(method);
-    const ended = (method: string): void =>
-      void this.#endedRuns.set(method, (this.#endedRuns.get(method) ?? 0) + 1);
-    const guard = methodGuards({ ...host, ...ofGuard, meanMs, ended, warn });
+    const guard = new MethodGuard({ ...host, ...ofGuard });
     const kindNamed = (name: string): AnyKind | undefined => this.kind(name);
     this.guard = guard;
     this.objects = new ObjectsInUse({ ...host, guard, kindNamed, ran, warn });
@@ -53,24 +47,16 @@ export class ObjectRegistry {
       help: "Time that the methods of objects ran, while the node did nothing else.",
       samples: [...this.#durations].flatMap(([method, each]) => histogramSamples(each, { method })),
     };
-    const ended = [...this.#endedRuns].map(([method, value]) => ({ labels: { method }, value }));
+    const ended = [...this.guard.endedRuns].map(([method, value]) => ({
+      labels: { method },
+      value,
+    }));
     const help = "Runs of methods that did not return within their time limit.";
     return [durations, counter("kv_object_ended_runs_total", help, ended)];
   }
 
   kind(name: string): AnyKind | undefined {
     return this.#kinds.get(name);
-  }
-
-  #meanMs(method: string): number {
-    const { counts = [], seconds = 0 } = this.#durations.get(method) ?? {};
-    return (
-      (1_000 * seconds) /
-      Math.max(
-        1,
-        [...counts].reduce((sum, count) => sum + count, 0),
-      )
-    );
   }
 
   #ran(method: string, ms: number): void {

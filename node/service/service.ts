@@ -29,7 +29,7 @@ import { exitCodes } from "../process/exit.ts";
 import { report } from "../process/output.ts";
 import type { EmbeddedNode, EmbeddedNodeOptions, ProgramFlags } from "../options.ts";
 import { changesOf, type ChangesOptions, type ObjectChange } from "./changes.ts";
-import { firstRunMs } from "./guard/method-guard.ts";
+import { guardSettings, methodVariables, type MethodOptions } from "./guard/guard-settings.ts";
 import { MethodNote } from "./guard/method-note.ts";
 import { Trials } from "./guard/trials.ts";
 import { objectPort } from "./object-port.ts";
@@ -57,6 +57,7 @@ export type { KindAlarms, KindSelf } from "../../client/objects/object.ts";
 export type { RefusalFields, RefusalOptions, Sending } from "../../client/objects/object.ts";
 export type { ChangesOptions, ObjectChange } from "./changes.ts";
 export type { EmbeddedNodeOptions, ProgramFlags } from "../options.ts";
+export type { MethodOptions } from "./guard/guard-settings.ts";
 
 export interface ServiceKeyspace {
   /**
@@ -67,16 +68,21 @@ export interface ServiceKeyspace {
 }
 
 /** Options that name only a keyspace. They have the members of the other form too, because released programs read these. */
-interface OnlyKeyspace extends Partial<EmbeddedNodeOptions>, Required<ServiceKeyspace> {
+interface OnlyKeyspace
+  extends Partial<EmbeddedNodeOptions>, Required<ServiceKeyspace>, MethodOptions {
   readonly id?: OfAnyRelease;
 }
 
 /** Options of a program that has flags of its own. */
-interface WithProgramFlags extends Partial<EmbeddedNodeOptions>, ServiceKeyspace {
+interface WithProgramFlags extends Partial<EmbeddedNodeOptions>, ServiceKeyspace, MethodOptions {
   /** The flags that the node leaves to the program, such as `{ port: { type: "string" } }`. Other unknown flags are errors, and positional arguments are allowed. */
   readonly programFlags: ProgramFlags;
   readonly id?: OfAnyRelease;
 }
+
+/** Options that concern only methods. */
+type OnlyForMethods = Partial<OnlyKeyspace> &
+  { [Name in keyof MethodOptions]-?: Required<Pick<MethodOptions, Name>> }[keyof MethodOptions];
 
 /** A node that is ready, with the objects that it serves. */
 export interface Service extends Omit<EmbeddedNode, "ready"> {
@@ -100,17 +106,22 @@ export interface FullService extends Service {
 
 /**
  * Starts a node that serves these objects. Resolves when it is ready, which needs a majority of the nodes. Without
- * `options`, or with only `keyspace` and `programFlags`, the program takes the flags and environment variables of
+ * `options`, or with only `keyspace`, `programFlags` and `MethodOptions`, the program takes the flags and environment variables of
  * `kv --nodeid`, and ends if the node fails and nothing handles `failed`.
  */
 export async function serve(
   kinds: readonly Kind[],
-  options?: (EmbeddedNodeOptions & ServiceKeyspace) | OnlyKeyspace | WithProgramFlags,
+  options?:
+    | (EmbeddedNodeOptions & ServiceKeyspace & MethodOptions)
+    | OnlyKeyspace
+    | WithProgramFlags
+    | OnlyForMethods,
 ): Promise<FullService> {
   const { keyspace = defaultKeyspace, programFlags, ofNode } = separated(options);
   const help = ofNode === undefined ? askedHelp(programFlags) : null;
   if (help !== null) return report({ lines: help, code: exitCodes.done });
-  const { node, server, stopping, start } = prepareNode(
+  const settings = guardSettings(options ?? {}, process.env);
+  const { node, server, watchdog, stopping, start } = prepareNode(
     ofNode === undefined ? setupOfCommandLine(programFlags) : setupOfService(ofNode),
     (): readonly Promise<unknown>[] => runner.begun,
   );
@@ -126,7 +137,16 @@ export async function serve(
   const logError = (text: string): void => server.log.error(text);
   let note: MethodNote | null = null;
   const trials = new Trials({ kv, nodeId: () => server.id, note: () => note });
-  const guard = { firstRunMs, logError, note: () => note, trials };
+  const exit = (): void => void node.stop().finally(() => process.exit(1));
+  const guard = {
+    watchdog,
+    blocked: server.blocked,
+    settings,
+    exit,
+    logError,
+    note: () => note,
+    trials,
+  };
   const registry = new ObjectRegistry({ kinds: kinds as readonly AnyKind[], host, guard, warn });
   const viewOf = (keeper: Pick<ReplicaKeeper, "reader" | "running"> | null): ReplicaView | null => {
     const reader = keeper?.reader();
@@ -150,9 +170,11 @@ export async function serve(
     keyspace,
     port,
     pauses: runner.pauses,
+    warnings: () => [...registry.guard.endedRuns.keys()].map((name) => damageText(server.id, name)),
     metrics: () => [...registry.metrics, ...runner.metrics],
   });
   stopping.addEventListener("abort", () => runner.stop());
+  await watchdog.start();
   await start();
   note = new MethodNote(server.directoryPath);
   if (note.fatal !== null) logError(`the last process has ended while ${note.fatal.label} ran`);
@@ -170,15 +192,17 @@ export async function serve(
   // After a restart, the catalog of this node may be behind.
   if (isMissing()) await catalog.newest();
   if (isMissing()) warn(awaitedKeyspace(keyspace));
-  const guardsOf = (kind: Kind) => (id: string) => registry.guard(kind as AnyKind, id);
   return {
     ...served,
     get: (kind, objectId) => registry.objects.stub(kind as unknown as AnyKind, objectId) as never,
-    objects: (kind) => new KindObjects(kv, kind, { warn, guardOf: guardsOf(kind) }),
+    objects: (kind) => new KindObjects(kv, kind, { warn, guard: registry.guard }),
     changes: (kind, asked = {}) =>
-      changesOf(kv, { kind, guardOf: guardsOf(kind) }, checkOptions("changes", asked, warn)),
+      changesOf(kv, { kind, guard: registry.guard }, checkOptions("changes", asked, warn)),
   };
 }
+
+const damageText = (id: number, method: string): string =>
+  `node ${id} has ended ${method} at its time limit, which may have left variables of the program half changed; restart that process`;
 
 /** The service does not create it, because the number of shards is a choice of the operator that cannot be changed. */
 const awaitedKeyspace = (name: string): string =>
@@ -186,10 +210,14 @@ const awaitedKeyspace = (name: string): string =>
 
 /** `ofNode` is undefined if the command line has the options of the node. */
 function separated(options: Partial<WithProgramFlags> | undefined) {
-  if (!["keyspace", "programFlags"].some((name) => Object.hasOwn(options ?? {}, name))) {
+  const ofService = ["keyspace", ...Object.keys(methodVariables)];
+  if (![...ofService, "programFlags"].some((name) => Object.hasOwn(options ?? {}, name))) {
     return { ofNode: options as EmbeddedNodeOptions | undefined };
   }
-  const { keyspace, ...others } = options ?? {};
+  const { keyspace } = options ?? {};
+  const others: Partial<WithProgramFlags> = Object.fromEntries(
+    Object.entries(options ?? {}).filter(([name]) => !ofService.includes(name)),
+  );
   const hasOthers = Object.keys(others).some((name) => name !== "programFlags");
   const ofNode = hasOthers ? (others as EmbeddedNodeOptions) : undefined;
   return { keyspace, programFlags: others.programFlags, ofNode };

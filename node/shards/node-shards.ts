@@ -54,6 +54,8 @@ export interface NodeShardsOptions extends NodeContext, Pick<ShardKeeperOptions,
     readonly shards: Pick<FollowedShards, "linkOf"> | null;
     readonly warnings: string[];
   };
+  /** The warnings about methods and job handlers. */
+  readonly programWarnings: () => readonly string[];
   /** It must not read the catalog at once. */
   readonly catalogChanged: () => void;
 }
@@ -103,7 +105,11 @@ export class NodeShards {
       ...member,
       whenMember: () => options.ofDefault.store.becomeNewest(),
       ownReport: () => this.report,
-      ownWarnings: () => [...options.following().warnings, ...this.#growthWarnings],
+      ownWarnings: () => [
+        ...options.following().warnings,
+        ...this.#growthWarnings,
+        ...options.programWarnings(),
+      ],
       archives: () => options.ofDefault.offer.archiveLags,
     });
   }

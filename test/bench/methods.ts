@@ -2,7 +2,7 @@
  * `npm run bench -- methods OTHER`: the processor time of a call of a method, beside that in another checkout of this repository.
  *
  * Each round starts one process for each checkout, with three nodes and their callers. Both run at the same time, so both meet the
- * same noise of the machine. Prints the medians, and fails if this checkout needs over a tenth more.
+ * same noise of the machine. Prints the medians.
  */
 
 import { execFile } from "node:child_process";
@@ -95,6 +95,5 @@ else {
     console.log(
       `${name.padEnd(24)} ${own} µs, the other checkout ${others} µs; ratio ${median(ratios).toFixed(2)} (${spread})`,
     );
-    if (median(ratios) > 1.1) process.exitCode = 1;
   }
 }

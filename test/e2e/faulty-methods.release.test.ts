@@ -1,54 +1,15 @@
 /** A method that never returns, or ends its process, concerns only its call. The nodes run on Node.js, Bun and Deno. */
 
-import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { connect, type Client, type PendingCall } from "../../client/client.ts";
+import type { Client, PendingCall } from "../../client/client.ts";
 import { callWrites } from "../../client/objects/call-rows.ts";
 import { failureLine } from "../node/service/scripted-objects.ts";
-import { Cluster, formationMs } from "./cluster.ts";
-import { root } from "./executable.ts";
+import { formationMs, type Cluster } from "./cluster.ts";
+import { startFaulty as start } from "./faulty-cluster.ts";
 import type { faulty } from "./faulty-service.ts";
-import { createKeyspaceAt } from "./keyspaces.ts";
 import { scenario, type Scope } from "./scope.ts";
 import { until } from "./wait.ts";
-
-const runtimes = [["node"], ["bun"], ["deno", "run", "-A"]] as const;
-
-async function start(scope: Scope, keyspace = "default") {
-  const cluster = await Cluster.prepare(scope);
-  for (const [at, node] of cluster.nodes.entries()) {
-    const [runtime, ...words] = runtimes[at] ?? runtimes[0];
-    node.program = [
-      ...["env", `FAULTY_KEYSPACE=${keyspace}`],
-      join(root, "node_modules/.bin", runtime),
-      ...words,
-      join(root, "test/e2e/faulty-service.ts"),
-    ];
-  }
-  cluster.startAll();
-  await cluster.whole();
-  if (keyspace !== "default")
-    await createKeyspaceAt(cluster.node(1), { name: keyspace, replicas: 3, shards: 2 });
-  const clientOf = (ports: readonly number[]): Client => {
-    const kv = connect(
-      ports.map((port) => `127.0.0.1:${port}`),
-      { timeout: "60s", discover: false, keyspace },
-    );
-    scope.onEnd(() => kv.close());
-    return kv;
-  };
-  const ports = cluster.nodes.map(({ httpPort }) => httpPort);
-  const countOf = (text: RegExp): number =>
-    cluster.nodes.flatMap(({ process }) => process.errorLines).filter((line) => text.test(line))
-      .length;
-  return {
-    cluster,
-    kv: clientOf(ports),
-    ofEachNode: ports.map((port) => clientOf([port])),
-    countOf,
-  };
-}
 
 const objectOf = (kv: Client, id: string) => kv.remote<typeof faulty>("faulty", id);
 
@@ -75,13 +36,20 @@ scenario("an endless alarm blocks one node once, and is kept as failed", async (
 });
 
 scenario(
-  "an endless call gets its whole time on one node, and a slow one succeeds",
+  "an endless call runs on one node, also if it is retried, and a slow one succeeds",
   async (scope) => {
     const { kv, ofEachNode, countOf } = await start(scope);
     assert.is(await objectOf(kv, "slow").spin(900), 100);
-    for (const client of [kv, ...ofEachNode]) {
-      const line = await failureLine(objectOf(client, "a").spin());
-      assert.match(line, /^internal: faulty\.spin of "faulty\/a" did not return within \d+ ms/);
+    const request = { method: "POST", path: "/v1/objects/faulty/a/spin" } as const;
+    const retried: Promise<string>[] = [];
+    for (const client of ofEachNode) {
+      retried.push(failureLine(client.request(request, { idempotencyKey: "the same call" })));
+      const named = /node 1 is blocked by faulty\.spin of "faulty\/a"/;
+      await until("the other nodes name the call", formationMs, () => countOf(named) === 2);
+    }
+    for (const line of await Promise.all(retried))
+      assert.match(line, /^internal: faulty\.spin of "faulty\/a" did not return within 3000 ms/);
+    for (const client of ofEachNode) {
       const exit = await failureLine(objectOf(client, "b").exit());
       assert.match(exit, /^internal: a method has called `exit`/);
     }
@@ -128,6 +96,16 @@ scenario("other calls are served while hundreds of alarms loop", async (scope) =
   );
   await until("an alarm was ended", 60_000, () => countOf(/look for an endless loop/) > 0);
   for (let count = 1; count <= 20; count++) assert.is(await objectOf(kv, "other").add(), count);
+});
+
+scenario("with the variables, an end or a call of `exit` ends the process", async (scope) => {
+  const variables = ["KV_AFTER_METHOD_TIMEOUT=exit", "KV_EXIT_IN_METHOD=allow"];
+  const { cluster, ofEachNode } = await start(scope, "default", () => variables);
+  const line = await failureLine(objectOf(ofEachNode[0] as Client, "a").spin());
+  assert.match(line, /^internal: faulty\.spin of "faulty\/a" did not return/);
+  assert.is((await cluster.node(1).process.endsWithin(formationMs)).code, 1);
+  void failureLine(objectOf(ofEachNode[1] as Client, "b").exit());
+  assert.is((await cluster.node(2).process.endsWithin(formationMs)).code, 7);
 });
 
 /** Restarts each node that has died. Returns a function that counts the deaths. */

@@ -1,6 +1,8 @@
 /** A service whose methods have the worst bugs. As a program, it takes the flags of a node. */
 
-import { object, serve } from "../../node/service/service.ts";
+import type { Job } from "../../client/client.ts";
+import { object, serve, type Service } from "../../node/service/service.ts";
+import { blockThread } from "../node/service/lone-service.ts";
 
 export const faulty = object(
   "faulty",
@@ -23,5 +25,20 @@ export const faulty = object(
   { timeout: "3s" },
 );
 
-if (import.meta.main)
-  await serve([faulty], { keyspace: process.env["FAULTY_KEYSPACE"] ?? "default" });
+/** The job `endless` blocks the node, and each job `beside` runs until then. Without using the processor, the node can stay blocked. */
+function work({ kv }: Service): Promise<void> {
+  const isFirst = process.env["FAULTY_WORKER"] === "first";
+  const handler = async (job: Job): Promise<void> => {
+    await kv.incr(`begun/${job.text()}`);
+    if (job.text() === "beside" && isFirst) await new Promise(() => {});
+    while (job.text() === "endless") blockThread(50);
+  };
+  return kv.jobs("mail").work(handler, { concurrency: 4, ttl: "3s" });
+}
+
+if (import.meta.main) {
+  const service = await serve([faulty], { keyspace: process.env["FAULTY_KEYSPACE"] ?? "default" });
+  if (process.env["FAULTY_WORKER"] === "later") process.on("SIGUSR2", () => void work(service));
+  if (process.env["FAULTY_WORKER"] === "first") void work(service);
+  console.error("the service is ready");
+}

@@ -206,6 +206,7 @@ class Acceptor {
         },
         message: (_, message) => void this.messages.push(message),
         replicaMessage: (_, __, message) => void this.messages.push(message),
+        notice: () => {},
         closed: () => void this.closedCount++,
         onBug: (error) => {
           throw error;

@@ -25,6 +25,7 @@ import * as smallFiles from "./small-files.ts";
 import * as snapshot from "./snapshot.ts";
 import { checkState } from "./snapshot-state.ts";
 import { checkRelay } from "./relay.ts";
+import { checkNotice } from "./notices.ts";
 import { checkReport } from "./reports.ts";
 import { checkMarks, checkOverlap } from "./standby.ts";
 import { Tape } from "./tape.ts";
@@ -72,6 +73,7 @@ export const targets: readonly Target[] = [
   onTape("standby-overlap", { tapeBytesMax: 16, testRuns: 2_000 }, checkOverlap),
   onTape("catalog-command", { tapeBytesMax: 128, testRuns: 1_000 }, checkCatalogCommand),
   onTape("shard-key", { tapeBytesMax: 64, testRuns: 20_000 }, checkShardKey),
+  onTape("block-notice", { tapeBytesMax: 128, testRuns: 2_000 }, checkNotice),
   onTape("node-report", { tapeBytesMax: 128, testRuns: 2_000 }, checkReport),
   onTape("snapshot-transfer", { tapeBytesMax: 64, testRuns: 300 }, snapshot.checkTransfer),
   onTape("snapshot-forged", { tapeBytesMax: 128, testRuns: 400 }, snapshot.checkForged),

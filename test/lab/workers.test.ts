@@ -146,7 +146,7 @@ story("`onLost` hears of a job that cannot be finished or given back", async (la
 });
 
 story(
-  "a lost job gets a warning, and does not end a worker whose `onError` throws",
+  "a lost job gets a warning and goes to `onError`, whose error does not end the worker",
   async (lab) => {
     const { kv, warnings } = relayedClient(lab, ({ path }, send) =>
       path.endsWith("/renew") ? refusal(503, "no_leader") : send(),
@@ -158,12 +158,15 @@ story(
       await (await lab.kv.jobs("mail").take())?.finish();
       await lab.kv.jobs("mail").add("next");
     };
-    const onError = (error: unknown): never => {
+    const heard: unknown[] = [];
+    const onError = (error: unknown, job: Job): never => {
+      heard.push(KvError.is(error) && error.code, job.text());
       throw error;
     };
     await kv.jobs("mail").add("lost");
     await kv.jobs("mail").work(handler, { ttl: "1s", onError, signal: stop.signal });
     assert.ok(stop.signal.aborted);
+    assert.equal(heard, ["conflict", "lost"]);
     assert.is(warnings.length, 1);
     assert.match(warnings.join(), "kv: in the worker of mail, the job could not be finished");
   },

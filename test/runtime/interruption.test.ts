@@ -1,20 +1,24 @@
 /** Each runtime ends code after a time, and an end in the middle of a read leaves the rows whole. */
 
+import { spawnSync } from "node:child_process";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { wasEnded } from "../../client/objects/call-error.ts";
-import { runWithin } from "../../node/service/guard/interruption.ts";
-import { lookMs, runsBeforeStart } from "../../node/service/guard/watchdog.ts";
+import { isInspectable, readMarginMs, runWithin } from "../../node/watchdog/interruption.ts";
+import { cell, ending } from "../../node/watchdog/watchdog-thread.ts";
+import { ThreadWatchdog } from "../../node/watchdog/watchdog.ts";
 import { afterEveryKey } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { RowBuffer } from "../../storage/rows/row-buffer.ts";
 import { RowCache } from "../../storage/rows/row-cache.ts";
-import { scenario } from "../e2e/scope.ts";
-import { until } from "../e2e/wait.ts";
+import { readHook } from "../../storage/sqlite/native.ts";
+import { scenario, type Scope } from "../e2e/scope.ts";
 import { skipped } from "../harness/skipped.ts";
 
 const longMs = 600_000;
+
+/** The end itself comes after `ms`. */
+const endAfter = <T>(ms: number, work: () => T) => runWithin(ms - readMarginMs, work);
 
 test("code that returns has its result or its error", () => {
   assert.equal(
@@ -27,7 +31,7 @@ test("code that returns has its result or its error", () => {
   );
 });
 
-async function assertEachEnds(ms: number): Promise<void> {
+async function assertEachEnds(run: (work: () => unknown) => unknown): Promise<void> {
   const works = [
     () => {
       for (;;);
@@ -45,7 +49,7 @@ async function assertEachEnds(ms: number): Promise<void> {
   ];
   for (const work of works) {
     const queued = Promise.resolve().then(() => "ran");
-    assert.is(runWithin(ms, work), "ended");
+    assert.is(run(work), "ended");
     assert.is(await queued, "ran");
     assert.equal(
       runWithin(longMs, () => 1),
@@ -55,27 +59,18 @@ async function assertEachEnds(ms: number): Promise<void> {
 }
 
 test("a loop, a wait and a loop that catches everything are ended, and the program continues", () =>
-  assertEachEnds(20));
+  assertEachEnds((work) => endAfter(20, work)));
 
 test("code that returns just as its time is over does not end the code after it", async () => {
   let count = 0;
   for (let round = 0; round < 500; round++) {
     const endMs = performance.now() + 0.7 + (round % 100) / 100;
-    runWithin(1, () => {
+    endAfter(1, () => {
       while (performance.now() < endMs);
     });
     count += await Promise.resolve(1);
   }
   assert.is(count, 500);
-});
-
-test("`process.exit` throws, and works again afterwards", () => {
-  const before: unknown = Reflect.get(process, "exit");
-  assert.throws(() => runWithin(longMs, () => process.exit(3)), wasEnded);
-  runWithin(1, () => {
-    for (;;);
-  });
-  assert.is(Reflect.get(process, "exit"), before);
 });
 
 scenario("an end never comes inside a read of the database", async (scope) => {
@@ -86,7 +81,7 @@ scenario("an end never comes inside a read of the database", async (scope) => {
   const reading = (): void => {
     for (;;) rows.all();
   };
-  for (let round = 0; round < 100; round++) assert.type(runWithin(2, reading), "string");
+  for (let round = 0; round < 100; round++) assert.type(endAfter(2, reading), "string");
   assert.is(rows.all().length, 20);
   database.close();
 });
@@ -104,7 +99,7 @@ test("the cache of rows has no wrong row after ends at any point", () => {
   const cache = new RowCache();
   let at = 0;
   for (let round = 0; round < 300; round++) {
-    runWithin(1, () => {
+    endAfter(1, () => {
       for (;;) cache.add(rowOf(++at));
     });
     for (const each of [at - 1, at])
@@ -126,40 +121,63 @@ test("the buffer of rows lists every key after ends in the middle of a listing",
         isOrdered: false,
       });
     }
-    runWithin(1, listed);
+    endAfter(1, listed);
   }
   assert.is(listed(), at);
 });
 
-scenario("on Node.js, the watchdog takes over after many runs", async (scope) => {
-  if ("Bun" in globalThis || "Deno" in globalThis) return skipped("only Node.js needs a watchdog");
-  const { prototype } = process.getBuiltinModule("node:inspector").Session;
-  const post = Reflect.get(prototype, "post");
-  let timeouts = 0;
-  scope.onEnd(() => void Reflect.set(prototype, "post", post));
-  Reflect.set(prototype, "post", function (this: unknown, method: string, asked: object) {
-    if ("timeout" in asked) timeouts++;
-    Reflect.apply(post, this, [method, asked]);
-  });
-  for (let run = 0; run < runsBeforeStart; run++) runWithin(longMs, () => 1);
-  await until("a run needs no timeout", 10_000, () => {
-    timeouts = 0;
-    runWithin(longMs, () => 1);
-    return timeouts === 0;
-  });
-  // This run returns as soon as the watchdog has replaced its deadline. If the end came after the run, it would end this test.
+async function startWatchdog(scope: Scope): Promise<ThreadWatchdog> {
+  const quiet = { printMs: Infinity, isJson: false, warn: assert.unreachable };
+  const watchdog = new ThreadWatchdog({ ...quiet, contacts: () => null });
+  scope.onEnd(() => watchdog.stop());
+  await watchdog.start();
+  return watchdog;
+}
+
+scenario("runs are ended under the watchdog too", async (scope) => {
+  const watchdog = await startWatchdog(scope);
+  await assertEachEnds((work) => watchdog.method("a", 10, work));
+  const reading = (): void => {
+    for (;;) readHook.before?.();
+  };
+  assert.is(watchdog.method("a", 10, reading), "ended");
+});
+
+scenario("an end that is on its way does not reach the code after the run", async (scope) => {
+  if (!isInspectable) return skipped("only on Node.js, the watchdog ends runs");
+  const watchdog = await startWatchdog(scope);
   const { store } = Atomics;
-  let cell = new BigInt64Array(1);
-  Reflect.set(Atomics, "store", (given: typeof cell, at: number, value: bigint) =>
-    store((cell = given), at, value),
+  let cells = new Int32Array(0);
+  Reflect.set(Atomics, "store", (given: typeof cells, at: number, value: number) =>
+    store((cells = given), at, value),
   );
   scope.onEnd(() => void (Atomics.store = store));
-  runWithin(lookMs, () => {
-    while (Atomics.load(cell, 0) > 0n);
+  watchdog.method("a", 10, () => {
+    while (Atomics.load(cells, cell.armed) !== ending);
   });
-  for (const endMs = performance.now() + 100; performance.now() < endMs;);
-  await assertEachEnds(lookMs);
-  assert.is(timeouts, 0);
+  const next = watchdog.method("b", longMs, () => {
+    for (const endMs = performance.now() + 2 * readMarginMs; performance.now() < endMs;);
+  });
+  assert.equal(next, { value: undefined });
+});
+
+scenario("a pause of the process does not count towards the limit", async (scope) => {
+  if (!isInspectable) return skipped("the limits of Bun and Deno count the time of the clock");
+  const watchdog = await startWatchdog(scope);
+  const pause = `kill -STOP ${process.pid}; sleep 4; kill -CONT ${process.pid}; sleep 0.3`;
+  const ran = watchdog.method("a", 3_500, () => spawnSync("sh", ["-c", pause]).status);
+  assert.equal(ran, { value: 0 });
+});
+
+// The signal disables the inspector of Node.js for good, so this test is the last one.
+scenario("runs begin and are ended after the process has sent itself a signal", async (scope) => {
+  const watchdog = await startWatchdog(scope);
+  const signalling = (): void => {
+    process.kill(process.pid, "SIGCONT");
+    for (;;);
+  };
+  assert.is(watchdog.method("a", 100, signalling), "ended");
+  await assertEachEnds((work) => watchdog.method("a", 10, work));
 });
 
 test.run();

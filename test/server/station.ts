@@ -1,5 +1,6 @@
 /** Transports of nodes that know each other, for tests of the connections between them. */
 
+import type { BlockNotice } from "../../server/protocol/block-notice.ts";
 import type { PeerIdentity } from "../../server/protocol/peer-identity.ts";
 import type {
   PeerRejection,
@@ -26,6 +27,7 @@ export class Station {
   readonly connected: PeerIdentity[] = [];
   readonly disconnected: NodeId[] = [];
   readonly rejected: (RejectedHandshake & { peer: NodeId })[] = [];
+  readonly notices: BlockNotice[] = [];
   readonly warnings: string[] = [];
   readonly bugs: unknown[] = [];
   verdict: PeerRejection | null = null;
@@ -54,6 +56,7 @@ export class Station {
           else this.messages.push(message);
         },
         replicaMessage: (...received) => this.replicaMessages.push(received),
+        notice: (notice) => this.notices.push(notice),
         onBug: (error) => this.bugs.push(error),
         warn: (text) => this.warnings.push(text),
       },

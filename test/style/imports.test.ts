@@ -101,7 +101,7 @@ const table: readonly Rule[] = [
     from: "lab/",
     may: [
       ...["lab/", "server/", "storage/", "client/", "node:", "node/http/local-fetch.ts"],
-      ...["node/service/guard/", "node/service/runner/"],
+      ...["node/service/guard/", "node/service/runner/", "node/watchdog/"],
       ...["local-data", "object-port", "object-registry"].map((name) => `node/service/${name}.ts`),
     ],
   },

@@ -16,6 +16,9 @@ export interface NotedRun {
   readonly record: string | null;
 }
 
+/** The simulator keeps its notes in memory. */
+export type RunNote = Pick<MethodNote, "clear" | "create" | "fatal" | "isLeftOver" | "write">;
+
 export class MethodNote {
   /** The run during which the last process has ended. */
   readonly fatal: NotedRun | null;

@@ -16,10 +16,12 @@ import type { Client } from "../../../client/client.ts";
 import { postponedError, withOutcome } from "../../../client/objects/call-error.ts";
 import { callsPrefix, commitPlan, recordKey } from "../../../client/objects/call-rows.ts";
 import type { PendingCall } from "../../../client/objects/call-rows.ts";
+import type { OnceCall } from "../../../client/objects/object-host.ts";
 import { isPassing, KvError } from "../../../client/values/error.ts";
-import type { MethodNote } from "./method-note.ts";
-import { isOutage, suspicionMs } from "./slow-claims.ts";
+import type { RunNote } from "./method-note.ts";
 
+/** The time for which the nodes remember a call that was ended, or that has ended its process. */
+export const suspicionMs = 600_000;
 /** Maximum time for which a call waits for the verdict of a node that has died during its trial. */
 const verdictWaitMs = 30_000;
 const fatal = '"fatal"';
@@ -28,7 +30,7 @@ const contentType = "application/json";
 export interface TrialsOptions {
   readonly kv: Pick<Client, "get" | "list" | "txn">;
   readonly nodeId: () => number;
-  readonly note: () => MethodNote | null;
+  readonly note: () => RunNote | null;
 }
 
 export interface DoubtedCall {
@@ -39,6 +41,12 @@ export interface DoubtedCall {
 }
 
 export const recordOf = (call: PendingCall): string => `${recordKey(call)} ${call.revision}`;
+
+export const recordOfOnce = ({ fingerprint, key }: OnceCall): string => `${fingerprint} ${key}`;
+
+/** After another error of a lock, the call runs without it. A standby or a full disk takes no write, and the call may need none. */
+export const isOutage = (error: unknown): boolean =>
+  !KvError.is(error) || isPassing(error) || error.code === "aborted";
 
 const trialPrefix = (kind: string): string => `${callsPrefix(kind)}trial.`;
 

@@ -21,6 +21,8 @@
  * A program in between could pretend that the other node is old, to read what both send. So an acceptor that supports
  * more than the dialer's version says so in its nonce, which the MACs cover (as in TLS 1.3, RFC 8446 §4.1.3). The dialer
  * then uses the newer version, or disconnects.
+ *
+ * The watchdog of a blocked node sends JSON {notice} in the place of its identity (`block-notice.ts`). A then closes the connection.
  */
 
 import { createHash } from "node:crypto";
@@ -29,6 +31,7 @@ import {
   readPeerIdentity,
   type PeerIdentity,
 } from "../../protocol/peer-identity.ts";
+import { readBlockNotice, type BlockNotice } from "../../protocol/block-notice.ts";
 import { isNodeId, type NodeId } from "../../raft/entry.ts";
 import { peerRejectionReasons, type PeerRejection } from "../members/rejection-reasons.ts";
 import { assert } from "../../base/assert.ts";
@@ -92,6 +95,8 @@ export type HandshakeStep =
       readonly isTheirs?: boolean;
       /** Another version that both support. Connect again with it. */
       readonly otherVersion?: number;
+      /** Present if the dialer has proved the secret, and has only sent this notice. */
+      readonly notice?: BlockNotice;
     };
 
 // ------------------------------------------------------------------ the dialer
@@ -263,6 +268,8 @@ export class AcceptorHandshake {
       return { ...rejected("wrongSecret", detail), send };
     }
     const fields = objectOf(value);
+    const notice = readBlockNotice(fields?.["notice"]);
+    if (notice !== null) return { ...rejected("malformed", "a notice has no identity"), notice };
     const peer = readPeerIdentity(fields?.["identity"]);
     const to = fields?.["to"];
     if (peer === null || !isNodeId(to)) return rejected("malformed", "an invalid identity");

@@ -2,6 +2,7 @@
 
 import { emptyFrame, FrameAssembler, payloadBytesMax, readRoute, routeBytes } from "./frame.ts";
 import { AcceptorHandshake, type AcceptorOptions } from "./handshake.ts";
+import type { BlockNotice } from "../../protocol/block-notice.ts";
 import type { PeerIdentity } from "../../protocol/peer-identity.ts";
 import { decodePeerMessage } from "./peer-codec.ts";
 import type { PeerMessage } from "../../protocol/peer-message.ts";
@@ -24,6 +25,7 @@ export interface InboundEvents {
   authenticated(inbound: Inbound, peer: PeerIdentity): void;
   message(from: PeerIdentity, message: PeerMessage): void;
   replicaMessage(from: PeerIdentity, route: ReplicaRoute, message: PeerMessage): void;
+  notice(notice: BlockNotice): void;
   /** Called exactly once. */
   closed(inbound: Inbound): void;
   /** Gets an exception that has closed the connection. */
@@ -144,7 +146,8 @@ export class Inbound implements SocketEvents {
     const step = this.#handshake.receive(chunk);
     if (step.state === "rejected") {
       const { reason, detail } = step.rejection;
-      this.#options.events.warn(`rejected a peer at ${this.host}: ${detail} (${reason})`);
+      if (step.notice) this.#options.events.notice(step.notice);
+      else this.#options.events.warn(`rejected a peer at ${this.host}: ${detail} (${reason})`);
       // The deadline stays: it closes the connection even if the other end does not read the answer.
       this.#isRejected = true;
       if (step.send) {

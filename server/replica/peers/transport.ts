@@ -30,6 +30,7 @@ import { PeerLink } from "./peer-link.ts";
 import type { PeerMessage } from "../../protocol/peer-message.ts";
 import type { Clock, Random, ReplicaRoute, SharedNetwork, Timer } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
+import type { BlockNotice } from "../../protocol/block-notice.ts";
 import { RepeatedWarnings } from "./repeated-warnings.ts";
 import { SharedWrites } from "./shared-writes.ts";
 import { formatAddress } from "../../socket/address.ts";
@@ -86,6 +87,8 @@ export interface TransportEvents {
   message(from: NodeId, message: PeerMessage, incarnation: string): void;
   /** A message for a replica of a shard. Default: it is dropped. */
   replicaMessage?(from: NodeId, route: ReplicaRoute, message: PeerMessage): void;
+  /** A notice of a process that knows the secret. Default: it is dropped. */
+  notice?(notice: BlockNotice): void;
   /** Gets an exception that has closed a connection. Default: the exception is thrown. */
   onBug?(error: unknown): void;
   /** Logs a sentence. The number of warnings is limited. */
@@ -321,6 +324,7 @@ export class PeerTransport implements SharedNetwork {
       this.#options.events.message(nodeId, message, incarnation),
     replicaMessage: ({ nodeId }, route, message) =>
       this.#options.events.replicaMessage?.(nodeId, route, message),
+    notice: (notice) => this.#options.events.notice?.(notice),
     closed: (inbound) => this.#inbounds.closed(inbound),
     onBug: (error) => this.#bug(error),
     warn: (text) => this.#warn(text),

@@ -4,13 +4,14 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError } from "../../../client/client.ts";
 import type { AnyKind } from "../../../client/objects/kind.ts";
+import { instantMethods } from "../../../lab/lab-server.ts";
 import { systemClock } from "../../../node/process/system.ts";
 import type { LocalReader } from "../../../node/running/replica-keeper.ts";
 import { localData } from "../../../node/service/local-data.ts";
 import { object } from "../../../client/objects/object.ts";
 import { ObjectRegistry } from "../../../node/service/object-registry.ts";
 
-const guard = { firstRunMs: Infinity, logError: assert.unreachable, note: () => null };
+const guard = { ...instantMethods({ clock: systemClock }), logError: assert.unreachable };
 
 test("a call is not executed if its token is revoked while it waits", async () => {
   let runs = 0;

@@ -1,0 +1,79 @@
+/** A job that kills the process of its workers. The nodes are simulated. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import type { Job } from "../../client/client.ts";
+import { simulate, type Lab } from "../../lab/simulate.ts";
+import { relayedClient } from "./relayed-client.ts";
+
+const queues = ["mail", "post"];
+const never = new Promise<never>(() => {});
+
+/** Runs a process with a worker for each queue, and restarts it whenever a handler calls `die`. */
+function supervise(lab: Lab, handler: (job: Job, die: () => Promise<never>) => unknown): void {
+  let isDead = false;
+  const die = (): Promise<never> => {
+    if (!isDead) setTimeout(() => supervise(lab, handler), 4_000 * lab.random());
+    isDead = true;
+    return never;
+  };
+  const sharing = { sharesRequests: lab.seed % 2 === 0 };
+  const { kv } = relayedClient(lab, (_request, send) => (isDead ? never : send()), sharing);
+  const work = (job: Job) => (isDead ? never : handler(job, die));
+  for (const queue of queues) void kv.jobs(queue).work(work, { concurrency: 8, ttl: "2s" });
+}
+
+const leftIn = async (lab: Lab): Promise<string[]> =>
+  (await Array.fromAsync(lab.kv.list()))
+    .filter(({ key }) => key.includes("/job/"))
+    .map((each) => `${each.key.split("/job/")[0]}: ${each.text()}`);
+
+for (const [retries, deathMs] of [
+  [5, 400],
+  [5, 0],
+  [1, 400],
+] as const) {
+  test(`only the job that kills after ${deathMs} ms fails, with ${retries} retries`, () =>
+    simulate({ nodes: 1, seeds: 4 }, async (lab) => {
+      const retry = Array.from({ length: retries }, () => 100);
+      const deadly = Math.floor(8 * lab.random());
+      for (let at = 0; at < 10; at++)
+        await lab.kv
+          .jobs(at < 8 ? "mail" : "post")
+          .add(at === deadly ? "deadly" : "fine", { retry });
+      supervise(lab, (job, die) => {
+        if (job.text() === "fine") return lab.sleep("2s");
+        return deathMs === 0 ? die() : lab.sleep(deathMs).then(die);
+      });
+      await lab.sleep("70s");
+      assert.equal(await leftIn(lab), ["mail/failed: deadly"]);
+    }));
+}
+
+test("jobs run together after one lost process, and after they were given back", () =>
+  simulate({ nodes: 1, seeds: 2 }, async (lab) => {
+    await lab.times(8, () => lab.kv.jobs("mail").add("fine", { retry: [100, 100, 100] }));
+    supervise(lab, async (job, die) => {
+      await lab.sleep("3s");
+      if (job.attempt === 1) await die();
+      if (job.attempt < 4) await job.giveBack();
+    });
+    await lab.sleep("20s");
+    assert.equal(await leftIn(lab), []);
+  }));
+
+test("a suspect that waits for a later job does not stop the workers for good", () =>
+  simulate({ nodes: 1, seeds: 2 }, async (lab) => {
+    const child = Promise.withResolvers<void>();
+    await lab.kv.jobs("mail").add("parent");
+    supervise(lab, async (job, die) => {
+      if (job.text() === "child") return child.resolve();
+      if (job.attempt < 3) return die();
+      await lab.kv.jobs("post").add("child");
+      return child.promise;
+    });
+    await lab.sleep("30s");
+    assert.equal(await leftIn(lab), []);
+  }));
+
+test.run();
