@@ -278,6 +278,10 @@ const sim: Record<string, Program> = {
     summary: "the example services, with as many seeds as the argument says",
     command: ["node", "test/lab/run-stories.ts"],
   },
+  guard: {
+    summary: "slow, endless and deadly methods and jobs: --minutes M, --seeds A-B, or --seed N",
+    command: ["bun", "test/lab/guard/run.ts"],
+  },
   examples: {
     summary: "seats and transfers under faults, with and without shards: --seeds A-B, or --seed N",
     command: ["bun", "test/lab/examples/run.ts"],

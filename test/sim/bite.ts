@@ -23,7 +23,7 @@ const head = [
   "",
   "Each is put into a copy of the source. The simulator tries the seed of this table. If that seed passes, it searches from seed 1 on,",
   `for ${seedsMax} seeds or ${cpuSecondsMax} seconds of processor time at the most. \`npm run sim -- bugs --write\` makes this table.`,
-  "Bugs whose names begin with `client:` are found by `npm run sim -- client`, those with `keyspaces:` by `npm run sim -- keyspaces`, those with `recovery:` by `npm run sim -- recovery`, those with `shards:` by `npm run sim -- shards`, those with `examples:` by `npm run sim -- examples`, bugs of the read lease by `npm run sim -- leases`, all others by `npm run sim -- nodes`.",
+  "Bugs whose names begin with `client:` are found by `npm run sim -- client`, those with `keyspaces:` by `npm run sim -- keyspaces`, those with `recovery:` by `npm run sim -- recovery`, those with `shards:` by `npm run sim -- shards`, those with `examples:` by `npm run sim -- examples`, those with `guard:` by `npm run sim -- guard`, bugs of the read lease by `npm run sim -- leases`, all others by `npm run sim -- nodes`.",
   "A name after a seed is the `--aim` of the run. The seconds are those of the last search, which may have run only that seed.",
   "",
   "| bug | file | found by seed | seconds | what the simulator says |",

@@ -8,6 +8,7 @@ import type { ClientAim } from "../lab/client/aims.ts";
 import type { Aim } from "./aims.ts";
 import { plantedCaseBugs } from "./planted-case-bugs.ts";
 import { plantedClientBugs } from "./planted-client-bugs.ts";
+import { plantedGuardBugs } from "./planted-guard-bugs.ts";
 import { plantedExampleBugs } from "./planted-example-bugs.ts";
 import { plantedHistoryBugs } from "./planted-history-bugs.ts";
 import { plantedKeyspaceBugs } from "./planted-keyspace-bugs.ts";
@@ -33,6 +34,7 @@ export interface PlantedBug extends SourceChange {
   readonly simulator?:
     | "client"
     | "examples"
+    | "guard"
     | "keyspaces"
     | "leases"
     | "recovery"
@@ -441,4 +443,5 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...plantedKeyspaceBugs,
   ...plantedShardBugs,
   ...plantedExampleBugs,
+  ...plantedGuardBugs,
 ];

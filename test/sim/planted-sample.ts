@@ -34,6 +34,7 @@ export const sample = [
   "shards: a node resumes only the first shard of a watch, and begins the others anew",
   "examples: an alarm runs 40 ms early",
   "examples: an alarm is removed without its changes",
+  "guard: another node runs a call that was ended",
 ].map((name) =>
   must(
     plantedBugs.find((bug) => bug.name === name),
@@ -51,6 +52,7 @@ const partOf = {
   client: "clients",
   shards: "clients",
   examples: "clients",
+  guard: "clients",
 } as const;
 
 /** Registers a test for each bug of the sample that belongs to this file. */

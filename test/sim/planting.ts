@@ -25,6 +25,7 @@ const simulators = {
   recovery: [...runtimeCommand("bun"), "test/sim/groups/run-recovery.ts"],
   repair: [...runtimeCommand("bun"), "test/sim/groups/run-repair.ts"],
   shards: [...runtimeCommand("bun"), "test/lab/shards/run.ts"],
+  guard: [...runtimeCommand("bun"), "test/lab/guard/run.ts"],
   examples: [...runtimeCommand("bun"), "test/lab/examples/run.ts"],
 } as const;
 

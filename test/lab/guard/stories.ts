@@ -1,0 +1,183 @@
+/** Slow, endless and deadly code on three simulated nodes. The seed chooses the story, the times, and the ways of the calls. */
+
+import assert from "node:assert/strict";
+import type { Job } from "../../../client/client.ts";
+import type { AnyKind } from "../../../client/objects/kind.ts";
+import { object } from "../../../client/objects/object.ts";
+import type { Lab } from "../../../lab/lab.ts";
+import { runStory } from "../../../lab/story-run.ts";
+import { Coverage } from "../../../lab/world/trace.ts";
+import { failureLine } from "../../node/service/scripted-objects.ts";
+import { endless, GuardWorld, spend, type Cost } from "./world.ts";
+
+const task = object(
+  "task",
+  { count: 0 },
+  {
+    run({ state }, cost: Cost) {
+      spend(cost);
+      return ++state.count;
+    },
+    later: ({ alarms }, cost: Cost) => alarms.set("run", { delay: 500 }, "run", cost),
+    count: ({ state }) => state.count,
+  },
+);
+
+const pick = <T>(lab: Lab, items: readonly T[]): T =>
+  items[Math.floor(lab.random() * items.length)] as T;
+
+async function eventually(lab: Lab, what: string, holds: () => Promise<boolean> | boolean) {
+  for (const endMs = lab.now + 300_000; !(await holds()); await lab.sleep(500))
+    assert.ok(lab.now < endMs, `not within five minutes: ${what}`);
+}
+
+function assertOneNodeAtATime({ blocks }: GuardWorld): void {
+  for (const a of blocks) {
+    const b = blocks.find(
+      (each) => each.node < a.node && each.fromMs < a.untilMs && a.fromMs < each.untilMs,
+    );
+    assert.ok(b === undefined, `two nodes are blocked: ${JSON.stringify([a, b])}`);
+  }
+}
+
+/** Calls a healthy object while `fault` runs. Each call must succeed, and count once. */
+async function besideHealthyCalls(world: GuardWorld, fault: Promise<unknown>): Promise<void> {
+  const other = world.connect("60s").remote<typeof task>("task", "other");
+  const isOver = fault.then(() => true);
+  for (let count = 1; !(await Promise.race([isOver, world.lab.sleep(700)])); count++)
+    assert.equal(await other.run(0), count);
+}
+
+async function alarmsFail(world: GuardWorld, count: number, cost: Cost): Promise<void> {
+  const kv = world.connect("60s");
+  await world.lab.times(count, (id) => kv.remote<typeof task>("task", `${id}`).later(cost));
+  await eventually(world.lab, "the alarms fail", async () => {
+    return (await Array.fromAsync(kv.objects("task").failed())).length === count;
+  });
+}
+
+/** Returns the values of the jobs that have begun. The job `heavy` takes the next time of `heavyMs`. */
+function workEverywhere({ lab, processes }: GuardWorld, heavyMs: number[]): string[] {
+  const begun: string[] = [];
+  const handler = (job: Job): Promise<void> => {
+    begun.push(job.text());
+    if (job.text() === "heavy") spend(heavyMs.shift() ?? 0);
+    return lab.sleep(300);
+  };
+  const ttl = pick(lab, [2_000, 5_000, 10_000]);
+  for (const process of processes.values()) process.work(handler, ttl);
+  return begun;
+}
+
+const stories: Record<string, (world: GuardWorld, lab: Lab) => Promise<void>> = {
+  async "healthy slow calls all succeed, and count once"(_world, lab) {
+    const objectCount = pick(lab, [1, 4, 100]);
+    const results = new Map<string, number[]>();
+    await lab.times(10, async () => {
+      for (let round = 0; round < 3; round++) {
+        const id = `${Math.floor(lab.random() * objectCount)}`;
+        const count = await lab.get(task, id).run(pick(lab, [1, 1, 20, 300, 800, 3_000]));
+        results.set(id, [...(results.get(id) ?? []), count]);
+      }
+    });
+    for (const [id, counts] of results) {
+      assert.equal(new Set(counts).size, counts.length);
+      assert.equal(await lab.get(task, id).count(), counts.length);
+    }
+  },
+
+  async "an endless call that is retried runs once"(world, lab) {
+    const one = world.connect(pick(lab, ["9s", "10s", "12s"])).remote<typeof task>("task", "a");
+    const line = failureLine(one.run(endless));
+    await besideHealthyCalls(world, line);
+    assert.match(await line, /^internal: task\.run of "task\/a" did not return/);
+    assert.equal(await one.run(1), 1);
+    assert.equal(world.blocks.length, 1);
+    assert.match(world.log.join("\n"), /node \d is blocked by task\.run of "task\/a"/);
+  },
+
+  async "endless calls on all nodes take turns"(world, lab) {
+    const call = async (afterMs: number): Promise<void> => {
+      await lab.sleep(afterMs);
+      assert.match(await failureLine(lab.get(task, "a").run(endless)), /^(?:internal|overloaded)/);
+    };
+    const laterMs = pick(lab, [600, 7_000]);
+    await besideHealthyCalls(
+      world,
+      lab.times(6, (at) => call(at === 0 ? 0 : laterMs)),
+    );
+    assertOneNodeAtATime(world);
+  },
+
+  async "endless alarms block one node at a time, once each"(world, lab) {
+    const count = pick(lab, [1, 5]);
+    await besideHealthyCalls(world, alarmsFail(world, count, endless));
+    assertOneNodeAtATime(world);
+    assert.equal(world.blocks.length, count);
+  },
+
+  async "a deadly call ends at most two processes"(world) {
+    const line = failureLine(world.connect("60s").remote<typeof task>("task", "a").run("death"));
+    await besideHealthyCalls(world, line);
+    assert.match(await line, /^internal: the process has ended while task\.run/);
+    assert.ok(world.deaths <= 2, `${world.deaths} deaths`);
+  },
+
+  async "a deadly alarm ends at most three processes"(world) {
+    await besideHealthyCalls(world, alarmsFail(world, 1, "death"));
+    assert.ok(world.deaths <= 3, `${world.deaths} deaths`);
+  },
+
+  async "an endless job blocks one node, and only that job fails"(world, lab) {
+    const begun = workEverywhere(world, [endless, endless]);
+    const kv = world.connect("15s");
+    const values = ["a", "b", "c", "heavy", "d", "e", "f"];
+    for (const value of values) await kv.jobs("mail").add(value, { retry: [100, 100] });
+    await eventually(lab, "the queue is empty", async () => {
+      const { due, later } = await kv.jobs("mail").count();
+      return due + later === 0;
+    });
+    assert.equal(world.blocks.length, 1);
+    assert.deepEqual(new Set(begun), new Set(values));
+    const failed = await Array.fromAsync(kv.list({ prefix: "mail/failed/job/" }));
+    assert.deepEqual(
+      failed.map((each) => each.text()),
+      ["heavy"],
+    );
+  },
+
+  async "the slow job of a lost machine moves on"(world, lab) {
+    const begun = workEverywhere(world, [8_000]);
+    void world.connect("15s").jobs("mail").add("heavy");
+    await lab.sleep(1_000 + 6_000 * lab.random());
+    assert.equal(begun.length, 1);
+    world.processes.get(world.blocks[0]?.node ?? 0)?.die(endless);
+    await lab.sleep("20s");
+    assert.equal(begun.length, 2);
+  },
+};
+
+export const storyCount = Object.keys(stories).length;
+
+export async function runGuardSeed(seed: number) {
+  const [name = "", tell] = Object.entries(stories)[seed % storyCount] ?? [];
+  const world = new GuardWorld();
+  const options = {
+    seed,
+    nodeCount: 3,
+    kinds: [task as unknown as AnyKind],
+    guardOf: world.guardOf,
+  };
+  const { failure, storyMs, hash } = await runStory(options, async (lab) =>
+    tell?.(world, (world.told = lab)),
+  );
+  const coverage = new Coverage();
+  coverage.add(name);
+  return {
+    seed,
+    hash,
+    coverage,
+    simulatedMs: storyMs,
+    failure: failure && `${name}: ${String(failure.error)}`,
+  };
+}
