@@ -6,8 +6,8 @@
  *   is suspected for all of them.
  * - A waiting or suspected call starts only in the *turn* of its node, which is a lock. Otherwise two nodes would start at the same
  *   moment. The lock lasts only until the notices of the watchdog take its place.
- * - Alarms and messages run on the leader, and no caller waits for them. So they are postponed while their method blocks another node
- *   for any object, and suspected ones also for a *rest* after each end. Otherwise they would block one leader after the other.
+ * - Alarms and messages run on the leader, and no caller waits for them. So they are postponed while one of their method blocks another
+ *   node, and suspected ones also for a *rest* after each end. Otherwise they would block one leader after the other.
  */
 
 import { createHash } from "node:crypto";
@@ -40,6 +40,12 @@ export interface PlannedRun extends EndedRun {
   readonly isPending: boolean;
 }
 
+const pendingSuffix = ", as an alarm or a message";
+
+/** The label of the run in notices. */
+export const noticeLabelOf = ({ label, isPending }: PlannedRun): string =>
+  isPending ? label + pendingSuffix : label;
+
 export class Confinement {
   readonly #options: ConfinementOptions;
   /** The runs that any node has ended, the oldest first. */
@@ -69,7 +75,8 @@ export class Confinement {
     const isForAll = ended.some((each) => each.label !== last?.label);
     const isSuspected = last !== undefined && (isForAll || last.label === label);
     const rests = isSuspected && nowMs < last.atMs + Math.min(restMsMax, 2 * last.timeoutMs);
-    if (isPending && (rests || this.#blocksNode(`${method} of `))) throw busyError(method);
+    if (isPending && (rests || this.#blocksNode(`${method} of `, pendingSuffix)))
+      throw busyError(method);
     const scope = isForAll ? `${method} of ` : label;
     const known = this.#turns.get(scope);
     if (known === "held" || !(known || isSuspected || this.#blocksNode(scope))) return undefined;
@@ -78,8 +85,10 @@ export class Confinement {
     throw new DeferredRun(turn);
   }
 
-  #blocksNode(scope: string): boolean {
-    return this.#options.blocked.notices.some(({ labels }) => labels[0]?.startsWith(scope));
+  #blocksNode(scope: string, suffix = ""): boolean {
+    return this.#options.blocked.notices.some(
+      ({ labels: [label = ""] }) => label.startsWith(scope) && label.endsWith(suffix),
+    );
   }
 
   /** The turn lasts while the calls that have waited for it run. */

@@ -21,7 +21,12 @@ import type { BegunMethod, ObjectGuard, ObjectHost } from "../../../client/objec
 import { delay, within } from "../../../server/base/delay.ts";
 import type { EndedRun } from "../../../server/protocol/block-notice.ts";
 import type { Watchdog } from "../../watchdog/watchdog.ts";
-import { Confinement, type ConfinementOptions, type PlannedRun } from "./confinement.ts";
+import {
+  Confinement,
+  noticeLabelOf,
+  type ConfinementOptions,
+  type PlannedRun,
+} from "./confinement.ts";
 import type { GuardSettings } from "./guard-settings.ts";
 import type { RunNote } from "./method-note.ts";
 import { recordOf, recordOfOnce, trialNeededError, type Trials } from "./trials.ts";
@@ -79,7 +84,9 @@ export class MethodGuard implements ObjectGuard {
     const context = begun.context ?? noCaller.runInAsyncScope(currentContext);
     const restoreExit = settings.allowsExit ? null : forbidExit();
     try {
-      const ran = context.runInAsyncScope(() => watchdog.method(run.label, run.timeoutMs, work));
+      const ran = context.runInAsyncScope(() =>
+        watchdog.method(noticeLabelOf(run), run.timeoutMs, work),
+      );
       if (ran !== "ended") return ran.value;
     } catch (error) {
       if (wasEnded(error)) this.#options.logError(`${run.label}: ${exitText}`);

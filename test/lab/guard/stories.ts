@@ -116,6 +116,19 @@ const stories: Record<string, (world: GuardWorld, lab: Lab) => Promise<void>> = 
     assert.equal(world.blocks.length, count);
   },
 
+  async "an alarm runs while slow calls of its method keep another node busy"(_world, lab) {
+    const busy = pick(
+      lab,
+      lab.nodes.filter((node) => node !== lab.leader),
+    );
+    const calls = lab.times(8, (id) => busy.get(task, `${id}`).run(2_000));
+    await lab.sleep("1s");
+    await lab.leader.get(task, "a").later(1);
+    await lab.sleep(800);
+    assert.equal(await lab.leader.get(task, "a").count(), 1);
+    await calls;
+  },
+
   async "a deadly call ends at most two processes"(world) {
     const line = failureLine(world.connect("60s").remote<typeof task>("task", "a").run("death"));
     await besideHealthyCalls(world, line);
