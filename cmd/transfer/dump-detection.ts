@@ -10,9 +10,10 @@ import {
   plainAdvice,
   resemblanceNote,
   storeResembling,
+  undecodedWarning,
   type DumpForm,
 } from "./dumps.ts";
-import { InputProblem } from "./entry.ts";
+import { InputProblem, type EntryNames } from "./entry.ts";
 import type { RecordFields } from "./exact-json.ts";
 import type { InputRecord } from "./json-records.ts";
 
@@ -22,7 +23,8 @@ export const heldLengthMax: number = 8 << 20;
 interface DetectionOptions {
   /** The time since 1970. */
   readonly wallMs: () => number;
-  readonly note: (text: string) => void;
+  readonly names: EntryNames;
+  readonly noteUndecoded: (text: string) => void;
 }
 
 /** Yields `records` in their order, and marks them as plain unless the file is a dump. Throws an `InputProblem`. */
@@ -41,36 +43,78 @@ export async function* withDumpDetected(
   yield* detector.decide();
 }
 
+/** Yields `records` unchanged and at once. Warns after the last record if the file is a dump. */
+export async function* withDumpReported(
+  records: AsyncIterable<InputRecord>,
+  options: DetectionOptions,
+): AsyncGenerator<InputRecord> {
+  const forms = new PossibleForms(options.names, options.wallMs());
+  for await (const record of records) {
+    forms.add(record.fields);
+    yield record;
+  }
+  if (forms.found !== null) options.noteUndecoded(undecodedWarning(`dump of ${forms.found.store}`));
+}
+
+/** The forms that all records so far have. */
+class PossibleForms {
+  readonly #names: EntryNames;
+  readonly #nowMs: number;
+  readonly #shown = new Set<DumpForm>();
+  #fitting = dumpForms;
+
+  constructor(names: EntryNames, nowMs: number) {
+    this.#names = names;
+    this.#nowMs = nowMs;
+  }
+
+  add(fields: RecordFields): void {
+    this.#fitting = this.#fitting.filter((form) => form.fits(fields, this.#nowMs));
+    for (const form of this.#fitting) {
+      if (form.shows?.(fields, this.#nowMs, this.#names) ?? true) this.#shown.add(form);
+    }
+  }
+
+  get isEmpty(): boolean {
+    return this.#fitting.length === 0;
+  }
+
+  /** Null if the records so far are not a dump. */
+  get found(): DumpForm | null {
+    return this.#fitting.find((form) => this.#shown.has(form)) ?? null;
+  }
+}
+
 /** Such a record gives the same key in a file of Wrangler and in any other file. */
 const isPair = ({ key, value, ...others }: RecordFields): boolean =>
   typeof key === "string" && typeof value === "string" && Object.keys(others).length === 0;
 
 class DumpDetector {
-  readonly #note: (text: string) => void;
+  readonly #noteUndecoded: (text: string) => void;
   readonly #nowMs: number;
-  /** The forms that all records so far have. */
-  #forms: readonly DumpForm[] = dumpForms;
+  readonly #forms: PossibleForms;
   #held: InputRecord[] = [];
   #heldLength = 0;
   /** Null if the file is not a dump. Undefined until the decision. */
   #found: DumpForm | null | undefined;
   #hasAdvised = false;
 
-  constructor({ wallMs, note }: DetectionOptions) {
-    this.#note = note;
+  constructor({ wallMs, names, noteUndecoded }: DetectionOptions) {
+    this.#noteUndecoded = noteUndecoded;
     this.#nowMs = wallMs();
+    this.#forms = new PossibleForms(names, this.#nowMs);
   }
 
   /** Returns the records that need not wait any longer. */
   add(record: InputRecord): InputRecord[] {
     if (this.#found !== undefined) return [this.#marked(record)];
     const { fields, firstLine } = record;
-    this.#forms = this.#forms.filter((form) => form.fits(fields, this.#nowMs));
+    this.#forms.add(fields);
     if (this.#held.length === 0 && isPair(fields)) return [{ ...record, isPlain: true }];
     this.#held.push(record);
     // A document is in memory as a whole already.
     if (firstLine !== null) this.#heldLength += JSON.stringify(fields).length;
-    return this.#forms.length === 0 || this.#heldLength > heldLengthMax ? this.decide() : [];
+    return this.#forms.isEmpty || this.#heldLength > heldLengthMax ? this.decide() : [];
   }
 
   /** Returns the records that were held back. */
@@ -78,9 +122,7 @@ class DumpDetector {
     if (this.#found !== undefined) return [];
     const held = this.#held;
     this.#held = [];
-    const isShown = ({ shows }: DumpForm): boolean =>
-      shows === undefined || held.some(({ fields }) => shows(fields, this.#nowMs));
-    this.#found = this.#forms.find(isShown) ?? null;
+    this.#found = this.#forms.found;
     return held.map((record) => this.#marked(record));
   }
 
@@ -94,7 +136,7 @@ class DumpDetector {
     const store = this.#hasAdvised ? null : storeResembling(fields);
     if (store !== null) {
       this.#hasAdvised = true;
-      this.#note(resemblanceNote(store));
+      this.#noteUndecoded(resemblanceNote(store));
     }
     return { ...record, isPlain: true };
   }

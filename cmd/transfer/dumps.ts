@@ -14,7 +14,7 @@ import { ttlMsMax } from "../../server/state/commands/command.ts";
 import { InputProblem, keyNameOf, type EntryNames } from "./entry.ts";
 import { isNumber, isObject, plainText, type RecordFields } from "./exact-json.ts";
 
-export const plainAdvice = "--format json takes the file as it is written";
+export const plainAdvice = "--format plain-json takes the file as it is written";
 export const dumpAdvice = "--format dump decodes it";
 
 /** Which files are read as dumps: none, those with the exact form of one, or all that resemble one. */
@@ -50,17 +50,18 @@ export function storeResembling(fields: RecordFields): Store | null {
   return isWrangler && "value" in fields ? "Wrangler" : null;
 }
 
-/** The records of a dump, exactly as the store's own tool writes or accepts them. */
+/** The records of a dump, as the store's own tool writes or accepts them. A new form must not change an import that succeeds without it. */
 export interface DumpForm {
   readonly store: Store;
   readonly fits: (fields: RecordFields, nowMs: number) => boolean;
   /** If ordinary records fit too: at least one record of the file must pass this check. */
-  readonly shows?: (fields: RecordFields, nowMs: number) => boolean;
+  readonly shows?: (fields: RecordFields, nowMs: number, names: EntryNames) => boolean;
 }
 
 export const dumpForms: readonly DumpForm[] = [
   { store: "Consul", fits: isOfConsulExport },
   { store: "Consul", fits: isOfConsulResponse },
+  { store: "Consul", fits: isOfEditedConsul, shows: lacksKeyOrValue },
   { store: "etcd", fits: isOfEtcd },
   { store: "Wrangler", fits: isOfWrangler, shows: showsWrangler },
 ];
@@ -87,6 +88,17 @@ function isOfConsulResponse(fields: RecordFields): boolean {
   const hasCounts = [Flags, LockIndex, CreateIndex, ModifyIndex].every(isCount);
   const hasValue = Value === null || isBase64(Value);
   return typeof Key === "string" && hasCounts && hasValue && hasOnly(fields, consulNames);
+}
+
+/** A script may have reordered the fields, or removed the indexes. */
+function isOfEditedConsul(fields: RecordFields): boolean {
+  const value = fields["key" in fields ? "value" : "Value"];
+  return resemblesConsul(fields) && (value === null || isBase64(value));
+}
+
+/** Such a record cannot be stored as it is written. */
+function lacksKeyOrValue(fields: RecordFields, _nowMs: number, names: EntryNames): boolean {
+  return !Object.hasOwn(fields, keyNameOf(names)) || fields[names.value ?? "value"] === null;
 }
 
 /** The gateway of etcd writes numbers as strings. */
@@ -187,26 +199,35 @@ function checked(text: unknown, store: string, name: string): string {
 export const resemblanceNote = (store: Store): string =>
   `read as it is written, because it only resembles a dump of ${store}; ${dumpAdvice}`;
 
+/** In 0.3, `--format json` decoded such a file. */
+export const undecodedWarning = (what: string): string =>
+  `warning: --format json takes this ${what} as it is written; ${dumpAdvice}, and --format plain-json omits this warning`;
+
 export interface DocumentOptions {
   readonly dumps: DumpReading;
   /** Is called with what was skipped or guessed. */
   readonly note: (text: string) => void;
+  /** Is called with the reason if a possible dump is read as it is written. */
+  readonly noteUndecoded: (text: string) => void;
 }
 
 /** The records in an answer of `etcdctl get -w json` or of etcd's gateway. Null if `document` is not one. */
 export function etcdRecords(
   document: RecordFields,
-  { dumps, note }: DocumentOptions,
+  { dumps, note, noteUndecoded }: DocumentOptions,
 ): readonly RecordFields[] | null {
-  if (dumps === "never") return null;
   // etcd leaves out an empty list, and a count of 0.
   const { header, kvs = [], count = 0, more: _more, ...others } = document;
   if (!isObject(header) || Object.keys(others).length > 0) return null;
   if (!Array.isArray(kvs) || !kvs.every(isObject)) return null;
   if (!hasOnly(header, etcdHeaderNames)) return null;
   const isExact = "cluster_id" in header && "revision" in header && kvs.every(isOfEtcd);
+  if (dumps === "never") {
+    if (isExact) noteUndecoded(undecodedWarning("dump of etcd"));
+    return null;
+  }
   if (dumps === "exact" && !isExact) {
-    note(resemblanceNote("etcd"));
+    noteUndecoded(resemblanceNote("etcd"));
     return null;
   }
   if (Number(plainText(count)) > kvs.length) {
@@ -230,16 +251,19 @@ export const wranglerEnd = "\nSuccess!";
  */
 export function wranglerRecords(
   document: RecordFields,
-  { hasEnd, dumps, note }: DocumentOptions & { readonly hasEnd: boolean },
+  { hasEnd, dumps, note, noteUndecoded }: DocumentOptions & { readonly hasEnd: boolean },
 ): readonly RecordFields[] | null {
-  if (dumps === "never") return null;
+  if (dumps === "never") {
+    if (hasEnd) noteUndecoded(undecodedWarning("dump of Wrangler"));
+    return null;
+  }
   const members = Object.entries(document);
   const areWrapped =
     members.some(([, each]) => each !== null) &&
     members.every(([, each]) => each === null || isWrapped(each));
   if (!areWrapped && !hasEnd) return null;
   if (dumps === "exact" && !hasEnd) {
-    note(resemblanceNote("Wrangler"));
+    noteUndecoded(resemblanceNote("Wrangler"));
     return null;
   }
   note(`read as the output of wrangler kv bulk get; ${plainAdvice}`);

@@ -7,7 +7,7 @@ import type { FlagValues } from "../../node/config/flag.ts";
 export const importFlags = {
   format: {
     value: "FORMAT",
-    help: "json as it is written, csv, or dump for the JSON of another store (default: recognized)",
+    help: "json or plain-json as it is written, csv, or dump for another store (default: recognized)",
   },
   encoding: {
     value: "NAME",

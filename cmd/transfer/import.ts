@@ -18,7 +18,7 @@ import { BatchWriter, StoreRefused, type Batches } from "./batches.ts";
 import { csvRecords, withStart } from "./csv-records.ts";
 import { isSqlite } from "./deno-file.ts";
 import { runDenoImport } from "./deno-import.ts";
-import { withDumpDetected } from "./dump-detection.ts";
+import { withDumpDetected, withDumpReported } from "./dump-detection.ts";
 import { mayBeDump } from "./dumps.ts";
 import { EntryReader } from "./entry-reader.ts";
 import { InputProblem, lineOf, type EntryNames, type Exported } from "./entry.ts";
@@ -42,6 +42,8 @@ export interface RecordOptions {
   readonly columns: readonly string[] | undefined;
   readonly fromLine: number;
   readonly note: (text: string) => void;
+  /** Is called with the reason if a possible dump is read as it is written. */
+  readonly noteUndecoded: (text: string) => void;
   /** The time since 1970. */
   readonly wallMs: () => number;
 }
@@ -51,9 +53,14 @@ function jsonRecordsOf(
   options: RecordOptions,
 ): AsyncGenerator<InputRecord> {
   const { format, names } = options;
+  if (format === "plain-json")
+    return jsonRecords(text, { ...options, dumps: "never", noteUndecoded: () => {} });
   const dumps = format === undefined ? "exact" : format === "dump" ? "resembling" : "never";
   const records = jsonRecords(text, { ...options, dumps });
-  return dumps === "exact" && mayBeDump(names) ? withDumpDetected(records, options) : records;
+  if (dumps === "resembling" || !mayBeDump(names)) return records;
+  return dumps === "exact"
+    ? withDumpDetected(records, options)
+    : withDumpReported(records, options);
 }
 
 /** The records of `source`, from the line `fromLine` on. Throws an `InputProblem`. */
@@ -123,7 +130,8 @@ export async function runImport(
   if (flags.database !== undefined) {
     throw new UsageError(`--database is for files of Deno KV, and ${shown} is not one`);
   }
-  const options = recordOptions(flags, name);
+  let isUndecoded = false;
+  const options = recordOptions(flags, name, () => (isUndecoded = true));
   const source = new TextSource(bytesOf(name), encodingOf(flags));
   const store = isDry ? null : (await patientStore(target)).store;
   const batches =
@@ -175,6 +183,8 @@ export async function runImport(
   const summary = counted(writer.count, "key", "keys");
   if (isDry) printStderr(`(${summary}; nothing was stored)`);
   else await write(process.stdout, `imported ${summary}\n`);
+  if (isUndecoded)
+    printStderr(`kv: nothing was decoded; if ${shown} is a dump, import it with --format dump`);
   if (writer.problem !== null) throw new UsageError(writer.problem);
   process.exit(exitCodes.done);
 }
@@ -184,9 +194,8 @@ async function* bytesOf(name: string): AsyncGenerator<Uint8Array> {
   yield* name === standardInputName ? process.stdin : createReadStream(name);
 }
 
-function recordOptions(flags: ImportFlags, name: string): RecordOptions {
+function recordOptions(flags: ImportFlags, name: string, onUndecoded: () => void): RecordOptions {
   const { format } = flags;
-  // `plain-json` is a released name of `json`.
   if (format !== undefined && !["json", "csv", "dump", "plain-json"].includes(format)) {
     throw new UsageError(
       `--format "${format}" is not json or csv, or dump for the JSON of another store`,
@@ -211,6 +220,10 @@ function recordOptions(flags: ImportFlags, name: string): RecordOptions {
     wallMs: Date.now,
     columns: flags.columns?.split(",").map((column) => column.trim()),
     note: (what) => printStderr(`kv: ${what}`),
+    noteUndecoded(why) {
+      printStderr(`kv: ${why}`);
+      onUndecoded();
+    },
   };
 }
 

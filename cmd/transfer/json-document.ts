@@ -4,6 +4,7 @@ import { renderKey, shorten } from "../../server/store/format/terminal-text.ts";
 import {
   etcdRecords,
   plainAdvice,
+  undecodedWarning,
   wranglerEnd,
   wranglerRecords,
   type DocumentOptions,
@@ -37,7 +38,7 @@ export function documentRecords(whole: string, options: JsonOptions): readonly R
     (isNamed ? null : wranglerRecords(document, { ...options, hasEnd }));
   if (found !== null) return found;
   if (Object.hasOwn(document, keyNameOf(names))) return [document];
-  const inner = isNamed || options.dumps !== "never" ? innerRecords(document, options) : null;
+  const inner = innerRecords(document, options);
   if (inner !== null) return inner;
   return isNamed ? [document] : memberRecords(document, text, options);
 }
@@ -98,14 +99,14 @@ function listsIn(object: RecordFields, above: readonly string[] = []): InnerList
  */
 function innerRecords(
   document: RecordFields,
-  { names, dumps, note }: JsonOptions,
+  { names, dumps, note, noteUndecoded }: JsonOptions,
 ): readonly RecordFields[] | null {
   const lists = listsIn(document);
   const hasKey = (record: RecordFields): boolean => Object.hasOwn(record, keyNameOf(names));
   const keyed = lists.filter(({ records }) => records.some(hasKey));
   const [list] = keyed;
   if (list === undefined) {
-    if (lists.length > 0 && keyNameOf(names) === "key") {
+    if (lists.length > 0 && dumps !== "never" && keyNameOf(names) === "key") {
       const paths = listed(lists.map(({ path }) => path));
       note(`a list is not split into keys without --key NAME: ${paths}`);
     }
@@ -116,9 +117,15 @@ function innerRecords(
     (names.value ?? "value") in record || "valueBase64" in record;
   const isWhole =
     others.length === 0 && list.records.every((each) => hasKey(each) && hasValue(each));
+  if (dumps === "never" && keyNameOf(names) === "key") {
+    if (isWhole) noteUndecoded(undecodedWarning("list of records in an object"));
+    return null;
+  }
   if (!isWhole && dumps === "exact" && keyNameOf(names) === "key") {
     const path = renderKey(shorten(list.path));
-    note(`read as an object of keys and values; --format dump reads the list ${path} instead`);
+    noteUndecoded(
+      `read as an object of keys and values; --format dump reads the list ${path} instead`,
+    );
     return null;
   }
   if (keyed.length > 1) {

@@ -28,7 +28,7 @@ test("an export of Consul is decoded, as a list and as lines", async () => {
   for (const text of [JSON.stringify(records, null, "\t"), lines(records)]) {
     const { keys, notes } = await imported(text);
     assert.equal(keys, expected);
-    assert.match(notes, /^read as a dump of Consul; --format json[^\n]*$/);
+    assert.match(notes, /^read as a dump of Consul; --format plain-json[^\n]*$/);
   }
   assert.match(
     (await imported(lines([{ ...records[1], flags: 42 }]))).notes,
@@ -186,11 +186,62 @@ test("--format json never decodes, and --format dump decodes each record that re
   assert.is(await importedPairs(sorted, { format: "dump" }), "a=1 b=2");
 });
 
+test("--format json warns about a file that would be decoded without it, and plain-json does not", async () => {
+  const dumps = [
+    '[{"key":"a","flags":0,"value":"MQ=="}]',
+    page(kvs),
+    kvs.slice(1).join("\n"),
+    lines([
+      { key: "a", value: "1", expiration_ttl: 60 },
+      { key: "b", value: "2" },
+    ]),
+    '{"a":"1"}\nSuccess!',
+    '{"items":[{"key":"a","value":"1"}]}',
+  ];
+  for (const text of dumps) {
+    const [warned, quiet] = [await imported(text, "json"), await imported(text, "plain-json")];
+    assert.equal(warned.keys, quiet.keys);
+    assert.match(warned.notes, /^warning: .*--format dump/, text);
+    assert.not.match(quiet.notes, "--format", text);
+  }
+  const others = [
+    "[]",
+    '[{"key":"a","value":"MQ=="}]',
+    '[{"key":"a","flags":0,"value":"MQ=="},{"key":"b","flags":0,"value":"on"}]',
+    '{"header":{},"count":1}',
+    '{"a":{"value":"1"}}',
+    '{"items":[{"key":"a","value":"1"}],"total":1}',
+    '{"items":[{"id":1}]}',
+  ];
+  for (const text of others) assert.not.match((await imported(text, "json")).notes, "--", text);
+});
+
+test("an edited dump of Consul is decoded only if it cannot be stored as it is written", async () => {
+  const short = [
+    { Key: "a", Flags: 0, Value: "MQ==" },
+    { Key: "b", Flags: 0, Value: "" },
+  ];
+  const withNull = [
+    { key: "a", flags: 0, value: "MQ==" },
+    { flags: 0, key: "b", value: null },
+  ];
+  for (const records of [short, withNull]) {
+    for (const text of [JSON.stringify(records), lines(records)])
+      assert.is(await importedPairs(text), "a=1 b=", text);
+  }
+  assert.is(await importedPairs(lines(short), { key: "Key", value: "Value" }), "a=MQ== b=");
+  assert.match(await importedPairs(lines(short), { key: "Key" }), 'a={"Flags":0,"Value":"MQ=="}');
+  assert.match(
+    await importProblem(lines([...withNull, { key: "c", flags: 0, value: "on" }])),
+    "has no value",
+  );
+});
+
 test("JSON that is no dump is refused by name with --format dump, and read without it", async () => {
   const text = '[{"key":"a","flags":0,"value":"hello!"}]';
   assert.match(
     await importProblem(text, { format: "dump" }),
-    /dump of Consul, but a value is not base64.*--format json/,
+    /dump of Consul, but a value is not base64.*--format plain-json/,
   );
   assert.is(await importedPairs(text), "a=hello!");
   assert.is(

@@ -40,7 +40,14 @@ export async function readImport(
   const wallMs = (): number => importWallMs;
   const reader = new EntryReader({ names, wallMs });
   const puts: Exported[] = [];
-  for await (const record of recordsOf(source, { ...none, names, note, wallMs, ...given })) {
+  for await (const record of recordsOf(source, {
+    ...none,
+    names,
+    note,
+    noteUndecoded: note,
+    wallMs,
+    ...given,
+  })) {
     const put = reader.read(record);
     if (put !== null) puts.push(put);
   }

@@ -79,7 +79,12 @@ async function read(chunks: readonly Uint8Array[], fromLine = 1): Promise<string
   const options = { names, format: undefined, separator: undefined, columns, fromLine };
   try {
     const source = new TextSource(streamOf(chunks), undefined);
-    for await (const record of recordsOf(source, { ...options, wallMs, note: () => {} })) {
+    for await (const record of recordsOf(source, {
+      ...options,
+      wallMs,
+      note: () => {},
+      noteUndecoded: () => {},
+    })) {
       const put = reader.read(record);
       if (put === null) continue;
       assert.ok(put.key.length > 0 && !put.key.includes("\0"));
