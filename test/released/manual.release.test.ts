@@ -158,7 +158,7 @@ scenario("the shell examples of the released manual print what they did", async 
 });
 
 scenario(
-  "every released command, flag, export, route, field and metric is still there",
+  "every released command, flag, export, route, field and metric is still there, and parameters keep their types",
   async (scope) => {
     const leader = await cluster().leader();
     const flags = ["--follow", `http://127.0.0.1:${leader.httpPort}`];

@@ -1,4 +1,4 @@
-/** The names that programs may use, one a line: commands, flags, exports and their members, routes, fields, metrics. */
+/** The names that programs may use, one a line: commands, flags, exports and their members, routes, parameters with their types, fields, metrics. */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,14 +9,32 @@ import { root } from "../e2e/executable.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
+interface Schema {
+  readonly $ref?: string;
+  readonly type?: string | readonly string[];
+  readonly format?: string;
+  readonly enum?: readonly unknown[];
+  readonly items?: Schema;
+  readonly anyOf?: readonly Schema[];
+  readonly oneOf?: readonly Schema[];
+  readonly properties?: Fields;
+}
+
+interface Parameter {
+  readonly name: string;
+  readonly in: string;
+  readonly required?: boolean;
+  readonly schema: Schema;
+}
+
 interface Operation {
-  readonly parameters?: readonly { readonly name: string; readonly in: string }[];
+  readonly parameters?: readonly Parameter[];
 }
 
 interface Document {
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
   readonly components: {
-    readonly schemas: Readonly<Record<string, { readonly properties?: Fields }>>;
+    readonly schemas: Readonly<Record<string, Schema>>;
   };
 }
 
@@ -79,12 +97,27 @@ function clientNames(): string[] {
   );
 }
 
+/** The type in a generated client. An enum has one text for each value, because it may get more values. */
+function typeTexts(schema: Schema, components: Document["components"]): string[] {
+  const named = components.schemas[schema.$ref?.split("/").at(-1) ?? ""];
+  const { type, format, enum: values, items, anyOf, oneOf } = named ?? schema;
+  if (values !== undefined) return values.map((value) => JSON.stringify(value));
+  if (items !== undefined) return typeTexts(items, components).map((text) => `${text}[]`);
+  const alternatives = (anyOf ?? oneOf)?.flatMap((each) => typeTexts(each, components));
+  const text = (alternatives ?? [type ?? "any"].flat()).join(" | ");
+  return [format === undefined ? text : `${text} (${format})`];
+}
+
 function routeNames({ paths, components }: Document): string[] {
   const routes = Object.entries(paths).flatMap(([path, item]) =>
     Object.entries(item).flatMap(([method, { parameters = [] }]) => {
       const route = `route ${method.toUpperCase()} ${path}`;
-      const taken = parameters.filter((parameter) => parameter.in !== "path");
-      return [route, ...taken.map((parameter) => `${route} ${parameter.in} ${parameter.name}`)];
+      const taken = parameters.flatMap(({ name, in: place, required, schema }) =>
+        typeTexts(schema, components).map(
+          (type) => `${route} ${place} ${name}${required ? "" : "?"}: ${type}`,
+        ),
+      );
+      return [route, ...taken];
     }),
   );
   const schemas = Object.entries(components.schemas).flatMap(([name, { properties = {} }]) =>

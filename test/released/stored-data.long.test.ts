@@ -5,23 +5,26 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { connect } from "../../client/client.ts";
 import { builtInPorts, Cluster, type ClusterNode } from "../e2e/cluster.ts";
 import { commandLineOf, type Release, root } from "../e2e/executable.ts";
 import { assertReplicasAgree, createKeyspaceAt } from "../e2e/keyspaces.ts";
 import { isFree } from "../e2e/ports.ts";
 import { KvProcess } from "../e2e/process.ts";
 import { scenario, type Scope } from "../e2e/scope.ts";
-import { assertShardsCaughtUp, standbyInfoAt } from "../e2e/standby-scene.ts";
+import { assertShardsCaughtUp, standbyInfoAt, urlOfNode } from "../e2e/standby-scene.ts";
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
+import withArchive from "./4ab1c1f5.json" with { type: "json" };
 import {
   assertKeyspaceChanges,
   assertKeyspaceReads,
   assertPendingCalls,
   assertStoredHistory,
   assertStoredService,
-  withKeyspaces,
-} from "./stored-1cac0c90.ts";
+  keyspaceSamples,
+} from "./stored-keyspaces.ts";
+import { assertRequests } from "./stored-samples.ts";
 import { backupRevision, type ListedRow, stored, storedRows } from "./stored-5eab9d2.ts";
 import { allKinds, assertChanges, assertReads } from "./stored-2b670db5.ts";
 
@@ -85,11 +88,11 @@ async function openStandby(
   return standby;
 }
 
-/** Starts a cluster of one node from a backup. */
+/** Starts a cluster of one node from a backup or an archive. `flags` are for `kv restore`. */
 async function restored(
   scope: Scope,
   backup: string,
-  token: string | null = null,
+  { token = null, flags = [] }: { token?: string | null; flags?: readonly string[] } = {},
 ): Promise<ClusterNode> {
   const cluster = await Cluster.prepare(scope, { size: 1 });
   await kv(
@@ -100,6 +103,7 @@ async function restored(
     cluster.dataDirectory,
     "--cluster",
     cluster.spec,
+    ...flags,
   );
   cluster.token = token;
   cluster.startAll();
@@ -224,7 +228,7 @@ scenario("the nodes and the standby of 2b670db5 open with everything in them", a
 
 scenario("a backup of 2b670db5 is restored", async (scope) => {
   const backup = join(unpackStored(scope, "2b670db5"), "backup.sqlite");
-  const node = await restored(scope, backup, allKinds.tokens.ops);
+  const node = await restored(scope, backup, { token: allKinds.tokens.ops });
   await assertReads(node, false);
   await assertChanges(node);
 });
@@ -235,64 +239,116 @@ scenario("an export of 2b670db5 is imported, and exported again", async (scope) 
   await assertImported(scope, node, { file, keys: allKinds.exportedKeys });
 });
 
-scenario("the nodes and the standby of 1cac0c90 open with everything in them", async (scope) => {
-  const { tokens, features, members, nodeFlags: flags } = withKeyspaces;
-  const directory = unpackStored(scope, "1cac0c90");
-  const cluster = await openStored(scope, directory, { token: tokens.ops, flags });
-  if (cluster === null) return skipped(portsInUse);
-  const standby = await openStandby(scope, directory, { tokens, flags });
-  await assertReplicasAgree(cluster);
-  await assertShardsCaughtUp(standby, cluster);
-  for (const node of [...cluster.nodes, standby]) {
-    const status = await node.status();
-    assert.is(status.mending, null, `node ${node.id}`);
-    for (const feature of features) assert.ok(status.features?.includes(feature), feature);
-    assert.is(status.members.find(({ id }) => id === 4)?.role, members["4"]);
-    await assertKeyspaceReads(node, { hasLater: true, isLocal: node === standby });
-  }
-  for (const node of cluster.nodes) await assertStoredHistory(node);
-  await assertPendingCalls(cluster.node(1));
-  await assertKeyspaceChanges(cluster.node(2));
-  await assertStoredService(scope, cluster.node(3));
-  await assertReplicasAgree(cluster);
-  await assertShardsCaughtUp(standby, cluster);
-  const { copies, shards = [] } = await standbyInfoAt(standby);
-  const counts = [copies, ...shards.map((shard) => shard.copies)];
-  assert.equal(counts, [0, 0, 0, 0, 0], "the standby keeps its data");
-});
+for (const [release, sample] of keyspaceSamples) {
+  scenario(
+    `the nodes and the standby of ${release} open with everything in them`,
+    async (scope) => {
+      const { tokens, features, members, nodeFlags: flags } = sample;
+      const directory = unpackStored(scope, release);
+      const cluster = await openStored(scope, directory, { token: tokens.ops, flags });
+      if (cluster === null) return skipped(portsInUse);
+      const standby = await openStandby(scope, directory, { tokens, flags });
+      await assertReplicasAgree(cluster);
+      await assertShardsCaughtUp(standby, cluster);
+      for (const node of [...cluster.nodes, standby]) {
+        const status = await node.status();
+        assert.is(status.mending, null, `node ${node.id}`);
+        for (const feature of features) assert.ok(status.features?.includes(feature), feature);
+        assert.is(status.members.find(({ id }) => id === 4)?.role, members["4"]);
+        await assertKeyspaceReads(node, sample, { hasLater: true, isLocal: node === standby });
+      }
+      for (const node of cluster.nodes) await assertStoredHistory(node, sample);
+      await assertPendingCalls(cluster.node(1), sample);
+      await assertKeyspaceChanges(cluster.node(2), sample);
+      if ("laterChanges" in sample)
+        await assertRequests(cluster.node(2), sample.laterChanges, { tokens });
+      await assertStoredService(scope, cluster.node(3), sample);
+      await assertReplicasAgree(cluster);
+      await assertShardsCaughtUp(standby, cluster);
+      const { copies, shards = [] } = await standbyInfoAt(standby);
+      const counts = [copies, ...shards.map((shard) => shard.copies)];
+      assert.equal(counts, [0, 0, 0, 0, 0], "the standby keeps its data");
+    },
+  );
 
-scenario("the standby of 1cac0c90 is promoted without its source", async (scope) => {
-  if (!(await arePortsFree())) return skipped(portsInUse);
-  const { tokens, nodeFlags: flags } = withKeyspaces;
-  const standby = await openStandby(scope, unpackStored(scope, "1cac0c90"), { tokens, flags });
-  await until("the standby is promoted", commandMs, async () => {
-    const { status, text } = await standby.ask("POST", "/v1/standby/promote");
-    assert.is(status, 200, text);
-    return true;
+  scenario(`the standby of ${release} is promoted without its source`, async (scope) => {
+    if (!(await arePortsFree())) return skipped(portsInUse);
+    const { tokens, nodeFlags: flags } = sample;
+    const standby = await openStandby(scope, unpackStored(scope, release), { tokens, flags });
+    await until("the standby is promoted", commandMs, async () => {
+      const { status, text } = await standby.ask("POST", "/v1/standby/promote");
+      assert.is(status, 200, text);
+      return true;
+    });
+    await until("the new cluster is ready", commandMs, () => standby.isReady());
+    await assertKeyspaceReads(standby, sample, { hasLater: false, isLocal: false });
+    await assertKeyspaceChanges(standby, sample);
   });
-  await until("the new cluster is ready", commandMs, () => standby.isReady());
-  await assertKeyspaceReads(standby, { hasLater: false, isLocal: false });
-  await assertKeyspaceChanges(standby);
-});
 
-scenario("a backup of 1cac0c90 is restored with its keyspaces", async (scope) => {
-  const backup = join(unpackStored(scope, "1cac0c90"), "backup.tar");
-  const node = await restored(scope, backup, withKeyspaces.tokens.ops);
-  await assertKeyspaceReads(node, { hasLater: false, isLocal: false });
-  await assertPendingCalls(node);
-  await assertKeyspaceChanges(node);
-  await assertStoredService(scope, node);
-});
+  scenario(`a backup of ${release} is restored with its keyspaces`, async (scope) => {
+    const backup = join(unpackStored(scope, release), "backup.tar");
+    const node = await restored(scope, backup, { token: sample.tokens.ops });
+    await assertKeyspaceReads(node, sample, { hasLater: false, isLocal: false });
+    await assertPendingCalls(node, sample);
+    await assertKeyspaceChanges(node, sample);
+    await assertStoredService(scope, node, sample);
+  });
 
-scenario("the exports of 1cac0c90 are imported, and exported again", async (scope) => {
-  const node = (await Cluster.start(scope, { size: 1 })).node(1);
-  const directory = unpackStored(scope, "1cac0c90");
-  await createKeyspaceAt(node, { name: "mail", replicas: 1 });
-  await createKeyspaceAt(node, { name: "shop", replicas: 1, shards: 3 });
-  for (const [keyspace, { exportedKeys: keys }] of Object.entries(withKeyspaces.keyspaces)) {
-    const file = join(directory, `export-${keyspace}.ndjson`);
-    await assertImported(scope, node, { file, keys, keyspace });
-  }
-});
+  scenario(`the exports of ${release} are imported, and exported again`, async (scope) => {
+    const node = (await Cluster.start(scope, { size: 1 })).node(1);
+    const directory = unpackStored(scope, release);
+    await createKeyspaceAt(node, { name: "mail", replicas: 1 });
+    await createKeyspaceAt(node, { name: "shop", replicas: 1, shards: 3 });
+    for (const [keyspace, { exportedKeys: keys }] of Object.entries(sample.keyspaces)) {
+      const file = join(directory, `export-${keyspace}.ndjson`);
+      await assertImported(scope, node, { file, keys, keyspace });
+    }
+  });
+}
+
+scenario(
+  "the continuous archive of 4ab1c1f5 is whole, and restores its newest state",
+  async (scope) => {
+    const archive = join(unpackStored(scope, "4ab1c1f5"), "archive");
+    await kv(scope, "archive", "verify", archive);
+    const node = await restored(scope, archive, { token: withArchive.tokens.ops });
+    await assertKeyspaceReads(node, withArchive, { hasLater: false, isLocal: false });
+  },
+);
+
+scenario(
+  "the continuous archive of 4ab1c1f5 restores earlier times and a revision",
+  async (scope) => {
+    const archive = join(unpackStored(scope, "4ab1c1f5"), "archive");
+    const { likeBackupAt, early, revision } = withArchive.archive;
+    const token = withArchive.tokens.ops;
+    const node = await restored(scope, archive, { token, flags: ["--at", likeBackupAt] });
+    await assertKeyspaceReads(node, withArchive, { hasLater: false, isLocal: false });
+    await assertPendingCalls(node, withArchive);
+    await assertKeyspaceChanges(node, withArchive);
+
+    const endpoint = urlOfNode(
+      await restored(scope, archive, { flags: ["--at", early.at, "--no-tokens"] }),
+    );
+    using client = connect(endpoint);
+    for (const [keyspace, rows] of Object.entries(early.rows)) {
+      const found = await Array.fromAsync(client.keyspace(keyspace).list(), (entry) => [
+        entry.key,
+        entry.text(),
+      ]);
+      assert.equal(Object.fromEntries(found), rows, keyspace);
+    }
+    const source = [
+      "--archive",
+      archive,
+      "--from-keyspace",
+      "mail",
+      "--revision",
+      String(revision.revision),
+    ];
+    await kv(scope, "keyspace", "restore", "past", ...source, "--endpoints", endpoint);
+    assert.is((await client.keyspace("past").get(revision.key))?.text(), revision.value);
+  },
+);
 
 test.run();

@@ -1,6 +1,6 @@
 /**
  * A service of 1cac0c90 with keyspaces and standbys is upgraded under load, by the steps of `docs/upgrades.md`. The
- * stages use one cluster, each as the stage before has left it.
+ * stages use one cluster, each as the stage before has left it. The last test upgrades 4ab1c1f5, which lacks no feature.
  */
 
 import { readFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
 import { knownFeatures } from "../../server/state/keys/known-features.ts";
 import { Cluster, type ClusterNode, formationMs } from "../e2e/cluster.ts";
-import { commandLineOf, root } from "../e2e/executable.ts";
+import { commandLineOf, type Release, root } from "../e2e/executable.ts";
 import { createKeyspaceAt, shardStatusAt } from "../e2e/keyspaces.ts";
 import { KvProcess } from "../e2e/process.ts";
 import { type Scope, scopedTest, shared } from "../e2e/scope.ts";
@@ -40,7 +40,6 @@ import {
   underLoad,
 } from "./upgrade.ts";
 
-const release = "1cac0c90";
 const releasedFeatures = withKeyspaces.features;
 const newFeatures = knownFeatures.filter((name) => !releasedFeatures.includes(name)).toSorted();
 const manual = readFileSync(join(root, "docs/upgrades.md"), "utf8");
@@ -63,7 +62,7 @@ interface Scene extends Released {
   readonly callers: TallyCaller[];
 }
 
-async function startScene(scope: Scope): Promise<Scene | null> {
+async function startScene(scope: Scope, release: Release): Promise<Scene | null> {
   const released = await prepareReleased(scope, release);
   if (released === null) return null;
   const { cluster, source } = released;
@@ -85,12 +84,12 @@ async function startScene(scope: Scope): Promise<Scene | null> {
   return { ...released, programs, standby, oldStandby, backup, callers: [] };
 }
 
-const started = shared(async (scope) => ({ scene: await startScene(scope) }));
+const started = shared(async (scope) => ({ scene: await startScene(scope, "1cac0c90") }));
 
 function stage(name: string, run: (scene: Scene, scope: Scope) => Promise<void>): void {
   scopedTest(name, async (scope) => {
     const { scene } = started();
-    if (scene === null) skipped(whyNoHistory(release) ?? "");
+    if (scene === null) skipped(whyNoHistory("1cac0c90") ?? "");
     else await run(scene, scope);
   });
 }
@@ -121,7 +120,7 @@ async function assertNewFeatures({ nodes }: Cluster, expected: readonly string[]
 /** Restarts a node with another program, and waits for `kv health`. */
 async function replace(
   scope: Scope,
-  { cluster, programs }: Scene,
+  { release, cluster, programs }: Scene,
   id: number,
   version: "old" | "new",
 ): Promise<void> {
@@ -132,6 +131,14 @@ async function replace(
     if (code !== 0) throw new Error(text);
     return true;
   });
+}
+
+async function upgradeStandby({ cluster, standby, programs }: Scene): Promise<void> {
+  await assertFollows(standby, cluster);
+  await standby.stop();
+  standby.program = programs.new;
+  standby.start();
+  await assertFollows(standby, cluster);
 }
 
 /** Takes the steps while clients use all keyspaces and call objects. */
@@ -166,21 +173,13 @@ async function rowsAt(node: ClusterNode): Promise<string[]> {
 }
 
 stage("the standby is upgraded first, and the new kv makes a backup", async (scene, scope) => {
-  const { cluster, standby, programs, backup } = scene;
-  await whileServing(scope, scene, 1, [
-    async () => {
-      await assertFollows(standby, cluster);
-      await standby.stop();
-      standby.program = programs.new;
-      standby.start();
-      await assertFollows(standby, cluster);
-    },
-  ]);
+  const { cluster, backup } = scene;
+  await whileServing(scope, scene, 1, [() => upgradeStandby(scene)]);
   const { code, text } = await kvAt(scope, cluster.node(1), "backup", backup);
   assert.is(code, 0, text);
 });
 
-stage("the released kv restores that backup", async ({ cluster, backup }, scope) => {
+stage("the released kv restores that backup", async ({ release, cluster, backup }, scope) => {
   const restored = await Cluster.prepare(scope, { size: 1, forms: [release] });
   const target = ["--data-dir", restored.dataDirectory, "--cluster", restored.spec];
   const command = [...commandLineOf(release), "restore", backup, ...target];
@@ -251,7 +250,7 @@ stage("the released kv does with upgraded data what the manual says", async (sce
   const node = scene.cluster.node(3);
   await node.stop();
   node.program = null;
-  node.form = release;
+  node.form = scene.release;
   assert.is((await node.start().endsWithin(standbyCommandMs)).code, 5, node.process.stderr);
   for (const text of [node.process.stderr, manual]) assert.match(text, "needs a newer kv");
   await replace(scope, scene, 3, "new");
@@ -268,5 +267,28 @@ stage("the standby is promoted with all data, and its service continues", async 
   assert.equal(await rowsAt(standby), rows);
   await Promise.all(callers.map((caller) => caller.continueAt([urlOfNode(standby)])));
 });
+
+scopedTest(
+  "a service of 4ab1c1f5 is upgraded under load, and a node can go back afterwards",
+  async (scope) => {
+    const scene = await startScene(scope, "4ab1c1f5");
+    if (scene === null) return skipped(whyNoHistory("4ab1c1f5") ?? "");
+    const { cluster, standby, oldStandby } = scene;
+    await whileServing(scope, scene, 4, [
+      () => upgradeStandby(scene),
+      () => replace(scope, scene, 1, "new").then(() => lead(cluster, cluster.node(1))),
+      () => replace(scope, scene, 2, "new").then(() => lead(cluster, cluster.node(3))),
+      () => replace(scope, scene, 3, "new"),
+      () => replace(scope, scene, 2, "old"),
+    ]);
+    for (const each of [standby, oldStandby]) {
+      await assertShardsCaughtUp(each, cluster);
+      await each.stop();
+    }
+    await forceSnapshot(cluster, cluster.node(1), cluster.node(2));
+    await forceSnapshot(cluster, cluster.node(2), cluster.node(3));
+    await cluster.assertSameState();
+  },
+);
 
 test.run();

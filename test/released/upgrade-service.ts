@@ -14,7 +14,7 @@ import type { ClientModule } from "./upgrade-client.ts";
 export const objectsKeyspace = "shop";
 export const objectsLayout = { shards: 2, depth: 2 };
 
-/** It runs with the package of 1cac0c90 and of this version. */
+/** It runs with the package of 1cac0c90 and of each later version. */
 export const tallyService = `
 import { object, serve } from "kv/service";
 const tally = object("tally", { calls: 0, messages: 0, alarms: 0 }, {

@@ -1,6 +1,6 @@
 /**
  * Nodes of each released version without keyspaces are replaced by nodes of this one while clients go on.
- * `upgrade-keyspaces.long.test.ts` upgrades 1cac0c90.
+ * `upgrade-keyspaces.long.test.ts` upgrades the later releases.
  */
 
 import { readFileSync } from "node:fs";

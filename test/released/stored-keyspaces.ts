@@ -1,7 +1,7 @@
 /**
- * Checks the content of `1cac0c90.tgz`: the data directories of three nodes and of their standby, a backup and an
- * export of each keyspace, with shards, a history, and the alarms and messages of a service. `about` in `1cac0c90.json`
- * explains that file. Its tokens open nothing but these files.
+ * Checks the content of `1cac0c90.tgz` and `4ab1c1f5.tgz`: the data directories of three nodes and of their standby, a backup and an
+ * export of each keyspace, with shards, a history, and the alarms and messages of a service. `about` in the JSON file of each
+ * release explains its files. The tokens open nothing but these files.
  */
 
 import * as assert from "uvu/assert";
@@ -11,41 +11,57 @@ import { root } from "../e2e/executable.ts";
 import type { Scope } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
 import withKeyspaces from "./1cac0c90.json" with { type: "json" };
+import withArchive from "./4ab1c1f5.json" with { type: "json" };
 import { serviceProgram } from "./service-program.ts";
 import { assertRequests, assertValues } from "./stored-samples.ts";
 
-export { withKeyspaces };
+export const keyspaceSamples = [
+  ["1cac0c90", withKeyspaces],
+  ["4ab1c1f5", withArchive],
+] as const;
 
-const { tokens, keyspaces, service } = withKeyspaces;
+type KeyspaceSample = (typeof keyspaceSamples)[number][1];
 
-/** A standby leaves these reads to its source: locks, elections, jobs, Deno KV, and whether a keyspace exists. */
-const ofSource = /\/v1\/(?:locks|elections|jobs|keyspaces)\/|\/v2\/|^\/keyspaces\/scratch\//;
+/** A standby leaves these reads to its source: locks, elections, jobs, Deno KV, self-repair, and whether a keyspace exists. */
+const ofSource =
+  /\/v1\/(?:locks|elections|jobs|keyspaces)\/|\/v1\/repair$|\/v2\/|^\/keyspaces\/scratch\//;
 
 /** Values, revisions, quotas, tokens, series, jobs and Deno KV of all keyspaces. A standby needs `isLocal`. */
 export async function assertKeyspaceReads(
   node: ClusterNode,
+  { commit, keyspaces, reads, tokens }: KeyspaceSample,
   { hasLater, isLocal }: { readonly hasLater: boolean; readonly isLocal: boolean },
 ): Promise<void> {
+  const filler = commit === "1cac0c90" ? "0123456789" : "x";
   for (const keyspace of Object.values(keyspaces))
-    await assertValues(node, keyspace, { hasLater, filler: "0123456789" });
-  const reads = withKeyspaces.reads.filter(({ path }) => !isLocal || !ofSource.test(path));
-  await assertRequests(node, reads, { tokens, isLocal });
+    await assertValues(node, keyspace, { hasLater, filler });
+  const served = reads.filter(({ path }) => !isLocal || !ofSource.test(path));
+  await assertRequests(node, served, { tokens, isLocal });
 }
 
 /** Versions, reads at a revision, and watches from the past. Only the data directories of the nodes have them. */
-export async function assertStoredHistory(node: ClusterNode): Promise<void> {
-  await assertRequests(node, withKeyspaces.history, { tokens });
+export async function assertStoredHistory(
+  node: ClusterNode,
+  { history, tokens }: KeyspaceSample,
+): Promise<void> {
+  await assertRequests(node, history, { tokens });
 }
 
 /** Remembered responses, leases, locks, jobs and series. These requests change the data, so they work once. */
-export async function assertKeyspaceChanges(node: ClusterNode): Promise<void> {
-  await assertRequests(node, withKeyspaces.changes, { tokens });
+export async function assertKeyspaceChanges(
+  node: ClusterNode,
+  { changes, tokens }: KeyspaceSample,
+): Promise<void> {
+  await assertRequests(node, changes, { tokens });
 }
 
 /** The client library decodes the stored alarms, messages and deletions. */
-export async function assertPendingCalls({ httpPort }: ClusterNode): Promise<void> {
+export async function assertPendingCalls(
+  { httpPort }: ClusterNode,
+  { pendingCalls, tokens }: KeyspaceSample,
+): Promise<void> {
   using kv = connect(`127.0.0.1:${httpPort}`, { token: tokens.ops, discover: false });
-  for (const [keyspace, objects] of Object.entries(withKeyspaces.pendingCalls)) {
+  for (const [keyspace, objects] of Object.entries(pendingCalls)) {
     for (const [id, expected] of Object.entries(objects)) {
       const found = await Array.fromAsync(kv.keyspace(keyspace).objects("account").pending(id));
       assert.equal(found, expected, `the calls of ${id} in ${keyspace}`);
@@ -54,7 +70,11 @@ export async function assertPendingCalls({ httpPort }: ClusterNode): Promise<voi
 }
 
 /** Restarts the node as the stored service, once for each keyspace with objects. The calls that are due must run. */
-export async function assertStoredService(scope: Scope, node: ClusterNode): Promise<void> {
+export async function assertStoredService(
+  scope: Scope,
+  node: ClusterNode,
+  { service, tokens }: KeyspaceSample,
+): Promise<void> {
   node.program = serviceProgram(scope, service.program.join("\n"), root);
   for (const [keyspace, steps] of Object.entries(service.steps)) {
     // This program does not handle SIGTERM.
