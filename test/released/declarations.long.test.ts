@@ -7,7 +7,7 @@ import { shared } from "../e2e/scope.ts";
 import { skipped } from "../harness/skipped.ts";
 import { Declarations } from "./declarations.ts";
 import { checkOutReleased, whyNoHistory } from "./history.ts";
-import { covers, intendedDifferences } from "./intended-differences.ts";
+import { intendedDifferences } from "./intended-differences.ts";
 
 const reason = releases.map(whyNoHistory).find((each) => each !== null);
 
@@ -28,9 +28,9 @@ for (const release of releases) {
     const intended = intendedDifferences.filter(
       (each) => each.kind === "type" && releases.indexOf(each.release) >= releases.indexOf(release),
     );
-    const unintended = found.filter((text) => !intended.some((each) => covers(each, text)));
+    const unintended = found.filter((text) => !intended.some((each) => each.text === text));
     const outdated = intended.filter(
-      (each) => each.release === release && !found.some((text) => covers(each, text)),
+      (each) => each.release === release && !found.includes(each.text),
     );
     assert.equal({ unintended, outdated }, { unintended: [], outdated: [] });
   });

@@ -1,7 +1,7 @@
 /** Compares the records of two versions. */
 
 import type { Release } from "../../e2e/executable.ts";
-import { covers, type IntendedDifference, intendedDifferences } from "../intended-differences.ts";
+import { type IntendedDifference, intendedDifferences } from "../intended-differences.ts";
 import { type DrawnProgram, type ProgramStep, textOfStep } from "./program.ts";
 import type { ProgramRecord, StepRecord } from "./record.ts";
 
@@ -39,6 +39,10 @@ const ofAspects = (older: StepRecord["effects"], newer: StepRecord["effects"]): 
     aspect in newer ? (firstDifference(aspect, older[aspect], newer[aspect]) ?? []) : [],
   );
 
+/** Whether two calls share a revision depends on timing, so a program can rely only on `own`. */
+const reliableSeparation = ({ separation }: StepRecord): StepRecord["separation"] =>
+  Object.fromEntries(Object.entries(separation).filter(([, value]) => value === "own"));
+
 /** After a step has had another effect, the later steps on its keys are not compared, because they begin with other data. */
 function differencesOf(
   { seed, rounds }: DrawnProgram,
@@ -55,7 +59,7 @@ function differencesOf(
       const [effect] = ofAspects(before.effects, after.effects);
       if (effect !== undefined) diverged.add(step.prefix);
       const found =
-        effect === undefined ? ofAspects(before.separation, after.separation) : [effect];
+        effect === undefined ? ofAspects(reliableSeparation(before), after.separation) : [effect];
       return found.map((text) => ({
         seed,
         kind: step.kind,
@@ -79,7 +83,7 @@ const entriesOf = (release: Release): IntendedDifference[] =>
   intendedDifferences.filter((entry) => entry.release === release && entry.kind !== "type");
 
 const explains = (entry: IntendedDifference, { kind, text }: Difference): boolean =>
-  entry.kind === kind && covers(entry, text);
+  entry.kind === kind && entry.text === text;
 
 /** The differences from `release` that the list lacks, each with its seed. */
 export function unintendedOf(found: readonly Difference[], release: Release): string[] {

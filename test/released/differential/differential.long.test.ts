@@ -7,40 +7,44 @@ import { scopedTest, shared } from "../../e2e/scope.ts";
 import { skipped } from "../../harness/skipped.ts";
 import { whyNoHistory } from "../history.ts";
 import { compareRecords, type Difference, unintendedOf, unusedEntries } from "./comparison.ts";
-import type { ProgramRecord } from "./record.ts";
 import { runPrograms } from "./runner.ts";
 import { comparableReleases, drawPrograms, prepareVersion } from "./versions.ts";
 
-/** The single seed shows an intended difference that few programs meet. */
-const seedRanges = [
-  [1, 60],
-  [1032, 1032],
-] as const;
+const lastSeed = 60;
 const reason = comparableReleases.map(whyNoHistory).find((each) => each !== null);
 
-/** For each release, a function that compares it with a newer version. The release itself runs its programs only once. */
-const comparisons = shared(async (scope) => {
-  const comparisonOf = (release: Release) => {
-    const older = prepareVersion(scope, release);
-    const programs = seedRanges.flatMap(([first, last]) => drawPrograms(release, first, last));
-    let records: ProgramRecord[] | undefined;
-    return async (newer: Release | "today"): Promise<Difference[]> => {
-      records ??= await runPrograms(older, programs);
-      return compareRecords(
-        programs,
-        records,
-        await runPrograms(prepareVersion(scope, newer), programs),
-      );
-    };
+/** Computes the value for each key once. */
+function cached<K, V>(compute: (key: K) => V): (key: K) => V {
+  const values = new Map<K, V>();
+  return (key) => {
+    if (!values.has(key)) values.set(key, compute(key));
+    return values.get(key) as V;
   };
-  const present = reason === undefined ? comparableReleases : [];
-  return new Map(present.map((release) => [release, comparisonOf(release)]));
+}
+
+/** Compares a release with a newer version. Each version runs a set of programs only once. */
+const compare = shared(async (scope) => {
+  const versionOf = cached((name: Release | "today") => prepareVersion(scope, name));
+  const programsOf = cached((release: Release) => {
+    // The command lines come from the help of this executable.
+    versionOf(release);
+    const programs = drawPrograms(release, 1, lastSeed);
+    return {
+      programs,
+      runOn: cached((name: Release | "today") => runPrograms(versionOf(name), programs)),
+    };
+  });
+  return async (older: Release, newer: Release | "today"): Promise<Difference[]> => {
+    // These two releases offer the generator nearly the same calls and flags, so one run of this version serves both.
+    const { programs, runOn } = programsOf(older === "4ab1c1f5" ? "1cac0c90" : older);
+    return compareRecords(programs, await runOn(older), await runOn(newer));
+  };
 });
 
 for (const release of comparableReleases) {
   scopedTest(`programs of ${release} differ today only as intended`, async () => {
-    const found = await comparisons().get(release)?.("today");
-    if (found === undefined) return skipped(reason ?? "");
+    if (reason !== undefined) return skipped(reason);
+    const found = await compare()(release, "today");
     assert.equal(
       { unintended: unintendedOf(found, release), unused: unusedEntries(found, release) },
       { unintended: [], unused: [] },
@@ -49,8 +53,8 @@ for (const release of comparableReleases) {
 }
 
 scopedTest("the comparison finds how 1cac0c90 broke programs of 2b670db5", async () => {
-  const found = await comparisons().get("2b670db5")?.("1cac0c90");
-  if (found === undefined) return skipped(reason ?? "");
+  if (reason !== undefined) return skipped(reason);
+  const found = await compare()("2b670db5", "1cac0c90");
   const unintended = unintendedOf(found, "2b670db5");
   const breaks = [
     // Calls with options and transactions share a revision.

@@ -21,10 +21,10 @@ export interface OfferedCommand {
 
 const leftOut = new Set([
   // These commands do not end by themselves.
-  ...["cluster", "watch", "election watch", "bench"],
+  ...["cluster", "watch", "election watch", "bench", "archive"],
   // These commands change the cluster, or need other nodes, a service or the files of a stopped node.
   ...["member", "transfer", "compact", "keyspace", "rebalance", "standby", "series levels"],
-  ...["call", "restore", "check", "recover"],
+  ...["call", "restore", "check", "recover", "move", "repair"],
   // The output of these commands depends on the node, the clock, chance, or earlier programs.
   ...["status", "health", "trace", "series get", "token list", "cert", "secret"],
   // These commands print text for people, which grows with each version.

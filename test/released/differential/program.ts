@@ -10,7 +10,7 @@
  *   1. `calls.ts` and `command-lines.ts` draw programs from what the older version offers.
  *   2. `runner.ts` runs them with the client library, the command line and a node of one version.
  *   3. `record.ts` replaces what differs between two runs of one version, such as times and the numbers of revisions.
- *   4. `comparison.ts` prints the differences, and removes those of `../intended-differences.ts`.
+ *   4. `comparison.ts` prints the differences, and removes those of `../intended-differences.txt`.
  */
 
 import type { SeededRandom } from "../../../lab/world/random.ts";
