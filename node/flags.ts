@@ -45,7 +45,12 @@ const optionNames: readonly string[] = [
   ...flagOptions.map(({ option }) => option),
   ...otherOptions,
 ];
-const isOption = (name: string): boolean => optionNames.includes(name);
+
+function checkNames(options: object, names: readonly string[]): void {
+  const unknown = Object.keys(options).find((name) => !names.includes(name));
+  if (unknown === undefined) return;
+  throw new UsageError(`there is no option \`${unknown}\`; use ${names.join(", ")}`);
+}
 
 /** A node in another program has no prompt, so `--no-repl` changes nothing. */
 const noPrompt = { KV_NO_REPL: "1" };
@@ -127,8 +132,8 @@ function checkProgramFlags(own: ProgramFlags): void {
   throw new UsageError(`--${taken[0]} is a flag of the node; use another name in \`programFlags\``);
 }
 
-/** For `serve`, whose options of the node replace the command line. */
-export function setupOfService(options: EmbeddedNodeOptions): NodeSetup {
+/** For `serve`, whose options of the node replace the command line. `own` names its other options. */
+export function setupOfService(options: EmbeddedNodeOptions, own: readonly string[]): NodeSetup {
   const setup = setupOf(options);
   const config = (): NodeConfig => {
     const [name] = Object.keys(options).filter((each) => each !== "programFlags");
@@ -137,7 +142,8 @@ export function setupOfService(options: EmbeddedNodeOptions): NodeSetup {
     if (Object.hasOwn(options, "programFlags")) {
       throw new UsageError(`${cause}; remove \`programFlags\`, or the options of the node`);
     }
-    if (options.id !== undefined || !Object.keys(options).every(isOption)) return setup.config();
+    checkNames(options, [...optionNames, ...own]);
+    if (options.id !== undefined) return setup.config();
     const advice =
       "add `id`, or use only the options `keyspace` and `programFlags`, and the options for methods";
     throw new UsageError(`id is missing; ${cause}; ${advice}`);
@@ -147,10 +153,7 @@ export function setupOfService(options: EmbeddedNodeOptions): NodeSetup {
 
 /** The values of the flags that mean the same as `options`. Throws if an option does not exist. */
 function flagsOf(options: EmbeddedNodeOptions): NodeFlagValues {
-  const unknown = Object.keys(options).find((name) => !isOption(name));
-  if (unknown !== undefined) {
-    throw new UsageError(`there is no option \`${unknown}\`; use ${optionNames.join(", ")}`);
-  }
+  checkNames(options, optionNames);
   const flags: Record<string, string | true> = {};
   for (const { flag, option, isSwitch } of flagOptions) {
     const value: unknown = options[option];

@@ -13,6 +13,7 @@
 
 import { CallEffect } from "../values/call-effect.ts";
 import { outageMsMax } from "../requests/long-wait.ts";
+import { currentContext } from "../values/call-context.ts";
 import { errorWith, isOutage, KvError } from "../values/error.ts";
 import { pause } from "../values/time.ts";
 import { jobsPerRequestMax, type JobBatches, type JobPlace } from "./job-batches.ts";
@@ -292,7 +293,8 @@ export class JobWorker implements LocalWorker {
     let hasFailed = false;
     this.#begun++;
     try {
-      await this.#callHandler(job, held);
+      // A handler may change its context, and the next job of this place must not inherit that.
+      await currentContext().runInAsyncScope(() => this.#callHandler(job, held));
     } catch (error) {
       hasFailed = true;
       report(onError, error);

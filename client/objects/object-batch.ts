@@ -11,7 +11,7 @@
 
 import type { AnyOperation } from "../keys/transaction.ts";
 import { isWrongArgument, KvError, type RefusalJson } from "../values/error.ts";
-import type { CallContext } from "./call-context.ts";
+import { runIn, type CallContext } from "../values/call-context.ts";
 import { callError, DeferredRun, wasEnded, wasPostponed } from "./call-error.ts";
 import { delayKey, isUnreadableCall, recordKey } from "./call-rows.ts";
 import type { CallPlace, Fired, PendingCall } from "./call-rows.ts";
@@ -163,7 +163,9 @@ export class ObjectBatch {
 
   #runMethod(begun: BegunMethod, args: readonly unknown[]): Called {
     const run = (): Called => this.#timed(begun, args);
-    return this.#host.guard?.run(begun, run) ?? begun.context?.runInAsyncScope(run) ?? run();
+    const [{ guard }, { context }] = [this.#host, begun];
+    if (guard !== undefined) return guard.run(begun, run);
+    return context === undefined ? run() : runIn(context, run);
   }
 
   #timed({ method, due }: BegunMethod, args: readonly unknown[]): Called {

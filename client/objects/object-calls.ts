@@ -17,7 +17,7 @@
  */
 
 import { KvError } from "../values/error.ts";
-import { currentContext } from "./call-context.ts";
+import { currentContext } from "../values/call-context.ts";
 import { DeferredRun, wasPostponed, callError } from "./call-error.ts";
 import type { CallPlace, Fired } from "./call-rows.ts";
 import type { AnyKind } from "./kind.ts";

@@ -9,7 +9,7 @@ import type { Entry } from "../values/entry.ts";
 import { KvError, errorWith } from "../values/error.ts";
 import { isRecord } from "./argument-copy.ts";
 import { dropIfPromise } from "./async-code.ts";
-import { currentContext } from "./call-context.ts";
+import { currentContext } from "../values/call-context.ts";
 import { callError, DeferredRun } from "./call-error.ts";
 import { DeletedFields, deletedFieldsKey, type FieldPath } from "./deleted-fields.ts";
 import type { Kind } from "./kind.ts";

@@ -30,6 +30,7 @@ import { report } from "../process/output.ts";
 import type { EmbeddedNode, EmbeddedNodeOptions, ProgramFlags } from "../options.ts";
 import { changesOf, type ChangesOptions, type ObjectChange } from "./changes.ts";
 import { guardSettings, methodVariables, type MethodOptions } from "./guard/guard-settings.ts";
+import { noCaller } from "./guard/method-guard.ts";
 import { MethodNote } from "./guard/method-note.ts";
 import { Trials } from "./guard/trials.ts";
 import { objectPort } from "./object-port.ts";
@@ -122,7 +123,9 @@ export async function serve(
   if (help !== null) return report({ lines: help, code: exitCodes.done });
   const settings = guardSettings(options ?? {}, process.env);
   const { node, server, watchdog, stopping, start } = prepareNode(
-    ofNode === undefined ? setupOfCommandLine(programFlags) : setupOfService(ofNode),
+    ofNode === undefined
+      ? setupOfCommandLine(programFlags)
+      : setupOfService(ofNode, serviceOptions),
     (): readonly Promise<unknown>[] => runner.begun,
   );
   const isOfDefault = keyspace === defaultKeyspace;
@@ -175,7 +178,8 @@ export async function serve(
   });
   stopping.addEventListener("abort", () => runner.stop());
   await watchdog.start();
-  await start();
+  // Connections inherit the context in which their port was opened.
+  await noCaller.runInAsyncScope(start);
   note = new MethodNote(server.directoryPath);
   if (note.fatal !== null) logError(`the last process has ended while ${note.fatal.label} ran`);
   stopping.addEventListener("abort", () => note?.close());
@@ -208,15 +212,18 @@ const damageText = (id: number, method: string): string =>
 const awaitedKeyspace = (name: string): string =>
   `calls fail until the keyspace ${name} exists; make it with kv keyspace create ${name}, and add --shards N to spread its objects`;
 
+const serviceOptions = ["keyspace", "programFlags", ...Object.keys(methodVariables)];
+
 /** `ofNode` is undefined if the command line has the options of the node. */
 function separated(options: Partial<WithProgramFlags> | undefined) {
-  const ofService = ["keyspace", ...Object.keys(methodVariables)];
-  if (![...ofService, "programFlags"].some((name) => Object.hasOwn(options ?? {}, name))) {
+  if (!serviceOptions.some((name) => Object.hasOwn(options ?? {}, name))) {
     return { ofNode: options as EmbeddedNodeOptions | undefined };
   }
   const { keyspace } = options ?? {};
   const others: Partial<WithProgramFlags> = Object.fromEntries(
-    Object.entries(options ?? {}).filter(([name]) => !ofService.includes(name)),
+    Object.entries(options ?? {}).filter(
+      ([name]) => name === "programFlags" || !serviceOptions.includes(name),
+    ),
   );
   const hasOthers = Object.keys(others).some((name) => name !== "programFlags");
   const ofNode = hasOthers ? (others as EmbeddedNodeOptions) : undefined;

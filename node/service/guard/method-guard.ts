@@ -14,7 +14,7 @@
  * If a call ends the process itself, `method-note.ts` tells the next start, and `trials.ts` tells the other nodes.
  */
 
-import { currentContext } from "../../../client/objects/call-context.ts";
+import { currentContext, runIn, type CallContext } from "../../../client/values/call-context.ts";
 import { DeferredRun, endedError } from "../../../client/objects/call-error.ts";
 import { postponedError, wasEnded } from "../../../client/objects/call-error.ts";
 import type { BegunMethod, ObjectGuard, ObjectHost } from "../../../client/objects/object-host.ts";
@@ -39,8 +39,8 @@ const [majorityMsMax, commitMs] = [8_000, 50];
 /** Pending calls store this sentence, and nodes of all versions read it. */
 const processEnded = "the process has ended while";
 
-/** Alarms and messages run in the context in which this module was loaded. */
-const noCaller = currentContext();
+/** Code without a caller runs in the context in which this module was loaded. */
+export const noCaller: CallContext = currentContext();
 
 export interface GuardOptions extends ConfinementOptions {
   readonly kv: ObjectHost["kv"];
@@ -80,13 +80,11 @@ export class MethodGuard implements ObjectGuard {
     const run = this.#planned(begun);
     this.#admit(begun, run);
     const startMs = clock.monotonicMs();
-    // A method may change its context, so each alarm gets a new one. The end of a run must not skip the return from the context.
-    const context = begun.context ?? noCaller.runInAsyncScope(currentContext);
+    // The context surrounds the limit, because an end would skip the return from it.
+    const context = begun.context ?? noCaller;
     const restoreExit = settings.allowsExit ? null : forbidExit();
     try {
-      const ran = context.runInAsyncScope(() =>
-        watchdog.method(noticeLabelOf(run), run.timeoutMs, work),
-      );
+      const ran = runIn(context, () => watchdog.method(noticeLabelOf(run), run.timeoutMs, work));
       if (ran !== "ended") return ran.value;
     } catch (error) {
       if (wasEnded(error)) this.#options.logError(`${run.label}: ${exitText}`);

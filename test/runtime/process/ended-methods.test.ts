@@ -72,6 +72,11 @@ scenario("`methodTimeout` raises the limit of a kind, or turns it off", async (s
     const service = await serveAlone(scope, [top], { methodTimeout });
     assert.is(await service.get(top, "a").spin(1_600), 1);
   }
+  const misspelled = serveAlone(scope, [top], { methodTimout: "1m" } as never);
+  assert.match(
+    await misspelled.then(() => "", String),
+    /no option `methodTimout`; use .*methodTimeout/,
+  );
 });
 
 test("a variable takes precedence, and wrong settings are rejected by name", () => {
@@ -99,7 +104,7 @@ scenario("above a quota, a suspected method still gets its turn", async (scope) 
   );
   const one = service.get(top, "a");
   for (const line of await Promise.all([one.spin(), one.spin()].map(failureLine)))
-    assert.match(line, "within 1000 ms");
+    assert.match(line, "within 1000 ms", line);
   // Nodes of 1.0.0 write this key after an end.
   await shop.put("top///slow/spin/a", '"ended"', { ttl: "1m" });
 });

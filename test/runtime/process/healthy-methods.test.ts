@@ -3,6 +3,7 @@
 import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { connect, type Job } from "../../../client/client.ts";
 import { object } from "../../../node/service/service.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
@@ -70,14 +71,35 @@ scenario("each call sees the store of its caller, also in every further run", as
   assert.equal(await Promise.all(calls), names);
 });
 
-scenario("an alarm and a message see no store", async (scope) => {
+scenario("an alarm, a message and a call over a connection see no store", async (scope) => {
   const service = await user.run("the start", () => serveAlone(scope, [doc]));
   const one = service.get(doc, "a");
   await user.run("ada", () => one.later());
   await user.run("bob", () =>
     until("both have run", 60_000, async () => (await one.seen()).length === 2),
   );
-  assert.equal(await one.seen(), [null, null]);
+  const [member] = (await service.kv.status()).members;
+  await (await fetch(`http://${member?.http}/v1/objects/doc/a/save`, { method: "POST" })).text();
+  assert.equal(await one.seen(), [null, null, null]);
 });
+
+scenario(
+  "each handler sees the store of `work`, whatever the last one has entered",
+  async (scope) => {
+    const service = await serveAlone(scope, []);
+    const outside = connect((await service.kv.status()).members[0]?.http ?? "");
+    scope.onEnd(() => outside.close());
+    for (const jobs of [service.kv.jobs("mail"), outside.jobs("post")]) {
+      for (const name of "abc") await jobs.add(name);
+      const [stop, seen] = [new AbortController(), [] as unknown[]];
+      const handler = (job: Job): void => {
+        if (seen.push(user.getStore()) === 3) stop.abort();
+        user.enterWith(job.text());
+      };
+      await user.run("worker", () => jobs.work(handler, { signal: stop.signal }));
+      assert.equal(seen, ["worker", "worker", "worker"]);
+    }
+  },
+);
 
 test.run();

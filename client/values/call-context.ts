@@ -1,4 +1,4 @@
-/** A call waits in a queue, and may run several times. Each run sees the `AsyncLocalStorage` of its own caller. */
+/** The asynchronous context of a call. Methods and handlers run from queues, but must see the `AsyncLocalStorage` of their own callers. */
 
 export interface CallContext {
   runInAsyncScope<T>(run: () => T): T;
@@ -23,3 +23,7 @@ export function currentContext(): CallContext {
   )?.AsyncResource;
   return Resource ? new Resource("kv.call") : noContext;
 }
+
+/** Runs `work` in a copy of the context. On Node.js 22, `enterWith` would otherwise change the context for later runs. */
+export const runIn = <T>(context: CallContext, work: () => T): T =>
+  context.runInAsyncScope(currentContext).runInAsyncScope(work);
