@@ -232,36 +232,57 @@ export class JobWorker implements LocalWorker {
 
   /** Does a job, unless it must not run here and now. If it cannot be given back then, its lease runs out. */
   async #admit(job: HeldJob): Promise<HeldJob | undefined> {
-    const { port, queue, ttlMs } = this.#options;
+    const { port } = this.#options;
     const { isolation, workers } = port;
-    const guard = job.attempt > 1 ? workers?.guard : undefined;
-    const verdict = guard ? await guard.verdictOn({ queue, token: job.token }) : "free";
-    if (verdict !== "free") {
-      const terms =
-        verdict === "guilty" ? { tried: true, delay: `${ttlMs}ms` } : { delay: laterDelay };
-      await gaveBack(port, { ...job, isSuspect: true }, terms);
-    } else if (isolation.pause !== null) await gaveBack(port, job);
-    else if (isolation.hasSuspect && job.isSuspect === true)
-      await gaveBack(port, job, { delay: laterDelay });
-    else return this.#do(job);
+    if (job.attempt > 1 && workers !== undefined && (await this.#wasConfined(job)))
+      return undefined;
+    if (isolation.pause !== null) await gaveBack(port, job);
+    else if (job.isSuspect !== true) return this.#do(job);
+    else if (isolation.hasSuspect) await gaveBack(port, job, { delay: laterDelay });
+    else {
+      // If a running handler kills the process during the wait, the suspect must not lose an attempt.
+      return isolation.isolate(
+        () => gaveBack(port, job),
+        async (isBack) =>
+          this.#doAlone(await (isBack ? this.#takeNow() : withFreshLease(port, job))),
+      );
+    }
     return undefined;
   }
 
-  #callHandler(job: Job, { token, isSuspect }: HeldJob): unknown {
+  /** Gives the job back if it may be blocking another node. */
+  async #wasConfined(job: HeldJob): Promise<boolean> {
+    const { port, queue, ttlMs } = this.#options;
+    const verdict = (await port.workers?.guard?.verdictOn({ queue, token: job.token })) ?? "free";
+    if (verdict === "free") return false;
+    const terms =
+      verdict === "guilty" ? { tried: true, delay: `${ttlMs}ms` } : { delay: laterDelay };
+    await gaveBack(port, { ...job, isSuspect: true }, terms);
+    return true;
+  }
+
+  /** Ignores errors, because the takers meet and report them. */
+  #takeNow(): Promise<HeldJob | undefined> {
+    const { port, path, ttlMs } = this.#options;
+    return takeJob(port, { path, ttlMs, waitMs: 0, signal: this.#until }).catch(() => undefined);
+  }
+
+  /** A job that is no suspect becomes the next job of its place. */
+  async #doAlone(job: HeldJob | undefined): Promise<HeldJob | undefined> {
+    const { port, queue } = this.#options;
+    if (job?.isSuspect !== true) return job;
+    if (await this.#wasConfined(job)) return undefined;
+    const name = `the job ${job.token.slice(job.token.indexOf("-") + 1)} of ${queue}`;
+    port.warn(
+      `kv: attempt ${job.attempt} of ${name} runs alone, because its last worker has died or hung`,
+    );
+    return this.#do(job);
+  }
+
+  #callHandler(job: Job, { token }: HeldJob): unknown {
     const { handler, port, queue } = this.#options;
     const guard = port.workers?.guard;
-    const call = (): unknown =>
-      guard ? guard.run({ queue, token }, () => handler(job)) : handler(job);
-    if (isSuspect !== true) return call();
-    return port.isolation.runAlone(() => {
-      // The node has stopped meanwhile, and has given the job back.
-      if (job.isOver) return undefined;
-      job.signal.throwIfAborted();
-      port.warn(
-        `kv: attempt ${job.attempt} of the job ${token.slice(token.indexOf("-") + 1)} of ${queue} runs alone, because its last worker has died or hung`,
-      );
-      return call();
-    });
+    return guard ? guard.run({ queue, token }, () => handler(job)) : handler(job);
   }
 
   /** Calls the handler, and ends the job. Resolves to the next job of its place. */

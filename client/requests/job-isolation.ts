@@ -2,8 +2,8 @@
  * A job that kills its process costs every job of that process an attempt. The nodes cannot tell which job it was, so they call a job a
  * *suspect* if its leases keep running out. The workers of one client run a suspect alone:
  *
- *   1. They *pause*: they take no jobs, and give other suspects back without using an attempt.
- *   2. When the other handlers have returned and no job is on its way, the suspect runs.
+ *   1. They *pause*: they take no jobs, and give all suspects back without using an attempt.
+ *   2. When the other handlers have returned and no job is on its way, one place takes a suspect again, and runs it.
  *   3. When it has returned, they continue.
  *
  * A handler may run for hours, or wait for another job. So steps 2 and 3 wait only for a time, but two suspects never run together.
@@ -43,8 +43,8 @@ export class JobIsolation {
     if (this.#placeCount === 1) this.#onAlone();
   }
 
-  /** The suspect must have a place, and `hasSuspect` must be false. */
-  async runAlone(handler: () => unknown): Promise<void> {
+  /** Calls `before` in step 1, and `work` in step 2. The caller must have a place, and `hasSuspect` must be false. */
+  async isolate<B, T>(before: () => Promise<B>, work: (before: B) => Promise<T>): Promise<T> {
     const [pause, alone] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const resume = (): void => {
       this.#pause = null;
@@ -55,14 +55,15 @@ export class JobIsolation {
     this.#onAlone = alone.resolve;
     this.#pausing.abort();
     this.#pausing = new AbortController();
-    const cancelWait = after(stepMsMax, alone.resolve);
-    if (this.#placeCount > 1) await alone.promise;
-    cancelWait();
-    const cancelResume = after(stepMsMax, resume);
+    let cancel = after(stepMsMax, alone.resolve);
     try {
-      await handler();
+      const prepared = await before();
+      if (this.#placeCount > 1) await alone.promise;
+      cancel();
+      cancel = after(stepMsMax, resume);
+      return await work(prepared);
     } finally {
-      cancelResume();
+      cancel();
       resume();
       this.#hasSuspect = false;
     }

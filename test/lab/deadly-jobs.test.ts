@@ -33,14 +33,15 @@ for (const [retries, deathMs] of [
   [5, 0],
   [1, 400],
 ] as const) {
-  test(`only the job that kills after ${deathMs} ms fails, with ${retries} retries`, () =>
+  test(`only the job that kills after ${deathMs} ms fails, if others have ${retries} retries`, () =>
     simulate({ nodes: 1, seeds: 4 }, async (lab) => {
-      const retry = Array.from({ length: retries }, () => 100);
       const deadly = Math.floor(8 * lab.random());
-      for (let at = 0; at < 10; at++)
+      for (let at = 0; at < 10; at++) {
+        const retry = Array.from({ length: at === deadly ? 5 : retries }, () => 100);
         await lab.kv
           .jobs(at < 8 ? "mail" : "post")
           .add(at === deadly ? "deadly" : "fine", { retry });
+      }
       supervise(lab, (job, die) => {
         if (job.text() === "fine") return lab.sleep("2s");
         return deathMs === 0 ? die() : lab.sleep(deathMs).then(die);
