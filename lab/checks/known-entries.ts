@@ -3,7 +3,7 @@
  * term have equal content, and follow entries of equal term.
  */
 
-import { crc32 } from "node:zlib";
+import { crc32After } from "../../server/base/checksum.ts";
 import type { Configuration } from "../../server/raft/configuration.ts";
 import type { LogEntry, NodeId } from "../../server/raft/entry.ts";
 import { claim } from "../world/trace.ts";
@@ -18,7 +18,7 @@ interface KnownEntry {
 }
 
 const contentOf = (entry: LogEntry): number =>
-  crc32(entry.data, (entry.kind.length * 31 + entry.timeMs) >>> 0);
+  crc32After(entry.data, (entry.kind.length * 31 + entry.timeMs) >>> 0);
 
 export class KnownEntries {
   /** By term and index (`placeOf`). */

@@ -9,6 +9,7 @@
  */
 
 import { crc32 } from "node:zlib";
+import { crc32After } from "../../server/base/checksum.ts";
 import { answerQuery } from "../../server/state/answer-query.ts";
 import { applyCommand, isRemembered } from "../../server/state/machines.ts";
 import { assert, must } from "../../server/base/assert.ts";
@@ -470,7 +471,7 @@ export class SimMachine implements StateMachine {
   apply(entry: LogEntry): CommandResult | null {
     const { data, kind, index: at } = entry;
     const head = `${at} ${entry.term} ${kind} ${entry.timeMs} ${data.byteLength}`;
-    this.#entryChain = crc32(data, crc32(head, this.#entryChain));
+    this.#entryChain = crc32After(data, crc32(head, this.#entryChain));
     this.#isAhead = true;
     this.unflushedBytes += data.byteLength;
     this.unsyncedBytes += data.byteLength;

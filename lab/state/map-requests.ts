@@ -1,6 +1,7 @@
 /** The stored results of idempotent requests in memory, for the simulator and for tests. */
 
 import { crc32 } from "node:zlib";
+import { crc32After } from "../../server/base/checksum.ts";
 import { StateHash } from "../../storage/tables/state-hash.ts";
 import { resultLimits } from "../../server/state/keys/once.ts";
 import { must } from "../../server/base/assert.ts";
@@ -22,7 +23,7 @@ function checksumOf(record: RequestRecord): number {
   if (known !== undefined) return known;
   const { number, key, fingerprint, answer, timeMs, bytesEver } = record;
   const head = crc32(`${number} ${key} ${timeMs} ${bytesEver}`);
-  const checksum = crc32(answer, crc32(fingerprint, head));
+  const checksum = crc32After(answer, crc32After(fingerprint, head));
   checksums.set(record, checksum);
   return checksum;
 }

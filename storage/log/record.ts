@@ -28,6 +28,7 @@
  */
 
 import { crc32 } from "node:zlib";
+import { crc32After } from "../../server/base/checksum.ts";
 import { assert, AssertionError, must, unreachable } from "../../server/base/assert.ts";
 import { index, term, type LogEntry, type EntryKind } from "../../server/raft/entry.ts";
 import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
@@ -152,7 +153,7 @@ function chainOf(entry: LogEntry, previous: number): number {
   writeUint64(chainFields, entry.index, 1);
   writeUint64(chainFields, entry.term, 9);
   writeUint64(chainFields, entry.timeMs, 17);
-  return crc32(entry.data, crc32(chainFields, previous));
+  return crc32After(entry.data, crc32(chainFields, previous));
 }
 
 const headerScratch = Buffer.alloc(recordHeaderBytes - 4);

@@ -18,6 +18,7 @@
  */
 
 import { crc32 } from "node:zlib";
+import { crc32After } from "../../server/base/checksum.ts";
 import { assert } from "../../server/base/assert.ts";
 import { decodeConfiguration } from "../../server/raft/configuration.ts";
 import { index, term } from "../../server/raft/entry.ts";
@@ -71,7 +72,7 @@ export function decodeChunkHeader(bytes: Buffer): ChunkHeader | null {
 
 /** `header` is the 16 bytes before `body`. The checksum that it contains is ignored. */
 export const chunkChecksum = (header: Buffer, body: Uint8Array, chain: number): number =>
-  crc32(body, crc32(header.subarray(8, 16), crc32(header.subarray(0, 4), chain)));
+  crc32After(body, crc32(header.subarray(8, 16), crc32(header.subarray(0, 4), chain)));
 
 // ------------------------------------------------------------------ rows
 

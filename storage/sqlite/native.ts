@@ -13,7 +13,7 @@ import {
   type SqliteValue,
 } from "./port.ts";
 
-interface NativeStatement {
+export interface NativeStatement {
   run(...values: SqliteValue[]): unknown;
   get(...values: SqliteValue[]): unknown;
   all(...values: SqliteValue[]): unknown[];
@@ -21,7 +21,7 @@ interface NativeStatement {
   finalize?(): void;
 }
 
-interface NativeDatabase {
+export interface NativeDatabase {
   /** False if the database is closed already and must not be closed again. */
   readonly isOpen?: boolean;
   exec(sql: string): unknown;

@@ -2,11 +2,15 @@
 
 import type { DatabaseSync } from "node:sqlite";
 import { driverOf } from "./native.ts";
+import { hasFaults, repaired } from "./node-22.ts";
 import { asSqliteError, checkRow, SqliteError, type SqliteDriver } from "./port.ts";
 
 /** The caller passes the class, because older versions of Node.js do not have the module. */
-export const nodeDriver = (Class: typeof DatabaseSync): SqliteDriver =>
-  driverOf({ name: "node:sqlite", open: (path) => new Class(path), failure, row: checkRow });
+export function nodeDriver(Class: typeof DatabaseSync): SqliteDriver {
+  const isFaulty = hasFaults(Class);
+  const open = (path: string) => (isFaulty ? repaired(new Class(path)) : new Class(path));
+  return driverOf({ name: "node:sqlite", open, failure, row: checkRow });
+}
 
 /** Names of the primary result codes, by their number: https://www.sqlite.org/rescode.html */
 const primaryNames: readonly string[] = [

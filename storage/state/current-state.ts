@@ -4,6 +4,7 @@
  */
 
 import { crc32 } from "node:zlib";
+import { crc32After } from "../../server/base/checksum.ts";
 import type { CommandResult, Query, QueryResult } from "../../server/state/commands/command.ts";
 import { answerQuery } from "../../server/state/answer-query.ts";
 import { applyCommand, isRemembered } from "../../server/state/machines.ts";
@@ -135,7 +136,7 @@ export class CurrentState {
   #applyEntry(entry: LogEntry): CommandResult | null {
     const { data, kind, timeMs } = entry;
     const head = `${entry.index} ${entry.term} ${kind} ${timeMs} ${data.byteLength}`;
-    this.#entryChain = crc32(data, crc32(head, this.#entryChain));
+    this.#entryChain = crc32After(data, crc32(head, this.#entryChain));
     switch (kind) {
       case "command":
         return this.#applyCommand(entry);

@@ -1,6 +1,7 @@
 /** A row of the table `request`: its columns, its checksum, and the statements for it. */
 
 import { crc32 } from "node:zlib";
+import { crc32After } from "../../server/base/checksum.ts";
 import type { RequestRecord } from "../../server/state/keys/stored-requests.ts";
 import type { SqliteDatabase, SqliteRow, SqliteValue } from "../sqlite/port.ts";
 import { insertSql, requestTable, type TwinnedIndex } from "./schema.ts";
@@ -54,7 +55,7 @@ function requestChecksum(columns: readonly SqliteValue[]): number {
   const [number, key, fingerprint, answer, timeMs, bytesEver] = columns;
   const bytes = answer as Uint8Array;
   const head = `${String(number)} ${String(timeMs)} ${String(bytesEver)} ${bytes.byteLength} `;
-  return crc32(bytes, crc32(fingerprint as Uint8Array, crc32(head + String(key))));
+  return crc32After(bytes, crc32After(fingerprint as Uint8Array, crc32(head + String(key))));
 }
 
 export function prepareRequestStatements(database: SqliteDatabase, twins: TwinIndexes) {

@@ -4,6 +4,7 @@
  */
 
 import { crc32 } from "node:zlib";
+import { crc32After } from "../../server/base/checksum.ts";
 import type { NewRow } from "../../server/state/keys/rows.ts";
 
 /** Checksum of all columns except the checksum itself, 32 bits. It is stored in the row. */
@@ -17,7 +18,7 @@ export function rowChecksum(
   const time = expiresMs === undefined ? "" : `${expiresMs}! `;
   const going = lease === undefined ? "" : `${lease}@ `;
   const head = `${time}${going}${revision} ${createRevision} ${typeLength} ${value.byteLength} `;
-  return crc32(value, crc32(head + key + (contentType ?? "")));
+  return crc32After(value, crc32(head + key + (contentType ?? "")));
 }
 
 /** The columns of a row that its hash is made of. */

@@ -73,6 +73,7 @@ const table: readonly Rule[] = [
       "storage/",
       "server/state/",
       "server/base/assert.ts",
+      "server/base/checksum.ts",
       "server/raft/entry.ts",
       "server/raft/configuration.ts",
       "node:",

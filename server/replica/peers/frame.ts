@@ -16,6 +16,7 @@
 
 import { Buffer } from "node:buffer";
 import { crc32 } from "node:zlib";
+import { crc32After } from "../../base/checksum.ts";
 import type { ReplicaRoute } from "../../ports.ts";
 import { assert } from "../../base/assert.ts";
 import { writeUint32 } from "../../state/commands/command-header.ts";
@@ -34,7 +35,7 @@ export function frameHeader(head: Uint8Array, tail: Uint8Array | null): Uint8Arr
   const header = new Uint8Array(frameHeaderBytes);
   const headSum = crc32(head);
   writeUint32(header, 0, length);
-  writeUint32(header, 4, tail === null ? headSum : crc32(tail, headSum));
+  writeUint32(header, 4, tail === null ? headSum : crc32After(tail, headSum));
   return header;
 }
 
@@ -55,7 +56,7 @@ export function shardFrameHeader(
   assert(hasBoth && written === routeBytes, "an incarnation has 32 hex digits");
   const headSum = crc32(head, crc32(header.subarray(frameHeaderBytes), group));
   header.writeUInt32BE(length, 0);
-  header.writeUInt32BE(tail === null ? headSum : crc32(tail, headSum), 4);
+  header.writeUInt32BE(tail === null ? headSum : crc32After(tail, headSum), 4);
   header.writeUInt32BE(group, 8);
   return header;
 }

@@ -404,6 +404,22 @@ test("what was committed to the write-ahead log survives without a close", () =>
   });
 });
 
+test("a text with NUL and an empty array without memory are read as they were written", () =>
+  withDirectory((directory) => {
+    const database = driver.open(join(directory, "a.sqlite"));
+    database.exec("CREATE TABLE t (k TEXT PRIMARY KEY, v BLOB NOT NULL)");
+    const keys = ["\0a", '\0b\0"ü', "c\0"];
+    for (const key of keys)
+      database.prepare("INSERT INTO t VALUES (?, ?)").run(key, new Uint8Array(new ArrayBuffer(0)));
+    const rows = database.prepare("SELECT * FROM t ORDER BY k DESC");
+    assert.is(rows.get()?.["k"], keys.at(-1));
+    assert.equal(
+      rows.all().map((row) => row["k"]),
+      keys.toReversed(),
+    );
+    database.close();
+  }));
+
 for (const each of isBun || isDeno ? [usual] : [usual, await builtIn()]) {
   for (const { name, run } of tests) {
     register(`${each.name}: ${name}`, () => {
