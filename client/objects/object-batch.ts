@@ -43,6 +43,7 @@ export type QueuedObjectCall = FromCaller | FromRecord;
 interface FromCaller {
   readonly call: MethodCall;
   readonly context: CallContext;
+  readonly queuedMs: number;
   readonly settled: PromiseWithResolvers<CallAnswer>;
 }
 
@@ -180,7 +181,7 @@ export class ObjectBatch {
 
   // ------------------------------------------------------------------ calls of callers
 
-  #call({ call, context, settled }: FromCaller): Step | DeferredRun {
+  #call({ call, context, queuedMs, settled }: FromCaller): Step | DeferredRun {
     const { method, args, once, ended } = call;
     if (ended?.aborted === true) {
       return { settle: () => settled.reject(callError("unauthorized", accessLost)) };
@@ -190,7 +191,7 @@ export class ObjectBatch {
       return { settle: (revision) => settleAgain(settled, call, { stored, revision }) };
     }
     try {
-      const begun = { call, kind: this.#kind, key: this.run.key, method, context, once };
+      const begun = { call, kind: this.#kind, key: this.run.key, method, context, queuedMs, once };
       const called = this.#runMethod(begun, args);
       const { result } = called;
       const remembered = once && this.#resultRow(once, { result });

@@ -68,7 +68,8 @@ export class ObjectCalls {
 
   call(call: MethodCall): Promise<CallAnswer> {
     const settled = Promise.withResolvers<CallAnswer>();
-    this.#add({ call, context: currentContext(), settled });
+    const queuedMs = this.#host.clock.monotonicMs();
+    this.#add({ call, context: currentContext(), queuedMs, settled });
     return settled.promise;
   }
 

@@ -45,6 +45,8 @@ export interface BegunMethod {
   readonly method: string;
   /** Left out for a pending call. */
   readonly context?: CallContext;
+  /** The monotonic time at which a caller has made the call. */
+  readonly queuedMs?: number;
   readonly due?: PendingCall;
   readonly once?: OnceCall | undefined;
 }

@@ -64,7 +64,7 @@ export class Confinement {
   }
 
   /** Returns the ended run of the same call, if there is one. Throws if the run may not start now. */
-  check(run: PlannedRun): EndedRun | undefined {
+  check(run: PlannedRun, queuedMs = Infinity): EndedRun | undefined {
     const { method, label, call, isPending } = run;
     const nowMs = this.#options.clock.monotonicMs();
     while ((this.#ended[0]?.atMs ?? nowMs) + suspicionMs < nowMs) this.#ended.shift();
@@ -77,6 +77,8 @@ export class Confinement {
     const rests = isSuspected && nowMs < last.atMs + Math.min(restMsMax, 2 * last.timeoutMs);
     if (isPending && (rests || this.#blocksNode(`${method} of `, pendingSuffix)))
       throw busyError(method);
+    // Otherwise a backlog of endless calls would block nodes long after its callers have left.
+    if (isSuspected && nowMs > queuedMs + turnWaitMs + run.timeoutMs) throw busyError(method);
     const scope = isForAll ? `${method} of ` : label;
     const known = this.#turns.get(scope);
     if (known === "held" || !(known || isSuspected || this.#blocksNode(scope))) return undefined;

@@ -104,9 +104,10 @@ const stories: Record<string, (world: GuardWorld, lab: Lab) => Promise<void>> = 
     const laterMs = pick(lab, [600, 7_000]);
     await besideHealthyCalls(
       world,
-      lab.times(6, (at) => call(at === 0 ? 0 : laterMs)),
+      lab.times(pick(lab, [6, 60]), (at) => call(at === 0 ? 0 : laterMs)),
     );
     assertOneNodeAtATime(world);
+    assert.ok(world.blocks.length < 15, `a backlog of ${world.blocks.length} calls has run`);
   },
 
   async "endless alarms block one node at a time, once each"(world, lab) {
