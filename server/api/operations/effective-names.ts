@@ -1,4 +1,7 @@
-/** The names that could change the effect of a request. A route that does not obey such a name rejects it, and ignores other names. */
+/**
+ * The names that could change the effect of a request that does not obey them. In a read, these are the names with a meaning in kv.
+ * In a write, any name could be meant as a limit, unless it is a remark.
+ */
 
 /** These parameters say whose state is read, and of which time. */
 export const placingParameters: readonly string[] = [
@@ -33,5 +36,16 @@ const effectiveStems: ReadonlySet<string> = new Set(
   [selectingParameters, conditions, versions, selections, modes, ofNodes].flat().map(stemOf),
 );
 
-/** For a field of a body, or a header without its `X-KV-` or `X-`. */
+const remarkStems: ReadonlySet<string> = new Set(
+  [
+    ...["reason", "comment", "note", "message", "description", "ticket"],
+    ...["user", "by", "actor", "client", "client_version", "app", "user_agent"],
+    ...["request_id", "trace_id", "span_id", "correlation_id"],
+  ].map(stemOf),
+);
+
+/** Whether a field of a body, or a header without its `X-KV-` or `X-`, only says who sends a request, or why. */
+export const isRemark = (name: string): boolean => remarkStems.has(stemOf(name));
+
+/** For a header of a read, without its `X-KV-` or `X-`. */
 export const isEffectiveName = (name: string): boolean => effectiveStems.has(stemOf(name));

@@ -2,7 +2,7 @@
  * Rejects a request with a part that its operation does not declare, if that part could change the effect of the request. An
  * operation that dropped a condition, a time to live, a lease or a keyspace would change other data than its client means.
  *
- *   headers      Only the names of `effective-names.ts` are checked, because proxies, browsers and tracers add many others.
+ *   headers      Only the headers of kv are checked (`effective-names.ts`), because proxies, browsers and tracers add many others.
  *   parameters   All are checked, unless the operation has `ignoresParameters`.
  *   body         A write takes a body only if it declares one, or has `ignoresUnrelatedJson`. `input.ts` checks the fields of a declared body.
  */
@@ -11,7 +11,7 @@ import { defaultKeyspace } from "../../state/catalog/catalog.ts";
 import { badRequest, notImplemented, shownName, type Failure } from "../../store/failure.ts";
 import { clusterIdHeader } from "../access/cluster-guard.ts";
 import type { RequestHead } from "../http/answer.ts";
-import { isEffectiveName } from "./effective-names.ts";
+import { isEffectiveName, isRemark } from "./effective-names.ts";
 import { givenQuery } from "./input.ts";
 import { keyspaceIdHeader } from "./keyspace-request.ts";
 import type { Arrived, HttpOperation } from "./operation.ts";
@@ -87,7 +87,8 @@ function undeclaredHeader(
   for (const name of head.headers.keys?.() ?? []) {
     if (!effectiveHeader.test(name) || commonHeaders.has(name)) continue;
     if (acceptedHeadersOf(operation).has(name)) continue;
-    if (!isEffectiveName(name.replace(headerPrefix, ""))) continue;
+    const bareName = name.replace(headerPrefix, "");
+    if (isRead(head) ? !isEffectiveName(bareName) : isRemark(bareName)) continue;
     const namesDefault = name.includes("keyspace") && head.headers.get(name) === defaultKeyspace;
     if (namesDefault && keyspace === undefined) continue;
     if (isRead(head) && harmlessInReads.has(name)) continue;
@@ -134,7 +135,7 @@ const takesNoBody = badRequest(
 const emptyJson = /^\s*(?:null|"")?\s*$/;
 const unrelatedJsonBytesMax = 16_384;
 
-/** Whether the body is empty JSON, or an object without an effective name at any depth. An array or text could be a list of keys. */
+/** Whether the body is empty JSON, or an object with only remarks at every depth. An array or text could be a list of keys. */
 function isUnrelatedJson(body: Uint8Array): boolean {
   if (body.byteLength > unrelatedJsonBytesMax) return false;
   const text = new TextDecoder().decode(body);
@@ -145,7 +146,8 @@ function isUnrelatedJson(body: Uint8Array): boolean {
   } catch {
     return false;
   }
-  return !names.some(isEffectiveName);
+  // The last name is that of the whole object.
+  return names.slice(0, -1).every(isRemark);
 }
 
 function undeclaredBody(operation: HttpOperation, { head, body }: Request): Failure | null {

@@ -199,6 +199,8 @@ test("an append does not store a part of a value, or an encoded one, as if it we
 test("a deletion rejects a body or a header that may limit it", async () => {
   const bodies = ['{"reason":"x","dryRun":true}', '{"options":{"if_match":1}}', '["a"]', "a=1"];
   const names = ["x-kv-dry-run", "x-kv-revision", "x-ttl-ms", "x-lease-id", "x-keyspace"];
+  bodies.push('{"pattern":"x*"}', '{"preview":true}', '{"note":{"keep":1}}', '{"users":["a"]}');
+  names.push("x-kv-preview", "x-kv-pattern", "x-ttl-minutes", "x-kv-keyspace");
   for (const sent of [
     ...bodies.map((body) => ({ body })),
     ...names.map((name) => ({ headers: { [name]: "default" } })),

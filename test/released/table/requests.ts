@@ -21,6 +21,7 @@ function requesting(
 }
 
 const harmlessPart = { "5eab9d2": 200, "4ab1c1f5": 400, today: 200 };
+const possibleLimit = { "5eab9d2": 200, "4ab1c1f5": 400 };
 
 export const requestPrograms: readonly TableProgram[] = [
   ...["/v1/kv/k", "/livez", "/readyz", "/metrics"].map((path) =>
@@ -35,4 +36,10 @@ export const requestPrograms: readonly TableProgram[] = [
     { headers: { "Content-Length": "14" }, body: '{"reason":"x"}' },
     harmlessPart,
   ),
+  requesting(
+    "DELETE /v1/kv/k",
+    { headers: { "Content-Length": "16" }, body: '{"preview":true}' },
+    possibleLimit,
+  ),
+  requesting("DELETE /v1/kv/k", { headers: { "X-KV-Preview": "true" } }, possibleLimit),
 ];
