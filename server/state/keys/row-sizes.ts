@@ -66,6 +66,10 @@ export const isMethodLock = ({ key, expiresMs, value }: Row): boolean =>
 export const isOfDeletion = (key: string): boolean =>
   isPendingCall(key) && key.endsWith("/deletion/");
 
+/** Whether the key records the fields of `initial` that methods have deleted from a state. */
+export const isOfDeletedFields = (key: string): boolean =>
+  key.endsWith("}/deleted") && /^(.+)\{\1\}\/deleted$/s.test(key);
+
 /** Whether the row is the result of a call with an idempotency key. */
 export const isCallResult = ({ key, expiresMs }: Row): boolean =>
   expiresMs !== undefined && /^[^/]+\/\/[^/]+\//.test(key);

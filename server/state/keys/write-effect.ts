@@ -26,6 +26,7 @@ import {
   isJobState,
   isLeaseOrPlace,
   isMethodLock,
+  isOfDeletedFields,
   isOfDeletion,
   isPendingCall,
   isTombstone,
@@ -236,6 +237,8 @@ function purposeOfGrowth(changes: SizeChanges, rowGrowth: number): WritePurpose 
   // A job that fails for good may leave its value in several keys.
   const endsJob = removedKeys.some(isJobState) && !written.some(({ key }) => isJobState(key));
   if (endsJob) return "neutral";
+  // The record of a deleted field may be larger than that field.
+  if (rowGrowth < changes.growthOf(isOfDeletedFields)) return "upkeep";
   if (rowGrowth > upkeepBytesMax) return "adds";
   const tombstone = written.find(isTombstone);
   if (tombstone !== undefined)
@@ -293,6 +296,16 @@ class SizeChanges {
         else this.#freed.push(key);
       }
     }
+  }
+
+  /** The growth of the written rows with such a key. */
+  growthOf(isCounted: (key: string) => boolean): number {
+    let growth = 0;
+    for (const row of this.written.filter(({ key }) => isCounted(key))) {
+      const before = this.#rows.get(row.key);
+      growth += rowSize(row) - (before === null ? 0 : rowSize(before));
+    }
+    return growth;
   }
 
   /** The growth of the rows. A result at or below `enough` is not exact, so that a large deletion reads few values. */

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { deletionPlace, objectDeletionOf } from "../../../../client/objects/call-rows.ts";
+import { deletedFieldsKey } from "../../../../client/objects/deleted-fields.ts";
 import { must } from "../../../../server/base/assert.ts";
 import type { NodeId } from "../../../../server/raft/entry.ts";
 import type { WriteAnswer } from "../../../../server/replica/loop/pending-writes.ts";
@@ -370,6 +371,19 @@ test("the rejection says how much is idempotency keys, and when that space is fr
       detail,
     );
   assert.ok(said !== null && (said[2] === "B" || Number(said[1]) < 100), detail);
+});
+
+test("a state may shrink although the record of its deleted fields grows by more", () => {
+  const { nodes, write } = cluster();
+  write(putOf("cart/ada", 30));
+  nodes.quotaBytes = 1;
+  const record = (bytes: number) => putOf(deletedFieldsKey("cart/ada"), bytes);
+  const call = (stateBytes: number, recordBytes: number) =>
+    write(forMinutes(doing(putOf("cart/ada", stateBytes), record(recordBytes))));
+  assert.ok(succeeded(call(24, 11)));
+  assert.ok(succeeded(call(18, 21)));
+  assert.equal(call(19, 31), overQuota);
+  assert.equal(write(record(100)), overQuota);
 });
 
 test.run();
