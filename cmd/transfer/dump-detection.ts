@@ -43,17 +43,22 @@ export async function* withDumpDetected(
   yield* detector.decide();
 }
 
-/** Yields `records` unchanged and at once. Warns after the last record if the file is a dump. */
+/** Yields `records` unchanged and at once. Warns after the last record if the file is a dump, or could be an edited one. */
 export async function* withDumpReported(
   records: AsyncIterable<InputRecord>,
   options: DetectionOptions,
 ): AsyncGenerator<InputRecord> {
   const forms = new PossibleForms(options.names, options.wallMs());
+  const resembled = new Set<string | null>();
   for await (const record of records) {
     forms.add(record.fields);
+    resembled.add(storeResembling(record.fields));
     yield record;
   }
+  const [store = null] = resembled;
   if (forms.found !== null) options.noteUndecoded(undecodedWarning(`dump of ${forms.found.store}`));
+  else if (store !== null && resembled.size === 1 && !forms.isEmpty)
+    options.noteUndecoded(undecodedWarning(`possible dump of ${store}`));
 }
 
 /** The forms that all records so far have. */

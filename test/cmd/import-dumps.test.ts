@@ -186,9 +186,10 @@ test("--format json never decodes, and --format dump decodes each record that re
   assert.is(await importedPairs(sorted, { format: "dump" }), "a=1 b=2");
 });
 
-test("--format json warns about a file that would be decoded without it, and plain-json does not", async () => {
+test("--format json warns about a possible dump, and plain-json does not", async () => {
   const dumps = [
     '[{"key":"a","flags":0,"value":"MQ=="}]',
+    '[{"flags":0,"key":"a","value":"MQ=="}]',
     page(kvs),
     kvs.slice(1).join("\n"),
     lines([
