@@ -222,4 +222,9 @@ test("a deletion continues with a guard that is off, with the index of `map`, an
   for (const call of harmless) assert.is((await caller(call).errorWith({})).code, "forbidden");
 });
 
+test("a deletion that gets the index of `Array.from` names the remedy", async () => {
+  const { errorWith } = caller((kv) => Array.from(["k"], kv.delete.bind(kv) as never)[0]);
+  assert.match((await errorWith({})).message, "(each) => kv.delete(each)");
+});
+
 test.run();
