@@ -153,10 +153,11 @@ export class TypedStore<T> {
     options = checkOptions("update", options, this.#warn);
     const { contentType } = this.#codec;
     const encodedChange: ChangeOf<Entry | undefined, Value> = (entry) => {
-      const codec = codecOfUpdate(this.#codec, entry?.value, this.#warn);
+      const given = readable(this.#typed(entry))?.value;
+      const codec = codecOfUpdate(this.#codec, entry && { bytes: entry.value, given }, this.#warn);
       const encoded = (changed: T | undefined): Uint8Array | undefined =>
         changed === undefined ? undefined : encodedBy(codec, changed);
-      const changed = change(readable(this.#typed(entry))?.value);
+      const changed = change(given);
       return isPromised(changed) ? changed.then(encoded) : encoded(changed);
     };
     const more = { contentType, ...options };

@@ -11,37 +11,58 @@ export interface InputChange {
   readonly after: unknown;
 }
 
+/** For each object in the value that the program has got, the object at the same place in `before`. */
+export type Originals = ReadonlyMap<unknown, unknown>;
+
+/** `given` and `before` are outputs for one input. Call this before the program can change `given`. */
+export function originalsOf(given: unknown, before: unknown): Originals {
+  const originals = new Map([[given, before]]);
+  // The loop also visits the entries that it adds.
+  for (const [own, original] of originals) {
+    if (!hasFields(own) && !Array.isArray(own)) continue;
+    for (const [name, part] of Object.entries(own)) {
+      if (hasFields(part) || Array.isArray(part)) originals.set(part, partOf(original, name));
+    }
+  }
+  return originals;
+}
+
 export interface InputRules {
   /** Whether the result also has the unchanged fields that only the output has, such as defaults. */
   readonly addsFields: boolean;
   /**
    * Whether a stored field that no output names stays. `isReplaced`: the field belongs to an element of an array, and
-   * the new element at that position has no equal field.
+   * the new element at that position is another object without an equal field.
    */
   readonly keeps: (name: string, isReplaced: boolean) => boolean;
+  readonly originals?: Originals;
 }
 
-export function changedInput(change: InputChange, rules: InputRules): unknown {
+export function changedInput(
+  change: InputChange,
+  rules: InputRules,
+  isInReplaced = false,
+): unknown {
   const { input, before, after } = change;
+  const isNew = isInReplaced && rules.originals?.get(after) !== before;
   if (hasFields(input) && hasFields(before) && hasFields(after) && !isOpaque(after)) {
     const named = Object.keys(after).map((name) => {
       const part = { input: partOf(input, name), before: partOf(before, name), after: after[name] };
-      return [name, changedInput(part, rules)] as const;
+      return [name, changedInput(part, rules, isNew)] as const;
     });
     const isUnnamed = (name: string): boolean =>
       !Object.hasOwn(before, name) && !Object.hasOwn(after, name);
     const unnamed = Object.entries(input).filter(
-      ([name]) => isUnnamed(name) && rules.keeps(name, false),
+      ([name]) => isUnnamed(name) && rules.keeps(name, isNew),
     );
     return Object.fromEntries([...named, ...unnamed]);
   }
   const areArrays = Array.isArray(input) && Array.isArray(before) && Array.isArray(after);
   if (areArrays && areParallel(input, before)) {
-    const ofReplaced: InputRules = { ...rules, keeps: (name) => rules.keeps(name, true) };
-    return originsOf(after, before).map((origin, at) => {
+    return originsOf(after, before, rules.originals).map((origin, at) => {
       if (origin === undefined) return after[at] as unknown;
       const part: InputChange = { input: input[origin], before: before[origin], after: after[at] };
-      return changedInput(part, isReplaced(part) ? ofReplaced : rules);
+      return changedInput(part, rules, isNew || isReplaced(part));
     });
   }
   if (!isAlike(before, after)) return after;
@@ -64,12 +85,20 @@ const textOf = (value: unknown): string =>
   JSON.stringify(value, (_, part: unknown) => (typeof part === "bigint" ? `${part}` : part)) ?? "";
 
 /**
- * For each element of `after`, the position in `before` of the element that it comes from. That is an equal element, else one
- * with the same `id`, else the element at the same position. Undefined for a new element.
+ * For each element of `after`, the position in `before` of the element that it comes from. That is its original, else an equal
+ * element, else one with the same `id`, else the element at the same position. Undefined for a new element.
  */
-function originsOf(after: readonly unknown[], before: readonly unknown[]): (number | undefined)[] {
-  const origins: (number | undefined)[] = Array.from(after, () => undefined);
+function originsOf(
+  after: readonly unknown[],
+  before: readonly unknown[],
+  originals: Originals | undefined,
+): (number | undefined)[] {
   const free = new Set(before.keys());
+  const places = new Map(Array.from(before, (item, at) => [item, at]));
+  const origins = Array.from(after, (item) => {
+    const origin = originals?.has(item) ? places.get(originals.get(item)) : undefined;
+    return origin !== undefined && free.delete(origin) ? origin : undefined;
+  });
   const pairBy = (nameOf: (item: unknown, at: number) => string): void => {
     const positions = new Map<string, number[]>();
     for (const at of [...free].toReversed()) {

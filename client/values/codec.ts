@@ -3,7 +3,7 @@
 import { bytesOf, strictTextOf } from "./bytes.ts";
 import { badArgument, reasonIn } from "./error.ts";
 import { jsonText, type Check } from "./read-back.ts";
-import { inputOfPut, inputOfUpdate, type SchemaWrite } from "./schema-input.ts";
+import { inputOfPut, inputOfUpdate, storedValue, type SchemaWrite } from "./schema-input.ts";
 import { warnOnce, type Warn } from "./warning.ts";
 
 export interface Codec<T> {
@@ -109,15 +109,14 @@ export function codecOfPut<T>(codec: Codec<T>, warn: Warn | undefined): Encoder<
 /** The codec for a value that replaces `stored`. With a schema, it keeps the parts of `stored` that the value does not change. */
 export function codecOfUpdate<T>(
   codec: Codec<T>,
-  stored: Uint8Array | undefined,
+  stored: { readonly bytes: Uint8Array; readonly given: unknown } | undefined,
   warn: Warn | undefined,
 ): Encoder<T> {
   const schema = schemaIn(codec);
   if (schema === undefined) return codec;
   const write = writeOf(schema, warn);
-  return {
-    encode: (value) => bytesOf(inputOfUpdate(write, stored && strictTextOf(stored), value)),
-  };
+  const old = stored && storedValue(write, strictTextOf(stored.bytes), stored.given);
+  return { encode: (value) => bytesOf(inputOfUpdate(write, old, value)) };
 }
 
 /** The codec for a value that is compared and not stored. No schema rejects it. */

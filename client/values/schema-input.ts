@@ -10,7 +10,7 @@
  * Warnings name fields and never values, because a hidden field may be a secret.
  */
 
-import { changedInput, type InputChange } from "./changed-input.ts";
+import { changedInput, originalsOf, type InputChange, type Originals } from "./changed-input.ts";
 import { isAlike, kindOf } from "./likeness.ts";
 import {
   areDerived,
@@ -38,10 +38,24 @@ export function inputOfPut(write: SchemaWrite, value: unknown): string {
   return jsonText(value);
 }
 
+/** The value that an update replaces. */
+interface StoredValue {
+  readonly text: string;
+  /** A second output of the schema, because the program may change its own. */
+  readonly before: unknown;
+  readonly originals: Originals;
+}
+
+/** `given` is the output for `text` that the program is about to get. */
+export function storedValue({ check }: SchemaWrite, text: string, given: unknown): StoredValue {
+  const before = check(JSON.parse(text));
+  return { text, before, originals: originalsOf(given, before) };
+}
+
 /** The JSON to store in place of `stored`. It keeps what the program has not changed. Throws if a read would not return `after`. */
 export function inputOfUpdate(
   write: SchemaWrite,
-  stored: string | undefined,
+  stored: StoredValue | undefined,
   after: unknown,
 ): string {
   const { check, unknownFields } = write;
@@ -49,17 +63,17 @@ export function inputOfUpdate(
     verifyUpdate(write, after, { input: undefined, before: undefined, after });
     return jsonText(after);
   }
-  // The program may have changed its own copy of the old value.
-  const change = { input: exactJson(stored), before: check(JSON.parse(stored)), after };
+  const { text, before, originals } = stored;
+  const change = { input: exactJson(text), before, after };
   const isExact = (input: unknown): boolean =>
     attempt(() => isAlike(after, readBack(check, input)))?.value === true;
   const isOutputStorable = isExact(after);
   if (isOutputStorable && unknownFields === "drop") return jsonText(after);
-  const kept = new UpdatedInput(change, isOutputStorable);
+  const kept = new UpdatedInput(change, originals, isOutputStorable);
   if (isExact(kept.input)) return kept.text(write);
   // The stored input has a form that hides the change, such as an older name of a field.
   if (isOutputStorable) return jsonText(after);
-  const withDefaults = new UpdatedInput(change, true);
+  const withDefaults = new UpdatedInput(change, originals, true);
   if (attempt(() => verifyUpdate(write, withDefaults.input, change)) !== null)
     return withDefaults.text(write);
   verifyUpdate(write, kept.input, change);
@@ -83,12 +97,14 @@ function verifyUpdate(write: SchemaWrite, input: unknown, change: InputChange): 
 class UpdatedInput {
   readonly input: unknown;
   readonly #change: InputChange;
+  readonly #originals: Originals;
   readonly #addsFields: boolean;
   /** The names of the stored fields that no output names: those that `input` has, and those of replaced elements. */
   readonly #kept = new Set<string>();
   readonly #replaced = new Set<string>();
 
-  constructor(change: InputChange, addsFields: boolean) {
+  constructor(change: InputChange, originals: Originals, addsFields: boolean) {
+    this.#originals = originals;
     this.#change = change;
     this.#addsFields = addsFields;
     this.input = this.#without([]);
@@ -98,8 +114,10 @@ class UpdatedInput {
   text({ check, unknownFields, warn }: SchemaWrite): string {
     if (unknownFields === "drop") return jsonText(this.#without(this.#unknownNames(check)));
     if (this.#replaced.size > 0) {
-      const what = `drops the stored fields ${listOf([...this.#replaced])} of an element that has no equal field any more`;
-      warn(`kv: update ${what}; to keep them, name them or an \`id\` in the schema`);
+      const what = `drops the stored fields ${listOf([...this.#replaced])} of an element whose replacement has no equal field`;
+      warn(
+        `kv: update ${what}; to keep them, change the element in place, or name them or an \`id\` in the schema`,
+      );
     }
     const unknown = unknownFields === "keep" ? [] : this.#unknownNames(check);
     if (unknown.length > 0) {
@@ -117,7 +135,11 @@ class UpdatedInput {
       (isReplaced ? this.#replaced : this.#kept).add(name);
       return !isReplaced && !dropped.has(name);
     };
-    return changedInput(this.#change, { addsFields: this.#addsFields, keeps });
+    return changedInput(this.#change, {
+      addsFields: this.#addsFields,
+      originals: this.#originals,
+      keeps,
+    });
   }
 
   /** The kept fields that no read needs. A schema may also require a field, or compute its output from it, without returning it. */

@@ -331,4 +331,26 @@ test("a field from which the schema computes its output is not unknown", async (
   assert.match(warnings.join(), "fields `card`, which");
 });
 
+test("an element that is changed in place keeps its unknown fields", async () => {
+  const items = z.array(z.object({ qty: z.number() }));
+  const raised = (all: { qty: number }[]) => {
+    for (const item of all.slice(0, 1)) item.qty++;
+    return all;
+  };
+  const stored = '[{"qty":1,"sku":"A"},{"qty":1,"sku":"B"}]';
+  const expected = stored.replace("1", "2");
+  for (const codec of [json(items), json(items, { unknownFields: "keep" })]) {
+    assert.is(await updated(codec, stored, raised), expected);
+    const moved = await updated(codec, stored, (all) => [{ qty: 1 }, ...raised(all).toReversed()]);
+    assert.is(moved, '[{"qty":1},{"qty":1,"sku":"B"},{"qty":2,"sku":"A"}]');
+  }
+  const carts = json(z.array(z.object({ items })));
+  assert.is(
+    await updated(carts, `[{"items":${stored}}]`, (all) =>
+      all.map((cart) => ({ items: raised(cart.items) })),
+    ),
+    `[{"items":${expected}}]`,
+  );
+});
+
 test.run();
