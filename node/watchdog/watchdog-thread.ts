@@ -171,7 +171,8 @@ function tick() {
     return;
   }
   block.ms += passedMs;
-  const isLate = block.ms >= Atomics.load(cells, ${cell.limitMs});
+  const isArmed = isInMethod && progress > 0 && Atomics.load(cells, ${cell.armed}) === progress;
+  const isLate = isArmed && block.ms >= Atomics.load(cells, ${cell.limitMs});
   if (isLate && Atomics.compareExchange(cells, ${cell.armed}, progress, ${ending}) === progress)
     setTimeout(endRun, ${readMarginMs});
   if (block.ms < block.toldMs + ${noticeMs - tickMs / 2}) return;

@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { isInspectable, readMarginMs, runWithin } from "../../node/watchdog/interruption.ts";
-import { cell, ending } from "../../node/watchdog/watchdog-thread.ts";
+import { cell, ending, tickMs } from "../../node/watchdog/watchdog-thread.ts";
 import { ThreadWatchdog } from "../../node/watchdog/watchdog.ts";
 import { afterEveryKey } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
@@ -159,6 +159,20 @@ scenario("an end that is on its way does not reach the code after the run", asyn
     for (const endMs = performance.now() + 2 * readMarginMs; performance.now() < endMs;);
   });
   assert.equal(next, { value: undefined });
+});
+
+scenario("the watchdog never ends a job, also if its start takes long", async (scope) => {
+  const watchdog = await startWatchdog(scope);
+  const { store } = Atomics;
+  scope.onEnd(() => void (Atomics.store = store));
+  let armed: number | undefined;
+  Reflect.set(Atomics, "store", (cells: Int32Array, at: number, value: number) => {
+    Atomics.store = store;
+    Atomics.wait(cells, cell.armed, 0, 3 * tickMs);
+    armed = Atomics.load(cells, cell.armed);
+    return store(cells, at, value);
+  });
+  assert.equal([await watchdog.job("a", () => 7), armed], [7, 0]);
 });
 
 scenario("a pause of the process does not count towards the limit", async (scope) => {
