@@ -85,7 +85,10 @@ export class MethodGuard implements ObjectGuard {
     const restoreExit = settings.allowsExit ? null : forbidExit();
     try {
       const ran = runIn(context, () => watchdog.method(noticeLabelOf(run), run.timeoutMs, work));
-      if (ran !== "ended") return ran.value;
+      if (ran !== "ended") {
+        this.#confinement.returned(run);
+        return ran.value;
+      }
     } catch (error) {
       if (wasEnded(error)) this.#options.logError(`${run.label}: ${exitText}`);
       throw error;

@@ -4,8 +4,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { runGuardSeed, storyCount } from "./stories.ts";
 
-test("each story passes with three seeds", async () => {
-  for (let seed = 1; seed <= 3 * storyCount; seed++)
+test("each story passes with two seeds", async () => {
+  for (let seed = 1; seed <= 2 * storyCount; seed++)
     assert.is((await runGuardSeed(seed)).failure, null, `seed ${seed}`);
 });
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import type { Job } from "../../../client/client.ts";
 import type { AnyKind } from "../../../client/objects/kind.ts";
 import { object } from "../../../client/objects/object.ts";
-import type { Lab } from "../../../lab/lab.ts";
+import type { Lab, LabNode } from "../../../lab/lab.ts";
 import { runStory } from "../../../lab/story-run.ts";
 import { Coverage } from "../../../lab/world/trace.ts";
 import { failureLine } from "../../node/service/scripted-objects.ts";
@@ -104,10 +104,30 @@ const stories: Record<string, (world: GuardWorld, lab: Lab) => Promise<void>> = 
     const laterMs = pick(lab, [600, 7_000]);
     await besideHealthyCalls(
       world,
-      lab.times(pick(lab, [6, 60]), (at) => call(at === 0 ? 0 : laterMs)),
+      lab.times(60, (at) => call(at === 0 ? 0 : laterMs)),
     );
     assertOneNodeAtATime(world);
     assert.ok(world.blocks.length < 15, `a backlog of ${world.blocks.length} calls has run`);
+  },
+
+  async "a method that loops for many objects still serves a healthy one"(world, lab) {
+    const [busy, free] = lab.nodes.filter((node) => node !== lab.leader) as [LabNode, LabNode];
+    const calls = lab.times(5, (id) => failureLine(busy.get(task, `${id}`).run(endless)));
+    while (world.blocks.length < 5) {
+      const startMs = lab.now;
+      await free.get(task, "healthy").run(1);
+      assert.ok(lab.now - startMs < 1_000, "the healthy call has waited");
+      await lab.sleep(700);
+    }
+    await calls;
+  },
+
+  async "a method that never returns blocks one node, whatever its objects are"(world, lab) {
+    await lab.times(6, async (id) => {
+      await lab.sleep(id === 0 ? 0 : 600 + 8_000 * lab.random());
+      await failureLine(lab.get(task, `${id}`).run(endless));
+    });
+    assertOneNodeAtATime(world);
   },
 
   async "endless alarms block one node at a time, once each"(world, lab) {
