@@ -182,7 +182,7 @@ export class ObjectBatch {
   // ------------------------------------------------------------------ calls of callers
 
   #call({ call, context, queuedMs, settled }: FromCaller): Step | DeferredRun {
-    const { method, args, once, ended } = call;
+    const { method, args, once, ended, hasLeft } = call;
     if (ended?.aborted === true) {
       return { settle: () => settled.reject(callError("unauthorized", accessLost)) };
     }
@@ -191,7 +191,16 @@ export class ObjectBatch {
       return { settle: (revision) => settleAgain(settled, call, { stored, revision }) };
     }
     try {
-      const begun = { call, kind: this.#kind, key: this.run.key, method, context, queuedMs, once };
+      const begun = {
+        call,
+        kind: this.#kind,
+        key: this.run.key,
+        method,
+        context,
+        queuedMs,
+        hasLeft,
+        once,
+      };
       const called = this.#runMethod(begun, args);
       const { result } = called;
       const remembered = once && this.#resultRow(once, { result });

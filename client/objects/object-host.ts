@@ -47,6 +47,7 @@ export interface BegunMethod {
   readonly context?: CallContext;
   /** The monotonic time at which a caller has made the call. */
   readonly queuedMs?: number;
+  readonly hasLeft?: MethodCall["hasLeft"];
   readonly due?: PendingCall;
   readonly once?: OnceCall | undefined;
 }
@@ -56,6 +57,8 @@ export interface MethodCall {
   /** Must not change during the call. Each run of the method gets a copy. */
   readonly args: readonly unknown[];
   readonly once?: OnceCall | undefined;
+  /** Whether the client has closed its connection. */
+  readonly hasLeft?: () => boolean;
   /** Aborts when the caller loses its access. */
   readonly ended?: AbortSignal | undefined;
 }

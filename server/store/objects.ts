@@ -20,6 +20,8 @@ export interface AskedCall {
   readonly fingerprint?: Uint8Array;
   /** The connection of an earlier try was closed, so the call may have ended a process. */
   readonly isResent?: boolean;
+  /** Whether the client has closed its connection. */
+  readonly hasLeft?: () => boolean;
   /** Aborts when the caller loses its access. If the call still waits then, it is not executed. */
   readonly ended?: AbortSignal;
 }

@@ -16,6 +16,7 @@ import { createHash } from "node:crypto";
 import type { Lock } from "../../../client/locks/lock.ts";
 import { DeferredRun, postponedError } from "../../../client/objects/call-error.ts";
 import { callsPrefix } from "../../../client/objects/call-rows.ts";
+import type { BegunMethod } from "../../../client/objects/object-host.ts";
 import type { TurnOptions } from "../../../client/objects/object-turn.ts";
 import { KvError } from "../../../client/values/error.ts";
 import { delay } from "../../../server/base/delay.ts";
@@ -78,7 +79,7 @@ export class Confinement {
   }
 
   /** Returns the ended run of the same call, if there is one. Throws if the run may not start now. Only a direct call has `queuedMs`. */
-  check(run: PlannedRun, queuedMs?: number): EndedRun | undefined {
+  check(run: PlannedRun, { queuedMs, hasLeft }: BegunMethod): EndedRun | undefined {
     const { method, label, call, isPending } = run;
     const nowMs = this.#options.clock.monotonicMs();
     while ((this.#ended[0]?.atMs ?? nowMs) + suspicionMs < nowMs) this.#ended.shift();
@@ -96,6 +97,7 @@ export class Confinement {
     if (isPending && (rests || this.#blocksNode(`${method} of `, pendingSuffix)))
       throw busyError(method);
     // Otherwise a backlog of endless calls would block nodes long after its callers have left.
+    if (last !== undefined && hasLeft?.() === true) throw busyError(method);
     if (isSuspected && waitedMs > turnWaitMs + run.timeoutMs) throw busyError(method);
     const scope = isSuspected ? `${method} of ` : label;
     const known = this.#turns.get(scope);

@@ -121,7 +121,7 @@ export class MethodGuard implements ObjectGuard {
     if (this.#pause !== null) throw new DeferredRun(this.#pause);
     // The next try of a pending call has another name, but its record has the error.
     const wasEndedBefore = due !== undefined && String(due.error).startsWith(lateText(run));
-    const ended = wasEndedBefore ? run : this.#confinement.check(run, begun.queuedMs);
+    const ended = wasEndedBefore ? run : this.#confinement.check(run, begun);
     if (ended !== undefined) throw endedError(endedText(ended));
     this.#note(begun, run);
   }

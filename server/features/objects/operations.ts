@@ -57,7 +57,7 @@ export const callObject = operation({
     const decoded = decodedPath(id);
     return decoded.ok ? { key: `${kind}/${decoded.text}` } : decoded;
   },
-  async run({ objects }, { kind, id, method }, { head, target, body, once }) {
+  async run({ objects }, { kind, id, method }, { head, target, body, once, requester }) {
     if (!completePath.test(pathOf(target))) return incompletePath;
     const decoded = decodedPath(id);
     if (!decoded.ok) return decoded;
@@ -70,6 +70,7 @@ export const callObject = operation({
       method,
       args: json.value,
       isResent: head.headers.has("kv-resent"),
+      hasLeft: () => requester.disconnectSignal().aborted,
       ...once,
     });
     if (!called.ok) return called;

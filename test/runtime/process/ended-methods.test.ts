@@ -52,6 +52,17 @@ scenario("only the ended call fails, it runs once, and health warns", async (sco
   assert.match(await textAt(service, "/v1/health"), /node 1 has ended top\.spin .* restart/);
 });
 
+scenario("after an end, a waiting call does not run if its client has left", async (scope) => {
+  const service = await serveAlone(scope, [top]);
+  const post = (signal: AbortSignal | null) =>
+    service.fetch(
+      new Request("http://localhost/v1/objects/top/a/spin", { method: "POST", signal }),
+    );
+  runs = 0;
+  const responses = await Promise.all([post(null), post(AbortSignal.abort())]);
+  assert.equal([runs, ...responses.map(({ status }) => status)], [1, 500, 429]);
+});
+
 scenario("an end inside a scope leaves no store behind, and `exit` works again", async (scope) => {
   const one = (await serveAlone(scope, [top])).get(top, "a");
   const hook = createHook({ init: () => {} }).enable();
