@@ -1,4 +1,4 @@
-# Alert rules for Prometheus: docs/monitoring.md says how to load them. All nodes of a cluster must have the
+# Alert rules for Prometheus: docs/operate/monitoring.md says how to load them. All nodes of a cluster must have the
 # same labels except `instance`, and each cluster a `job` of its own.
 
 groups:

@@ -2,7 +2,7 @@
 #   echo "KV_SECRET=$(openssl rand -hex 16)" > deploy/.env
 #   docker compose --file deploy/compose.yaml up --detach
 # Programs on the machine use localhost:8001, localhost:8002 and localhost:8003. They need a token, which
-# docs/deployment.md makes.
+# docs/operate/deployment.md makes.
 
 name: kv
 

@@ -1,6 +1,6 @@
 /**
  * All limits of a node: times, sizes and numbers. `/v1/status` shows them by name, so names are never
- * changed. `docs/limits.md` explains them to users.
+ * changed. `docs/reference/limits.md` explains them to users.
  */
 
 import {

@@ -5,7 +5,7 @@
  *   the environment variable `KV_DATA_DIR`
  *   the option `dataDir` of `startNode`, whose public type and description are in `node/options.ts`
  *
- * `docs/configuration.md` describes the flags for users.
+ * `docs/reference/configuration.md` describes the flags for users.
  */
 
 import { defaultLimits, type Limits } from "../../server/limits.ts";

@@ -44,7 +44,7 @@ test("the manual knows every flag of a node, and every command", () => {
     `${flags.length} flags, ${words.length} commands`,
   );
   assert.equal(unknownIn(text, [...flags, ...words]), []);
-  assert.equal(unknownIn(pageOf("command-line"), commandNames), []);
+  assert.equal(unknownIn(pageOf("reference/command-line"), commandNames), []);
 });
 
 test("the flags of the manual's commands exist", () => {
@@ -89,8 +89,8 @@ test("the manual knows every route and parameter of the HTTP API", () => {
 test("the manual knows every error code, and every exit code", () => {
   // Commands tell it of endpoints; no node answers with it.
   const answered = failureCodes.filter((code) => code !== "unreachable");
-  assert.equal(unknownIn(pageOf("http"), answered), []);
-  const codes = pageOf("configuration") + pageOf("command-line");
+  assert.equal(unknownIn(pageOf("reference/http"), answered), []);
+  const codes = pageOf("reference/configuration") + pageOf("reference/command-line");
   for (const code of Object.values(exitCodes))
     assert.match(codes, new RegExp(`^\\| +${code} \\|`, "m"));
 });
@@ -99,14 +99,14 @@ test("the manual knows every function of the client library", () => {
   const methods = Object.getOwnPropertyNames(client.connect("localhost:1").constructor.prototype);
   const names = [...Object.keys(client), ...methods.filter((name) => name !== "constructor")];
   assert.ok(names.length > 20, `${names.length} names`);
-  assert.equal(unknownIn(pageOf("client"), names), []);
+  assert.equal(unknownIn(pageOf("use/client"), names), []);
 });
 
 test("the manual knows every field of the status", () => {
   const { properties } = describeOperations(declared.operations).schemas["Status"] as {
     properties: object;
   };
-  assert.equal(unknownIn(pageOf("monitoring"), Object.keys(properties)), []);
+  assert.equal(unknownIn(pageOf("operate/monitoring"), Object.keys(properties)), []);
 });
 
 test("the manual has every limit with its value", () => {
@@ -116,7 +116,7 @@ test("the manual has every limit with its value", () => {
     ...admissionLimits,
     promptLineBytesMax: lineBytesMax,
   };
-  const rows = pageOf("limits")
+  const rows = pageOf("reference/limits")
     .split("\n")
     .filter((line) => line.startsWith("|"));
   const wrong = Object.entries(limits).filter(([name, value]) => {

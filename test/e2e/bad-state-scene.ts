@@ -84,7 +84,7 @@ export async function assertShown(scope: Scope, cluster: Cluster, state: BadStat
     if (found.startsWith("problem")) assert.is(code, 1);
     return found;
   });
-  assert.ok(isLineOf(state.cause, line), `docs/repair.md quotes no words of: ${line}`);
+  assert.ok(isLineOf(state.cause, line), `docs/operate/repair.md quotes no words of: ${line}`);
   await assertAlert(cluster, state);
   const page = await consoleOf(scope, node);
   await page.getByText(line.replace(/^\w+: /, "")).waitFor();

@@ -163,7 +163,7 @@ scenario("a service reads the variables of flags without a value", async (scope)
 
 test("the manual begins with the counter", () => {
   const [, code = ""] = readFileSync(join(root, "examples/counter.ts"), "utf8").split("*/\n\n");
-  const page = manualPages().find(({ path }) => path === "docs/services.md");
+  const page = manualPages().find(({ path }) => path === "docs/objects/services.md");
   assert.ok(page?.text.includes(`\`\`\`typescript\n// counter.ts\n${code}\`\`\``));
   const [, partitioned = ""] = readFileSync(
     join(root, "examples/partitioned-counter.ts"),
@@ -174,7 +174,7 @@ test("the manual begins with the counter", () => {
 });
 
 test("the page about messages shows the examples as they are", () => {
-  const page = manualPages().find(({ path }) => path === "docs/messages.md");
+  const page = manualPages().find(({ path }) => path === "docs/objects/messages.md");
   for (const name of ["transfers", "mail"]) {
     const [, code] = readFileSync(join(root, `examples/${name}.ts`), "utf8").split("*/\n\n");
     assert.ok(page?.text.includes(`\`\`\`typescript\n// ${name}.ts\n${code}\`\`\``), name);

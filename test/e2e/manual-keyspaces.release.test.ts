@@ -19,9 +19,10 @@ const startMs = 60_000;
 const steady = (text: string): string =>
   text.replaceAll(/^\d+ of \d+ moved; waiting for .*\n/gm, "").replaceAll(/[\d.]+ KB/g, "KB");
 
-scenario("the commands of docs/keyspaces.md print what it says", async (scope) => {
+scenario("the commands of docs/operate/keyspaces.md print what it says", async (scope) => {
   if (spawnSync("curl", ["--version"]).status !== 0) return lacksProgram("there is no curl");
-  const { text = "" } = manualPages().find(({ path }) => path === "docs/keyspaces.md") ?? {};
+  const { text = "" } =
+    manualPages().find(({ path }) => path === "docs/operate/keyspaces.md") ?? {};
   const parts = text.split(/^```sh\n\.\/kv (?=cluster)/m).slice(1);
   assert.is(parts.length, 2);
   const all = await Cluster.prepare(scope, { size: 9 });

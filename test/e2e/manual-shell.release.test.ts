@@ -31,7 +31,7 @@ test("a revision in the manual stands for one of the run, and always for the sam
 const cluster = shared((scope) => Cluster.start(scope));
 // These pages start clusters of their own: `manual-keyspaces.release.test.ts`, `tutorial.long.test.ts`.
 const pages = manualPages()
-  .filter(({ path }) => path !== "docs/keyspaces.md" && path !== "docs/tutorial.md")
+  .filter(({ path }) => path !== "docs/operate/keyspaces.md" && path !== "docs/start/tutorial.md")
   .map(({ path, text }) => ({ path, steps: stepsIn(text) }));
 
 for (const { path, steps } of pages.filter((page) => page.steps.length > 0)) {
@@ -53,7 +53,7 @@ scenario("the manual knows every metric of a node", async () => {
   const answer = await (await cluster().leader()).ask("GET", "/metrics");
   const names = Array.from(answer.text.matchAll(/^# TYPE (\w+)/gm), ([, name = ""]) => name);
   assert.ok(names.length > 20, `${names.length} metrics`);
-  const page = manualPages().find(({ path }) => path === "docs/monitoring.md")?.text ?? "";
+  const page = manualPages().find(({ path }) => path === "docs/operate/monitoring.md")?.text ?? "";
   const unknown = names.filter((name) => !new RegExp(`\\b${name}\\b`).test(page));
   assert.equal(unknown, []);
 });

@@ -112,7 +112,7 @@ async function allSamples(scope: Scope): Promise<string[]> {
 scenario("the manual knows every metric", async (scope) => {
   const samples = await allSamples(scope);
   const names = samples.map((sample) => sample.replace(/(?:_(?:bucket|sum|count))?(?:\{.*)?$/, ""));
-  const page = manualPages().find(({ path }) => path === "docs/monitoring.md")?.text ?? "";
+  const page = manualPages().find(({ path }) => path === "docs/operate/monitoring.md")?.text ?? "";
   const known = new Set(page.match(/\b(?:kv|process)_[a-z_]+/g));
   assert.ok(known.size > 30, `${known.size} names`);
   assert.equal(

@@ -13,7 +13,7 @@ import { KvProcess } from "./process.ts";
 import type { Scope } from "./scope.ts";
 import { until } from "./wait.ts";
 
-export const deploymentPage = readFileSync(join(root, "docs/deployment.md"), "utf8");
+export const deploymentPage = readFileSync(join(root, "docs/operate/deployment.md"), "utf8");
 
 /** Returns the nginx command, or null if nginx is not installed. On Debian, only root has /usr/sbin in PATH. */
 export const findNginx = (): string | null =>

@@ -81,7 +81,7 @@ function scenarios(prefix: string): void {
     return /`(npm [^`]*)`/.exec(output)?.[1] ?? "";
   }
 
-  const manual = readFileSync(join(root, "docs/install.md"), "utf8");
+  const manual = readFileSync(join(root, "docs/start/install.md"), "utf8");
   const [install = ""] = /^npm install better-sqlite3\S*/m.exec(manual) ?? [];
 
   scenario("without a fitting SQLite, one line names the command of the manual", async (scope) => {

@@ -158,7 +158,7 @@ scenario(
 
 /** Bundles the service with the manual's command, and calls it in a directory that has only the bundle. */
 async function checkBundledService(scope: Scope): Promise<void> {
-  const page = readFileSync(join(root, "docs/install.md"), "utf8");
+  const page = readFileSync(join(root, "docs/start/install.md"), "utf8");
   const [, line = ""] = /^npx (esbuild .*)$/m.exec(page) ?? [];
   await mustRun(scope, project(), ["npx", ...line.split(" ")]);
   const [file, directory] = ["service.mjs", scope.temporaryDirectory()];
@@ -197,7 +197,7 @@ scenario(
 );
 
 scenario("the programs of the manual's page about calls do what it says", async (scope) => {
-  const page = readFileSync(join(root, "docs/object-calls.md"), "utf8");
+  const page = readFileSync(join(root, "docs/objects/object-calls.md"), "utf8");
   writeFileSync(join(project(), "shows.ts"), service.replaceAll("cart", "show"));
   const programs = [...page.matchAll(/```typescript\n\/\/ (\S+)\n([^]*?)```/g)];
   const write = (address: string): void => {

@@ -57,7 +57,7 @@ scenario("the archive has no dependency, and is small", async () => {
   );
   const sizes = files.map((name) => statSync(join(project, "node_modules/kv", name)).size);
   const megabytes = Math.round(sizes.reduce((sum, size) => sum + size) / 1e6);
-  const manual = readFileSync(join(root, "docs/install.md"), "utf8");
+  const manual = readFileSync(join(root, "docs/start/install.md"), "utf8");
   assert.match(manual, `The package has ${megabytes} MB`);
 });
 

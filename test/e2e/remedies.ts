@@ -1,5 +1,5 @@
 /**
- * Follows the table of remedies in `docs/repair.md` on a real cluster. To add a row:
+ * Follows the table of remedies in `docs/operate/repair.md` on a real cluster. To add a row:
  *
  *   1. Write each command as code that begins with `kv`, with placeholders in capitals, and each other step in bold type.
  *   2. In a scene of `bad-*.test.ts`, produce the finding and call `assertShown`.
@@ -26,7 +26,7 @@ const rows = remedyRows();
 const rowOf = (cause: string) =>
   must(
     rows.find((row) => row.cause === cause),
-    `docs/repair.md has a row for ${cause}`,
+    `docs/operate/repair.md has a row for ${cause}`,
   );
 
 /** Whether the table leads the reader from this line of `kv health` to the row of the cause. */

@@ -31,7 +31,7 @@ const stepsIn = (lines: readonly string[]): string[] =>
     .sort();
 
 scenario("the trace of a put has the lines of the manual", async () => {
-  const page = manualPages().find(({ path }) => path === "docs/monitoring.md")?.text ?? "";
+  const page = manualPages().find(({ path }) => path === "docs/operate/monitoring.md")?.text ?? "";
   const block = codeBlocks(page, "text").find((text) => text.startsWith("$ kv trace")) ?? "";
   const [command = "", ...shown] = block.trimEnd().split("\n");
   const leader = await cluster().leader();

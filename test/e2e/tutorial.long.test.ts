@@ -27,7 +27,7 @@ import { KvProcess } from "./process.ts";
 import { scenario, type Scope, shared } from "./scope.ts";
 import { until } from "./wait.ts";
 
-const page = readFileSync(join(root, "docs/tutorial.md"), "utf8");
+const page = readFileSync(join(root, "docs/start/tutorial.md"), "utf8");
 const blocks = Array.from(page.matchAll(/^```(\w*)\n([^]*?)^```$/gm), ([whole, language, code]) => {
   return { whole, language, code: code ?? "" };
 });

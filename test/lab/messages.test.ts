@@ -1,4 +1,4 @@
-/** Messages and jobs from a method to another shard, as `docs/messages.md` describes them. */
+/** Messages and jobs from a method to another shard, as `docs/objects/messages.md` describes them. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";

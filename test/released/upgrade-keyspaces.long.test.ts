@@ -1,5 +1,5 @@
 /**
- * A service of 1cac0c90 with keyspaces and standbys is upgraded under load, by the steps of `docs/upgrades.md`. The
+ * A service of 1cac0c90 with keyspaces and standbys is upgraded under load, by the steps of `docs/operate/upgrades.md`. The
  * stages use one cluster, each as the stage before has left it. The last test upgrades 4ab1c1f5, which lacks no feature.
  */
 
@@ -42,7 +42,7 @@ import {
 
 const releasedFeatures = withKeyspaces.features;
 const newFeatures = knownFeatures.filter((name) => !releasedFeatures.includes(name)).toSorted();
-const manual = readFileSync(join(root, "docs/upgrades.md"), "utf8");
+const manual = readFileSync(join(root, "docs/operate/upgrades.md"), "utf8");
 
 const shardCounts = { default: 1, mail: 1, [objectsKeyspace]: objectsLayout.shards };
 const allShards = Object.entries(shardCounts).flatMap(([keyspace, length]) =>

@@ -30,7 +30,7 @@ import {
 const featuresMs = 10_000;
 const commandMs = 20_000;
 
-const manual = readFileSync(join(root, "docs/upgrades.md"), "utf8");
+const manual = readFileSync(join(root, "docs/operate/upgrades.md"), "utf8");
 
 for (const release of releasesWithoutKeyspaces) {
   const started = shared(async (scope) => ({ released: await startReleased(scope, release) }));

@@ -31,8 +31,8 @@ test("the scripts that install, build and pack have no syntax that cmd.exe lacks
 
 test("a secret that systemd copies is replaced with restarts", () => {
   assert.match(textOf("deploy/kv.service"), /^LoadCredential=/m);
-  assertSaid("docs/security.md", /LoadCredential/, /restart the nodes after each/);
-  assertSaid("docs/deployment.md", /LoadCredential/, /systemctl restart kv/);
+  assertSaid("docs/operate/security.md", /LoadCredential/, /restart the nodes after each/);
+  assertSaid("docs/operate/deployment.md", /LoadCredential/, /systemctl restart kv/);
 });
 
 test("systemd does not restart a removed node", () => {
@@ -48,7 +48,7 @@ test("the README says when a cluster is open", () => {
 
 test("figures beside etcd name its version", () => {
   assertSaid("README.md", /etcd/, /etcd \d\.\d/);
-  assertSaid("docs/performance.md", /three (?:nodes )?of etcd/, /etcd \d\.\d/);
+  assertSaid("docs/reference/performance.md", /three (?:nodes )?of etcd/, /etcd \d\.\d/);
 });
 
 test.run();

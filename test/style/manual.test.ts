@@ -103,7 +103,7 @@ test("every source file that the manual names exists", () => {
 });
 
 test("the manual lists every top folder of the source, and every layer of the server", () => {
-  const { text = "" } = pages.find(({ path }) => path === "docs/architecture.md") ?? {};
+  const { text = "" } = pages.find(({ path }) => path === "docs/internals/architecture.md") ?? {};
   const parts = codeFiles().map(({ path }) => /^(?:server\/(?=\w+\/))?\w+/.exec(path)?.[0]);
   assert.equal(
     [...new Set(parts)].filter((part) => !new RegExp(`[ \`]${part}[ \`]`).test(text)),
@@ -112,7 +112,7 @@ test("the manual lists every top folder of the source, and every layer of the se
 });
 
 test("the declaration that the manual shows is that of the source", () => {
-  const { text = "" } = pages.find(({ path }) => path === "docs/architecture.md") ?? {};
+  const { text = "" } = pages.find(({ path }) => path === "docs/internals/architecture.md") ?? {};
   const [, shown = "missing"] =
     /## Add an operation[^]*?```typescript\n([^]*?)```/.exec(text) ?? [];
   const source = codeFiles().find(({ path }) => path === "server/features/jobs/operations.ts");

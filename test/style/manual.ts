@@ -1,7 +1,7 @@
 /** The manual: `README.md` and the pages under `docs/`. */
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { root } from "../e2e/executable.ts";
 
 export interface ManualPage {
@@ -14,10 +14,14 @@ export function pageAt(path: string, project = root): ManualPage {
   return { path, text: readFileSync(join(project, path), "utf8") };
 }
 
-/** `README.md` comes first. The first released version has no other page. */
+/**
+ * `README.md` comes first. The first released version has no other page. The other pages are sorted by their names without
+ * the folders, because their examples run on one cluster, and moving a page must not change that order.
+ */
 export function manualPages(project = root): ManualPage[] {
   const docs = join(project, "docs");
-  const names = existsSync(docs) ? readdirSync(docs).sort() : [];
+  const names = existsSync(docs) ? readdirSync(docs, { recursive: true, encoding: "utf8" }) : [];
+  names.sort((a, b) => (basename(a) < basename(b) ? -1 : 1));
   const pages = names.filter((name) => name.endsWith(".md")).map((name) => `docs/${name}`);
   return ["README.md", ...pages].map((path) => pageAt(path, project));
 }

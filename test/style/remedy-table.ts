@@ -1,4 +1,4 @@
-/** Reads the table of `docs/repair.md` that leads from a finding of `kv health` to its remedy. */
+/** Reads the table of `docs/operate/repair.md` that leads from a finding of `kv health` to its remedy. */
 
 import { pageAt } from "./manual.ts";
 
@@ -14,7 +14,7 @@ const codeIn = (cell: string): string[] =>
   Array.from(cell.matchAll(/`([^`]+)`/g), ([, code = ""]) => code);
 
 export function remedyRows(): RemedyRow[] {
-  const sections = pageAt("docs/repair.md").text.split(/^## /m);
+  const sections = pageAt("docs/operate/repair.md").text.split(/^## /m);
   const section = sections.find((text) => text.startsWith("From a finding to its remedy")) ?? "";
   return Array.from(section.matchAll(/^\| `(\w+)` +\|.*?\|(.*?)\|(.*)\|$/gm), (row) => {
     const [, cause = "", says = "", remedy = ""] = row;

@@ -1,4 +1,4 @@
-/** The names and the bytes of the objects of an archive. `docs/archive-format.md` describes them. This file has no I/O. */
+/** The names and the bytes of the objects of an archive. `docs/reference/archive-format.md` describes them. This file has no I/O. */
 
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";

@@ -1,7 +1,7 @@
 /**
  * Finds the faults of the shards of a survey. A *problem* fails `kv health`: a shard does not serve or rejects writes, or a replica of
  * the asked node lags. A *warning* does not. To add a finding, add its cause, a check to `checksOfServingShard`, and a row to
- * the table of remedies in `docs/repair.md`. `test/e2e/remedies.ts` says how a test runs that row.
+ * the table of remedies in `docs/operate/repair.md`. `test/e2e/remedies.ts` says how a test runs that row.
  */
 
 import type { NodeId } from "../../raft/entry.ts";

@@ -27,7 +27,7 @@ const scene = shared(async (scope) => {
   const archive = await packedArchive(scope, await sourceRepository(scope));
   const project = await projectWith(scope, ["npm", "install", archive, ...packages]);
   const node = await startLoneNode(scope);
-  const [page = ""] = codeBlocks(readFileSync(join(root, "docs/client.md"), "utf8"), "jsx");
+  const [page = ""] = codeBlocks(readFileSync(join(root, "docs/use/client.md"), "utf8"), "jsx");
   const files = {
     "app/page.js": aimed(page, [node]),
     "app/layout.js": "export default ({ children }) => <html><body>{children}</body></html>;",

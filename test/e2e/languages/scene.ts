@@ -10,7 +10,7 @@ import { root } from "../executable.ts";
 import { aimed } from "../readme-programs.ts";
 import type { Scope } from "../scope.ts";
 
-const page = readFileSync(join(root, "docs/languages.md"), "utf8");
+const page = readFileSync(join(root, "docs/use/languages.md"), "utf8");
 
 export const commandSucceeds = (program: string, ...args: string[]): boolean =>
   spawnSync(program, args).status === 0;
