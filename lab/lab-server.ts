@@ -54,7 +54,7 @@ export interface LabGuard extends Omit<GuardOptions, "kv"> {
 /** Simulated time stands still while a method runs, so no node is blocked. The time limit counts real time. */
 export const instantMethods = ({ clock }: Pick<ServedProcess, "clock">): LabGuard => ({
   clock,
-  watchdog: { method: (_label, limitMs, work) => runWithin(limitMs, work), ended: () => {} },
+  watchdog: { method: (run, work) => runWithin(run.timeoutMs, work), ended: () => {} },
   blocked: new BlockedNodes(clock, () => {}),
   settings: guardSettings({}, { KV_METHOD_TIMEOUT: process.env["KV_METHOD_TIMEOUT"] }),
   note: () => null,

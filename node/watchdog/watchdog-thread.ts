@@ -1,6 +1,6 @@
 /** The program of the watchdog thread, and what it shares with the thread of the node (`watchdog.ts`). */
 
-import { noticeMs, type EndedRun } from "../../server/protocol/block-notice.ts";
+import { labelsBytesMax, noticeMs, type EndedRun } from "../../server/protocol/block-notice.ts";
 import type { SocketAddress } from "../../server/socket/socket.ts";
 import { readMarginMs } from "./interruption.ts";
 
@@ -17,6 +17,9 @@ export const cell = {
   /** The `progress` of the run that the watchdog may end, or `ending`, or 0. */
   armed: 3,
   limitMs: 4,
+  /** The length of the name of the running method, with which its label begins. */
+  methodLength: 5,
+  isPending: 6,
 } as const;
 export const ending = -1;
 
@@ -45,8 +48,6 @@ export type ThreadMessage =
   /** Without a label, the job has ended. */
   | { readonly job: number; readonly label?: string };
 
-/** The labels of a notice have at most this size, so that it fits into a handshake. */
-const labelsBytesMax = 32 << 10;
 /** Maximum notices that wait for one peer, and the time limit of each. The peer may be blocked too. */
 const [waitingMax, sendMsMax] = [8, 10_000];
 
@@ -135,9 +136,12 @@ function inspect(method, params, done) {
 
 function culprits() {
   const bytes = Atomics.load(cells, ${cell.labelBytes});
-  const known = bytes > 0
-    ? Buffer.from(label.slice(0, bytes)).toString()
-    : jobs.get(Atomics.load(cells, ${cell.job}) || block.job);
+  if (bytes > 0) {
+    const text = Buffer.from(label.slice(0, bytes)).toString();
+    const method = text.slice(0, Atomics.load(cells, ${cell.methodLength}));
+    return { labels: [text], cause: "known", run: { method, isPending: Atomics.load(cells, ${cell.isPending}) > 0 } };
+  }
+  const known = jobs.get(Atomics.load(cells, ${cell.job}) || block.job);
   if (known !== undefined) return { labels: [known], cause: "known" };
   let room = ${labelsBytesMax};
   const labels = [...jobs.values()].filter((each) => (room -= Buffer.byteLength(JSON.stringify(each)) + 1) > 0);
@@ -177,8 +181,8 @@ function tick() {
     setTimeout(endRun, ${readMarginMs});
   if (block.ms < block.toldMs + ${noticeMs - tickMs / 2}) return;
   block.toldMs = block.ms;
-  const { labels, cause } = culprits();
-  tell({ blockedMs: Math.round(block.ms), labels, cause });
+  const { labels, cause, run } = culprits();
+  tell({ blockedMs: Math.round(block.ms), labels, cause, run });
   if (!isInMethod && jobExpression !== null && !block.isAsking) askForJob(block);
   if (block.isPrinted || block.ms < printMs) return;
   block.isPrinted = true;

@@ -26,12 +26,17 @@ import type { Ending, OutsideLimit } from "./interruption.ts";
 import { cell, ending, threadProgram, tickMs } from "./watchdog-thread.ts";
 import type { Contacts, ThreadData, ThreadMessage } from "./watchdog-thread.ts";
 
+export interface WatchedRun extends Pick<EndedRun, "label" | "method" | "timeoutMs"> {
+  /** Whether it is an alarm or a message. */
+  readonly isPending: boolean;
+}
+
 /** The simulator has a watchdog of its own. */
 export interface Watchdog {
   /** Resolves when blocks are noticed, or when that has turned out to be impossible. Further calls start nothing. */
   start(): Promise<void>;
-  /** Ends `work` after `limitMs`, which may be Infinity. Throws what `work` throws. */
-  method<T>(label: string, limitMs: number, work: () => T): Ending<T>;
+  /** Ends `work` after `timeoutMs`, which may be Infinity. Throws what `work` throws. */
+  method<T>(run: WatchedRun, work: () => T): Ending<T>;
   job(label: string, handler: () => unknown): Promise<unknown>;
   /** Tells the other nodes. */
   ended(run: EndedRun): void;
@@ -106,11 +111,17 @@ export class ThreadWatchdog implements Watchdog {
     this.#thread = null;
   }
 
-  method<T>(label: string, limitMs: number, work: () => T): Ending<T> {
+  method<T>({ label, method, timeoutMs, isPending }: WatchedRun, work: () => T): Ending<T> {
     this.#showProgress();
+    Atomics.store(this.#cells, cell.methodLength, method.length);
+    Atomics.store(this.#cells, cell.isPending, Number(isPending));
     Atomics.store(this.#cells, cell.labelBytes, encoder.encodeInto(label, this.#label).written);
     try {
-      return runWithin(limitMs, work, this.#thread !== null && isInspectable ? this.#limit : null);
+      return runWithin(
+        timeoutMs,
+        work,
+        this.#thread !== null && isInspectable ? this.#limit : null,
+      );
     } finally {
       Atomics.store(this.#cells, cell.armed, 0);
       Atomics.store(this.#cells, cell.labelBytes, 0);

@@ -16,6 +16,8 @@ const endedRun = v.object({
   /** Names the call on every node. Null if no other node can get the call. */
   call: v.nullable(v.string()),
   timeoutMs: milliseconds,
+  /** The labels of the last runs of this method that have returned. */
+  served: v.optional(v.array(v.string())),
 });
 
 const blockNotice = v.object({
@@ -27,6 +29,8 @@ const blockNotice = v.object({
   labels: v.array(v.string()),
   /** `known`: the only label is the cause. Otherwise any running job may be the cause, and `unlisted` means that some lack a label. */
   cause: v.picklist(["known", "listed", "unlisted"]),
+  /** Present if a method is the cause. `isPending`: it runs as an alarm or a message. */
+  run: v.optional(v.object({ method: v.string(), isPending: v.boolean() })),
   /** Present if the block is over because its method was ended. */
   ended: v.optional(endedRun),
 });
@@ -41,3 +45,5 @@ export const readBlockNotice = (value: unknown): BlockNotice | null => shaped(bl
 export const noticeMs = 400;
 /** A block is logged after this time. */
 export const loggedBlockMs = 1_000;
+/** The labels of a notice have at most this size, so that it fits into a handshake. */
+export const labelsBytesMax: number = 32 << 10;

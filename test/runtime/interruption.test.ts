@@ -16,6 +16,7 @@ import { scenario, type Scope } from "../e2e/scope.ts";
 import { skipped } from "../harness/skipped.ts";
 
 const longMs = 600_000;
+const runOf = (timeoutMs: number) => ({ method: "a", label: "a", timeoutMs, isPending: false });
 
 /** The end itself comes after `ms`. */
 const endAfter = <T>(ms: number, work: () => T) => runWithin(ms - readMarginMs, work);
@@ -136,11 +137,11 @@ async function startWatchdog(scope: Scope): Promise<ThreadWatchdog> {
 
 scenario("runs are ended under the watchdog too", async (scope) => {
   const watchdog = await startWatchdog(scope);
-  await assertEachEnds((work) => watchdog.method("a", 10, work));
+  await assertEachEnds((work) => watchdog.method(runOf(10), work));
   const reading = (): void => {
     for (;;) readHook.before?.();
   };
-  assert.is(watchdog.method("a", 10, reading), "ended");
+  assert.is(watchdog.method(runOf(10), reading), "ended");
 });
 
 scenario("an end that is on its way does not reach the code after the run", async (scope) => {
@@ -152,10 +153,10 @@ scenario("an end that is on its way does not reach the code after the run", asyn
     store((cells = given), at, value),
   );
   scope.onEnd(() => void (Atomics.store = store));
-  watchdog.method("a", 10, () => {
+  watchdog.method(runOf(10), () => {
     while (Atomics.load(cells, cell.armed) !== ending);
   });
-  const next = watchdog.method("b", longMs, () => {
+  const next = watchdog.method(runOf(longMs), () => {
     for (const endMs = performance.now() + 2 * readMarginMs; performance.now() < endMs;);
   });
   assert.equal(next, { value: undefined });
@@ -179,8 +180,20 @@ scenario("a pause of the process does not count towards the limit", async (scope
   if (!isInspectable) return skipped("the limits of Bun and Deno count the time of the clock");
   const watchdog = await startWatchdog(scope);
   const pause = `kill -STOP ${process.pid}; sleep 4; kill -CONT ${process.pid}; sleep 0.3`;
-  const ran = watchdog.method("a", 3_500, () => spawnSync("sh", ["-c", pause]).status);
+  const ran = watchdog.method(runOf(3_500), () => spawnSync("sh", ["-c", pause]).status);
   assert.equal(ran, { value: 0 });
+});
+
+test("there is no limit under the debugger of Bun", () => {
+  if (!("Bun" in globalThis)) return skipped("only Bun reads BUN_INSPECT");
+  const program = `
+    import { runWithin } from "${new URL("../../node/watchdog/interruption.ts", import.meta.url).href}";
+    const work = () => { for (const start = process.cpuUsage(); process.cpuUsage(start).user < 1e6; ); return 7; };
+    console.log(JSON.stringify(runWithin(1, work)));
+    process.exit();`;
+  const env = { ...process.env, BUN_INSPECT: "ws://127.0.0.1:0/kv" };
+  const { stdout } = spawnSync(process.execPath, ["-e", program], { env, encoding: "utf8" });
+  assert.is(stdout.trim(), '{"value":7}');
 });
 
 // The signal disables the inspector of Node.js for good, so this test is the last one.
@@ -190,8 +203,8 @@ scenario("runs begin and are ended after the process has sent itself a signal", 
     process.kill(process.pid, "SIGCONT");
     for (;;);
   };
-  assert.is(watchdog.method("a", 100, signalling), "ended");
-  await assertEachEnds((work) => watchdog.method("a", 10, work));
+  assert.is(watchdog.method(runOf(100), signalling), "ended");
+  await assertEachEnds((work) => watchdog.method(runOf(10), work));
 });
 
 test.run();

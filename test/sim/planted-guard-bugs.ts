@@ -9,7 +9,7 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "another node runs a call that was ended",
     file: guard,
-    find: "    watchdog.ended(run);\n",
+    find: "    watchdog.ended({ ...run, served: history.lastServed() });\n",
     replace: "",
   },
   {

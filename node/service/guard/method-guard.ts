@@ -18,15 +18,11 @@ import { currentContext, runIn, type CallContext } from "../../../client/values/
 import { DeferredRun, endedError } from "../../../client/objects/call-error.ts";
 import { postponedError, wasEnded } from "../../../client/objects/call-error.ts";
 import type { BegunMethod, ObjectGuard, ObjectHost } from "../../../client/objects/object-host.ts";
+import { Refusal } from "../../../client/objects/refusal.ts";
 import { delay, within } from "../../../server/base/delay.ts";
 import type { EndedRun } from "../../../server/protocol/block-notice.ts";
 import type { Watchdog } from "../../watchdog/watchdog.ts";
-import {
-  Confinement,
-  noticeLabelOf,
-  type ConfinementOptions,
-  type PlannedRun,
-} from "./confinement.ts";
+import { Confinement, type ConfinementOptions, type PlannedRun } from "./confinement.ts";
 import type { GuardSettings } from "./guard-settings.ts";
 import type { RunNote } from "./method-note.ts";
 import { recordOf, recordOfOnce, trialNeededError, type Trials } from "./trials.ts";
@@ -79,17 +75,19 @@ export class MethodGuard implements ObjectGuard {
     const { clock, note, settings, watchdog } = this.#options;
     const run = this.#planned(begun);
     this.#admit(begun, run);
+    const history = this.#confinement.historyOf(run);
     const startMs = clock.monotonicMs();
     // The context surrounds the limit, because an end would skip the return from it.
     const context = begun.context ?? noCaller;
     const restoreExit = settings.allowsExit ? null : forbidExit();
     try {
-      const ran = runIn(context, () => watchdog.method(noticeLabelOf(run), run.timeoutMs, work));
+      const ran = runIn(context, () => watchdog.method(run, work));
       if (ran !== "ended") {
-        this.#confinement.returned(run);
+        history.returned(run.label);
         return ran.value;
       }
     } catch (error) {
+      if (error instanceof Refusal) history.returned(run.label);
       if (wasEnded(error)) this.#options.logError(`${run.label}: ${exitText}`);
       throw error;
     } finally {
@@ -143,12 +141,13 @@ export class MethodGuard implements ObjectGuard {
 
   /** Returns the error of the call. */
   #ended({ call, key, kind }: BegunMethod, run: PlannedRun): unknown {
-    const { exit, logError, settings, watchdog } = this.#options;
+    const { clock, exit, logError, settings, watchdog } = this.#options;
     const error = endedError(endedText(run));
     this.#errors.set(call, error);
     this.endedRuns.set(run.method, (this.endedRuns.get(run.method) ?? 0) + 1);
-    this.#confinement.ended(run);
-    watchdog.ended(run);
+    const history = this.#confinement.historyOf(run);
+    history.ended(run, clock.monotonicMs());
+    watchdog.ended({ ...run, served: history.lastServed() });
     const place = kind.migrate === undefined ? "" : ", also in `migrate`";
     const then = settings.exitsAfterTimeout ? "this process exits" : "restart this process";
     logError(`${error.message}; otherwise look for an endless loop${place}; ${then}`);

@@ -122,6 +122,36 @@ const stories: Record<string, (world: GuardWorld, lab: Lab) => Promise<void>> = 
     await calls;
   },
 
+  async "an object that one node has served goes on in the others"(world, lab) {
+    const [busy, free] = lab.nodes.filter((node) => node !== lab.leader) as [LabNode, LabNode];
+    await busy.get(task, "healthy").run(1);
+    const calls = lab.times(5, (id) => failureLine(busy.get(task, `${id}`).run(endless)));
+    await eventually(lab, "two calls were ended", () => world.blocks.length > 2);
+    const startMs = lab.now;
+    assert.equal(await free.get(task, "healthy").run(1), 2);
+    assert.ok(lab.now - startMs < 1_000, "the healthy call has waited");
+    await calls;
+  },
+
+  async "after an end, the calls that have piled up for an object take turns"(world, lab) {
+    for (const node of lab.nodes) await node.get(task, "healthy").run(1);
+    await failureLine(lab.get(task, "a").run(endless));
+    await lab.sleep(1_000 + 2_000 * lab.random());
+    await Promise.all(lab.nodes.map((node) => failureLine(node.get(task, "b").run(endless))));
+    assertOneNodeAtATime(world);
+  },
+
+  async "a healthy call succeeds, however long another node is busy with its object"(_world, lab) {
+    const [busy, free] = lab.nodes.filter((node) => node !== lab.leader) as [LabNode, LabNode];
+    const calls = lab.times(1, async () => {
+      for (let count = 0; count < 15; count++) await busy.get(task, "a").run(4_000);
+    });
+    await lab.sleep("1s");
+    await free.get(task, "a").run(1);
+    await calls;
+    assert.equal(await free.get(task, "a").count(), 16);
+  },
+
   async "a method that never returns blocks one node, whatever its objects are"(world, lab) {
     await lab.times(6, async (id) => {
       await lab.sleep(id === 0 ? 0 : 600 + 8_000 * lab.random());

@@ -13,7 +13,7 @@ import type { NotedRun } from "../../../node/service/guard/method-note.ts";
 import { Trials } from "../../../node/service/guard/trials.ts";
 import { BlockedNodes } from "../../../node/watchdog/blocked-nodes.ts";
 import { jobGuard } from "../../../node/watchdog/job-guard.ts";
-import type { Watchdog } from "../../../node/watchdog/watchdog.ts";
+import type { Watchdog, WatchedRun } from "../../../node/watchdog/watchdog.ts";
 import { must } from "../../../server/base/assert.ts";
 import { noticeMs, type BlockNotice } from "../../../server/protocol/block-notice.ts";
 
@@ -108,12 +108,12 @@ class BlockingProcess implements Watchdog {
 
   async start(): Promise<void> {}
 
-  method<T>(label: string, limitMs: number, work: () => T) {
+  method<T>(run: WatchedRun, work: () => T) {
     if (this.isDead) throw new Error("the process has ended");
     const [value, spent] = costOf(work);
     if (spent === "death") this.die(200 + 1_500 * this.#world.lab.random());
-    else this.#block(label, Math.min(spent, limitMs));
-    return spent !== "death" && spent > limitMs ? "ended" : { value };
+    else this.#block(run.label, Math.min(spent, run.timeoutMs), run);
+    return spent !== "death" && spent > run.timeoutMs ? "ended" : { value };
   }
 
   async job(label: string, handler: () => unknown): Promise<unknown> {
@@ -140,7 +140,7 @@ class BlockingProcess implements Watchdog {
     void kv.jobs("mail").work(handler, { concurrency: 4, ttl });
   }
 
-  #block(label: string, ms: number): void {
+  #block(label: string, ms: number, run?: WatchedRun): void {
     if (ms === 0) return;
     const waitMs = this.#busyMs;
     const fromMs = performance.now() + waitMs;
@@ -150,11 +150,11 @@ class BlockingProcess implements Watchdog {
     if (ms < firstMs) return;
     this.#world.blocks.push({ node: this.#node.id, label, fromMs, untilMs: this.#freeAtMs });
     for (let blockedMs = firstMs; blockedMs < ms; blockedMs += noticeMs)
-      this.#tell(waitMs + blockedMs, { blockedMs, labels: [label] });
+      this.#tell(waitMs + blockedMs, { blockedMs, labels: [label], run });
     this.#tell(waitMs + ms, { blockedMs: 0, labels: [] });
   }
 
-  #tell(afterMs: number, block: Pick<BlockNotice, "blockedMs" | "ended" | "labels">): void {
+  #tell(afterMs: number, block: Pick<BlockNotice, "blockedMs" | "ended" | "labels" | "run">): void {
     const { id: from, clusterId } = this.server.process;
     setTimeout(() => {
       for (const [id, { server, guard }] of this.#world.processes) {

@@ -2,12 +2,16 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { MethodHistory } from "../../../node/service/guard/method-history.ts";
 import { ThreadWatchdog } from "../../../node/watchdog/watchdog.ts";
 import { scenario, type Scope } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { Station } from "../../server/station.ts";
 
-const ended = { method: "a.b", label: 'a.b of "a/ü"', call: null, timeoutMs: 10 };
+const history = new MethodHistory();
+for (let id = 0; id < 2_000; id++) history.returned(`a.b of "a/${"ü".repeat(40)}${id}"`);
+const served = history.lastServed();
+const ended = { method: "a.b", label: 'a.b of "a/ü"', call: null, timeoutMs: 10, served };
 const [right, wrong] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)];
 
 async function tell(scope: Scope, secret: Uint8Array | null, accepted: Uint8Array[]) {
@@ -24,7 +28,7 @@ async function tell(scope: Scope, secret: Uint8Array | null, accepted: Uint8Arra
   });
   scope.onEnd(() => watchdog.stop());
   await watchdog.start();
-  watchdog.method(ended.label, Infinity, () => {});
+  watchdog.method({ ...ended, timeoutMs: Infinity, isPending: false }, () => {});
   watchdog.ended(ended);
   watchdog.ended(ended);
   const runs = () => station.notices.flatMap((notice) => notice.ended ?? []);

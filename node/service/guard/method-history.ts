@@ -1,0 +1,49 @@
+/** The runs of one method that have returned, and the runs that any node has ended. A label stands for an object. */
+
+import { Buffer } from "node:buffer";
+import { setNewest } from "../../../server/base/newest-entries.ts";
+import { labelsBytesMax, type EndedRun } from "../../../server/protocol/block-notice.ts";
+import { suspicionMs } from "./trials.ts";
+
+const runsMax = 1_000;
+
+export interface PastEnd extends Omit<EndedRun, "served"> {
+  readonly atMs: number;
+}
+
+export class MethodHistory {
+  readonly #ends: PastEnd[] = [];
+  readonly #served = new Map<string, true>();
+
+  /** Whether the method has returned for any object. */
+  get isProven(): boolean {
+    return this.#served.size > 0;
+  }
+
+  hasServed(label: string): boolean {
+    return this.#served.has(label);
+  }
+
+  /** The objects that the method has served last, as many as fit into a notice. */
+  lastServed(): string[] {
+    let room = labelsBytesMax;
+    const fits = (label: string) => (room -= Buffer.byteLength(JSON.stringify(label)) + 1) > 0;
+    return [...this.#served.keys()].toReversed().filter(fits).toReversed();
+  }
+
+  /** The ends of the last ten minutes, the oldest first. */
+  endsAt(nowMs: number): readonly PastEnd[] {
+    while ((this.#ends[0]?.atMs ?? nowMs) + suspicionMs < nowMs) this.#ends.shift();
+    return this.#ends;
+  }
+
+  returned(label: string): void {
+    setNewest(this.#served, [label, true], runsMax);
+  }
+
+  ended({ served = [], ...run }: EndedRun, atMs: number): void {
+    for (const label of served) this.returned(label);
+    this.#ends.push({ ...run, atMs });
+    if (this.#ends.length > runsMax) this.#ends.shift();
+  }
+}
