@@ -10,6 +10,7 @@ import { killAll, type Runtime, runtimes } from "./harness/run-file.ts";
 import { closingLine, findTests, TestRun } from "./harness/run-files.ts";
 import { runTasks, type RunTask, type TaskQueues } from "./harness/schedule.ts";
 import { isEndToEnd, isLong, type TestGroup } from "./harness/selection.ts";
+import { readTimes, timesKey, type TimesTable } from "./harness/times.ts";
 
 /** Against hangs alone: on a busy machine the longest file takes four times as long as on a free one. */
 const unitTimeoutMs = 300_000;
@@ -21,28 +22,24 @@ const alone =
   /^test\/(?:faults\/overload|e2e\/hostile|e2e\/consistent-|e2e\/rolling-deploys|released\/upgrade-keyspaces)/;
 /** Unit tests with real sockets, processes and timers. Like end-to-end tests, they mostly wait. */
 const inRealTime = /^test\/(?:client|cmd|harness|node|runtime)\//;
-/** Take longest, so they begin first: begun last they would be left over, alone. */
-const longest = [
-  ...[
-    "e2e/package",
-    "e2e/tutorial",
-    "e2e/web-console",
-    "e2e/damage.long",
-    "e2e/members.release",
-    "released/upgrade",
-  ],
-  ...["e2e/operator", "e2e/standby", "e2e/no-quorum", "e2e/wrong-use", "released/stored-data"],
-  ...["recorded/", "sim/", "lab/", "server/replica/snapshots/", "server/api/access/reach"],
-];
 
 /** It keeps a core busy with its processes, so no simulation should run beside it. */
 const busyEndToEnd = /^test\/released\/differential\/differential\.long/;
 
-/** Files with a lower rank begin first. Most unit tests are short, so they fill the end of a run. */
-function rankOf(path: string): number {
-  if (longest.some((start) => path.startsWith(`test/${start}`))) return 0;
-  if (isLong(path)) return 1;
-  return isEndToEnd(path) ? 2 : 3;
+/** For a file without a recorded time. */
+function estimatedMs(path: string): number {
+  if (isLong(path)) return 60_000;
+  return isEndToEnd(path) ? 20_000 : 2_000;
+}
+
+/** A long file that began last would be left over, alone. */
+export function longestFirst<T extends { readonly path: string; readonly runtime: Runtime }>(
+  files: readonly T[],
+  times: TimesTable,
+): T[] {
+  const msOf = ({ path, runtime }: T): number =>
+    times.get(timesKey(runtime, path))?.durationMs ?? estimatedMs(path);
+  return files.toSorted((a, b) => msOf(b) - msOf(a));
 }
 
 function queueOf(path: string): keyof TaskQueues {
@@ -55,8 +52,8 @@ function queueOf(path: string): keyof TaskQueues {
 export function testTasks(groups: readonly TestGroup[], run: TestRun): TaskQueues {
   const queues: Record<keyof TaskQueues, RunTask[]> = { waiting: [], computing: [], alone: [] };
   const files = groups.flatMap(({ paths, ...group }) => paths.map((path) => ({ path, ...group })));
-  files.sort((a, b) => rankOf(a.path) - rankOf(b.path));
-  for (const { path, runtime, environmentOf } of files) {
+  const times = readTimes(new URL("harness/times.tsv", import.meta.url));
+  for (const { path, runtime, environmentOf } of longestFirst(files, times)) {
     const timeoutMs = isEndToEnd(path) ? endToEndTimeoutMs : unitTimeoutMs;
     const options = { runtime, timeoutMs, environment: environmentOf?.(path) ?? {} };
     queues[queueOf(path)].push(() => run.run(path, options));

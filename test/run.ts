@@ -7,20 +7,25 @@
  *   test:release  the build, and the files `NAME.release.test.ts`
  *   test:rest     `test:long` and `test:release` in one run: every file that `test` leaves out
  *
- * The build comes first. `harness/schedule.ts` says what runs at the same time after it.
+ * The builds come first. `harness/schedule.ts` says what runs at the same time after them.
  * A file that only ran out of time is repeated once at the end, alone. A file without a result is a failure.
- * The last line is `N passed, N failed`. Each check and the build count as one.
+ * The last line is `N passed, N failed`. Each check and each build count as one.
  */
 
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { endChildrenOnSignals, testTasks } from "./harness.ts";
-import { closingLine, findTests, seconds, TestRun } from "./harness/run-files.ts";
+import { closingLine, findTests, seconds, TestRun, timesText } from "./harness/run-files.ts";
 import { runTasks } from "./harness/schedule.ts";
 import { testGroups, testScripts } from "./harness/selection.ts";
+import { addTimes, usedProcessorMs } from "./harness/times.ts";
 
 /** Tasks that keep two cores busy. More would slow down the tests that have deadlines. */
 const jobs = 4;
+
+const packageDirectory = fileURLToPath(
+  new URL("../node_modules/.cache/test-package", import.meta.url),
+);
 
 const commands = {
   // Several checkers repeat each other's work, and the tests use the other cores.
@@ -28,6 +33,8 @@ const commands = {
   lint: ["node_modules/.bin/oxlint", "--type-aware", "--deny-warnings"],
   format: ["node_modules/.bin/oxfmt", "--check"],
   build: [process.execPath, "scripts/executable.ts"],
+  package: [process.execPath, "test/harness/shared-builds.ts", "package", packageDirectory],
+  releases: [process.execPath, "test/harness/shared-builds.ts", "releases"],
 } as const;
 type CommandName = keyof typeof commands;
 
@@ -61,6 +68,10 @@ async function main(): Promise<void> {
   // The compiler and the linter are Go programs, and tests start the compiler too. Fewer collections make them faster.
   process.env["GOGC"] ??= "300";
   if (script !== "check") await runCommand("build");
+  if (script.startsWith("test:")) {
+    await Promise.all([runCommand("package"), runCommand("releases")]);
+    process.env["PACKED_DIRECTORY"] = packageDirectory;
+  }
   const groups = testGroups(findTests("test"))[script];
   const tests = testTasks(groups, run);
   const hasChecks = script !== "test" && script !== "test:release";
@@ -69,7 +80,9 @@ async function main(): Promise<void> {
   await run.repeatLateFiles();
   run.requireResults([...new Set(groups.flatMap(({ paths }) => paths))]);
   console.log(`--- slowest files:\n${run.slowestFiles(10)}`);
-  console.log(`--- time: ${seconds(performance.now())}`);
+  addTimes("test-times.tsv", run.times);
+  const total = { durationMs: performance.now(), processorMs: usedProcessorMs() };
+  console.log(`--- time: ${timesText(total)}`);
   console.log(closingLine(tally));
   process.exitCode = tally.failed === 0 ? 0 : 1;
 }

@@ -9,7 +9,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster, formationMs } from "./cluster.ts";
 import { root } from "./executable.ts";
-import { mustRun, packedArchive, projectWith, sourceRepository } from "./package.ts";
+import { mustRun, packedArchive, projectWith } from "./package.ts";
 import { freePorts } from "./ports.ts";
 import { scopedTest, type Scope } from "./scope.ts";
 import { until } from "./wait.ts";
@@ -136,7 +136,7 @@ async function shop(scope: Scope, command: readonly string[]): Promise<void> {
 }
 
 scopedTest("the application is right on Node.js 22 and 24, Bun and Deno", async (scope) => {
-  const archive = await packedArchive(scope, await sourceRepository(scope));
+  const archive = await packedArchive(scope);
   const project = await projectWith(scope, ["npm", "install", archive, ...packages]);
   const file = join(project, "shop.js");
   writeFileSync(file, program);

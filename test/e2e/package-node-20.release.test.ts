@@ -8,7 +8,7 @@ import * as assert from "uvu/assert";
 import { lacksProgram } from "../harness/skipped.ts";
 import { Cluster, formationMs } from "./cluster.ts";
 import { root } from "./executable.ts";
-import { finish, mustRun, packedArchive, projectWith, sourceRepository } from "./package.ts";
+import { finish, mustRun, packedArchive, projectWith } from "./package.ts";
 import { KvProcess } from "./process.ts";
 import { scenario, type Scope, scopedTest, shared } from "./scope.ts";
 
@@ -58,7 +58,7 @@ const hasHeaders = (prefix: string): boolean => existsSync(join(prefix, "include
 function scenarios(prefix: string): void {
   const path = [join(prefix, "bin"), "/usr/bin", "/bin"].join(delimiter);
   const onNode20 = (...command: readonly string[]): string[] => ["env", `PATH=${path}`, ...command];
-  const archive = shared(async (scope) => packedArchive(scope, await sourceRepository(scope)));
+  const archive = shared(packedArchive);
 
   async function clusterCommand(scope: Scope): Promise<string[]> {
     const { dataDirectory, spec } = await Cluster.prepare(scope);

@@ -12,7 +12,7 @@ import { checkOutReleased, whyNoHistory } from "../released/history.ts";
 import { Browser, findBrowser } from "./browser.ts";
 import { Cluster, formationMs } from "./cluster.ts";
 import { root } from "./executable.ts";
-import { finish, mustRun, packedArchive, projectWith, sourceRepository } from "./package.ts";
+import { finish, mustRun, packedArchive, projectWith } from "./package.ts";
 import { freePorts } from "./ports.ts";
 import { KvProcess } from "./process.ts";
 import { scenario, shared, type Scope } from "./scope.ts";
@@ -60,7 +60,7 @@ void main();
 const said = "30 35 true paid paid";
 
 const project = shared(async (scope) => {
-  const archive = await packedArchive(scope, await sourceRepository(scope));
+  const archive = await packedArchive(scope);
   const directory = await projectWith(scope, ["npm", "install", archive, ...tools]);
   writeFileSync(join(directory, "cart.ts"), definition);
   writeFileSync(join(directory, "service.ts"), service);

@@ -8,7 +8,6 @@ import {
   readFileSync,
   rmSync,
   statSync,
-  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
@@ -18,16 +17,14 @@ import { skipped } from "../harness/skipped.ts";
 import { Cluster, formationMs } from "./cluster.ts";
 import { root } from "./executable.ts";
 import { assertPutAndGet, runtimeCommands, startInstalledNode } from "./installed-package.ts";
-import { finish, mustRun, packedArchive, projectWith, sourceRepository } from "./package.ts";
+import { finish, installedSource, mustRun, packedArchive, projectWith } from "./package.ts";
 import { KvProcess } from "./process.ts";
 import { scenario, type Scope, shared } from "./scope.ts";
 import { until } from "./wait.ts";
 
 const installed = shared(async (scope) => {
-  const source = await sourceRepository(scope);
-  const before = readFileSync(join(source, "package.json"), "utf8");
-  const archive = await packedArchive(scope, source);
-  assert.is(readFileSync(join(source, "package.json"), "utf8"), before, "the manifest is back");
+  const source = await installedSource(scope);
+  const archive = await packedArchive(scope);
   return { source, project: await projectWith(scope, ["npm", "install", archive]) };
 });
 
@@ -295,8 +292,7 @@ scenario("a release has an executable that runs, with its checksum", async (scop
 });
 
 scenario("a renamed package is released twice, and its archive is named rightly", async (scope) => {
-  const source = await sourceRepository(scope);
-  symlinkSync(join(root, "node_modules"), join(source, "node_modules"));
+  const source = await installedSource(scope);
   // Without `prepack` the archive has no program, but the same name.
   await mustRun(scope, source, ["npm", "pkg", "delete", "scripts.prepack"]);
   await mustRun(scope, source, ["npm", "pkg", "set", "name=@example/kv"]);

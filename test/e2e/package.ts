@@ -2,7 +2,7 @@
 
 import { spawn } from "node:child_process";
 import { cpSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
-import { symlinkSync } from "node:fs";
+import { mkdirSync, rmSync, symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import * as assert from "uvu/assert";
 import { bundledPackages, packageSources } from "../../scripts/build-inputs.js";
@@ -100,11 +100,29 @@ export async function sourceRepository(scope: Scope): Promise<string> {
   return directory;
 }
 
-/** Runs `npm pack` in `source` and returns the path of the archive. */
-export async function packedArchive(scope: Scope, source: string): Promise<string> {
+/** A `sourceRepository` with the packages of this checkout. */
+export async function installedSource(scope: Scope): Promise<string> {
+  const source = await sourceRepository(scope);
   symlinkSync(join(root, "node_modules"), join(source, "node_modules"));
-  const directory = scope.temporaryDirectory();
+  return source;
+}
+
+/** Runs `npm pack`. Returns `directory`, which then has only the archive. */
+export async function packInto(scope: Scope, directory: string): Promise<string> {
+  rmSync(directory, { recursive: true, force: true });
+  mkdirSync(directory, { recursive: true });
+  const source = await installedSource(scope);
+  const manifest = (): string => readFileSync(join(source, "package.json"), "utf8");
+  const before = manifest();
   await mustRun(scope, source, ["npm", "pack", ...quiet, "--pack-destination", directory]);
+  assert.is(manifest(), before, "the manifest is back");
+  return directory;
+}
+
+/** The path of the archive. `test/run.ts` packs once for all files, and names the directory in `PACKED_DIRECTORY`. */
+export async function packedArchive(scope: Scope): Promise<string> {
+  const directory =
+    process.env["PACKED_DIRECTORY"] ?? (await packInto(scope, scope.temporaryDirectory()));
   const [archive = ""] = readdirSync(directory);
   return join(directory, archive);
 }

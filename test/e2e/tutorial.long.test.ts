@@ -37,7 +37,7 @@ const afterInstall = blocks.slice(3);
 /** Not within a test, because the builds take long. The archive keeps the name that has the version of `package.json`. */
 const projects = shared(async (scope) => {
   const source = await sourceRepository(scope);
-  const archive = await packedArchive(scope, source);
+  const archive = await packedArchive(scope);
   const installed = async (install: string): Promise<string> => {
     const directory = scope.temporaryDirectory();
     mkdirSync(join(directory, "kv"));

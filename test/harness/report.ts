@@ -8,7 +8,7 @@ export type ReportLine =
   /** `isTimeout`: nothing went wrong except that deadlines were missed. */
   | { kind: "failure"; text: string; isTimeout?: boolean }
   /** The last line of every run that came to its end. `passed` counts skipped tests too. */
-  | { kind: "counts"; total: number; passed: number };
+  | { kind: "counts"; total: number; passed: number; processorMs?: number };
 
 export interface FileOutcome {
   passed: number;
@@ -20,6 +20,8 @@ export interface FileOutcome {
   skips: string[];
   /** The file has failed, but only by missing deadlines. No assertion has failed. */
   ranOutOfTime: boolean;
+  /** 0 if the worker has not come to its end. */
+  processorMs: number;
 }
 
 /** How the process of a worker ended. */
@@ -44,7 +46,7 @@ function parse(text: string): ReportLine[] {
  */
 export function judge(reportText: string, ending: WorkerEnding): FileOutcome {
   let started = "";
-  let counts = { total: 0, passed: 0 };
+  let counts = { total: 0, passed: 0, processorMs: 0 };
   let ended = false;
   const failures: string[] = [];
   const skips: string[] = [];
@@ -58,7 +60,7 @@ export function judge(reportText: string, ending: WorkerEnding): FileOutcome {
       failures.push(line.text);
       if (line.isTimeout === true) timeouts += 1;
     } else {
-      counts = line;
+      counts = { ...counts, ...line };
       ended = true;
     }
   }
@@ -76,5 +78,6 @@ export function judge(reportText: string, ending: WorkerEnding): FileOutcome {
   if (failures.length === 0 && counts.total === 0) failures.push("ran no test");
   const failed = failures.length === 0 ? 0 : Math.max(1, missing);
   const ranOutOfTime = failed > 0 && timeouts === failures.length;
-  return { passed, failed, skipped: skips.length, failures, skips, ranOutOfTime };
+  const { processorMs } = counts;
+  return { passed, failed, skipped: skips.length, failures, skips, ranOutOfTime, processorMs };
 }

@@ -3,6 +3,7 @@
 import { readdirSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { type FileOptions, type FileRun, runFile } from "./run-file.ts";
+import { type FileTimes, timesKey, type TimesTable } from "./times.ts";
 
 export interface TestTally {
   passed: number;
@@ -35,12 +36,15 @@ export function seconds(ms: number): string {
   return `${(ms / 1000).toFixed(1)} s`;
 }
 
+export const timesText = ({ durationMs, processorMs }: FileTimes): string =>
+  `${seconds(durationMs)} (processor ${seconds(processorMs)})`;
+
 function indent(text: string): string {
   return text.trimEnd().replaceAll(/^/gm, "    ");
 }
 
 function describe(heading: string, run: FileRun): string {
-  const lines = [`${heading}: ${closingLine(run)}, ${seconds(run.durationMs)}`];
+  const lines = [`${heading}: ${closingLine(run)}, ${timesText(run)}`];
   for (const why of run.skips) lines.push(indent(`skipped: ${why}`));
   for (const failure of run.failures) lines.push(indent(failure));
   if (run.failed > 0 && run.output.trim() !== "") {
@@ -66,7 +70,7 @@ const nameOf = ({ path, options }: TestFile): string => `${options.runtime.padEn
 export class TestRun {
   readonly tally: TestTally = { passed: 0, failed: 0, skipped: 0 };
   readonly #options: TestRunOptions;
-  readonly #counted: (TestFile & { readonly durationMs: number })[] = [];
+  readonly #counted: (TestFile & FileTimes)[] = [];
   /** The files that only ran out of time. Their first run is not in the tally. */
   readonly #late: TestFile[] = [];
 
@@ -100,15 +104,19 @@ export class TestRun {
     this.#options.print(`--- ${paths.length - leftOut.length} of ${paths.length} test files ran`);
   }
 
+  get times(): TimesTable {
+    return new Map(this.#counted.map((file) => [timesKey(file.options.runtime, file.path), file]));
+  }
+
   /** The files that took longest, as lines. */
   slowestFiles(count: number): string {
     const slowest = this.#counted.toSorted((a, b) => b.durationMs - a.durationMs).slice(0, count);
-    return slowest.map((file) => `  ${seconds(file.durationMs)} ${nameOf(file)}`).join("\n");
+    return slowest.map((file) => `  ${timesText(file)} ${nameOf(file)}`).join("\n");
   }
 
   #count(file: TestFile, run: FileRun): void {
     this.#options.print(describe(`${run.failed > 0 ? "FAIL" : "ok  "} ${nameOf(file)}`, run));
-    this.#counted.push({ ...file, durationMs: run.durationMs });
+    this.#counted.push({ ...file, durationMs: run.durationMs, processorMs: run.processorMs });
     add(this.tally, run);
   }
 }

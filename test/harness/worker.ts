@@ -12,6 +12,7 @@ import { inspect } from "node:util";
 import type { Callback, Test } from "uvu";
 import type { ReportLine } from "./report.ts";
 import { areTimeouts, isTimeout } from "./timeouts.ts";
+import { usedProcessorMs } from "./times.ts";
 
 /** What uvu gives back for one `run()`: errors or true, passed, skipped or hidden by `only`, total. */
 type RunResult = [errors: string | true, passed: number, hidden: number, total: number];
@@ -40,7 +41,7 @@ function fail(what: string, error?: unknown): void {
 
 function finish(total: number, passed: number): never {
   finished = true;
-  report({ kind: "counts", total, passed });
+  report({ kind: "counts", total, passed, processorMs: usedProcessorMs() });
   const code = failures === 0 ? 0 : 1;
   if (isNode) {
     // Its `process.exit` may wait for ever for a compiler that waits for the collector (nodejs/node#54918).

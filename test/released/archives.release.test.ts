@@ -8,7 +8,7 @@ import { Cluster } from "../e2e/cluster.ts";
 import { commandLineOf, releasesWithoutKeyspaces, type ProgramForm } from "../e2e/executable.ts";
 import { KvProcess } from "../e2e/process.ts";
 import { scenario } from "../e2e/scope.ts";
-import { buildReleased, checkOutReleased, whyNoHistory } from "./history.ts";
+import { buildReleased, whyNoHistory } from "./history.ts";
 
 scenario(
   "this version restores an archive, and no version without keyspaces restores a part",
@@ -33,7 +33,7 @@ scenario(
     await kv(`keyspace restore copy --file all --from-keyspace mail ${at}`, 0);
     assert.is((await kv(`get k --keyspace copy ${at}`, 0)).trim(), "v");
     for (const release of releasesWithoutKeyspaces.filter((each) => whyNoHistory(each) === null)) {
-      buildReleased(release, checkOutReleased(scope, release));
+      buildReleased(scope, release);
       await kv(`backup old ${at}`, 1, release);
       await kv(`restore all --data-dir ${join(directory, "old")}`, 1, release);
     }

@@ -30,10 +30,11 @@ export function checkOutReleased(scope: Scope, release: Release): string {
   return directory;
 }
 
-/** Builds the released executable from `source`, unless an earlier run has left it. */
-export function buildReleased(release: Release, source: string): void {
+/** Builds the released executable, unless an earlier run has left it. */
+export function buildReleased(scope: Scope, release: Release): void {
   const executable = releasedExecutable(release);
   if (existsSync(executable)) return;
+  const source = checkOutReleased(scope, release);
   run("npm", ["run", "--silent", "build"], source);
   // Another test may build it at the same time, so the name must never stand for half a file.
   const whole = `${executable}.${process.pid}`;

@@ -27,7 +27,7 @@ for (const release of releases) {
       const reason = whyNoHistory(release);
       if (reason !== null) return skipped(reason);
       const source = checkOutReleased(scope, release);
-      if (form === release) buildReleased(release, source);
+      if (form === release) buildReleased(scope, release);
       const programs = readmePrograms("ts", source);
       assert.ok(programs.length >= 4);
       const { nodes } = await Cluster.start(scope, { forms: [form, form, form] });

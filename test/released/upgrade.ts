@@ -52,7 +52,7 @@ export async function prepareReleased(
 ): Promise<Released | null> {
   if (whyNoHistory(release) !== null) return null;
   const source = checkOutReleased(scope, release);
-  buildReleased(release, source);
+  buildReleased(scope, release);
   const modules = await Promise.all([source, root].map(clientIn));
   const cluster = await Cluster.prepare(scope, { forms: [release, release, release], flags });
   return { release, source, cluster, modules };

@@ -7,13 +7,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { codeBlocks } from "../../style/manual.ts";
 import { cleanEnvironment, root } from "../executable.ts";
-import {
-  mustRun,
-  packedArchive,
-  projectWith,
-  sourceRepository,
-  toolsEnvironment,
-} from "../package.ts";
+import { mustRun, packedArchive, projectWith, toolsEnvironment } from "../package.ts";
 import { aimed } from "../readme-programs.ts";
 import { scopedTest, shared, type Scope } from "../scope.ts";
 import { inTime } from "../wait.ts";
@@ -24,7 +18,7 @@ const packages = ["next@16.5.3", "react@19.3.1", "react-dom@19.3.1"];
 const next = ["NEXT_TELEMETRY_DISABLED=1", "node", "node_modules/next/dist/bin/next"];
 
 const scene = shared(async (scope) => {
-  const archive = await packedArchive(scope, await sourceRepository(scope));
+  const archive = await packedArchive(scope);
   const project = await projectWith(scope, ["npm", "install", archive, ...packages]);
   const node = await startLoneNode(scope);
   const [page = ""] = codeBlocks(readFileSync(join(root, "docs/use/client.md"), "utf8"), "jsx");

@@ -15,7 +15,7 @@ export const comparableReleases = ["2b670db5", "1cac0c90", "4ab1c1f5"] as const;
 export function prepareVersion(scope: Scope, name: Release | "today"): ComparedVersion {
   if (name === "today") return { form: "executable", source: root };
   const source = checkOutReleased(scope, name);
-  buildReleased(name, source);
+  buildReleased(scope, name);
   return { form: name, source };
 }
 
