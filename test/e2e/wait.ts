@@ -7,6 +7,13 @@ const lookEveryMs = 15;
 /** Looks take time from what is waited for: the longer that takes, the fewer there are, up to a limit. */
 const lateShare = 0.1;
 const lookEveryMsMax = 60;
+/** A look that sends requests or starts a process has a higher limit: this multiple of its own duration. */
+const [costlyLookFactor, costlyLookEveryMsMax] = [10, 250];
+
+function pauseAfter(lookMs: number, waitedMs: number): number {
+  const costlyMs = Math.min(costlyLookEveryMsMax, costlyLookFactor * lookMs);
+  return Math.min(Math.max(lookEveryMsMax, costlyMs), Math.max(lookEveryMs, lateShare * waitedMs));
+}
 
 type Truthy<T> = Exclude<T, false | null | undefined | 0 | "">;
 
@@ -30,6 +37,7 @@ export async function until<T>(
   const start = performance.now();
   const deadline = start + patience * within;
   for (;;) {
+    const lookStart = performance.now();
     let last: unknown;
     try {
       const answer = await look();
@@ -45,7 +53,7 @@ export async function until<T>(
       const verdict = isAssertion(last) ? "still wrong after" : "not within";
       throw new Error(`${verdict} ${patience * within} ms: ${what} (last seen: ${seen})`);
     }
-    await pauseFor(Math.min(lookEveryMsMax, Math.max(lookEveryMs, lateShare * (now - start))));
+    await pauseFor(pauseAfter(now - lookStart, now - start));
   }
 }
 
