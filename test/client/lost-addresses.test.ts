@@ -3,6 +3,7 @@
 import { EventEmitter } from "node:events";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { connect } from "../../client/client.ts";
 import { Endpoints } from "../../client/requests/endpoints.ts";
 import type { NodeStatus } from "../../client/requests/node-status.ts";
 import type { Net } from "../../client/sockets/runtime.ts";
@@ -10,6 +11,7 @@ import { Sockets } from "../../client/sockets/sockets.ts";
 import { bytesOf } from "../../client/values/bytes.ts";
 import { simulate } from "../../lab/simulate.ts";
 import { FakeNetwork } from "./fake-network.ts";
+import { lines } from "./fake-server.ts";
 
 const members = ["a:1", "a:2", "a:3"];
 
@@ -88,6 +90,34 @@ test("values of series are sent again if the connection to the only node is dead
     await flushed;
     const keys = network.requests.map(({ headers }) => headers.get("idempotency-key"));
     assert.equal(keys, [keys[0], keys[0]]);
+  }));
+
+test("a watch continues on another node within five seconds after its node freezes", () =>
+  simulate({ seeds: 1 }, async () => {
+    let frozen: string | undefined;
+    using kv = connect(members, {
+      discover: false,
+      fetch: async (url, { signal }) => {
+        const { host, pathname } = new URL(url);
+        const silence = () =>
+          new Promise<never>((_, reject) => {
+            signal?.addEventListener("abort", () => reject(new DOMException("", "AbortError")));
+          });
+        if (host === frozen) return silence();
+        if (pathname === "/v1/status") return new Response("{}");
+        if (frozen !== undefined) {
+          return lines({ type: "put", key: "k", value: "v", revision: 2, last: true });
+        }
+        // The first node freezes after the head of its response.
+        frozen = host;
+        return new Response(new ReadableStream({ pull: silence }));
+      },
+    });
+    const startMs = performance.now();
+    const first = await kv.watch({ prefix: "", since: 1 }).next();
+    const simulatedMs = performance.now() - startMs;
+    assert.is(first.value?.revision, 2);
+    assert.ok(simulatedMs < 5_000, `${simulatedMs} ms`);
   }));
 
 test.run();

@@ -10,6 +10,7 @@ import { must } from "../../server/base/assert.ts";
 import { configuration, type Member } from "../../server/raft/configuration.ts";
 import { nodeId, type Index, type NodeId } from "../../server/raft/entry.ts";
 import { encodeCommand } from "../../server/state/commands/command-codec.ts";
+import type { HistoryStore } from "../../server/state/history/port.ts";
 import { MemoryMachine } from "./memory-machine.ts";
 import { SimulatedHost, type HostLogSizes } from "./simulated-host.ts";
 
@@ -116,6 +117,8 @@ export class SimulatedNodes {
   oldestCallMs: (id: NodeId) => number | null = () => null;
   /** Whether a node syncs its log in the background. `inBackground` of its disk decides when. */
   syncsInBackground: (id: NodeId) => boolean = () => false;
+  /** The history that a node gets at its next start. */
+  readonly histories = new Map<NodeId, HistoryStore>();
   quotaBytes: number | null = null;
   readonly warnings: string[] = [];
   readonly #hosts = new Map<NodeId, SimulatedHost>();
@@ -170,7 +173,9 @@ export class SimulatedNodes {
     const host = this.host(id);
     const { files, snapshots, formed } = host.open();
     const shared = this.#sharedBy?.(id);
+    const history = this.histories.get(id);
     host.replica = new Replica({
+      ...(history && { history }),
       ...(shared && { shared }),
       self: id,
       incarnation: host.incarnation,

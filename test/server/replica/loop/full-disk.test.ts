@@ -225,4 +225,28 @@ test("room that is kept lets a delete pass on a disk that others have filled", (
   for (const id of nodes.ids) assert.ok(nodes.host(id).disk.exists("group/reserve"), "kept again");
 });
 
+test("a node with entries that its full log rejected does not campaign, and votes as if it lacked them", () => {
+  const { nodes, leader } = started();
+  const full = other(nodes, leader);
+  const behind = other(nodes, leader, full);
+  nodes.time.run(reportMs);
+  fill(nodes, full, 0);
+  nodes.onMessage = (_, to) => (to === behind ? "lost" : 1);
+  nodes.put(leader, "b", "2".repeat(100_000));
+  nodes.time.run(10);
+  const { lastLogIndex, stableLogIndex } = nodes.replica(full).info;
+  assert.is(lastLogIndex, stableLogIndex + 1, "the entry is only in memory");
+
+  nodes.crash(leader);
+  const campaigning = new Set<NodeId>();
+  nodes.onMessage = (from, _, { type }) => {
+    if (type === "preVote") campaigning.add(from);
+    return "lost";
+  };
+  nodes.time.run(5 * defaultLimits.electionTimeoutMs);
+  assert.equal([...campaigning], [behind]);
+  nodes.onMessage = () => 1;
+  assert.is(nodes.awaitLeader(), behind);
+});
+
 test.run();

@@ -6,6 +6,7 @@ import { defaultLimits } from "../../../../server/limits.ts";
 import { must } from "../../../../server/base/assert.ts";
 import type { NodeId } from "../../../../server/raft/entry.ts";
 import { DiskError } from "../../../../storage/disk/disk.ts";
+import { HistoryScene } from "../../../storage/history-scene.ts";
 import { SimulatedNodes } from "../../simulated-nodes.ts";
 
 /** A cluster with one key, in which the leader or a follower waits for the sync of a put. */
@@ -123,6 +124,28 @@ test("a failed sync ends the node", () => {
   endSync();
   assert.is(nodes.host(id).died, failure);
   assert.is(put.answer?.ok === false && put.answer.outcome, "unknown");
+});
+
+test("the history catches up during the sync, because watchers poll until it has", () => {
+  const nodes = new SimulatedNodes({ count: 1 });
+  const id = nodes.awaitLeader();
+  let stepsBehind = 0;
+  const history = Object.defineProperties(new HistoryScene().history, {
+    isBehind: { get: () => stepsBehind > 0 },
+    catchUp: { value: () => stepsBehind-- },
+  });
+  nodes.histories.set(id, history);
+  nodes.crash(id);
+  nodes.start(id);
+  nodes.awaitLeader();
+  nodes.time.run(100);
+  nodes.syncsInBackground = () => true;
+  nodes.host(id).disk.inBackground = () => {};
+  stepsBehind = 5;
+  nodes.put(id, "k", "v");
+  nodes.time.run(100);
+  assert.ok(nodes.replica(id).pausedAs, "the sync is pending");
+  assert.is(stepsBehind, 0);
 });
 
 test.run();
