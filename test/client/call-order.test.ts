@@ -3,7 +3,9 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { bytes, connect, json, type Client } from "../../client/client.ts";
+import { simulate } from "../../lab/simulate.ts";
 import { SeededRandom } from "../../lab/world/random.ts";
+import { relayedClient, type ClientRelay } from "../lab/relayed-client.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem, written } from "./fake-server.ts";
 import { withStore } from "./store.ts";
@@ -246,6 +248,26 @@ test("reads use the keys and the selection of their call", () =>
     assert.is((await listing.next()).value, "a/0");
     assert.match((await changes.next()).value?.key ?? "", /^a\//);
     await changes.return();
+  }));
+
+test("puts of one key are in one request at a time", () =>
+  simulate({ nodes: 1, seeds: 1 }, async (lab) => {
+    let [inFlight, inFlightMax] = [0, 0];
+    const slowly: ClientRelay = async ({ path }, send) => {
+      if (path === "/v1/status") return send();
+      inFlightMax = Math.max(inFlightMax, ++inFlight);
+      await lab.sleep("50ms");
+      return send().finally(() => inFlight--);
+    };
+    const { kv } = relayedClient(lab, slowly, { sharesRequests: true });
+    const puts = [];
+    for (let count = 1; count <= 20; count++) {
+      puts.push(kv.put("k", String(count)));
+      await lab.sleep("20ms");
+    }
+    await Promise.all(puts);
+    assert.is(inFlightMax, 1);
+    assert.is(await textAt(kv, "k"), "20");
   }));
 
 test.run();

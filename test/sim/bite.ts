@@ -1,6 +1,7 @@
 /**
  * `npm run sim -- bugs`: plants one bug after the other in a copy of the source and lets the simulator look for it. It
- * tries the seed of the table in `planted-bugs.md` first. If that seed passes, it searches from seed 1.
+ * tries the seed of the table in `planted-bugs.md` first. If that seed passes, it searches from seed 1. Then it plants the
+ * bugs of `planted-regressions.ts` and runs their scripted tests. Their names begin with `regression:`.
  *
  * - `--only TEXT`, as often as wanted, takes the bugs whose names contain the text.
  * - `--seconds N` limits the processor time of each search.
@@ -11,7 +12,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { plantedBugs, type PlantedBug } from "./planted-bugs.ts";
+import { regressions } from "./planted-regressions.ts";
 import { cpuSecondsMax, runWithoutBug, type SearchOutcome, searchWithBug } from "./planting.ts";
+import { proveRegression } from "./regression-proof.ts";
 
 /** Seeds a bug may stay hidden for. */
 const seedsMax = 3_000;
@@ -100,7 +103,8 @@ function given(): { only: string[]; cpuSeconds: number; write: boolean } {
 }
 
 const { only, cpuSeconds, write } = given();
-const chosen = plantedBugs.filter(({ name }) => only.some((text) => name.includes(text)));
+const isChosen = (name: string): boolean => only.some((text) => name.includes(text));
+const chosen = plantedBugs.filter(({ name }) => isChosen(name));
 let foundCount = 0;
 for (const bug of chosen) {
   const outcome = confirmed(bug, search(bug, cpuSeconds));
@@ -109,5 +113,12 @@ for (const bug of chosen) {
   if (write) saveRow(bug, row);
   if (outcome.seed !== null) foundCount++;
 }
-console.log(`${foundCount} of ${chosen.length} planted bugs found`);
-process.exitCode = foundCount === chosen.length ? 0 : 1;
+const scripted = regressions.filter(({ name }) => isChosen(`regression: ${name}`));
+for (const bug of scripted) {
+  const { isFound, message } = proveRegression(bug);
+  console.log(`regression: ${bug.name}\n  ${bug.testFile}: ${message}`);
+  if (isFound) foundCount++;
+}
+const total = chosen.length + scripted.length;
+console.log(`${foundCount} of ${total} planted bugs found`);
+process.exitCode = foundCount === total ? 0 : 1;

@@ -19,7 +19,7 @@ import { plantedSessionBugs } from "./planted-session-bugs.ts";
 import { plantedShardBugs } from "./planted-shard-bugs.ts";
 import { plantedWatchBugs } from "./planted-watch-bugs.ts";
 
-interface SourceChange {
+export interface SourceChange {
   readonly file: string;
   /** Stands exactly once in the file. */
   readonly find: string;
@@ -445,3 +445,9 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...plantedExampleBugs,
   ...plantedGuardBugs,
 ];
+
+export const plantedBug = (name: string): PlantedBug =>
+  must(
+    plantedBugs.find((bug) => bug.name === name),
+    `"${name}" is a planted bug`,
+  );

@@ -7,8 +7,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { must } from "../../server/base/assert.ts";
-import { plantedBugs } from "./planted-bugs.ts";
+import { plantedBug } from "./planted-bugs.ts";
 import { runWithoutBug, searchWithBug } from "./planting.ts";
 
 const seeds = { first: 1, last: 100 };
@@ -35,12 +34,7 @@ export const sample = [
   "examples: an alarm runs 40 ms early",
   "examples: an alarm is removed without its changes",
   "guard: another node runs a call that was ended",
-].map((name) =>
-  must(
-    plantedBugs.find((bug) => bug.name === name),
-    `"${name}" is a planted bug`,
-  ),
-);
+].map(plantedBug);
 
 /** The test file of each simulator. One file for all would come close to its deadline. */
 const partOf = {

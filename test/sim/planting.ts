@@ -7,12 +7,12 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { packageSources } from "../../scripts/build-inputs.js";
 import { runtimeCommand } from "../harness/run-file.ts";
-import type { PlantedBug } from "./planted-bugs.ts";
+import type { PlantedBug, SourceChange } from "./planted-bugs.ts";
 
 /** The limit of one search is processor time, so other work of the machine does not count. */
 export const cpuSecondsMax = 180;
 /** Ends a search that hangs without using the processor. */
-const wallMsMax = 20 * cpuSecondsMax * 1_000;
+export const wallMsMax = 20 * cpuSecondsMax * 1_000;
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -43,12 +43,13 @@ export interface SearchOutcome {
   readonly message: string;
 }
 
-function plant(directory: string, bug: PlantedBug): void {
-  for (const { file, find, replace } of bug.also ? [bug, bug.also] : [bug]) {
+export const changesOf = (bug: PlantedBug): SourceChange[] => (bug.also ? [bug, bug.also] : [bug]);
+
+function plant(directory: string, changes: readonly SourceChange[]): void {
+  for (const { file, find, replace } of changes) {
     const path = join(directory, file);
     const text = readFileSync(path, "utf8");
-    if (text.split(find).length !== 2)
-      throw new Error(`"${bug.name}": not exactly once in ${file}`);
+    if (text.split(find).length !== 2) throw new Error(`not exactly once in ${file}: ${find}`);
     writeFileSync(
       path,
       text.replace(find, () => replace),
@@ -81,18 +82,23 @@ function search(directory: string, bug: PlantedBug, seeds: SeedRange): SearchOut
   return { seed: failed ? Number(failed[1]) : null, seconds, message: failed?.[2] ?? "not found" };
 }
 
-export function searchWithBug(bug: PlantedBug, seeds: SeedRange): SearchOutcome {
+/** Calls `run` with a copy of the source that has these changes. */
+export function withChanges<T>(changes: readonly SourceChange[], run: (directory: string) => T): T {
   const directory = mkdtempSync(join(tmpdir(), "kv-planted-"));
   try {
     for (const part of [...packageSources, "examples", "test", "package.json"]) {
       cpSync(join(root, part), join(directory, part), { recursive: true });
     }
     symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
-    plant(directory, bug);
-    return search(directory, bug, seeds);
+    plant(directory, changes);
+    return run(directory);
   } finally {
     rmSync(directory, { recursive: true });
   }
+}
+
+export function searchWithBug(bug: PlantedBug, seeds: SeedRange): SearchOutcome {
+  return withChanges(changesOf(bug), (directory) => search(directory, bug, seeds));
 }
 
 /** The outcomes of runs without a bug. Many bugs are found by the same run. */

@@ -167,17 +167,19 @@ test("a full database stops applying; what is applied can be read, and it goes o
 });
 
 test("a checkpoint that found no room is owed, whoever makes the next one", () => {
-  const limits = { diskFreeBytesMin: 0, checkpointBytes: 1_000, checkpointIdleMs: 10 };
+  const limits = { diskFreeBytesMin: 0, checkpointBytes: 1_000, checkpointIdleMs: Infinity };
   const nodes = new SimulatedNodes({ count: 3, limits });
   const leader = nodes.awaitLeader();
   const { machine } = nodes.host(leader);
   const sync = machine.syncSome.bind(machine);
   machine.syncSome = () => "full";
-  assert.ok(answered(nodes, nodes.put(leader, "a", "1".repeat(2_000)))?.ok);
+  assert.ok(answered(nodes, nodes.put(leader, "a", "1".repeat(50_000)))?.ok);
   nodes.time.run(reportMs);
   assert.is(nodes.replica(leader).info.disk.room, "full");
   assert.equal(answered(nodes, nodes.put(leader, "b", "2")), refused);
   machine.syncSome = sync;
+  // Nothing is unsynced after this, so only the failed checkpoint calls for another one.
+  machine.sync();
   nodes.time.run(reportMs);
   assert.is(nodes.replica(leader).info.disk.room, "ok");
   assert.ok(answered(nodes, nodes.put(leader, "b", "2"))?.ok);
