@@ -62,7 +62,7 @@ import { Mirror, type MirrorOptions, type MirrorPort } from "./watch/mirror.ts";
 import type { MirrorView } from "./watch/mirror-copy.ts";
 import { RequestSender } from "./requests/sender.ts";
 import { optionsAtCall } from "./requests/options.ts";
-import { withoutIndex } from "./requests/deletion-guards.ts";
+import { CallbackIndexes } from "./requests/deletion-guards.ts";
 import { checkOptions } from "./requests/option-names.ts";
 import type {
   CallOptions,
@@ -232,6 +232,7 @@ export class Client {
   readonly #eachNodeOnce: boolean;
   readonly #timeoutMs: number;
   readonly #warn: (message: string) => void;
+  readonly #indexes = new CallbackIndexes();
   readonly #keys: KeyCalls;
   readonly #objects: ObjectsInUse;
   readonly #jobPort: JobBatchPort;
@@ -418,7 +419,7 @@ export class Client {
     key: string,
     options: DeleteOptions = {},
   ): Promise<{ readonly deleted: boolean; readonly revision: number }> {
-    options = checkOptions("delete", withoutIndex(options, arguments), this.#warn);
+    options = checkOptions("delete", this.#indexes.without(options, arguments), this.#warn);
     return this.#keys.delete(key, optionsAtCall(options));
   }
 
@@ -459,7 +460,7 @@ export class Client {
   ): Promise<{ readonly deleted: number; readonly revision: number }> {
     checkSelection(selection, "not_applied");
     checkOptions("the selection of deleteRange", selection, this.#warn);
-    options = checkOptions("deleteRange", withoutIndex(options, arguments), this.#warn);
+    options = checkOptions("deleteRange", this.#indexes.without(options, arguments), this.#warn);
     return this.#keys.deleteRange(optionsAtCall(selection), optionsAtCall(options));
   }
 
@@ -488,7 +489,7 @@ export class Client {
 
   /** Deletes a key and resolves to its last entry, atomically. Undefined if the key did not exist. */
   async getAndDelete(key: string, options: WriteCallOptions = {}): Promise<Entry | undefined> {
-    options = checkOptions("getAndDelete", withoutIndex(options, arguments), this.#warn);
+    options = checkOptions("getAndDelete", this.#indexes.without(options, arguments), this.#warn);
     return this.#keys.getAndDelete(key, optionsAtCall(options));
   }
 

@@ -150,7 +150,7 @@ export function checkOptions<T extends object>(method: Method, options: T, warn?
   const given: unknown = options;
   const isStrict = strictMethods.has(method);
   if (typeof given === "number" && keyDeletions.has(method)) {
-    const remedy = `if the number is an index, as from Array.from, use the callback (each) => kv.${method}(each)`;
+    const remedy = `if the number is an index, use the callback (each) => kv.${method}(each)`;
     const detail = `${method} takes an object of options, not a number; ${adviceFor(method)}; ${remedy}`;
     throw badArgument(detail, "options", { outcome: "not_applied" });
   }

@@ -126,7 +126,6 @@ for (const [name, call] of Object.entries(calls)) {
   if (name === "a typed watch") continue;
   test(`${name}: an argument in place of the options gets one warning, and the call continues`, async () => {
     for (const other of [0, "dealy", true, null, ["a", "b"], () => {}]) {
-      if (other === 0 && /^(?:delete|getAndDelete|deleteRange)$/.test(name)) continue;
       await assertOneWarning(other, "ignores an argument; options are an object");
     }
   });
@@ -212,6 +211,7 @@ test("a deletion continues with a guard that is off, with the index of `map`, an
     (kv) => kv.delete("k", { dryRun: false, revision: undefined, iframe: 1 } as never),
     (kv) => kv.deleteRange({ prefix: "k", revision: 5 } as never),
     (kv) => kv.delete("k", { level: "local", revision: 5 } as never),
+    (kv) => kv.delete("k", { signal: new AbortController().signal, revision: 5 } as never),
     (kv) => ["k"].map(kv.delete.bind(kv) as never)[0],
     (kv) => ["k"].map(kv.getAndDelete.bind(kv) as never)[0],
     (kv) => {
@@ -222,9 +222,22 @@ test("a deletion continues with a guard that is off, with the index of `map`, an
   for (const call of harmless) assert.is((await caller(call).errorWith({})).code, "forbidden");
 });
 
-test("a deletion that gets the index of `Array.from` names the remedy", async () => {
-  const { errorWith } = caller((kv) => Array.from(["k"], kv.delete.bind(kv) as never)[0]);
-  assert.match((await errorWith({})).message, "(each) => kv.delete(each)");
+test("a deletion takes numbers that count up from 0 for indexes, and rejects other numbers", async () => {
+  for (const method of ["delete", "getAndDelete", "deleteRange"] as const) {
+    for (const isTyped of [false, true]) {
+      const target = method === "deleteRange" ? { prefix: "k" } : "k";
+      const call = (kv: Client, index: never) =>
+        (isTyped ? kv.typed(json()) : kv)[method](target as never, index);
+      const { errorWith, warnings } = caller(call);
+      assert.match((await errorWith(1)).message, `(each) => kv.${method}(each)`);
+      // Two loops run at the same time.
+      for (const index of [0, 1, 0, 2, 1, 3]) assert.is((await errorWith(index)).code, "forbidden");
+      for (const other of [5, 6, -1, 0.5, NaN])
+        assert.is((await errorWith(other)).code, "bad_request");
+      assert.is(warnings.length, 1);
+      assert.is((await caller(call, true).errorWith(0)).code, "bad_request");
+    }
+  }
 });
 
 test.run();
