@@ -32,7 +32,7 @@ export interface InputRules {
   readonly addsFields: boolean;
   /**
    * Whether a stored field that no output names stays. `isReplaced`: the field belongs to an element of an array, and
-   * the new element at that position is another object without an equal field.
+   * the new element at that position does not look like a copy of the old element.
    */
   readonly keeps: (name: string, isReplaced: boolean) => boolean;
   readonly originals?: Originals;
@@ -121,9 +121,31 @@ function originsOf(
   return origins;
 }
 
-/** A position alone does not show that two elements are the same. */
+/**
+ * A position alone does not show that two elements are the same. The values have to decide, because `{ ...item, qty: 2 }` leaves no
+ * trace of `item`. A mark on `item` would break a callback that compares it, and a proxy would break `structuredClone`.
+ */
 const isReplaced = ({ before, after }: InputChange): boolean =>
-  hasFields(before) && !sharesField(before, after) && textOf(before) !== textOf(after);
+  hasFields(before) && !sharesField(before, after) && !differsOnlyInAmounts(before, after);
+
+/** Matches `id`, `uid`, `user_id` and `userId`, but not `paid`. */
+const idName = /(?:^[ugp]?|[-_])ids?$|I[dD]s?$/;
+
+/** An *amount* is a number, a boolean, a date or null. Unlike text or an id, it does not say which thing an element describes. */
+function differsOnlyInAmounts(before: unknown, after: unknown): boolean {
+  if (textOf(before) === textOf(after)) return true;
+  if (!hasFields(before) && !Array.isArray(before)) return isAmount(before) && isAmount(after);
+  const parts = Object.entries(before);
+  return (
+    parts.length > 0 &&
+    parts.every(([name, part]) =>
+      (idName.test(name) ? isAlike : differsOnlyInAmounts)(part, partOf(after, name)),
+    )
+  );
+}
+
+const isAmount = (value: unknown): boolean =>
+  value === null || value instanceof Date || ["number", "bigint", "boolean"].includes(typeof value);
 
 const sharesField = (one: unknown, other: unknown): boolean =>
   hasFields(one) &&

@@ -47,8 +47,9 @@ export interface StandardSchema<T = unknown> {
 
 export interface JsonOptions {
   /**
-   * What `update` does with stored fields that the schema does not name. With `drop`, it also stores unchanged fields as the
-   * schema has normalized them. Default: it keeps them, and gives one warning.
+   * Whether `update` keeps or drops the stored fields that the schema does not name. With `keep`, a new element of an array can
+   * inherit them from the element that it replaces. With `drop`, `update` also stores unchanged fields as the schema has
+   * normalized them. By default, `update` keeps the fields, except in replaced elements, and gives one warning.
    */
   readonly unknownFields?: "keep" | "drop" | undefined;
 }

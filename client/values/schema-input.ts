@@ -10,7 +10,13 @@
  * Warnings name fields and never values, because a hidden field may be a secret.
  */
 
-import { changedInput, originalsOf, type InputChange, type Originals } from "./changed-input.ts";
+import {
+  changedInput,
+  originalsOf,
+  type InputChange,
+  type InputRules,
+  type Originals,
+} from "./changed-input.ts";
 import { isAlike, kindOf } from "./likeness.ts";
 import {
   areDerived,
@@ -26,7 +32,7 @@ import {
 export interface SchemaWrite {
   readonly check: Check;
   readonly unknownFields: "keep" | "drop" | undefined;
-  /** Of several messages with one `topic`, only the first is needed. */
+  /** Gives a warning, unless an earlier warning had the same `topic`. */
   readonly warn: (message: string, topic?: string) => void;
 }
 
@@ -69,15 +75,15 @@ export function inputOfUpdate(
     attempt(() => isAlike(after, readBack(check, input)))?.value === true;
   const isOutputStorable = isExact(after);
   if (isOutputStorable && unknownFields === "drop") return jsonText(after);
-  const kept = new UpdatedInput(change, originals, isOutputStorable);
-  if (isExact(kept.input)) return kept.text(write);
+  const kept = new UpdatedInput(write, change, { originals, addsFields: isOutputStorable });
+  if (isExact(kept.input)) return kept.text();
   // The stored input has a form that hides the change, such as an older name of a field.
   if (isOutputStorable) return jsonText(after);
-  const withDefaults = new UpdatedInput(change, originals, true);
+  const withDefaults = new UpdatedInput(write, change, { originals, addsFields: true });
   if (attempt(() => verifyUpdate(write, withDefaults.input, change)) !== null)
-    return withDefaults.text(write);
+    return withDefaults.text();
   verifyUpdate(write, kept.input, change);
-  return kept.text(write);
+  return kept.text();
 }
 
 function verifyUpdate(write: SchemaWrite, input: unknown, change: InputChange): void {
@@ -97,26 +103,27 @@ function verifyUpdate(write: SchemaWrite, input: unknown, change: InputChange): 
 class UpdatedInput {
   readonly input: unknown;
   readonly #change: InputChange;
-  readonly #originals: Originals;
-  readonly #addsFields: boolean;
-  /** The names of the stored fields that no output names: those that `input` has, and those of replaced elements. */
+  readonly #write: SchemaWrite;
+  readonly #rules: Omit<InputRules, "keeps">;
+  /** The stored fields that no output names. A field is either kept in `input`, or dropped with a replaced element. */
   readonly #kept = new Set<string>();
   readonly #replaced = new Set<string>();
 
-  constructor(change: InputChange, originals: Originals, addsFields: boolean) {
-    this.#originals = originals;
+  constructor(write: SchemaWrite, change: InputChange, rules: Omit<InputRules, "keeps">) {
+    this.#write = write;
     this.#change = change;
-    this.#addsFields = addsFields;
+    this.#rules = rules;
     this.input = this.#without([]);
   }
 
   /** The JSON to store. Keeps or drops the unknown fields. */
-  text({ check, unknownFields, warn }: SchemaWrite): string {
+  text(): string {
+    const { check, unknownFields, warn } = this.#write;
     if (unknownFields === "drop") return jsonText(this.#without(this.#unknownNames(check)));
     if (this.#replaced.size > 0) {
       const what = `drops the stored fields ${listOf([...this.#replaced])} of an element whose replacement has no equal field`;
       warn(
-        `kv: update ${what}; to keep them, change the element in place, or name them or an \`id\` in the schema`,
+        `kv: update ${what}; to keep them, change the element in place, name an \`id\` in the schema, or use json(schema, { unknownFields: "keep" })`,
       );
     }
     const unknown = unknownFields === "keep" ? [] : this.#unknownNames(check);
@@ -132,14 +139,11 @@ class UpdatedInput {
   #without(names: readonly string[]): unknown {
     const dropped = new Set(names);
     const keeps = (name: string, isReplaced: boolean): boolean => {
-      (isReplaced ? this.#replaced : this.#kept).add(name);
-      return !isReplaced && !dropped.has(name);
+      const isLost = isReplaced && this.#write.unknownFields !== "keep";
+      (isLost ? this.#replaced : this.#kept).add(name);
+      return !isLost && !dropped.has(name);
     };
-    return changedInput(this.#change, {
-      addsFields: this.#addsFields,
-      originals: this.#originals,
-      keeps,
-    });
+    return changedInput(this.#change, { ...this.#rules, keeps });
   }
 
   /** The kept fields that no read needs. A schema may also require a field, or compute its output from it, without returning it. */

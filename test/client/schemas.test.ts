@@ -85,7 +85,7 @@ test("unnamed fields stay with their element of an array", async () => {
   const plain = '[{"n":1,"x":"a"},{"n":2,"x":"b"}]';
   const doubled = <T extends { n: number }>(all: T[]) =>
     all.map((each) => ({ ...each, n: each.n * 10 }));
-  assert.is(await updated(codec, plain, doubled), '[{"n":10},{"n":20}]');
+  assert.is(await updated(codec, plain, doubled), '[{"n":10,"x":"a"},{"n":20,"x":"b"}]');
   const shifted = await updated(codec, plain, (all) => [...all.slice(1), { n: 3 }]);
   assert.is(shifted, '[{"n":2,"x":"b"},{"n":3}]');
   const named = '[{"id":"a","n":1,"x":"a"},{"id":"b","n":2,"x":"b"}]';
@@ -210,7 +210,7 @@ const teams = [
   v.object({ users: v.array(v.object({ name: v.string(), mail: v.string() })) }),
 ];
 
-test("an element without an equal field inherits nothing from its position", async () => {
+test("an element with other text and no equal field inherits nothing from its position", async () => {
   const stored = '{"users":[{"name":"a","mail":"a@x","admin":true}]}';
   for (const codec of teams.map(anyJson)) {
     const replaced = { users: [{ name: "b", mail: "b@x" }] };
@@ -224,7 +224,7 @@ test("an element without an equal field inherits nothing from its position", asy
     await updated(nested, '[{"price":{"cents":5,"seen":0,"x":1},"y":1}]', (all) =>
       all.map((each) => ({ price: seenAgain(each.price) })),
     ),
-    '[{"price":{"cents":5,"seen":1}}]',
+    '[{"price":{"cents":5,"seen":1,"x":1},"y":1}]',
   );
   const grid = json(z.array(z.array(price)));
   assert.is(
@@ -233,6 +233,36 @@ test("an element without an equal field inherits nothing from its position", asy
     ),
     '[[{"cents":5,"seen":1,"x":1}]]',
   );
+});
+
+test("without an equal field, an element keeps unknown fields if only amounts differ, or with `keep`", async () => {
+  const withoutAdmin = (all: unknown): object[] =>
+    (all as { admin?: boolean }[]).map(({ admin: _admin, ...named }) => named);
+  const cases: readonly (readonly [before: object, after: object, isCopy: boolean])[] = [
+    [{ qty: 1 }, { qty: 2 }, true],
+    [{ paid: false, sum: null }, { paid: true, sum: 5 }, true],
+    [{ size: { unit: "m", sides: [1, 2] } }, { size: { unit: "m", sides: [1, 3] } }, true],
+    [{ name: "a" }, { name: "b" }, false],
+    [{ name: null }, { name: "b" }, false],
+    [{ user: { name: "a" }, age: 1 }, { user: { name: "b" }, age: 2 }, false],
+    [{ user: { id: 1 } }, { user: { id: 2 } }, false],
+    [{ userId: 1 }, { userId: 2 }, false],
+    [{ user_id: 1 }, { user_id: 2 }, false],
+    [{ qty: 1 }, { weight: 2 }, false],
+  ];
+  await withWarnings(async (kv) => {
+    for (const [before, after, isCopy] of cases) {
+      for (const unknownFields of [undefined, "keep", "drop"] as const) {
+        await kv.put("k", JSON.stringify([{ ...before, admin: true }]));
+        await kv.typed(json(withoutAdmin, { unknownFields })).update("k", () => [after]);
+        const keeps = unknownFields === undefined ? isCopy : unknownFields === "keep";
+        assert.is(
+          (await kv.get("k"))?.text(),
+          JSON.stringify([keeps ? { ...after, admin: true } : after]),
+        );
+      }
+    }
+  });
 });
 
 const withStock = ({ n }: { n: number }) => ({

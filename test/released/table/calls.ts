@@ -21,6 +21,7 @@ const team = z.object({ users: z.array(z.object({ name: z.string() })) });
 const stock = z
   .object({ n: z.number() })
   .transform((value) => ({ ...value, inStock: value.n > 0 }));
+const cart = z.array(z.object({ qty: z.number() }));
 const customer = z.object({ name: z.string() });
 
 const ignoredGuard = {
@@ -72,6 +73,25 @@ export const callPrograms: readonly TableProgram[] = [
       Promise.all(["j", "k"].map<Promise<unknown>>(kv.delete.bind(kv) as never)),
     ),
     results: { "5eab9d2": ["ok"], "1cac0c90": ["bad_request", "k=1"], "4ab1c1f5": ["ok"] },
+  },
+  {
+    name: "delete as the callback of Array.from",
+    run: onStored(1, ({ kv }) =>
+      Promise.all(Array.from<string, Promise<unknown>>(["j", "k"], kv.delete.bind(kv) as never)),
+    ),
+    results: { "5eab9d2": ["ok"], "1cac0c90": ["bad_request", "k=1"], "4ab1c1f5": ["ok"] },
+  },
+  {
+    name: "an update copies an element that has a field outside the schema",
+    run: onStored([{ qty: 1, sku: "A" }], ({ kv, library }) =>
+      kv
+        .typed(library.json(cart))
+        .update("k", (items) => items?.map((item) => ({ ...item, qty: 2 }))),
+    ),
+    results: {
+      "2b670db5": ["ok", 'k=[{"qty":2}]'],
+      "4ab1c1f5": ["ok", 'k=[{"qty":2,"sku":"A"}]'],
+    },
   },
   {
     name: "an update replaces an element that has a field outside the schema",
