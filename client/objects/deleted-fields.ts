@@ -1,6 +1,6 @@
 /**
- * The record of the nested fields of `initial` that methods have deleted from an object. A state lacks a field either because
- * the field is new in `initial`, or because a method has deleted it. Only a new field may be added (`stored-state.ts`).
+ * The record of the nested fields of `initial` that methods or `migrate` have deleted from an object. A state lacks a field either because
+ * the field is new in `initial`, or because the program has deleted it. Only a new field may be added (`stored-state.ts`).
  *
  * The record is a JSON array of paths, such as `[["coupons","WELCOME"]]`. A path of one name stands for all fields below that
  * name. The record is written only together with the state, so the revision of the state covers it.
@@ -20,6 +20,9 @@ export type FieldPath = readonly string[];
 const recordCharactersMax = 65_536;
 
 export const deletedFieldsKey = (stateKey: string): string => `${stateKey}{${stateKey}}/deleted`;
+
+export const includesPath = (paths: readonly FieldPath[], path: FieldPath): boolean =>
+  paths.some((each) => each.length === path.length && each.every((name, at) => name === path[at]));
 
 export class DeletedFields {
   readonly #paths: readonly FieldPath[];

@@ -15,7 +15,13 @@ import type { AnyOperation } from "../keys/transaction.ts";
 import { copyOfArguments } from "./argument-copy.ts";
 import { callWrites, recordKey, tombstone, type CallPlace, type PendingCall } from "./call-rows.ts";
 import { checkedArguments } from "./checked-arguments.ts";
-import { DeletedFields, deletedFieldsKey, deletedPaths, type FieldPath } from "./deleted-fields.ts";
+import {
+  DeletedFields,
+  deletedFieldsKey,
+  deletedPaths,
+  includesPath,
+  type FieldPath,
+} from "./deleted-fields.ts";
 import type { AnyKind } from "./kind.ts";
 import type { CallEffect } from "./method-effects.ts";
 import { MethodRun, type Called, type MethodScope } from "./method-run.ts";
@@ -51,6 +57,7 @@ export class ObjectRun {
   #before: string | null;
   /** The state after the last call. */
   #state: string | null;
+  #deletedByMigration: readonly FieldPath[] = [];
 
   constructor(kind: AnyKind, id: string, { host, data }: { host: ObjectHost; data: ObjectData }) {
     this.key = keyOfObject(kind.name, id);
@@ -127,11 +134,14 @@ export class ObjectRun {
   call(name: string, args: readonly unknown[], due?: PendingCall): Called {
     const { kind } = this.#scope;
     let deleted: DeletedFields | undefined;
-    const isDeleted = (path: FieldPath): boolean => (deleted ??= this.#deletedFields()).has(path);
-    const state =
-      (this.#state ??=
-      this.#before =
-        currentState(kind, { key: this.key, json: this.#stored }, isDeleted));
+    const isDeleted = (path: FieldPath): boolean =>
+      includesPath(this.#deletedByMigration, path) || (deleted ??= this.#deletedFields()).has(path);
+    if (this.#state === null) {
+      const current = currentState(kind, { key: this.key, json: this.#stored }, isDeleted);
+      this.#state = this.#before = current.state;
+      this.#deletedByMigration = current.deleted;
+    }
+    const state = this.#state;
     const method = kind.methods[name];
     if (method === undefined) throw new Error(`${kind.name} has no method ${name}`);
     const checked = checkedArguments(kind, name, args);
@@ -156,10 +166,16 @@ export class ObjectRun {
     return new DeletedFields(this.#written.get(key) ?? stored?.json);
   }
 
-  /** Adds the record to the writes of a call that has deleted a field of `initial` from the state `before`. */
+  /** Adds the record to the writes of a call that has deleted a field of `initial` from the state `before`, or that stores such a migration. */
   #withDeletedFields(called: Called, before: string): Called {
     if (called.state === tombstone) return called;
-    const paths = deletedPaths(this.#scope.kind.initial, before, called.state);
+    // The migrated state is stored only with a change, so a call that only reads must not write the record.
+    const isChange =
+      called.state !== this.#before ||
+      called.rows.size > 0 ||
+      called.effects?.changesObject === true;
+    const ofCall = deletedPaths(this.#scope.kind.initial, before, called.state);
+    const paths = isChange ? ofCall.concat(this.#deletedByMigration) : ofCall;
     const json = paths.length === 0 ? null : this.#deletedFields().jsonWith(paths);
     if (json === null) return called;
     return {

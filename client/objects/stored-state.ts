@@ -11,7 +11,13 @@ import { isRecord } from "./argument-copy.ts";
 import { dropIfPromise } from "./async-code.ts";
 import { currentContext } from "../values/call-context.ts";
 import { callError, DeferredRun } from "./call-error.ts";
-import { DeletedFields, deletedFieldsKey, type FieldPath } from "./deleted-fields.ts";
+import {
+  DeletedFields,
+  deletedFieldsKey,
+  deletedPaths,
+  includesPath,
+  type FieldPath,
+} from "./deleted-fields.ts";
 import type { Kind } from "./kind.ts";
 import type { ObjectGuard } from "./object-host.ts";
 import { checkedValue, notAState, parsedValue } from "./object-values.ts";
@@ -23,6 +29,12 @@ type IsDeleted = (path: FieldPath) => boolean;
 interface StoredState {
   readonly version: number;
   readonly state: Fields;
+}
+
+interface Migrated<State = Fields> {
+  readonly state: State;
+  /** The nested fields of `initial` that `migrate` has deleted. They are not in the stored record yet. */
+  readonly deleted: readonly FieldPath[];
 }
 
 const versionMark = "kv:version";
@@ -48,14 +60,16 @@ export function currentState(
   kind: StateKind,
   { key, json }: { readonly key: string; readonly json: string | null },
   isDeleted: IsDeleted,
-): string {
-  if (json === null) return JSON.stringify(kind.initial);
+): Migrated<string> {
+  if (json === null) return { state: JSON.stringify(kind.initial), deleted: [] };
   const value = parsedValue(key, json);
   const stored = storedStateOf(value);
   if (stored === null) throw notAState(key, value);
   const { version = 1 } = kind;
-  if (stored.version <= version)
-    return JSON.stringify(completed(kind, migrated(kind, key, stored), isDeleted));
+  if (stored.version <= version) {
+    const current = migrated(kind, key, stored);
+    return { state: JSON.stringify(completed(kind, current, isDeleted)), deleted: current.deleted };
+  }
   const detail = `${key} has a state of version ${stored.version}, and this code of ${kind.name} has version ${version}`;
   throw errorWith(callError("not_found", `${detail}; run the newer code`), { field: "version" });
 }
@@ -83,7 +97,7 @@ export function stateIn<S>(
   if (stored === null) return null;
   if (stored.version > (reader.kind.version ?? 1)) return stored.state as S;
   const kind = { ...reader.kind, initial: structuredClone(reader.kind.initial) };
-  const complete = (state: Fields): S | Promise<S> => {
+  const complete = (state: Migrated): S | Promise<S> => {
     let lacksNestedField = false;
     const whole = completed(kind, state, () => (lacksNestedField = true));
     if (!lacksNestedField) return whole as S;
@@ -100,7 +114,7 @@ function migrationOf(
   { kind, guard }: StateReader<unknown>,
   key: string,
   stored: StoredState,
-): Fields | Promise<Fields> {
+): Migrated | Promise<Migrated> {
   const { version = 1, migrate } = kind;
   if (guard === undefined || migrate === undefined || stored.version === version) {
     return migratedForReader(kind, key, stored);
@@ -128,7 +142,7 @@ async function whenAdmitted<S>(run: () => S): Promise<S> {
   }
 }
 
-function migratedForReader(kind: StateKind, key: string, stored: StoredState): Fields {
+function migratedForReader(kind: StateKind, key: string, stored: StoredState): Migrated {
   try {
     return migrated(kind, key, stored);
   } catch (error) {
@@ -152,9 +166,12 @@ class FailedMigration extends Error {
   }
 }
 
-function migrated(kind: StateKind, key: string, stored: StoredState): Fields {
+function migrated(kind: StateKind, key: string, stored: StoredState): Migrated {
   const { version = 1, migrate } = kind;
-  if (migrate === undefined || stored.version === version) return stored.state;
+  if (migrate === undefined || stored.version === version)
+    return { state: stored.state, deleted: [] };
+  // `migrate` may change its argument.
+  const before = JSON.stringify(stored.state);
   let returned: unknown;
   try {
     returned = migrate(stored.state, stored.version);
@@ -165,13 +182,25 @@ function migrated(kind: StateKind, key: string, stored: StoredState): Fields {
   if (dropIfPromise(returned) || !isRecord(returned)) {
     throw callError("internal", `${what} is not a state; return the new state at once`);
   }
-  return JSON.parse(checkedValue(returned, what, () => {})) as Fields;
+  const after = checkedValue(returned, what, () => {});
+  return {
+    state: JSON.parse(after) as Fields,
+    deleted: deletedPaths(kind.initial as Fields, before, after),
+  };
 }
 
 /** Adds the new fields of `initial`, and shares them with it. Only a kind with a version gets nested fields here. */
-function completed({ initial, version }: StateKind, state: Fields, isDeleted: IsDeleted): Fields {
+function completed(
+  { initial, version }: StateKind,
+  { state, deleted }: Migrated,
+  isDeleted: IsDeleted,
+): Fields {
   if (version === undefined) return { ...(initial as Fields), ...state };
-  return withFields(state, initial as Fields, (path) => path.length === 1 || !isDeleted(path));
+  return withFields(
+    state,
+    initial as Fields,
+    (path) => path.length === 1 || !(includesPath(deleted, path) || isDeleted(path)),
+  );
 }
 
 /**

@@ -3,12 +3,13 @@
 import type { object } from "../../../client/objects/object.ts";
 
 type Coupon = { used: number };
+export type Shop = { coupons: Record<string, Coupon> };
 
 /** `define` may be the function `object` of a release. */
 export function shopOf(
   define: typeof object,
   codes: readonly string[],
-  options: { readonly version?: number } = {},
+  options: { readonly version?: number; readonly migrate?: (old: unknown) => Shop } = {},
 ) {
   const coupons: Record<string, Coupon> = Object.fromEntries(
     codes.map((code) => [code, { used: 0 }]),

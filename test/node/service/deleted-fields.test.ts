@@ -1,4 +1,4 @@
-/** A nested field of `initial` that a method has deleted is never added again. */
+/** A nested field of `initial` that a method or `migrate` has deleted is never added again. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -6,7 +6,7 @@ import { object } from "../../../client/objects/object.ts";
 import { simulate } from "../../../lab/simulate.ts";
 import { changesOf } from "../../../node/service/changes.ts";
 import { allOf } from "../../client/store.ts";
-import { shopOf } from "./coupon-shop.ts";
+import { shopOf, type Shop } from "./coupon-shop.ts";
 import { failureLine, keysOn } from "./scripted-objects.ts";
 
 const one = { nodes: 1, seeds: 1 };
@@ -42,6 +42,25 @@ for (const options of [{}, { version: 2 }]) {
       assert.equal(await keysOn(kv, "shop/"), []);
     }));
 }
+
+test("a field that `migrate` has deleted stays deleted, before and after the new state is stored", () =>
+  simulate(one, async ({ kv }) => {
+    await kv.object(shopOf(object, ["WELCOME"]), "a").redeem("WELCOME");
+    const migrate = (old: unknown): Shop => {
+      Reflect.deleteProperty((old as Shop).coupons, "WELCOME");
+      return old as Shop;
+    };
+    const shop = shopOf(object, ["WELCOME", "NEW"], { version: 2, migrate });
+    const stub = kv.object(shop, "a");
+    for (const used of [0, 1]) {
+      const state = { coupons: { NEW: { used } } };
+      assert.equal((await stub.all()).state, state);
+      assert.equal((await allOf(kv.objects(shop).list()))[0]?.state, state);
+      assert.match(await failureLine(stub.redeem("WELCOME")), "undefined");
+      assert.is((await keysOn(kv, "shop/")).length, 1 + used, "a read writes no record");
+      await stub.redeem("NEW");
+    }
+  }));
 
 test("only a deleted field of `initial` is recorded, in a key that a token for the object covers", () =>
   simulate(one, async ({ kv }) => {
