@@ -29,6 +29,14 @@ const samples: Readonly<Record<string, string>> = {
     });
     export const { name, initial, methods } = counter;
     export const local = members((await service.serve([counter])).get(counter, "a"));
+    // A wrapper reads the options, whatever forms they have.
+    const wrapped: typeof service.serve = (kinds, options) => {
+      const flags: object = options && "programFlags" in options ? options.programFlags : {};
+      const read: [number | undefined, string | undefined] = [options?.id, options?.keyspace];
+      console.log(flags, read);
+      return service.serve(kinds, options && { ...options });
+    };
+    await wrapped([counter]);
     export const fetched = members(kv.object(counter, "a"));`,
   object: `
     export const remote = members(kv.remote<typeof counter>("counter", "a"));
