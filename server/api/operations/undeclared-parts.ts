@@ -146,7 +146,7 @@ function isUnrelatedJson(body: Uint8Array): boolean {
   } catch {
     return false;
   }
-  // The last name is that of the whole object.
+  // `JSON.parse` ends with a call for the whole object, whose name is empty.
   return names.slice(0, -1).every(isRemark);
 }
 

@@ -1,4 +1,4 @@
-/** A call of each function of the client that writes. The name of a case is that of its function, and may go on after a comma. */
+/** A call of each function of the client that writes. Each case is named after its function. Details may follow a comma. */
 
 import { json, type Client, type Job, type Leadership } from "../../../client/client.ts";
 import { object } from "../../../client/objects/object.ts";

@@ -1,4 +1,4 @@
-/** What a program of the table can use: the package, the command line and a node of one version. */
+/** Gives each program of the table the package, the command line and a node of one version. */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
