@@ -5,14 +5,16 @@
  *   prompt, command ──► `RemoteStore` ──► `Client` ──► a node that answers
  *
  * 1. `direct-client.ts` creates the client. It asks only the given endpoints, by default each of them once.
- * 2. `node/outbound/http-transport.ts` sends its requests over `node:http`.
+ * 2. `node/outbound/http-transport.ts` sends its requests over `node:http`. The prompt of a node skips steps 1 and 2.
  * 3. `node/outbound/answers.ts` translates its results and errors. A `KvError` becomes a `Failure`.
  *
  * `remote-watch.ts` has the watches.
  */
 
 import { Buffer } from "node:buffer";
-import type { Client, Fetch, KvError, RawRequest, Reply } from "../../client/client.ts";
+import { Client } from "../../client/client.ts";
+import type { Fetch, KvError, RawRequest, Reply } from "../../client/client.ts";
+import type { LocalPort } from "../../client/keyspaces/connections.ts";
 import { takeJob, type TakingPort } from "../../client/jobs/taking.ts";
 import { errorOf } from "../../client/values/error.ts";
 import { jsonOf, notOfNode } from "../../client/requests/reply.ts";
@@ -25,6 +27,7 @@ import { listRange } from "../../server/features/keys/range.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { rowOfJson, type JsonRow } from "../../server/store/format/json-row.ts";
+import { rowHeader, rowMetadataIn } from "../../server/store/format/row-header.ts";
 import { queryOf, unsendableKey, pathOfJobs } from "../../server/store/format/key-path.ts";
 import type {
   CommandStore,
@@ -61,7 +64,7 @@ export interface RemoteOptions {
   /** The keyspace of all requests except that for the status. Default: `default`. */
   readonly keyspace?: string;
   /** The way to a node in this process. Default: HTTP. */
-  readonly fetch?: Fetch;
+  readonly ownNode?: { readonly fetch: Fetch; readonly port: LocalPort };
   /** Sends the requests, in place of a new client. */
   readonly client?: Client;
   readonly showProgress?: CommandStore["showProgress"];
@@ -74,6 +77,7 @@ export class RemoteStore implements CommandStore {
   readonly random = systemRandom;
   readonly showProgress: CommandStore["showProgress"];
   readonly #kv: Client;
+  readonly #isOwnNode: boolean;
   readonly #transport = new HttpTransport();
 
   /** Throws a `TypeError` if an endpoint is not `http://HOST:PORT`, and a `KvError` if `keyspace` is invalid. */
@@ -86,7 +90,7 @@ export class RemoteStore implements CommandStore {
       idempotencyKeys,
       eachNodeOnce = true,
       keyspace,
-      fetch,
+      ownNode,
       client,
     }: RemoteOptions = {},
   ) {
@@ -96,7 +100,8 @@ export class RemoteStore implements CommandStore {
       ...definedIn({ timeout: timeoutMs, longReadTimeout: longReadTimeoutMs, idempotencyKeys }),
     };
     this.showProgress = showProgress;
-    this.#kv = client ?? directClient(endpoints, options, fetch ? { fetch } : this.#transport);
+    this.#isOwnNode = ownNode !== undefined;
+    this.#kv = ownNode ? new Client(endpoints, { ...options, discover: false, fetch: ownNode.fetch }, ownNode.port) : (client ?? directClient(endpoints, options, this.#transport));
   }
 
   get client(): Client {
@@ -203,8 +208,9 @@ export class RemoteStore implements CommandStore {
   }
 
   #request(request: SentRequest, { signal, idempotencyKey }: SendOptions): Promise<Reply> {
-    const timed = { ...request, timing: timingFor(request.path) };
-    return this.#kv.request(timed, definedIn({ signal, idempotencyKey }));
+    // The own node shares the time with no other node, so it waits as long as it does by default.
+    const sent = this.#isOwnNode ? { ...request, headers: { ...request.headers, [rowHeader]: "1" } } : { ...request, timing: timingFor(request.path) };
+    return this.#kv.request(sent, definedIn({ signal, idempotencyKey }));
   }
 }
 
@@ -254,6 +260,8 @@ const errorIn = ({ status, headers, bytes }: Reply): KvError =>
 
 function rowOf(key: string, reply: Reply): Row {
   const { headers, bytes: value } = reply;
+  const metadata = rowMetadataIn(headers);
+  if (metadata !== null) return { key, value, ...metadata };
   const revision = mustRevisionIn(reply);
   // The header is missing if both revisions are equal.
   const createRevision = revisionIn(reply, "x-kv-create-revision") ?? revision;

@@ -1,31 +1,28 @@
-/** The stores of the prompt of a node. */
+/**
+ * The stores of the prompt of a node. All keyspaces take one path: the client library asks the routes of the node in this
+ * process, without a connection or a token. The routes relay a request if the node has no replica, or too little history.
+ */
 
-import { localFetch, localOrigin } from "../../node/http/local-fetch.ts";
+import { withTurns } from "../../node/http/event-loop-turns.ts";
+import { localFetch, localOrigin, LocalRequests } from "../../node/http/local-fetch.ts";
 import type { NodeServer } from "../../node/node-server.ts";
-import { localCommands } from "../../server/app/local-commands.ts";
-import type { CommandStore } from "../../server/store/command-store.ts";
-import type { Result } from "../../server/store/failure.ts";
 import { keyspaceOpener } from "../remote/keyspace-store.ts";
-import { RemoteStore } from "../remote/remote-store.ts";
+import { RemoteStore, type RemoteOptions } from "../remote/remote-store.ts";
 
-/** The routes of the node relay a request if it has no replica of the keyspace, or too little history. */
+/** The node limits each wait itself, and its error says more than a timeout of the client. */
+const timeoutMs = 24 * 3_600_000;
+
 export function promptStores({ http }: NodeServer) {
-  const options = { fetch: localFetch(() => http.own.app) };
-  const own = localCommands(http.reach, (ms) => AbortSignal.timeout(ms));
-  let routed: RemoteStore | undefined;
-  const ofPast = async <Answer extends Result<object>>(
-    read: (store: CommandStore) => Promise<Answer>,
-  ): Promise<Answer> => {
-    const answer = await read(own);
-    if (answer.ok || answer.code !== "compacted") return answer;
-    const relayed = await read((routed ??= new RemoteStore([localOrigin], options)));
-    return relayed.ok ? relayed : answer;
+  const ask = localFetch(() => http.own.app);
+  const options: RemoteOptions = {
+    timeoutMs,
+    // No request is sent twice, and a key would take space and limit the size of a result.
+    idempotencyKeys: false,
+    ownNode: {
+      fetch: (url, init) => withTurns(ask(url, init)),
+      port: new LocalRequests(() => http.own.direct),
+    },
   };
-  const store: CommandStore = {
-    ...own,
-    get: (key, asked) => ofPast((each) => each.get(key, asked)),
-    list: (asked) => ofPast((each) => each.list(asked)),
-    watch: (asked) => ofPast((each) => each.watch(asked)),
-  };
+  const store = new RemoteStore([localOrigin], options);
   return { store, keyspaces: { open: keyspaceOpener([localOrigin], options) } };
 }

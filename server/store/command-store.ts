@@ -1,9 +1,8 @@
 /**
- * What the prompt and the commands talk to: a node in the same process, or a cluster through the client library.
+ * What the prompt and the commands talk to: a node in the same process or a cluster, both through the client library.
  * Most commands only `send` requests. The other methods are for commands that need more than one request, or more than JSON.
  */
 
-import type { Row } from "../state/commands/row.ts";
 import type { Failure, Result } from "./failure.ts";
 import type { TakenJob, Taking } from "./jobs.ts";
 import type { ListRowsOptions } from "./options.ts";
@@ -37,8 +36,6 @@ export interface NodeAnswer {
   readonly status: number;
   readonly headers: Pick<Headers, "get">;
   readonly bytes: Uint8Array;
-  /** The row that `getdel` has deleted, if the node is in this process. It says more than the headers. */
-  readonly row?: Row;
 }
 
 /** A page of several shards has the revision of each one in `revisions`. Its `revision` is 0. */

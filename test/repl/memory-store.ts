@@ -1,6 +1,6 @@
 /** A store in memory behind the client port, for the tests of the prompt. */
 
-import { sendLocally } from "../../server/app/local-commands.ts";
+import { sendLocally } from "./dispatching.ts";
 import type { Taking } from "../../server/store/jobs.ts";
 import { passedGate } from "../../server/api/access/gate.ts";
 import type { HttpOptions } from "../../server/api/operations/http-options.ts";

@@ -3,7 +3,6 @@
  * cost more than all other work, so requests on a single key do without them.
  */
 
-import type { Row } from "../../state/commands/row.ts";
 import type { Failure } from "../../store/failure.ts";
 import { pathOf } from "../../store/format/key-path.ts";
 import { plainTargetOf } from "../../store/format/keyspace-path.ts";
@@ -50,9 +49,8 @@ export interface HttpAnswer {
   readonly status: number;
   readonly headers: Record<string, string>;
   readonly body: string | Uint8Array | BodyPieces | null;
-  /** The failure or the deleted row as the store has reported it. It is not sent: the prompt of the node prints it. */
+  /** The failure as the store has reported it, for the code that routes the request. It is not sent. */
   readonly failure?: Failure;
-  readonly row?: Row;
 }
 
 /** An answer whose body is encoded. */

@@ -149,14 +149,15 @@ const getdel = inPlace({
   op: "getdel",
   query: {},
   stored: ({ key }) => ({ op: "getdel", key }),
-  answer: ({ row }, _, revision) =>
-    row === null ? noKeyAnswer("nothing was deleted", revision) : deletedValueAnswer(row, revision),
+  answer: ({ row }, _, { revision, head }) =>
+    row === null ? noKeyAnswer("nothing was deleted", revision) : deletedValueAnswer(row, revision, head),
   command: {
     help: "Show the value of a key and delete the key",
     example: "getdel job/7",
     inShell: { help: "Print the value of a key and delete the key" },
     fields: {},
-    reply({ revision, ...deleted }, _, row = rowOfJson({ ...deleted, revision })) {
+    reply({ revision, ...deleted }, _, metadata) {
+ const row = { ...rowOfJson({ ...deleted, revision }), ...metadata };
       const json = { ...deleted, deleted: 1, revision };
       return reply(() => renderValue(row.value), json, {
         table: () => tableOf([row]),
@@ -173,7 +174,7 @@ const touch = inPlace({
     ttl === undefined
       ? badRequest(`\`ttl\` is missing; use ${durationForm}`, "ttl")
       : { op: "touch", key, ttlMs: ttl },
-  answer: ({ row }, key, revision) =>
+  answer: ({ row }, key, { revision }) =>
     row === null
       ? noKeyAnswer("it has no TTL to change", revision)
       : changedAnswer(key, valueJson(row.value), row.revision),

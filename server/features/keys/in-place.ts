@@ -38,6 +38,7 @@ import type { AtomicOperation } from "../../store/options.ts";
 import { definedIn, integerField, requestedTtl, ttlHeader, writtenHeaders } from "./fields.ts";
 import { ofOneKey, unsupportedContent } from "./key.ts";
 import { keyCommand, keyNotFound, type KeyCommandTexts } from "./words.ts";
+import { rowMetadataIn, type RowMetadata } from "../../store/format/row-header.ts";
 
 type Op = AtomicOperation["op"];
 
@@ -58,7 +59,7 @@ export interface InPlace<
   answer(
     result: TransactionOperationResult & { readonly op: Name },
     key: string,
-    revision: number,
+    write: { readonly revision: number; readonly head: CheckedCall["head"] },
   ): HttpAnswer;
   readonly command: InPlaceCommand<Query, Words>;
 }
@@ -68,7 +69,7 @@ interface InPlaceCommand<Query extends FieldSet, Words extends FieldSet>
   extends KeyCommandTexts, Pick<DeclaredCommand<Words>, "fields" | "words" | "flags" | "check"> {
   /** Default: each field is the parameter of its name. The field `body` is the body. */
   asRequest?(values: ValuesOf<Words>): Partial<ValuesOf<Query>>;
-  reply(changed: JsonRow, values: ValuesOf<Words>, row: NodeAnswer["row"]): ReplyForms;
+  reply(changed: JsonRow, values: ValuesOf<Words>, deleted: RowMetadata | null): ReplyForms;
 }
 
 export const inPlace = <Name extends Op, Query extends FieldSet, Words extends FieldSet>(
@@ -99,9 +100,10 @@ export function inPlaceCommand(declared: InPlace): Declaration[] {
       );
       if (!received.ok) return received;
       if (received.status === 404) return keyNotFound(key);
-      const row = op === "getdel" ? deletedRowIn(received, key) : parsedRowIn(received);
+      const deleted = rowMetadataIn(received.headers);
+      const row = op === "getdel" ? deletedRowIn(received, key, deleted) : parsedRowIn(received);
       if (!row?.revision) return { ...foreignAnswer, outcome: "unknown" };
-      return command.reply(row, values, received.row);
+      return command.reply(row, values, deleted);
     },
   });
 }
@@ -112,7 +114,7 @@ function parsedRowIn({ bytes }: NodeAnswer): JsonRow | null {
 }
 
 /** The body is the value itself. */
-const deletedRowIn = ({ headers, bytes, row }: NodeAnswer, key: string): JsonRow => ({
+const deletedRowIn = ({ headers, bytes }: NodeAnswer, key: string, row: RowMetadata | null): JsonRow => ({
   key,
   ...valueJson(bytes),
   ...definedIn({ contentType: (row ? row.contentType : headers.get("content-type")) ?? undefined }),
@@ -141,7 +143,7 @@ async function runInPlace(
   if ("ok" in stored) return stored;
   const answer = await port.store.atomic(stored, once);
   if (!answer.ok) return answer;
-  return declared.answer(answer.result as Executed, key, answer.revision);
+  return declared.answer(answer.result as Executed, key, { revision: answer.revision, head });
 }
 
 /** The parameters of all operations. One that has another type in each of them is text. */

@@ -49,6 +49,7 @@ import {
   ttlHeader,
   writtenHeaders,
 } from "./fields.ts";
+import { addRowHeader } from "../../store/format/row-header.ts";
 
 /** The properties that all operations on one key have in common. */
 export const ofOneKey = { path: { key: keySegment }, isData: true, shardBy: byKey };
@@ -382,6 +383,7 @@ function rowAnswer(
   };
   if (asked !== linearizable) Object.assign(headers, readHeaders(read, asked));
   addLifetime(headers, row);
+  addRowHeader(headers, row, head.headers);
   return { status: 200, headers, body: head.method === "HEAD" ? null : row.value };
 }
 
@@ -395,13 +397,14 @@ function addLifetime(headers: Record<string, string>, row: Row): void {
 }
 
 /** The answer to `getdel`: the value without headers about the row, which is deleted. */
-export function deletedValueAnswer(row: Row, revision: number): HttpAnswer {
+export function deletedValueAnswer(row: Row, revision: number, head: RequestHead): HttpAnswer {
   const about = {
     "Content-Type": contentTypeOf(row),
     "Content-Length": String(row.value.length),
     "X-KV-Revision": String(revision),
   };
-  return { status: 200, headers: { ...valueHeaders, ...about }, body: row.value, row };
+  addRowHeader(about, row, head.headers);
+  return { status: 200, headers: { ...valueHeaders, ...about }, body: row.value };
 }
 
 /** A type that was stored without HTTP may contain characters that a header cannot have. */

@@ -3,7 +3,7 @@
 import * as assert from "uvu/assert";
 import { executeLine } from "../../../repl/execute/execute.ts";
 import type { NodeServer } from "../../../node/node-server.ts";
-import { localCommands } from "../../../server/app/local-commands.ts";
+import { promptStores } from "../../../cmd/serve/prompt-store.ts";
 import { must } from "../../../server/base/assert.ts";
 import { freePorts } from "../../e2e/ports.ts";
 import type { Scope } from "../../e2e/scope.ts";
@@ -12,8 +12,8 @@ import { loneNode } from "./backup-scene.ts";
 import { keyspaceNodes, settleMs } from "./keyspace-nodes.ts";
 
 /** Types a line at the prompt of the node, and returns what it prints. */
-export async function typeAt({ http }: NodeServer, line: string): Promise<string> {
-  const store = localCommands(http.reach, (ms) => AbortSignal.timeout(ms));
+export async function typeAt(server: NodeServer, line: string): Promise<string> {
+  const { store } = promptStores(server);
   return must((await executeLine(store, line, { columns: null })).text, "it answers");
 }
 
