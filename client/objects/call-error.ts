@@ -14,7 +14,7 @@ export const endedError = (message: string): KvError =>
 export const wasEnded = (error: unknown): boolean =>
   KvError.is(error, "internal") && error.cause instanceof EndedRun;
 
-class PostponedRun extends Error {}
+export class PostponedRun extends Error {}
 
 /** The error of a call that is not at fault, and may run later. A pending call uses no try. */
 export const postponedError = (message: string): KvError =>

@@ -16,6 +16,9 @@ const pastPath = /^\/v1\/(?:history\?|kv\b[^?]*\?(?:.*&)?revision=)/;
 const olderNode =
   "the nodes that answered have an older version of kv, which keeps no history; upgrade them";
 
+/** The cause of `compacted` if a node that has not responded may still have the revision. */
+export class SilentNodes extends Error {}
+
 /** Collects the nodes that lack the revision of one read. */
 export class HistoryGaps {
   readonly #call: Call;
@@ -63,7 +66,8 @@ export class HistoryGaps {
     if (gap.code !== "compacted" || this.isFinal) return gap;
     const lack = `no node that answered has the revision in its history, which begins at revision ${gap.oldestRevision}`;
     const advice = "check that all nodes are running, or use a later revision";
-    return errorWith(gap, { message: `${lack}; ${advice}` });
+    const cause = new SilentNodes("some nodes have not responded");
+    return errorWith(gap, { message: `${lack}; ${advice}`, cause });
   }
 }
 

@@ -101,7 +101,9 @@ export class RemoteStore implements CommandStore {
     };
     this.showProgress = showProgress;
     this.#isOwnNode = ownNode !== undefined;
-    this.#kv = ownNode ? new Client(endpoints, { ...options, discover: false, fetch: ownNode.fetch }, ownNode.port) : (client ?? directClient(endpoints, options, this.#transport));
+    this.#kv = ownNode
+      ? new Client(endpoints, { ...options, discover: false, fetch: ownNode.fetch }, ownNode.port)
+      : (client ?? directClient(endpoints, options, this.#transport));
   }
 
   get client(): Client {
@@ -209,7 +211,9 @@ export class RemoteStore implements CommandStore {
 
   #request(request: SentRequest, { signal, idempotencyKey }: SendOptions): Promise<Reply> {
     // The own node shares the time with no other node, so it waits as long as it does by default.
-    const sent = this.#isOwnNode ? { ...request, headers: { ...request.headers, [rowHeader]: "1" } } : { ...request, timing: timingFor(request.path) };
+    const sent = this.#isOwnNode
+      ? { ...request, headers: { ...request.headers, [rowHeader]: "1" } }
+      : { ...request, timing: timingFor(request.path) };
     return this.#kv.request(sent, definedIn({ signal, idempotencyKey }));
   }
 }

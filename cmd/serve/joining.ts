@@ -15,6 +15,7 @@ import type { NodeConfig } from "../../node/config/node-config.ts";
 import { portError } from "../../node/config/start-errors.ts";
 import { formatAddress } from "../../server/socket/address.ts";
 import { delay } from "../../server/base/delay.ts";
+import { unjoinedNodeIn } from "../../server/replica/members/rejection-reasons.ts";
 import { directClient } from "../remote/direct-client.ts";
 import type { LocalNode } from "./cluster-layout.ts";
 
@@ -54,9 +55,8 @@ export async function requireFreePorts({
 
 /** Whether a log line only says that one of these nodes is not accepted yet. Each pair of nodes has such warnings. */
 export function isAboutJoining(line: string, nodes: readonly LocalNode[]): boolean {
-  const [, id] =
-    /node (\d+) is (?:new, and joins the cluster soon|not a member of cluster)/.exec(line) ?? [];
-  return nodes.some((node) => !node.hasDirectory && String(node.id) === id);
+  const id = unjoinedNodeIn(line);
+  return nodes.some((node) => !node.hasDirectory && node.id === id);
 }
 
 /** Resolves when all running nodes are members and ready. Never resolves after `signal` has aborted. */

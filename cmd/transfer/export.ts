@@ -28,6 +28,7 @@ import {
   type DataTarget,
 } from "../../node/config/endpoints.ts";
 import { subcommand } from "../command-line/subcommand.ts";
+import { failureReason } from "../../server/store/failure.ts";
 
 /** The last line of an export that cannot be completed. It is not JSON, so that no program takes the file for a whole one. */
 const incompleteLine = "kv export has failed here, and this file is incomplete\n";
@@ -183,8 +184,8 @@ async function stopped(
   const done = `${counted(count, "key was", "keys were")} exported`;
   if (failure.code === "compacted" && count > 0) {
     await write(process.stdout, incompleteLine);
-    // The client says so if a node has not answered.
-    const nodes = message.startsWith("no node that answered") ? "no node that answered" : "no node";
+    const nodes =
+      failure[failureReason]?.kind === "silentNodes" ? "no node that answered" : "no node";
     const gone = `the export is incomplete, because ${nodes} has revision ${revision} in its history any more`;
     const advice = "export again with a faster reader, or give the nodes a longer --history";
     return new StartError(`${gone}; ${done}; ${advice}`, code);

@@ -1,9 +1,11 @@
 /** Translates the results and errors of the client into those of the interface `Store`. */
 
 import { KvError, type Reply } from "../../client/client.ts";
+import { SilentNodes } from "../../client/requests/history-gaps.ts";
 import { revisionOf } from "../../client/requests/reply.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import {
+  failureReason,
   isFailureCode,
   type Failure,
   type FailureCode,
@@ -11,6 +13,7 @@ import {
 } from "../../server/store/failure.ts";
 import type { ReadMeta } from "../../server/store/options.ts";
 import { index } from "../../server/raft/entry.ts";
+import { withDecodedReason } from "../../server/store/failure-reason.ts";
 
 /** A node knows only programs that send headers. */
 export const withTokenAdvice = (detail: string): string =>
@@ -37,7 +40,10 @@ export function failureOf(error: KvError): Failure {
     ([, value]) => value !== undefined,
   );
   const detail = withTokenAdvice(error.message);
-  return { ok: false, code: codeOf(error), detail, ...Object.fromEntries(given) };
+  const failure: Failure = { ok: false, code: codeOf(error), detail, ...Object.fromEntries(given) };
+  return error.cause instanceof SilentNodes
+    ? { ...failure, [failureReason]: { kind: "silentNodes" } }
+    : withDecodedReason(failure);
 }
 
 function codeOf({ code, status, outcome }: KvError): FailureCode {

@@ -48,9 +48,23 @@ export const isFailureCode = (text: unknown): text is FailureCode =>
 /** Whether a failed write was executed: certainly not, or it is unknown. */
 export type WriteOutcome = "not_applied" | "unknown";
 
+/** See `failure-reason.ts`. The key is a symbol, so that copies of a failure keep the reason, and JSON omits it. */
+export const failureReason: unique symbol = Symbol("reason");
+
+type FailureReason =
+  /** With `overloaded`: the memory for responses is full. */
+  | { readonly kind: "noResponseRoom" }
+  /** With `conflict`: a majority of the replicas of the shard is running. */
+  | { readonly kind: "nothingToRestore"; readonly advice: string }
+  /** With `compacted`: a node that has not responded may still have the revision. */
+  | { readonly kind: "silentNodes" }
+  /** One operation has failed its transaction. */
+  | { readonly kind: "operation"; readonly position: number; readonly cause: Failure };
+
 export interface Failure {
   readonly ok: false;
   readonly code: FailureCode;
+  readonly [failureReason]?: FailureReason;
   /** The error, and how to correct it. */
   readonly detail: string;
   /** Set for every failed write, and never for a read. */

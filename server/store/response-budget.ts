@@ -23,7 +23,8 @@
  * longest time. While reads lack room, it also disconnects clients that have read nothing for `responseStallMs`.
  */
 
-import type { Failure } from "./failure.ts";
+import { noResponseRoomText } from "./failure-reason.ts";
+import { failureReason, type Failure } from "./failure.ts";
 
 /** `server/limits.ts` explains them. */
 export interface ResponseLimits {
@@ -55,15 +56,13 @@ const sweepMs = 1_000;
 export const noResponseRoom: Failure = {
   ok: false,
   code: "overloaded",
-  detail:
-    "the memory for responses on this node is full, because clients read many large responses; " +
-    "retry later, ask for less at a time, or start the node with more --memory-bytes",
+  [failureReason]: { kind: "noResponseRoom" },
+  detail: noResponseRoomText,
   retryAfterSeconds: 1,
 };
 
-/** Also true of the failure of a shard, whose detail begins with the name of the shard. */
-export const lacksResponseRoom = ({ code, detail }: Failure): boolean =>
-  code === noResponseRoom.code && detail.endsWith(noResponseRoom.detail);
+export const lacksResponseRoom = (failure: Failure): boolean =>
+  failure[failureReason]?.kind === "noResponseRoom";
 
 /** A read adds the bytes that it has read. It may stop when they exceed `bytesMax`, because its result is then dropped. */
 export interface ReadMeter {

@@ -5,6 +5,8 @@ import * as assert from "uvu/assert";
 import { connect, type Client, type ConnectOptions } from "../../client/client.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem, type Handler } from "./fake-server.ts";
+import { failureOf } from "../../node/outbound/answers.ts";
+import { failureReason } from "../../server/store/failure.ts";
 
 const compacted = (oldestRevision: number) => () => problem(410, "compacted", { oldestRevision });
 const busy = () => problem(503, "no_leader");
@@ -68,8 +70,10 @@ for (const [name, read] of Object.entries(reads)) {
 
   test(`${name} with \`eachNodeOnce\` does not wait for a node that is down`, async () => {
     const { kv, asked } = clientOf(compacted(9), down, { eachNodeOnce: true });
-    const { code, oldestRevision, message } = await kvErrorOf(read(kv));
+    const error = await kvErrorOf(read(kv));
+    const { code, oldestRevision, message } = error;
     assert.equal([code, oldestRevision, asked.length], ["compacted", 9, 2]);
+    assert.equal(failureOf(error)[failureReason], { kind: "silentNodes" });
     assert.match(message, "no node that answered");
   });
 

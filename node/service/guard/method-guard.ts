@@ -25,6 +25,7 @@ import type { Watchdog } from "../../watchdog/watchdog.ts";
 import { Confinement, type ConfinementOptions, type PlannedRun } from "./confinement.ts";
 import type { GuardSettings } from "./guard-settings.ts";
 import type { RunNote } from "./method-note.ts";
+import { lateText, processEndedText, storedEndOf } from "./stored-ends.ts";
 import { recordOf, recordOfOnce, trialNeededError, type Trials } from "./trials.ts";
 
 const timeoutMsDefault = 5_000;
@@ -32,8 +33,6 @@ const timeoutMsDefault = 5_000;
 const [busyMsMax, countedMsMin] = [500, 1];
 /** A pause waits at most this long for a majority, and then `commitMs` for the transactions. */
 const [majorityMsMax, commitMs] = [8_000, 50];
-/** Pending calls store this sentence, and nodes of all versions read it. */
-const processEnded = "the process has ended while";
 
 /** Code without a caller runs in the context in which this module was loaded. */
 export const noCaller: CallContext = currentContext();
@@ -118,23 +117,23 @@ export class MethodGuard implements ObjectGuard {
       throw postponedError("this process exits, because it has ended a method; ask another node");
     if (this.#pause !== null) throw new DeferredRun(this.#pause);
     // The next try of a pending call has another name, but its record has the error.
-    const wasEndedBefore = due !== undefined && String(due.error).startsWith(lateText(run));
+    const wasEndedBefore = storedEndOf(due?.error, run) === "late";
     const ended = wasEndedBefore ? run : this.#confinement.check(run, begun);
     if (ended !== undefined) throw endedError(endedText(ended));
     this.#note(begun, run);
   }
 
   /** Throws if a run of this call has ended a process, or if the call needs a trial first. */
-  #note({ key, due }: BegunMethod, { label, call: record }: PlannedRun): void {
+  #note({ key, due }: BegunMethod, run: PlannedRun): void {
+    const { label, call: record } = run;
     const note = this.#options.note();
     if (note === null || record === null) return;
     const trial = this.#options.trials?.find(record);
     // A note for each call of a caller would cost more than most methods.
     if (due === undefined && trial === undefined) return;
     if (trial?.isFatal === true || record === note.fatal?.record)
-      throw endedError(`${processEnded} ${label} ran`);
-    // A program may have written any value into the record.
-    if (trial === undefined && String(due?.error).startsWith(processEnded))
+      throw endedError(processEndedText(label));
+    if (trial === undefined && storedEndOf(due?.error, run) === "processEnded")
       throw trialNeededError();
     note.write({ label, object: key, record });
   }
@@ -174,9 +173,6 @@ export class MethodGuard implements ObjectGuard {
     return (this.#pause ??= pause());
   }
 }
-
-const lateText = ({ label, timeoutMs }: EndedRun): string =>
-  `${label} did not return within ${timeoutMs} ms, so it was ended`;
 
 /** No text states the outcome, because a client may have sent the call to another node too. */
 const endedText = (run: EndedRun): string =>

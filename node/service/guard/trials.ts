@@ -13,7 +13,12 @@
 
 import { createHash } from "node:crypto";
 import type { Client } from "../../../client/client.ts";
-import { postponedError, withOutcome } from "../../../client/objects/call-error.ts";
+import {
+  callError,
+  postponedError,
+  PostponedRun,
+  withOutcome,
+} from "../../../client/objects/call-error.ts";
 import { callsPrefix, commitPlan, recordKey } from "../../../client/objects/call-rows.ts";
 import type { PendingCall } from "../../../client/objects/call-rows.ts";
 import type { OnceCall } from "../../../client/objects/object-host.ts";
@@ -56,13 +61,18 @@ function trialKey({ object, record }: DoubtedCall): string {
   return `${trialPrefix(kind)}{${object}}/${createHash("sha256").update(record).digest("hex")}`;
 }
 
-const trialNeeded = "the last try has ended its process, so this try needs a trial";
+class TrialNeeded extends PostponedRun {}
 
 /** The guard throws it in place of a run, because the runner does not read the records of its calls. */
-export const trialNeededError = (): KvError => postponedError(trialNeeded);
+export const trialNeededError = (): KvError =>
+  callError(
+    "overloaded",
+    "the last try has ended its process, so this try needs a trial",
+    new TrialNeeded("the run was postponed"),
+  );
 
 export const needsTrial = (error: unknown): boolean =>
-  KvError.is(error, "overloaded") && error.message === trialNeeded;
+  KvError.is(error, "overloaded") && error.cause instanceof TrialNeeded;
 
 export class Trials {
   readonly #options: TrialsOptions;

@@ -31,6 +31,7 @@ import { wholeBody } from "../http/pieces.ts";
 import { jsonAnswer } from "../operations/answer-kinds.ts";
 import type { Arrived, OperationAnswer } from "../operations/operation.ts";
 import type { AllShards } from "../operations/shard-concern.ts";
+import { withDecodedReason } from "../../store/failure-reason.ts";
 
 /** Maximum shards that one request waits for at a time. Each answer may have some megabytes. */
 export const shardsAskedMax = 8;
@@ -108,14 +109,14 @@ export async function failureOfShard(
   answer: OperationAnswer,
 ): Promise<Failure> {
   const { code, detail, field, outcome, oldestRevision } = (await jsonOf(answer)) as Failure;
-  const failure: Failure = {
+  const failure = withDecodedReason({
     ok: false,
     code: isFailureCode(code) ? code : "internal",
     detail,
     ...(field !== undefined && { field }),
     ...(outcome !== undefined && { outcome }),
     ...(oldestRevision !== undefined && { oldestRevision }),
-  };
+  });
   if (answer.status < 404 && field !== "since") return failure;
   const name = `shard ${shard} of the keyspace ${keyspace}`;
   return { ...failure, shard, detail: detail.includes(name) ? detail : `${name}: ${detail}` };

@@ -150,14 +150,16 @@ const getdel = inPlace({
   query: {},
   stored: ({ key }) => ({ op: "getdel", key }),
   answer: ({ row }, _, { revision, head }) =>
-    row === null ? noKeyAnswer("nothing was deleted", revision) : deletedValueAnswer(row, revision, head),
+    row === null
+      ? noKeyAnswer("nothing was deleted", revision)
+      : deletedValueAnswer(row, revision, head),
   command: {
     help: "Show the value of a key and delete the key",
     example: "getdel job/7",
     inShell: { help: "Print the value of a key and delete the key" },
     fields: {},
     reply({ revision, ...deleted }, _, metadata) {
- const row = { ...rowOfJson({ ...deleted, revision }), ...metadata };
+      const row = { ...rowOfJson({ ...deleted, revision }), ...metadata };
       const json = { ...deleted, deleted: 1, revision };
       return reply(() => renderValue(row.value), json, {
         table: () => tableOf([row]),

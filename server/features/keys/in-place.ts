@@ -114,7 +114,11 @@ function parsedRowIn({ bytes }: NodeAnswer): JsonRow | null {
 }
 
 /** The body is the value itself. */
-const deletedRowIn = ({ headers, bytes }: NodeAnswer, key: string, row: RowMetadata | null): JsonRow => ({
+const deletedRowIn = (
+  { headers, bytes }: NodeAnswer,
+  key: string,
+  row: RowMetadata | null,
+): JsonRow => ({
   key,
   ...valueJson(bytes),
   ...definedIn({ contentType: (row ? row.contentType : headers.get("content-type")) ?? undefined }),

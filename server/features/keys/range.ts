@@ -59,6 +59,7 @@ import {
 } from "./fields.ts";
 import { deletedAnswer } from "./key.ts";
 import { mergedRows, type SourcePage, type RowSource } from "./merged-rows.ts";
+import { expiringKeyJson, rowHeader } from "../../store/format/row-header.ts";
 
 const { listRowsDefault, rangeRowsMax } = defaultLimits;
 
@@ -164,21 +165,29 @@ async function rowsAnswer(
   // A stream has no default limit: the client reads as many rows as it wants.
   if (accepts(head, "application/x-ndjson")) return rowLines(store, options, limit ?? Infinity);
   // Only a node that merges the pages of shards limits their bytes.
-  return list(store, {
-    ...options,
-    earlyEnd: bytesMax === undefined ? "anywhere" : "outside-groups",
-  });
+  return list(
+    store,
+    {
+      ...options,
+      earlyEnd: bytesMax === undefined ? "anywhere" : "outside-groups",
+    },
+    head.headers.has(rowHeader) ? expiringKeyJson : keyJson,
+  );
 }
 
 /** The operation as a command sends it, with `count`. */
 export const countRange = answeredWith(listRange, countSchema);
 
-async function list(store: RowSource, options: ListRowsOptions): Promise<HttpAnswer | Failure> {
+async function list(
+  store: RowSource,
+  options: ListRowsOptions,
+  jsonOfKey: typeof keyJson,
+): Promise<HttpAnswer | Failure> {
   const answer = await store.list(options);
   if (!answer.ok) return answer;
   const { rows, prefixes, more, last, revision, revisions } = answer;
   const body = jsonBody({
-    rows: rows.map(options.keysOnly === true ? keyJson : rowJson),
+    rows: rows.map(options.keysOnly === true ? jsonOfKey : rowJson),
     prefixes: options.delimiter === undefined ? undefined : prefixes,
     cursor: more && last !== null ? cursorAfter(last) : undefined,
     revision,

@@ -13,6 +13,7 @@ import { jobIdsOf, queueWithoutShardKey, recentLogTime } from "../../store/new-j
 import type { OnceOptions } from "../../store/options.ts";
 import type { Store, TransactionAnswer } from "../../store/store.ts";
 import { firstKeyOf } from "../../store/transaction-keys.ts";
+import { failedOperationIn, ofOperation } from "../../store/failure-reason.ts";
 
 /** The id and the time of a job are no part of its shard key. */
 export const firstKeyWithJobs = (sent: RequestedTransaction): string | undefined =>
@@ -26,8 +27,10 @@ export async function transactWithJobs(
   const nowMs = await recentLogTime(store, jobs);
   if (typeof nowMs !== "number") return nowMs;
   const done = await store.transact(withPutsOfJobs(sent, nowMs, jobIdsOf(jobs)), once);
-  if (!done.ok)
-    return { ...done, detail: splitQueueIn(done, sent) ?? renumbered(done.detail, sent) };
+  if (!done.ok) {
+    const detail = splitQueueIn(done, sent);
+    return detail === undefined ? renumbered(done, sent) : { ...done, detail };
+  }
   const positions = requestedPositions(done.succeeded ? sent.then : sent.otherwise);
   return { ...done, results: done.results.filter((_, at) => positions[at] !== positions[at - 1]) };
 }
@@ -45,18 +48,14 @@ function splitQueueIn(
   return undefined;
 }
 
-/** The store begins the detail of a failure with the number of the operation. */
-export const operationNumber = /^operation (\d+): /;
-
 /** Gives the operation that failed its number in the request, or no number if that depends on the side. */
-const renumbered = (
-  detail: string,
+function renumbered(
+  failure: Failure,
   { conditions, then, otherwise }: RequestedTransaction,
-): string =>
-  detail.replace(operationNumber, (_, number: string) => {
-    const sides = conditions.length === 0 ? [then] : [then, otherwise];
-    const [at, other = at] = sides.flatMap(
-      (side) => requestedPositions(side)[Number(number) - 1] ?? [],
-    );
-    return at !== undefined && at === other ? `operation ${at + 1}: ` : "";
-  });
+): Failure {
+  const failed = failedOperationIn(failure);
+  if (failed === null) return failure;
+  const sides = conditions.length === 0 ? [then] : [then, otherwise];
+  const [at, other = at] = sides.flatMap((side) => requestedPositions(side)[failed.position] ?? []);
+  return at !== undefined && at === other ? ofOperation(failed.cause, at) : failed.cause;
+}

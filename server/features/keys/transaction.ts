@@ -26,7 +26,8 @@ import type { Failure } from "../../store/failure.ts";
 import { component, countField, documented, namedObject, natural } from "../../store/field.ts";
 import { resultJson } from "../../store/format/transaction-json.ts";
 import { integerField as integer, keyLeaseField } from "./fields.ts";
-import { firstKeyWithJobs, operationNumber, transactWithJobs } from "./transaction-jobs.ts";
+import { firstKeyWithJobs, transactWithJobs } from "./transaction-jobs.ts";
+import { failedOperationIn } from "../../store/failure-reason.ts";
 
 // These schemas only describe the JSON. `requestedTransactionOf` reads it, and its errors name the place in the JSON.
 
@@ -158,9 +159,8 @@ export function sendTransaction(
  * operation. If both sides have an operation with that number, the path is unknown.
  */
 export function pathIn(failure: Failure, sent: RequestedTransaction): { readonly field?: string } {
-  const number = operationNumber.exec(failure.detail)?.[1];
-  if (number === undefined) return {};
-  const at = Number(number) - 1;
+  const at = failedOperationIn(failure)?.position;
+  if (at === undefined) return {};
   const mayBeThen = at < sent.then.length;
   const mayBeElse = at < sent.otherwise.length && sent.conditions.length > 0;
   if (mayBeThen === mayBeElse) return {};

@@ -10,7 +10,13 @@ import { must } from "../../base/assert.ts";
 import { shardsMax } from "../../state/catalog/catalog.ts";
 import { restoredShardJson, type RestoredShard } from "../../store/backup.ts";
 import type { CommandStore } from "../../store/command-store.ts";
-import { badRequest, notApplied, type Failure, type Result } from "../../store/failure.ts";
+import {
+  failureReason,
+  badRequest,
+  notApplied,
+  type Failure,
+  type Result,
+} from "../../store/failure.ts";
 import {
   countField,
   documented,
@@ -27,7 +33,7 @@ import { nameField } from "./name-field.ts";
 import { listKeyspaces, settingFields, shardFields } from "./operations.ts";
 import { nodesPhrase, shardsPhrase } from "./phrases.ts";
 import { untilAborted } from "./progress.ts";
-import { isIntact, nothingToRestore } from "./restoring.ts";
+import { isIntact } from "./restoring.ts";
 
 export const uploadPieceBytesMax = 1 << 20;
 /** A node answers when it has copied all data. */
@@ -212,14 +218,15 @@ export async function restoreEach(
   return { ...last, detail: detail + rest, outcome: "unknown" };
 }
 
-const isHealthy = ({ detail }: Failure): boolean => detail.includes(nothingToRestore);
+const isHealthy = (failure: Failure): boolean =>
+  failure[failureReason]?.kind === "nothingToRestore";
 
 function ofAllShards(intact: Failure): Failure {
-  if (!isHealthy(intact)) return intact;
-  const advice = intact.detail.slice(intact.detail.indexOf(nothingToRestore));
+  const reason = intact[failureReason];
+  if (reason?.kind !== "nothingToRestore") return intact;
   return {
     ...intact,
-    detail: `the keyspace exists, and no shard of it is missing or lost; ${advice}`,
+    detail: `the keyspace exists, and no shard of it is missing or lost; ${reason.advice}`,
   };
 }
 

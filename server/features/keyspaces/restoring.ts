@@ -34,6 +34,7 @@ import { badRequest, type Failure, type Result } from "../../store/failure.ts";
 import { keyspaceNamed } from "./catalog-views.ts";
 import { layoutPhrase, nodesPhrase } from "./phrases.ts";
 import { withReplicasPlaced, type Topology } from "./placement.ts";
+import { nothingToRestoreText } from "../../store/failure-reason.ts";
 
 /** Null if the keyspace does not exist. */
 export type ReplacedShard = { readonly keyspace: Keyspace; readonly shard: Shard } | null;
@@ -52,9 +53,6 @@ export const intactShard = (detail: string): Failure => ({
 
 export const isIntact = ({ code, field }: Failure): boolean =>
   code === "conflict" && field === "shard";
-
-/** Ends the failure for a shard whose replicas all run. */
-export const nothingToRestore = "nothing to restore";
 
 /** Why the keys of the backup would lie on the wrong shards. */
 function layoutObstacle(
@@ -145,7 +143,7 @@ function notLost(
       shardDepth === undefined
         ? `keyspace ${name} exists, and no shard of it is missing or lost`
         : `${subject} exists, and is neither missing nor lost`;
-    return intactShard(`${state}; ${nothingToRestore}${ofBackup}`);
+    return intactShard(`${state}; ${nothingToRestoreText}${ofBackup}`);
   }
   const stopped = nodesPhrase(left.filter((id) => silent.includes(id)));
   return intactShard(

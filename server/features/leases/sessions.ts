@@ -35,6 +35,7 @@ import {
 } from "../../state/commands/transaction.ts";
 import type { WatchBatches, WatchOver } from "../../store/watching.ts";
 import { neverAborted } from "../../base/never-aborted.ts";
+import { failedOperationIn } from "../../store/failure-reason.ts";
 
 const taken = conflict(
   "another client is first in the queue; `wait` sets how long to wait for your turn",
@@ -52,10 +53,7 @@ export const leaseGone = (lease: number): Failure => ({
 });
 
 /** Removes the number of the operation from the message, because the client knows nothing of a transaction. */
-const ofOne = (failure: Failure): Failure => ({
-  ...failure,
-  detail: failure.detail.replace(/^operation 1: /, ""),
-});
+const ofOne = (failure: Failure): Failure => failedOperationIn(failure)?.cause ?? failure;
 
 const queueOf = ({ kind, name }: QueueName): Queue => `${kind}/${name}`;
 

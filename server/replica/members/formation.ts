@@ -17,7 +17,7 @@
 
 import { createHash } from "node:crypto";
 import type { PeerIdentity, PeerMember } from "../../protocol/peer-identity.ts";
-import type { PeerRejection } from "./rejection-reasons.ts";
+import { joinsSoonText, notMemberText, type PeerRejection } from "./rejection-reasons.ts";
 import { DataHolders } from "./data-holders.ts";
 import { must } from "../../base/assert.ts";
 import { configuration, type Configuration, type Member } from "../../raft/configuration.ts";
@@ -87,7 +87,7 @@ function judgeByCluster(own: Judge, peer: PeerIdentity): PeerRejection | null {
   }
   if (knowsBetter(own, peer)) return null;
   if (!own.members.some((member) => member.id === id)) {
-    const detail = `node ${id} is not a member of cluster ${own.clusterId}: add it with kv member add`;
+    const detail = notMemberText(id, own.clusterId);
     return { reason: "unknownMember", detail };
   }
   const expected = own.members.find((member) => member.id === id);
@@ -101,7 +101,7 @@ function judgeByCluster(own: Judge, peer: PeerIdentity): PeerRejection | null {
 /** Returns why a member that was added before its machine started is not accepted yet. */
 function awaited({ id, raft }: PeerMember, { members }: PeerIdentity): string {
   const said = members.find((member) => member.id === id)?.raft;
-  if (said === undefined || said === raft) return `node ${id} is new, and joins the cluster soon`;
+  if (said === undefined || said === raft) return joinsSoonText(id);
   return (
     `node ${id} was added with the address ${raft}, but uses ${said}: ` +
     `start it with the first one, or change the list with kv member update`

@@ -37,6 +37,23 @@ export interface PeerRejection {
   readonly detail: string;
 }
 
+export const notMemberText = (id: number, clusterId: string | null): string =>
+  `node ${id} is not a member of cluster ${clusterId}: add it with kv member add`;
+
+export const joinsSoonText = (id: number): string =>
+  `node ${id} is new, and joins the cluster soon`;
+
+/**
+ * The id of the node if a log line has one of the two sentences above, or null. The released reasons do not tell a node that has
+ * not joined yet from a node with a lost directory or a wrong address. So this function is the only reader of the sentences.
+ */
+export function unjoinedNodeIn(line: string): number | null {
+  const found = /node (\d+) is (?:new, and joins the cluster soon|not a member of cluster)/.exec(
+    line,
+  );
+  return found === null ? null : Number(found[1]);
+}
+
 /** A handshake that ended in a rejection, as the dialing node sees it. */
 export interface RejectedHandshake {
   readonly rejection: PeerRejection;

@@ -49,6 +49,7 @@ import { encodeSeriesCommand } from "../../state/commands/series-codec.ts";
 import type { SeriesCommand } from "../../state/commands/series.ts";
 import { rejectionText } from "./rejection-text.ts";
 import type { ReplicaStatus } from "../loop/replica-status.ts";
+import { ofOperation } from "../../store/failure-reason.ts";
 
 /** Result of an executed command. With an idempotency key it may have been executed earlier. */
 export type Executed = Exclude<
@@ -217,10 +218,7 @@ export function deleteRangeAnswer(executed: Executed): DeleteRangeAnswer {
 }
 
 export function transactionAnswer(executed: Executed): TransactionAnswer {
-  if (executed.op === "failed") {
-    const failure = failureOf(executed);
-    return { ...failure, detail: `operation ${executed.position + 1}: ${failure.detail}` };
-  }
+  if (executed.op === "failed") return ofOperation(failureOf(executed), executed.position);
   assert(executed.op === "transaction", "the result is that of a transaction");
   const { succeeded, results, revision } = executed;
   return { ok: true, succeeded, results, revision };

@@ -5,6 +5,7 @@
  */
 
 import type { Row } from "../../state/commands/row.ts";
+import { keyJson } from "./json-row.ts";
 
 type HeaderSource = Pick<Headers, "get">;
 export type RowMetadata = Omit<Row, "key" | "value">;
@@ -12,12 +13,21 @@ export type RowMetadata = Omit<Row, "key" | "value">;
 export const rowHeader = "kv-prompt-row";
 
 /** Adds the header to a response if its request has the header. */
-export function addRowHeader(response: Record<string, string>, row: Row, request: HeaderSource): void {
+export function addRowHeader(
+  response: Record<string, string>,
+  row: Row,
+  request: HeaderSource,
+): void {
   if (request.get(rowHeader) === null) return;
   const { contentType, revision, createRevision, ttlMs, lease } = row;
   // A content type may have characters that a header cannot have.
-  response[rowHeader] = encodeURI(JSON.stringify({ contentType, revision, createRevision, ttlMs, lease }));
+  response[rowHeader] = encodeURI(
+    JSON.stringify({ contentType, revision, createRevision, ttlMs, lease }),
+  );
 }
+
+/** A row of a listing with `keys`, if the request has the header. */
+export const expiringKeyJson = (row: Row): object => ({ ...keyJson(row), ttlMs: row.ttlMs });
 
 /** Null if the response lacks the header. */
 export function rowMetadataIn(response: HeaderSource): RowMetadata | null {
