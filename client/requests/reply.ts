@@ -2,13 +2,15 @@
 
 import { textOf } from "../values/bytes.ts";
 import type { Reply } from "./call.ts";
-import { SocketAnswer } from "../sockets/answer.ts";
 import { KvError, objectIn } from "../values/error.ts";
 
 /** `name` is in lower case. */
-export const headerOf = (reply: Pick<Reply, "headers">, name: string): string | null =>
+export const headerOf = (
+  reply: Pick<Reply, "headers"> & { header?(name: string): string | null },
+  name: string,
+): string | null =>
   // The object of all headers takes longer to make than the rest of a call.
-  reply instanceof SocketAnswer ? reply.header(name) : reply.headers.get(name);
+  reply.header === undefined ? reply.headers.get(name) : reply.header(name);
 
 /** The error for an answer that no node gives. A write with such an answer has the outcome `unknown`. */
 export const notOfNode = (outcome?: "unknown"): KvError =>

@@ -17,7 +17,7 @@ import type { Fetch, KvError, RawRequest, Reply } from "../../client/client.ts";
 import type { LocalPort } from "../../client/keyspaces/connections.ts";
 import { takeJob, type TakingPort } from "../../client/jobs/taking.ts";
 import { errorOf } from "../../client/values/error.ts";
-import { jsonOf, notOfNode } from "../../client/requests/reply.ts";
+import { headerOf, jsonOf, notOfNode } from "../../client/requests/reply.ts";
 import { headerText, timingOf } from "../../client/requests/request-parts.ts";
 import type { RecencyValues } from "../../server/api/operations/read-fields.ts";
 import { sentRequestOf } from "../../server/api/operations/sending.ts";
@@ -136,8 +136,7 @@ export class RemoteStore implements CommandStore {
       const reply = await this.#request(request, options);
       // Without a revision, it is not a key that does not exist, but a path.
       if (reply.status === 404 && revisionIn(reply) === undefined) throw errorIn(reply);
-      const { status, headers, bytes } = reply;
-      return { status, headers, bytes };
+      return { status: reply.status, headers: headersOf(reply), bytes: reply.bytes };
     });
   }
 
@@ -262,8 +261,12 @@ function etagsOf(match: RowMatch): string {
 const errorIn = ({ status, headers, bytes }: Reply): KvError =>
   errorOf({ status, headers, body: Buffer.from(bytes).toString() }, true);
 
+const headersOf = (reply: Reply): Pick<Headers, "get"> => ({
+  get: (name) => headerOf(reply, name.toLowerCase()),
+});
+
 function rowOf(key: string, reply: Reply): Row {
-  const { headers, bytes: value } = reply;
+  const [headers, value] = [headersOf(reply), reply.bytes];
   const metadata = rowMetadataIn(headers);
   if (metadata !== null) return { key, value, ...metadata };
   const revision = mustRevisionIn(reply);

@@ -113,11 +113,23 @@ class LocalExchange implements Exchange {
   }
 }
 
-const replyOf = ({ status, headers, body }: HttpAnswer): Reply => ({
-  status,
-  headers: new Headers(headers),
-  bytes: bytesOfBody(wholeBody(body)),
-});
+/** Most callers read single headers with `headerOf`, so the object of all headers is made on demand. */
+function replyOf({ status, headers, body }: HttpAnswer): Reply & { header: Headers["get"] } {
+  let all: Headers | undefined;
+  return {
+    status,
+    get headers() {
+      return (all ??= new Headers(headers));
+    },
+    header(name) {
+      for (const each in headers)
+        if (each.length === name.length && each.toLowerCase() === name)
+          return headers[each] ?? null;
+      return null;
+    },
+    bytes: bytesOfBody(wholeBody(body)),
+  };
+}
 
 const encoder = new TextEncoder();
 

@@ -2,7 +2,7 @@
 
 import { KvError, type Reply } from "../../client/client.ts";
 import { SilentNodes } from "../../client/requests/history-gaps.ts";
-import { revisionOf } from "../../client/requests/reply.ts";
+import { headerOf, revisionOf } from "../../client/requests/reply.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import {
   failureReason,
@@ -54,19 +54,16 @@ function codeOf({ code, status, outcome }: KvError): FailureCode {
 }
 
 /** How recent the answer to a read is. */
-export function recencyOf({ headers }: Reply): ReadMeta {
-  const level = headers.get("x-kv-level");
+export function recencyOf(reply: Reply): ReadMeta {
+  const level = headerOf(reply, "x-kv-level");
   if (level !== "local") return { level: level === "lease" ? level : "linearizable" };
-  const age = headers.get("x-kv-age");
+  const age = headerOf(reply, "x-kv-age");
   return { level: "local", ageMs: age === null ? null : Number(age) };
 }
 
 /** The revision in the headers. Undefined if there is none. */
-export function revisionIn(
-  { headers }: Reply,
-  name = "x-kv-revision",
-): Row["revision"] | undefined {
-  const text = headers.get(name) ?? "";
+export function revisionIn(reply: Reply, name = "x-kv-revision"): Row["revision"] | undefined {
+  const text = headerOf(reply, name) ?? "";
   return /^\d{1,16}$/.test(text) ? index(Number(text)) : undefined;
 }
 

@@ -44,7 +44,7 @@ export type ListedPage = Extract<ListAnswer, { readonly ok: true }> & {
 };
 
 export interface CommandStore extends Pick<Store, "put" | "get" | "delete" | "status"> {
-  /** `sinceEach` has a revision for each shard. Only a store with `shards` takes it. */
+  /** `sinceEach` has a revision for each shard. */
   watch(options: WatchOptions & { readonly sinceEach?: readonly number[] }): Promise<WatchAnswer>;
   list(options: ListRowsOptions): Promise<ListedPage | Failure>;
   /** The store of each shard, in their order. A store that has only the keyspace `default` lacks this method. */

@@ -9,13 +9,7 @@ import { sendOperation } from "../../api/operations/sending.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import { deleteInSteps } from "../../store/delete-steps.ts";
 import { shardByShard, revisionsOfParts } from "../../store/shard-by-shard.ts";
-import {
-  badRequest,
-  notApplied,
-  partlyApplied,
-  type Failure,
-  type Result,
-} from "../../store/failure.ts";
+import { notApplied, partlyApplied, type Failure, type Result } from "../../store/failure.ts";
 import { withTraits } from "../../store/field.ts";
 import { counted } from "../../store/format/counted.ts";
 import { eventJson } from "../../store/format/event-json.ts";
@@ -237,8 +231,6 @@ export const watchCommand = keyCommand({
   },
   isWrite: false,
   async follow(store, { prefix = "", prev: before, since: all = [], ...flags }, signal) {
-    if (all.length > 1 && store.shards === undefined)
-      return badRequest("--since is a list, but this keyspace has one shard; give one revision");
     const from = all.length > 1 ? { sinceEach: all } : { since: all[0] };
     const selection = flags.key === undefined ? { prefix } : {};
     const answer = await store.watch({
