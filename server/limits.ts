@@ -1,15 +1,18 @@
 /**
  * All limits of a node: times, sizes and numbers. `/v1/status` shows them by name, so names are never
- * changed. `docs/reference/limits.md` explains them to users.
+ * changed. `npm run reference` copies the values and their comments into `docs/reference/limits.md`.
  */
 
 import {
   conditionsMax,
   operationsMax,
+  /** Maximum keys that a transaction deletes by ranges, and maximum keys that it reads by ranges. */
   rangeRowsMax,
   resultBytesMax,
   queueNameBytesMax,
+  /** Maximum keys of all leases together. */
   leasedKeysMax,
+  /** Maximum keys of one lease. */
   leaseKeysMax,
 } from "./state/commands/transaction.ts";
 import { requestKeyBytesMax, ttlMsMax, waitMsMax } from "./state/commands/command.ts";
@@ -49,20 +52,23 @@ const defaults = {
 
   // ---------------------------------------------------------------- rows, lists and transactions
 
+  /** Maximum bytes of a key. */
   keyBytesMax,
+  /** Maximum bytes of a value. */
   valueBytesMax,
+  /** Maximum characters of a content type. */
   contentTypeBytesMax,
-  /** Maximum rows in the answer of a list. */
+  /** Maximum keys in one response of a list. */
   listRowsMax: 10_000,
-  /** Rows in the answer of a list if the request names no limit. */
+  /** Keys in one response of a list if the request names no limit. */
   listRowsDefault: 1_000,
-  /** Maximum bytes of keys and values in the answer of a list. One row is always returned. */
+  /** Maximum bytes of keys and values in one response of a list. One key is always returned. */
   listBytesMax: 4 << 20,
   /** Maximum rows that a count reads before other work gets a turn. */
   countRowsMax: 10_000,
   /** Maximum deleted rows that a list or a count skips before other work gets a turn. */
   listGoneMax: 10_000,
-  /** Maximum bytes of a command in the log. */
+  /** Maximum bytes of a transaction, or of another command, in the log. */
   commandBytesMax,
   /**
    * Maximum bytes of a transaction as JSON, which is larger than in the log because of base64 and escapes.
@@ -80,7 +86,7 @@ const defaults = {
   batchOperationsMax: operationsMax,
   /** Maximum bytes of a batch as a request. */
   batchBytesMax: 1 << 20,
-  /** Maximum bytes of values in the answer to a batch of reads. One row is always returned. */
+  /** Maximum bytes of values in the response to a batch of reads or queries. One result is always returned. */
   batchReadBytesMax: 4 << 20,
   /** Maximum jobs in a batch. Each takes two operations of one transaction. */
   jobBatchMax: 60,
@@ -91,7 +97,7 @@ const defaults = {
 
   /** Maximum time to live. */
   ttlMsMax,
-  /** Maximum rows with a time to live, including leases. */
+  /** Maximum keys with a time to live, including leases, until the feature `unlimited-expiry` is enabled. */
   deadlinesMax,
   /** Maximum rows that are attached to one lease. */
   leaseKeysMax,
@@ -124,7 +130,7 @@ const defaults = {
   pendingWriteBytesMax: 64 << 20,
   /** Maximum reads that wait on this node. */
   pendingReadsMax: 65_536,
-  /** Maximum bytes of the responses that this node builds, or that wait for their clients (`store/response-budget.ts`). */
+  /** Maximum bytes of the responses that this node builds, or that wait for a client or for a relaying node. */
   responseBytesMax: 128 << 20,
   /**
    * A read that finds no room for its response within this time is rejected. By default, a client waits a third of 10 s for each
@@ -135,15 +141,15 @@ const defaults = {
   responseStallMs: 5_000,
   /** Maximum watchers on this node, including reads that wait for a change. */
   watchersMax: 1_250,
-  /** Maximum changes that this node stores for watchers that reconnect. */
+  /** Maximum changes that this node keeps in memory for watchers. */
   watchChangesMax: 65_536,
-  /** Maximum bytes of the changes that this node stores for watchers. */
+  /** Maximum bytes of the changes that this node keeps in memory for watchers. */
   watchBytesMax: 8 << 20,
   /** Time between two `progress` messages to a watcher. */
   watchProgressMs: 5_000,
   /** Time between two comparisons of the members' data, while there are writes. `Infinity`: never. */
   compareMs: 1_000,
-  /** Maximum time for which a read may wait for a change. */
+  /** Maximum time for which a read, a lock or a `take` of a job may wait for a change. */
   changeWaitMsMax: waitMsMax,
   /** Maximum time for which a read may wait until the node's data is recent enough. */
   recencyWaitMsMax: 60_000,
@@ -233,10 +239,7 @@ const defaults = {
 
   /** Maximum entries that stay in the log for followers that reconnect. */
   logEntriesMax: 65_536,
-  /**
-   * Bytes of these entries that always may stay in the log. More than this stays only up to half the size
-   * of the data, because a snapshot is cheaper then.
-   */
+  /** Bytes that may always stay in the log for followers. More stays only up to half the size of the data, because a snapshot is cheaper then. */
   logTailBytesMin: 4 << 20,
   /** Maximum bytes of the log that are kept for followers, or the size of the data if that is more. */
   logBytesMax: 64 << 20,
@@ -250,7 +253,7 @@ const defaults = {
   snapshotLeisureBytes: 128 << 10,
   /** Maximum steps of work on snapshots in a tick. A step is 128 KiB or one row. */
   snapshotTickSteps: 8,
-  /** If the steps take longer than this, the rest waits for the next tick. */
+  /** If the work on snapshots takes longer than this, the rest waits for the next tick. */
   snapshotTickMs: 4,
   /** Maximum followers that get a snapshot at the same time. */
   snapshotTransfersMax: 2,

@@ -42,7 +42,10 @@ const settableHttp: Readonly<Record<string, HttpSetting>> = {
   },
 };
 
-const names = [...Object.keys(settable), ...Object.keys(settableHttp)].join(", ");
+/** The limits that `--limits` takes, by name. */
+export const settableLimits: Readonly<Record<string, Bounds>> = { ...settable, ...settableHttp };
+
+const names = Object.keys(settableLimits).join(", ");
 
 export interface LimitSettings {
   readonly limits: Partial<Limits>;

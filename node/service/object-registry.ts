@@ -51,8 +51,14 @@ export class ObjectRegistry {
       labels: { method },
       value,
     }));
-    const help = "Runs of methods that did not return within their time limit.";
-    return [durations, counter("kv_object_ended_runs_total", help, ended)];
+    return [
+      durations,
+      counter(
+        "kv_object_ended_runs_total",
+        "Runs of methods that did not return within their time limit.",
+        ended,
+      ),
+    ];
   }
 
   kind(name: string): AnyKind | undefined {

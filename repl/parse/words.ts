@@ -9,7 +9,7 @@
 
 import { keyBytesMax, valueBytesMax } from "../../server/state/commands/row.ts";
 
-/** Maximum length of a line: enough for a key and a value of maximum size with every byte as `\xHH`. */
+/** Maximum length of a line at the prompt: enough for a key and a value of maximum size with every byte as `\xHH`. */
 export const lineBytesMax = 4 * valueBytesMax + 4 * keyBytesMax + 64;
 
 /** Maximum words in a line. Without this limit, a megabyte of short words would become half a million objects. */

@@ -7,31 +7,57 @@ import type { NodeId } from "../raft/entry.ts";
 
 /** Each code has one HTTP status. Clients rely on both, so no code is ever removed. */
 const statuses = {
+  /** A parameter, header or field is wrong or unknown. */
   bad_request: 400,
+  /** The request spans shards, or belongs to another shard. */
   cross_shard: 400,
+  /** There is no valid token. */
   unauthorized: 401,
+  /** A right is missing, or the request comes from a page of another origin. */
   forbidden: 403,
+  /** No such key, lease or path. */
   not_found: 404,
+  /** No such keyspace. */
   no_keyspace: 404,
+  /** The route does not support the method. `Allow` lists the supported methods. */
   method_not_allowed: 405,
+  /** The operation is impossible for the current value, or a lock is held. */
   conflict: 409,
+  /** A method of an object has rejected the call with a `Refusal`. */
   refused: 409,
+  /** The history before `oldestRevision` was discarded. */
   compacted: 410,
+  /** A retried write was already applied at `revision`, and its result was discarded. */
   already_applied: 410,
+  /** `If-Match` or `If-None-Match` does not hold. */
   condition_failed: 412,
+  /** A membership change needs `If-Match`. */
   condition_required: 428,
+  /** The idempotency key belongs to another request, or is too old. */
   idempotency_mismatch: 422,
+  /** The value, the transaction or the batch is too large. */
   too_large: 413,
+  /** The key exceeds the limit. */
   key_too_long: 414,
+  /** The route takes `application/json`, or the value has a content encoding. */
   unsupported_media_type: 415,
+  /** The request is for another host name or another cluster. */
   wrong_host: 421,
+  /** The node cannot keep up, or has no memory for the response; retry after `Retry-After`. */
   overloaded: 429,
+  /** A header or parameter that kv knows and does not support. */
   not_implemented: 501,
+  /** The node has found no leader in time. */
   no_leader: 503,
+  /** The node cannot serve now; for example, a read did not reach its `max_stale` or `min_revision`. */
   stale: 503,
+  /** No result in time; the outcome of a write is unknown. */
   timeout: 504,
+  /** A disk is full, or the data is above its quota. */
   no_space: 507,
+  /** No node was reached. Only a client reports this code. */
   unreachable: 503,
+  /** A bug in kv, or a method of an object has failed. */
   internal: 500,
 };
 

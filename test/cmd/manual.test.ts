@@ -4,15 +4,11 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import * as client from "../../client/client.ts";
 import { commands } from "../../cmd/commands.ts";
-import { commandHelp } from "../../cmd/help.ts";
 import { flagUsage } from "../../node/config/flag.ts";
 import { exitCodes } from "../../node/process/exit.ts";
 import { commandNames } from "../../repl/parse/usage.ts";
-import { lineBytesMax } from "../../repl/parse/words.ts";
-import { admissionLimits } from "../../server/api/http/admission-limit.ts";
-import { http1Limits, shownHttp1Limits } from "../../server/api/http/http-limits.ts";
-import { failureCodes } from "../../server/store/failure.ts";
-import { defaultLimits } from "../../server/limits.ts";
+import { declaredRows } from "../../scripts/reference/declared-rows.ts";
+import { markedTables, withCurrentTables } from "../../scripts/reference/tables.ts";
 import { documentOf } from "../server/api/access/described-operations.ts";
 import { describeOperations } from "../../server/api/operations/description.ts";
 import { declared } from "../../server/app/operations.ts";
@@ -34,16 +30,27 @@ const unknownIn = (where: string, words: readonly string[]): string[] =>
 
 const { operations } = await documentOf();
 
-test("the manual knows every flag of a node, and every command", () => {
-  const help = commandHelp("", commands);
-  const flags = [...help.matchAll(/^ {2}(?:-\w, )?(--[a-z-]+)/gm)].map(([, flag = ""]) => flag);
-  const [, listed = ""] = /^Keys:\n(.*)^Flags of a node:/ms.exec(help) ?? [];
-  const words = [...listed.matchAll(/^ {2}([a-z]+)/gm)].map(([, word = ""]) => word);
-  assert.ok(
-    flags.length > 15 && words.length > 20,
-    `${flags.length} flags, ${words.length} commands`,
+test("the generated tables are current, and each source has one page", () => {
+  const sources = manualPages().flatMap((page) => {
+    const isCurrent = withCurrentTables(page.text, declaredRows) === page.text;
+    assert.ok(isCurrent, `${page.path} is stale; run \`npm run reference\``);
+    return [...new Set(markedTables(page.text).map(({ source }) => source))];
+  });
+  assert.equal(sources.sort(), Object.keys(declaredRows).sort());
+});
+
+test("a generated table follows its source, and keeps its notes and the places of its rows", () => {
+  const top = "<!-- npm run reference: sizes -->\n\n| Name | Value | Notes |\n| - | - | - |\n";
+  const sizes = () => ["a", "b", "new"].map((name) => ({ Name: name, Value: "1|2" }));
+  const current = `${top}| a    | 1\\|2 | |\n`;
+  assert.is(
+    withCurrentTables(`${top}| gone | 0 | |\n| b | 0 | kept |\n\n${current}`, { sizes }),
+    `${top}| b | 1\\|2 | kept |\n| new | 1\\|2 |  |\n\n${current}`,
   );
-  assert.equal(unknownIn(text, [...flags, ...words]), []);
+  assert.throws(() => withCurrentTables(current, { other: sizes }), /use one of other/);
+});
+
+test("the manual knows every command of the prompt", () => {
   assert.equal(unknownIn(pageOf("reference/command-line"), commandNames), []);
 });
 
@@ -70,14 +77,7 @@ test("the flags of the manual's commands exist", () => {
   assert.equal(wrong, []);
 });
 
-test("the manual knows every route and parameter of the HTTP API", () => {
-  const shown = operations
-    .map(({ template }) => template)
-    .map((path) => path.replaceAll(/\/?\{.*$/g, ""));
-  assert.equal(
-    shown.filter((path) => !text.includes(path)),
-    [],
-  );
+test("the manual knows every parameter of the HTTP API", () => {
   const parameters = operations
     .flatMap(({ parameters: each = [] }) => each)
     .filter(({ in: place }) => place !== "path");
@@ -86,10 +86,7 @@ test("the manual knows every route and parameter of the HTTP API", () => {
   assert.equal(unknownIn(text, [...new Set(names)]), []);
 });
 
-test("the manual knows every error code, and every exit code", () => {
-  // Commands tell it of endpoints; no node answers with it.
-  const answered = failureCodes.filter((code) => code !== "unreachable");
-  assert.equal(unknownIn(pageOf("reference/http"), answered), []);
+test("the manual knows every exit code", () => {
   const codes = pageOf("reference/configuration") + pageOf("reference/command-line");
   for (const code of Object.values(exitCodes))
     assert.match(codes, new RegExp(`^\\| +${code} \\|`, "m"));
@@ -108,42 +105,5 @@ test("the manual knows every field of the status", () => {
   };
   assert.equal(unknownIn(pageOf("operate/monitoring"), Object.keys(properties)), []);
 });
-
-test("the manual has every limit with its value", () => {
-  const limits = {
-    ...defaultLimits,
-    ...shownHttp1Limits(http1Limits),
-    ...admissionLimits,
-    promptLineBytesMax: lineBytesMax,
-  };
-  const rows = pageOf("reference/limits")
-    .split("\n")
-    .filter((line) => line.startsWith("|"));
-  const wrong = Object.entries(limits).filter(([name, value]) => {
-    const row = rows.find((line) => line.includes(`\`${name}\``)) ?? "";
-    return !valuesIn(row).has(value);
-  });
-  assert.equal(wrong, []);
-});
-
-const units: Readonly<Record<string, number>> = {
-  KiB: 1 << 10,
-  MiB: 1 << 20,
-  ms: 1,
-  s: 1_000,
-  min: 60_000,
-  day: 86_400_000,
-  days: 86_400_000,
-};
-
-/** The numbers in a line, as they are and with the unit behind them. */
-function valuesIn(line: string): Set<number> {
-  const numbers = line.matchAll(/(\d[\d,]*(?:\.\d+)?)(?: (KiB|MiB|ms|s|min|days?)\b)?/g);
-  return new Set(
-    Array.from(numbers, ([, digits = "", unit = "ms"]) => {
-      return Number(digits.replaceAll(",", "")) * (units[unit] ?? 1);
-    }),
-  );
-}
 
 test.run();

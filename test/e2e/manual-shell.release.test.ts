@@ -49,13 +49,4 @@ for (const { path, steps } of pages.filter((page) => page.steps.length > 0)) {
   });
 }
 
-scenario("the manual knows every metric of a node", async () => {
-  const answer = await (await cluster().leader()).ask("GET", "/metrics");
-  const names = Array.from(answer.text.matchAll(/^# TYPE (\w+)/gm), ([, name = ""]) => name);
-  assert.ok(names.length > 20, `${names.length} metrics`);
-  const page = manualPages().find(({ path }) => path === "docs/operate/monitoring.md")?.text ?? "";
-  const unknown = names.filter((name) => !new RegExp(`\\b${name}\\b`).test(page));
-  assert.equal(unknown, []);
-});
-
 test.run();

@@ -118,6 +118,7 @@ const table: readonly Rule[] = [
   // The page runs in browsers. It shares the small parts that need nothing else.
   { from: "console/", may: ["console/", "client/", "server/state/commands/job-rows.ts"] },
   { from: "test/", may: [""] },
+  { from: "scripts/reference/", may: ["scripts/", "cmd/", "node/", "repl/", "server/", "node:"] },
   { from: "scripts/", may: ["scripts/", "node:"] },
 ];
 

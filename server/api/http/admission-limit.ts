@@ -22,9 +22,9 @@ import { assert } from "../../base/assert.ts";
 const defaults = {
   /** Maximum time that requests wait in a queue. If they wait longer, the node admits fewer. */
   admissionDelayMs: 250,
-  /** Minimum time between two decisions. */
+  /** Minimum time between two decisions about overload. */
   admissionIntervalMs: 250,
-  /** The limit is never lower than this number of requests in flight. */
+  /** This number of requests in flight is always accepted. */
   admissionInFlightMin: 64,
 };
 

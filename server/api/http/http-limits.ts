@@ -86,13 +86,21 @@ export class SharedRoom {
 export function shownHttp1Limits(limits: Http1Limits): Record<string, number> {
   const { sweepMs } = limits;
   return {
+    /** Maximum open HTTP connections. */
     httpConnectionsMax: limits.connectionsMax,
+    /** Maximum requests at a time on one HTTP/2 connection. Each also counts as a connection. */
     httpStreamsMax: limits.streamsMax,
+    /** Maximum bytes of the head of an HTTP request. */
     httpHeadBytesMax: limits.headBytesMax,
+    /** Maximum bytes of the large request bodies that are being received. */
     httpReadingBytesMax: limits.readingBytesMax,
+    /** The head of a request must arrive within this time. */
     httpHeadTimeoutMs: limits.headSweeps * sweepMs,
+    /** The body of a request must arrive within this time. */
     httpBodyTimeoutMs: limits.bodySweeps * sweepMs,
+    /** A connection without a request is closed after this time. */
     httpIdleTimeoutMs: limits.idleSweeps * sweepMs,
+    /** A client that reads nothing of its response is disconnected after this time. */
     httpStuckTimeoutMs: limits.stuckSweeps * sweepMs,
   };
 }
