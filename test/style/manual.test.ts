@@ -7,7 +7,7 @@ import * as assert from "uvu/assert";
 import { manualPages, type ManualPage, pageAt, withoutCode } from "./manual.ts";
 import { version } from "../../node/process/version.ts";
 import { root } from "../e2e/executable.ts";
-import { codeFiles } from "./source.ts";
+import { codeFiles, projectFiles } from "./source.ts";
 
 /** The first screen of a project is not for look-up. */
 const readmeLinesMax = 200;
@@ -61,6 +61,16 @@ test("a link to a missing page or heading is found", () => {
   ]);
 });
 
+test("every page that a message, a comment or a file for deployment names has that path and heading", () => {
+  const files = projectFiles().filter(({ path }) => !/^test\/|\.md$/.test(path));
+  const links = files.flatMap(
+    ({ text }) => text.match(/(?<![\w/])docs\/[\w/-]+\.md(?:#[\w-]+)?/g) ?? [],
+  );
+  assert.ok(links.length > 5 && files.some(({ path }) => path === "deploy/alerts.yaml"));
+  const text = links.map((link) => `[](${link})`).join("\n");
+  assert.equal(brokenLinks({ path: "README.md", text }, pages), []);
+});
+
 test("no page links to a file that the npm package lacks", () => {
   const manifest = readFileSync(join(root, "package.json"), "utf8");
   const { files } = JSON.parse(manifest) as { files: string[] };
@@ -78,15 +88,18 @@ test("the changelog begins with the version of the package", () => {
   assert.is(/^## (.*)$/m.exec(pageAt("CHANGELOG.md").text)?.[1], version);
 });
 
-test("the README is short and leads to every page", () => {
-  const [readme, ...others] = pages;
-  assert.ok(readme !== undefined && others.length > 10);
+test("the README is short and leads to the index, which leads to every page", () => {
+  const [readme, index] = [pageAt("README.md"), pageAt("docs/README.md")];
   const lines = readme.text.split("\n").length;
   assert.ok(lines <= readmeLinesMax, `${lines} lines`);
-  const missing = others.filter(({ path }) => !readme.text.includes(`](${path})`));
+  assert.ok(linksIn(readme).some(({ path }) => path === index.path));
+  const listed = [readme, index, ...linksIn(index)].map(({ path }) => path);
   assert.equal(
-    missing.map(({ path }) => path),
-    [],
+    [...new Set(listed)].filter((path) => path.startsWith("docs/")).sort(),
+    pages
+      .slice(1)
+      .map(({ path }) => path)
+      .sort(),
   );
 });
 

@@ -12,7 +12,8 @@ export interface SourceFile {
 
 /** Not ours, or made by running the project. */
 const skipped = new Set([".git", "node_modules", "kv-data", "dist", "release"]);
-const textFile = /\.(?:ts|js|json|md|toml|yml|yaml|txt|sh)$|(?:^|\/)(?:run|LICENSE|\.\w+)$/;
+const textFile =
+  /\.(?:ts|js|json|md|toml|yml|yaml|txt|sh)$|(?:^|\/)(?:run|LICENSE|Dockerfile|kv\.service|\.\w+)$/;
 
 function walk(directory: string, into: string[]): void {
   for (const item of readdirSync(directory, { withFileTypes: true })) {
