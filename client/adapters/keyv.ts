@@ -46,6 +46,11 @@ export interface KeyvStoreOptions {
 export const keyvStore = (kv: Client, { prefix = "keyv/" }: KeyvStoreOptions = {}): KeyvStore =>
   new KeyvStore(kv, prefix);
 
+/** A Keyv that has taken a store. Keyv 5 names its namespace directly afterwards. */
+interface Taker {
+  namespace?: string;
+}
+
 /** All promises reject only with a `KvError`. Keyv passes it on, or emits it as an event. */
 export class KeyvStore {
   /** Keyv iterates only over stores whose dialect it knows by name. */
@@ -55,6 +60,9 @@ export class KeyvStore {
   #namespace: string | undefined;
   /** The number of Keyvs that have taken this store. */
   #takers = 0;
+  #newestTaker: Taker = {};
+  /** `iterator` as it was before the first Keyv took this store. */
+  #iterator: KeyvStore["iterator"] | undefined;
   #hasSeveralNamespaces = false;
   /** Whether Keyv has stored a value under a key that lacks the namespace. Direct calls of the program do not count. */
   #hasBareKeys = false;
@@ -76,6 +84,7 @@ export class KeyvStore {
   set namespace(namespace: string | undefined) {
     if (this.#takers > 1 && namespace !== this.#namespace) this.#hasSeveralNamespaces = true;
     this.#namespace = namespace;
+    this.#newestTaker.namespace ??= namespace ?? "";
   }
 
   /** Only Keyv 6 asks for them, when it takes the store. Without any, it passes times to live as Keyv 5 does. */
@@ -87,6 +96,13 @@ export class KeyvStore {
   /** Keyv calls it when it takes the store. This store emits no events. */
   on(): this {
     this.#takers++;
+    const taker = (this.#newestTaker = {});
+    const iterator = (this.#iterator ??= this.iterator.bind(this));
+    // Keyv 5 keeps the `iterator` that it finds now, so this function knows its caller. It looks `clear` up at each call.
+    this.iterator = <Value>(namespace?: string) => {
+      if (this.#isDisplaced(taker)) throw this.#namespaceError("iterator");
+      return iterator<Value>(namespace);
+    };
     return this;
   }
 
@@ -160,10 +176,25 @@ export class KeyvStore {
     return (this.#prefix + key).startsWith(this.#prefixOf(this.namespace));
   }
 
+  /** Whether a later Keyv has given the store another namespace, which Keyv 5 passes to `iterator` in place of its own. */
+  #isDisplaced({ namespace }: Taker): boolean {
+    const current = this.#namespace ?? "";
+    return (
+      namespace !== undefined && namespace !== current && current === this.#newestTaker.namespace
+    );
+  }
+
   /** Warns or throws if the store cannot know which keys the caller means. */
   #checkNamespace(method: "clear" | "iterator"): void {
     const lacksKeyPrefix = this.#hasBareKeys && !this.#hasPrefixedKeys;
     if (!this.#hasSeveralNamespaces && !lacksKeyPrefix) return;
+    const error = this.#namespaceError(method);
+    // The newest Keyv of a shared store finds its keys, and Keyv's own tests of stores rely on that.
+    if (method === "clear" || !this.#hasSeveralNamespaces) throw error;
+  }
+
+  /** Also prints the first error as a warning. */
+  #namespaceError(method: "clear" | "iterator"): Error {
     const why = this.#hasSeveralNamespaces
       ? "Keyv 5 has given this store several namespaces; give each Keyv a `keyvStore` of its own"
       : "they do not begin with the namespace; with `useKeyPrefix: false`, use `namespace: undefined` and give `keyvStore` a `prefix`";
@@ -171,9 +202,7 @@ export class KeyvStore {
     // Keyv 5 drops the error of `clear` unless the program listens for errors.
     if (!this.#hasWarned) console.warn(`kv: ${detail}`);
     this.#hasWarned = true;
-    // Keyv's own tests of stores iterate over the newest namespace of a shared store.
-    if (method === "iterator" && this.#hasSeveralNamespaces) return;
-    throw badArgument(detail, "namespace", method === "clear" ? { outcome: "not_applied" } : {});
+    return badArgument(detail, "namespace", method === "clear" ? { outcome: "not_applied" } : {});
   }
 
   #prefixOf(namespace: string | undefined): string {

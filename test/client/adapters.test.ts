@@ -74,6 +74,23 @@ test("Keyv 5: `clear` is refused if the store cannot know the keys of its caller
     assert.is(rows.size, 3);
   }));
 
+test("Keyv 5: on a shared store, `iterator` fails instead of yielding another namespace", () =>
+  withStore(async (kv) => {
+    const store = keyvStore(kv);
+    const [older, newest] = [
+      new Keyv({ store, namespace: "a" }),
+      new Keyv({ store, namespace: "b" }),
+    ];
+    const entries = (keyv: Keyv) => Array.fromAsync(keyv.iterator?.(undefined) ?? []);
+    await older.set("key", 1);
+    await newest.set("key", 2);
+    assert.match((await kvErrorOf(entries(older))).message, "several namespaces");
+    assert.equal(await entries(newest), [["key", 2]]);
+    assert.is((await store.iterator("a").next()).value?.[0], "a:key");
+    older.namespace = "a";
+    assert.equal(await entries(older), [["key", 1]]);
+  }));
+
 test("Keyv 5: direct calls of the store do not disable `clear` and `iterator`", () =>
   withStore(async (kv, { rows }) => {
     const options = { namespace: "d", throwOnErrors: true };
