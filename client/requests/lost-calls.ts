@@ -2,6 +2,9 @@
  * A call of a method whose connection was closed may have ended the process of its node. If the next node got it at once, two nodes
  * would be down together. So the client gives the node time to restart, and marks the further tries (`node/service/guard/trials.ts`).
  * If a relaying node or a proxy has lost the call, the client cannot tell which node had it, and waits for all of them.
+ *
+ * A browser does not tell a closed connection from a node that is down. There the client marks the further tries, but does not wait,
+ * because a node that is down would delay the first call of every page.
  */
 
 import { pause } from "../values/time.ts";
@@ -9,6 +12,7 @@ import type { Call } from "./call.ts";
 import type { Limit } from "./limit.ts";
 import type { Miss } from "./misses.ts";
 import type { NodeProbes } from "./node-probes.ts";
+import { requestInit, type Fetch } from "./request-parts.ts";
 
 /** Older nodes reject unknown headers that begin with `X-KV-`, and ignore this one. */
 export const resentHeaders = { "KV-Resent": "1" } as const;
@@ -23,6 +27,26 @@ export function mayHaveEndedNode({ needsMethod }: Call, { error, silence }: Miss
   if (silence !== null) return silence.isClosed === true;
   return error.outcome === "unknown" && (error.code === "timeout" || error.status === 502);
 }
+
+/**
+ * A `fetch` for the node at `origin` that marks its request, if a page may send the mark there. Nodes before 1.0.0 and some proxies
+ * do not allow the header, and the browser would block the whole call. So a request without an effect tries the header first.
+ */
+export const markingIfAllowed =
+  (fetch: Fetch, origin: string): Fetch =>
+  async (url, init) => {
+    const probe = requestInit(
+      { method: "GET", headers: resentHeaders },
+      init.signal as AbortSignal,
+    );
+    const response = await fetch(`${origin}/version`, probe).catch(() => null);
+    if (response === null) return fetch(url, init);
+    await response.body?.cancel();
+    return fetch(url, {
+      ...init,
+      headers: { ...(init.headers as Record<string, string>), ...resentHeaders },
+    });
+  };
 
 /** Resolves when the node that had the call is ready, or the wait is over. `urls` are the addresses of all nodes. */
 export async function restartAfter(

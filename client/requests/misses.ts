@@ -4,7 +4,7 @@ import type { Call } from "./call.ts";
 import { CallEffect } from "../values/call-effect.ts";
 import { isWrongArgument, KvError, type Outcome } from "../values/error.ts";
 import { isFrameworkSignal } from "../values/framework-signal.ts";
-import type { Silence } from "../sockets/silence.ts";
+import { hidesReason, type Silence } from "../sockets/silence.ts";
 import type { Limit } from "./limit.ts";
 import { mayHaveEndedNode } from "./lost-calls.ts";
 
@@ -60,6 +60,8 @@ export class Misses {
   keyspaceId: string | null = null;
   /** The first node whose process the call may have ended. */
   endedNode: string | null = null;
+  /** A try of a method has failed in a browser, which does not tell whether the connection was closed. */
+  hasHiddenLoss = false;
   readonly #call: Call;
   readonly #effect: CallEffect;
   /** The last error that a node has answered with. It says more than a node that was silent. */
@@ -89,6 +91,8 @@ export class Misses {
     const { url, error, silence, perhapsDone } = miss;
     this.keyspaceId ??= miss.keyspaceId ?? null;
     if (mayHaveEndedNode(this.#call, miss)) this.endedNode ??= url;
+    if (this.#call.needsMethod === true && silence !== null)
+      this.hasHiddenLoss ||= hidesReason(silence);
     if (perhapsDone) this.doubt();
     if (isFrameworkSignal(silence?.cause)) throw this.#effect.errorFor(silence?.cause);
     if (miss.lacksMethod === true) {

@@ -49,7 +49,7 @@ import { HistoryGaps, withMoreHistory } from "./history-gaps.ts";
 import { Limit } from "./limit.ts";
 import { isLongRead, LongRead } from "./long-read.ts";
 import { LongestHistory } from "./longest-history.ts";
-import { resentHeaders, restartAfter } from "./lost-calls.ts";
+import { markingIfAllowed, resentHeaders, restartAfter } from "./lost-calls.ts";
 import { Misses, type Miss } from "./misses.ts";
 import { NodeProbes } from "./node-probes.ts";
 import { checkRequest, requestHeaders, requestInit } from "./request-parts.ts";
@@ -401,7 +401,7 @@ export class RequestLoop {
         ? { signal: new AbortController().signal, timeoutMs: Math.min(shareMs, limit.leftMs) }
         : { signal: limit.signal, timeoutMs: shareMs };
     const exchange = new FetchExchange(url, request, {
-      fetch,
+      fetch: misses.hasHiddenLoss ? markingIfAllowed(fetch, url) : fetch,
       connectMs,
       needsNewConnection,
       ...bounds,

@@ -58,6 +58,10 @@ export function silenceOf(error: unknown, isGivenUp: boolean, sent = !isUnsent(e
   return { sent, why, cause: error, isClosed };
 }
 
+/** Whether this is the error of a browser's `fetch`, which is equal for a closed, a refused and a forbidden request. */
+export const hidesReason = ({ cause }: Silence): boolean =>
+  /Failed to fetch|Load failed|NetworkError when/.test(textOfCauses(cause));
+
 /** A transport of the program that says `sent` itself has its own advice. */
 function remedyFor(error: unknown): string | undefined {
   if (causesOf(error).some((cause) => "sent" in cause)) return undefined;

@@ -142,4 +142,28 @@ test("after a closed connection, a call waits for that node, and its retry is ma
   );
 });
 
+test("in a browser, a retry is marked unless the node forbids the header to pages", async () => {
+  for (const message of [
+    "Failed to fetch",
+    "Load failed",
+    "NetworkError when attempting to fetch resource.",
+  ]) {
+    for (const isAllowed of [true, false]) {
+      const { kv, asked } = fakeClient(
+        ({ origin, headers }) => {
+          const isBlocked = !isAllowed && headers.has("kv-resent");
+          if (origin === "http://one:1" || isBlocked) throw new TypeError(message);
+          return result("5");
+        },
+        { timeout: "60s" },
+      );
+      assert.is(await visits(kv).add(), 5);
+      assert.equal(
+        asked.map(({ method, headers }) => `${method} ${headers.has("kv-resent")}`),
+        ["POST false", "GET true", `POST ${isAllowed}`],
+      );
+    }
+  }
+});
+
 test.run();
