@@ -120,6 +120,7 @@ export const memberOf = (config: Configuration, id: NodeId): Member | undefined 
  * old and the new majorities have a node in common (thesis §4.1). In detail:
  *
  * - At most one member is added, removed or changed. If none is, the successors or the features change.
+ * - New addresses of several members count as one change, because they change no majority.
  * - A new voter was `promoted` before.
  * - The incarnation of a member changes only while it is a learner.
  * - An incarnation that is no longer a member is retired.
@@ -131,9 +132,14 @@ export function isSingleChange(before: Configuration, after: Configuration): boo
   if (!oldFeatures.every((name) => features.includes(name))) return false;
   const ids = new Set([...before.members, ...after.members].map((member) => member.id));
   let changes = 0;
+  let hasMoves = false;
   for (const id of ids) {
     const [old, now] = [memberOf(before, id), memberOf(after, id)];
     if (old && now && isSameMember(old, now)) continue;
+    if (old && now && isSameMember({ ...old, raft: now.raft, http: now.http }, now)) {
+      hasMoves = true;
+      continue;
+    }
     changes++;
     if (now && !mayBecome(now.role, old?.role)) return false;
     if (old?.incarnation === now?.incarnation) continue;
@@ -141,6 +147,7 @@ export function isSingleChange(before: Configuration, after: Configuration): boo
     const isForgotten = old && old.incarnation !== "" && !after.retired.includes(old.incarnation);
     if (isVoterReplaced || isForgotten) return false;
   }
+  if (hasMoves) changes++;
   const isOther = before.successors !== after.successors || features.length > oldFeatures.length;
   return changes === 1 || (changes === 0 && isOther);
 }

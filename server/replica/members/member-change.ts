@@ -76,9 +76,7 @@ export function changed(
     case "add":
       return addLearner(before, placeFor(change, newcomer));
     case "update":
-      return member
-        ? relocate(before, { ...member, raft: change.raft, http: change.http })
-        : unknown(id);
+      return member ? relocate(before, [change]) : unknown(id);
     case "promote":
       return member ? promote(before, id) : unknown(id);
     case "remove":
@@ -153,8 +151,11 @@ function addLearner(before: Configuration, newcomer: Member): Changed {
   return { ok: true, next: configuration(members, before) };
 }
 
+/** A member with its addresses. */
+export type Place = Pick<Member, "id" | "raft" | "http">;
+
 /** Returns why `member` cannot have its addresses; null if it can. */
-function addressProblem(before: Configuration, { id, raft, http }: Member): string | null {
+function addressProblem(before: Configuration, { id, raft, http }: Place): string | null {
   // The request may come from another node, so the text is not checked yet, and the log keeps it for good.
   const wrong = [raft, http].find((text) => !isAddressText(text));
   if (wrong !== undefined) return `${JSON.stringify(wrong)} is not an address; write HOST:PORT`;
@@ -166,16 +167,21 @@ function addressProblem(before: Configuration, { id, raft, http }: Member): stri
   return taken ? `node ${taken.id} has one of these addresses; use others` : null;
 }
 
-/** Changes the addresses of a member. It keeps its data directory, its role and its vote. */
-function relocate(before: Configuration, member: Member): Changed {
-  const problem = addressProblem(before, member);
-  if (problem !== null) return impossible(problem);
-  const { id, raft, http } = member;
-  const members = [...others(before.members, id), member];
-  const successors = before.successors.map((successor) =>
-    successor.id === id ? { ...successor, raft, http } : successor,
-  );
-  return { ok: true, next: configuration(members, { ...before, successors }) };
+/** Changes the addresses of members. They keep their data directories, their roles and their votes. */
+export function relocate(before: Configuration, places: readonly Place[]): Changed {
+  const moved = (member: Member): Member => {
+    const { raft, http } = places.find(({ id }) => id === member.id) ?? member;
+    return { ...member, raft, http };
+  };
+  const members = before.members.map(moved);
+  for (const place of places) {
+    const problem = addressProblem({ ...before, members }, place);
+    if (problem !== null) return impossible(problem);
+  }
+  return {
+    ok: true,
+    next: configuration(members, { ...before, successors: before.successors.map(moved) }),
+  };
 }
 
 const comparable = (address: string): string => address.toLowerCase();

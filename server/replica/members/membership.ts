@@ -24,12 +24,13 @@ import {
 import {
   changed,
   nextStep,
+  relocate,
   type ConfigurationChange,
   type JoinRequest,
   type Newcomer,
   type LeaderView,
 } from "./member-change.ts";
-import { haveSameAddresses } from "./moves.ts";
+import { exchangeWith, haveSameAddresses } from "./moves.ts";
 import { memberOf, membersMax, voters, type Configuration } from "../../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
@@ -235,7 +236,12 @@ export class Membership implements LeaderView, MemberView {
     const needed = kind === "add" ? featuresForMembers(current.members.length + 1) : [];
     const added = needed.filter((feature) => !isActive(current, feature));
     const before = added.length === 0 ? current : withAddedFeatures(current, added);
-    const step = changed(before, change, this.joinRequests.find((join) => join.id === id) ?? null);
+    const saidBy = (peer: NodeId) =>
+      this.#options.network.identityOf(peer)?.members.find((each) => each.id === peer);
+    const ring = kind === "update" ? exchangeWith(change, before, saidBy) : null;
+    const step = ring
+      ? relocate(before, ring)
+      : changed(before, change, this.joinRequests.find((join) => join.id === id) ?? null);
     if (!step.ok) return answered(conflict(step.detail));
     const problem =
       this.#growthProblem(added) ?? this.#availabilityProblem(current, change, step.next);

@@ -7,12 +7,15 @@
  *   3. A node that reaches the member there requests the change of the list. The leader does this for the other members,
  *      and the other members do it for the leader.
  *
+ * Members that have exchanged their addresses change together, because the list has no address twice (`exchangeWith`).
+ *
  * An address never enters the list before a node has reached the member there.
  */
 
 import type { MemberChange } from "../../store/cluster.ts";
 import { memberOf, type Configuration, type Member } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
+import type { Place } from "./member-change.ts";
 
 /** `host:port` of the peer port and of the HTTP port of a member. */
 export type AddressPair = Pick<Member, "raft" | "http">;
@@ -22,6 +25,31 @@ export type Move = MemberChange & { readonly kind: "update" };
 
 export const haveSameAddresses = (a: AddressPair, b: AddressPair): boolean =>
   a.raft === b.raft && a.http === b.http;
+
+/**
+ * The moves that form a ring with `first`: each member takes a listed address of the next member. Null if there is no ring.
+ * `saidBy` returns the addresses that a connected member has reported of itself.
+ */
+export function exchangeWith(
+  first: Place,
+  { members }: Configuration,
+  saidBy: (id: NodeId) => Place | undefined,
+): Place[] | null {
+  const ring = [first];
+  for (const place of ring) {
+    const holder = holderOf(place, members);
+    if (holder?.id === first.id) return ring;
+    const said = holder && saidBy(holder.id);
+    if (said && !ring.some(({ id }) => id === said.id)) ring.push(said);
+  }
+  return null;
+}
+
+/** Another member for which the list has one of these addresses. */
+const holderOf = ({ id, raft, http }: Place, members: readonly Member[]): Member | undefined =>
+  members.find(
+    (other) => other.id !== id && [other.raft, other.http].some((at) => at === raft || at === http),
+  );
 
 export interface MovesOptions {
   readonly self: NodeId;
@@ -96,14 +124,6 @@ export class Moves {
       if (id === this.#self) return leaderId === id;
       return (leaderId === this.#self || leaderId === id) && reachedAt(id) === raft;
     });
-    return found.find((move) => !this.#isTaken(move)) ?? found[0] ?? null;
-  }
-
-  /** Whether the list has one of these addresses for another member. */
-  #isTaken({ id, raft, http }: Move): boolean {
-    const others = this.#list.members.filter((member) => member.id !== id);
-    return others.some((other) =>
-      [other.raft, other.http].some((at) => at === raft || at === http),
-    );
+    return found.find((move) => !holderOf(move, this.#list.members)) ?? found[0] ?? null;
   }
 }

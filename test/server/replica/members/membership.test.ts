@@ -311,6 +311,33 @@ test("a member that has moved gets other addresses, and keeps its directory and 
   put(nodes, first, "k", "v");
 });
 
+test("members that have exchanged their addresses get them in one change", () => {
+  for (const size of [2, 3]) {
+    const nodes = new SimulatedNodes({ count: 3 });
+    const leader = nodes.awaitLeader();
+    put(nodes, leader, "k", "v");
+    const ring = [leader, ...nodes.ids.filter((id) => id !== leader)].slice(0, size);
+    const before = nodes.replica(leader).configuration;
+    const members = before.members.map((member) => {
+      const at = ring.indexOf(member.id);
+      const { raft, http } =
+        before.members.find(({ id }) => id === ring[(at + 1) % size]) ?? member;
+      return at < 0 ? member : { ...member, raft, http };
+    });
+    const { raft = "", http = "" } = members.find(({ id }) => id === leader) ?? {};
+    const update = () =>
+      change(nodes, follower(nodes, leader), { kind: "update", id: leader, raft, http });
+    for (const id of ring.slice(1)) {
+      assert.not(update().ok, `node ${id} has not named its new address yet`);
+      const host = nodes.host(id);
+      Object.defineProperty(host, "identity", { value: { ...host.identity, members } });
+    }
+    assert.ok(update().ok);
+    assert.equal(nodes.replica(leader).configuration.members, members);
+    put(nodes, leader, "k", "v2");
+  }
+});
+
 test("a change of members that are no longer those is refused", () => {
   const nodes = new SimulatedNodes({ count: 3 });
   const leader = nodes.awaitLeader();
