@@ -1,6 +1,11 @@
 /**
  * Applies log entries. Holds the state after the last applied entry: rows, stored requests, members, and
  * hashes of all of them. Changes stay in memory until `StateDatabase` flushes them.
+ *
+ * A follower copies a small value into its frame, its entry, the log, its row, the history and SQLite. The flush, the
+ * history and the watchers share that row. From 4 KiB on, the entry and the row are views of the frame, because only then a
+ * view is cheaper than a copy. Five checksums cover the value: those of the frame, the log, the chain of entries, the row
+ * and the history. They belong to released formats, and each one guards another step.
  */
 
 import { crc32 } from "node:zlib";

@@ -17,6 +17,9 @@
  * The leader begins rounds only while such reads arrive. So other clusters have no further messages, and no promise
  * delays the election after a leader has failed. Neither the lease nor the promise depends on an election timeout,
  * because those count ticks, and are shortened after a broken connection.
+ *
+ * By default, a round begins every 50 ms, until ten seconds after the last such read. A promise of 250 ms is as short as the
+ * shortest election timeout, which keeps a failover fast.
  */
 
 import type { Limits } from "../../limits.ts";

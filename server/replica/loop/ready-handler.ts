@@ -3,6 +3,13 @@
  *
  * The sync of the log either blocks the thread, or runs in the background. In the second case the turn *pauses* before
  * step 4, and the caller must leave the Raft core and the log unchanged until it has called `resume`.
+ *
+ * All input is queued meanwhile, so Raft sees the same order in both cases. A node with one Raft group blocks, because a
+ * separate thread costs as much time as it saves. A node with keyspaces syncs in the background, so that its groups do not
+ * wait for each other.
+ *
+ * The leader sends to all followers before its own sync, because delaying the second follower gains nothing. A node sleeps
+ * while it waits, because polling makes a single client slower on two cores.
  */
 
 import { must } from "../../base/assert.ts";

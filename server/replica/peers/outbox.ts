@@ -4,6 +4,8 @@
  * Frames wait in *lanes*, and keep their order within a lane. Group 0 has a lane with limits of its own, and comes first.
  * Each shard has a lane, and the relay has two; these share their room and take turns (`fair-lanes.ts`). If group 0 is busy,
  * it gets half of the connection, because the heartbeats of shards must not wait for ever.
+ *
+ * One lane fills at most half of the shared room. Shards that send right after each other share a write.
  */
 
 import { FairLanes, type LaneName } from "./fair-lanes.ts";

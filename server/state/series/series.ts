@@ -8,6 +8,11 @@
  *
  * Values are always added up in the order of the log. So an answer does not depend on when they are merged, not even
  * in the last bit of a sum. `series-rows.ts` shows the rows.
+ *
+ * The pending values are a tree that is ordered by the names of the series. A command appends one block to its root. If the
+ * root is full, the command also moves the values of one full part down to its children. A full leaf has about 70 values for
+ * each of 30 series. They are merged into one row with the newest bucket of each level, and pages of up to 100 earlier
+ * buckets. A merge that begins a page deletes expired pages.
  */
 
 import { afterKey, prefixRange } from "../commands/key-range.ts";
