@@ -12,6 +12,15 @@ import { RemoteStore, type RemoteOptions } from "../remote/remote-store.ts";
 /** The node limits each wait itself, and its error says more than a timeout of the client. */
 const timeoutMs = 24 * 3_600_000;
 
+/** In `default`, released prompts name the field of a failed operation without its path: `key` for `then[0].key`. */
+class DefaultStore extends RemoteStore {
+  override async send(...args: Parameters<RemoteStore["send"]>): ReturnType<RemoteStore["send"]> {
+    const sent = await super.send(...args);
+    if (sent.ok || sent.field === undefined) return sent;
+    return { ...sent, field: sent.field.replace(/^(?:then|else)\[\d+\]\./, "") };
+  }
+}
+
 export function promptStores({ http }: NodeServer) {
   const ask = localFetch(() => http.own.app);
   const options: RemoteOptions = {
@@ -23,6 +32,6 @@ export function promptStores({ http }: NodeServer) {
       port: new LocalRequests(() => http.own.direct),
     },
   };
-  const store = new RemoteStore([localOrigin], options);
+  const store = new DefaultStore([localOrigin], options);
   return { store, keyspaces: { open: keyspaceOpener([localOrigin], options) } };
 }
