@@ -44,8 +44,8 @@ const endGraceMs = 4_000;
 /** Maximum time that the first line waits for a leader, and for nodes that join. Then it is executed, and fails. */
 const leaderWaitMs = 30_000;
 const leaderPollMs = 50;
-/** A node that is started with the directory of a removed member says so, and ends with an error. */
-const removalLine = / was removed from cluster /;
+/** The exit code of a node that is started with the directory of a removed member. No other end has this code. */
+const removedExitCode = 100;
 
 export async function runCluster(given: NodeFlagValues & LayoutFlagValues): Promise<void> {
   requireRuntime();
@@ -151,7 +151,7 @@ class LocalCluster {
   /** Starts each node once. `token` is that of the prompt. */
   start(id: NodeId, flags: NodeFlagValues, token: string): void {
     if (this.#children.some((child) => child.id === id)) return;
-    const words = ["--nodeid", String(id), "--no-repl"];
+    const words = ["--nodeid", String(id), "--no-repl", `--removed-exit-code=${removedExitCode}`];
     for (const [name, value] of Object.entries(flags))
       words.push(value === true ? `--${name}` : `--${name}=${value}`);
     const [program, ...before] = ownCommand();
@@ -169,31 +169,24 @@ class LocalCluster {
     });
     child.stdin.on("error", () => {});
     const lines = createInterface({ input: child.stderr });
-    let wasRemoved = false;
     lines.on("line", (line) => {
-      wasRemoved = removalLine.test(line);
       if (!isAboutJoining(line, this.joining)) this.#prompt.print(this.#ofNode(id, line));
     });
     child.once("error", (error) => {
       this.#failure.resolve({ message: `node ${id} cannot be started: ${error.message}`, code: 1 });
     });
     // `close` comes after the last line.
-    child.once("close", (code, signal) => this.#ended(id, { code, signal, wasRemoved }));
+    child.once("close", (code, signal) => this.#ended(id, code, signal));
     const ended = new Promise((resolve) => child.once("exit", resolve).once("error", resolve));
     this.#children.push({ id, process: child, ended });
   }
 
-  #ended(
-    id: NodeId,
-    {
-      code,
-      signal,
-      wasRemoved,
-    }: { code: number | null; signal: string | null; wasRemoved: boolean },
-  ): void {
+  #ended(id: NodeId, code: number | null, signal: string | null): void {
     if (this.ending.aborted) return;
+    if (code === removedExitCode)
+      return this.#log.warn(`node ${id} ended, because it was removed; the other nodes continue`);
     const how = `node ${id} ended with ${signal ? `signal ${signal}` : `exit code ${code}`}`;
-    const isFatal = code === exitCodes.damaged || (code === exitCodes.refused && !wasRemoved);
+    const isFatal = code === exitCodes.damaged || code === exitCodes.refused;
     if (isFatal) this.#failure.resolve({ message: `${how}; its last log line says why`, code });
     else this.#log.warn(`${how}; the other nodes continue`);
   }
