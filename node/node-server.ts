@@ -207,6 +207,7 @@ export class NodeServer {
       asksForTokens: () => !this.http.gate.isOpen,
       replicaMessage: (from, route, message) => this.shards.replicas.receive(from, route, message),
       notice: (notice) => this.blocked.receive(notice),
+      joined: () => this.blocked.onJoined(),
       relayMessage: (from, message) => this.http.keyspaces.relay.receive(from, message),
       disconnected: (peer) => {
         this.shards.replicas.unreachable(peer);

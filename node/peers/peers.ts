@@ -75,6 +75,8 @@ export interface PeersOptions extends NodeContext {
   readonly replicaMessage?: (from: NodeId, route: ReplicaRoute, message: PeerMessage) => void;
   /** Gets the notice of a member that is blocked by its program. */
   readonly notice?: (notice: BlockNotice) => void;
+  /** A peer has connected to this node. It may have restarted. */
+  readonly joined?: () => void;
   /** Gets a message of the relay. */
   readonly relayMessage?: (from: NodeId, message: RelayMessage) => void;
   /** Called when the connection for this node's messages to `peer` breaks. */
@@ -233,7 +235,10 @@ export class Peers {
       },
       events: {
         admit: (peer) => this.#admit(peer),
-        joined: (peer) => this.#welcome(peer),
+        joined: (peer) => {
+          this.#welcome(peer);
+          this.#options.joined?.();
+        },
         connected: (peer) => this.#connected(peer),
         disconnected: (peer) => this.#disconnected(peer),
         rejected: (peer, rejected, at) => this.#rejected(peer, rejected, at),

@@ -16,6 +16,8 @@ const rejoinMs = 500;
 export class BlockedNodes {
   /** Gets each run that another node has ended. */
   onEnded: (run: EndedRun) => void = () => {};
+  /** Called when a node has connected, which may have missed notices. */
+  onJoined: () => void = () => {};
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #warn: (text: string) => void;
   readonly #blocks = new Map<NodeId, { readonly notice: BlockNotice; untilMs: number }>();
@@ -33,9 +35,10 @@ export class BlockedNodes {
 
   receive(notice: BlockNotice): void {
     const { from, labels, blockedMs, ended } = notice;
+    if (ended !== undefined) this.onEnded(ended);
+    if (ended?.ageMs !== undefined) return;
     const nowMs = (this.#lastNoticeMs = this.#clock.monotonicMs());
     const before = this.#blocks.get(from);
-    if (ended !== undefined) this.onEnded(ended);
     if (labels.length === 0) {
       if (before !== undefined) before.untilMs = Math.min(before.untilMs, nowMs + rejoinMs);
       return;

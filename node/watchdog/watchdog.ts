@@ -139,6 +139,7 @@ export class ThreadWatchdog implements Watchdog {
   };
 
   ended(run: EndedRun): void {
+    this.#showProgress();
     this.#post({ ended: run });
   }
 

@@ -18,6 +18,8 @@ const endedRun = v.object({
   timeoutMs: milliseconds,
   /** The labels of the last runs of this method that have returned. */
   served: v.optional(v.array(v.string())),
+  /** The time since the end. Present if the notice repeats an end for a node that has connected, and says nothing about a block. */
+  ageMs: v.optional(milliseconds),
 });
 
 const blockNotice = v.object({

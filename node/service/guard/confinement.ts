@@ -23,7 +23,7 @@ import { delay } from "../../../server/base/delay.ts";
 import type { Clock } from "../../../server/ports.ts";
 import type { EndedRun } from "../../../server/protocol/block-notice.ts";
 import type { BlockedNodes } from "../../watchdog/blocked-nodes.ts";
-import type { WatchedRun } from "../../watchdog/watchdog.ts";
+import type { Watchdog, WatchedRun } from "../../watchdog/watchdog.ts";
 import { MethodHistory, type PastEnd } from "./method-history.ts";
 import { isOutage } from "./trials.ts";
 
@@ -39,6 +39,7 @@ export interface ConfinementOptions {
   readonly kv: TurnOptions["kv"];
   readonly clock: Clock;
   readonly blocked: BlockedNodes;
+  readonly watchdog: Pick<Watchdog, "ended">;
 }
 
 /** A run that is about to start. */
@@ -52,7 +53,13 @@ export class Confinement {
 
   constructor(options: ConfinementOptions) {
     this.#options = options;
-    options.blocked.onEnded = (run) => this.historyOf(run).ended(run, options.clock.monotonicMs());
+    const { blocked, clock, watchdog } = options;
+    blocked.onEnded = (run) => this.historyOf(run).ended(run, clock.monotonicMs());
+    // A restart is the advice after an end, and the new process knows nothing.
+    blocked.onJoined = () => {
+      for (const history of this.#histories.values())
+        for (const run of history.reminders(clock.monotonicMs())) watchdog.ended(run);
+    };
   }
 
   historyOf({ method }: EndedRun): MethodHistory {

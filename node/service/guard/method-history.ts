@@ -7,7 +7,7 @@ import { suspicionMs } from "./trials.ts";
 
 const runsMax = 1_000;
 
-export interface PastEnd extends Omit<EndedRun, "served"> {
+export interface PastEnd extends Omit<EndedRun, "ageMs" | "served"> {
   readonly atMs: number;
 }
 
@@ -41,9 +41,20 @@ export class MethodHistory {
     setNewest(this.#served, [label, true], runsMax);
   }
 
-  ended({ served = [], ...run }: EndedRun, atMs: number): void {
+  /** The last ends of two objects. They are enough to suspect the same calls. */
+  reminders(nowMs: number): EndedRun[] {
+    const ends = this.endsAt(nowMs);
+    const other = ends.findLast(({ label }) => label !== ends.at(-1)?.label);
+    return [other, ends.at(-1)]
+      .filter((end) => end !== undefined)
+      .map(({ atMs, ...run }) => ({ ...run, ageMs: nowMs - atMs, served: this.lastServed() }));
+  }
+
+  ended({ served = [], ageMs, ...run }: EndedRun, nowMs: number): void {
     for (const label of served) this.returned(label);
-    this.#ends.push({ ...run, atMs });
+    if (ageMs !== undefined && this.endsAt(nowMs).some(({ label }) => label === run.label)) return;
+    this.#ends.push({ ...run, atMs: nowMs - (ageMs ?? 0) });
+    this.#ends.sort((a, b) => a.atMs - b.atMs);
     if (this.#ends.length > runsMax) this.#ends.shift();
   }
 }

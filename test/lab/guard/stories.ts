@@ -152,6 +152,17 @@ const stories: Record<string, (world: GuardWorld, lab: Lab) => Promise<void>> = 
     assert.equal(await free.get(task, "a").count(), 16);
   },
 
+  async "a node that has restarted takes turns too"(world, lab) {
+    await failureLine(lab.get(task, "a").run(endless));
+    await lab.sleep("6s");
+    for (const { id } of lab.nodes.slice(pick(lab, [0, 2]))) {
+      world.processes.get(id)?.die(500);
+      await lab.sleep("4s");
+    }
+    await Promise.all(lab.nodes.map((node) => failureLine(node.get(task, "a").run(endless))));
+    assertOneNodeAtATime(world);
+  },
+
   async "a method that never returns blocks one node, whatever its objects are"(world, lab) {
     await lab.times(6, async (id) => {
       await lab.sleep(id === 0 ? 0 : 600 + 8_000 * lab.random());

@@ -95,7 +95,11 @@ class BlockingProcess implements Watchdog {
       watchdog: this,
       exit: () => {},
     };
-    if (last) clock.after(100, () => void trials.report(["task"], AbortSignal.timeout(60_000)));
+    if (last === undefined) return;
+    clock.after(100, () => {
+      void trials.report(["task"], AbortSignal.timeout(60_000));
+      for (const other of world.processes.values()) other.guard.blocked.onJoined();
+    });
   }
 
   get #busyMs(): number {
