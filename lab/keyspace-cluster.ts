@@ -22,7 +22,7 @@ import type { LabKeyspace } from "./lab.ts";
 import { epochMs } from "./simulated-globals.ts";
 import type { StoryCluster } from "./story-cluster.ts";
 import { StoryWaits } from "./story-waits.ts";
-import type { SeededRandom } from "./world/random.ts";
+import type { RandomStreams } from "./world/random.ts";
 
 export interface KeyspaceClusterOptions extends GroupClusterOptions, Pick<ServerSetting, "kinds"> {
   readonly keyspace: LabKeyspace;
@@ -44,7 +44,7 @@ export class KeyspaceCluster extends GroupCluster implements StoryCluster {
   /** The newest catalog that `catalog` has found on a node. */
   #newest: { readonly index: number; readonly catalog: Catalog } | null = null;
 
-  constructor(random: SeededRandom, options: KeyspaceClusterOptions) {
+  constructor(random: RandomStreams, options: KeyspaceClusterOptions) {
     super(random, options);
     this.#options = options;
     this.name = options.keyspace.name ?? "test";
@@ -158,7 +158,7 @@ export class KeyspaceCluster extends GroupCluster implements StoryCluster {
 
   /** Asks any node. Resolves to false if the change may not have happened. */
   async #plan(change: (newest: Catalog) => Catalog): Promise<boolean> {
-    const { id, process } = this.random.pick(this.machines);
+    const { id, process } = this.random.stream("operator").pick(this.machines);
     const server = this.#running.get(id);
     if (process === null || server === undefined) return false;
     const plan = () => process.catalog.plan((newest) => ({ ok: true, catalog: change(newest) }));

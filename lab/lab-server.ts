@@ -34,12 +34,12 @@ import { noObjects, type ObjectPort } from "../server/store/objects.ts";
 import type { GroupProcess } from "./groups/group-process.ts";
 import type { StoryWaits } from "./story-waits.ts";
 import { unsimulated } from "./process/unsimulated.ts";
-import type { SeededRandom } from "./world/random.ts";
+import type { RandomStreams } from "./world/random.ts";
 
 /** The parts that all servers of a cluster share. */
 export interface ServerSetting {
   readonly kinds: readonly AnyKind[];
-  readonly random: SeededRandom;
+  readonly random: RandomStreams;
   readonly waits: StoryWaits;
   /** Called with each error that a route throws. Default: the route only answers 500. */
   readonly onBug?: (error: unknown) => void;
@@ -189,7 +189,7 @@ export class LabServer {
   }
 
   readonly #randomBytes = (length: number): Uint8Array =>
-    Uint8Array.from({ length }, () => this.#setting.random.below(256));
+    Uint8Array.from({ length }, () => this.#setting.random.stream("servers").below(256));
 
   #objectHost() {
     const { replica, shards, store } = this.process;

@@ -13,15 +13,9 @@ import { CommittedChanges } from "./state/changes.ts";
 import type { StoryCluster } from "./story-cluster.ts";
 import { StoryWaits } from "./story-waits.ts";
 import type { Delivery } from "./world/network.ts";
-import { SeededRandom } from "./world/random.ts";
 
-export interface PlainClusterOptions
-  extends
-    Omit<ServerSetting, "waits">,
-    Pick<SimClusterOptions, "nodeCount" | "time" | "clusterId"> {
-  /** The seed of the machines and their network. The servers use `random`. */
-  readonly seed: number;
-}
+export type PlainClusterOptions = Omit<ServerSetting, "waits"> &
+  Pick<SimClusterOptions, "nodeCount" | "time" | "clusterId">;
 
 export class PlainCluster extends SimCluster implements StoryCluster {
   readonly waits = new StoryWaits(this.time);
@@ -34,7 +28,7 @@ export class PlainCluster extends SimCluster implements StoryCluster {
   #leader: SimProcess;
 
   constructor(options: PlainClusterOptions) {
-    super(new SeededRandom(options.seed), { ...options, latencyMs: 0.5, process: labOptions });
+    super(options.random, { ...options, latencyMs: 0.5, process: labOptions });
     const { changes, coverage, network, time } = this;
     const metOthers = (): void => this.#meetings.changed();
     this.#setting = { ...options, waits: this.waits };

@@ -12,7 +12,7 @@ import { Skipping } from "./skipping.ts";
 import { anotherIsRunning } from "./stop-signal.ts";
 import type { StoryCluster } from "./story-cluster.ts";
 import { StoryLab } from "./story-lab.ts";
-import { SeededRandom } from "./world/random.ts";
+import { SeededRandom, type RandomStreams } from "./world/random.ts";
 
 export interface StoryOptions {
   readonly seed: number;
@@ -71,27 +71,27 @@ export async function runStory(options: StoryOptions, story: FullStory): Promise
   }
 }
 
-function clusterFor(options: StoryOptions, random: SeededRandom): StoryCluster {
-  const { seed, nodeCount, kinds, keyspace, guardOf } = options;
-  if (keyspace === undefined) return new PlainCluster({ seed, nodeCount, kinds, random, guardOf });
+function clusterFor(options: StoryOptions, random: RandomStreams): StoryCluster {
+  const { nodeCount, kinds, keyspace, guardOf } = options;
+  if (keyspace === undefined) return new PlainCluster({ nodeCount, kinds, random, guardOf });
   const world = { ...labOptions, syncMs: 0.5, latencyMs: 0.5, hasHistory: true };
-  return new KeyspaceCluster(new SeededRandom(seed), { ...world, nodeCount, kinds, keyspace });
+  return new KeyspaceCluster(random, { ...world, nodeCount, kinds, keyspace });
 }
 
 class StoryRun {
   readonly #options: StoryOptions;
   readonly #cluster: StoryCluster;
   readonly #globals: SimulatedGlobals;
-  readonly #random: SeededRandom;
+  readonly #random: RandomStreams;
   readonly #releaseErrors: () => void;
   #lab: StoryLab | null = null;
   #ended: StoryResult["failure"] | "running" = "running";
 
   constructor(options: StoryOptions) {
     this.#options = options;
-    this.#random = new SeededRandom(options.seed ^ 0x2545f491);
+    this.#random = new SeededRandom(options.seed);
     this.#cluster = clusterFor(options, this.#random);
-    this.#globals = new SimulatedGlobals(this.#cluster.waits, this.#random);
+    this.#globals = new SimulatedGlobals(this.#cluster.waits, this.#random.stream("Math.random"));
     this.#releaseErrors = catchStrayErrors((error) => {
       if (this.#ended === "running") this.#ended = { error };
     });
@@ -139,8 +139,8 @@ class StoryRun {
       seed,
       kinds,
       cluster,
-      random,
-      fetch: simulatedFetch(cluster, random),
+      random: random.stream("story"),
+      fetch: simulatedFetch(cluster, random.stream("connections")),
       skipping: new Skipping(cluster, this.#globals),
     });
     this.#lab = lab;

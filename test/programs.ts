@@ -259,7 +259,7 @@ const sim: Record<string, Program> = {
     command: ["bun", "test/sim/groups/rates.ts"],
   },
   standby: {
-    summary: "a source and its standby under faults: --seeds A-B",
+    summary: "a source and its standby under faults: --minutes M, --seeds A-B, or --seed N",
     command: ["bun", "test/server/features/standby/simulation.ts"],
   },
   "standby-keyspaces": {

@@ -19,7 +19,7 @@ import type { SimProcess } from "../process/process.ts";
 import type { Surroundings } from "../process/surroundings.ts";
 import type { CommittedChanges } from "../state/changes.ts";
 import type { Delivery } from "../world/network.ts";
-import type { SeededRandom } from "../world/random.ts";
+import type { RandomStreams } from "../world/random.ts";
 import { GroupChecks } from "./group-checks.ts";
 import { GroupProcess } from "./group-process.ts";
 import type { GroupClusterOptions, GroupWorld } from "./group-world.ts";
@@ -38,7 +38,7 @@ export abstract class GroupCluster extends SimCluster<GroupProcess> implements G
   /** Until this time, messages of group 0 do not reach the node, so its catalog ages. By node. */
   readonly #deafUntilMs = new Map<NodeId, number>();
 
-  constructor(random: SeededRandom, options: GroupClusterOptions) {
+  constructor(random: RandomStreams, options: GroupClusterOptions) {
     const { limits, logSizes, hasHistory = false } = options;
     super(random, {
       ...options,
@@ -83,17 +83,17 @@ export abstract class GroupCluster extends SimCluster<GroupProcess> implements G
       backgroundSyncs: {
         isUsed: () => !isBlocking,
         begin: ({ slowSyncMs }) =>
-          slowSyncMs ?? (costs ? syncMs : 2 * syncMs * this.random.float()),
+          slowSyncMs ?? (costs ? syncMs : 2 * syncMs * this.random.stream("syncs").float()),
       },
       ...own,
     });
-    node.clock.wallOffsetMs = Date.UTC(2026, 5) + this.random.below(5_000);
+    node.clock.wallOffsetMs = Date.UTC(2026, 5) + this.random.stream("clocks").below(5_000);
     return node;
   }
 
   /** For a while, messages of group 0 do not reach the node. */
   ageCatalog(id: NodeId): void {
-    this.#deafUntilMs.set(id, this.time.nowMs + 6_000 * this.random.float());
+    this.#deafUntilMs.set(id, this.time.nowMs + 6_000 * this.random.stream("faults").float());
   }
 
   /** Ends the faults of the network, including those of `ageCatalog`. */

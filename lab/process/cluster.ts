@@ -9,7 +9,7 @@ import { nodeId, type NodeId } from "../../server/raft/entry.ts";
 import { clusterIdOf } from "../../server/replica/members/formation.ts";
 import { Checks } from "../checks/checks.ts";
 import { SimNetwork, type Delivery } from "../world/network.ts";
-import type { SeededRandom } from "../world/random.ts";
+import type { RandomStreams } from "../world/random.ts";
 import { SimTime } from "../world/time.ts";
 import { Coverage, Trace } from "../world/trace.ts";
 import { incarnationOf, memberNamed } from "./directories.ts";
@@ -33,7 +33,7 @@ export abstract class SimCluster<Part extends ProcessPart = ProcessPart> {
   readonly time: SimTime;
   readonly trace = new Trace();
   readonly coverage = new Coverage();
-  readonly random: SeededRandom;
+  readonly random: RandomStreams;
   readonly network: SimNetwork;
   /** The founders of group 0. */
   readonly members: Configuration;
@@ -47,7 +47,7 @@ export abstract class SimCluster<Part extends ProcessPart = ProcessPart> {
   readonly #checked: SimProcess[] = [];
   #failure: { readonly error: unknown } | null = null;
 
-  constructor(random: SeededRandom, options: SimClusterOptions) {
+  constructor(random: RandomStreams, options: SimClusterOptions) {
     const { nodeCount, voterCount = nodeCount, latencyMs, time = new SimTime() } = options;
     this.#options = options;
     this.time = time;
@@ -63,7 +63,7 @@ export abstract class SimCluster<Part extends ProcessPart = ProcessPart> {
     this.clusterChecks = new Checks(() => this.#checked, this.members);
     this.network = new SimNetwork({
       time,
-      random,
+      random: random.stream("network"),
       nodeCount,
       latencyMs,
       incarnationOf: (id) => this.machine(id).shadow.incarnation,
@@ -86,7 +86,7 @@ export abstract class SimCluster<Part extends ProcessPart = ProcessPart> {
   /** Makes a machine with the files of a founder. `own` replaces some of the usual surroundings. */
   protected newMachine(id: NodeId, own: Partial<Surroundings<Part>>): SimProcess<Part> {
     const world = { ...this.#surroundings(), ...own };
-    const machine = new SimProcess(id, world, this.random.below(2 ** 32));
+    const machine = new SimProcess(id, world, this.random);
     this.#checked.push(machine);
     this.clusterChecks.opened(machine.shadow);
     machine.format();

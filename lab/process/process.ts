@@ -44,7 +44,7 @@ import { readIdentity, writeIdentity, type Identity } from "../../storage/direct
 import { groupDirectory } from "../../storage/directory/replica-directories.ts";
 import { LogDamaged } from "../../storage/log/damage.ts";
 import { ownerOf } from "../../storage/disk/owner.ts";
-import { SeededRandom } from "../world/random.ts";
+import type { RandomStreams } from "../world/random.ts";
 import { SimClock } from "../world/clock.ts";
 import { CheckedReplica, type GroupPlace, type Host, type Wiring } from "./checked-replica.ts";
 import { incarnationOf, memberNamed, nodePath } from "./directories.ts";
@@ -85,7 +85,7 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
   /** Set while the node waits with an empty directory. Null if it is a member or does not run. */
   newcomer: { readonly identity: PeerIdentity; readonly formation: Formation } | null = null;
   readonly #world: Surroundings<Part>;
-  readonly #random: SeededRandom;
+  readonly #random: RandomStreams;
   life: Life<Part> | null = null;
   /** Reason why the node refuses to start until its directory is wiped. Null if it can start. */
   refusal: string | null = null;
@@ -112,14 +112,14 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
   #stallMs = 0;
   readonly clock: SimClock;
 
-  constructor(id: NodeId, world: Surroundings<Part>, seed: number) {
+  constructor(id: NodeId, world: Surroundings<Part>, random: RandomStreams) {
     this.id = id;
     this.#world = world;
-    this.#random = new SeededRandom(seed);
+    this.#random = random.stream(`node ${id}`);
     this.installed = world.options.firstVersion;
     this.#version = this.installed;
     this.clock = new SimClock({ time: world.time, nowMs: () => this.nowMs });
-    this.disk = new SimDisk(this.#random);
+    this.disk = new SimDisk(this.#random.stream("disk"));
     this.shadow = emptyShadow(this.nextIncarnation());
   }
 
@@ -156,7 +156,7 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
    */
   #saveFormation({ clusterId, members }: Formed): Identity {
     // The format of the first released version. The next start upgrades these files.
-    const hasFirstFormat = this.#random.float() < 0.3;
+    const hasFirstFormat = this.#random.stream("format").float() < 0.3;
     const { disk } = this;
     const { incarnation } = this.shadow;
     const options = this.groupOptions({ group: 0, incarnation });
@@ -433,7 +433,7 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
     const host: Host = {
       machine: this,
       world,
-      random: this.#random,
+      random: this.#random.stream("replicas"),
       version: this.#version,
       replicas: new Map(),
       isAlive,
@@ -488,9 +488,10 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
       this.#suspect = { part, detail: error.message };
     }
     if (this.crashLosesPower) {
-      const keep = this.#random.pick([0, 0.1, 0.5, 0.9, this.#random.float()]);
+      const random = this.#random.stream("power losses");
+      const keep = random.pick([0, 0.1, 0.5, 0.9, random.float()]);
       this.disk.losePower(keep);
-      for (const file of this.#machineFiles.values()) file.losePower(this.#random, keep);
+      for (const file of this.#machineFiles.values()) file.losePower(random, keep);
       this.crashLosesPower = false;
       coverage.add("lost power");
     }
@@ -600,7 +601,7 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
       directory,
       group,
       owner: ownerOf(this.#world.clusterId, incarnation),
-      drawSalt: () => this.#random.below(2 ** 32),
+      drawSalt: () => this.#random.stream("salts").below(2 ** 32),
       logSizes: this.#world.options.logSizes,
     };
   }

@@ -7,7 +7,7 @@ import type { Tape } from "./tape.ts";
 
 /** No message makes a relay throw, or keeps an exchange open. If none was changed, the relay keeps all its promises. */
 export async function checkRelay(tape: Tape): Promise<void> {
-  const trial = new RelayTrial(1, (limit) => tape.below(limit));
+  const trial = new RelayTrial(1, () => (limit) => tape.below(limit));
   const mayForge = tape.once(2);
   trial.disturb(true);
   while (!tape.isAtEnd) {

@@ -4,6 +4,7 @@
  */
 
 import { test } from "uvu";
+import * as assert from "uvu/assert";
 import { RandomWalk } from "./random-walk.ts";
 import { Random } from "./random.ts";
 
@@ -38,6 +39,12 @@ if (onlySeed !== undefined) {
       const { error } = walkSeed(seed, false);
       if (error) throw new Error(`KV_SEED=${seed} repeats it: ${String(error)}`, { cause: error });
     }
+  });
+
+  test("equal seeds give equal walks", () => {
+    const traceOf = (seed: number): string => walkSeed(seed, true).walk.cluster.takeTrace().join();
+    assert.is(traceOf(1), traceOf(1));
+    assert.is.not(traceOf(1), traceOf(2));
   });
 }
 

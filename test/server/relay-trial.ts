@@ -21,6 +21,9 @@ export const smallRelayLimits: Partial<RelayLimits> = {
 /** Returns a number from 0 to less than `limit`. */
 type Choose = (limit: number) => number;
 
+/** Returns the source of the choices of one part of the trial. */
+type Choices = (part: "executor" | "network" | "requests" | "faults") => Choose;
+
 interface Plan {
   readonly body: Uint8Array;
   readonly answer: Uint8Array;
@@ -37,13 +40,14 @@ interface Plan {
 
 export class RelayTrial {
   readonly pair: RelayPair;
-  readonly #choose: Choose;
+  readonly #choices: Choices;
   readonly #plans: Plan[] = [];
   readonly #wrongBodies: number[] = [];
 
-  constructor(seed: number, choose: Choose) {
+  constructor(seed: number, choices: Choices) {
     this.pair = new RelayPair(smallRelayLimits, seed);
-    this.#choose = choose;
+    this.#choices = choices;
+    const choose = choices("executor");
     for (const end of [this.pair.caller, this.pair.executor]) {
       end.execute = (request) => (choose(10) === 1 ? null : this.#execute(request));
     }
@@ -51,7 +55,7 @@ export class RelayTrial {
 
   /** Repeats and reorders messages. With `isLossy`, it also loses and refuses some, and delays some copies for seconds. */
   disturb(isLossy: boolean): void {
-    const choose = this.#choose;
+    const choose = this.#choices("network");
     this.pair.fate = () => {
       const fault = isLossy ? choose(60) : 0;
       if (fault === 1) return [];
@@ -61,12 +65,12 @@ export class RelayTrial {
     };
   }
 
-  #anyEnd(): RelayEnd {
-    return this.#choose(4) === 1 ? this.pair.executor : this.pair.caller;
+  #anyEnd(choose: Choose): RelayEnd {
+    return choose(4) === 1 ? this.pair.executor : this.pair.caller;
   }
 
   send(): void {
-    const choose = this.#choose;
+    const choose = this.#choices("requests");
     const group = this.#plans.length;
     const bytes = (): Uint8Array =>
       Uint8Array.from(
@@ -78,7 +82,7 @@ export class RelayTrial {
       answer: bytes(),
       isStream: choose(3) === 1,
       delayMs: choose(8) === 1 ? 20 * choose(200) : choose(5),
-      from: this.#anyEnd(),
+      from: this.#anyEnd(choose),
       sent: null,
       executions: 0,
       isOrphan: false,
@@ -92,14 +96,15 @@ export class RelayTrial {
   /** Aborts a request, or restarts, freezes or disconnects a node. */
   strike(): void {
     const { pair } = this;
-    const end = this.#anyEnd();
+    const choose = this.#choices("faults");
+    const end = this.#anyEnd(choose);
     const other = pair.otherThan(end);
-    const fault = this.#choose(5);
+    const fault = choose(5);
     if (fault === 0) this.#plans.at(-1)?.sent?.controller.abort();
     else if (fault === 1) end.relay.disconnected(other.id);
     else if (fault === 2) {
       other.freeze();
-      pair.time.after(20 * this.#choose(200), () => other.thaw());
+      pair.time.after(20 * choose(200), () => other.thaw());
     } else {
       const dying = fault === 3 ? end : other;
       dying.restart();
@@ -131,11 +136,12 @@ export class RelayTrial {
   }
 
   #streamOf(bytes: Uint8Array): ReadableStream<Uint8Array> {
+    const choose = this.#choices("executor");
     let offset = 0;
     return new ReadableStream({
       pull: (controller) => {
         if (offset >= bytes.byteLength) return controller.close();
-        controller.enqueue(bytes.subarray(offset, (offset += 1 + this.#choose(40))));
+        controller.enqueue(bytes.subarray(offset, (offset += 1 + choose(40))));
       },
     });
   }

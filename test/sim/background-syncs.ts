@@ -24,7 +24,7 @@ export class SimBackgroundSyncs implements BackgroundSyncs {
   constructor(options: SimOptions, faults: () => Faults) {
     this.#options = options;
     this.#faults = faults;
-    this.#random = new Random(options.seed ^ 0x6a09e667);
+    this.#random = new Random(options.seed).stream("background syncs");
     this.#endings = endings.filter((kind) => options.faults.has(kind));
     this.#aimedMs = this.#drawPauseMs();
   }

@@ -4,7 +4,7 @@ import type { ReadAnswer } from "../../server/replica/loop/pending-reads.ts";
 import type { WriteAnswer } from "../../server/replica/loop/pending-writes.ts";
 import { isActive } from "../../server/state/keys/known-features.ts";
 import type { CompareAndSetInput } from "../linearizability/models.ts";
-import { Random } from "../raft/random.ts";
+import type { Random } from "../raft/random.ts";
 import { askBatch, type BatchPart } from "./batches.ts";
 import { LeaseReads } from "./lease-reads.ts";
 import type { LocalReads } from "./local-reads.ts";
@@ -78,8 +78,8 @@ export class SimClients {
 
   constructor(world: SimWorld, localReads: LocalReads) {
     this.#world = world;
-    this.#extremesRandom = new Random(world.options.seed ^ 0x1b873593);
-    this.#batchRandom = new Random(world.options.seed ^ 0x38b34ae5);
+    this.#extremesRandom = world.random.stream("extremes");
+    this.#batchRandom = world.random.stream("batches");
     this.#localReads = localReads;
     this.#leaseReads = new LeaseReads(world);
     this.#clients = Array.from({ length: world.options.clients }, () => ({

@@ -4,7 +4,7 @@
  */
 
 import type { SimProcess } from "../../lab/process/process.ts";
-import { Random } from "../raft/random.ts";
+import type { Random } from "../raft/random.ts";
 import type { FaultOptions } from "./faults.ts";
 
 /** The rates of clocks that the manual allows for `level=lease`. */
@@ -37,7 +37,7 @@ export class LeaseFaults {
 
   constructor(world: LeaseFaultOptions) {
     this.#world = world;
-    this.#random = new Random(world.options.seed ^ 0x2f6b1e35);
+    this.#random = world.random.stream("lease faults");
     this.#timeoutMs = world.options.limits.electionTimeoutMs;
     this.#leaseMs = world.options.limits.readLeaseMs;
   }

@@ -6,7 +6,7 @@
 
 import type { Life, SimProcess } from "../../lab/process/process.ts";
 import { claim } from "../../lab/world/trace.ts";
-import { Random } from "../raft/random.ts";
+import type { Random } from "../raft/random.ts";
 import { quietLeftMs } from "./quiet.ts";
 import type { SimWorld } from "./world.ts";
 
@@ -22,7 +22,7 @@ export class LeaseReads {
 
   constructor(world: SimWorld) {
     this.#world = world;
-    this.#random = new Random(world.options.seed ^ 0x4cf5ad43);
+    this.#random = world.random.stream("lease reads");
   }
 
   start(): void {

@@ -12,7 +12,7 @@ import {
   type TransactionOperation,
 } from "../../server/state/commands/transaction.ts";
 import { isActive } from "../../server/state/keys/known-features.ts";
-import { Random } from "../raft/random.ts";
+import type { Random } from "../raft/random.ts";
 import { quietLeftMs } from "./quiet.ts";
 import type { SimWorld } from "./world.ts";
 
@@ -23,16 +23,14 @@ const contentTypes = ["", "text/plain", "application/json"];
 
 export class MixedWrites {
   readonly #world: SimWorld;
-  /** Drawn apart, so that older seeds still mean what they did. */
   readonly #types: Random;
-  /** Drawn apart for the same reason. */
   readonly #databases: Random;
   #isOver = false;
 
   constructor(world: SimWorld) {
     this.#world = world;
-    this.#types = new Random(world.options.seed ^ 0x165667b1);
-    this.#databases = new Random(world.options.seed ^ 0x27d4eb2f);
+    this.#types = world.random.stream("types");
+    this.#databases = world.random.stream("databases");
   }
 
   start(): void {

@@ -33,7 +33,6 @@ export const simFaults = [
   "stateDamage",
   "wipe",
   "handOver",
-  // Drawn apart, from here on, so that older seeds still mean what they did where none of them strikes.
   "isolatedLeaders",
   "lateAnswers",
   "otherAppends",
@@ -53,8 +52,6 @@ export type SimFault = (typeof simFaults)[number] | LastWriteFault;
 
 /** Two of three clusters with upgrades begin with the older version. */
 const firstVersions: readonly Version[] = ["older", "older", "newer"];
-
-const drawnApart = simFaults.indexOf("isolatedLeaders");
 
 export interface SimOptions extends QuietOptions, ProcessOptions {
   readonly seed: number;
@@ -103,56 +100,44 @@ export interface SimOptions extends QuietOptions, ProcessOptions {
 /** Every draw is made whether or not it is used, so that leaving a fault out changes nothing else. */
 export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new Set()): SimOptions {
   const random = new Random(seed);
-  // What came later is drawn apart, so that older seeds still mean what they did.
-  const other = new Random(seed ^ 0x5bd1e995);
-  const members = new Random(seed ^ 0x3c6ef372);
+  const other = random.stream("other");
+  const members = random.stream("members");
   const likelihood = random.pick([0.1, 0.25, 0.5, 0.8]);
   const faults = new Set<SimFault>();
-  const harsh = new Random(seed ^ 0x2c1b3c6d);
-  const lasting = new Random(seed ^ 0x61c88647);
-  const paced = new Random(seed ^ 0x7f4a7c15);
-  // Such that nobody watches in the seeds that have failed before: they still mean what they did.
-  const watching = new Random(seed ^ 0x42835165);
+  const lasting = random.stream("lasting");
+  const paced = random.stream("paced");
+  const watching = random.stream("watching");
   const watchers = watching.pick([0, 0, 0, 3, 6]);
-  // Such that none of those is quiet at times, either.
-  const resting = new Random(seed ^ 0x7b3f341e);
+  const resting = random.stream("resting");
   const isQuiet = resting.pick([false, false, false, true]);
-  // Nor has any of them fewer heartbeats at rest.
-  const restFactor = new Random(seed ^ 0x1966102d).pick([1, 1, 1, 2]);
-  // Nor does anybody's read wait there where somebody watches.
-  const waiting = new Random(seed ^ 0x14057b89);
-  // Nor does anybody try every case.
-  const calling = new Random(seed ^ 0x207aadf3);
+  const restFactor = random.stream("heartbeats").pick([1, 1, 1, 2]);
+  const waiting = random.stream("waiting");
+  const calling = random.stream("calling");
   const callers = watchers === 0 ? 0 : calling.pick([0, 2, 4]);
   const listBytesMax = calling.pick([400, defaultLimits.listBytesMax]);
   const countRowsMax = calling.pick([2, defaultLimits.countRowsMax]);
   const mayLeap = calling.float() < 0.6;
-  // Their messages would change what happens in the seeds that have failed before.
-  const comparing = new Random(seed ^ 0x243d626e);
+  const comparing = random.stream("comparing");
   const areCompared = comparing.float() < 0.3;
-  // The seeds that have failed before draw no upgrade, so that they still mean what they did.
-  const upgrading = new Random(seed ^ 0x99164bf1);
+  const upgrading = random.stream("upgrading");
   const upgradeTimeouts = upgrading.pick([0, 0, 0, 0, 1, 4]);
-  const repeatsRequests = upgradeTimeouts > 0 && new Random(seed ^ 0x510e527f).below(3) > 0;
-  // The seeds that have failed before draw no read lease. It needs a feature, which the older version lacks.
-  const leasing = new Random(seed ^ 0x1e765abd);
+  const repeatsRequests = upgradeTimeouts > 0 && random.stream("repeating").below(3) > 0;
+  // A read lease needs a feature, which the older version lacks.
+  const leasing = random.stream("leasing");
   const hasReadLease = leasing.pick([false, false, false, false, true]);
   const onlyVersion = hasReadLease ? "newer" : "older";
   const firstVersion = upgradeTimeouts === 0 ? onlyVersion : upgrading.pick(firstVersions);
-  // Nor do the clients have batches there.
-  const batchShare = new Random(seed ^ 0x3814c731).pick([0, 0, 0, 0.3]);
-  const remembering = new Random(seed ^ 0x5a827999);
-  // The seeds that have failed before draw no background syncs.
-  const syncing = new Random(seed ^ 0x3b0a4f15);
+  const batchShare = random.stream("batching").pick([0, 0, 0, 0.3]);
+  const remembering = random.stream("remembering");
+  const syncing = random.stream("syncing");
   const backgroundSyncShare = syncing.pick([0, 0, 0, 0, 0.5, 1]);
-  for (const [i, kind] of simFaults.entries()) {
+  for (const kind of simFaults) {
     if (kind === "silentChange") {
       if (areCompared && comparing.float() < 0.7 && !without.has(kind)) faults.add(kind);
       continue;
     }
     if (kind === "shutDown" && watchers === 0) continue;
-    const drawing = kind === "shutDown" ? watching : i < drawnApart ? random : harsh;
-    if (drawing.float() < likelihood && !without.has(kind)) faults.add(kind);
+    if (random.stream(kind).float() < likelihood && !without.has(kind)) faults.add(kind);
   }
   if (hasReadLease && leasing.float() < 0.6 && !without.has("clockDrift")) faults.add("clockDrift");
   const tickMs = random.pick([10, 25, 50]);

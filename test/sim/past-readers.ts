@@ -12,7 +12,7 @@ import { compareKeys, type KeyRange } from "../../server/state/commands/key-rang
 import type { Row } from "../../server/state/commands/row.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { rangeOf } from "../../server/store/options.ts";
-import { Random } from "../raft/random.ts";
+import type { Random } from "../raft/random.ts";
 import type { SimWorld } from "./world.ts";
 
 const keys = ["key-0", "key-1", "twin", "net-1", "mortal-1", "counter"];
@@ -30,7 +30,7 @@ export class PastReaders {
 
   constructor(world: SimWorld) {
     this.#world = world;
-    this.#random = new Random(world.options.seed ^ 0x6ed9eba1);
+    this.#random = world.random.stream("past readers");
   }
 
   start(): void {

@@ -11,7 +11,7 @@ import { encodeCommand } from "../../server/state/commands/command-codec.ts";
 import type { CommandResult } from "../../server/state/commands/command.ts";
 import { transactionOf, type TransactionCommand } from "../../server/state/commands/transaction.ts";
 import { isActive } from "../../server/state/keys/known-features.ts";
-import { Random } from "../raft/random.ts";
+import type { Random } from "../raft/random.ts";
 import { keptMs, knownMs } from "./case-judge.ts";
 import type { SimWorld } from "./world.ts";
 
@@ -41,7 +41,7 @@ export class RepeatedRequests {
 
   constructor(world: SimWorld) {
     this.#world = world;
-    this.#random = new Random(world.options.seed ^ 0x3c6ef372);
+    this.#random = world.random.stream("repeated requests");
   }
 
   start(): void {

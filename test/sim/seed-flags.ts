@@ -88,7 +88,7 @@ interface SeededRun {
 }
 
 interface Simulator<Run extends SeededRun, Aim> extends Pick<Abilities<Aim>, "aims"> {
-  readonly simulate: (seed: number, aim?: Aim) => Promise<Run>;
+  readonly simulate: (seed: number, aim?: Aim) => Run | Promise<Run>;
   readonly describe: (run: Run, eventCount: number) => string;
 }
 

@@ -11,7 +11,7 @@ import { seriesKey } from "../../server/state/series/series-rows.ts";
 import { treeTopOf } from "../../server/state/series/tree-rows.ts";
 import type { SimProcess } from "../../lab/process/process.ts";
 import { claim } from "../../lab/world/trace.ts";
-import { Random } from "../raft/random.ts";
+import type { Random } from "../raft/random.ts";
 import type { SimWorld } from "./world.ts";
 
 const hourMs = 3_600_000;
@@ -30,8 +30,8 @@ export class SeriesLoad {
 
   constructor(world: SimWorld) {
     this.#world = world;
-    this.#random = new Random(world.options.seed ^ 0x1b873593);
-    // Half of the seeds keep the runs that they had before there were series.
+    this.#random = world.random.stream("series");
+    // Half of the seeds have no series.
     this.#isOn = this.#random.below(2) === 0;
   }
 

@@ -32,6 +32,7 @@ import { endDoubt } from "./doubts.ts";
 import { SimProcess, type Life } from "../../lab/process/process.ts";
 import { PromisedClients } from "./promised-clients.ts";
 import { Sessions } from "./sessions.ts";
+import type { RandomStreams } from "../../lab/world/random.ts";
 import { SimTime } from "../../lab/world/time.ts";
 import { claim, Coverage, Trace } from "../../lab/world/trace.ts";
 import { Upgrades } from "./upgrades.ts";
@@ -72,7 +73,7 @@ export function runSimulation(options: SimOptions): Promise<SimResult> {
 
 class Simulation {
   readonly #options: SimOptions;
-  readonly #random: Random;
+  readonly #random: RandomStreams;
   readonly #time = new SimTime();
   readonly #trace = new Trace();
   readonly #coverage = new Coverage();
@@ -101,7 +102,7 @@ class Simulation {
 
   constructor(options: SimOptions) {
     this.#options = options;
-    this.#random = new Random(options.seed ^ 0x5eed);
+    this.#random = new Random(options.seed);
     const machineCount = options.nodeCount + options.spareCount;
     const ids = Array.from({ length: machineCount }, (_, i) => nodeId(i + 1));
     const first = ids.slice(0, options.nodeCount);
@@ -110,7 +111,7 @@ class Simulation {
     this.#checks = new Checks(() => this.#processes, this.#formed);
     this.#network = new SimNetwork({
       time: this.#time,
-      random: this.#random,
+      random: this.#random.stream("network"),
       nodeCount: machineCount,
       latencyMs: options.latencyMs,
       incarnationOf: (id) => this.#process(id).shadow.incarnation,
@@ -126,55 +127,49 @@ class Simulation {
     });
     this.#otherAppends = new OtherAppends({
       network: this.#network,
-      random: this.#random,
+      random: this.#random.stream("other appends"),
       coverage: this.#coverage,
     });
     this.#backgroundSyncs = new SimBackgroundSyncs(options, () => this.#faults);
-    this.#processes = ids.map(
-      (id) => new SimProcess(id, this.#surroundings(), this.#random.below(2 ** 32)),
-    );
+    this.#processes = ids.map((id) => new SimProcess(id, this.#surroundings(), this.#random));
     for (const { shadow } of this.#processes) this.#checks.opened(shadow);
-    const world = {
+    const worldOf = (part: string) => ({
       options,
       time: this.#time,
-      random: this.#random,
+      random: this.#random.stream(part),
       trace: this.#trace,
       coverage: this.#coverage,
       processes: this.#processes,
       checks: this.#checks,
       changes: this.#changes,
-    };
+    });
     const localReads = new LocalReads({
       lastCommitted: () => this.#checks.lastCommitted,
       comparesAges: !options.faults.has("clockDrift"),
     });
-    this.#clients = new SimClients(world, localReads);
-    this.#sessions = new Sessions({
-      ...world,
-      random: new Random(options.seed ^ 0x2545f491),
-    });
-    this.#watchers = new Watchers({ ...world, random: new Random(options.seed ^ 0x0e6546b6) });
+    this.#clients = new SimClients(worldOf("clients"), localReads);
+    this.#sessions = new Sessions(worldOf("sessions"));
+    this.#watchers = new Watchers(worldOf("watchers"));
     const { registers } = this.#clients;
-    const waiting = { ...world, random: new Random(options.seed ^ 0x38b34ae5) };
+    const waiting = worldOf("waiting readers");
     const { failed } = this.#promised;
     this.#promised.add(waitingReaders({ world: waiting, registers, localReads, failed }));
-    const calling = { ...world, random: new Random(options.seed ^ 0x27d4eb2f) };
+    const calling = worldOf("callers");
     this.#promised.add(callers(calling, failed));
     this.#meetings = new Meetings({
-      ...world,
+      ...worldOf("meetings"),
       network: this.#network,
       everyMs: options.limits.electionTimeoutMs / 4,
     });
     const mayLose = (process: SimProcess): boolean => this.#mayLose(process);
     this.#operator = new Operator({
-      ...world,
-      random: new Random(options.seed ^ 0x517cc1b7),
+      ...worldOf("operator"),
       mayLose,
       couldLive: (members) => this.#couldLive(members, []),
     });
-    this.#upgrades = new Upgrades(world);
+    this.#upgrades = new Upgrades(worldOf("upgrades"));
     this.#faults = new Faults({
-      ...world,
+      ...worldOf("faults"),
       network: this.#network,
       mayLose,
       mayDamage: (process) => this.#isVoter(process) && mayLose(process),
@@ -431,7 +426,7 @@ class Simulation {
   #chooseMajority(): void {
     const leftOut: SimProcess[] = [];
     for (const process of this.#processes) {
-      if (process.refusal !== null || this.#random.float() < 0.5) continue;
+      if (process.refusal !== null || this.#random.stream("majority").float() < 0.5) continue;
       if (!this.#mayLose(process, ...leftOut)) continue;
       leftOut.push(process);
       this.#leftOut.add(process.id);

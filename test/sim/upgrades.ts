@@ -6,7 +6,7 @@
  */
 
 import type { Configuration } from "../../server/raft/configuration.ts";
-import { Random } from "../raft/random.ts";
+import type { Random } from "../raft/random.ts";
 import type { SimProcess } from "../../lab/process/process.ts";
 import { claim } from "../../lab/world/trace.ts";
 import { isTrialActive, trialCommand, type Version } from "../../lab/state/versions.ts";
@@ -27,7 +27,7 @@ export class Upgrades {
 
   constructor(world: SimWorld) {
     this.#world = world;
-    this.#random = new Random(world.options.seed ^ 0x6c078965);
+    this.#random = world.random;
     this.#series = new SeriesLoad(world);
     this.#repeated = new RepeatedRequests(world);
   }

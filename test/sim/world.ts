@@ -11,6 +11,7 @@ import type { Coverage, Trace } from "../../lab/world/trace.ts";
 export interface SimWorld {
   readonly options: SimOptions;
   readonly time: SimTime;
+  /** The stream of the part that has got this world. */
   readonly random: Random;
   readonly trace: Trace;
   readonly coverage: Coverage;

@@ -4,7 +4,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import type { SeededRandom } from "../../../lab/world/random.ts";
+import type { RandomStreams } from "../../../lab/world/random.ts";
 import type { SimTime } from "../../../lab/world/time.ts";
 import type { RuntimeSocket, SocketEvents } from "../../../server/socket/socket.ts";
 
@@ -29,7 +29,7 @@ export const stallMsMax = 3_000;
 
 export class SimConnections {
   readonly time: SimTime;
-  readonly random: SeededRandom;
+  readonly random: RandomStreams;
   /** By host. */
   readonly ports = new Map<string, NodePort>();
   /** Connections that the client has not closed. */
@@ -37,7 +37,7 @@ export class SimConnections {
   /** Until this time, some messages stall their connection for at most `stallMsMax`. */
   stallsUntilMs = 0;
 
-  constructor(time: SimTime, random: SeededRandom) {
+  constructor(time: SimTime, random: RandomStreams) {
     this.time = time;
     this.random = random;
   }
@@ -128,7 +128,7 @@ export class SimConnection {
   }
 
   #partsOf(bytes: Uint8Array): Buffer[] {
-    const { random } = this.#all;
+    const random = this.#all.random.stream("connections");
     const copy = Buffer.from(bytes);
     if (copy.length < 2 || random.float() < 0.9) return [copy];
     const at = 1 + random.below(copy.length - 1);
@@ -144,7 +144,8 @@ export class SimConnection {
   }
 
   #carry(to: "node" | "client", arrive: () => void): void {
-    const { time, random } = this.#all;
+    const { time } = this.#all;
+    const random = this.#all.random.stream("connections");
     const events = this.#onTheWay[to];
     const deliverOldest = (): void => {
       if (this.isSilent) return;

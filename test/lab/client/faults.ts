@@ -47,7 +47,7 @@ export class ClientFaults {
   /** Begins a fault that lasts for `ms`. Call the result after this time. */
   begin(fault: ClientFault, ms: number): () => void {
     const { cluster } = this.#site;
-    const { random } = this.#connections;
+    const random = this.#connections.random.stream("faults");
     const node = random.float() < 0.7 ? cluster.leader : random.pick(cluster.machines);
     switch (fault) {
       case "freeze":
@@ -89,7 +89,8 @@ export class ClientFaults {
   }
 
   #someConnections(): SimConnection[] {
-    const { open, random } = this.#connections;
+    const { open } = this.#connections;
+    const random = this.#connections.random.stream("faults");
     const share = random.pick([0.5, 1]);
     return [...open].filter(() => random.float() < share);
   }

@@ -3,15 +3,12 @@
 import { describeClientRun, simulateClients } from "./simulation.ts";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Coverage } from "../../../lab/world/trace.ts";
+import { searchSeeds } from "../../sim/seed-search.ts";
 import { clientAimNames } from "./aims.ts";
 import { clientFaults } from "./faults.ts";
 
-/** The first seeds, and some later ones. */
-const seeds = [...Array.from({ length: 20 }, (_, at) => at + 1), 25, 31, 41, 57];
-
 /** A simulation that does not reach these proves nothing about them. */
-const places = [
+const states = [
   ...clientFaults.map((fault) => `fault: ${fault}`),
   ...["POST /v1/batch", "POST /v1/batch/calls", "POST /v1/batch/read", "a socket is opened"],
   ...["POST /v1/batch/queries", "POST /v1/batch/requests"],
@@ -22,26 +19,15 @@ const places = [
   ...["a watch yields a change", "a watch ends with its cluster"],
 ];
 
-/** The trace hash of each seed. The first test fills this map. */
-const hashes = new Map<number, string>();
-
-test("the client library agrees with the model under every kind of fault", async () => {
-  const coverage = new Coverage();
-  for (const seed of seeds) {
-    const run = await simulateClients(seed);
-    if (run.failure !== null) assert.unreachable(describeClientRun(run, 30));
-    coverage.merge(run.coverage);
-    hashes.set(seed, run.trace.hash);
-  }
-  assert.equal(
-    places.filter((place) => !coverage.counts.has(place)),
-    [],
-  );
-});
-
-test("a seed gives the same run again, and another seed gives another run", async () => {
-  assert.is((await simulateClients(3)).trace.hash, hashes.get(3));
-  assert.is(new Set(hashes.values()).size, seeds.length);
+test("the client library agrees with the model under every kind of fault, and a seed can be repeated", async () => {
+  await searchSeeds({
+    simulate: simulateClients,
+    describe: describeClientRun,
+    hashOf: ({ trace }) => trace.hash,
+    states,
+    seedsMin: 24,
+    seedsMax: 300,
+  });
 });
 
 test("the first seed of every aim holds", async () => {

@@ -127,7 +127,7 @@ class ClientSimulation {
     const faults = new ClientFaults(site, this.#connections);
     const scene = new ClientScene({
       ...{ site, faults, coverage: this.#coverage, trace: this.#trace },
-      random: this.#connections.random,
+      random: this.#connections.random.stream("programs"),
       needsOneEndpoint: nodeFaults.every((fault) => !this.#plan.faults.includes(fault)),
     });
     setInterval(() => scene.checkDemands(), checkEveryMs);
@@ -159,7 +159,8 @@ class ClientSimulation {
   }
 
   async #strike(scene: ClientScene): Promise<void> {
-    const { random, faults } = scene;
+    const { faults } = scene;
+    const random = this.#connections.random.stream("times of faults");
     const endMs = this.#time.nowMs + faultsMs;
     for (let count = 0; ; count++) {
       await scene.sleep(6_000 * random.float());

@@ -87,7 +87,7 @@ export class Site {
     const { connections, nodeCount, kinds, onBug } = this.#options;
     const { time, random } = connections;
     const made = new PlainCluster({
-      ...{ seed: random.below(2 ** 32), nodeCount, time, kinds, random, onBug },
+      ...{ nodeCount, time, kinds, random, onBug },
       clusterId: String(this.histories.length + 1)
         .repeat(32)
         .slice(0, 32),

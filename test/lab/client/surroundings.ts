@@ -39,7 +39,7 @@ export function simulateRuntime(
   { coverage, fail }: { readonly coverage: Coverage; readonly fail: (error: unknown) => void },
 ): () => Promise<void> {
   const { random, time } = connections;
-  const globals = new SimulatedGlobals(new StoryWaits(time), random);
+  const globals = new SimulatedGlobals(new StoryWaits(time), random.stream("Math.random"));
   const release = catchStrayErrors(fail);
   globals.install();
   const restoreKeys = seedIdempotencyKeys();

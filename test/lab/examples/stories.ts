@@ -10,7 +10,7 @@ import type { Saw } from "./faults.ts";
 import { seatsStory } from "./seats.ts";
 import { transfersStory } from "./transfers.ts";
 
-interface ExampleStory {
+export interface ExampleStory {
   readonly name: string;
   readonly options: SimulateOptions;
   readonly tell: (lab: Lab, saw: Saw) => Promise<void>;

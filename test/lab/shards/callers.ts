@@ -56,7 +56,7 @@ export class ShardCallers {
 
   /** Begins some calls at once, so that they share requests. */
   callSome(kv: Client): void {
-    const { random } = this.#world;
+    const random = this.#world.random.stream("clients");
     const calls = [
       () => this.#increment(kv, random.pick(counters)),
       () => this.#increment(kv, random.pick(counters)),
@@ -205,7 +205,8 @@ export class ShardCallers {
   }
 
   async #list(kv: Client): Promise<void> {
-    const { coverage, random, time } = this.#world;
+    const { coverage, time } = this.#world;
+    const random = this.#world.random.stream("clients");
     const [reverse, limit] = [random.float() < 0.3, random.pick([Infinity, Infinity, 4])];
     const startMs = time.nowMs;
     const seen = (await Array.fromAsync(kv.list({ prefix: "row/", reverse, limit }))).map(seenOf);

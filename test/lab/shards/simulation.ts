@@ -95,23 +95,31 @@ async function callAndWatch(
   const callers = new ShardCallers(world);
   await callers.begin(world.connect());
   if (options.losesShard) await loseAShard(world, callers);
-  const watchers = [0, 1].map(() => new ShardWatcher(world, random.pick(clients)));
+  const watchers = [0, 1].map(
+    () => new ShardWatcher(world, random.stream("watchers").pick(clients)),
+  );
   for (const watcher of watchers) watcher.run().catch(fail);
-  const repeat = (meanMs: number, run: () => void): void =>
-    void time.after(2 * meanMs * random.float(), () => {
+  const repeat = (name: string, meanMs: number, run: () => void): void =>
+    void time.after(2 * meanMs * random.stream(`times of ${name}`).float(), () => {
       if (world.isCalm) return;
       run();
-      repeat(meanMs, run);
+      repeat(name, meanMs, run);
     });
   const moves: Promise<void>[] = [];
   const faults = new GroupFaults(world);
   const strike = (): void =>
-    void (world.isCalm || (random.float() < 0.3 ? resetConnections(world) : faults.strike()));
-  repeat(Math.min(100, options.thinkMs / 2), () => callers.callSome(random.pick(clients)));
-  repeat(options.faultEveryMs / 2, () =>
-    random.float() < 0.7 ? world.duringNextWrite(strike) : strike(),
+    void (
+      world.isCalm ||
+      (random.stream("faults").float() < 0.3 ? resetConnections(world) : faults.strike())
+    );
+  repeat("calls", Math.min(100, options.thinkMs / 2), () =>
+    callers.callSome(random.stream("clients").pick(clients)),
+  );
+  repeat("faults", options.faultEveryMs / 2, () =>
+    random.stream("faults").float() < 0.7 ? world.duringNextWrite(strike) : strike(),
   );
   repeat(
+    "plans",
     Math.max(1_000, options.planEveryMs),
     () => void moves.push(moveAShard(world).catch(fail)),
   );
@@ -136,7 +144,7 @@ async function loseAShard(world: ShardWorld, callers: ShardCallers): Promise<voi
   const { clients, machines, network, random, shards, waits } = world;
   const callFor = async (ms: number, everyMs: number): Promise<void> => {
     for (let left = ms; left > 0; left -= everyMs) {
-      callers.callSome(random.pick(clients));
+      callers.callSome(random.stream("clients").pick(clients));
       await waits.sleep(everyMs);
     }
   };
@@ -158,7 +166,10 @@ function resetConnections(world: ShardWorld): void {
 }
 
 async function moveAShard(world: ShardWorld): Promise<void> {
-  const [{ group, number }, wanted] = [world.random.pick(world.shards), drawNodes(world, 3)];
+  const [{ group, number }, wanted] = [
+    world.random.stream("operator").pick(world.shards),
+    drawNodes(world, 3),
+  ];
   world.note(`shard ${number} is to move to ${wanted.join()}`);
   await world.move(group, wanted);
   world.coverage.add("a shard has moved");

@@ -39,7 +39,8 @@ export class ShardWatcher {
   async run(): Promise<void> {
     for (;;) {
       try {
-        if (this.#place === null && this.#world.random.float() < 0.7) await this.#list();
+        if (this.#place === null && this.#world.random.stream("watchers").float() < 0.7)
+          await this.#list();
         await this.#watch();
       } catch (error) {
         const { code } = this.#world.excused(error, "compacted", "aborted");
@@ -75,7 +76,8 @@ export class ShardWatcher {
   }
 
   async #watch(): Promise<void> {
-    const { coverage, random } = this.#world;
+    const { coverage } = this.#world;
+    const random = this.#world.random.stream("watchers");
     const from = this.#place && { since: this.#place.since };
     if (from === null) coverage.add("a watch begins without a revision");
     /** The shards whose last revision has further changes. */

@@ -47,12 +47,15 @@ export class ShardWorld extends KeyspaceCluster {
   /** Calls `run` while the answer to the next write is on its way. */
   duringNextWrite(run: () => void): void {
     const { latencyMs } = this.options;
-    this.#waiting.push(() => void this.time.after(latencyMs * this.random.float(), run));
+    this.#waiting.push(
+      () => void this.time.after(latencyMs * this.random.stream("faults").float(), run),
+    );
   }
 
   /** Some clients know only one node, which has to relay. */
   connect(): Client {
-    const { coverage, random, time, trace } = this;
+    const { coverage, time, trace } = this;
+    const random = this.random.stream("clients");
     const all = this.machines.map(({ id }) => `${hostOf(id)}:1`);
     const number = this.clients.length + 1;
     const client = connect(random.float() < 0.3 ? random.pick(all) : all, {

@@ -37,7 +37,7 @@ export class GroupClients {
   }
 
   call(): void {
-    const { random } = this.#world;
+    const random = this.#world.random.stream("clients");
     const process = this.#anyProcess();
     const [name, key] = [random.pick(simKeyspaces), random.pick(counters)];
     const input: CounterInput = random.float() < 0.6 ? { kind: "incr", by: 1 } : { kind: "get" };

@@ -8,7 +8,8 @@ type Strike = (machine: GroupNode) => void;
 
 /** Starts the node again after a while, as a supervisor does. */
 export function restartLater(world: GroupCluster, id: NodeId): void {
-  const { random, time } = world;
+  const { time } = world;
+  const random = world.random.stream("restarts");
   time.after(random.pick([20, 500, 3_000]) * (0.5 + random.float()), () =>
     world.machine(id).start(),
   );
@@ -26,7 +27,8 @@ export class GroupFaults {
     const { machines } = world;
     this.#world = world;
     this.#machines = machines;
-    const { network, random, time } = world;
+    const { network, time } = world;
+    const random = world.random.stream("faults");
     const all: Record<string, Strike> = {
       kill: (machine) => machine.kill(false),
       "power loss": (machine) => this.#duringSync(machine, () => machine.kill(true)),
@@ -51,7 +53,8 @@ export class GroupFaults {
   }
 
   strike(): void {
-    const { coverage, random, time, trace } = this.#world;
+    const { coverage, time, trace } = this.#world;
+    const random = this.#world.random.stream("faults");
     if (this.#strikes.length === 0) return;
     const [[name, strike], machine] = [random.pick(this.#strikes), random.pick(this.#machines)];
     coverage.add(`fault: ${name}`);
@@ -60,7 +63,8 @@ export class GroupFaults {
   }
 
   #drawMs(): number {
-    return this.#world.random.pick([200, 1_500, 4_000]) * this.#world.random.float();
+    const random = this.#world.random.stream("faults");
+    return random.pick([200, 1_500, 4_000]) * random.float();
   }
 
   /** Runs `strike` when a sync of the machine is pending, or after a while. */
@@ -71,7 +75,8 @@ export class GroupFaults {
   }
 
   #partition(): void {
-    const { network, random, time } = this.#world;
+    const { network, time } = this.#world;
+    const random = this.#world.random.stream("faults");
     const side = this.#machines.map(() => random.below(2));
     const isOneWay = random.float() < 0.3;
     for (const { id: from } of this.#machines) {

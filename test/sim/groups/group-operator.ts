@@ -26,7 +26,8 @@ export async function changeAKeyspace(
   world: GroupCluster,
   reusesNames = false,
 ): Promise<void> {
-  const { random, coverage, time, trace, clusterId, options } = world;
+  const { coverage, time, trace, clusterId, options } = world;
+  const random = world.random.stream("operator");
   const name = random.pick(simKeyspaces);
   const counts = [1, 3, 3, 5].filter((n) => n <= options.nodeCount && (n > 1 || name === "any"));
   let wanted = drawNodes(world, random.pick(counts));
@@ -77,7 +78,9 @@ export async function changeAKeyspace(
   if (wanted.length === count) await plan(created);
 }
 
-export function drawNodes({ random, options }: GroupCluster, count: number): NodeId[] {
+export function drawNodes(world: GroupCluster, count: number): NodeId[] {
+  const { options } = world;
+  const random = world.random.stream("operator");
   const left = Array.from({ length: options.nodeCount }, (_, at) => nodeId(at + 1));
   return Array.from({ length: count }).flatMap(() => left.splice(random.below(left.length), 1));
 }

@@ -24,12 +24,12 @@ export class SettlingCluster extends CountingCluster {
   /** Ends the faults that a subclass has added. */
   protected heal(): void {}
 
-  /** Calls `run` at random times until `settle` begins. */
-  protected repeat(meanMs: number, run: () => void): void {
-    this.time.after(2 * meanMs * this.random.float(), () => {
+  /** Calls `run` until `settle` begins, at random times. Each `name` has its own stream of times. */
+  protected repeat(name: string, meanMs: number, run: () => void): void {
+    this.time.after(2 * meanMs * this.random.stream(`times of ${name}`).float(), () => {
       if (this.#isCalm) return;
       run();
-      this.repeat(meanMs, run);
+      this.repeat(name, meanMs, run);
     });
   }
 

@@ -61,16 +61,19 @@ class GroupSimulation extends SettlingCluster {
   }): Promise<null> {
     const { options, random, time } = this;
     const faults = new GroupFaults(this);
-    const clients = new GroupClients(this, () => random.pick(this.machines).process);
+    const clients = new GroupClients(
+      this,
+      () => random.stream("clients").pick(this.machines).process,
+    );
     for (const machine of this.machines) machine.start();
     await this.runUntil(1_000);
-    this.repeat(options.faultEveryMs, () => faults.strike());
+    this.repeat("faults", options.faultEveryMs, () => faults.strike());
     if (hasStandby) {
       this.#standby = new GroupStandby(this);
-      this.repeat(options.faultEveryMs, () => this.#standby?.strike());
+      this.repeat("standby faults", options.faultEveryMs, () => this.#standby?.strike());
     }
-    this.repeat(options.planEveryMs, () => {
-      const { process } = random.pick(this.machines);
+    this.repeat("plans", options.planEveryMs, () => {
+      const { process } = random.stream("operator").pick(this.machines);
       process?.life.enter(
         () =>
           void changeAKeyspace(process, this, reusesNames).catch((error: unknown) =>
@@ -78,7 +81,7 @@ class GroupSimulation extends SettlingCluster {
           ),
       );
     });
-    this.repeat(options.thinkMs / 8, () => clients.call());
+    this.repeat("calls", options.thinkMs / 8, () => clients.call());
     await this.runUntil(time.nowMs + options.durationMs);
     await this.settle();
     clients.readAll(must(this.machines[0]?.process, "the node runs"));

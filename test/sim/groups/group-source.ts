@@ -69,7 +69,8 @@ export class FollowedGroups {
 
   /** Runs `run` in a process with a replica of the group, if the node of the address runs and finds one. */
   #ask(address: string, group: number, run: (holder: Holder | null) => void): void {
-    const { machines, random, time } = this.#cluster;
+    const { machines, time } = this.#cluster;
+    const random = this.#cluster.random.stream("standby connections");
     const holderIn = (process: GroupProcess | null | undefined): Holder | null => {
       const keeper = group === 0 ? process?.cluster : process?.replicas.serving(group);
       return process && keeper ? { process, keeper } : null;

@@ -21,7 +21,8 @@ export class GroupStandby {
   #shards: FollowedShards | null = null;
 
   constructor(cluster: GroupCluster) {
-    const { checks, random, time } = cluster;
+    const { checks, time } = cluster;
+    const random = cluster.random.stream("standby restarts");
     const world: GroupWorld = {
       checks,
       changesOf: () => null,
@@ -76,7 +77,8 @@ export class GroupStandby {
   }
 
   strike(): void {
-    const { random, time, trace } = this.#cluster;
+    const { time, trace } = this.#cluster;
+    const random = this.#cluster.random.stream("standby faults");
     const machine = this.#machine;
     const [name, strike] = random.pick(
       Object.entries({

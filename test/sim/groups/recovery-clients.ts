@@ -45,7 +45,7 @@ export class RecoveryClients {
   }
 
   call(process: GroupProcess): void {
-    const { random } = this.#world;
+    const random = this.#world.random.stream("clients");
     const input: CounterInput = random.float() < 0.6 ? { kind: "incr", by: 1 } : { kind: "get" };
     const key = random.pick(counters);
     process.life.enter(() => void this.#call(process, key, input).catch(process.life.fatal));

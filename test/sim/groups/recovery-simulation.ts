@@ -117,7 +117,8 @@ class RecoverySimulation extends SettlingCluster implements RestoringWorld {
   override died(id: NodeId): void {
     this.#restorers.get(id)?.stop();
     super.died(id);
-    const afterMs = this.random.pick([20, 500, 3_000]) * (0.5 + this.random.float());
+    const random = this.random.stream("restarts");
+    const afterMs = random.pick([20, 500, 3_000]) * (0.5 + random.float());
     this.time.after(afterMs, () => void (this.#stopped.has(id) || this.machine(id).start()));
   }
 
@@ -133,12 +134,14 @@ class RecoverySimulation extends SettlingCluster implements RestoringWorld {
   seeded(id: NodeId, group: number, machine: SimMachine): void {
     this.#clients.seeded(group, machine);
     if (this.#acceptsLoss) this.#lossyGroups.add(group);
-    if (this.time.nowMs < this.#faultsUntilMs && this.random.float() < 0.4) this.#interrupt(id);
+    if (this.time.nowMs < this.#faultsUntilMs && this.random.stream("interruptions").float() < 0.4)
+      this.#interrupt(id);
   }
 
   /** The last steps of a restore take only some milliseconds, so the other faults rarely strike them. */
   #interrupt(id: NodeId): void {
-    const { coverage, options, random, time } = this;
+    const { coverage, options, time } = this;
+    const random = this.random.stream("interruptions");
     const afterMs = 8 * (options.syncMs + options.latencyMs) * random.float();
     time.after(afterMs, () => {
       const machine = this.machine(id);
@@ -154,11 +157,12 @@ class RecoverySimulation extends SettlingCluster implements RestoringWorld {
     for (const machine of this.machines) machine.start();
     await this.#pass(1_000);
     await this.#create();
-    this.repeat(options.thinkMs / 8, () => {
-      const { process } = random.pick(this.machines);
+    this.repeat("calls", options.thinkMs / 8, () => {
+      const { process } = random.stream("clients").pick(this.machines);
       if (process !== null) this.#clients.call(process);
     });
     this.repeat(
+      "faults",
       options.faultEveryMs,
       () => void (time.nowMs < this.#faultsUntilMs && faults.strike()),
     );
@@ -212,7 +216,8 @@ class RecoverySimulation extends SettlingCluster implements RestoringWorld {
   }
 
   async #loseNodes(): Promise<void> {
-    const { coverage, network, options, random, time, trace } = this;
+    const { coverage, network, options, time, trace } = this;
+    const random = this.random.stream("losses");
     const { lost, loss, wanted } = options;
     const late = wanted.find((id) => !lost.includes(id));
     if (late !== undefined && random.float() < 0.7) this.#stop(late);
@@ -247,7 +252,8 @@ class RecoverySimulation extends SettlingCluster implements RestoringWorld {
   }
 
   async #restore(): Promise<void> {
-    const { coverage, options, random } = this;
+    const { coverage, options } = this;
+    const random = this.random.stream("operator");
     const [old, hasMajority] = [this.#group, 2 * options.lost.length < options.wanted.length];
     await this.#insist("restore", async () => {
       const { id } = random.pick(this.remaining);
@@ -268,7 +274,8 @@ class RecoverySimulation extends SettlingCluster implements RestoringWorld {
   }
 
   #drawRestore(id: NodeId): RestoreRequest {
-    const { options, random } = this;
+    const { options } = this;
+    const random = this.random.stream("operator");
     const isOfReplica = options.wanted.includes(id) && random.float() < 0.8;
     this.#acceptsLoss = random.float() < 0.03;
     return {
@@ -297,14 +304,14 @@ class RecoverySimulation extends SettlingCluster implements RestoringWorld {
     while (!(await attempt())) {
       claim(time.nowMs < startMs + stepMsMax, () => `the ${step} has no end`);
       if (time.nowMs > this.#faultsUntilMs) for (const machine of this.remaining) machine.heal();
-      await this.#pass(500 * this.random.float());
+      await this.#pass(500 * this.random.stream("operator").float());
     }
   }
 
   /** Runs a command on a remaining node. Returns null if the node is down, or ends before it answers. */
   async #ask(
     command: (process: GroupProcess) => Promise<Result<object>>,
-    id = this.random.pick(this.remaining).id,
+    id = this.random.stream("operator").pick(this.remaining).id,
   ): Promise<Result<object> | null> {
     const { time, trace } = this;
     const { process } = this.machine(id);

@@ -39,7 +39,8 @@ export class Outages {
   }
 
   strike(): void {
-    const { coverage, machines, random, time, trace } = this.#world;
+    const { coverage, machines, time, trace } = this.#world;
+    const random = this.#world.random.stream("outages");
     const machine = random.pick(machines);
     const ms = repairAfterMs * (0.5 + 2 * random.float());
     const inZone = machines.filter(({ id }) => zoneOf(id) === zoneOf(machine.id));
@@ -68,7 +69,8 @@ export class Outages {
   }
 
   #stop(machine: GroupNode, ms: number): void {
-    const { random, time } = this.#world;
+    const { time } = this.#world;
+    const random = this.#world.random.stream("outages");
     const untilMs = Math.max(this.#downUntilMs.get(machine.id) ?? 0, time.nowMs + ms);
     this.#downUntilMs.set(machine.id, untilMs);
     machine.kill(random.float() < 0.5);
@@ -76,7 +78,8 @@ export class Outages {
   }
 
   #split(ms: number): void {
-    const { machines, network, random, time } = this.#world;
+    const { machines, network, time } = this.#world;
+    const random = this.#world.random.stream("outages");
     const apart = machines.map(({ id }) => id).filter(() => random.float() < 0.3);
     this.#apart = apart;
     for (const machine of machines) {

@@ -57,7 +57,8 @@ class RepairSimulation extends SettlingCluster {
 
   override died(id: NodeId): void {
     super.died(id);
-    const afterMs = this.random.pick([20, 500, 3_000]) * (0.5 + this.random.float());
+    const random = this.random.stream("restarts");
+    const afterMs = random.pick([20, 500, 3_000]) * (0.5 + random.float());
     this.time.after(afterMs, () => this.#outages.startIfDue(id));
   }
 
@@ -75,14 +76,18 @@ class RepairSimulation extends SettlingCluster {
   }
 
   async run(): Promise<null> {
-    const { options, random, time } = this;
-    const clients = new GroupClients(this, () => random.pick(this.machines).process);
+    const { options, time } = this;
+    const random = this.random.stream("story");
+    const clients = new GroupClients(
+      this,
+      () => this.random.stream("clients").pick(this.machines).process,
+    );
     for (const machine of this.machines) machine.start();
     const replicas = options.nodeCount === 9 ? random.pick([3, 5]) : 3;
     await this.#insist((keyspaces) => keyspaces.create("sturdy", { replicas }));
     await this.#insist((keyspaces) => keyspaces.create("any", { replicas: random.pick([1, 3]) }));
     await this.#insist((keyspaces) => keyspaces.setRepair(repairAfterMs));
-    this.repeat(options.thinkMs / 2, () => clients.call());
+    this.repeat("calls", options.thinkMs / 2, () => clients.call());
     await (random.float() < 0.15 ? this.#flapAlone() : this.#strikeAndOperate());
     await this.settle();
     const rested = this.#catalog;
@@ -97,7 +102,8 @@ class RepairSimulation extends SettlingCluster {
   }
 
   async #flapAlone(): Promise<void> {
-    const { random, time } = this;
+    const { time } = this;
+    const random = this.random.stream("story");
     const [machine, downMs] = [random.pick(this.machines), random.pick([3_500, 8_000])];
     this.#outages.flap(machine, { downMs, upMs: 2_500, times: 3 });
     await this.runUntil(time.nowMs + 3 * (downMs + 2_500));
@@ -112,15 +118,16 @@ class RepairSimulation extends SettlingCluster {
   }
 
   async #strikeAndOperate(): Promise<void> {
-    const { options, random, time } = this;
+    const { options, time } = this;
+    const random = this.random.stream("story");
     // The first could take the last majority, and the second takes the founders for the voters.
     const faults = new GroupFaults(this, ["lost directory", "catalog from the beginning"]);
     const endMs = time.nowMs + options.durationMs;
-    const during = (meanMs: number, run: () => void) =>
-      this.repeat(meanMs, () => void (time.nowMs < endMs && run()));
-    during(options.faultEveryMs, () => faults.strike());
-    during(options.faultEveryMs, () => this.#outages.strike());
-    during(options.planEveryMs, () => this.#operate());
+    const during = (name: string, meanMs: number, run: () => void) =>
+      this.repeat(name, meanMs, () => void (time.nowMs < endMs && run()));
+    during("faults", options.faultEveryMs, () => faults.strike());
+    during("outages", options.faultEveryMs, () => this.#outages.strike());
+    during("plans", options.planEveryMs, () => this.#operate());
     // Later, a fault is nearly always under way, and prevents a loss.
     if (random.float() < 0.7) this.#outages.lose(random.pick(this.machines));
     await this.runUntil(endMs);
@@ -135,7 +142,8 @@ class RepairSimulation extends SettlingCluster {
   }
 
   #operate(): void {
-    const { coverage, machines, random, time, trace } = this;
+    const { coverage, machines, time, trace } = this;
+    const random = this.random.stream("operator");
     const [{ id }, isOn] = [random.pick(machines), random.float() < 0.6];
     const commands: Record<string, Command> = {
       rebalance: (keyspaces) => keyspaces.rebalance(false),

@@ -39,7 +39,8 @@ async function startCluster(nodeCount: number): Promise<KeyspaceCluster> {
 
 /** Each client waits for the answer to its put, and sends the next one. Returns a function that counts the answers. */
 function startClients(cluster: KeyspaceCluster): () => number {
-  const { layout, machines, name, random, shards, time } = cluster;
+  const { layout, machines, name, shards, time } = cluster;
+  const random = cluster.random.stream("clients");
   const leaders = shards.map(({ wanted }) => {
     const machine = cluster.machine(must(wanted[0], "a shard has a leader"));
     const server = must(cluster.serverOf(machine.id), "the node runs");

@@ -5,7 +5,7 @@
 
 import { incarnationOf } from "../../../lab/process/directories.ts";
 import { SimClock } from "../../../lab/world/clock.ts";
-import type { SeededRandom } from "../../../lab/world/random.ts";
+import type { RandomStreams } from "../../../lab/world/random.ts";
 import type { SimTime } from "../../../lab/world/time.ts";
 import { nodeConfig, type NodeConfig } from "../../../node/config/node-config.ts";
 import type { NodeDirectory } from "../../../node/directory/node-directory.ts";
@@ -22,7 +22,7 @@ import type { MemorySockets } from "./memory-sockets.ts";
 
 export interface MachineWorld {
   readonly time: SimTime;
-  readonly random: SeededRandom;
+  readonly random: RandomStreams;
   readonly sockets: MemorySockets;
   /** Called before a node stores the cluster that it has formed or joined. */
   readonly forming: (formed: Formed) => void;
@@ -60,9 +60,10 @@ export class RestartedMachine {
     this.#world = world;
     this.#config = nodeConfig({ nodeid: String(id), cluster }, {});
     this.id = this.#config.nodeId;
+    const random = world.random.stream(`node ${id}`);
     this.#random = {
-      fraction: () => world.random.float(),
-      bytes: (count) => new Uint8Array(count).map(() => world.random.below(256)),
+      fraction: () => random.float(),
+      bytes: (count) => new Uint8Array(count).map(() => random.below(256)),
     };
   }
 
@@ -87,7 +88,7 @@ export class RestartedMachine {
       id: this.id,
       incarnation: incarnationOf(this.id, ++this.#directories),
       plan: [],
-      drawSalt: () => random.below(2 ** 32),
+      drawSalt: () => random.stream("salts").below(2 ** 32),
       logSizes: undefined,
     }));
     const clock = new SimClock({ time, nowMs: () => time.nowMs }).port((task) => {
@@ -129,7 +130,7 @@ export class RestartedMachine {
   delete(): void {
     this.#directory = null;
     this.clusterId = null;
-    this.#run?.clock.after(this.#world.random.below(noticeMs), () => this.stop());
+    this.#run?.clock.after(this.#world.random.stream("notices").below(noticeMs), () => this.stop());
   }
 
   #form(run: Run, formed: Formed): void {

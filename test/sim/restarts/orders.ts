@@ -46,7 +46,7 @@ export async function checkOrder(order: Order, seed: number): Promise<"new" | "k
   const before = scene.machine(1).clusterId;
   for (const [action, ids] of order) {
     await scene.do(action, ids);
-    scene.pass(scene.random.pick(pausesMs));
+    scene.pass(scene.random.stream("user").pick(pausesMs));
   }
   // A node that has ended because of a deletion advises to start it again.
   scene.pass(1_000);

@@ -1,22 +1,24 @@
 /** Some seeds of the simulated standby. `npm run sim -- standby` runs many. */
 
 import { test } from "uvu";
-import * as assert from "uvu/assert";
-import { simulateStandby } from "./simulation.ts";
+import { searchSeeds } from "../../../sim/seed-search.ts";
+import { describeStandbyRun, simulateStandby, standbyFaults } from "./simulation.ts";
 
-test("a standby equals its source after every entry, whatever fails on both sides", () => {
-  let copies = 0;
-  const faults = new Set<string>();
-  // With the seed 12, a disk is full from the start, so there are few writes.
-  for (const seed of [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 13]) {
-    const run = simulateStandby(seed);
-    if (run.failure !== null) throw run.failure;
-    assert.ok(run.entries > 100, `seed ${seed}: ${run.entries} entries`);
-    copies += run.copies;
-    for (const name of run.faults.keys()) faults.add(name);
-  }
-  assert.ok(copies > 0, "some standbys need a copy");
-  assert.ok(faults.size > 10, [...faults].join());
+const states = [
+  ...standbyFaults.map((fault) => `fault: ${fault}`),
+  "a standby needs a copy",
+  "more than 100 entries",
+];
+
+test("a standby equals its source after every entry, whatever fails on both sides, and a seed can be repeated", async () => {
+  await searchSeeds({
+    simulate: simulateStandby,
+    describe: describeStandbyRun,
+    hashOf: ({ trace }) => trace.hash,
+    states,
+    seedsMin: 12,
+    seedsMax: 100,
+  });
 });
 
 test.run();

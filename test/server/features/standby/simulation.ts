@@ -4,21 +4,39 @@
  * everything is repaired, and the standby must have all entries.
  */
 
-import { parseArgs } from "node:util";
+import { SeededRandom, type RandomStreams } from "../../../../lab/world/random.ts";
+import { Coverage, Trace } from "../../../../lab/world/trace.ts";
 import type { NodeId } from "../../../../server/raft/entry.ts";
 import { SimulatedNodes } from "../../simulated-nodes.ts";
-import { seeded } from "../../../storage/memory-disk.ts";
+import { runChosenSeeds } from "../../../sim/seed-flags.ts";
 import { asError, SimulatedStandby } from "./simulated-standby.ts";
 
 const durationMs = 10_000;
 /** A copy is rare if the log is long, so the lengths vary. */
 const logEntries = [30, 100, 10_000];
 
+export const standbyFaults = [
+  "killNode",
+  "killLeader",
+  "restartNodes",
+  "killStandby",
+  "restartStandby",
+  "cutLine",
+  "silentLine",
+  "openLine",
+  "fillStandby",
+  "fillNode",
+  "freeDisks",
+  "suspend",
+  "resume",
+  "limitRate",
+] as const;
+
 export interface StandbyRun {
   readonly seed: number;
-  readonly faults: ReadonlyMap<string, number>;
-  readonly copies: number;
-  readonly entries: number;
+  readonly simulatedMs: number;
+  readonly coverage: Coverage;
+  readonly trace: Trace;
   readonly failure: Error | null;
   readonly told: readonly string[];
 }
@@ -31,21 +49,29 @@ export function simulateStandby(seed: number): StandbyRun {
   } catch (error) {
     failure = error instanceof Error ? error : new Error(String(error));
   }
-  const { far, faults, copies } = run;
-  return { seed, faults, copies, entries: far.appliedIndex, failure, told: far.told.slice(-20) };
+  const { far, coverage, trace, simulatedMs } = run;
+  return { seed, simulatedMs, coverage, trace, failure, told: far.told };
+}
+
+export function describeStandbyRun(
+  { seed, failure, told }: StandbyRun,
+  eventCount: number,
+): string {
+  const verdict = failure === null ? "holds" : `fails: ${failure.stack}`;
+  return [`seed ${seed} ${verdict}`, ...told.slice(-eventCount)].join("\n  ");
 }
 
 class StandbySimulation {
   readonly far: SimulatedStandby;
-  readonly faults = new Map<string, number>();
-  copies = 0;
-  readonly #random: () => number;
+  readonly coverage = new Coverage();
+  readonly trace = new Trace();
+  readonly #random: RandomStreams;
   readonly #nodes: SimulatedNodes;
   #written = 0;
 
   constructor(seed: number) {
-    this.#random = seeded(seed);
-    const logEntriesMax = this.#choose(logEntries);
+    this.#random = new SeededRandom(seed);
+    const logEntriesMax = this.#random.stream("options").pick(logEntries);
     const limits = {
       ...{ logEntriesMax, logBytesMax: 16 << 10, diskFreeBytesMin: 0 },
       ...{ snapshotChunkBytes: 1_000, snapshotWindowBytes: 3_000, snapshotTickSteps: 2 },
@@ -55,36 +81,44 @@ class StandbySimulation {
     this.far = new SimulatedStandby(this.#nodes, limits);
   }
 
+  get simulatedMs(): number {
+    return this.#nodes.time.nowMs;
+  }
+
   run(): void {
     const { time } = this.#nodes;
     const endMs = time.nowMs + durationMs;
     while (time.nowMs < endMs) {
       this.#write();
-      time.run(1 + Math.floor(60 * this.#random()));
+      time.run(1 + this.#random.stream("pauses").below(60));
+      this.trace.note(time.nowMs, "the standby has applied", 0, this.far.appliedIndex);
       this.#assertAlive();
-      if (this.#random() < 0.03) this.#fail();
+      if (this.#random.stream("faults").float() < 0.03) this.#fail();
     }
     this.#repair();
     this.far.awaitEqual();
+    if (this.far.appliedIndex > 100) this.coverage.add("more than 100 entries");
     this.#noteCopies();
   }
 
   #write(): void {
+    const random = this.#random.stream("clients");
     const running = this.#nodes.running;
-    const id = running[Math.floor(running.length * this.#random())];
+    const id = running[random.below(running.length)];
     if (id === undefined) return;
-    const size = this.#random() < 0.05 ? 3_000 : 40;
-    for (let count = Math.ceil(4 * this.#random()); count > 0; count--) {
+    const size = random.float() < 0.05 ? 3_000 : 40;
+    for (let count = 1 + random.below(4); count > 0; count--) {
       this.#written++;
-      const key = `k${Math.floor(50 * this.#random())}`;
+      const key = `k${random.below(50)}`;
       this.#nodes.put(id, key, `${this.#written} ${"x".repeat(size)}`);
     }
   }
 
   #fail(): void {
-    const faults: Readonly<Record<string, () => void>> = {
-      killNode: () => this.#crash(this.#choose(this.#nodes.ids)),
-      killLeader: () => this.#crash(this.#nodes.leader ?? this.#choose(this.#nodes.ids)),
+    const random = this.#random.stream("faults");
+    const faults: Readonly<Record<(typeof standbyFaults)[number], () => void>> = {
+      killNode: () => this.#crash(random.pick(this.#nodes.ids)),
+      killLeader: () => this.#crash(this.#nodes.leader ?? random.pick(this.#nodes.ids)),
       restartNodes: () => this.#startAll(),
       killStandby: () => this.#crashStandby(),
       restartStandby: () => this.#startStandby(),
@@ -92,15 +126,15 @@ class StandbySimulation {
       silentLine: () => void (this.far.source.line = "silent"),
       openLine: () => void (this.far.source.line = "open"),
       fillStandby: () => fill(this.far.host.disk),
-      fillNode: () => fill(this.#nodes.host(this.#choose(this.#nodes.ids)).disk),
+      fillNode: () => fill(this.#nodes.host(random.pick(this.#nodes.ids)).disk),
       freeDisks: () => this.#freeDisks(),
       suspend: () => this.far.isRunning && this.far.standby.rest("suspended"),
       resume: () => this.far.isRunning && this.far.standby.resume(),
-      limitRate: () => void (this.far.source.rateBytes = this.#choose([null, 64 << 10])),
+      limitRate: () => void (this.far.source.rateBytes = random.pick([null, 64 << 10])),
     };
-    const name = this.#choose(Object.keys(faults));
-    faults[name]?.();
-    this.faults.set(name, (this.faults.get(name) ?? 0) + 1);
+    const name = random.pick(standbyFaults);
+    faults[name]();
+    this.coverage.add(`fault: ${name}`);
   }
 
   #repair(): void {
@@ -144,7 +178,7 @@ class StandbySimulation {
   }
 
   #noteCopies(): void {
-    this.copies += this.far.standby.status.copies;
+    if (this.far.standby.status.copies > 0) this.coverage.add("a standby needs a copy");
   }
 
   #freeDisks(): void {
@@ -160,10 +194,6 @@ class StandbySimulation {
     }
     this.far.assertEqual();
   }
-
-  #choose<T>(values: readonly T[]): T {
-    return values[Math.floor(values.length * this.#random())] as T;
-  }
 }
 
 const fill = (disk: { capacityBytes: number; readonly usedBytes: number }): void => {
@@ -171,23 +201,5 @@ const fill = (disk: { capacityBytes: number; readonly usedBytes: number }): void
 };
 
 if (import.meta.main) {
-  const { values } = parseArgs({ options: { seeds: { type: "string", default: "1-100" } } });
-  const [first = 1, last = first] = values.seeds.split("-").map(Number);
-  const faults = new Map<string, number>();
-  let [copies, entries, failures] = [0, 0, 0];
-  for (let seed = first; seed <= last; seed++) {
-    const run = simulateStandby(seed);
-    for (const [name, count] of run.faults) faults.set(name, (faults.get(name) ?? 0) + count);
-    copies += run.copies;
-    entries += run.entries;
-    if (seed % 500 === 0) console.log(`seed ${seed} is done, ${failures} failures so far`);
-    if (run.failure === null) continue;
-    failures++;
-    console.log(`seed ${seed} fails: ${run.failure.stack}\n  ${run.told.join("\n  ")}`);
-  }
-  for (const [name, count] of faults) console.log(`${String(count).padStart(9)}  ${name}`);
-  console.log(
-    `${last - first + 1} seeds, ${entries} entries, ${copies} copies, ${failures} failures`,
-  );
-  process.exitCode = failures === 0 ? 0 : 1;
+  await runChosenSeeds("standby", { simulate: simulateStandby, describe: describeStandbyRun });
 }

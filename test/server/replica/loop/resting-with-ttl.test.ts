@@ -12,7 +12,6 @@ const dayMs = 86_400_000;
 /** A cluster ten seconds after a put. `run` returns the number of simulated events. */
 function afterPut(life: { readonly ttlMs?: number }) {
   const cluster = new PlainCluster({
-    seed: 1,
     nodeCount: 3,
     kinds: [],
     random: new SeededRandom(1),
