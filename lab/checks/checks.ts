@@ -396,12 +396,12 @@ export class Checks {
     const { trail } = shadow;
     while ((trail[1]?.index ?? Infinity) <= durableIndex) trail.shift();
     if (commitIndex === shadow.commitIndex) {
-      this.#checkChanges(seen);
+      this.#checkChanges(seen, shadow);
       return;
     }
     claim(commitIndex > shadow.commitIndex, () => `the commit index of node ${id} goes back`);
     this.committed(seen);
-    this.#checkChanges(seen);
+    this.#checkChanges(seen, shadow);
   }
 
   /**
@@ -423,10 +423,10 @@ export class Checks {
    * - At most one change is not committed yet.
    * - A leader changes the members only after an entry of its own term is committed.
    */
-  #checkChanges({ id, isLeader, configuration, isWritten }: Observed): void {
-    const { trail, terms, lastIndex } = this.#shadow(id);
+  #checkChanges({ id, isLeader, configuration, isWritten }: Observed, shadow: Shadow): void {
+    const { trail, terms, lastIndex } = shadow;
     const { revision } = configuration;
-    const [base = 0] = trail.map(({ index: at }) => at);
+    const base = trail[0]?.index ?? 0;
     if (isWritten && revision > base && revision <= lastIndex) {
       claim(
         trail.some(({ index: at }) => at === revision),
@@ -437,7 +437,7 @@ export class Checks {
     const pending = trail.filter(({ index: at }) => at > this.lastCommitted);
     claim(pending.length < 2, () => `node ${id} has two changes of the members under way`);
     const [change] = pending;
-    if (!change || !isLeader || terms.get(change.index) !== this.#shadow(id).term) return;
+    if (!change || !isLeader || terms.get(change.index) !== shadow.term) return;
     // The first entry of an empty log may be a configuration that adds features. The rule does not
     // apply to it, because the members stay the same.
     const { configuration: formed } = this.#configurationAt(0);

@@ -72,10 +72,11 @@ export class Meetings {
    * If the peer's configuration does not name the directory, the member asks to join again.
    */
   #hearOfRejection(process: SimProcess): void {
+    const identity = process.life?.roster.identity;
+    if (!identity) return;
     for (const other of this.#world.processes) {
-      const identity = process.life?.roster.identity;
       const { life } = other;
-      if (!identity || !life || other === process || !this.#canReach(process, other)) continue;
+      if (!life || other === process || !this.#canReach(process, other)) continue;
       const rejection = life.roster.judge(identity);
       if (rejection?.reason === "retired") {
         process.leave();

@@ -388,13 +388,16 @@ export class SimMachine implements StateMachine {
     if (this.flush() === "full") return "full";
     const rows = [...this.#rows.values()];
     const requests = requestRows(this.#requests.list);
+    // A transfer continues only after a whole batch, so even a small state has several batches.
+    const batchRowsMax = Math.ceil(rows.length / 4);
     let given = 0;
     return {
       applied: this.applied,
       digest: this.digest(),
       read: (bytesMax) => {
         const batch: SnapshotValue[][] = [];
-        for (let bytes = 0; given < rows.length && bytes < bytesMax; given++) {
+        const end = Math.min(rows.length, given + batchRowsMax);
+        for (let bytes = 0; given < end && bytes < bytesMax; given++) {
           const row = must(rows[given], "a row");
           const { key, value, contentType, createRevision, revision } = row;
           const { expiresMs = null, lease = null } = row;

@@ -551,8 +551,8 @@ const directoriesOf = (change: NameChange): string[] =>
  * The pending `changes` that remain after `change` has become durable. A durable rename replaces earlier changes
  * of its two names. If an earlier rename led to one of these names, only the removal of its old name remains.
  */
-function withoutEarlier(changes: readonly NameChange[], change: NameChange): NameChange[] {
-  if (change.kind !== "rename") return [...changes];
+function withoutEarlier(changes: NameChange[], change: NameChange): NameChange[] {
+  if (change.kind !== "rename") return changes;
   return changes.flatMap((earlier): NameChange[] => {
     const name = earlier.kind === "rename" ? earlier.to : earlier.name;
     if (name !== change.from && name !== change.to) return [earlier];

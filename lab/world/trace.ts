@@ -73,6 +73,8 @@ export class Trace {
 /** Counts how often a run has reached each situation that the simulation should cover. */
 export class Coverage {
   readonly counts = new Map<string, number>();
+  /** For each name, the number of merged runs that have reached it. */
+  readonly runs = new Map<string, number>();
 
   add(name: string): void {
     this.counts.set(name, (this.counts.get(name) ?? 0) + 1);
@@ -81,6 +83,7 @@ export class Coverage {
   merge(other: Coverage): void {
     for (const [name, count] of other.counts) {
       this.counts.set(name, (this.counts.get(name) ?? 0) + count);
+      this.runs.set(name, (this.runs.get(name) ?? 0) + 1);
     }
   }
 }

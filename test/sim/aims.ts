@@ -88,6 +88,43 @@ const aims = {
     limits: shortLog,
     logSizes: smallSegments,
   }),
+  /** Snapshots take long, and their receivers restart meanwhile. The log keeps the entries after a snapshot. */
+  "slow-snapshots": ({ limits }) => ({
+    faults: ["interruptedSnapshot"],
+    faultEveryMs: 12 * limits.electionTimeoutMs,
+    clients: 1,
+    keys: 5,
+    valueBytesMax: 600,
+    limits: {
+      ...shortLog,
+      logBytesMax: defaultLimits.logBytesMax,
+      snapshotChunkBytes: 40,
+      snapshotWindowBytes: 50,
+      snapshotTickBytes: 40,
+      snapshotTimeoutMs: 2 * limits.electionTimeoutMs,
+    },
+    logSizes: smallSegments,
+  }),
+  /** Disk operations fail, and logs are synced in the background. */
+  "failed-syncs": ({ limits }) => ({
+    faults: ["diskErrors"],
+    faultEveryMs: limits.electionTimeoutMs,
+    backgroundSyncShare: 1,
+  }),
+  /** Nodes have no cache of their log, so they find a damaged record while they run. */
+  "uncached-logs": ({ limits }) => ({
+    faults: ["misdirectedWrites"],
+    faultEveryMs: limits.electionTimeoutMs,
+    logSizes: { ...smallSegments, cacheBytes: 0 },
+  }),
+  /** Clients wait for locks with leases that expire during an election. */
+  "short-leases": ({ limits }) => ({
+    faults: ["isolatedLeaders"],
+    faultEveryMs: 6 * limits.electionTimeoutMs,
+    clients: 1,
+    sessions: 5,
+    leaseMs: 0.3 * limits.electionTimeoutMs,
+  }),
   /** Nodes lose their history by snapshots and damage, and copy it from each other. */
   "history-copies": ({ limits }) => ({
     faults: ["wipe", "partition", "kill", "powerLoss", "bitRot", "lossyNetwork", "fullDisk"],

@@ -74,6 +74,8 @@ const leaseRates = [leaseClockRates.slowest, 1, leaseClockRates.fastest];
 
 export class Faults {
   readonly #world: FaultOptions;
+  /** For single disk operations, so that one more write does not change which fault strikes next. */
+  readonly #diskRandom: SimWorld["random"];
   readonly #trouble = new Map<NodeId, DiskTrouble>();
   /** The only ones whose disks may be damaged for good: a minority. */
   readonly #victims: readonly SimProcess[];
@@ -85,6 +87,7 @@ export class Faults {
   constructor(world: FaultOptions) {
     this.#world = world;
     const { processes, random, options } = world;
+    this.#diskRandom = random.stream("disk operations");
     for (const { id } of processes) {
       this.#trouble.set(id, noTrouble());
     }
@@ -126,7 +129,7 @@ export class Faults {
   /** A process ended: somebody starts it again after a while. */
   died(process: SimProcess): void {
     const { time, random, options } = this.#world;
-    const afterMs = options.limits.electionTimeoutMs * 4 * random.float() ** 2;
+    const afterMs = options.limits.electionTimeoutMs * 4 * random.stream("restarts").float() ** 2;
     time.at(time.nowMs + afterMs, () => {
       if (process.life === null && this.#world.mayStart(process)) process.start();
     });
@@ -136,7 +139,7 @@ export class Faults {
   interfere(process: SimProcess, given: DiskOperation, path: string): Interference {
     const operation = given === "backgroundSync" ? "sync" : given;
     const trouble = must(this.#trouble.get(process.id), "every disk is known");
-    const { random } = this.#world;
+    const random = this.#diskRandom;
     const counts = trouble.crashAt === "any" || trouble.crashAt === operation;
     if (trouble.crashIn > 0 && counts) {
       trouble.crashIn--;
@@ -156,7 +159,8 @@ export class Faults {
   }
 
   #damageWrite(process: SimProcess, path: string): Interference {
-    const { random, options, mayDamage } = this.#world;
+    const { options, mayDamage } = this.#world;
+    const random = this.#diskRandom;
     const trouble = must(this.#trouble.get(process.id), "every disk is known");
     const { lastWrite } = trouble;
     const isLast = lastWrite !== null && path.endsWith(lastWriteFiles[lastWrite]);
@@ -175,7 +179,7 @@ export class Faults {
   /** The time that a slow disk adds to a sync that begins now. */
   slowSyncMs(process: SimProcess): number {
     const { syncMs, slowUntilMs } = must(this.#trouble.get(process.id), "every disk is known");
-    const takesMs = syncMs * (0.5 + this.#world.random.float());
+    const takesMs = syncMs * (0.5 + this.#diskRandom.float());
     return process.nowMs < slowUntilMs ? takesMs : 0;
   }
 
@@ -186,7 +190,7 @@ export class Faults {
 
   /** A power loss soon after the change of a name: some was made durable, and some was not. */
   #considerName(process: SimProcess, operation: DiskOperation, path: string): void {
-    const { random } = this.#world;
+    const random = this.#diskRandom;
     const isName = operation === "create" || operation === "rename" || operation === "remove";
     if (!isName) return;
     const trouble = must(this.#trouble.get(process.id), "every disk is known");
@@ -474,10 +478,12 @@ export class Faults {
         if (victim) this.#putBackLog(victim);
         break;
       case "stateDamage":
+      case "interruptedSnapshot":
         if (!victim) break;
         victim.damaged();
         victim.machineFile.isDamaged = true;
         if (victim.life) victim.kill(false);
+        if (kind === "interruptedSnapshot") this.#interruptSnapshot(victim);
         break;
       case "silentChange":
         if (!victim) break;
@@ -487,6 +493,14 @@ export class Faults {
       default:
         this.#wipe();
     }
+  }
+
+  /** Ends the process as soon as it has saved a part of a snapshot. */
+  #interruptSnapshot(victim: SimProcess): void {
+    const { options, random } = this.#world;
+    if (victim.life && victim.machineFile.incoming.saved !== null)
+      victim.kill(random.float() < 0.5);
+    else this.#later(options.limits.tickMs, () => this.#interruptSnapshot(victim));
   }
 
   /** Whosever directory it is: as long as enough of the others have theirs. */

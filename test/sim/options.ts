@@ -48,7 +48,8 @@ export const simFaults = [
 /** Faults that no plain seed draws (`aims.ts`). Each damages one write, and then the power fails. */
 type LastWriteFault = "misdirectedVote" | "misdirectedRecord" | "rottenRecord";
 
-export type SimFault = (typeof simFaults)[number] | LastWriteFault;
+/** No plain seed draws `interruptedSnapshot` either: a node loses its state, and ends while it receives a snapshot. */
+export type SimFault = (typeof simFaults)[number] | LastWriteFault | "interruptedSnapshot";
 
 /** Two of three clusters with upgrades begin with the older version. */
 const firstVersions: readonly Version[] = ["older", "older", "newer"];

@@ -9,7 +9,7 @@ import {
   shrink,
   type RunTotals,
 } from "./runs.ts";
-import { countLines, seedChoice } from "./seed-flags.ts";
+import { countLines, describeCoverage, seedChoice } from "./seed-flags.ts";
 
 const choice = seedChoice("nodes", { canShrink: true, aims: aimNames });
 const { aim } = choice;
@@ -53,7 +53,7 @@ async function many(seeds: Iterable<number>, endsWithFirst: boolean): Promise<Ru
 
 function report(totals: RunTotals): void {
   console.log(`faults:\n${countLines(totals.faults)}`);
-  console.log(`reached:\n${countLines(totals.coverage.counts)}`);
+  console.log(describeCoverage(totals.coverage));
 }
 
 function run(): Promise<RunTotals> {

@@ -5,14 +5,22 @@ import * as assert from "uvu/assert";
 import { drawOptions } from "./options.ts";
 import { runSimulation } from "./simulation.ts";
 
-test("the same seed gives the same trace", async () => {
-  for (const seed of [2, 9, 11, 12, 13]) {
-    const [one, other] = [
-      await runSimulation(drawOptions(seed)),
-      await runSimulation(drawOptions(seed)),
-    ];
-    assert.is(one.hash, other.hash);
-  }
-});
+/** Parts of the simulation that only some seeds have. */
+const parts = [
+  "sessions",
+  "waitingReaders",
+  "callers",
+  "upgradeEveryMs",
+  "backgroundSyncShare",
+] as const;
+
+for (const part of parts) {
+  test(`the first seed with ${part} gives the same trace again`, async () => {
+    let seed = 1;
+    while (drawOptions(seed)[part] === 0) seed++;
+    const hashOfRun = async () => (await runSimulation(drawOptions(seed))).hash;
+    assert.is(await hashOfRun(), await hashOfRun());
+  });
+}
 
 test.run();

@@ -81,6 +81,14 @@ export const countLines = (counts: ReadonlyMap<string, number>): string =>
     .map(([name, count]) => `  ${String(count).padStart(9)}  ${name}`)
     .join("\n");
 
+/** How often the runs have reached each state, and with how many seeds. */
+export function describeCoverage({ counts, runs }: Coverage): string {
+  const named = [...counts].map(
+    ([name, count]) => [`${name} (seeds: ${runs.get(name)})`, count] as const,
+  );
+  return `reached:\n${countLines(new Map(named))}`;
+}
+
 interface SeededRun {
   readonly simulatedMs: number;
   readonly coverage: Coverage;
@@ -111,7 +119,7 @@ export async function runChosenSeeds<Run extends SeededRun, Aim extends string =
     failed++;
     if (!isReplay && choice.endsWithFirst) break;
   }
-  if (!isReplay) console.log(`reached:\n${countLines(coverage.counts)}`);
+  if (!isReplay) console.log(describeCoverage(coverage));
   console.log(
     `${seeds} seeds, ${(simulatedMs / 3_600_000).toFixed(2)} simulated hours, ${failed} failed`,
   );

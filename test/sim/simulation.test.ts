@@ -18,7 +18,7 @@ test("leaving a fault out changes nothing else of what a seed draws", () => {
 });
 
 test("every fault is drawn by some seed, and left out by another", () => {
-  const drawn = Array.from({ length: 60 }, (_, seed) => drawOptions(seed).faults);
+  const drawn = Array.from({ length: 300 }, (_, seed) => drawOptions(seed).faults);
   for (const kind of simFaults) {
     assert.ok(
       drawn.some((faults) => faults.has(kind)),
