@@ -130,7 +130,7 @@ class StandbySimulation {
       freeDisks: () => this.#freeDisks(),
       suspend: () => this.far.isRunning && this.far.standby.rest("suspended"),
       resume: () => this.far.isRunning && this.far.standby.resume(),
-      limitRate: () => void (this.far.source.rateBytes = random.pick([null, 64 << 10])),
+      limitRate: () => void (this.far.source.rateBytes = random.float() < 0.5 ? null : 64 << 10),
     };
     const name = random.pick(standbyFaults);
     faults[name]();
