@@ -69,6 +69,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: "read lease: it begins when the grant arrives",
+    aim: "read-leases",
     file: lease,
     find: "this.#granted = round;",
     replace: "this.#granted = { ...round, sent: readClocks(this.#options.clock) };",
@@ -82,6 +83,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: "read lease: committed entries need not be applied",
+    aim: "read-leases",
     file: lease,
     find: "return raft.log.appliedIndex >= raft.log.commitIndex;",
     replace: "return true;",

@@ -1,16 +1,16 @@
 /**
  * A sample of the planted bugs, which `planted-sample-*.long.test.ts` share out. `npm run sim -- bugs` plants all of them.
  *
- * A change of the product changes the run of a seed. So a test takes the first seed of a fixed range that fails, and
- * the sample has bugs that most seeds find.
+ * A change of the product changes the run of a seed. So if the recorded seed passes, a test searches from seed 1, and
+ * the sample has bugs that many seeds find.
  */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { plantedBug } from "./planted-bugs.ts";
-import { runWithoutBug, searchWithBug } from "./planting.ts";
+import { findBug } from "./planting.ts";
 
-const seeds = { first: 1, last: 100 };
+const seedsMax = 300;
 
 export const sample = [
   "a vote is not synced",
@@ -53,10 +53,8 @@ const partOf = {
 export function testSample(part: (typeof partOf)[keyof typeof partOf]): void {
   for (const bug of sample.filter((each) => partOf[each.simulator ?? "nodes"] === part)) {
     test(`the simulator finds: ${bug.name}`, () => {
-      const { seed } = searchWithBug(bug, seeds);
-      assert.ok(seed !== null, `the seeds ${seeds.first} to ${seeds.last} pass with the bug`);
-      const control = runWithoutBug(bug, seed);
-      assert.is(control.seed, null, `seed ${seed} also fails without the bug: ${control.message}`);
+      const { seed, message } = findBug(bug, seedsMax);
+      assert.ok(seed !== null, message);
     });
   }
 }

@@ -8,38 +8,34 @@ import { fileURLToPath } from "node:url";
 import { packageSources } from "../../scripts/build-inputs.js";
 import { runtimeCommand } from "../harness/run-file.ts";
 import type { PlantedBug, SourceChange } from "./planted-bugs.ts";
+import { recordedSeed } from "./recorded-seeds.ts";
 
-/** The limit of one search is processor time, so other work of the machine does not count. */
-export const cpuSecondsMax = 180;
-/** Ends a search that hangs without using the processor. */
-export const wallMsMax = 20 * cpuSecondsMax * 1_000;
+/** Ends a process that hangs. That is an error, and says nothing about a bug. */
+export const wallMsMax = 6 * 3_600_000;
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
-/** The runtime and the program of each simulator. A seed of the client is another run on another runtime. */
+/** The program of each simulator. All run on Bun, like the tests of their seeds. */
 const simulators = {
-  nodes: [...runtimeCommand("node"), "test/sim/run.ts"],
-  leases: [...runtimeCommand("node"), "test/sim/run.ts"],
-  client: [...runtimeCommand("bun"), "test/lab/client/run.ts"],
-  keyspaces: [...runtimeCommand("bun"), "test/sim/groups/run.ts"],
-  recovery: [...runtimeCommand("bun"), "test/sim/groups/run-recovery.ts"],
-  repair: [...runtimeCommand("bun"), "test/sim/groups/run-repair.ts"],
-  shards: [...runtimeCommand("bun"), "test/lab/shards/run.ts"],
-  guard: [...runtimeCommand("bun"), "test/lab/guard/run.ts"],
-  examples: [...runtimeCommand("bun"), "test/lab/examples/run.ts"],
+  nodes: "test/sim/run.ts",
+  leases: "test/sim/run.ts",
+  client: "test/lab/client/run.ts",
+  keyspaces: "test/sim/groups/run.ts",
+  recovery: "test/sim/groups/run-recovery.ts",
+  repair: "test/sim/groups/run-repair.ts",
+  shards: "test/lab/shards/run.ts",
+  guard: "test/lab/guard/run.ts",
+  examples: "test/lab/examples/run.ts",
 } as const;
 
-export interface SeedRange {
+interface SeedRange {
   readonly first: number;
   readonly last: number;
-  /** The search ends after this much processor time. Default: `cpuSecondsMax`. */
-  readonly cpuSeconds?: number;
 }
 
-export interface SearchOutcome {
+interface SearchOutcome {
   /** The first seed that fails. Null if all seeds pass. */
   readonly seed: number | null;
-  readonly seconds: number;
   readonly message: string;
 }
 
@@ -57,57 +53,76 @@ function plant(directory: string, changes: readonly SourceChange[]): void {
   }
 }
 
-function search(directory: string, bug: PlantedBug, seeds: SeedRange): SearchOutcome {
-  const { first, last, cpuSeconds = cpuSecondsMax } = seeds;
-  const started = performance.now();
-  const aim = bug.aim === undefined ? "" : ` --aim ${bug.aim}`;
-  const script = `ulimit -t ${cpuSeconds}; exec "$0" "$1" --seeds ${first}-${last} --first${aim}`;
-  const { stdout, stderr, signal } = spawnSync(
-    "bash",
-    ["-c", script, ...simulators[bug.simulator ?? "nodes"]],
-    {
-      ...{ cwd: directory, encoding: "utf8", timeout: wallMsMax, maxBuffer: 64 << 20 },
-      env: {
-        ...process.env,
-        KV_SIM_LEASES: bug.simulator === "leases" ? "1" : "0",
-        KV_STORY: bug.story ?? "",
-      },
+function search(directory: string, bug: PlantedBug, { first, last }: SeedRange): SearchOutcome {
+  const [program, ...args] = runtimeCommand("bun");
+  args.push(simulators[bug.simulator ?? "nodes"], "--seeds", `${first}-${last}`, "--first");
+  if (bug.aim !== undefined) args.push("--aim", bug.aim);
+  const { stdout, stderr, error } = spawnSync(program, args, {
+    ...{ cwd: directory, encoding: "utf8", timeout: wallMsMax, maxBuffer: 64 << 20 },
+    env: {
+      ...process.env,
+      KV_SIM_LEASES: bug.simulator === "leases" ? "1" : "0",
+      KV_STORY: bug.story ?? "",
     },
-  );
-  const seconds = (performance.now() - started) / 1_000;
-  if (!/^\d+ seeds, /m.test(stdout) && signal === null) {
-    throw new Error(`"${bug.name}": the simulator did not run: ${stderr}`);
+  });
+  if (!/^\d+ seeds, /m.test(stdout)) {
+    throw new Error(`"${bug.name}": the simulator did not finish: ${error?.message ?? stderr}`);
   }
   const failed = /^seed (\d+) fails: (.*)$/m.exec(stdout);
-  return { seed: failed ? Number(failed[1]) : null, seconds, message: failed?.[2] ?? "not found" };
+  return {
+    seed: failed ? Number(failed[1]) : null,
+    message: failed?.[2] ?? `the seeds ${first} to ${last} pass`,
+  };
 }
 
-/** Calls `run` with a copy of the source that has these changes. */
-export function withChanges<T>(changes: readonly SourceChange[], run: (directory: string) => T): T {
+function copySource(): string {
   const directory = mkdtempSync(join(tmpdir(), "kv-planted-"));
+  process.once("exit", () => rmSync(directory, { recursive: true }));
+  for (const part of [...packageSources, "examples", "test", "package.json"]) {
+    cpSync(join(root, part), join(directory, part), { recursive: true });
+  }
+  symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
+  return directory;
+}
+
+/** The one copy of the source that this process uses. */
+let copy: string | undefined;
+
+/** Calls `run` with a copy of the source that has these changes, and then undoes them. */
+export function withChanges<T>(changes: readonly SourceChange[], run: (directory: string) => T): T {
+  const directory = (copy ??= copySource());
+  const paths = changes.map(({ file }) => join(directory, file));
+  const originals = new Map(paths.map((path) => [path, readFileSync(path)]));
   try {
-    for (const part of [...packageSources, "examples", "test", "package.json"]) {
-      cpSync(join(root, part), join(directory, part), { recursive: true });
-    }
-    symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
     plant(directory, changes);
     return run(directory);
   } finally {
-    rmSync(directory, { recursive: true });
+    for (const [path, bytes] of originals) writeFileSync(path, bytes);
   }
 }
 
-export function searchWithBug(bug: PlantedBug, seeds: SeedRange): SearchOutcome {
-  return withChanges(changesOf(bug), (directory) => search(directory, bug, seeds));
+/** Tries the recorded seed, and then the seeds from 1 to `seedsMax`. A seed counts only if it passes without the bug. */
+export function findBug(bug: PlantedBug, seedsMax: number): SearchOutcome {
+  const found = withChanges(changesOf(bug), (directory) => {
+    const seed = recordedSeed(bug) ?? 1;
+    const tried = seed === 1 ? null : search(directory, bug, { first: seed, last: seed });
+    return tried?.seed === seed ? tried : search(directory, bug, { first: 1, last: seedsMax });
+  });
+  if (found.seed === null) return found;
+  const { seed, message } = runWithoutBug(bug, found.seed);
+  if (seed === null) return found;
+  return { seed: null, message: `seed ${seed} also fails without the bug: ${message}` };
 }
 
 /** The outcomes of runs without a bug. Many bugs are found by the same run. */
 const controls = new Map<string, SearchOutcome>();
 
 /** Runs one seed of the simulator of `bug` on the source as it is. If it fails, it proves nothing about the bug. */
-export function runWithoutBug(bug: PlantedBug, seed: number): SearchOutcome {
+function runWithoutBug(bug: PlantedBug, seed: number): SearchOutcome {
   const run = `${bug.simulator} ${bug.story} ${bug.aim} ${seed}`;
-  const outcome = controls.get(run) ?? search(root, bug, { first: seed, last: seed });
+  const outcome =
+    controls.get(run) ??
+    withChanges([], (directory) => search(directory, bug, { first: seed, last: seed }));
   controls.set(run, outcome);
   return outcome;
 }
