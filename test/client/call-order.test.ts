@@ -6,6 +6,7 @@ import { bytes, connect, json, type Client } from "../../client/client.ts";
 import { simulate } from "../../lab/simulate.ts";
 import { SeededRandom } from "../../lab/world/random.ts";
 import { relayedClient, type ClientRelay } from "../lab/relayed-client.ts";
+import { simulateTime } from "../fake-time.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem, written } from "./fake-server.ts";
 import { withStore } from "./store.ts";
@@ -145,6 +146,7 @@ test("a call that is aborted while it waits is not sent, and lets no later call 
 });
 
 test("without a leader, writes of one key do not each take the time of a call", async () => {
+  using _time = simulateTime();
   const silent = () => new Promise<never>(() => {});
   const { kv, asked } = fakeClient(silent, { timeout: 100 });
   const errors = await Promise.all(Array.from({ length: 500 }, () => kvErrorOf(kv.put("k", "v"))));

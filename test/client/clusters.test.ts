@@ -4,15 +4,15 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Client } from "../../client/client.ts";
 import { Endpoints } from "../../client/requests/endpoints.ts";
-import { until } from "../e2e/wait.ts";
+import { pauseFor, until } from "../e2e/wait.ts";
+import { simulateTimeInEachTest } from "../fake-time.ts";
 import { kvErrorOf } from "./errors.ts";
 import { FakeNetwork, type FakeNode } from "./fake-network.ts";
 
+simulateTimeInEachTest();
+
 const scene = (name: string, run: (network: FakeNetwork) => Promise<void>): void =>
-  test(name, async () => {
-    const network = new FakeNetwork();
-    await run(network).finally(() => network.end());
-  });
+  test(name, () => run(new FakeNetwork()));
 
 const members = ["a:1", "a:2", "a:3"];
 const nodeOf = (clusterId: string, nodeId: number, more: Partial<FakeNode> = {}): FakeNode => ({
@@ -21,11 +21,10 @@ const nodeOf = (clusterId: string, nodeId: number, more: Partial<FakeNode> = {})
 });
 
 /** Writes for so long that the client has asked for all that it asks for beside requests. */
-async function use(network: FakeNetwork, kv: Client): Promise<void> {
+async function use(kv: Client): Promise<void> {
   for (let turn = 0; turn < 4; turn++) {
     await kv.put("k", "v");
-    network.passes(1_000);
-    await new Promise((resolve) => setTimeout(resolve, 2));
+    await pauseFor(1_000);
   }
 }
 
@@ -40,7 +39,7 @@ for (const isOld of [false, true]) {
         network.at.set(address, nodeOf("theirs", at + 1, { isOld }));
       }
       const kv = network.connect(["tunnel:9"], { token: "secret" });
-      await use(network, kv);
+      await use(kv);
       assert.equal(new Set(network.served), new Set(["tunnel:9"]));
       const strangers = network.requests.filter(({ cluster }) => cluster === "theirs");
       assert.is(strangers.length, 3);
@@ -64,7 +63,7 @@ for (const isOld of [false, true]) {
         network.at.set(address, nodeOf("ours", at + 1, { isOld }));
       }
       const kv = network.connect(["a:2"]);
-      await use(network, kv);
+      await use(kv);
       assert.equal([network.served[0], network.served.at(-1)], ["a:2", "a:1"]);
       const before = network.requests.findIndex(({ to }) => to.startsWith("a:1"));
       assert.is(network.requests[before]?.isStatus, true);
@@ -78,12 +77,12 @@ for (const isOld of [false, true]) {
         network.at.set(address, nodeOf("ours", at + 1, { isOld }));
       }
       const kv = network.connect(["a:2"]);
-      await use(network, kv);
+      await use(kv);
       // Its connection breaks, and then somebody else listens there.
       network.at.delete("a:1");
       await kv.put("k", "v");
       network.at.set("a:1", nodeOf("theirs", 1, { isOld }));
-      await use(network, kv);
+      await use(kv);
       const wrong = network.requests.filter((each) => !each.isStatus && each.cluster === "theirs");
       assert.equal(wrong, []);
     },
@@ -95,7 +94,7 @@ scene(
   async (network) => {
     for (const [at, address] of members.entries()) network.at.set(address, nodeOf("ours", at + 1));
     const kv = network.connect(["a:2"], { idempotencyKeys: false });
-    await use(network, kv);
+    await use(kv);
     // Between two requests, without a word.
     network.at.set("a:1", nodeOf("theirs", 1));
     await kv.put("k", "v");
@@ -109,7 +108,7 @@ scene("learned addresses that lead nowhere cost no request any time", async (net
   network.at.set("tunnel:9", nodeOf("ours", 2));
   for (const address of members) network.at.set(address, "silent");
   const kv = network.connect(["tunnel:9"]);
-  await use(network, kv);
+  await use(kv);
   assert.ok(network.requests.some(({ to }) => to === "a:1/v1/status"));
   assert.equal(new Set(network.served), new Set(["tunnel:9"]));
   kv.close();
@@ -121,7 +120,7 @@ scene(
     network.at.set("a:1", nodeOf("ours", 1, { members: ["a:1"] }));
     network.at.set("b:1", nodeOf("theirs", 1, { members: ["b:1"] }));
     const kv = network.connect(["a:1", "b:1"]);
-    await use(network, kv);
+    await use(kv);
     assert.is(network.warnings.length, 1);
     assert.match(network.warnings[0] ?? "", "http://b:1");
     network.at.delete("a:1");
@@ -136,7 +135,7 @@ scene("a cluster that was started anew without its data is followed", async (net
       network.at.set(address, nodeOf("before", at + 1, { isOld }));
     }
     const kv = network.connect(["a:1", "a:2"]);
-    await use(network, kv);
+    await use(kv);
     for (const address of members) network.at.delete(address);
     await kvErrorOf(kv.put("k", "v", { signal: AbortSignal.timeout(50) }));
     // One of them stays away.
@@ -145,7 +144,7 @@ scene("a cluster that was started anew without its data is followed", async (net
     }
     await until("the new cluster is used", 3_000, async () => {
       await kv.put("k", "v");
-      network.passes(1_000);
+      await pauseFor(1_000);
       return network.served.at(-1) === "a:3";
     });
     assert.equal(network.warnings, []);
@@ -155,9 +154,9 @@ scene("a cluster that was started anew without its data is followed", async (net
 scene("without discovery the given endpoints are asked and no others", async (network) => {
   for (const [at, address] of members.entries()) network.at.set(address, nodeOf("ours", at + 1));
   const kv = network.connect(["a:3", "a:2"], { discover: false });
-  await use(network, kv);
+  await use(kv);
   network.at.delete("a:3");
-  await use(network, kv);
+  await use(kv);
   assert.equal(new Set(network.served), new Set(["a:3", "a:2"]));
   assert.ok(network.requests.every(({ isStatus }) => !isStatus));
 });
@@ -179,7 +178,7 @@ scene(
     // It cannot show a certificate, but it can tell the id of the cluster.
     network.at.set("a:2", nodeOf("ours", 2, { leaderId: 2 }));
     const kv = network.connect(["localhost:9"], { token: "secret" });
-    await use(network, kv);
+    await use(kv);
     assert.equal(new Set(network.served), new Set(["localhost:9"]));
     const learned = network.requests.filter(({ to }) => !to.startsWith("localhost"));
     assert.ok(learned.length > 0);

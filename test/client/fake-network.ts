@@ -30,8 +30,6 @@ export class FakeNetwork {
   readonly at = new Map<string, FakeNode | "silent">();
   readonly requests: Request[] = [];
   readonly warnings: string[] = [];
-  readonly #now = performance.now.bind(performance);
-  #aheadMs = 0;
 
   connect(endpoints: readonly string[], options: ConnectOptions = {}): Client {
     return connect(endpoints, {
@@ -47,16 +45,6 @@ export class FakeNetwork {
     return this.requests
       .filter(({ isStatus }) => !isStatus)
       .map(({ to }) => to.split("/")[0] ?? "");
-  }
-
-  /** Lets the monotonic clock, but no timer, go on. */
-  passes(ms: number): void {
-    this.#aheadMs += ms;
-    performance.now = () => this.#now() + this.#aheadMs;
-  }
-
-  end(): void {
-    performance.now = this.#now;
   }
 
   async #answer({ host, pathname, protocol: scheme }: URL, init: RequestInit): Promise<Response> {

@@ -3,8 +3,11 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Client } from "../../client/client.ts";
+import { simulateTimeInEachTest } from "../fake-time.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, written } from "./fake-server.ts";
+
+simulateTimeInEachTest();
 
 const marked = (fields: object): Error => Object.assign(new Error("failed"), fields);
 const dynamicPage = marked({ digest: "DYNAMIC_SERVER_USAGE" });

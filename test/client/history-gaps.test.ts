@@ -3,10 +3,13 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, type Client, type ConnectOptions } from "../../client/client.ts";
+import { simulateTimeInEachTest } from "../fake-time.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem, type Handler } from "./fake-server.ts";
 import { failureOf } from "../../node/outbound/answers.ts";
 import { failureReason } from "../../server/store/failure.ts";
+
+simulateTimeInEachTest();
 
 const compacted = (oldestRevision: number) => () => problem(410, "compacted", { oldestRevision });
 const busy = () => problem(503, "no_leader");

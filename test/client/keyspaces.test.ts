@@ -8,6 +8,7 @@ import { connect, KvError, type Client } from "../../client/client.ts";
 import { KeyspaceEndpoints } from "../../client/keyspaces/keyspace-endpoints.ts";
 import { KeyspaceRoute } from "../../client/keyspaces/keyspace-route.ts";
 import { Endpoints } from "../../client/requests/endpoints.ts";
+import { simulateTime } from "../fake-time.ts";
 import { BatchStore } from "./batch-server.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, lines, problem, written, type FakeRequest } from "./fake-server.ts";
@@ -179,6 +180,7 @@ test("a mirror reports that its keyspace is gone, and then copies the new one", 
 });
 
 test("a lease and a lock are lost with their keyspace", async () => {
+  using _time = simulateTime();
   const options = { ttl: "1500ms" } as const;
   const takers = [(kv: Client) => kv.lease(options.ttl), (kv: Client) => kv.lock("a", options)];
   const losses = takers.map(async (take) => {

@@ -3,10 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { ConnectOptions } from "../../client/client.ts";
-import { SimulatedGlobals } from "../../lab/simulated-globals.ts";
-import { StoryWaits } from "../../lab/story-waits.ts";
-import { SeededRandom } from "../../lab/world/random.ts";
-import { SimTime } from "../../lab/world/time.ts";
+import { simulateTime } from "../fake-time.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem, type Handler } from "./fake-server.ts";
 import { allOf } from "./store.ts";
@@ -19,29 +16,17 @@ const later = (ms: number, response: () => Response): Promise<Response> =>
 
 /** Counts on two nodes. Returns the number or the error, the time, and the hosts that have got the count. */
 async function countWith(handler: Handler, options: ConnectOptions = {}) {
-  const time = new SimTime();
-  const globals = new SimulatedGlobals(new StoryWaits(time), new SeededRandom(1));
-  globals.install();
+  using _time = simulateTime();
   const defaults = { discover: false, timeout: undefined } as unknown as ConnectOptions;
   const { kv, asked } = fakeClient(handler, { ...defaults, ...options });
   try {
-    const results: (number | string)[] = [];
-    void kv.count().then(
-      (count) => results.push(count),
-      (error) => results.push(String(error)),
-    );
-    for (;;) {
-      await new Promise(setImmediate);
-      if (results.length > 0) break;
-      assert.ok(time.step(1_000_000), "the call ends");
-    }
+    const result = await kv.count().catch(String);
     const hosts = asked.flatMap(({ origin, path }) =>
       path === "/readyz" ? [] : [origin.slice(7, 10)],
     );
-    return { result: results[0], ms: time.nowMs, hosts };
+    return { result, ms: performance.now(), hosts };
   } finally {
     kv.close();
-    globals.restore();
   }
 }
 

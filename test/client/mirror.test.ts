@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import { connect, type Client, type Entry, type KvError } from "../../client/client.ts";
 import type { Mirror, MirrorChange } from "../../client/client.ts";
 import { systemClock } from "../../node/process/system.ts";
+import { simulateTime } from "../fake-time.ts";
 import { Random } from "../raft/random.ts";
 import type { MapStore } from "../server/map-store.ts";
 import { serveRows } from "../server/raw-http.ts";
@@ -197,6 +198,7 @@ test("a first copy rejects like a listing, and close ends the waits", async () =
 });
 
 test("a mirror goes on if `onError` throws, and the error is the program's", async () => {
+  using _time = simulateTime();
   const thrown: unknown[] = [];
   const { queueMicrotask: own } = globalThis;
   globalThis.queueMicrotask = (run) => {
@@ -244,6 +246,7 @@ test("readers see a copy of several pages only when the watch has filled the gap
 });
 
 test("a cluster that was started anew, whose revisions are lower, is read again", async () => {
+  using _time = simulateTime();
   const row = (key: string, revision: number) => ({ key, value: "", revision });
   let isReplaced = false;
   const { kv } = fakeClient(({ path }) => {

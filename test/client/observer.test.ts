@@ -3,7 +3,10 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { RequestEvent } from "../../client/client.ts";
+import { simulateTimeInEachTest } from "../fake-time.ts";
 import { fakeClient, problem, written } from "./fake-server.ts";
+
+simulateTimeInEachTest();
 
 test("each request is told with its node, its route and its end", async () => {
   const events: RequestEvent[] = [];

@@ -5,8 +5,11 @@ import { runInNewContext } from "node:vm";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Refusal, type Client, type Kind } from "../../client/client.ts";
+import { simulateTimeInEachTest } from "../fake-time.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem, type FakeRequest } from "./fake-server.ts";
+
+simulateTimeInEachTest();
 
 type Counter = Kind<object, { add(self: never, ...args: unknown[]): number }>;
 

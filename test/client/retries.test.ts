@@ -3,8 +3,11 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
+import { simulateTimeInEachTest, suspendMachine } from "../fake-time.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem, written } from "./fake-server.ts";
+
+simulateTimeInEachTest();
 
 const broken = (): Promise<never> => Promise.reject(new TypeError("the connection was reset"));
 
@@ -55,9 +58,9 @@ test("a call that may be repeated for long gets a key that the nodes keep for a 
 });
 
 test("a write is not sent again after a suspension that its key may not have outlived", async () => {
-  const { now } = Date;
+  let suspension: Disposable | undefined;
   const suspended = (): Promise<never> => {
-    Date.now = () => now() + 7 * 60_000;
+    suspension = suspendMachine(7 * 60_000);
     return broken();
   };
   const { kv, asked } = fakeClient((_, turn) => (turn === 1 ? suspended() : written(7)));
@@ -65,7 +68,7 @@ test("a write is not sent again after a suspension that its key may not have out
     assert.is((await kvErrorOf(kv.put("k", "v"))).outcome, "unknown");
     assert.is(asked.length, 1);
   } finally {
-    Date.now = now;
+    suspension?.[Symbol.dispose]();
   }
 });
 

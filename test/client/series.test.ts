@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError } from "../../client/client.ts";
+import { simulateTime } from "../fake-time.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem } from "./fake-server.ts";
 import { withStore } from "./store.ts";
@@ -43,6 +44,7 @@ test("the levels are shown, and kept for longer", () =>
   }));
 
 test("sums that no node took are sent again with their idempotency key", async () => {
+  using _time = simulateTime();
   let isDown = true;
   const { kv, asked } = fakeClient(
     () => (isDown ? problem(503, "no_leader") : new Response('{"added":1}')),

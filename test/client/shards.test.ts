@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import { connect, text, type Client } from "../../client/client.ts";
 import { likelyShardOf } from "../../client/requests/likely-shard.ts";
 import { revisionsOfShard, shardOfKey } from "../../client/values/shard-key.ts";
+import { simulateTime } from "../fake-time.ts";
 import { BatchStore, itemsIn } from "./batch-server.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, lines, problem, written, type Handler } from "./fake-server.ts";
@@ -98,6 +99,7 @@ test("a shard that does not answer delays no call of another one", () =>
   ));
 
 test("calls that wait for a key of a silent shard end, although other shards answer", async () => {
+  using _time = simulateTime();
   const never = new Promise<Response>(() => {});
   const { kv, asked } = shardedClient(({ method }) => (method === "DELETE" ? never : written(7)), {
     timeout: 100,

@@ -4,7 +4,10 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError, type Client } from "../../client/client.ts";
 import { until } from "../e2e/wait.ts";
+import { simulateTimeInEachTest, suspendMachine } from "../fake-time.ts";
 import { fakeClient, written, type FakeRequest } from "./fake-server.ts";
+
+simulateTimeInEachTest();
 
 /** A runtime fires a longer timer at once. */
 const timerMsMax = 2 ** 31 - 1;
@@ -51,15 +54,9 @@ for (const [what, ask] of longTimes) {
   });
 }
 
-/** The wall clock as it is after the machine was suspended: timers and the monotonic clock stood still. */
 async function suspendedFor(ms: number, run: () => Promise<unknown>): Promise<void> {
-  const { now } = Date;
-  Date.now = () => now() + ms;
-  try {
-    await run();
-  } finally {
-    Date.now = now;
-  }
+  using _suspension = suspendMachine(ms);
+  await run();
 }
 
 const silent = (): Promise<never> => new Promise(() => {});

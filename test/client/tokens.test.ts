@@ -3,8 +3,11 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
+import { simulateTimeInEachTest } from "../fake-time.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem, written } from "./fake-server.ts";
+
+simulateTimeInEachTest();
 
 test("a refused token is asked for again, and the call goes on with the new one", async () => {
   let version = 1;

@@ -3,8 +3,11 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, KvError } from "../../client/client.ts";
+import { simulateTimeInEachTest } from "../fake-time.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, written } from "./fake-server.ts";
+
+simulateTimeInEachTest();
 
 const count = 300;
 const each = <T>(call: (at: number) => Promise<T>): Promise<T>[] =>

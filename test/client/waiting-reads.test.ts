@@ -3,8 +3,11 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { text } from "../../client/client.ts";
+import { simulateTimeInEachTest } from "../fake-time.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem, written, type FakeRequest } from "./fake-server.ts";
+
+simulateTimeInEachTest();
 
 const unchanged = (): Response => new Response(null, { status: 304 });
 

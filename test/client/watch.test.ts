@@ -4,8 +4,11 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { bytes, connect, KvError } from "../../client/client.ts";
 import { until } from "../e2e/wait.ts";
+import { simulateTimeInEachTest } from "../fake-time.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, type Handler, lines, problem } from "./fake-server.ts";
+
+simulateTimeInEachTest();
 
 const put = (key: string, revision: number, last = true) => ({
   type: "put",

@@ -11,7 +11,9 @@ import { systemClock } from "../../node/process/system.ts";
 import { sockets } from "../../server/socket/runtime.ts";
 import type { SocketAddress, StreamSocket } from "../../server/socket/socket.ts";
 import { throughout, until } from "../e2e/wait.ts";
+import { withoutWaiting } from "../fake-time.ts";
 import { Random } from "../raft/random.ts";
+import { VirtualTime } from "../server/simulated-nodes.ts";
 
 const host = "127.0.0.1";
 const ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
@@ -204,22 +206,23 @@ test("a fill writes every key once, those that were refused again", async () => 
 
 test("requests come at the rate that was asked for, and those that find nobody free are counted", async () => {
   const { address, requests, close } = await server(() => ok);
-  const load = loadOf([address], { perSecond: 400, clients: 100 });
-  await run(load, () => load.elapsedMs > 500);
+  const time = new VirtualTime();
+  const load = loadOf([address], { perSecond: 400, clients: 100, clock: time.clock() });
+  load.start();
+  await load.begun;
+  // Each run then includes the requests of its last millisecond.
+  time.run(0.5);
+  for (const due of [80, 160]) {
+    time.run(200);
+    await until("all are answered", 10_000, () => load.put.latencies.count >= due);
+    assert.equal([requests.length, load.missed], [due, 0]);
+  }
+  // No response arrives while the time runs, so each client sends one of these 400 requests.
+  time.run(1_000);
+  await until("all are answered", 10_000, () => load.put.latencies.count >= 260);
+  load.stop();
   close();
-  const due = (400 * load.elapsedMs) / 1_000;
-  assert.ok(requests.length + load.missed <= due, `${requests.length} + ${load.missed} of ${due}`);
-  assert.ok(
-    requests.length + load.missed > due / 2,
-    `${requests.length} + ${load.missed} of ${due}`,
-  );
-  assert.ok(requests.length > load.missed, `${requests.length}, ${load.missed} missed`);
-
-  const silent = await server(() => "HTTP/1.1 200 OK\r\n");
-  const held = loadOf([silent.address], { perSecond: 400, clients: 3 });
-  await run(held, () => silent.requests.length >= 3 && held.missed > 20);
-  silent.close();
-  assert.is(silent.requests.length, 3);
+  assert.equal([requests.length, load.missed], [260, 300]);
 });
 
 test("a client that is refused for now comes again when it was told to", async () => {
@@ -235,18 +238,33 @@ test("a client that is refused for now comes again when it was told to", async (
 
 test("what was counted before a recount is forgotten", async () => {
   const { address, requests, close } = await server(() => ok);
-  const load = loadOf([address], { perSecond: 500, clients: 50 });
+  const time = new VirtualTime();
+  const load = loadOf([address], { perSecond: 500, clients: 50, clock: time.clock() });
   load.start();
-  await until("some were answered", 10_000, () => load.put.latencies.count > 100);
-  const [elapsedMs, before] = [load.elapsedMs, requests.length];
+  await load.begun;
+  time.run(200);
+  await until("some were answered", 10_000, () => load.put.latencies.count === 50);
   load.recount();
   assert.equal([load.put.latencies.count, load.missed, load.errorCount], [0, 0, 0]);
-  assert.ok(load.elapsedMs < elapsedMs);
-  await until("more were answered", 10_000, () => load.put.latencies.count > 20);
+  assert.is(load.elapsedMs, 0);
+  time.run(41);
+  await until("more were answered", 10_000, () => load.put.latencies.count >= 20);
   load.stop();
   close();
-  const sent = requests.length - before;
-  assert.ok(sent < 200, `${sent} came, not those of the time before again`);
+  assert.equal([requests.length, load.missed], [70, 0]);
+});
+
+test("a measurement ends when its duration is over", async () => {
+  const { address, close } = await server(() => ok);
+  const time = new VirtualTime();
+  const load = loadOf([address], { clock: time.clock() });
+  load.start();
+  const measured = load.measured(1_000);
+  await until("a request is answered", 10_000, () => load.put.latencies.count > 0);
+  time.run(1_000);
+  await withoutWaiting("the end", measured).finally(() => load.stop());
+  close();
+  assert.is(benchReport(load).seconds, 1);
 });
 
 test("a measurement that is shorter than the first request waits for its response", async () => {

@@ -8,19 +8,20 @@ import type { DeclaredQuestion } from "../../repl/parse/declared-words.ts";
 import { ask } from "../../repl/execute/execute.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { ReadOptions } from "../../server/store/options.ts";
+import { stopTime } from "../fake-time.ts";
 import { serveRows } from "../server/raw-http.ts";
 
 const forMs = 600;
 const stale: Failure = { ok: false, code: "stale", detail: "this node has not reached it in time" };
 
-/** As a node does, which has a time of its own where it is not told. */
-const held = ({ timeoutMs = 5_000 }: ReadOptions = {}): Promise<Failure> =>
-  new Promise((resolve) => {
-    setTimeout(() => resolve(stale), timeoutMs).unref();
-  });
-
 for (const name of ["get", "list", "count"] as const) {
   test(`${name} tells each node how long it may wait`, async () => {
+    using _time = stopTime();
+    const waitsMs: number[] = [];
+    const held = async ({ timeoutMs = Infinity }: ReadOptions = {}): Promise<Failure> => {
+      waitsMs.push(timeoutMs);
+      return stale;
+    };
     const nodes = await Promise.all([serveRows(), serveRows(), serveRows()]);
     for (const { store } of nodes) {
       store.get = (_key, options) => held(options);
@@ -33,6 +34,11 @@ for (const name of ["get", "list", "count"] as const) {
     const client = new RemoteStore(endpoints, { timeoutMs: forMs });
     const { code, detail } = (await ask(client, parsed.command as DeclaredQuestion)) as Failure;
     assert.equal([code, detail], ["stale", stale.detail]);
+    assert.is(waitsMs.length, 3);
+    assert.ok(
+      waitsMs.every((ms) => ms <= forMs / 2),
+      `no time is left for the response: ${waitsMs.join()}`,
+    );
     client.close();
     for (const { listener } of nodes) await listener.close(0);
   });

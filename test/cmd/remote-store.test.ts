@@ -15,7 +15,9 @@ import { readSeries } from "../../server/features/series/operations.ts";
 import { countRange } from "../../server/features/keys/range.ts";
 import { ask } from "../../repl/execute/execute.ts";
 import { parseLine } from "../../repl/parse/parser.ts";
+import { stopTime } from "../fake-time.ts";
 import { serveRows } from "../server/raw-http.ts";
+import { untilHolds } from "../server/until-holds.ts";
 
 function url(port: number): string {
   return `http://127.0.0.1:${port}`;
@@ -35,9 +37,11 @@ async function deadPort(): Promise<number> {
 /** A server that does `behave` with every connection, and how many there were. */
 async function stub(behave: (socket: Socket) => void) {
   const sockets: Socket[] = [];
+  const asked: Socket[] = [];
   const server = createServer((socket) => {
     sockets.push(socket);
     socket.on("error", () => {});
+    socket.once("data", () => asked.push(socket));
     behave(socket);
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -46,8 +50,32 @@ async function stub(behave: (socket: Socket) => void) {
     for (const socket of sockets) socket.destroy();
     server.close();
   };
-  return { port, sockets, close };
+  /** Resolves when `count` connections have a request. */
+  const isAsked = (count = 1) => untilHolds("a request arrives", () => asked.length >= count);
+  return { port, sockets, isAsked, close };
 }
+
+/** A server that never responds. The time stands still until it is disposed. */
+async function silentServer() {
+  const server = await stub(() => {});
+  const time = stopTime();
+  let calls = 0;
+  return {
+    ...server,
+    /** Lets `ms` pass when the request of `call` has arrived, and returns the result of `call`. */
+    async holds<T>(ms: number, call: Promise<T>): Promise<T> {
+      await server.isAsked(++calls);
+      await time.pass(ms);
+      return call;
+    },
+    [Symbol.dispose](): void {
+      time[Symbol.dispose]();
+      server.close();
+    },
+  };
+}
+
+const createdResponse = "HTTP/1.1 201 Created\r\nX-KV-Revision: 7\r\nContent-Length: 0\r\n\r\n";
 
 function failed(answer: { readonly ok: boolean }): Failure {
   assert.is(answer.ok, false);
@@ -238,67 +266,65 @@ test("a read without an answer is asked elsewhere", async () => {
 });
 
 test("a server that does not answer is given up in time", async () => {
-  const silent = await stub(() => {});
+  using silent = await silentServer();
   const client = new RemoteStore([url(silent.port)], { timeoutMs: 50 });
-  const write = failed(await client.put("k", bytes("v")));
+  const write = failed(await silent.holds(50, client.put("k", bytes("v"))));
   assert.equal([write.code, write.outcome], ["timeout", "unknown"]);
-  const read = failed(await client.get("k"));
+  const read = failed(await silent.holds(50, client.get("k")));
   assert.equal([read.code, read.outcome], ["timeout", undefined]);
   client.close();
-  silent.close();
 });
 
 test("an endpoint that hangs takes its share of the time, and the next is read from", async () => {
-  const silent = await stub(() => {});
+  using silent = await silentServer();
   const { port, listener } = await serveRows();
   const third = url(await deadPort());
   const client = new RemoteStore([url(silent.port), url(port), third], { timeoutMs: 2_000 });
-  assert.ok((await client.get("k")).ok);
+  assert.ok((await silent.holds(667, client.get("k"))).ok);
   client.close();
-  silent.close();
   await listener.close(0);
 });
 
 test("a write to an endpoint that hangs is unknown and goes nowhere else", async () => {
-  const silent = await stub(() => {});
+  using silent = await silentServer();
   const { port, store, listener } = await serveRows();
   const client = new RemoteStore([url(silent.port), url(port)], {
     timeoutMs: 200,
     idempotencyKeys: false,
   });
-  const failure = failed(await client.put("k", bytes("v")));
+  const failure = failed(await silent.holds(200, client.put("k", bytes("v"))));
   assert.equal([failure.code, failure.outcome], ["timeout", "unknown"]);
   assert.is(store.writes, 0);
   client.close();
-  silent.close();
   await listener.close(0);
 });
 
 test("a write with a key of its own goes on to the next endpoint when the first hangs", async () => {
-  const silent = await stub(() => {});
+  using silent = await silentServer();
   const { port, store, listener } = await serveRows();
   const endpoints = [url(silent.port), url(port)];
   const client = new RemoteStore(endpoints, { timeoutMs: 2_000 });
-  assert.ok((await client.put("k", bytes("v"))).ok);
+  assert.ok((await silent.holds(1_000, client.put("k", bytes("v")))).ok);
   assert.ok((await client.delete("k")).ok);
   assert.is(store.writes, 2);
   assert.is(silent.sockets.length, 1, "the endpoint that answered is asked first");
   client.close();
-  silent.close();
   await listener.close(0);
 });
 
 test("a refusal by one node says nothing about a write that another may have done", async () => {
-  const silent = await stub(() => {});
+  using silent = await silentServer();
   const { port, store, listener } = await serveRows();
   const full = { ok: false, code: "no_space", detail: "full", outcome: "not_applied" } as const;
   store.failure = full;
   const endpoints = [url(silent.port), url(port)];
   const client = new RemoteStore(endpoints, { timeoutMs: 400 });
-  assert.equal(await client.put("k", bytes("v")), { ...full, outcome: "unknown" });
+  assert.equal(await silent.holds(200, client.put("k", bytes("v"))), {
+    ...full,
+    outcome: "unknown",
+  });
   assert.equal(await client.put("k", bytes("v")), full);
   client.close();
-  silent.close();
   await listener.close(0);
 });
 
@@ -309,22 +335,25 @@ function removeMember(client: RemoteStore) {
 }
 
 test("a change of the members is asked of an endpoint that answers", async () => {
-  const silent = await stub(() => {});
+  using silent = await silentServer();
   const { port, store, listener } = await serveRows();
   const client = new RemoteStore([url(silent.port), url(port)], { timeoutMs: 2_000 });
-  assert.ok((await removeMember(client)).ok);
+  assert.ok((await silent.holds(1_000, removeMember(client))).ok);
   assert.is(store.changes.length, 1);
   client.close();
-  silent.close();
   await listener.close(0);
 });
 
 test("where no endpoint answers, a change of the members is not sent, and all are named", async () => {
+  using time = stopTime();
   const silent = await stub((socket) => socket.on("data", (data) => void sent.push(String(data))));
   const sent: string[] = [];
   const dead = await deadPort();
-  const client = new RemoteStore([url(silent.port), url(dead)], { timeoutMs: 400 });
-  const failure = failed(await removeMember(client));
+  const client = new RemoteStore([url(dead), url(silent.port)], { timeoutMs: 400 });
+  const removing = removeMember(client);
+  await silent.isAsked();
+  await time.pass(400);
+  const failure = failed(await removing);
   assert.equal([failure.code, failure.outcome], ["timeout", "not_applied"]);
   assert.match(failure.detail, `127.0.0.1:${silent.port}: request timed out`);
   assert.match(failure.detail, `127.0.0.1:${dead}: cannot connect`);
@@ -334,28 +363,30 @@ test("where no endpoint answers, a change of the members is not sent, and all ar
 });
 
 test("a stream that does not begin is given up, so that another endpoint is asked", async () => {
-  const silent = await stub(() => {});
+  using silent = await silentServer();
   const { port, store, listener } = await serveRows();
   store.beginWatches(systemClock);
   const client = new RemoteStore([url(silent.port), url(port)], { timeoutMs: 2_000 });
   const given = new AbortController();
-  assert.ok((await client.watch({ signal: given.signal })).ok);
+  assert.ok((await silent.holds(1_000, client.watch({ signal: given.signal }))).ok);
   assert.is(silent.sockets.length, 1);
   given.abort();
   client.close();
-  silent.close();
   await listener.close(0);
 });
 
 test("a slow endpoint has all of the time, although the next one is asked meanwhile", async () => {
+  using time = stopTime();
   const silent = await stub(() => {});
-  const slow = await stub((socket) => {
-    const answer = "HTTP/1.1 201 Created\r\nX-KV-Revision: 7\r\nContent-Length: 0\r\n\r\n";
-    AbortSignal.timeout(300).addEventListener("abort", () => socket.end(answer));
-  });
+  const slow = await stub(() => {});
   const endpoints = [url(slow.port), url(silent.port), url(silent.port), url(silent.port)];
   const client = new RemoteStore(endpoints, { timeoutMs: 800 });
-  const answer = await client.put("k", bytes("v"));
+  const writing = client.put("k", bytes("v"));
+  await slow.isAsked();
+  await time.pass(799);
+  await silent.isAsked();
+  slow.sockets[0]?.end(createdResponse);
+  const answer = await writing;
   assert.ok(answer.ok && answer.revision === 7);
   client.close();
   slow.close();
@@ -363,30 +394,31 @@ test("a slow endpoint has all of the time, although the next one is asked meanwh
 });
 
 test("a lock is asked for at an endpoint that answers, and at no other", async () => {
-  const silent = await stub(() => {});
+  using silent = await silentServer();
   const { port, store, listener } = await serveRows();
   store.beginWatches(systemClock);
   const endpoints = [url(silent.port), url(port)];
   const client = new RemoteStore(endpoints, { timeoutMs: 2_000 });
-  assert.ok((await sendEntering(client, { kind: "lock", name: "a", ttl: 60_000 })).ok);
+  assert.ok(
+    (await silent.holds(1_000, sendEntering(client, { kind: "lock", name: "a", ttl: 60_000 }))).ok,
+  );
   client.close();
-  silent.close();
   await listener.close(0);
 });
 
 test("a write may take longer than its endpoint's share, once it is sent", async () => {
-  const slow = await stub((socket) =>
-    socket.once("data", () => {
-      const answer = "HTTP/1.1 201 Created\r\nX-KV-Revision: 7\r\nContent-Length: 0\r\n\r\n";
-      AbortSignal.timeout(400).addEventListener("abort", () => socket.end(answer));
-    }),
-  );
+  using time = stopTime();
+  const slow = await stub(() => {});
   const other = url(await deadPort());
   const client = new RemoteStore([url(slow.port), other, other, other], {
     timeoutMs: 1_200,
     idempotencyKeys: false,
   });
-  const answer = await client.put("k", bytes("v"));
+  const writing = client.put("k", bytes("v"));
+  await slow.isAsked();
+  await time.pass(1_199);
+  slow.sockets[0]?.end(createdResponse);
+  const answer = await writing;
   assert.ok(answer.ok && answer.revision === 7);
   client.close();
   slow.close();

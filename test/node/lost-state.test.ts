@@ -6,6 +6,7 @@ import { test } from "uvu";
 import { startNode } from "../../node/start-node.ts";
 import { flipInFile, offsetsOf } from "../e2e/node-files.ts";
 import { scenario } from "../e2e/scope.ts";
+import { withoutWaiting } from "../fake-time.ts";
 import { startNodes } from "./embedded-nodes.ts";
 
 const json = { "content-type": "application/json" };
@@ -75,17 +76,13 @@ scenario("a node that waits for the others alone shows its status at once", asyn
   rmSync(`${alone.dataDir}/node-1/group-0/state.sqlite`);
   const node = await startNode(alone);
   scope.onEnd(() => node.stop());
-  const durations: number[] = [];
-  for (let request = 0; request < 5; request++) {
-    const startMs = performance.now();
-    const answer = await node.fetch(new Request("http://localhost/v1/status"));
-    durations.push(performance.now() - startMs);
+  const status = () => node.fetch(new Request("http://localhost/v1/status"));
+  // Only the first request waits for the other members.
+  for (const answer of [await status(), await withoutWaiting("the status", status())]) {
     assert.is(answer.status, 200);
     const { mending } = (await answer.json()) as { mending: object | null };
     assert.ok(mending, "it is repaired");
   }
-  // Other tests run beside this one, so the shortest time counts.
-  assert.ok(Math.min(...durations) < 500, `${durations.map(Math.round).join(", ")} ms`);
 });
 
 test.run();

@@ -2,12 +2,13 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { KvError } from "../../../client/client.ts";
 import { counter } from "../../../examples/counter.ts";
 import { serve, type EmbeddedNodeOptions } from "../../../node/service/service.ts";
+import { kvErrorOf } from "../../client/errors.ts";
 import { freePorts } from "../../e2e/ports.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
+import { withoutWaiting } from "../../fake-time.ts";
 
 scenario("a service that follows another one continues it after the promotion", async (scope) => {
   const start = async (more: Partial<EmbeddedNodeOptions> = {}) => {
@@ -28,15 +29,10 @@ scenario("a service that follows another one continues it after the promotion", 
     return entry ?? null;
   });
 
-  // The client would try for ten seconds.
-  const startMs = performance.now();
-  const error: unknown = await service
-    .get(counter, "visits")
-    .add()
-    .catch((reason: unknown) => reason);
-  assert.ok(KvError.is(error, "wrong_host"), String(error));
+  // A retry would wait for a timer.
+  const error = await kvErrorOf(withoutWaiting("the call", service.get(counter, "visits").add()));
+  assert.is(error.code, "wrong_host");
   assert.match(error.message, "this node is a standby of");
-  assert.ok(performance.now() - startMs < 9_000);
 
   await source.service.get(counter, "visits").add(1);
   await until("the standby has heard of it", 20_000, async () => (await seen).value ?? null);

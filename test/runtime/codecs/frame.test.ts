@@ -154,13 +154,13 @@ test("a large frame in tiny chunks is assembled in linear time", () => {
   assembler.push(frameHeader(large, null), () => true);
   let taken = 0;
   const chunk = new Uint8Array(64);
-  const started = performance.now();
+  const started = process.cpuUsage();
   for (let sent = 0; sent < payloadBytesMax; sent += chunk.byteLength) {
     assembler.push(chunk, () => ++taken > 0);
   }
   assert.is(taken, 1);
-  // Copying the whole for every chunk would be 512 GB.
-  assert.ok(performance.now() - started < 10_000);
+  // Copying the whole for every chunk would be 512 GB. Processor time leaves out the waits of a busy machine.
+  assert.ok(process.cpuUsage(started).user < 10e6);
 });
 
 test.run();

@@ -8,9 +8,12 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError } from "../../../client/client.ts";
 import { currentRuntime, runtimeCommand } from "../../harness/run-file.ts";
+import { simulateTimeInEachTest } from "../../fake-time.ts";
 import { until } from "../../e2e/wait.ts";
 import { kvErrorOf } from "../../client/errors.ts";
 import { fakeClient, problem, type FakeRequest, type Handler } from "../../client/fake-server.ts";
+
+simulateTimeInEachTest();
 
 const json = (value: object, status = 200): Response =>
   new Response(JSON.stringify(value), { status });
@@ -60,11 +63,9 @@ test("a lock whose lease is gone is lost at once", async () => {
 
 test("a lock that nobody can renew is lost when its time is over, and not before", async () => {
   const { kv } = fakeClient(giving(() => "refused"));
-  const askedMs = performance.now();
   const lock = await kv.lock("a", { ttl: 500 });
-  await until("it is lost", 5_000, async () => lock.signal.aborted);
-  const ms = performance.now() - askedMs;
-  assert.ok(ms >= 490 && ms < 2_000, `${ms} ms`);
+  await new Promise((resolve) => lock.signal.addEventListener("abort", resolve));
+  assert.is(performance.now(), 500);
 });
 
 test("a program ends, although it has a lease that no node renews", () => {

@@ -1,8 +1,9 @@
-/** The real clock: what comes every second comes together. */
+/** The system clock: what comes every second comes together. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { systemClock } from "../../../node/process/system.ts";
+import { simulateTime } from "../../fake-time.ts";
 
 const deadlineMs = 10_000;
 
@@ -27,14 +28,15 @@ function runTogether(count: number, runs: number): Promise<number[][]> {
 }
 
 test("timers of whole seconds that began at different times run in the same moment, and none is early", async () => {
+  using _time = simulateTime();
   const [first = [], second = []] = await runTogether(2, 2);
   for (const [begun = 0, ran = 0] of [first, second])
     assert.ok(ran - begun >= 999, `${ran - begun}`);
-  const apart = first.slice(-1).flatMap((a) => second.map((b) => Math.abs(a - b)));
-  assert.ok(Math.min(...apart) < 50, apart.join(" "));
+  assert.equal([first.at(-1), second.at(-1)], [2_000, 2_000]);
 });
 
 test("a cancelled one runs no more", async () => {
+  using _time = simulateTime();
   let runs = 0;
   const cancelled = systemClock.every(1_000, () => runs++);
   cancelled.cancel();

@@ -7,6 +7,7 @@ import { systemClock } from "../../../node/process/system.ts";
 import { Admission, type Lane } from "../../../server/api/http/admission.ts";
 import { admissionLimits } from "../../../server/api/http/admission-limit.ts";
 import { listen } from "../../../server/api/http/server.ts";
+import { stopTime } from "../../fake-time.ts";
 import { MapStore } from "../../server/map-store.ts";
 import {
   exchange,
@@ -182,24 +183,23 @@ test("those who come again at once are heard one after the other, and all of the
     for (const connection of all) connection.close();
   }));
 
-test("when there is room, those who were refused do not wait until they were told to come", () =>
-  scene(async ({ port, relieve }) => {
-    const sentMs = performance.now();
+test("when there is room, those who were refused do not wait until they were told to come", async () => {
+  using time = stopTime();
+  await scene(async ({ port, relieve }) => {
     const all = Array.from({ length: 400 }, () => new RawConnection(port));
     for (const connection of all) connection.send(`${put}Content-Length: 1\r\n\r\nv`);
     const answers = (): number => all.reduce((sum, each) => sum + statuses(each).length, 0);
     await untilHolds("all were refused", () => answers() === 400);
     const told = all.map(({ received }) => Number(/Retry-After: (\d+)/.exec(received)?.[1]));
-    // The last retry is due 4 s after the first rejection, and a slow machine has used a part of that time.
-    const passedSeconds = Math.floor((performance.now() - sentMs) / 1_000 + 0.1);
-    assert.ok(Math.max(...told) <= 4 && Math.max(...told) >= 4 - passedSeconds, told.join());
+    assert.is(Math.max(...told), 4);
     relieve();
-    const began = performance.now();
     for (const connection of all) connection.send(`${put}Content-Length: 1\r\n\r\nv`);
+    // Without room, most of the connections would rest for 500 ms.
+    await time.pass(490);
     await untilHolds("all were served", () => answers() === 800);
-    assert.ok(performance.now() - began < 1_000 * Math.max(...told));
     for (const connection of all) connection.close();
-  }));
+  });
+});
 
 test("an overloaded keyspace takes no places of the others", async () => {
   const ids = new Map([

@@ -14,6 +14,8 @@ import {
   type RawAnswer,
 } from "../../client/raw-server.ts";
 import type { ServedRequest } from "../../client/raw-server.ts";
+import { stopTime } from "../../fake-time.ts";
+import { untilHolds } from "../../server/until-holds.ts";
 
 async function withServer(
   answer: (request: ServedRequest, turn: number) => RawAnswer,
@@ -230,8 +232,12 @@ test("refusals are judged as those over fetch, and not asked for twice", () =>
 test("a silent node costs a call its time, and close() ends the call", async () => {
   await withServer(
     () => null,
-    async (kv) => {
-      const { code, outcome } = await kvErrorOf(kv.put("a", "b"));
+    async (kv, server) => {
+      using time = stopTime();
+      const failing = kvErrorOf(kv.put("a", "b"));
+      await untilHolds("the request arrives", () => server.requests.length > 0);
+      await time.pass(250);
+      const { code, outcome } = await failing;
       assert.equal([code, outcome], ["timeout", "unknown"]);
     },
     { timeout: 200 },

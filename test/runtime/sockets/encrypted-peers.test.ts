@@ -11,6 +11,7 @@ import { sockets } from "../../../server/socket/runtime.ts";
 import type { RuntimeSocket, SocketEvents } from "../../../server/socket/socket.ts";
 import { appendMessage, entryAt } from "../../server/peer-messages.ts";
 import { RawSocket } from "../../server/raw-peer.ts";
+import { VirtualTime } from "../../server/simulated-nodes.ts";
 import { closeStations, pair, secretOf, station, type Station } from "../../server/station.ts";
 import { untilHolds } from "../../server/until-holds.ts";
 
@@ -170,7 +171,8 @@ test("a peer needs TLS 1.3", async () => {
 
 test("a client that does not finish TLS counts as a stranger, and is disconnected in time", async () => {
   const limits = { strangersMax: 2, handshakeMs: 300 };
-  const two = await station(2, { secrets, limits });
+  const time = new VirtualTime();
+  const two = await station(2, { secrets, limits, clock: time.clock() });
   const silent: RawSocket[] = [];
   for (let count = 0; count < 3; count++) {
     const raw = await RawSocket.open(two.port);
@@ -178,8 +180,9 @@ test("a client that does not finish TLS counts as a stranger, and is disconnecte
     await untilHolds("the hello of node 2", () => raw.received >= helloBytes || raw.isClosed);
     silent.push(raw);
   }
-  await silent[0]?.closed(250);
+  await silent[0]?.closed();
   assert.not(silent[1]?.isClosed);
+  time.run(limits.handshakeMs);
   for (const raw of silent) await raw.closed();
   silent[0]?.socket.destroy();
 });

@@ -5,6 +5,9 @@ import * as assert from "uvu/assert";
 import { connect } from "../../../client/client.ts";
 import { kvErrorOf } from "../../client/errors.ts";
 import { fakeClient, lines, problem, written, type Handler } from "../../client/fake-server.ts";
+import { simulateTimeInEachTest } from "../../fake-time.ts";
+
+simulateTimeInEachTest();
 
 const silent = (): Promise<never> => new Promise(() => {});
 const isFirst = ({ origin }: { readonly origin: string }): boolean => origin === "http://one:1";

@@ -8,6 +8,8 @@ import { kvErrorOf } from "../../client/errors.ts";
 import { fakeClient, written } from "../../client/fake-server.ts";
 import { lost, RawServer, rawAnswer, rawProblem } from "../../client/raw-server.ts";
 import type { RawAnswer, ServedRequest } from "../../client/raw-server.ts";
+import { stopTime } from "../../fake-time.ts";
+import { untilHolds } from "../../server/until-holds.ts";
 
 type Answering = (request: ServedRequest, turn: number, store: BatchStore) => RawAnswer;
 
@@ -26,7 +28,7 @@ async function withBatches(
 ): Promise<void> {
   const store = new BatchStore();
   const server = new RawServer((request, turn) => answer(request, turn, store));
-  const kv = connect(await server.listen(), { discover: false, timeout: 3_000, ...options });
+  const kv = connect(await server.listen(), { discover: false, timeout: 60_000, ...options });
   try {
     await run({ kv, server, store });
   } finally {
@@ -43,9 +45,7 @@ const sizes = ({ requests }: RawServer): number[] =>
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, at) => `key ${at}`);
 
-const until = async (isSo: () => boolean): Promise<void> => {
-  while (!isSo()) await new Promise((resolve) => setTimeout(resolve));
-};
+const until = (isSo: () => boolean): Promise<void> => untilHolds(String(isSo), isSo);
 
 test("writes of one turn are one request, and reads another one, each with its own result", () =>
   withBatches(async ({ kv, server }) => {
@@ -170,8 +170,12 @@ test("while four requests have no answer, calls gather for the next one", async 
 test("if no node answers, calls do not wait for their turn longer than for an answer", () =>
   withBatches(
     async ({ kv, server }) => {
+      using time = stopTime();
       const calls = names(3_000).map((key) => kvErrorOf(kv.put(key, "v")));
-      const errors = await Promise.all([...calls, kvErrorOf(kv.get("a"))]);
+      calls.push(kvErrorOf(kv.get("a")));
+      await until(() => server.requests.length >= 5);
+      await time.pass(550);
+      const errors = await Promise.all(calls);
       const outcomes = errors.map(({ code, outcome }) => `${code} ${outcome}`);
       assert.is(outcomes.filter((text) => text === "timeout unknown").length, 4 * 128);
       assert.is(outcomes.filter((text) => text === "timeout not_applied").length, 3_000 - 4 * 128);
@@ -183,16 +187,23 @@ test("if no node answers, calls do not wait for their turn longer than for an an
 
 test("calls that wait for a turn behind answers have all the time that it takes", () =>
   withBatches(
-    async ({ kv, server }) => {
-      const calls = names(3_000).map((key) => kv.put(key, "v"));
+    async ({ kv, server, store }) => {
+      using time = stopTime();
+      let ended = 0;
+      const calls = names(3_000).map((key) => kv.put(key, "v").finally(() => ended++));
+      // All answers together take longer than one request may.
+      for (let [at, answered] = [0, 0]; answered < calls.length; at++) {
+        await until(() => server.requests.length > at);
+        await time.pass(200);
+        const request = server.requests[at] as ServedRequest;
+        request.socket.write(String(store.answer(request)));
+        answered += itemsIn(request.body).length;
+        await until(() => ended >= answered);
+      }
       assert.is((await Promise.all(calls)).length, 3_000);
       assert.ok(server.requests.length > 20);
     },
-    (request, _, store) => {
-      // All answers together take longer than one request may.
-      setTimeout(() => request.socket.write(String(store.answer(request))), 400);
-      return null;
-    },
+    () => null,
     { timeout: 2_000 },
   ));
 

@@ -14,6 +14,7 @@ import { systemClock, systemRandom } from "../../../node/process/system.ts";
 import { identityOf } from "../../server/peer-identities.ts";
 import { appendMessage, entryAt, everyPeerMessage, heartbeat } from "../../server/peer-messages.ts";
 import { DeafPeer, dialAs, RawSocket } from "../../server/raw-peer.ts";
+import { VirtualTime } from "../../server/simulated-nodes.ts";
 import { closeStations, pair, secretOf, station, Station } from "../../server/station.ts";
 import { untilHolds } from "../../server/until-holds.ts";
 
@@ -438,7 +439,7 @@ test("a peer that does not answer at its first address is found at its second", 
 });
 
 test("garbage, HTTP and a message without a handshake are closed at once", async () => {
-  const one = await station(1);
+  const one = await station(1, { clock: new VirtualTime().clock() });
   const inputs = [
     new TextEncoder().encode("GET /v1/status HTTP/1.1\r\nHost: localhost\r\n\r\n"),
     new Uint8Array(100_000).fill(0x91),
@@ -447,7 +448,7 @@ test("garbage, HTTP and a message without a handshake are closed at once", async
   for (const input of inputs) {
     const raw = await RawSocket.open(one.port);
     raw.socket.write(input);
-    await raw.closed(1_500);
+    await raw.closed();
     assert.is(raw.received, 0);
   }
   assert.equal(one.messages, []);
@@ -460,17 +461,17 @@ test("one byte at a time does not hold a connection past the deadline", async ()
   let sent = 0;
   const dripping = setInterval(() => slow.socket.write(hello.subarray(sent, ++sent)), 30);
   try {
-    await slow.closed(5_000);
+    await slow.closed();
   } finally {
     clearInterval(dripping);
   }
 });
 
 test("a node of another version is told ours, and closed", async () => {
-  const one = await station(1);
+  const one = await station(1, { clock: new VirtualTime().clock() });
   const raw = await RawSocket.open(one.port);
   raw.socket.write(Uint8Array.of(0x6b, 0x76, 0x50, 0x52, 0, 9));
-  await raw.closed(1_500);
+  await raw.closed();
   assert.is(raw.received, 22);
   assert.match(one.warnings[0] ?? "", /version 9/);
 });
@@ -521,15 +522,16 @@ test("a bomb inside a good frame closes the connection, and what came before it 
 });
 
 test("warnings are bounded in number, and the rest is counted", async () => {
-  const one = await station(1, { limits: { warningsMax: 3, pingMs: 300 } });
-  await untilHolds("a tick", () => one.transport.port !== null);
+  const time = new VirtualTime();
+  const one = await station(1, { limits: { warningsMax: 3, pingMs: 300 }, clock: time.clock() });
   for (let version = 10; version < 50; version++) {
     const raw = await RawSocket.open(one.port);
     raw.socket.write(Uint8Array.of(0x6b, 0x76, 0x50, 0x52, 0, version));
     await raw.closed();
   }
-  await untilHolds("the count", () => one.warnings.some((text) => /more warnings/.test(text)));
-  assert.ok(one.warnings.filter((text) => /wrongVersion/.test(text)).length < 40);
+  time.run(300);
+  assert.match(one.warnings.join(), "37 more warnings");
+  assert.is(one.warnings.filter((text) => /wrongVersion/.test(text)).length, 3);
 });
 
 test("a node with another secret that dials again and again is warned of once", async () => {

@@ -123,6 +123,35 @@ test("a write proposed by a leader that is cut off is unknown, or surely not app
   assert.equal(call.answer, { ok: false, error: "timeout", outcome: "unknown" });
 });
 
+for (const way of ["receive", "send"] as const) {
+  test(`if the leader cannot ${way}, another node takes writes within five seconds`, () => {
+    for (let seed = 1; seed <= 5; seed++) {
+      const nodes = new SimulatedNodes({ count: 3, seed });
+      const old = nodes.awaitLeader();
+      nodes.onMessage = (from, to) => ((way === "send" ? from : to) === old ? "lost" : 1);
+      nodes.time.run(4_900);
+      const call = nodes.put(follower(nodes, old), "k", "v");
+      nodes.time.run(100);
+      assert.ok(call.answer?.ok, `seed ${seed}`);
+    }
+  });
+}
+
+test("a silent follower delays no write, and causes no election when it returns", () => {
+  const nodes = new SimulatedNodes({ count: 3 });
+  const leader = nodes.awaitLeader();
+  const before = nodes.replica(leader).leadership.term;
+  const silent = follower(nodes, leader);
+  nodes.onMessage = (from, to) => (from === silent || to === silent ? "lost" : 1);
+  for (let count = 0; count < 500; count++) {
+    const call = nodes.put(leader, "k", "v");
+    nodes.time.run(10);
+    assert.ok(call.answer?.ok);
+  }
+  heal(nodes);
+  assert.equal([nodes.awaitLeader(), nodes.replica(leader).leadership.term], [leader, before]);
+});
+
 test("a write whose entry was replaced is proposed again and done once", () => {
   const nodes = new SimulatedNodes({ count: 3 });
   const old = nodes.awaitLeader();

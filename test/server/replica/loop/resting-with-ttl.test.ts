@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { PlainCluster } from "../../../../lab/plain-cluster.ts";
+import { simulate } from "../../../../lab/simulate.ts";
 import { SeededRandom } from "../../../../lab/world/random.ts";
 import { must } from "../../../../server/base/assert.ts";
 import { encodeCommand } from "../../../../server/state/commands/command-codec.ts";
@@ -39,6 +40,16 @@ test("a cluster rests although a key will expire", () => {
     `${expiring} events, and ${plain} without a TTL`,
   );
 });
+
+test("a key expires within two seconds after its time, also if it is due before an older key", () =>
+  simulate({ seeds: 1 }, async (lab) => {
+    await lab.kv.put("later", "v", { ttl: "1h" });
+    for (const ttl of [300, 1_000, 2_500]) {
+      await lab.kv.put("soon", "v", { ttl });
+      await lab.sleep(ttl + 2_000);
+      assert.is(await lab.kv.get("soon"), undefined, `${ttl} ms`);
+    }
+  }));
 
 test("the further away the next deadline is, the fewer time stamps the log gets", () => {
   const stampsInMinute = (ttlMs: number): number => {
