@@ -32,6 +32,10 @@ const bench: Record<string, Program> = {
       "lag, memory and idle objects of an archiver, and restores of 100 MB to 1 GB; needs weed",
     command: ["node", "test/bench/archive.ts"],
   },
+  "console-folder": {
+    summary: "time in which the console opens a folder of 100,000 keys; fails above 300 ms",
+    command: ["node", "test/bench/console-folder.ts"],
+  },
   "crash-start": {
     summary: "time from a start after kill -9 under load to a read; fails above two seconds",
     command: ["node", "test/bench/crash-start.ts"],

@@ -7,6 +7,7 @@ import { connect, type Client } from "../../client/client.ts";
 import { callsPrefix } from "../../client/objects/call-rows.ts";
 import { serve } from "../../node/service/service.ts";
 import { must } from "../../server/base/assert.ts";
+import type { Clock } from "../../server/ports.ts";
 import { startMembers } from "../node/embedded-nodes.ts";
 import { bell } from "../node/service/bell.ts";
 import { recordKeyspace, startedServer } from "../node/shards/keyspace-nodes.ts";
@@ -97,7 +98,12 @@ scenario("a service runs its alarms although a plain node leads", async (scope) 
   const cluster = await Cluster.prepare(scope);
   for (const id of [1, 2]) cluster.node(id).start();
   const { dataDirectory: dataDir, spec } = cluster;
-  const service = await serve([bell], { id: 3, cluster: spec, dataDir, log() {} });
+  let stoppedMs = Infinity;
+  const clock = (own: Clock): Clock => ({
+    ...own,
+    monotonicMs: () => Math.min(stoppedMs, own.monotonicMs()),
+  });
+  const service = await serve([bell], { id: 3, cluster: spec, dataDir, clock, log() {} });
   scope.onEnd(() => service.stop());
   await until("a plain node leads", formationMs, async () => {
     await service.kv.cluster.transferLeadership(1);
@@ -106,9 +112,10 @@ scenario("a service runs its alarms although a plain node leads", async (scope) 
   const own = service.get(bell, "a");
   await own.set("first", 0);
   await allHaveRun(service.kv, formationMs);
-  const at = await own.set("second", 100);
-  const rung = await until("the second alarm has run", formationMs, () => own.rung("second"));
-  assert.ok(rung.at - at < 1_900, "only the first alarm waits for the leader");
+  // Only the first alarm waits for the leader. From now on, such a wait would never end.
+  stoppedMs = performance.now();
+  await own.set("second", 0);
+  await until("the second alarm has run", formationMs, () => own.rung("second"));
 });
 
 scenario("a service without a replica runs the alarms of plain nodes", async (scope) => {

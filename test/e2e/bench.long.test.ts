@@ -32,21 +32,25 @@ async function reportOf(child: KvProcess): Promise<BenchReport> {
 
 scenario("one second of reads and writes, on keys that were filled", async (scope) => {
   const mix = ["--reads", "30", "--keys", String(keyCount), "--size", "200", "--clients", "8"];
+  const startMs = performance.now();
   const child = bench(scope, ["--duration", "1", "--fill", "-o", "json", ...mix]);
   const report = await reportOf(child);
-  assert.ok(report.seconds >= 1 && report.seconds < 5, `${report.seconds} s`);
+  const processSeconds = (performance.now() - startMs) / 1_000;
+  assert.ok(report.seconds >= 1 && report.seconds < processSeconds, `${report.seconds} s`);
   assert.equal([report.errorCount, report.notFound], [0, 0]);
   assert.equal([report.clients, report.endpoints, report.valueBytes], [8, 3, 200]);
   assert.is(report.count, report.put.count + report.get.count);
+  assert.ok(report.count > 0);
   for (const { count, latencyMs } of [report.put, report.get]) {
-    assert.ok(count > 0);
+    // A few requests may all be of one kind.
+    if (count === 0 && report.count < 50) continue;
     const { p50, p95, p99, max } = latencyMs;
     const rising = [0, p50, p95, p99, latencyMs["p99.9"], max];
     assert.equal(
       rising,
       rising.toSorted((a, b) => a - b),
     );
-    assert.ok(p50 > 0 && max < 1000 * report.seconds, JSON.stringify(latencyMs));
+    assert.ok(p50 > 0 && max < 1000 * processSeconds, JSON.stringify(latencyMs));
   }
   const node = cluster().node(1);
   const listed = await node.ask("GET", "/v1/kv?prefix=bench-&keys&limit=1000");
@@ -72,7 +76,7 @@ scenario("on a terminal it shows how it goes", async (scope) => {
   const why = whyNoTerminal();
   if (why !== null) return skipped(why);
   const child = bench(scope, ["--duration", "60"], { input: "terminal" });
-  await child.says(/measuring, 1 s: [\d,]+\/s, p99/, { within: 15_000 });
+  await child.says(/measuring, \d+ s: [\d,]+\/s, p99/, { within: 15_000 });
   child.write("\x03");
   await child.says(/errors 0/);
   assert.equal(await child.endsWithin(5_000), { code: 0, signal: null });

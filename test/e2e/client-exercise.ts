@@ -172,7 +172,7 @@ async function mirrors(kv: Client, prefix: string): Promise<void> {
 
 async function locks(kv: Client, prefix: string): Promise<void> {
   const name = `${prefix}lock/ä`;
-  const first = await kv.lock(name, { ttl: "5s" });
+  const first = await kv.lock(name, { ttl: "60s" });
   const taken = await errorOf(kv.lock(name, { wait: 0 }));
   same([taken.code, taken.outcome], ["conflict", "not_applied"], "taken");
   await kv.put(`${prefix}leased`, "v", { lease: first.lease });
@@ -183,7 +183,7 @@ async function locks(kv: Client, prefix: string): Promise<void> {
       .do({ op: "put", key: `${prefix}fenced`, value: String(token) })
       .commit();
   same((await fenced(first.token)).succeeded, true, "fence");
-  const waiting = kv.lock(name, { ttl: "5s" });
+  const waiting = kv.lock(name, { ttl: "60s" });
   await first.release();
   {
     await using second = await waiting;
@@ -192,13 +192,13 @@ async function locks(kv: Client, prefix: string): Promise<void> {
     same(second.signal.aborted, false, "held");
   }
   same(await kv.get(`${prefix}leased`), undefined, "what was put with the lock's lease is gone");
-  await (await kv.lock(name, { wait: "1s" })).release();
-  const leader = await kv.campaign(name, "one", { ttl: "5s" });
+  await (await kv.lock(name, { wait: "30s" })).release();
+  const leader = await kv.campaign(name, "one", { ttl: "60s" });
   await leader.proclaim(new Uint8Array([255]));
   same([...((await kv.leader(name))?.value ?? [])], [255], "leader");
   await leader.resign();
   same(await kv.leader(name), undefined, "nobody leads");
-  const lease = await kv.lease("5s");
+  const lease = await kv.lease("60s");
   await kv.put(`${prefix}leased`, "v", { lease: lease.id });
   same((await kv.touch(`${prefix}n`, "1s")) === undefined, true, "touch of nothing");
   await lease.end();

@@ -1,49 +1,52 @@
-/** An orderly stop of the leader hands over: fast, with 0, and without loss. */
+/** An orderly stop of the leader hands over: with exit code 0, and without loss. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Cluster } from "./cluster.ts";
+import { Cluster, electionMs } from "./cluster.ts";
 import { CheckedLoad } from "./load.ts";
 import { scenario } from "./scope.ts";
 import { until } from "./wait.ts";
-
-const successorMs = 2_000;
-/** No follower calls an election by itself earlier than this. */
-const electionTimeoutMs = 1_000;
 
 scenario("the leader is stopped by signal again and again under load", async (scope) => {
   const cluster = await Cluster.start(scope);
   const load = CheckedLoad.start(cluster);
   scope.onEnd(() => load.stop());
   await load.progresses(50, 10_000);
-  const takenMs: number[] = [];
   for (const signal of ["SIGTERM", "SIGINT", "SIGTERM"] as const) {
     const leader = await cluster.leader();
     const { term } = await leader.status();
     const others = cluster.nodes.filter((node) => node !== leader);
-    const began = performance.now();
     const stopped = leader.stop(signal);
-    const next = await until("a successor", successorMs, async () => {
+    const next = await until("a successor", electionMs, async () => {
       const states = await Promise.all(others.map((node) => node.status()));
       const state = states.find(({ role, term: now }) => role === "leader" && now > term);
       return state && cluster.node(state.nodeId);
     });
-    takenMs.push(performance.now() - began);
-    await next.mustPut("successor", signal, successorMs);
+    await next.mustPut("successor", signal, electionMs);
     await stopped;
-    await load.progresses(20, successorMs);
+    await load.progresses(20, electionMs);
     leader.start();
     await cluster.whole();
   }
-  // An election would take that long each time, and a busy machine takes it now and then.
-  assert.ok(
-    Math.min(...takenMs) < electionTimeoutMs,
-    `handed over, not lost: ${takenMs.join(", ")} ms`,
-  );
   await load.stop();
   await load.verify();
   await cluster.assertSameState();
   console.log(load.summary());
+
+  // The last node cannot win a pre-vote, so only a transfer of the leadership raises its term.
+  const [killed] = await cluster.followers();
+  await killed?.kill();
+  const leader = await cluster.leader();
+  await leader.mustPut("successor", "last");
+  const [last] = await cluster.followers();
+  assert.ok(last);
+  const { term } = await last.status();
+  await leader.stop();
+  await until(
+    "the leader has handed over",
+    electionMs,
+    async () => (await last.status()).term > term,
+  );
 });
 
 scenario("writes that the stopping leader has taken are answered", async (scope) => {

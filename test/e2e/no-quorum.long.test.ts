@@ -1,47 +1,31 @@
-/** Without a majority nothing is promised: errors in time, no old answers, an orderly end. */
+/** Without a majority nothing is promised: errors, no old answers, an orderly end. `loop/node.test.ts` checks how soon. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { patience } from "../faults/form.ts";
 import { Cluster, type ClusterNode, kvPath } from "./cluster.ts";
 import type { ReceivedAnswer } from "./http.ts";
 import { assertProblem } from "./problem.ts";
 import { scenario } from "./scope.ts";
 import { until } from "./wait.ts";
 
-/** Two election timeouts of a second, and what two busy cores may add. */
-const readFailureMs = patience * 3_000;
-/** The deadline of a request is five seconds. */
-const writeFailureMs = patience * 7_000;
-
-async function timed(
-  answer: Promise<ReceivedAnswer>,
-): Promise<{ answer: ReceivedAnswer; ms: number }> {
-  const began = performance.now();
-  return { answer: await answer, ms: performance.now() - began };
-}
-
-function assertFailedWrite({ answer, ms }: { answer: ReceivedAnswer; ms: number }): void {
+function assertFailedWrite(answer: ReceivedAnswer): void {
   if (answer.status === 503) {
     assertProblem(answer, { status: 503, code: "no_leader", outcome: "not_applied" });
   } else assertProblem(answer, { status: 504, code: "timeout", outcome: "unknown" });
-  assert.ok(ms < writeFailureMs, `the answer took ${ms} ms`);
 }
 
 /** `left` is the only node that still runs; `kept` holds "value" and `maybe` may hold anything. */
 async function assertSaysSo(left: ClusterNode): Promise<void> {
   const [read, write, removal] = await Promise.all([
-    timed(left.get("kept")),
-    timed(left.put("maybe", "x")),
-    timed(left.ask("DELETE", kvPath("maybe"))),
+    left.get("kept"),
+    left.put("maybe", "x"),
+    left.ask("DELETE", kvPath("maybe")),
   ]);
-  assertProblem(read.answer, { status: 503, code: "no_leader" });
-  assert.ok(read.ms < readFailureMs, `the answer took ${read.ms} ms`);
+  assertProblem(read, { status: 503, code: "no_leader" });
   assertFailedWrite(write);
   assertFailedWrite(removal);
-  const later = await timed(left.get("kept"));
-  assertProblem(later.answer, { status: 503, code: "no_leader" });
-  assert.ok(later.ms < readFailureMs, `the answer took ${later.ms} ms`);
+  const later = await left.get("kept");
+  assertProblem(later, { status: 503, code: "no_leader" });
   const local = await left.get("kept", "local");
   assert.is(local.status, 200);
   assert.is(local.text, "value");

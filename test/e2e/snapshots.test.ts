@@ -10,6 +10,7 @@ import {
   shortLogCluster,
   snapshotCatchUpMs,
 } from "./snapshots-scene.ts";
+import { watchTerm } from "./steady-leader.ts";
 import { until } from "./wait.ts";
 
 scenario("a follower down past compaction is brought back while writes go on", async (scope) => {
@@ -19,7 +20,8 @@ scenario("a follower down past compaction is brought back while writes go on", a
   scope.onEnd(() => load.stop());
   await load.progresses(20, 10_000);
   const leader = await cluster.leader();
-  const { term, appliedIndex } = await leader.status();
+  const { appliedIndex } = await leader.status();
+  const assertSameTerm = await watchTerm(cluster.running);
   down.start();
   await until("the follower has caught up", snapshotCatchUpMs, async () => {
     const [own, its] = await Promise.all([leader.status(), down.status()]);
@@ -29,7 +31,7 @@ scenario("a follower down past compaction is brought back while writes go on", a
   await load.stop();
   await load.verify();
   await cluster.assertSameState();
-  assert.is((await leader.status()).term, term, "the leader stayed");
+  await assertSameTerm();
   const { firstLogIndex } = await down.status();
   assert.ok(firstLogIndex > lastLogIndex + 1, `its log begins at ${firstLogIndex}`);
   await assertNothingLeft(cluster);

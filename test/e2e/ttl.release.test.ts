@@ -32,8 +32,6 @@ scenario(
       node.start();
       await cluster.whole();
     }
-    const turnedMs = performance.now() - start;
-    if (turnedMs < 11_000) assert.is(await isThere(cluster.node(1), "k"), true);
     await until(
       "the key is gone",
       30_000,

@@ -1,4 +1,4 @@
-/** TTLs on the executable: a key expires soon after its time, and never before. */
+/** TTLs on the executable: a key expires, and never before its time. `resting-with-ttl.test.ts` checks how soon. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -6,10 +6,6 @@ import { Cluster, type ClusterNode, kvPath } from "./cluster.ts";
 import { askPort } from "./http.ts";
 import { scenario } from "./scope.ts";
 import { until } from "./wait.ts";
-
-/** As the promise is; what a busy machine adds to it is not the store's. */
-const lateMs = 2_000;
-const slackMs = 1_500;
 
 async function isThere(node: ClusterNode, key: string): Promise<boolean> {
   const { status } = await askPort(node.httpPort, "GET", kvPath(key));
@@ -36,7 +32,6 @@ scenario("keys go when their time is over, not earlier", async (scope) => {
   for (const [at, ms] of [500, 1_000, 2_500].entries()) {
     const life = lives[at] as number;
     assert.ok(life >= ms, `${ms} ms were ${life}`);
-    assert.ok(life <= ms + lateMs + slackMs, `${ms} ms were ${life}`);
   }
   await cluster.assertSameState();
 });

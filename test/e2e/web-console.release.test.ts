@@ -4,10 +4,10 @@ import type { Page } from "playwright-core";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { lacksProgram } from "../harness/skipped.ts";
-import { Cluster, type ClusterNode, electionMs, formationMs } from "./cluster.ts";
+import { Cluster, electionMs, formationMs } from "./cluster.ts";
 import { scenario, type Scope, shared } from "./scope.ts";
 import { until } from "./wait.ts";
-import { addJobsAndObjects } from "./web-data.ts";
+import { addJobsAndObjects, fillFolder } from "./web-data.ts";
 import {
   browserPath,
   consoleOf,
@@ -56,32 +56,12 @@ const views = {
   "#tokens": "This cluster is open.",
 };
 
-const folderKeys = 100_000;
-const openMs = 300;
-
 async function text(page: Page): Promise<string> {
   return (await page.getByRole("region", { name: "Value" }).first().innerText()).trim();
 }
 
 const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
 const value = (page: Page) => page.getByRole("textbox", { name: "Value" });
-
-async function fillFolder(node: ClusterNode, folder: string): Promise<void> {
-  const perRequest = 125;
-  let next = 0;
-  const work = async (): Promise<void> => {
-    while (next < folderKeys) {
-      const start = next;
-      next += perRequest;
-      const puts = Array.from({ length: perRequest }, (_, at) => {
-        return ["put", `${folder}${String(start + at).padStart(6, "0")}`, 0];
-      });
-      const { status } = await node.ask("POST", "/v1/batch", { body: `${JSON.stringify(puts)}\n` });
-      assert.is(status, 200);
-    }
-  };
-  await Promise.all(Array.from({ length: 8 }, work));
-}
 
 function scenarios(path: string): void {
   const scene = shared(async (scope) => {
@@ -548,32 +528,23 @@ function scenarios(path: string): void {
     });
   }
 
-  scenario(`a folder of ${folderKeys} keys opens within ${openMs} ms`, async (scope) => {
-    // One node is enough, and has the keys sooner than three.
-    const cluster = await Cluster.start(scope, { size: 1 });
-    const node = cluster.node(1);
-    await fillFolder(node, "large/");
+  // `npm run bench -- console-folder` measures the time.
+  scenario("a large folder opens without reading all its keys", async (scope) => {
+    const node = (await Cluster.start(scope, { size: 1 })).node(1);
+    await fillFolder(node, "large/", 10_000);
     const page = await openConsole(scope, scene().pages, { node, view: "#keys" });
-    const times: number[] = [];
-    // Other tests run beside this one, so the best time counts.
-    while (times.length < 50 && !(Math.min(...times) < openMs)) {
-      const ms = await page.evaluate(async () => {
-        const wait = (isOpen: () => boolean): Promise<void> =>
-          new Promise((resolve) => {
-            const look = (): void => (isOpen() ? resolve() : void requestAnimationFrame(look));
-            look();
-          });
-        const links = (name: string) => document.querySelector(`main td a[href="${name}"]`);
-        location.hash = "#keys";
-        await wait(() => links("#keys?prefix=large/") !== null);
-        const startMs = performance.now();
-        location.hash = "#keys?prefix=large/";
-        await wait(() => document.querySelectorAll("main tbody tr").length === 100);
-        return performance.now() - startMs;
-      });
-      times.push(ms);
-    }
-    assert.ok(Math.min(...times) < openMs, `${times.map(Math.round).join(", ")} ms`);
+    const folder = page.locator('main td a[href="#keys?prefix=large/"]');
+    await folder.waitFor();
+    const queries: URLSearchParams[] = [];
+    page.on("request", (request) => {
+      const { pathname, searchParams } = new URL(request.url());
+      if (pathname === "/v1/kv") queries.push(searchParams);
+    });
+    await folder.click();
+    await page.getByRole("link", { name: "000099" }).waitFor();
+    assert.is(await page.locator("main tbody tr").count(), 100);
+    const rows = queries.reduce((sum, query) => sum + Number(query.get("limit") ?? Infinity), 0);
+    assert.ok(rows >= 100 && rows <= 1_000, queries.join("\n"));
     await button(page, "Show more").click();
     await page.getByRole("link", { name: "000199" }).waitFor();
   });

@@ -1,5 +1,6 @@
-/** Jobs and objects in every state, for the tests and pictures of the console. No service runs, so they stay as they are. */
+/** Jobs and objects in every state, and large folders, for the tests and pictures of the console. No service runs, so they stay as they are. */
 
+import * as assert from "uvu/assert";
 import { connect, type Client } from "../../client/client.ts";
 import { callWrites, type CallPlace, type StoredCall } from "../../client/objects/call-rows.ts";
 import type { ClusterNode } from "./cluster.ts";
@@ -103,4 +104,22 @@ export async function tokenWith(node: ClusterNode, rights: object): Promise<stri
   const body = JSON.stringify({ name: "a", rights });
   const headers = { "Content-Type": contentType };
   return String((await node.ask("POST", "/v1/tokens", { headers, body })).json()["token"]);
+}
+
+/** Puts empty keys from `000000` on. `count` is a multiple of 125. */
+export async function fillFolder(node: ClusterNode, folder: string, count: number): Promise<void> {
+  const perRequest = 125;
+  let next = 0;
+  const work = async (): Promise<void> => {
+    while (next < count) {
+      const start = next;
+      next += perRequest;
+      const puts = Array.from({ length: perRequest }, (_, at) => {
+        return ["put", `${folder}${String(start + at).padStart(6, "0")}`, 0];
+      });
+      const { status } = await node.ask("POST", "/v1/batch", { body: `${JSON.stringify(puts)}\n` });
+      assert.is(status, 200);
+    }
+  };
+  await Promise.all(Array.from({ length: 8 }, work));
 }

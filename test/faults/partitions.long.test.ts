@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import { type ClusterNode, electionMs } from "../e2e/cluster.ts";
 import { type ReceivedAnswer, NoAnswer } from "../e2e/http.ts";
 import { scenario, shared } from "../e2e/scope.ts";
+import { watchTerm } from "../e2e/steady-leader.ts";
 import { throughout, until } from "../e2e/wait.ts";
 import { FaultClients } from "./clients.ts";
 import { isLongForm } from "./form.ts";
@@ -14,7 +15,7 @@ import { World } from "./world.ts";
 
 /** Each test heals the links that it has cut. */
 const world = shared((scope) => World.start(scope, { fakesClocks: false, hasVolumes: false }));
-/** With links that lose one direction only, nobody may be stuck for longer. */
+/** Against hangs. `test/server/replica/loop/node.test.ts` checks the time of such a leader change. */
 const progressMs = 10_000;
 /** Longer than any wait for an election, several times. */
 const isolatedMs = isLongForm ? 30_000 : 5_000;
@@ -95,11 +96,8 @@ for (const way of ["cannot receive", "cannot send"] as const) {
     scope.onEnd(() => clients.stop());
     await clients.progresses(50, electionMs);
     await cut(way === "cannot receive" ? network.waysTo(old.id) : network.waysFrom(old.id));
-    const began = performance.now();
     const next = await nextLeader(old);
     await next.mustPut("progress", way, progressMs);
-    const tookMs = performance.now() - began;
-    assert.ok(tookMs < progressMs, `it took ${tookMs} ms`);
     await until("the old leader has stepped down", progressMs, async () => {
       return (await old.status()).role !== "leader";
     });
@@ -118,17 +116,21 @@ scenario("a follower that was isolated for long does not depose the leader", asy
   const [follower] = await cluster.followers();
   assert.ok(follower);
   const { term } = await leader.status();
+  const assertSameTerm = await watchTerm(cluster.nodes.filter((node) => node !== follower));
   await cut(network.waysOf(follower.id));
   let written = 0;
   await throughout(isolatedMs, async () => {
-    assert.ok((await leader.put("count", String(++written))).status <= 201);
+    await leader.mustPut("count", String(++written));
   });
-  const asked = await follower.status();
-  assert.is(asked.term, term, "its pre-votes reach nobody, so its term stays");
-  assert.is.not(asked.role, "follower", "it looks for a leader");
+  await until(
+    "it looks for a leader",
+    electionMs,
+    async () => (await follower.status()).role !== "follower",
+  );
+  assert.is((await follower.status()).term, term, "its pre-votes reach nobody, so its term stays");
   network.heal();
-  assert.is((await cluster.whole()).id, leader.id);
-  assert.is((await leader.status()).term, term);
+  await cluster.whole();
+  await assertSameTerm();
   assert.is((await follower.get("count")).text, String(written));
   await cluster.assertSameState();
 });
