@@ -10,6 +10,7 @@ import type { LocalReader } from "../../../node/running/replica-keeper.ts";
 import { localData } from "../../../node/service/local-data.ts";
 import { object } from "../../../client/objects/object.ts";
 import { ObjectRegistry } from "../../../node/service/object-registry.ts";
+import { simulateTime } from "../../fake-time.ts";
 
 const guard = { ...instantMethods({ clock: systemClock }), logError: assert.unreachable };
 
@@ -46,6 +47,7 @@ test("a call is not executed if its token is revoked while it waits", async () =
 });
 
 test("calls that take long together do not keep the node from its other work", async () => {
+  using _time = simulateTime();
   let nowMs = 0;
   let runs = 0;
   const work = (): void => void ((nowMs += 20), runs++);

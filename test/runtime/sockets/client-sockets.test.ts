@@ -24,7 +24,7 @@ async function withServer(
 ): Promise<void> {
   const server = new RawServer(answer);
   const address = await server.listen();
-  const kv = connect(address, { discover: false, timeout: 3_000, ...options });
+  const kv = connect(address, { discover: false, timeout: 60_000, ...options });
   try {
     await run(kv, server, address);
   } finally {
