@@ -159,7 +159,7 @@ scenario("large values and long listings cost no leader, and no read is stale", 
     await Promise.all(busy);
   };
   await throughout(pressureMs, listAndWrite);
-  await until("16 MB are listed", 15_000, () => listed > 16 << 20 || listAndWrite());
+  await until("16 MB are listed", 15_000, async () => listed > 16 << 20 || (await listAndWrite()));
   assert.ok((await leader.status()).term <= term + 1, "one term more at most");
   await clients.progresses(20, electionMs);
   await clients.stop();
