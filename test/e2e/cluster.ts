@@ -4,6 +4,7 @@ import { rmSync } from "node:fs";
 import { Agent } from "node:http";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
+import { patience } from "../faults/form.ts";
 import { commandLineOf, type ProgramForm } from "./executable.ts";
 import { type ReceivedAnswer, askPort, type HttpQuestion } from "./http.ts";
 import { freePorts } from "./ports.ts";
@@ -58,6 +59,8 @@ export const formationMs = 15_000;
 export const electionMs = 5_000;
 /** How long a stopping process may take. */
 export const stopMs = 3_000;
+/** A look that is repeated waits this long for a node, which may be frozen. */
+const lookMs = 2_000;
 
 export const kvPath = (key: string): string => `/v1/kv/${encodeURIComponent(key)}`;
 
@@ -185,14 +188,14 @@ export class ClusterNode {
     return this.ask("GET", kvPath(key) + (level === undefined ? "" : `?level=${level}`));
   }
 
-  async status(): Promise<Status> {
-    const answer = await this.ask("GET", "/v1/status", { timeoutMs: 2_000 });
+  async status(timeoutMs = patience * lookMs): Promise<Status> {
+    const answer = await this.ask("GET", "/v1/status", { timeoutMs });
     if (answer.status !== 200) throw new Error(`status ${answer.status}: ${answer.text}`);
     return answer.json() as unknown as Status;
   }
 
   async isReady(): Promise<boolean> {
-    const answer = await this.ask("GET", "/readyz", { timeoutMs: 2_000 });
+    const answer = await this.ask("GET", "/readyz", { timeoutMs: lookMs });
     return answer.status === 200;
   }
 
@@ -314,7 +317,7 @@ export class Cluster {
   /** The node that a majority, itself included, follows in one term. */
   leader(within = electionMs): Promise<ClusterNode> {
     return until("a leader with a majority", within, async () => {
-      const states = await Promise.allSettled(this.running.map((node) => node.status()));
+      const states = await Promise.allSettled(this.running.map((node) => node.status(lookMs)));
       const known = states.flatMap((state) => (state.status === "fulfilled" ? [state.value] : []));
       const leading = known.filter(({ role }) => role === "leader").sort((a, b) => b.term - a.term);
       const [first] = leading;

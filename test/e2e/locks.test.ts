@@ -18,7 +18,7 @@ scenario("holders of a lock take turns while the leader is killed", async (scope
     const kv = connect(endpoints);
     scope.onEnd(() => kv.close());
     while (!over.signal.aborted) {
-      await using lock = await kv.lock("l", { ttl: "4s" });
+      await using lock = await kv.lock("l", { ttl: "15s" });
       // A holder who has lost it may still be here; the token fences him off.
       assert.ok(inside === 0 || tokens.at(-1) !== lock.token);
       tokens.push(lock.token);

@@ -31,6 +31,7 @@ scenario("a standby follows under load, answers local reads, and is promoted", a
   await until("the standby is connected", standbyCatchUpMs, async () => {
     return (await standbyInfoAt(standby)).state === "following";
   });
+  const killedMs = performance.now();
   await known.kill();
   await load.progresses(200, standbyCommandMs);
   await load.stop();
@@ -50,7 +51,11 @@ scenario("a standby follows under load, answers local reads, and is promoted", a
 
   const read = await standby.get("doc", "local");
   assert.equal([read.text, read.headers.etag], ["old", `"${revision}"`]);
-  assert.ok(Number(read.headers["x-kv-age"]) < 10_000, String(read.headers["x-kv-age"]));
+  assert.match(String(read.headers["x-kv-age"]), /^\d+$/);
+  await until("the age counts from a contact with the new leader", standbyCatchUpMs, async () => {
+    const sinceKillMs = performance.now() - killedMs;
+    return Number((await standby.get("doc", "local")).headers["x-kv-age"]) < sinceKillMs;
+  });
   assert.is((await standby.get("doc")).status, 421);
   const watched = await fetch(`${urlOfNode(standby)}/v1/watch?prefix=news/`);
   const changes = must(watched.body, "a watch has a body").getReader();
