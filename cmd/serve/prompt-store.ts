@@ -9,8 +9,11 @@ import type { NodeServer } from "../../node/node-server.ts";
 import { keyspaceOpener } from "../remote/keyspace-store.ts";
 import { RemoteStore, type RemoteOptions } from "../remote/remote-store.ts";
 
-/** The node limits each wait itself, and its error says more than a timeout of the client. */
-const timeoutMs = 24 * 3_600_000;
+/**
+ * The node has a replica of `default`, which limits each wait and finds the outcome of a write. So the client needs no timeout and no
+ * retry there. An idempotency key would only take space, and limit the size of a result.
+ */
+const withoutRetries = { timeoutMs: 24 * 3_600_000, idempotencyKeys: false };
 
 /** In `default`, released prompts name the field of a failed operation without its path: `key` for `then[0].key`. */
 class DefaultStore extends RemoteStore {
@@ -24,14 +27,11 @@ class DefaultStore extends RemoteStore {
 export function promptStores({ http }: NodeServer) {
   const ask = localFetch(() => http.own.app);
   const options: RemoteOptions = {
-    timeoutMs,
-    // No request is sent twice, and a key would take space and limit the size of a result.
-    idempotencyKeys: false,
     ownNode: {
       fetch: (url, init) => withTurns(ask(url, init)),
       port: new LocalRequests(() => http.own.direct),
     },
   };
-  const store = new DefaultStore([localOrigin], options);
+  const store = new DefaultStore([localOrigin], { ...options, ...withoutRetries });
   return { store, keyspaces: { open: keyspaceOpener([localOrigin], options) } };
 }

@@ -102,4 +102,24 @@ scenario(
   },
 );
 
+scenario(
+  "in a keyspace, the node may repeat a write of the prompt, as after the loss of a leader",
+  async (scope) => {
+    const options = { id: 1, cluster: await freeMember(1), dataDir: scope.temporaryDirectory() };
+    const { server } = await loneNode(scope, options);
+    await recordKeyspace(server, { name: "mail", on: [1] });
+    await untilShardsSettle(server);
+    const { app } = server.http.own;
+    const fetch: typeof app.fetch = async (...args) => {
+      await app.fetch(...args);
+      return app.fetch(...args);
+    };
+    const repeating = { http: { own: { app: { fetch }, direct: () => null } } };
+    const { store, keyspaces } = promptStores(repeating as unknown as NodeServer);
+    const executor = new LineExecutor(store, undefined, keyspaces);
+    await executor.execute("use mail", { columns: null });
+    assert.is((await executor.execute("incr a", { columns: null })).text, "1");
+  },
+);
+
 test.run();
