@@ -1,4 +1,4 @@
-/** Runs `examples/transfers.ts` on four shards under load, makes copies of it, and counts the money. */
+/** Runs `examples/transfers.ts` on four shards under load, and counts the money in it or in its copies. */
 
 import { join } from "node:path";
 import { serve } from "kv/service";
@@ -15,12 +15,11 @@ import type { Scope } from "./scope.ts";
 import { scripts } from "./shell-scripts.ts";
 import { until } from "./wait.ts";
 
-const copies = Array.from({ length: 20 }, (_, at) => at);
 export const ids = Array.from({ length: 30 }, (_, at) => `${at}`);
 export const firstCents = 100_000;
 export const settleMs = 30_000;
 
-const accountOf = (kv: Client, id: number | string) =>
+export const accountOf = (kv: Client, id: number | string) =>
   kv.remote<typeof account>("account", `${id}`);
 
 export async function keysOf(kv: Client, prefix: string): Promise<string[]> {
@@ -68,45 +67,24 @@ export async function underLoad(
 ): Promise<void> {
   let begun = 0;
   const ended = new AbortController();
+  // Transfers are faster than deliveries, so the backlog would grow without a limit.
+  // A count reads all shards, so the payers share one.
+  let counting: Promise<unknown> | null = null;
+  const deliveriesKeepUp = (): Promise<unknown> =>
+    (counting ??= until("the deliveries keep up", settleMs, async () => {
+      return (await kv.count({ prefix: `${callsPrefix("account")}due.send` })) < 16;
+    }).finally(() => (counting = null)));
   async function keepPaying(): Promise<void> {
     while (!ended.signal.aborted) {
       const turn = begun++;
       await pay({ from: `${turn % 30}`, to: `${(turn * 7) % 29}`, cents: 1 + (turn % 97) });
-      // Transfers are faster than deliveries, so the backlog would grow without a limit.
-      await until("the deliveries keep up", settleMs, async () => {
-        return (await kv.count({ prefix: `${callsPrefix("account")}due.send` })) < 16;
-      });
+      await deliveriesKeepUp();
     }
   }
   await Promise.all([
     ...Array.from({ length: 8 }, keepPaying),
     work().finally(() => ended.abort()),
   ]);
-}
-
-/** Makes a copy with `command` after every few transfers. Returns the paths of the copies. */
-export async function copiesUnderLoad(scope: Scope, command: (file: string) => string) {
-  // With one replica of each shard, a backup has parts from all nodes.
-  const { cluster, kv, run } = await startBank(scope, "bank-program.ts", 1);
-  let begun = 0;
-  function pay({ from, to, cents }: Payment): Promise<number> {
-    begun++;
-    return accountOf(kv, from).transfer(to, cents);
-  }
-  const directory = scope.temporaryDirectory();
-  const files = copies.map((at) => join(directory, `${at}`));
-  async function copyAll(): Promise<void> {
-    for (const file of files) {
-      const enough = begun + 16;
-      await until("transfers go on", settleMs, () => begun >= enough);
-      const { code, err } = await run(command(file));
-      assert.is(code, 0, err);
-      assert.not.match(err, "kv:");
-    }
-  }
-  await underLoad(kv, pay, copyAll);
-  await cluster.killAll();
-  return files;
 }
 
 /** A node of the bank in this process. It has the data of `backup`, or none. */
@@ -135,5 +113,3 @@ export async function surplusOf(kv: Client): Promise<{ cents: number; keys: stri
   for await (const { key, ttlMs } of kv.list({ prefix })) if (ttlMs === undefined) keys.push(key);
   return { cents, keys };
 }
-
-export const exact = copies.map(() => ({ cents: 0, keys: [] }));
