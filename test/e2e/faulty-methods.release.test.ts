@@ -7,81 +7,105 @@ import { callWrites } from "../../client/objects/call-rows.ts";
 import { failureLine } from "../node/service/scripted-objects.ts";
 import { formationMs, type Cluster } from "./cluster.ts";
 import { startFaulty as start } from "./faulty-cluster.ts";
-import type { faulty } from "./faulty-service.ts";
-import { scenario, type Scope } from "./scope.ts";
+import type { Faulty } from "./faulty-service.ts";
+import { scenario, shared, type Scope } from "./scope.ts";
 import { until } from "./wait.ts";
 
-const objectOf = (kv: Client, id: string) => kv.remote<typeof faulty>("faulty", id);
+const objectOf = (kv: Client, id: string, kind = "faulty") => kv.remote<Faulty>(kind, id);
 
-async function failedCall(kv: Client): Promise<PendingCall | undefined> {
-  for await (const call of kv.objects("faulty").failed()) return call;
+async function failedCall(kv: Client, kind = "faulty"): Promise<PendingCall | undefined> {
+  for await (const call of kv.objects(kind).failed()) return call;
   return undefined;
 }
 
-const wholeTime =
-  /ERROR +faulty\.spin of "faulty\/a" did not return within 3000 ms, so it was ended/;
+const wholeTime = (kind: string): RegExp =>
+  new RegExp(`ERROR +${kind}\\.spin of "${kind}/a" did not return within 3000 ms, so it was ended`);
 
-scenario("an endless alarm blocks one node once, and is kept as failed", async (scope) => {
-  const { kv, countOf } = await start(scope);
-  await objectOf(kv, "a").later("spin");
+const common = shared((scope) => start(scope));
+
+/** The nodes of the first tests, each of which has a kind of its own. */
+async function sharedNodes(): ReturnType<typeof start> {
+  common().cluster.startAll();
+  await common().cluster.whole();
+  return common();
+}
+
+scenario("calls in flight succeed once if their node is killed and stays down", async () => {
+  const { cluster, kv, ofEachNode } = await sharedNodes();
+  const one = objectOf(kv, "a");
+  await one.add();
+  const [first] = cluster.nodes;
+  first?.process.signal("SIGSTOP");
+  const calls = Array.from({ length: 20 }, () => one.add());
+  await until("the other nodes serve", formationMs, () => objectOf(ofEachNode[1] ?? kv, "b").add());
+  await first?.kill();
+  assert.is(new Set(await Promise.all(calls)).size, 20);
+  assert.is(await one.count(), 21);
+});
+
+scenario("an endless alarm blocks one node once, and is kept as failed", async () => {
+  const { kv, countOf } = await sharedNodes();
+  await objectOf(kv, "a", "ringing").later("spin");
   let count = 0;
   const failed = await until("the alarm has failed", 60_000, async () => {
-    assert.is(await objectOf(kv, "other").add(), ++count);
-    return failedCall(kv);
+    assert.is(await objectOf(kv, "other", "ringing").add(), ++count);
+    return failedCall(kv, "ringing");
   });
   assert.equal([failed.name, failed.attempt], ["spin", 2]);
-  assert.match(failed.error ?? "", /^faulty\.spin of "faulty\/a" did not return within/);
-  assert.is(countOf(wholeTime), 1);
-  assert.is(await objectOf(kv, "a").add(), 1);
+  assert.match(failed.error ?? "", /^ringing\.spin of "ringing\/a" did not return within/);
+  assert.is(countOf(wholeTime("ringing")), 1);
+  assert.is(await objectOf(kv, "a", "ringing").add(), 1);
 });
 
 scenario(
   "an endless call runs on one node, also if it is retried, and a slow one succeeds",
-  async (scope) => {
-    const { kv, ofEachNode, countOf } = await start(scope);
-    assert.is(await objectOf(kv, "slow").spin(900), 100);
-    const request = { method: "POST", path: "/v1/objects/faulty/a/spin" } as const;
+  async () => {
+    const { kv, ofEachNode, countOf } = await sharedNodes();
+    assert.is(await objectOf(kv, "slow", "retried").spin(900), 100);
+    const request = { method: "POST", path: "/v1/objects/retried/a/spin" } as const;
     const retried: Promise<string>[] = [];
     for (const client of ofEachNode) {
       retried.push(failureLine(client.request(request, { idempotencyKey: "the same call" })));
-      const named = /node 1 is blocked by faulty\.spin of "faulty\/a"/;
+      const named = /node 1 is blocked by retried\.spin of "retried\/a"/;
       await until("the other nodes name the call", formationMs, () => countOf(named) === 2);
     }
     for (const line of await Promise.all(retried))
-      assert.match(line, /^internal: faulty\.spin of "faulty\/a" did not return within 3000 ms/);
+      assert.match(line, /^internal: retried\.spin of "retried\/a" did not return within 3000 ms/);
     for (const client of ofEachNode) {
-      const exit = await failureLine(objectOf(client, "b").exit());
+      const exit = await failureLine(objectOf(client, "b", "retried").exit());
       assert.match(exit, /^internal: a method has called `exit`/);
     }
-    assert.is(countOf(wholeTime), 1);
+    assert.is(countOf(wholeTime("retried")), 1);
     await until(
       "the log names the method",
       formationMs,
-      () => countOf(/faulty\.exit of "faulty\/b": a method has called `exit`/) > 0,
+      () => countOf(/retried\.exit of "retried\/b": a method has called `exit`/) > 0,
     );
-    assert.is(await objectOf(kv, "a").add(), 1);
+    assert.is(await objectOf(kv, "a", "retried").add(), 1);
   },
 );
 
-scenario("slow calls wait while their method loops for another object", async (scope) => {
-  const { kv, countOf } = await start(scope);
-  await objectOf(kv, "a").later("spin");
-  await until("the alarm was ended", 60_000, () => countOf(wholeTime) > 0);
-  await objectOf(kv, "alarm").later("spin", 900);
-  const direct = failureLine(objectOf(kv, "direct").spin(900));
+scenario("slow calls wait while their method loops for another object", async () => {
+  const { kv, countOf } = await sharedNodes();
+  await objectOf(kv, "a", "slow").later("spin");
+  await until("the alarm was ended", 60_000, () => countOf(wholeTime("slow")) > 0);
+  await objectOf(kv, "alarm", "slow").later("spin", 900);
+  const direct = failureLine(objectOf(kv, "direct", "slow").spin(900));
   await until("the slow alarm has run", 60_000, async () => {
-    return (await objectOf(kv, "alarm").count()) === 100;
+    return (await objectOf(kv, "alarm", "slow").count()) === 100;
   });
-  assert.is(countOf(/try \d+ of the alarm "spin" of "faulty\/alarm"/), 0);
+  assert.is(countOf(/try \d+ of the alarm "spin" of "slow\/alarm"/), 0);
   assert.is(await direct, "no failure");
 });
 
 scenario("other calls are served while hundreds of alarms loop", async (scope) => {
-  const { kv, countOf } = await start(scope);
+  const { cluster, kv, countOf } = await sharedNodes();
+  // These alarms would go on, so no later test uses the shared nodes.
+  scope.onEnd(() => cluster.killAll());
   const after = { at: Date.now(), method: "spin", args: [] };
   const writes = Array.from({ length: 300 }, (_, at) =>
     callWrites(
-      { kind: "faulty", id: `o${at}`, type: "alarm", name: "spin" },
+      { kind: "crowd", id: `o${at}`, type: "alarm", name: "spin" },
       { before: null, after },
     ),
   );
@@ -94,8 +118,13 @@ scenario("other calls are served while hundreds of alarms loop", async (scope) =
         .commit(),
     ),
   );
-  await until("an alarm was ended", 60_000, () => countOf(/look for an endless loop/) > 0);
-  for (let count = 1; count <= 20; count++) assert.is(await objectOf(kv, "other").add(), count);
+  await until(
+    "an alarm was ended",
+    60_000,
+    () => countOf(/crowd\.spin .*look for an endless loop/) > 0,
+  );
+  for (let count = 1; count <= 20; count++)
+    assert.is(await objectOf(kv, "other", "crowd").add(), count);
 });
 
 scenario("with the variables, an end or a call of `exit` ends the process", async (scope) => {
@@ -145,19 +174,6 @@ scenario("a relayed call that kills its process is not carried to every node", a
     await cluster.whole();
     assert.ok(deaths() - before <= 2, `${deaths() - before} deaths`);
   }
-});
-
-scenario("calls in flight succeed once if their node is killed and stays down", async (scope) => {
-  const { cluster, kv, ofEachNode } = await start(scope);
-  const one = objectOf(kv, "a");
-  await one.add();
-  const [first] = cluster.nodes;
-  first?.process.signal("SIGSTOP");
-  const calls = Array.from({ length: 20 }, () => one.add());
-  await until("the other nodes serve", formationMs, () => objectOf(ofEachNode[1] ?? kv, "b").add());
-  await first?.kill();
-  assert.is(new Set(await Promise.all(calls)).size, 20);
-  assert.is(await one.count(), 21);
 });
 
 scenario("an alarm that kills its process uses up its tries", async (scope) => {
