@@ -5,14 +5,15 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { kvErrorOf } from "../client/errors.ts";
 import { nodeOrigin, nodeOrigins, observedClient } from "./client-scene.ts";
-import { Cluster, electionMs } from "./cluster.ts";
+import { type Cluster, electionMs } from "./cluster.ts";
 import { root } from "./executable.ts";
+import { Pace } from "./pace.ts";
 import { KvProcess } from "./process.ts";
 import { scenario } from "./scope.ts";
-import { inTime, pauseFor, until } from "./wait.ts";
+import { sharedCluster } from "./shared-cluster.ts";
+import { inTime, until } from "./wait.ts";
 
-/** Between two writes of a test. Without it, one program would keep all nodes busy. */
-const pauseMs = 5;
+const pace = new Pace({ fastMs: 5, slowMs: 100 });
 
 const runtimes = {
   node: [],
@@ -20,11 +21,16 @@ const runtimes = {
   deno: ["run", "-A"],
 } as const;
 
+const wholeCluster = sharedCluster();
+
 /** Kills and restarts one node after the other, each after 20 more changes were seen. */
 async function killEachNode(cluster: Cluster, seenCount: () => number): Promise<void> {
   for (const node of cluster.nodes) {
     const goal = seenCount() + 20;
-    await until("more changes are seen", 3 * electionMs, () => seenCount() >= goal);
+    await until("more changes are seen", 3 * electionMs, () => {
+      pace.hurry();
+      return seenCount() >= goal;
+    });
     await node.kill();
     await cluster.leader(2 * electionMs);
     node.start();
@@ -33,7 +39,7 @@ async function killEachNode(cluster: Cluster, seenCount: () => number): Promise<
 }
 
 scenario("the same program runs on Node, Bun and Deno, and ends by itself", async (scope) => {
-  const cluster = await Cluster.start(scope);
+  const cluster = await wholeCluster();
   const program = join(root, "test/e2e/client-program.ts");
   for (const [runtime, words] of Object.entries(runtimes)) {
     const child = new KvProcess(scope, {
@@ -53,7 +59,7 @@ scenario("the same program runs on Node, Bun and Deno, and ends by itself", asyn
 });
 
 scenario("a watch sees every change once and in order while nodes are killed", async (scope) => {
-  const cluster = await Cluster.start(scope);
+  const cluster = await wholeCluster();
   const { kv } = observedClient(scope, nodeOrigins(cluster.nodes));
   const { kv: watcher } = observedClient(scope, nodeOrigins(cluster.nodes));
   const { revision: since } = await kv.put("begin", "");
@@ -75,7 +81,7 @@ scenario("a watch sees every change once and in order while nodes are killed", a
       const put = (key: string) => ({ op: "put", key, value: String(turn) }) as const;
       await kv.txn().do(put("w/a"), put("w/b")).commit();
       written.push(...pair);
-      await pauseFor(pauseMs);
+      await pace.pause();
     }
   })();
   await killEachNode(cluster, () => seen.length);
@@ -93,7 +99,7 @@ scenario("a watch sees every change once and in order while nodes are killed", a
 });
 
 scenario("a mirror equals the store at each revision while nodes are killed", async (scope) => {
-  const cluster = await Cluster.start(scope);
+  const cluster = await wholeCluster();
   const { kv } = observedClient(scope, nodeOrigins(cluster.nodes));
   const { kv: reader } = observedClient(scope, nodeOrigins(cluster.nodes));
   const stored = new Map<string, string>();
@@ -120,7 +126,7 @@ scenario("a mirror equals the store at each revision while nodes are killed", as
         .do(...operations, ...deletion)
         .commit();
       written.set(revision, textOf(stored));
-      await pauseFor(pauseMs);
+      await pace.pause();
     }
   })();
   await killEachNode(cluster, () => shown.size);
@@ -133,8 +139,40 @@ scenario("a mirror equals the store at each revision while nodes are killed", as
   assert.is(shown.get(last), written.get(last));
 });
 
+scenario("without a majority a write fails in time and says it was not applied", async (scope) => {
+  const cluster = await wholeCluster();
+  const { kv } = observedClient(scope, nodeOrigins(cluster.nodes), 4_000);
+  await kv.put("k", "v");
+  const [first, second] = await cluster.followers();
+  await first?.kill();
+  await second?.kill();
+  await until("the last one steps down", electionMs, async () => {
+    const state = await cluster.running[0]?.status();
+    return state?.leaderId === null;
+  });
+  const error = await inTime("the write fails", 8_000, kvErrorOf(kv.put("k", "w")));
+  assert.equal([error.code, error.outcome], ["no_leader", "not_applied"], error.message);
+  assert.is((await kvErrorOf(kv.get("k"))).outcome, undefined);
+  const local = await kv.get("k", { level: "local" });
+  assert.is(local?.text(), "v");
+});
+
+scenario("a read goes on elsewhere when the asked node is frozen", async (scope) => {
+  const cluster = await wholeCluster();
+  const [frozen] = await cluster.followers();
+  assert.ok(frozen);
+  const { kv } = observedClient(
+    scope,
+    nodeOrigins([frozen, ...cluster.nodes.filter((n) => n !== frozen)]),
+  );
+  frozen.process.signal("SIGSTOP");
+  scope.onEnd(() => frozen.process.signal("SIGCONT"));
+  assert.is(await kv.get("nothing"), undefined);
+});
+
+// This test is the last one, because it removes a member.
 scenario("a node that is no member any more is forgotten", async (scope) => {
-  const cluster = await Cluster.start(scope);
+  const cluster = await wholeCluster();
   const leader = await cluster.leader();
   const [gone] = await cluster.followers();
   assert.ok(gone);
@@ -160,37 +198,6 @@ scenario("a node that is no member any more is forgotten", async (scope) => {
     await until("writes again", 2 * electionMs, () => kv.put("k", "y"));
     return !asked.includes(nodeOrigin(gone));
   });
-});
-
-scenario("without a majority a write fails in time and says it was not applied", async (scope) => {
-  const cluster = await Cluster.start(scope);
-  const { kv } = observedClient(scope, nodeOrigins(cluster.nodes), 4_000);
-  await kv.put("k", "v");
-  const [first, second] = await cluster.followers();
-  await first?.kill();
-  await second?.kill();
-  await until("the last one steps down", electionMs, async () => {
-    const state = await cluster.running[0]?.status();
-    return state?.leaderId === null;
-  });
-  const error = await inTime("the write fails", 8_000, kvErrorOf(kv.put("k", "w")));
-  assert.equal([error.code, error.outcome], ["no_leader", "not_applied"], error.message);
-  assert.is((await kvErrorOf(kv.get("k"))).outcome, undefined);
-  const local = await kv.get("k", { level: "local" });
-  assert.is(local?.text(), "v");
-});
-
-scenario("a read goes on elsewhere when the asked node is frozen", async (scope) => {
-  const cluster = await Cluster.start(scope);
-  const [frozen] = await cluster.followers();
-  assert.ok(frozen);
-  const { kv } = observedClient(
-    scope,
-    nodeOrigins([frozen, ...cluster.nodes.filter((n) => n !== frozen)]),
-  );
-  frozen.process.signal("SIGSTOP");
-  scope.onEnd(() => frozen.process.signal("SIGCONT"));
-  assert.is(await kv.get("nothing"), undefined);
 });
 
 test.run();
