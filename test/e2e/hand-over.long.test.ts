@@ -5,10 +5,13 @@ import * as assert from "uvu/assert";
 import { Cluster, electionMs } from "./cluster.ts";
 import { CheckedLoad } from "./load.ts";
 import { scenario } from "./scope.ts";
+import { sharedCluster } from "./shared-cluster.ts";
 import { until } from "./wait.ts";
 
+const wholeCluster = sharedCluster();
+
 scenario("the leader is stopped by signal again and again under load", async (scope) => {
-  const cluster = await Cluster.start(scope);
+  const cluster = await wholeCluster();
   const load = CheckedLoad.start(cluster);
   scope.onEnd(() => load.stop());
   await load.progresses(50, 10_000);
@@ -49,8 +52,8 @@ scenario("the leader is stopped by signal again and again under load", async (sc
   );
 });
 
-scenario("writes that the stopping leader has taken are answered", async (scope) => {
-  const cluster = await Cluster.start(scope);
+scenario("writes that the stopping leader has taken are answered", async () => {
+  const cluster = await wholeCluster();
   const leader = await cluster.leader();
   const writes = Array.from({ length: 50 }, (_, count) => leader.put(`last/${count}`, "x"));
   // The first answer shows that the node has taken the others up too.
@@ -67,8 +70,8 @@ scenario("writes that the stopping leader has taken are answered", async (scope)
   }
 });
 
-scenario("all three stopped at once end with 0 and come back with everything", async (scope) => {
-  const cluster = await Cluster.start(scope);
+scenario("all three stopped at once end with 0 and come back with everything", async () => {
+  const cluster = await wholeCluster();
   await cluster.node(1).mustPut("kept", "value");
   await Promise.all(cluster.nodes.map((node) => node.stop()));
   cluster.startAll();

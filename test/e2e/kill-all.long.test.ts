@@ -3,16 +3,19 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { isLongForm } from "../faults/form.ts";
-import { Cluster, electionMs } from "./cluster.ts";
+import { electionMs } from "./cluster.ts";
 import { CheckedLoad } from "./load.ts";
 import { scenario } from "./scope.ts";
+import { sharedCluster } from "./shared-cluster.ts";
 import { until } from "./wait.ts";
 
 const rounds = isLongForm ? 5 : 2;
 
+const wholeCluster = sharedCluster();
+
 scenario(`all nodes are killed ${rounds} times under load`, async (scope) => {
-  const cluster = await Cluster.start(scope);
-  const load = CheckedLoad.start(cluster);
+  const cluster = await wholeCluster();
+  const load = CheckedLoad.start(cluster, { prefix: "all" });
   scope.onEnd(() => load.stop());
   for (let round = 0; round < rounds; round++) {
     await load.progresses(100, 15_000);
@@ -29,8 +32,8 @@ scenario(`all nodes are killed ${rounds} times under load`, async (scope) => {
 });
 
 scenario("a follower killed again and again under load catches up each time", async (scope) => {
-  const cluster = await Cluster.start(scope);
-  const load = CheckedLoad.start(cluster);
+  const cluster = await wholeCluster();
+  const load = CheckedLoad.start(cluster, { prefix: "follower" });
   scope.onEnd(() => load.stop());
   for (let round = 0; round < rounds; round++) {
     const [victim] = await cluster.followers();
@@ -44,29 +47,26 @@ scenario("a follower killed again and again under load catches up each time", as
   await cluster.assertSameState();
 });
 
-scenario(
-  "a GET while a node replays its log waits or is refused, and is never old",
-  async (scope) => {
-    const cluster = await Cluster.start(scope);
-    const leader = await cluster.leader();
-    const [restarted] = await cluster.followers();
-    assert.ok(restarted);
-    for (let round = 0; round < rounds; round++) {
-      const keys = Array.from({ length: 300 }, (_, i) => `key-${i}`);
-      await Promise.all(keys.map((key) => leader.mustPut(key, `of ${round}`)));
-      await restarted.kill();
-      await leader.mustPut("clock", `at ${round}`);
-      restarted.start();
-      const answers: string[] = [];
-      await until("a GET is answered", electionMs, async () => {
-        const { status, text } = await restarted.get("clock");
-        answers.push(status === 503 ? "refused" : `${status} ${text}`);
-        return status === 200;
-      });
-      const given = answers.filter((answer) => answer !== "refused");
-      assert.equal(given, [`200 at ${round}`]);
-    }
-  },
-);
+scenario("a GET while a node replays its log waits or is refused, and is never old", async () => {
+  const cluster = await wholeCluster();
+  const leader = await cluster.leader();
+  const [restarted] = await cluster.followers();
+  assert.ok(restarted);
+  for (let round = 0; round < rounds; round++) {
+    const keys = Array.from({ length: 300 }, (_, i) => `key-${i}`);
+    await Promise.all(keys.map((key) => leader.mustPut(key, `of ${round}`)));
+    await restarted.kill();
+    await leader.mustPut("clock", `at ${round}`);
+    restarted.start();
+    const answers: string[] = [];
+    await until("a GET is answered", electionMs, async () => {
+      const { status, text } = await restarted.get("clock");
+      answers.push(status === 503 ? "refused" : `${status} ${text}`);
+      return status === 200;
+    });
+    const given = answers.filter((answer) => answer !== "refused");
+    assert.equal(given, [`200 at ${round}`]);
+  }
+});
 
 test.run();

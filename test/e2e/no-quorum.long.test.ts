@@ -2,10 +2,11 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Cluster, type ClusterNode, kvPath } from "./cluster.ts";
+import { type Cluster, type ClusterNode, kvPath } from "./cluster.ts";
 import type { ReceivedAnswer } from "./http.ts";
 import { assertProblem } from "./problem.ts";
 import { scenario } from "./scope.ts";
+import { sharedCluster } from "./shared-cluster.ts";
 import { until } from "./wait.ts";
 
 function assertFailedWrite(answer: ReceivedAnswer): void {
@@ -48,8 +49,10 @@ async function assertAllThere(cluster: Cluster): Promise<void> {
   await cluster.assertSameState();
 }
 
-scenario("a follower left alone", async (scope) => {
-  const cluster = await Cluster.start(scope);
+const wholeCluster = sharedCluster();
+
+scenario("a follower left alone", async () => {
+  const cluster = await wholeCluster();
   await cluster.node(1).mustPut("kept", "value");
   await cluster.assertSameState();
   const [left, other] = await cluster.followers();
@@ -63,8 +66,8 @@ scenario("a follower left alone", async (scope) => {
   await assertAllThere(cluster);
 });
 
-scenario("a leader left alone", async (scope) => {
-  const cluster = await Cluster.start(scope);
+scenario("a leader left alone", async () => {
+  const cluster = await wholeCluster();
   await cluster.node(1).mustPut("kept", "value");
   await cluster.assertSameState();
   const left = await cluster.leader();
@@ -75,8 +78,8 @@ scenario("a leader left alone", async (scope) => {
   await assertAllThere(cluster);
 });
 
-scenario("a node that is started alone answers what needs no other node", async (scope) => {
-  const cluster = await Cluster.start(scope);
+scenario("a node that is started alone answers what needs no other node", async () => {
+  const cluster = await wholeCluster();
   await cluster.node(1).mustPut("kept", "value");
   await cluster.assertSameState();
   await Promise.all(cluster.nodes.map((node) => node.stop()));
@@ -93,8 +96,8 @@ scenario("a node that is started alone answers what needs no other node", async 
   assertProblem(await left.get("kept"), { status: 503, code: "no_leader" });
 });
 
-scenario("requests that wait while the majority returns are answered", async (scope) => {
-  const cluster = await Cluster.start(scope);
+scenario("requests that wait while the majority returns are answered", async () => {
+  const cluster = await wholeCluster();
   await cluster.node(1).mustPut("kept", "value");
   const leader = await cluster.leader();
   const [left] = await cluster.followers();

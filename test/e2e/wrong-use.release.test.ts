@@ -18,7 +18,7 @@ import { skipped } from "../harness/skipped.ts";
 import { Cluster } from "./cluster.ts";
 import { commandLineOf, root, type ProgramForm } from "./executable.ts";
 import { KvProcess } from "./process.ts";
-import { type Scope, scenario } from "./scope.ts";
+import { type Scope, scenario, shared } from "./scope.ts";
 import { until } from "./wait.ts";
 
 interface Attempt {
@@ -199,9 +199,16 @@ scenario("a data directory that is a file, or cannot be written", async (scope) 
   chmodSync(directory, 0o755);
 });
 
-scenario("files in the data directory that are not what they should be", async (scope) => {
-  const cluster = await Cluster.start(scope, { size: 1 });
+/** The tests change only copies of its directories. */
+const stopped = shared(async (scope) => {
+  const cluster = await Cluster.start(scope);
+  await cluster.node(1).mustPut("k", "v");
   await cluster.stopAll();
+  return cluster;
+});
+
+scenario("files in the data directory that are not what they should be", async (scope) => {
+  const cluster = stopped();
   const files = [
     { path: "lock", replace: (path: string) => writeFileSync(path, "x".repeat(5_000)), code: 4 },
     { path: "identity", replace: (path: string) => mkdirSync(path), code: 1 },
@@ -241,9 +248,7 @@ scenario("a second process on the same directory", async (scope) => {
 });
 
 scenario("the directory of another node", async (scope) => {
-  const cluster = await Cluster.start(scope);
-  await cluster.node(1).mustPut("k", "v");
-  await cluster.stopAll();
+  const cluster = stopped();
   const dataDir = scope.temporaryDirectory();
   cpSync(cluster.node(1).directory, join(dataDir, "node-2"), { recursive: true });
   await assertRefused(scope, { cluster, id: 2, dataDir, names: join(dataDir, "node-2") });
