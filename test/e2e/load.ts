@@ -8,13 +8,14 @@ import { Agent } from "node:http";
 import * as assert from "uvu/assert";
 import { type Cluster, type ClusterNode, kvPath } from "./cluster.ts";
 import { type ReceivedAnswer, askPort, NoAnswer } from "./http.ts";
-import { pauseFor, until } from "./wait.ts";
+import { Pace } from "./pace.ts";
+import { until } from "./wait.ts";
 
 interface LoadOptions {
   readonly clients?: number;
   readonly keysPerClient?: number;
-  /** Between two requests of a client. */
-  readonly pauseMs?: number;
+  /** Whether the load is slow while the test does not wait for its progress. Default: it is always fast. */
+  readonly isPaced?: boolean;
   /** Of all keys. Two loads of one cluster need different ones. */
   readonly prefix?: string;
 }
@@ -43,16 +44,18 @@ export class CheckedLoad {
   readonly #violations: string[] = [];
   readonly #cluster: Cluster;
   readonly #prefix: string;
+  readonly #pace: Pace;
   readonly #registers: Register[] = [];
   readonly #clients: Promise<void>[];
   #stopped = false;
 
   private constructor(cluster: Cluster, options: LoadOptions) {
-    const { clients = 4, keysPerClient = 16, pauseMs = 10 } = options;
+    const { clients = 4, keysPerClient = 16, isPaced = false } = options;
+    this.#pace = new Pace({ fastMs: 10, slowMs: isPaced ? 150 : 0 });
     this.#cluster = cluster;
     this.#prefix = options.prefix ?? "load";
     this.#clients = Array.from({ length: clients }, (_, client) =>
-      this.#run(client, keysPerClient, pauseMs),
+      this.#run(client, keysPerClient),
     );
   }
 
@@ -63,7 +66,10 @@ export class CheckedLoad {
   /** Waits until so many more writes are acknowledged: the cluster serves. */
   async progresses(writes: number, within: number): Promise<void> {
     const goal = this.acknowledged + writes;
-    await until(`${writes} more writes acknowledged`, within, () => this.acknowledged >= goal);
+    await until(`${writes} more writes acknowledged`, within, () => {
+      this.#pace.hurry();
+      return this.acknowledged >= goal;
+    });
     this.assertClean();
   }
 
@@ -99,7 +105,7 @@ export class CheckedLoad {
     return `${acknowledged} writes acknowledged, ${notApplied} refused, ${unknown} unknown, ${read} reads`;
   }
 
-  async #run(client: number, keys: number, pauseMs: number): Promise<void> {
+  async #run(client: number, keys: number): Promise<void> {
     const agent = new Agent({ keepAlive: true, maxSockets: 1 });
     const current: Register[] = [];
     for (let turn = 0; !this.#stopped; turn++) {
@@ -111,7 +117,7 @@ export class CheckedLoad {
       }
       await this.#read(register, this.#pick(client + turn), agent);
       await this.#write(register, `${client}.${turn}`, this.#pick(client + turn + 1), agent);
-      await pauseFor(pauseMs);
+      await this.#pace.pause();
     }
     agent.destroy();
   }

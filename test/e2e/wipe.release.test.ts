@@ -51,7 +51,7 @@ async function assertKeptOut(node: ClusterNode): Promise<void> {
 scenario("each node in turn is wiped and heals by itself, and nothing is lost", async (scope) => {
   const cluster = await Cluster.start(scope);
   await cluster.node(1).mustPut("kept", "value");
-  const load = CheckedLoad.start(cluster);
+  const load = CheckedLoad.start(cluster, { isPaced: true });
   const terms = new Terms();
   for (const id of [1, 2, 3]) {
     await load.progresses(50, 5_000);
