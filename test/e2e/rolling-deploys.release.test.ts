@@ -15,6 +15,7 @@ import {
 } from "./bank-copies.ts";
 import { newAccount } from "./bank-releases.ts";
 import type { Cluster } from "./cluster.ts";
+import { Pace } from "./pace.ts";
 import { scopedTest } from "./scope.ts";
 import { until } from "./wait.ts";
 
@@ -27,6 +28,7 @@ class Customers {
   readonly #kv: Client;
   readonly #balances = new Map(ids.map((id) => [id, firstCents]));
   readonly #memos: string[] = [];
+  readonly #pace = new Pace({ fastMs: 0, slowMs: 3_000 });
   #unserved = new Set<string>();
 
   constructor(kv: Client) {
@@ -44,12 +46,16 @@ class Customers {
     this.#balances.set(from, (this.#balances.get(from) ?? 0) - cents);
     this.#balances.set(to, (this.#balances.get(to) ?? 0) + cents);
     unserved.delete(from);
+    await this.#pace.pause();
   }
 
   /** Waits until every account has made a payment that began after this call. */
   async allAreServed(phase: string): Promise<void> {
     this.#unserved = new Set(ids);
-    await until(`all accounts are served ${phase}`, settleMs, () => this.#unserved.size === 0);
+    await until(`all accounts are served ${phase}`, settleMs, () => {
+      this.#pace.hurry();
+      return this.#unserved.size === 0;
+    });
   }
 
   /** Waits until each memo so far is stored exactly once. */
@@ -104,7 +110,6 @@ scopedTest("a deploy, its rollback and an endless method lose no payment", async
   async function replace(id: number, release: "old" | "new"): Promise<void> {
     await deploy(cluster, id, release);
     await customers.allAreServed(`after node ${id} got the ${release} release`);
-    console.log("T", id, release, performance.now());
   }
 
   async function deployAndRollBack(): Promise<void> {
@@ -113,15 +118,18 @@ scopedTest("a deploy, its rollback and an endless method lose no payment", async
     customers.writesMemos = true;
     await customers.allAreServed("with memos");
     await auditFails(kv, "deploy");
+    await customers.allAreServed("after the endless method of the deploy");
     await replace(2, "new");
     await replace(3, "new");
 
     await replace(1, "old");
     await auditFails(kv, "rollback");
+    await customers.allAreServed("after the endless method of the rollback");
     await replace(2, "old");
     // No old node can run a message with a memo, so the last new node stays until these have run.
     customers.writesMemos = false;
     await customers.memosHaveArrived();
+    await customers.allAreServed("without memos");
     await replace(3, "old");
   }
   await underLoad(kv, (payment) => customers.pay(payment), deployAndRollBack);
