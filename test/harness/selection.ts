@@ -42,7 +42,7 @@ const sharesSeeds = (path: string): boolean => path.endsWith(".seeds.test.ts");
  * In a process of a few seconds, the last compiler tier of Bun costs more processor time than it saves: a tenth to a
  * fifth of a unit test. The long tests keep it.
  */
-const withoutLastTier = { BUN_JSC_useFTLJIT: "0" };
+export const withoutLastTier = { BUN_JSC_useFTLJIT: "0" };
 
 /** A node that runs for seconds under little load needs a fifth less time without both optimizing tiers. */
 const withoutOptimizers = { BUN_JSC_useDFGJIT: "0", BUN_JSC_numberOfGCMarkers: "1" };

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { packageSources } from "../../scripts/build-inputs.js";
 import { runtimeCommand } from "../harness/run-file.ts";
+import { withoutLastTier } from "../harness/selection.ts";
 import type { PlantedBug, SourceChange } from "./planted-bugs.ts";
 import { recordedSeed } from "./recorded-seeds.ts";
 
@@ -61,6 +62,7 @@ function search(directory: string, bug: PlantedBug, { first, last }: SeedRange):
     ...{ cwd: directory, encoding: "utf8", timeout: wallMsMax, maxBuffer: 64 << 20 },
     env: {
       ...process.env,
+      ...withoutLastTier,
       KV_SIM_LEASES: bug.simulator === "leases" ? "1" : "0",
       KV_STORY: bug.story ?? "",
     },
