@@ -37,13 +37,18 @@ test("each share of the seeds runs once", () => {
   assert.equal(runsOf("test/runtime/disk/a.seeds.test.ts"), expected);
 });
 
-test("only short unit tests run without the last compiler tier of Bun", () => {
-  const all = ["test/raft/a.test.ts", "test/raft/a.long.test.ts", "test/e2e/a.test.ts"];
+test("only short unit tests and simulations run without the last compiler tier of Bun", () => {
+  const all = [
+    "test/raft/a.test.ts",
+    "test/raft/a.long.test.ts",
+    "test/e2e/a.test.ts",
+    "test/sim/a.long.test.ts",
+  ];
   const groups = testGroups(all);
   const changed = [...groups.test, ...groups["test:long"]].flatMap(({ paths, environmentOf }) =>
     paths.filter((path) => environmentOf?.(path)["BUN_JSC_useFTLJIT"] === "0"),
   );
-  assert.equal(changed, ["test/raft/a.test.ts"]);
+  assert.equal(changed, ["test/raft/a.test.ts", "test/sim/a.long.test.ts"]);
 });
 
 test("long end-to-end tests run the executable with its optimizing compilers", () => {

@@ -36,11 +36,12 @@ export const isEndToEnd = (path: string): boolean =>
 const isForRelease = (path: string): boolean => path.endsWith(".release.test.ts");
 export const isLong = (path: string): boolean =>
   path.endsWith(".long.test.ts") || isForRelease(path);
+const isSimulation = (path: string): boolean => /^test\/(sim|lab)\//.test(path);
 const sharesSeeds = (path: string): boolean => path.endsWith(".seeds.test.ts");
 
 /**
  * In a process of a few seconds, the last compiler tier of Bun costs more processor time than it saves: a tenth to a
- * fifth of a unit test. The long tests keep it.
+ * fifth of a unit test. The long tests keep it, except simulations, which save up to a third without it.
  */
 export const withoutLastTier = { BUN_JSC_useFTLJIT: "0" };
 
@@ -58,7 +59,7 @@ function unitGroup(runtime: Runtime, paths: readonly string[]): TestGroup {
     paths: paths.filter((path) => !isEndToEnd(path)),
     environmentOf: (path) => ({
       ...(sharesSeeds(path) ? share : {}),
-      ...(runtime === "bun" && !isLong(path) ? withoutLastTier : {}),
+      ...(runtime === "bun" && (!isLong(path) || isSimulation(path)) ? withoutLastTier : {}),
     }),
   };
 }

@@ -17,16 +17,18 @@ function readTable() {
 }
 
 /** Null if the table has no seed for the bug, or a seed of another aim. */
-export function recordedSeed({ name, aim = "" }: PlantedBug): number | null {
+export function recordedSeed({ name, aim }: PlantedBug): number | null {
   const row = readTable().rows.get(name);
-  return row?.aim === aim && Number.isInteger(row.seed) ? row.seed : null;
+  return row?.aim === (aim ?? "") && Number.isInteger(row.seed) ? row.seed : null;
 }
 
 /** `seed` is null if no seed has found the bug. */
 export function recordSeed(bug: PlantedBug, seed: number | null): void {
   const { head, rows } = readTable();
-  const lines = plantedBugs.flatMap(({ name, aim = "" }) =>
-    name === bug.name ? `| ${name} | ${aim} | ${seed ?? "—"} |` : (rows.get(name)?.line ?? []),
+  const lines = plantedBugs.flatMap(({ name, aim }) =>
+    name === bug.name
+      ? `| ${name} | ${aim ?? ""} | ${seed ?? "—"} |`
+      : (rows.get(name)?.line ?? []),
   );
   writeFileSync(table, [...head, ...lines, ""].join("\n"));
 }
