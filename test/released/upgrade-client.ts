@@ -7,7 +7,8 @@
 import * as assert from "uvu/assert";
 import type * as presentClient from "../../client/client.ts";
 import type { Client, KvError } from "../../client/client.ts";
-import { pauseFor, until } from "../e2e/wait.ts";
+import { Pace } from "../e2e/pace.ts";
+import { until } from "../e2e/wait.ts";
 import { patience } from "../faults/form.ts";
 
 /** `client/client.ts` of this version or of the released one. */
@@ -26,8 +27,6 @@ export interface UpgradeClientOptions {
 
 /** For one call, all tries together. */
 const callMs = 30_000;
-/** Between two turns, so that the nodes have time to start. */
-const pauseMs = 20;
 /** One in so many turns takes a lease, a lock and an election. */
 const sessionEvery = 4;
 
@@ -36,6 +35,7 @@ export class UpgradeClient {
   turns = 0;
   /** What ended it before `stop`. */
   failure: Error | null = null;
+  readonly pace = new Pace({ fastMs: 20, slowMs: 5_000 });
   readonly #kv: Client;
   readonly #module: ClientModule;
   readonly #name: string;
@@ -62,6 +62,7 @@ export class UpgradeClient {
   /** Ends after the current turn. Rejects if an answer was wrong, or a change was not watched once. */
   async stop(): Promise<void> {
     this.#over.abort();
+    this.pace.hurry();
     try {
       await this.#running;
     } finally {
@@ -78,7 +79,7 @@ export class UpgradeClient {
       if (this.turns % sessionEvery === 0) await this.#sessions(this.turns);
       if (hasJobsAndSeries) await this.#jobAndSeries(this.turns);
       this.turns++;
-      await pauseFor(pauseMs);
+      await this.pace.pause();
     }
     const last = await this.#put("end", "");
     await Promise.race([

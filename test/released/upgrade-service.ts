@@ -6,7 +6,8 @@
 import * as assert from "uvu/assert";
 import type { Client, Kind } from "../../client/client.ts";
 import { shardOfKey } from "../../client/values/shard-key.ts";
-import { pauseFor, until } from "../e2e/wait.ts";
+import { Pace } from "../e2e/pace.ts";
+import { until } from "../e2e/wait.ts";
 import { patience } from "../faults/form.ts";
 import type { ClientModule } from "./upgrade-client.ts";
 
@@ -34,8 +35,6 @@ type Tally = Kind<object, { add(self: never, to: string): number }>;
 
 /** For one call, all tries together. */
 const callMs = 30_000;
-/** Between two turns, so that the nodes have time to start. */
-const pauseMs = 300;
 
 /** The id of an object on each shard. Each sends its messages to the next one. */
 function idsOnAllShards(name: string): string[] {
@@ -50,6 +49,7 @@ export class TallyCaller {
   turns = 0;
   /** What ended it before `stop`. */
   failure: Error | null = null;
+  readonly pace = new Pace({ fastMs: 300, slowMs: 5_000 });
   readonly #ids: readonly string[];
   readonly #module: ClientModule;
   readonly #over = new AbortController();
@@ -62,7 +62,7 @@ export class TallyCaller {
     this.#running = this.#withClient(endpoints, async (kv) => {
       while (!this.#over.signal.aborted) {
         await this.#turn(kv);
-        await pauseFor(pauseMs);
+        await this.pace.pause();
       }
       await this.#assertSums(kv);
     });
@@ -74,6 +74,7 @@ export class TallyCaller {
   /** Ends after the current turn. Rejects unless each call, message and alarm has counted once. */
   async stop(): Promise<void> {
     this.#over.abort();
+    this.pace.hurry();
     await this.#running;
   }
 

@@ -19,10 +19,10 @@ const turnsBetween = 2;
 /** Clients whose answers are checked for one order. Each asks some hundred times a second. */
 const checkedClients = 3;
 /** Between two requests of such a client if there are keyspaces, because each shard syncs a log of its own. */
-const keyspacePauseMs = 200;
+const keyspacePauseMs = 500;
 
 /** A program that checks each response, and continues until `stop`. */
-type CheckingProgram = Pick<UpgradeClient, "turns" | "failure" | "stop">;
+type CheckingProgram = Pick<UpgradeClient, "turns" | "failure" | "pace" | "stop">;
 
 interface LoadOptions {
   /** Of the clients' keys; no other load may have had it. */
@@ -130,10 +130,14 @@ export async function underLoad(
     const goals = programs.map((program) => program.turns + turnsBetween);
     await until("the clients go on", wholeMs, () => {
       if (programs.some(({ failure }) => failure !== null)) return true;
-      if (programs.every(({ turns }, at) => turns >= (goals[at] ?? 0))) return true;
+      const behind = programs.filter(({ turns }, at) => turns < (goals[at] ?? 0));
+      if (behind.length === 0) return true;
+      for (const program of behind) program.pace.hurry();
       throw new Error(`turns: ${programs.map(({ turns }) => turns).join(", ")}`);
     });
     for (const { failure } of programs) if (failure !== null) throw failure;
+    // The next step meets requests of all programs.
+    for (const program of programs) program.pace.hurry();
   };
   for (const step of steps) {
     await progress();
