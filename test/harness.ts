@@ -13,9 +13,9 @@ import { isEndToEnd, isLong, type TestGroup } from "./harness/selection.ts";
 import { readTimes, timesKey, type TimesTable } from "./harness/times.ts";
 
 /** Against hangs alone: on a busy machine the longest file takes four times as long as on a free one. */
-const unitTimeoutMs = 300_000;
+const unitTimeoutMs = 600_000;
 /** A test of the executable may start and kill many processes. */
-const endToEndTimeoutMs = isLongForm ? 1_500_000 : 420_000;
+const endToEndTimeoutMs = isLongForm ? 1_500_000 : 900_000;
 
 /** These files run one after the other. They look at memory and at times under pressure, or their own load fills two cores. */
 const alone =
