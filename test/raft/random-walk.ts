@@ -45,7 +45,7 @@ export class RandomWalk {
       configuration: initial,
       isTraced,
       areAssertionsFatal: true,
-      random: () => () => random.float(),
+      random: (id) => () => random.stream(`node ${id}`).float(),
       limits: {
         appendBytesMax: random.pick([50, 200, 1000]),
         inflightMessagesMax: random.pick([1, 2, 8]),

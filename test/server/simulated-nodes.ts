@@ -1,5 +1,6 @@
 /** A cluster of real nodes over simulated time, network and storage, for tests of the loop. */
 
+import { SeededRandom } from "../../lab/world/random.ts";
 import { defaultLimits, type Limits } from "../../server/limits.ts";
 import { Replica } from "../../server/replica/loop/replica.ts";
 import type { WriteAnswer } from "../../server/replica/loop/pending-writes.ts";
@@ -128,7 +129,7 @@ export class SimulatedNodes {
   readonly #machine: () => MemoryMachine;
   /** What a node shares with the replicas of other groups. */
   readonly #sharedBy: ((id: NodeId) => SharedResources) | undefined;
-  #seed: number;
+  readonly #streams: SeededRandom;
 
   /** `logSizes`: small ones where nothing else is given, so that segments come and go. */
   constructor(options: {
@@ -146,7 +147,7 @@ export class SimulatedNodes {
   }) {
     this.time = options.time ?? new VirtualTime();
     this.#sharedBy = options.sharedBy;
-    this.#seed = options.seed ?? 1;
+    this.#streams = new SeededRandom(options.seed ?? 1);
     this.#limits = { ...defaultLimits, diskReserveBytes: 0, ...options.limits };
     this.#logSizes = options.logSizes;
     this.#machine = options.machine ?? (() => new MemoryMachine());
@@ -183,7 +184,7 @@ export class SimulatedNodes {
       formed: configuration(formed.members),
       limits: this.#limits,
       clock: this.time.clock(),
-      random: this.#random(),
+      random: this.#random(id),
       network: this.#network(id),
       log: files.log,
       syncsInBackground: () => this.syncsInBackground(id),
@@ -224,7 +225,7 @@ export class SimulatedNodes {
   }
 
   #newHost(id: NodeId, incarnation: string): SimulatedHost {
-    const drawSalt = (): number => Math.floor(this.fraction() * 2 ** 32);
+    const drawSalt = (): number => this.#streams.stream(`disk ${id}`).below(2 ** 32);
     const plan = [...this.ids].map((other) => memberNamed(other, ""));
     const host = new SimulatedHost({
       ...{ id, incarnation, plan, drawSalt, logSizes: this.#logSizes },
@@ -338,13 +339,13 @@ export class SimulatedNodes {
 
   /** Lehmer's generator: enough for election timeouts. */
   fraction(): number {
-    this.#seed = (this.#seed * 48_271) % 2_147_483_647;
-    return this.#seed / 2_147_483_647;
+    return this.#streams.stream("faults").float();
   }
 
-  #random(): Random {
+  #random(id: NodeId): Random {
+    const stream = this.#streams.stream(`node ${id}`);
     return {
-      fraction: () => this.fraction(),
+      fraction: () => stream.float(),
       bytes: (count) => new Uint8Array(count),
     };
   }

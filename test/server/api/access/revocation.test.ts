@@ -125,9 +125,10 @@ class World {
     return new Set(found?.type === "list" ? found.rows.map(({ key }) => key) : []);
   }
 
-  async make(): Promise<void> {
+  async make({ mayExpire = true } = {}): Promise<void> {
     const door = this.doors.get(this.random.pick(this.nodes.running));
-    const lasts = this.random.below(3) === 0 ? { ttlMs: 500 + this.random.below(3_000) } : {};
+    const lasts =
+      mayExpire && this.random.below(3) === 0 ? { ttlMs: 500 + this.random.below(3_000) } : {};
     const made = await door?.store.tokens.create({ name: "w", rights: { write: [""] }, ...lasts });
     if (made?.ok !== true || made.text === null) return;
     this.counts.made++;
@@ -348,8 +349,8 @@ for (const how of ["cut off", "stopped"] as const) {
   test(`a node that was ${how} during a revocation takes no change with the token`, async () => {
     const world = new World(3);
     world.nodes.awaitLeader();
-    void world.make();
-    void world.make();
+    void world.make({ mayExpire: false });
+    void world.make({ mayExpire: false });
     for (let step = 0; step < 100; step++) await world.step();
     const [token] = world.tokens;
     if (token === undefined) throw new Error("there is a token");

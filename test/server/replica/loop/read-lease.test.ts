@@ -124,6 +124,8 @@ test("an election waits for the promises, and ends soon after them", () => {
   const limits = { readLeaseMs: 3 * firstElectionTimeoutMs };
   const { nodes, leader, followers } = leasedScene({ limits });
   const promiseMs = 1.25 * limits.readLeaseMs;
+  // Two candidates could split the vote, which takes another timeout.
+  nodes.onMessage = (from, _, { type }) => (from === followers[0] && type === "preVote" ? 0 : 1);
   nodes.time.run(2);
   nodes.crash(leader);
   for (const id of followers) nodes.replica(id).unreachable(leader);
