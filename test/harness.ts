@@ -4,6 +4,7 @@
  * every file registered tests, ran all of them, and all passed or said why they were skipped.
  */
 
+import { existsSync, statfsSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { isLongForm } from "./faults/form.ts";
 import { killAll, type Runtime, runtimes } from "./harness/run-file.ts";
@@ -25,6 +26,17 @@ const inRealTime = /^test\/(?:client|cmd|harness|node|runtime)\//;
 
 /** It keeps a core busy with its processes, so no simulation should run beside it. */
 const busyEndToEnd = /^test\/released\/differential\/differential\.long/;
+
+/**
+ * The nodes of these tests share one thread, and each new replica syncs about 50 times. On a slow disk or a busy machine, that
+ * stops all nodes until requests time out. So their files are in memory, if there is room. Other folders test the disk.
+ */
+function directoryFor(path: string): { TMPDIR?: string } {
+  const memory = "/dev/shm";
+  if (!/^test\/node\/(?:service|shards)\//.test(path) || !existsSync(memory)) return {};
+  const { bavail, bsize } = statfsSync(memory);
+  return bavail * bsize > 3e9 ? { TMPDIR: memory } : {};
+}
 
 /** For a file without a recorded time. */
 function estimatedMs(path: string): number {
@@ -55,7 +67,8 @@ export function testTasks(groups: readonly TestGroup[], run: TestRun): TaskQueue
   const times = readTimes(new URL("harness/times.tsv", import.meta.url));
   for (const { path, runtime, environmentOf } of longestFirst(files, times)) {
     const timeoutMs = isEndToEnd(path) ? endToEndTimeoutMs : unitTimeoutMs;
-    const options = { runtime, timeoutMs, environment: environmentOf?.(path) ?? {} };
+    const environment = { ...directoryFor(path), ...environmentOf?.(path) };
+    const options = { runtime, timeoutMs, environment };
     queues[queueOf(path)].push(() => run.run(path, options));
   }
   return queues;

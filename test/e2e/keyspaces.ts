@@ -9,6 +9,7 @@ import type {
   KeyspaceSettings,
   ShardSettings,
 } from "../../server/store/keyspaces.ts";
+import { patience } from "../faults/form.ts";
 import { formationMs, type Cluster, type ClusterNode } from "./cluster.ts";
 import { commandLineOf } from "./executable.ts";
 import { KvProcess } from "./process.ts";
@@ -18,8 +19,15 @@ import { until } from "./wait.ts";
 /** How long all moves may take after the last fault, and the leaders' return to their planned nodes. */
 const settledMs = 30_000;
 
-async function shown<Answer>(node: ClusterNode, path: string): Promise<Answer> {
-  const answer = await node.ask("GET", path, { timeoutMs: 1_000 });
+/** For a look during faults, when the node may be frozen. */
+export const glanceMs = 1_000;
+
+async function shown<Answer>(
+  node: ClusterNode,
+  path: string,
+  timeoutMs = patience * 2_000,
+): Promise<Answer> {
+  const answer = await node.ask("GET", path, { timeoutMs });
   if (answer.status !== 200) throw new Error(`${path}: ${answer.status} ${answer.text}`);
   return answer.json() as Answer;
 }
@@ -52,8 +60,8 @@ export async function outcomeAt(
   return `${code} ${child.stdout}${child.stderr}`;
 }
 
-export const keyspacesAt = async (node: ClusterNode): Promise<KeyspaceInfo[]> =>
-  (await shown<{ keyspaces: KeyspaceInfo[] }>(node, "/v1/keyspaces")).keyspaces;
+export const keyspacesAt = async (node: ClusterNode, timeoutMs?: number): Promise<KeyspaceInfo[]> =>
+  (await shown<{ keyspaces: KeyspaceInfo[] }>(node, "/v1/keyspaces", timeoutMs)).keyspaces;
 
 /** Creates a keyspace as an operator does, and waits until it is ready. */
 export async function createKeyspaceAt(
@@ -81,8 +89,9 @@ export const shardStatusAt = (
   node: ClusterNode,
   keyspace: string,
   shard = 0,
+  timeoutMs?: number,
 ): ReturnType<ClusterNode["status"]> =>
-  shown(node, `/keyspaces/${keyspace}/shards/${shard}/v1/status`);
+  shown(node, `/keyspaces/${keyspace}/shards/${shard}/v1/status`, timeoutMs);
 
 /** The groups of the node's replicas, without group 0. */
 export const groupsOnDisk = ({ directory }: ClusterNode): number[] =>

@@ -15,6 +15,7 @@ import {
   nodesInMove,
   putBallast,
   shardStatusAt,
+  glanceMs,
 } from "../../e2e/keyspaces.ts";
 import { kvOutput } from "../../e2e/members-scene.ts";
 import type { Scope } from "../../e2e/scope.ts";
@@ -166,9 +167,12 @@ export class MovingWorld {
     if (moving.length === 0 || random.float() < groupZeroChance) return;
     const keyspace = random.pick(moving);
     const [mover] = nodesInMove(world.cluster, keyspace);
-    const status = await shardStatusAt(random.pick(world.cluster.running), keyspace.name).catch(
-      () => null,
-    );
+    const status = await shardStatusAt(
+      random.pick(world.cluster.running),
+      keyspace.name,
+      0,
+      glanceMs,
+    ).catch(() => null);
     world.aim = (target) => (target === "leader" ? status?.leaderId : mover?.id) ?? null;
   }
 }

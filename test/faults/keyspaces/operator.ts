@@ -7,7 +7,7 @@ import * as assert from "uvu/assert";
 import type { KeyspaceInfo } from "../../../server/store/keyspaces.ts";
 import type { Cluster } from "../../e2e/cluster.ts";
 import { NoAnswer } from "../../e2e/http.ts";
-import { keyspacesAt, movesEnded, nodesInMove } from "../../e2e/keyspaces.ts";
+import { glanceMs, keyspacesAt, movesEnded, nodesInMove } from "../../e2e/keyspaces.ts";
 import { pauseFor } from "../../e2e/wait.ts";
 import type { Random } from "../../raft/random.ts";
 
@@ -138,7 +138,9 @@ export class BusyOperator {
   }
 
   async #look(): Promise<void> {
-    const seen = await keyspacesAt(this.#random.pick(this.#cluster.nodes)).catch(() => null);
+    const seen = await keyspacesAt(this.#random.pick(this.#cluster.nodes), glanceMs).catch(
+      () => null,
+    );
     if (seen !== null) this.#note(seen);
     await pauseFor(lookEveryMs);
   }
