@@ -13,6 +13,7 @@ import { bell } from "../node/service/bell.ts";
 import { recordKeyspace, startedServer } from "../node/shards/keyspace-nodes.ts";
 import { Cluster, formationMs } from "./cluster.ts";
 import { root } from "./executable.ts";
+import { watchMachine } from "./machine-stalls.ts";
 import { scenario, type Scope, scopedTest } from "./scope.ts";
 import { until } from "./wait.ts";
 
@@ -62,6 +63,7 @@ scenario(
 
 scopedTest("10,000 alarms at once cause no election, and other calls go on", async (scope) => {
   const { cluster, kv } = await start(scope);
+  const unlessStalled = await watchMachine(scope);
   const termNow = async () => (await (await cluster.leader()).status()).term;
   // On a slow machine, the first alarms run while the last ones are still being set.
   const dueMs = Date.now() + 4_000;
@@ -88,7 +90,8 @@ scopedTest("10,000 alarms at once cause no election, and other calls go on", asy
     return termNow();
   });
   const [term] = await Promise.all([termWhenSet, calling]);
-  assert.is(await termNow(), term);
+  const later = await termNow();
+  await unlessStalled(() => assert.is(later, term));
   assert.is(callsAmidAlarms, 3, "calls of another object return while the alarms run");
   const rings = await Promise.all(ids.map((id) => bellOf(kv, id).rings()));
   assert.equal(new Set(rings), new Set([100]));

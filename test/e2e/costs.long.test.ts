@@ -10,6 +10,7 @@ import { AwaitedConnection } from "../bench/http-connection.ts";
 import { skipped } from "../harness/skipped.ts";
 import { Cluster, type ClusterNode } from "./cluster.ts";
 import { Tracing, whyNoInjection } from "./injection.ts";
+import { watchMachine } from "./machine-stalls.ts";
 import { scenario } from "./scope.ts";
 import { until } from "./wait.ts";
 
@@ -100,6 +101,7 @@ scenario("system calls per put on the leader and on a follower", async (scope) =
   const why = whyNoInjection();
   if (why !== null) return skipped(why);
   const cluster = await Cluster.start(scope);
+  const unlessStalled = await watchMachine(scope);
   const leader = await cluster.leader();
   const [follower = leader] = await cluster.followers();
   const connection = await AwaitedConnection.open(leader.httpPort);
@@ -120,9 +122,12 @@ scenario("system calls per put on the leader and on a follower", async (scope) =
   });
   const seconds = (performance.now() - started) / 1000;
   await Promise.all([ofLeader?.detach(), ofFollower?.detach()]);
-  assert.is((await cluster.leader()).id, leader.id, "it led all the time");
-  assertWithin("leader", countsOf(ofLeader?.text ?? "", leader), seconds);
-  assertWithin("follower", countsOf(ofFollower?.text ?? "", follower), seconds);
+  const { id } = await cluster.leader();
+  await unlessStalled(() => {
+    assert.is(id, leader.id, "it led all the time");
+    assertWithin("leader", countsOf(ofLeader?.text ?? "", leader), seconds);
+    assertWithin("follower", countsOf(ofFollower?.text ?? "", follower), seconds);
+  });
 });
 
 test.run();

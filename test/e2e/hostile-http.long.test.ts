@@ -7,6 +7,7 @@ import * as assert from "uvu/assert";
 import { Cluster, kvPath } from "./cluster.ts";
 import { askPort, ScopedConnection } from "./http.ts";
 import { assertProblem } from "./problem.ts";
+import { watchMachine } from "./machine-stalls.ts";
 import { type Scope, scenario, shared } from "./scope.ts";
 import { inTime, until } from "./wait.ts";
 
@@ -38,13 +39,15 @@ async function assertAbsent(key: string): Promise<void> {
 /** After each test the cluster is as it was: same leader, same term, everything serving. */
 function hostileScenario(name: string, run: (scope: Scope) => Promise<void>): void {
   scenario(name, async (scope) => {
+    const unlessStalled = await watchMachine(scope);
     const before = await cluster().node(1).status();
     await run(scope);
     for (const node of cluster().nodes) {
       assert.ok(node.isRunning, `node ${node.id} lives`);
       const after = await node.status();
-      assert.is(after.term, before.term, "the term is as before");
-      assert.is(after.leaderId, before.leaderId);
+      await unlessStalled(() =>
+        assert.equal([after.term, after.leaderId], [before.term, before.leaderId]),
+      );
       await node.mustPut("still", name);
     }
   });

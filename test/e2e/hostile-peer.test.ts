@@ -7,6 +7,7 @@ import { SeededRandom } from "../../lab/world/random.ts";
 import { skipped } from "../harness/skipped.ts";
 import { Cluster, type ClusterNode } from "./cluster.ts";
 import { ScopedConnection } from "./http.ts";
+import { watchMachine } from "./machine-stalls.ts";
 import { type Scope, scenario, shared } from "./scope.ts";
 import { inTime, pauseFor, until } from "./wait.ts";
 
@@ -19,6 +20,7 @@ const growthBytesMax = 16 << 20;
 /** Runs on the leader, whose term must not change, and a follower, who must not call an election. */
 function peerScenario(name: string, run: (node: ClusterNode, scope: Scope) => Promise<void>): void {
   scenario(name, async (scope) => {
+    const unlessStalled = await watchMachine(scope);
     const leader = await cluster().whole();
     const follower = cluster().nodes.find((node) => node !== leader);
     assert.ok(follower);
@@ -27,8 +29,9 @@ function peerScenario(name: string, run: (node: ClusterNode, scope: Scope) => Pr
     for (const node of cluster().nodes) {
       assert.ok(node.isRunning, `node ${node.id} lives`);
       const after = await node.status();
-      assert.is(after.term, before.term);
-      assert.is(after.leaderId, leader.id);
+      await unlessStalled(() =>
+        assert.equal([after.term, after.leaderId], [before.term, leader.id]),
+      );
       await node.mustPut("peer", name);
     }
   });

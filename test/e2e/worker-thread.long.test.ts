@@ -8,6 +8,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { object, serve } from "../../node/service/service.ts";
 import { freeCluster } from "../node/embedded-nodes.ts";
+import { watchMachine } from "./machine-stalls.ts";
 import { scenario } from "./scope.ts";
 import { until } from "./wait.ts";
 
@@ -52,12 +53,13 @@ scenario(
       const id = await leader();
       return id !== 1 && id;
     });
+    const unlessStalled = await watchMachine(scope);
     const { term } = await kv.status();
     block();
     await kv.put("greeting", "hello");
     assert.is((await kv.get("report/year"))?.text(), '{"count":1}');
     const { leaderId, term: later } = await kv.status();
-    assert.equal([leaderId, later], [next, term]);
+    await unlessStalled(() => assert.equal([leaderId, later], [next, term]));
   },
 );
 

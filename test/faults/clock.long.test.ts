@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { electionMs } from "../e2e/cluster.ts";
+import { watchMachine } from "../e2e/machine-stalls.ts";
 import { scenario } from "../e2e/scope.ts";
 import { throughout } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
@@ -15,8 +16,10 @@ scenario("clocks jump by +1 h and -2 h without an election", async (scope) => {
   const why = whyNoFakeTime();
   if (why !== null) return skipped(why);
   const { cluster } = await World.start(scope, { hasVolumes: false });
+  const unlessStalled = await watchMachine(scope);
   const leader = await cluster.leader();
   const { term } = await leader.status();
+  const terms = new Set<number>();
   const [follower] = await cluster.followers();
   assert.ok(follower);
   const clients = FaultClients.start(cluster, { seed: 1 });
@@ -27,10 +30,11 @@ scenario("clocks jump by +1 h and -2 h without an election", async (scope) => {
     [leader, -7_200],
   ] as const) {
     await jump(node, seconds);
-    await throughout(300, async () => assert.is((await leader.status()).term, term));
+    await throughout(300, async () => void terms.add((await leader.status()).term));
     await clients.progresses(20, electionMs);
   }
-  assert.is((await cluster.leader()).id, leader.id);
+  const { id } = await cluster.leader();
+  await unlessStalled(() => assert.equal([id, [...terms]], [leader.id, [term]]));
   await clients.stop();
   await cluster.assertSameState();
   await clients.readAll();

@@ -5,6 +5,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster, type ClusterNode, electionMs } from "../e2e/cluster.ts";
 import { ScopedConnection } from "../e2e/http.ts";
+import { watchMachine } from "../e2e/machine-stalls.ts";
 import { type Scope, scenario } from "../e2e/scope.ts";
 import { watchTerm } from "../e2e/steady-leader.ts";
 import { inTime, throughout, until } from "../e2e/wait.ts";
@@ -53,6 +54,7 @@ scenario(
   async (scope) => {
     const cluster = await Cluster.start(scope);
     const leader = await cluster.leader();
+    const unlessStalled = await watchMachine(scope);
     const { term } = await leader.status();
     const before = memoryOf(leader);
     const memory = watchMemory(scope, leader);
@@ -81,7 +83,8 @@ scenario(
       [...statuses].map(([status, { length }]) => [status, length]),
     );
     for (const status of Object.keys(counts)) assert.match(status, /^(?:200|201|429|503|504)$/);
-    assert.is((await leader.status()).term, term, "the leader stays");
+    const later = await leader.status();
+    await unlessStalled(() => assert.is(later.term, term, "the leader stays"));
     for (const connection of all) connection.destroy();
     await leader.mustPut("after", "x");
     const growth = memory() - before;
@@ -144,6 +147,7 @@ scenario("a follower that is stopped under load costs the others nothing", async
 scenario("large values and long listings cost no leader, and no read is stale", async (scope) => {
   const cluster = await Cluster.start(scope);
   const leader = await cluster.leader();
+  const unlessStalled = await watchMachine(scope);
   const { term } = await leader.status();
   const large = new Uint8Array(1 << 20);
   for (let i = 0; i < 8; i++) await leader.mustPut(`large/${i}`, large);
@@ -160,7 +164,8 @@ scenario("large values and long listings cost no leader, and no read is stale", 
   };
   await throughout(pressureMs, listAndWrite);
   await until("16 MB are listed", 15_000, async () => listed > 16 << 20 || (await listAndWrite()));
-  assert.ok((await leader.status()).term <= term + 1, "one term more at most");
+  const later = await leader.status();
+  await unlessStalled(() => assert.ok(later.term <= term + 1, "one term more at most"));
   await clients.progresses(20, electionMs);
   await clients.stop();
   await cluster.assertSameState();

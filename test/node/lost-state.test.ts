@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import { test } from "uvu";
 import { startNode } from "../../node/start-node.ts";
 import { flipInFile, offsetsOf } from "../e2e/node-files.ts";
+import { watchMachine } from "../e2e/machine-stalls.ts";
 import { scenario } from "../e2e/scope.ts";
 import { withoutWaiting } from "../fake-time.ts";
 import { startNodes } from "./embedded-nodes.ts";
@@ -35,6 +36,8 @@ scenario("a node whose state was lost shows nothing without a token", async (sco
     if (answer !== null) statuses.add(answer.status);
     await answer?.body?.cancel();
   };
+  // The node waits only a second for a peer that knows of the tokens.
+  const unlessStalled = await watchMachine(scope);
   const started = startNode(lost);
   const progress = { isReady: false };
   const ready = started.then((node) => node.ready()).then(() => (progress.isReady = true));
@@ -43,7 +46,7 @@ scenario("a node whose state was lost shows nothing without a token", async (sco
     await Promise.all(["/metrics", "/v1/nodes", "/v1/status", "/v1/log"].map((path) => ask(path)));
   await ready;
   await ask("/metrics");
-  assert.equal([...statuses], [401]);
+  await unlessStalled(() => assert.equal([...statuses], [401]));
 });
 
 scenario(

@@ -274,7 +274,8 @@ scenario("new calls reach a keyspace that was created again with other shards", 
 scenario("a shard that is down fails its own calls, and a watch misses nothing", async (scope) => {
   const kv = connected(scope, { timeout: "1s" });
   const keys = [0, 1, 2].map((shard) => keyOn(shard, "down"));
-  const listing = kv.list({ prefix: "down/" });
+  const healthy = connected(scope, { timeout: settleMs });
+  const listing = healthy.list({ prefix: "down/" });
   await listing.next();
   const seen: string[] = [];
   const watching = (async () => {
@@ -283,7 +284,7 @@ scenario("a shard that is down fails its own calls, and a watch misses nothing",
     }
   })();
   watching.catch(() => {});
-  await Promise.all(keys.map((key) => kv.put(key, "")));
+  await Promise.all(keys.map((key) => healthy.put(key, "")));
   await until("the watch has the puts", settleMs, () => seen.length === 3);
   const { shards = [] } = nodes().serverOf(1).shards.catalog.table.find("shop") ?? {};
   const down = shards.findIndex(({ wanted }) => wanted.includes(nodeId(3)));
