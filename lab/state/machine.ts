@@ -315,6 +315,9 @@ export class SimMachine implements StateMachine {
     return this.#reader().leased.contentOf(lease);
   }
 
+  readonly isCold = false;
+  readonly prefetch: StateMachine["prefetch"] = () => null;
+
   lookup(query: Query): QueryResult {
     return answerQuery(this.#reader(), query, this.applied.appliedIndex);
   }

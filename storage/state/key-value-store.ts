@@ -179,6 +179,9 @@ export class KeyValueStore implements StateMachine {
     this.#state.current.watch(sink);
   }
 
+  readonly isCold = false;
+  readonly prefetch: StateMachine["prefetch"] = () => null;
+
   lookup(query: Query): QueryResult {
     return this.#state.current.lookup(query);
   }

@@ -76,6 +76,9 @@ export class MemoryMachine implements StateMachine {
     this.#sink = sink;
   }
 
+  readonly isCold = false;
+  readonly prefetch: StateMachine["prefetch"] = () => null;
+
   lookup(query: Query): QueryResult {
     assert(query.type === "get", "nobody lists here");
     const found = this.rows.get(query.key);

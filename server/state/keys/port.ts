@@ -32,6 +32,7 @@ import type { Configuration } from "../../raft/configuration.ts";
 import type { LogEntry, Index, Term } from "../../raft/entry.ts";
 import type { ChangeSink } from "./changes.ts";
 import type { LeaseContent } from "./leased-keys.ts";
+import type { Prefetcher } from "./prefetch.ts";
 import type { RequestReader } from "./stored-requests.ts";
 import type { RowState } from "./rows.ts";
 import { isActive } from "./known-features.ts";
@@ -132,7 +133,7 @@ export interface SuspendedRecovery {
   abandon(): void;
 }
 
-export interface StateMachine {
+export interface StateMachine extends Prefetcher {
   readonly applied: AppliedState;
   /**
    * Applies the next committed entry, at `appliedIndex + 1`, and returns its result. Null if the entry is

@@ -1,0 +1,63 @@
+/**
+ * The port that fetches rows from the disk before they are needed.
+ *
+ * The state machine reads synchronously, on the thread that runs Raft. If a page is not in the cache of the operating
+ * system, that thread waits for the disk, for one page after the other. So a caller first names its *needs*. Their pages
+ * are fetched in parallel, while the thread does other work:
+ *
+ *   const fetching = machine.prefetch(needs);
+ *   if (fetching !== null) await new Promise<void>(fetching);
+ *   machine.lookup(query);
+ *
+ * A prefetch only warms the cache. It may fetch too much or too little, and no result depends on it.
+ */
+
+import type { KeyRange } from "../commands/key-range.ts";
+
+/** The row that a write will store. It tells which pages the flush will change. */
+export interface PlannedRow {
+  readonly valueBytes: number;
+  readonly expiresMs?: number | undefined;
+  readonly lease?: number | undefined;
+}
+
+export interface KeyNeed {
+  readonly kind: "key";
+  readonly key: string;
+  readonly use: "read" | "delete" | PlannedRow;
+}
+
+/** The first `limit` rows of a range, or the last ones if `reverse`. */
+export interface RangeNeed {
+  readonly kind: "range";
+  readonly range: KeyRange;
+  readonly limit: number;
+  /** "count" needs only the index of keys and its twin. "keys" needs the rows without their large values. */
+  readonly use: "count" | "keys" | "read" | "delete";
+  readonly reverse?: boolean;
+  /** The caller stops after about this many bytes of values. */
+  readonly bytesMax?: number;
+}
+
+export type Need =
+  | KeyNeed
+  | RangeNeed
+  /** The keys that are attached to a lease. "count" needs only the index of leases and its twin. */
+  | { readonly kind: "lease"; readonly lease: number; readonly use: "count" | "delete" }
+  /** The rows that the next entry deletes if it expires rows at the log time `timeMs`. */
+  | { readonly kind: "expiry"; readonly timeMs: number }
+  /** The stored request with an idempotency key, or the place for it. */
+  | { readonly kind: "request"; readonly key: string };
+
+/**
+ * A prefetch in flight. Call it at most once, before other work runs. It calls `done` later, also if a read fails or
+ * hangs. The state machine may be closed by then.
+ */
+export type Fetching = (done: () => void) => void;
+
+export interface Prefetcher {
+  /** Returns null if there is nothing to wait for. It never throws, and is cheap while the rows are cached. */
+  prefetch(needs: readonly Need[]): Fetching | null;
+  /** A recent prefetch has waited for the disk, so it pays to name needs early. */
+  readonly isCold: boolean;
+}
