@@ -71,7 +71,7 @@ export async function simulate(options: SimulateOptions, story: FullStory): Prom
   await withStopSignal(signal, async (stop) => {
     for (let seed = only === undefined ? 1 : last; seed <= last; seed++) {
       const run = { seed, nodeCount, kinds, keyspace, signal: stop };
-      const { failure, storyMs } = await runStory(run, story);
+      const { failure, storyMs } = await runStory(run, (lab) => story(lab));
       if (failure !== null) throw new StoryFailure(seed, storyMs, failure.error);
     }
   });

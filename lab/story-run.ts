@@ -2,7 +2,7 @@
 
 import type { AnyKind } from "../client/objects/kind.ts";
 import { KeyspaceCluster } from "./keyspace-cluster.ts";
-import type { LabKeyspace, FullStory } from "./lab.ts";
+import type { FullLab, LabKeyspace } from "./lab.ts";
 import type { ServerSetting } from "./lab-server.ts";
 import { PlainCluster } from "./plain-cluster.ts";
 import { labOptions } from "./process/options.ts";
@@ -25,6 +25,9 @@ export interface StoryOptions {
   /** Stops the run, which then rejects with the reason. */
   readonly signal?: AbortSignal;
 }
+
+/** A story that may also reach into the simulated machines. */
+export type InnerStory = (lab: FullLab, cluster: StoryCluster) => Promise<void>;
 
 export interface StoryResult {
   /** Null if the story has returned. */
@@ -49,7 +52,7 @@ const { setImmediate: soon, setTimeout: later } = globalThis;
 
 let isRunning = false;
 
-export async function runStory(options: StoryOptions, story: FullStory): Promise<StoryResult> {
+export async function runStory(options: StoryOptions, story: InnerStory): Promise<StoryResult> {
   const { signal } = options;
   signal?.throwIfAborted();
   if (isRunning) throw new Error(anotherIsRunning);
@@ -97,7 +100,7 @@ class StoryRun {
     });
   }
 
-  async play(story: FullStory): Promise<StoryResult> {
+  async play(story: InnerStory): Promise<StoryResult> {
     this.#globals.install();
     const { trace, waits } = this.#cluster;
     const { time } = waits;
@@ -131,7 +134,7 @@ class StoryRun {
     this.#releaseErrors();
   }
 
-  async #tell(story: FullStory): Promise<void> {
+  async #tell(story: InnerStory): Promise<void> {
     const { seed, kinds, signal } = this.#options;
     signal?.throwIfAborted();
     const [cluster, random, { waits }] = [this.#cluster, this.#random, this.#cluster];
@@ -145,7 +148,7 @@ class StoryRun {
     });
     this.#lab = lab;
     // A program without types may give a function that is not async.
-    const told = (async () => story(lab))();
+    const told = (async () => story(lab, cluster))();
     told.then(
       () => (this.#ended = null),
       (error: unknown) => (this.#ended = { error }),

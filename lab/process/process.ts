@@ -110,6 +110,8 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
   #wakeMs = 0;
   /** Milliseconds that the running event has taken so far. */
   #stallMs = 0;
+  /** The end of the last read that has waited for the disk. A promise may read between two events. */
+  #readUntilMs = 0;
   readonly clock: SimClock;
 
   constructor(id: NodeId, world: Surroundings<Part>, random: RandomStreams) {
@@ -292,6 +294,18 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
       this.crashLosesPower = true;
       return { kind: "crash" };
     };
+  }
+
+  /** Empties the cache of a running machine. The first read of each row and of each page of a file then takes `readMs`. */
+  dropCaches(readMs: number): void {
+    const { clock, replicas } = must(this.life, "the process runs").host;
+    const block = (reads = 1): void => {
+      this.#readUntilMs = this.nowMs + reads * readMs;
+      this.#blockedUntilMs = Math.max(this.#blockedUntilMs, this.#readUntilMs);
+    };
+    const after = (reads: number, done: () => void): void => void clock.after(reads * readMs, done);
+    this.disk.dropCache(block);
+    for (const { files } of replicas.values()) files.machine.dropCache({ block, after });
   }
 
   fullDisk(): void {
@@ -549,7 +563,7 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
   #runNow(life: Life, run: () => void): void {
     this.#stallMs = 0;
     run();
-    this.#blockedUntilMs = this.#world.time.nowMs + this.#stallMs;
+    this.#blockedUntilMs = this.nowMs;
     this.#stallMs = 0;
     if (this.life === life) this.look();
   }
@@ -584,12 +598,12 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
 
   /** Delays everything that the running event does from now on by `ms` milliseconds. */
   stall(ms: number): void {
-    this.#stallMs += ms;
+    this.#stallMs = Math.max(this.#stallMs, this.#readUntilMs - this.#world.time.nowMs) + ms;
   }
 
   /** Simulated time for the process, in milliseconds. Includes the delays of the running event. */
   get nowMs(): number {
-    return this.#world.time.nowMs + this.#stallMs;
+    return Math.max(this.#world.time.nowMs + this.#stallMs, this.#readUntilMs);
   }
 
   // ------------------------------------------------------------------ the files of a group

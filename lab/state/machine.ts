@@ -43,6 +43,8 @@ import type {
 import type { TreeLimits } from "../../server/state/series/pending-values.ts";
 import { hex32, rowChecksum, StateHash, stateMarkOf } from "../../storage/tables/state-hash.ts";
 import type { SeededRandom } from "../world/random.ts";
+import type { Fetching, Need } from "../../server/state/keys/prefetch.ts";
+import { ColdRows, type SlowReads } from "./cold-rows.ts";
 import { MapRequests, requestRows, requestsIn } from "./map-requests.ts";
 import { lastingOf, MapRows, type Lasting } from "./map-rows.ts";
 import type { CommittedChanges } from "./changes.ts";
@@ -223,6 +225,7 @@ export class SimMachine implements StateMachine {
   /** Further `syncSome` calls that return "more" in this checkpoint. Null if no checkpoint is under way. */
   #syncCallsLeft: number | null = null;
   #sink: ChangeSink | null = null;
+  #cold: ColdRows | null = null;
   applied: AppliedState;
   unflushedBytes = 0;
   unsyncedBytes = 0;
@@ -312,11 +315,27 @@ export class SimMachine implements StateMachine {
   }
 
   leaseContent(lease: number): LeaseContent {
-    return this.#reader().leased.contentOf(lease);
+    const { leased } = this.#lasting;
+    for (const key of leased.keysOf(lease)) this.#cold?.read(key, true);
+    return leased.contentOf(lease);
   }
 
-  readonly isCold = false;
-  readonly prefetch: StateMachine["prefetch"] = () => null;
+  /** From now on, the first read of each current row takes time. */
+  dropCache(disk: SlowReads): void {
+    this.#cold = new ColdRows(this.#rows.keys(), disk);
+  }
+
+  get coldRowCount(): number {
+    return this.#cold?.size ?? 0;
+  }
+
+  get isCold(): boolean {
+    return this.coldRowCount > 0;
+  }
+
+  prefetch(needs: readonly Need[]): Fetching | null {
+    return this.#cold?.prefetch(needs, new MapRows(this.#rows, undefined, this.#lasting)) ?? null;
+  }
 
   lookup(query: Query): QueryResult {
     return answerQuery(this.#reader(), query, this.applied.appliedIndex);
@@ -551,6 +570,7 @@ export class SimMachine implements StateMachine {
     };
     const rows = new MapRows(this.#rows, changed, this.#lasting);
     rows.timeMs = this.applied.appliedTimeMs;
+    rows.cold = this.#cold;
     return rows;
   }
 }

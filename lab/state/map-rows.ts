@@ -13,6 +13,7 @@ import {
   type ScanOptions,
   type MachineRows,
 } from "../../server/state/keys/rows.ts";
+import type { ColdRows } from "./cold-rows.ts";
 
 export class MapRows implements MachineRows {
   readonly #rows: Map<string, Row>;
@@ -20,6 +21,8 @@ export class MapRows implements MachineRows {
   readonly deadlines: Deadlines;
   readonly leased: LeasedKeys;
   timeMs = 0;
+  /** Null if reads take no time. */
+  cold: ColdRows | null = null;
 
   constructor(
     rows: Map<string, Row>,
@@ -37,17 +40,20 @@ export class MapRows implements MachineRows {
   }
 
   get(key: string): Row | null {
+    this.cold?.read(key);
     const row = this.#rows.get(key);
     return row === undefined ? null : withTtl(row, this.timeMs);
   }
 
-  scan({ start, end }: KeyRange, { reverse, keysOnly }: ScanOptions): Row[] {
+  scan({ start, end }: KeyRange, options: ScanOptions): Iterable<Row> {
+    const { reverse, keysOnly } = options;
     const sign = reverse ? -1 : 1;
-    return [...this.#rows.values()]
+    const rows = [...this.#rows.values()]
       .filter(({ key }) => compareKeys(key, start) >= 0 && compareKeys(key, end) < 0)
       .sort((a, b) => sign * compareKeys(a.key, b.key))
       .map((row) => withTtl(row, this.timeMs))
       .map((row) => (keysOnly ? { ...row, value: new Uint8Array() } : row));
+    return this.cold?.scan(rows, options) ?? rows;
   }
 
   put(row: NewRow, revision: Index, beforeChange?: BeforeChange): RowRevisions | null {
@@ -78,6 +84,7 @@ export class MapRows implements MachineRows {
   }
 
   #change(key: string, before: Row | null, after: Row | null): void {
+    this.cold?.read(key);
     if (after === null) this.#rows.delete(key);
     else this.#rows.set(key, after);
     this.deadlines.set(key, after?.expiresMs);

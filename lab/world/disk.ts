@@ -15,6 +15,7 @@ import type { SeededRandom } from "./random.ts";
 
 /** Size of a sector. A power loss keeps or loses an unsynced write to a sector as a whole. */
 const pieceBytes = 512;
+const cachePageBytes = 4_096;
 
 type Pending =
   | { readonly kind: "write"; readonly offset: number; readonly bytes: Uint8Array }
@@ -34,6 +35,8 @@ interface Inode {
    * truncated, and then synced.
    */
   damage: Damage[];
+  /** The pages that are not cached, and the function that waits for one read. */
+  cold?: { readonly pages: Set<number>; readonly block: () => void };
 }
 
 interface Damage {
@@ -100,6 +103,14 @@ export class SimDisk implements Disk {
 
   constructor(random: SeededRandom) {
     this.#random = random;
+  }
+
+  /** From now on, a read calls `block` if it is the first to touch a page of the current content. */
+  dropCache(block: () => void): void {
+    for (const inode of this.#names.values()) {
+      const length = Math.ceil(inode.size / cachePageBytes);
+      inode.cold = { pages: new Set(Array.from({ length }, (_, page) => page)), block };
+    }
   }
 
   // ------------------------------------------------------------------ the port
@@ -472,7 +483,18 @@ class SimFile implements DiskFile {
     const { bytes, size } = this.#inode;
     const part = bytes.subarray(offset, Math.min(size, offset + target.byteLength));
     target.set(part);
+    this.#cache(offset, offset + part.byteLength);
     return part.byteLength;
+  }
+
+  #cache(start: number, end: number): void {
+    const { cold } = this.#inode;
+    if (cold === undefined) return;
+    const { size } = cold.pages;
+    for (let page = Math.floor(start / cachePageBytes); page * cachePageBytes < end; page++) {
+      cold.pages.delete(page);
+    }
+    if (cold.pages.size < size) cold.block();
   }
 
   write(offset: number, bytes: Uint8Array): number {

@@ -14,6 +14,8 @@ export interface ScanOptions {
   readonly reverse: boolean;
   /** Return rows with empty values. */
   readonly keysOnly: boolean;
+  /** The caller uses only the key of each row, so the other fields may be wrong. Needs `keysOnly`. */
+  readonly indexOnly?: boolean;
   /** Limits the number of deleted rows that the scan skips. */
   readonly effort?: ScanEffort;
 }
