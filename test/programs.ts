@@ -18,6 +18,11 @@ const bench: Record<string, Program> = {
     summary: "puts and gets beside etcd, or with --beside FILE beside another build",
     command: ["node", "test/bench/compare.ts"],
   },
+  disks: {
+    summary:
+      "rates and stalls with slow disks and cold data, beside etcd and other builds; needs root",
+    command: ["bun", "test/bench/disks/compare.ts"],
+  },
   builds: {
     summary:
       "CPU time of a get and of a put beside another executable; fails from --percent N more",

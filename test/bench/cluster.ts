@@ -20,7 +20,11 @@ export interface Running {
 /** An executable, or the command of a service, which takes the flags of a node. */
 type Program = string | readonly [string, ...string[]];
 
+/** Makes the files of a new cluster, whose members are `spec`. Returns the `--data-dir` of each node. */
+type Preparation = (directory: string, spec: string) => readonly string[];
+
 interface BenchStatus {
+  readonly term: number;
   readonly leaderId: number | null;
   readonly appliedIndex: number;
   readonly snapshotIndex: number;
@@ -51,6 +55,14 @@ export function diskBytes(directory: string): number {
   }, 0);
 }
 
+/** Resident memory in MB, as the kernel counts it: now, and the most since the start. */
+export function memoryMb(processId: number): { readonly now: number; readonly most: number } {
+  const text = readFileSync(`/proc/${processId}/status`, "utf8");
+  const field = (name: string): number =>
+    Number(new RegExp(`${name}:\\s+(\\d+)`).exec(text)?.[1] ?? 0) / 1024;
+  return { now: field("VmRSS"), most: field("VmHWM") };
+}
+
 export class BenchCluster {
   /** On the disk that is measured: in the current directory, not in a temporary one in memory. */
   readonly directory = mkdtempSync(join(process.cwd(), "kv-data-bench-"));
@@ -58,6 +70,7 @@ export class BenchCluster {
   readonly #flags: readonly string[];
   readonly #program: Program;
   #spec = "";
+  #dataDirectories: readonly string[] = [];
 
   private constructor(flags: readonly string[], program: Program) {
     this.#flags = flags;
@@ -68,6 +81,7 @@ export class BenchCluster {
     count: number,
     flags: readonly string[] = [],
     program: Program = kvExecutable,
+    prepare: Preparation = () => [],
   ): Promise<BenchCluster> {
     const cluster = new BenchCluster(flags, program);
     const members: { id: number; raft: number; http: number }[] = [];
@@ -77,6 +91,7 @@ export class BenchCluster {
     cluster.#spec = members
       .map(({ id, raft, http }) => `${id}=127.0.0.1:${raft}/127.0.0.1:${http}`)
       .join(",");
+    cluster.#dataDirectories = prepare(cluster.directory, cluster.#spec);
     for (const { id, http } of members) {
       cluster.nodes.push({ id, httpPort: http, process: cluster.#spawn(id) });
     }
@@ -126,12 +141,8 @@ export class BenchCluster {
     }, 15_000);
   }
 
-  /** Resident memory in MB, as the kernel counts it: now, and the most since the start. */
   memoryMb(node: Running): { readonly now: number; readonly most: number } {
-    const text = readFileSync(`/proc/${node.process.pid}/status`, "utf8");
-    const field = (name: string): number =>
-      Number(new RegExp(`${name}:\\s+(\\d+)`).exec(text)?.[1] ?? 0) / 1024;
-    return { now: field("VmRSS"), most: field("VmHWM") };
+    return memoryMb(node.process.pid ?? 0);
   }
 
   rssMb(node: Running): number {
@@ -146,11 +157,18 @@ export class BenchCluster {
 
   #spawn(id: number): ChildProcess {
     const words = ["--nodeid", String(id), "--no-repl", "--log-level", "warn"];
-    const where = ["--data-dir", this.directory, "--cluster", this.#spec];
+    const where = [
+      "--data-dir",
+      this.#dataDirectories[id - 1] ?? this.directory,
+      "--cluster",
+      this.#spec,
+    ];
     const [executable, ...first] =
       typeof this.#program === "string" ? [this.#program] : this.#program;
     return spawn(executable, [...first, ...words, ...where, ...this.#flags], {
       stdio: ["ignore", "ignore", "inherit"],
+      // A node warns of a variable that it does not know.
+      env: { ...process.env, KV_EXECUTABLE: undefined },
     });
   }
 

@@ -23,20 +23,24 @@ const fillBytesMax = 512 << 10;
 const fillKeysMax = 100;
 
 /** Field `number` of a protobuf message, of bytes. */
-function field(number: number, bytes: Buffer): Buffer {
+export function field(number: number, bytes: Buffer): Buffer {
   const length: number[] = [];
   let left = bytes.byteLength;
   for (; left > 127; left >>>= 7) length.push((left & 127) | 128);
   return Buffer.concat([Buffer.from([(number << 3) | 2, ...length, left]), bytes]);
 }
 
-/** A gRPC frame (not compressed) with `PutRequest {key, value}` or `RangeRequest {key}`. */
+/** A gRPC frame that is not compressed. */
+export function grpcFrame(fields: readonly Buffer[]): Buffer {
+  const frame = Buffer.concat([Buffer.alloc(5), ...fields]);
+  frame.writeUInt32BE(frame.byteLength - 5, 1);
+  return frame;
+}
+
+/** A gRPC frame with `PutRequest {key, value}` or `RangeRequest {key}`. */
 export function requestBody(operation: BenchOperation, key: string, valueBytes: number): Buffer {
   const value = operation === "put" ? [field(2, Buffer.alloc(valueBytes, "x"))] : [];
-  const message = Buffer.concat([field(1, Buffer.from(key)), ...value]);
-  const head = Buffer.alloc(5);
-  head.writeUInt32BE(message.byteLength, 1);
-  return Buffer.concat([head, message]);
+  return grpcFrame([field(1, Buffer.from(key)), ...value]);
 }
 
 /** Where the digits of the key stand in a body: behind the frame's head, tag, length and prefix. */
@@ -86,6 +90,15 @@ interface EtcdNode {
 interface EtcdStatus {
   readonly header: { readonly member_id: string; readonly revision: string };
   readonly leader: string;
+  readonly raftTerm: string;
+}
+
+export interface EtcdOptions {
+  /** For each node, the directory that has its data directory, `n0` to `n2`. */
+  readonly parents?: readonly string[];
+  /** Nodes that have data need the ports of their first start. */
+  readonly peerPorts?: readonly number[];
+  readonly flags?: readonly string[];
 }
 
 export class EtcdCluster implements Subject {
@@ -104,28 +117,37 @@ export class EtcdCluster implements Subject {
     directory: string,
     bodies: BodyFiles,
     executable: string,
+    { parents = [], peerPorts = [], flags = [] }: EtcdOptions = {},
   ): Promise<EtcdCluster> {
     const cluster = new EtcdCluster(directory, bodies);
     mkdirSync(directory);
     const ports: { client: string; peer: string; port: number }[] = [];
     for (let i = 0; i < nodeCount; i++) {
       const port = await freePort();
-      const peer = `http://127.0.0.1:${await freePort()}`;
+      const peer = `http://127.0.0.1:${peerPorts[i] ?? (await freePort())}`;
       ports.push({ port, client: `http://127.0.0.1:${port}`, peer });
     }
     const members = ports.map(({ peer }, i) => `n${i}=${peer}`).join(",");
     for (const [i, { client, peer, port }] of ports.entries()) {
       const words = [
-        ...["--name", `n${i}`, "--data-dir", join(directory, `n${i}`), "--log-level", "error"],
+        ...[
+          "--name",
+          `n${i}`,
+          "--data-dir",
+          join(parents[i] ?? directory, `n${i}`),
+          "--log-level",
+          "error",
+        ],
         ...["--listen-client-urls", client, "--advertise-client-urls", client],
         ...["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer],
         ...["--initial-cluster", members, "--initial-cluster-token", directory],
-        ...["--quota-backend-bytes", String(32 * 2 ** 30)],
+        ...["--quota-backend-bytes", String(32 * 2 ** 30), ...flags],
       ];
       const process = spawn(executable, words, { stdio: "ignore" });
       cluster.#nodes.push({ port, process });
     }
     process.once("exit", () => cluster.#kill());
+    for (const node of cluster.#nodes) await cluster.#started(node);
     await cluster.port("leader");
     return cluster;
   }
@@ -180,6 +202,15 @@ export class EtcdCluster implements Subject {
     return Number(status.header.revision);
   }
 
+  async term(): Promise<number> {
+    const status = await this.#call<EtcdStatus>(
+      await this.port("leader"),
+      "maintenance/status",
+      {},
+    );
+    return Number(status.raftTerm);
+  }
+
   /** Drops the history, which would fill the disk. */
   async tidy(): Promise<void> {
     const port = await this.port("leader");
@@ -190,6 +221,15 @@ export class EtcdCluster implements Subject {
   end(): void {
     this.#kill();
     rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  /** A node reads all its keys before it serves, which can take minutes. */
+  async #started({ port, process: child }: EtcdNode): Promise<void> {
+    while ((await this.#call(port, "kv/range", { key: "AA==" }).catch(() => null)) === null) {
+      const end = child.exitCode ?? child.signalCode;
+      if (end !== null) throw new Error(`${child.spawnargs.join(" ")} ended with ${end}`);
+      await new Promise((resolve) => setTimeout(resolve, 100));
+    }
   }
 
   async #call<T>(port: number, path: string, question: unknown): Promise<T> {

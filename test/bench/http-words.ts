@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { keyOf, type Part } from "./subject.ts";
 
 /** Fisher-Yates: rows are not to be asked for in the order they lie in. */
-function shuffled(first: number, end: number): number[] {
+export function shuffled(first: number, end: number): number[] {
   const numbers = Array.from({ length: end - first }, (_, i) => first + i);
   for (let i = numbers.length - 1; i > 0; i--) {
     const other = Math.floor(Math.random() * (i + 1));
