@@ -322,3 +322,10 @@ export interface ReplicaPorts {
   /** Logs a sentence. A warning about a peer is given once, however often its reason recurs. */
   readonly warn: (text: string) => void;
 }
+
+/** Keeps the number of keys for the next start. */
+export interface KeyCountStore {
+  /** The number of keys in the applied state. Null if the saved number belongs to another state. */
+  read(): number | null;
+  save(count: number): void;
+}

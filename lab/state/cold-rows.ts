@@ -77,7 +77,7 @@ export class ColdRows {
   }
 }
 
-function keysOf(need: Need, rows: RowState): string[] {
+function keysOf(need: Need, rows: RowState): readonly string[] {
   if (need.kind === "key") return [need.key];
   if (need.kind === "lease") return rows.leased.keysOf(need.lease);
   return need.kind === "range" ? keysIn(rows, need.range, need.reverse).slice(0, need.limit) : [];

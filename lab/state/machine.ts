@@ -29,7 +29,7 @@ import type {
   RequestRecord,
   ResultLimits,
 } from "../../server/state/keys/stored-requests.ts";
-import { rowOf, type RowState } from "../../server/state/keys/rows.ts";
+import { rowOf, type ReadTimer, type RowState } from "../../server/state/keys/rows.ts";
 import type {
   AppliedState,
   RowBatch,
@@ -337,8 +337,8 @@ export class SimMachine implements StateMachine {
     return this.#cold?.prefetch(needs, new MapRows(this.#rows, undefined, this.#lasting)) ?? null;
   }
 
-  lookup(query: Query): QueryResult {
-    return answerQuery(this.#reader(), query, this.applied.appliedIndex);
+  lookup(query: Query, timer?: ReadTimer): QueryResult {
+    return answerQuery(this.#reader(), query, this.applied.appliedIndex, timer);
   }
 
   /** All rows, in no order. */

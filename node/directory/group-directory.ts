@@ -5,6 +5,7 @@ import type { DiskSpace } from "../../server/ports.ts";
 import { must } from "../../server/base/assert.ts";
 import { hasOtherVoter, type Configuration } from "../../server/raft/configuration.ts";
 import type { SharedResources } from "../../server/replica/sharing/shared-resources.ts";
+import { KeyCountNote } from "../../storage/directory/key-count-note.ts";
 import { CommitNote } from "../../storage/directory/commit-note.ts";
 import {
   openGroup,
@@ -36,6 +37,7 @@ export interface OpenedGroup extends GroupFiles<KeyValueStore> {
   readonly copies: SnapshotFiles;
   readonly backups: BackupFiles;
   readonly watchHistory: HistoryFile;
+  readonly keyCount: KeyCountNote;
 }
 
 /** A directory, and the ways to its files. */
@@ -151,7 +153,8 @@ export class GroupDirectory {
     });
     const watchHistory = new HistoryFile({ disk, directory, clusterId });
     const commits = new CommitNote(disk, directory);
-    return { ...files, commits, snapshots, copies, backups, watchHistory, space };
+    const keyCount = new KeyCountNote(disk, directory, () => files.machine.digest().stateHash);
+    return { ...files, commits, keyCount, snapshots, copies, backups, watchHistory, space };
   }
 
   /** Opens the history of the open group. It is closed with the group, after the last flush of the state. */

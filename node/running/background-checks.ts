@@ -1,21 +1,44 @@
-/** Verifies old parts of the log and all rows in the background, so that damage is found early. */
+/**
+ * Verifies old parts of the log and all rows in the background, so that damage is found early.
+ *
+ * A *round* verifies one segment, or some rows. It first prefetches them. Then it runs in steps of about a millisecond, within
+ * the share of the time that the background work of all replicas has.
+ */
 
+import type { TimeShare } from "../../server/base/time-share.ts";
 import type { Clock, Timer } from "../../server/ports.ts";
+import type { KeyRange } from "../../server/state/commands/key-range.ts";
+import type { Fetching, Prefetcher } from "../../server/state/keys/prefetch.ts";
 
-/** Time between two checks of the log. Each check reads one segment. */
+const stepMs = 1;
+/** Time between two rounds for the log. */
 const logEveryMs = 2_000;
-/** The rate at which rows are read. After a large value, checks are skipped until the average is right. */
+/** The rate at which rows are read. After a large value, rounds are skipped until the average is right. */
 const stateEveryMs = 1_000;
 const stateBytesMax = 64 << 10;
+const stateRowsMax = 256;
 /** The pause after all rows were read. */
 const stateRestMs = 600_000;
 
 export interface NodeCheckOptions {
   readonly clock: Clock;
-  readonly log: { scrub(): "more" | "done" };
-  readonly machine: { verify(bytesMax: number): { bytes: number; isEnd: boolean } };
+  readonly time: TimeShare;
+  readonly log: {
+    readonly unverifiedPath: string | null;
+    scrub(isOver: () => boolean): unknown;
+  };
+  readonly machine: Pick<Prefetcher, "prefetch"> & {
+    readonly unverified: KeyRange;
+    verify(bytesMax: number): { bytes: number; isEnd: boolean };
+  };
+  readonly prefetchFile: (path: string, done: () => void) => void;
   /** Called with the damage. The checks have stopped then. */
   readonly failed: (error: unknown) => void;
+}
+
+interface Round {
+  readonly fetching: Fetching | null;
+  readonly step: (isOver: () => boolean) => "more" | "done";
 }
 
 export class BackgroundChecks {
@@ -24,38 +47,86 @@ export class BackgroundChecks {
   #verifier: Timer;
   /** Bytes that were read ahead of the allowed rate. */
   #debt = 0;
+  #isStopped = false;
 
   constructor(options: NodeCheckOptions) {
-    const { clock } = options;
     this.#options = options;
-    this.#scrubber = clock.every(logEveryMs, () => this.#guarded(() => void options.log.scrub()));
+    this.#scrubber = this.#repeat(logEveryMs, () => this.#logRound());
     this.#verifier = this.#verifying();
   }
 
   stop(): void {
+    this.#isStopped = true;
     this.#scrubber.cancel();
     this.#verifier.cancel();
   }
 
   #verifying(): Timer {
-    return this.#options.clock.every(stateEveryMs, () => this.#guarded(() => this.#verify()));
+    return this.#repeat(stateEveryMs, () => this.#stateRound());
   }
 
-  #verify(): void {
+  #logRound(): Round | null {
+    const { log, prefetchFile } = this.#options;
+    const path = log.unverifiedPath;
+    if (path === null) return null;
+    return {
+      fetching: (done) => prefetchFile(path, done),
+      step: (isOver) => {
+        if (log.unverifiedPath === path) log.scrub(isOver);
+        return log.unverifiedPath === path ? "more" : "done";
+      },
+    };
+  }
+
+  #stateRound(): Round | null {
+    const { machine } = this.#options;
     this.#debt = Math.max(0, this.#debt - stateBytesMax);
-    if (this.#debt >= stateBytesMax) return;
-    const { bytes, isEnd } = this.#options.machine.verify(stateBytesMax);
-    this.#debt += bytes;
-    if (!isEnd) return;
+    if (this.#debt >= stateBytesMax) return null;
+    const ahead = { range: machine.unverified, limit: stateRowsMax, bytesMax: 2 * stateBytesMax };
+    let rowsLeft = stateRowsMax;
+    return {
+      fetching: machine.prefetch([{ kind: "range", use: "read", ...ahead }]),
+      step: (isOver) => {
+        do {
+          // This reads one row, and none during a flush.
+          const { bytes, isEnd } = machine.verify(1);
+          this.#debt += bytes;
+          if (isEnd) this.#rest();
+          if (isEnd || bytes === 0 || --rowsLeft === 0 || this.#debt >= stateBytesMax)
+            return "done";
+        } while (!isOver());
+        return "more";
+      },
+    };
+  }
+
+  #rest(): void {
     this.#verifier.cancel();
     this.#verifier = this.#options.clock.after(stateRestMs, () => {
       this.#verifier = this.#verifying();
     });
   }
 
+  /** Begins a round every `everyMs`, unless the last one still runs. */
+  #repeat(everyMs: number, begin: () => Round | null): Timer {
+    const { clock, time } = this.#options;
+    let round: Round | null = null;
+    const step = (): void => {
+      if (round !== null && time.measure(stepMs, round.step) === "more") next();
+      else round = null;
+    };
+    const next = (): void => time.schedule(() => this.#guarded(step));
+    return clock.every(everyMs, () => {
+      if (round !== null) return;
+      round = begin();
+      if (round?.fetching) round.fetching(next);
+      else if (round !== null) next();
+    });
+  }
+
   #guarded(run: () => void): void {
     try {
-      run();
+      if (!this.#isStopped) run();
     } catch (error) {
       this.stop();
       this.#options.failed(error);

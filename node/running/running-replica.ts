@@ -16,6 +16,7 @@ import type { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
 import type { HistoryStore } from "../../server/state/history/port.ts";
 import type { OpenedGroup } from "../directory/group-directory.ts";
 import { systemRandom } from "../process/system.ts";
+import { prefetchFile } from "../../storage/disk/file-prefetch.ts";
 import { BackgroundChecks } from "./background-checks.ts";
 import type { NodeContext } from "./node-context.ts";
 
@@ -99,6 +100,7 @@ export class RunningReplica {
     this.watches = watchesOf(this.replica, {
       clock,
       limits,
+      keyCount: group.keyCount,
       savedHistory,
       shared,
       stored,
@@ -121,7 +123,13 @@ export class RunningReplica {
     const { clock, fatal, group, shared } = this.#options;
     shared.join(this.#sharer);
     this.replica.start();
-    this.#checks = new BackgroundChecks({ ...group, clock, failed: fatal });
+    this.#checks = new BackgroundChecks({
+      ...group,
+      clock,
+      time: shared.responses.backgroundTime,
+      prefetchFile,
+      failed: fatal,
+    });
   }
 
   /** The files stay open. */

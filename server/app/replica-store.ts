@@ -9,6 +9,7 @@
  *             local                the state machine answers at once, or when the state is recent enough
  *                                  (`replica-calls.ts`)
  *     list    range-reads.ts       reads in steps
+ *     scan    stepped-reads.ts     interrupts and repeats a scan that waits for the disk
  *     past    past-reads.ts        the newest rows, set back with the history on disk
  *     watch   watching.ts          the change history of this node
  *     locks   sessions.ts          transactions and watches of this store
@@ -116,7 +117,11 @@ import {
 } from "../replica/requests/replica-calls.ts";
 import { QueueWaits } from "../features/leases/queue-waits.ts";
 import { noHistoryBefore } from "../replica/requests/past-reads.ts";
-import { RangeReads, type PastRead } from "../replica/requests/range-reads.ts";
+import { scans, StepOver } from "../replica/requests/read-step.ts";
+import { SteppedReads } from "../replica/requests/stepped-reads.ts";
+import type { Fetching, Need } from "../state/keys/prefetch.ts";
+import type { ReadTimer } from "../state/keys/rows.ts";
+import { RangeReads, type WithPast } from "../replica/requests/range-reads.ts";
 import { StoreSessions } from "../features/leases/sessions.ts";
 import {
   featureObstacle,
@@ -173,6 +178,7 @@ export class ReplicaStore implements Store, DenoBase {
   readonly #options: ReplicaStoreOptions;
   readonly #startMs: number;
   readonly #ranges: RangeReads;
+  readonly #stepped: SteppedReads;
   #formed: FormedReplica | null = null;
   /** Continues the requests that wait until the cluster has formed. */
   readonly #whenFormed = new Set<() => void>();
@@ -185,6 +191,7 @@ export class ReplicaStore implements Store, DenoBase {
     this.#options = options;
     this.#startMs = clock.monotonicMs();
     this.responses = options.responses ?? new ResponseBudget(limits, clock);
+    this.#stepped = new SteppedReads(this.responses, (need) => this.prefetch([need]));
     this.waits = new QueueWaits({ clock, onBug: options.onBug ?? options.failed });
     this.sessions = new StoreSessions(this, this.waits);
     this.tokens = new StoreTokens(this, {
@@ -207,7 +214,8 @@ export class ReplicaStore implements Store, DenoBase {
       clock,
       limits,
       read: (query, read, wait) => this.#read(query, read, wait),
-      readPast: (read, wait) => this.responses.read((meter) => this.#readPast(read, meter), wait),
+      readPast: (read, wait, query) =>
+        this.#stepped.read((meter, step) => read(this.#withPast, meter, step), wait, query),
     });
   }
 
@@ -217,7 +225,8 @@ export class ReplicaStore implements Store, DenoBase {
     this.#watches = watches;
     this.#formed = { replica, clusterId };
     this.#keys = new KeyCounting({
-      clock: this.#options.clock,
+      time: this.responses.backgroundTime,
+      prefetch: (need) => this.prefetch([need]),
       keys: watches.keys,
       look: (query) => {
         const found = this.#lookUp(replica, query, newest);
@@ -464,8 +473,10 @@ export class ReplicaStore implements Store, DenoBase {
   }
 
   async readNow<T>(read: (look: AnswerOfQuery) => T): Promise<T | Failure> {
-    const lookUp = (query: Query): QueryAnswer => this.#lookUpNow(query);
-    return this.responses.read((meter) => read((query) => lookUpMetered(meter, query, lookUp)));
+    return this.#stepped.read((meter, step) => {
+      const lookUp = (query: Query): QueryAnswer => step.look(query, this.#lookUpNow);
+      return read((query) => lookUpMetered(meter, query, lookUp));
+    });
   }
 
   async watchKeys(keys: readonly string[], signal: AbortSignal): Promise<WatchAnswer> {
@@ -604,17 +615,22 @@ export class ReplicaStore implements Store, DenoBase {
     return failure ?? this.readNow((look) => read(look, this.#options.limits.batchReadBytesMax));
   }
 
-  #readPast<T>(read: PastRead<T>, meter: ReadMeter): Result<T> {
+  prefetch(needs: readonly Need[]): Fetching | null {
+    const replica = this.#watches?.isClosed ? undefined : this.#formed?.replica;
+    return replica?.machine.prefetch(needs) ?? null;
+  }
+
+  readonly #withPast: WithPast = (read) => {
     const machine = this.#formed?.replica.machine;
     const watches = this.#watches;
     if (machine === undefined || watches === null || watches.isClosed) return stoppingFailure;
     try {
       const history = watches.stored ?? noHistoryBefore(watches.appliedIndex);
-      return read({ machine, history }, meter);
+      return read({ machine, history });
     } catch (error) {
       return this.#damaged(error);
     }
-  }
+  };
 
   async #readAsAsked(
     waiting: Promise<Replica | null> | Replica,
@@ -684,22 +700,29 @@ export class ReplicaStore implements Store, DenoBase {
     { query, meta }: { readonly query: Query; readonly meta: ReadMeta },
     wait = query.type === "transaction" ? waitOf(query.reads) : undefined,
   ): QueryAnswer | Promise<QueryAnswer> {
-    const lookUp = (limited: Query): QueryAnswer => this.#lookUp(replica, limited, meta);
-    return this.responses.read((meter) => lookUpMetered(meter, query, lookUp), wait);
+    const lookUp = (limited: Query, timer?: ReadTimer): QueryAnswer =>
+      this.#lookUp(replica, limited, meta, timer);
+    if (!scans(query))
+      return this.responses.read((meter) => lookUpMetered(meter, query, lookUp), wait);
+    return this.#stepped.read(
+      (meter, step) => lookUpMetered(meter, query, (limited) => step.look(limited, lookUp)),
+      wait,
+      query,
+    );
   }
 
-  #lookUpNow(query: Query): QueryAnswer {
+  readonly #lookUpNow = (query: Query, timer?: ReadTimer): QueryAnswer => {
     const replica = this.#formed?.replica;
-    return replica === undefined ? this.#noLeader() : this.#lookUp(replica, query, newest);
-  }
+    return replica === undefined ? this.#noLeader() : this.#lookUp(replica, query, newest, timer);
+  };
 
-  #lookUp(replica: Replica, query: Query, meta: ReadMeta): QueryAnswer {
+  #lookUp(replica: Replica, query: Query, meta: ReadMeta, timer?: ReadTimer): QueryAnswer {
     // A read may have waited while the node has closed its files.
     if (this.#watches?.isClosed || replica !== this.#formed?.replica) return stoppingFailure;
     try {
       return {
         ok: true,
-        answer: replica.machine.lookup(query),
+        answer: replica.machine.lookup(query, timer),
         meta,
         revision: replica.appliedIndex,
       };
@@ -709,6 +732,7 @@ export class ReplicaStore implements Store, DenoBase {
   }
 
   #damaged(error: unknown): Failure {
+    if (error instanceof StepOver) throw error;
     this.#options.failed(error);
     return staleFailure("this node has found damage in its data; ask another node");
   }

@@ -4,13 +4,20 @@ import type { Query, QueryResult } from "./commands/command.ts";
 import { resultBytesMax } from "./commands/transaction.ts";
 import type { Index } from "../raft/entry.ts";
 import { count, list } from "./keys/listing.ts";
-import type { Rows } from "./keys/rows.ts";
+import { Overlay, type ReadTimer, type Rows } from "./keys/rows.ts";
 import { transact } from "./keys/transact.ts";
 import { seriesNamesIn } from "./series/series-names.ts";
 import { lookUpSeries } from "./series/series-reading.ts";
 
 /** `revision` is that of the rows. */
-export function answerQuery(rows: Rows, query: Query, revision: Index): QueryResult {
+export function answerQuery(
+  state: Rows,
+  query: Query,
+  revision: Index,
+  timer?: ReadTimer,
+): QueryResult {
+  // An empty overlay has the other parts of `Rows`, which a transaction needs.
+  const rows = timer === undefined ? state : Object.assign(new Overlay(state), timer.timed(state));
   switch (query.type) {
     case "get":
       return { type: "get", row: rows.get(query.key) };

@@ -23,6 +23,7 @@
  * longest time. While reads lack room, it also disconnects clients that have read nothing for `responseStallMs`.
  */
 
+import { TimeShare } from "../base/time-share.ts";
 import { noResponseRoomText } from "./failure-reason.ts";
 import { failureReason, type Failure } from "./failure.ts";
 
@@ -107,6 +108,10 @@ interface Held {
 const tooLarge = Symbol("too large");
 
 export class ResponseBudget {
+  /** The time for scans of requests that wait for the disk. */
+  readonly scanTime: TimeShare;
+  /** The time for scans that no request waits for. */
+  readonly backgroundTime: TimeShare;
   /** Requests that got `noResponseRoom`. */
   rejectedTotal = 0;
   /** Responses that were ended to make room. */
@@ -142,6 +147,8 @@ export class ResponseBudget {
   constructor(limits: ResponseLimits, clock: BudgetClock) {
     this.#limits = limits;
     this.#clock = clock;
+    this.scanTime = new TimeShare(clock, 1 / 2);
+    this.backgroundTime = new TimeShare(clock, 1 / 10);
   }
 
   /** The bytes of all responses that are held or collected. */

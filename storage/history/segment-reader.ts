@@ -11,7 +11,7 @@ import type {
   StoredChange,
 } from "../../server/state/history/port.ts";
 import type { ChangeType, KeyVersion } from "../../server/state/keys/changes.ts";
-import type { RowChange, ScanOptions } from "../../server/state/keys/rows.ts";
+import type { ReadTimer, RowChange, ScanOptions } from "../../server/state/keys/rows.ts";
 import { firstWhere } from "../../server/state/commands/first-where.ts";
 import type { IndexedKey, Places } from "./key-index.ts";
 import { HistoryDamaged } from "./record-file.ts";
@@ -30,6 +30,9 @@ export interface ReadHistory {
 /** The cost of reading a past row and of beginning to scan a segment, in the deleted rows of `ScanEffort`. */
 const rowEffort = 20;
 const segmentEffort = 20;
+const versionEffort = 2;
+/** A batch of changes ends by time only after this many. */
+const batchChangesMin = 16;
 /** A scan must have effort left for its rows, however many segments it begins with. */
 const beginningEffortMax = 2_000;
 /** One call of `changesAfter` begins no further segment after this much work, in keys of the indexes. */
@@ -70,12 +73,13 @@ export class SegmentReader implements HistoryReader {
     for (const segment of this.#history.segments) segment.rest();
   }
 
-  rowAt(revision: Index, key: string): Row | null | undefined {
+  rowAt(revision: Index, key: string, timer?: ReadTimer): Row | null | undefined {
     try {
       for (const segment of this.#segmentsAfter(revision)) {
         const indexed = segment.index.find(key);
         const row = indexed === null ? undefined : this.#rowIn(segment, indexed, revision);
         if (row !== undefined) return row;
+        timer?.check(segmentEffort);
       }
       return undefined;
     } catch (error) {
@@ -91,6 +95,7 @@ export class SegmentReader implements HistoryReader {
     effort?.spend(Math.min(segmentEffort * segments.length, beginningEffortMax));
     try {
       let cursors = segments.map((segment): Cursor => {
+        effort?.timer?.check(segmentEffort);
         const keys = changedAfter(segment, segment.index.scan(range, reverse), revision);
         return { segment, keys, next: keys.next().value };
       });
@@ -112,15 +117,17 @@ export class SegmentReader implements HistoryReader {
     }
   }
 
-  *versions(key: string, revision: Index): Generator<KeyVersion> {
+  *versions(key: string, revision: Index, timer?: ReadTimer): Generator<KeyVersion> {
     const { floor } = this.#history;
     try {
       for (const segment of this.#segmentsAfter(floor).toReversed()) {
+        timer?.check(segmentEffort);
         const places = segment.after < revision ? placesIn(segment, key) : [];
         const first = countUpTo(places, floor - segment.after);
         for (let at = countUpTo(places, revision - segment.after) - 1; at >= first; at--) {
           const offset = places[2 * at + 1] as number;
           if (offset >= 0) yield segment.file.readRow(offset) as KeyVersion;
+          timer?.check(versionEffort);
         }
       }
     } catch (error) {
@@ -131,11 +138,12 @@ export class SegmentReader implements HistoryReader {
   changesAfter(
     place: ChangePlace,
     selection: ChangeSelection,
+    isOver = (): boolean => false,
   ): ReturnType<HistoryReader["changesAfter"]> {
     let searched = 0;
     try {
       for (const segment of this.#segmentsAfter(place.revision)) {
-        if (searched >= searchedKeysMax) {
+        if (searched >= searchedKeysMax || (searched > 0 && isOver())) {
           return { changes: [], next: { revision: segment.after, count: 0 } };
         }
         const { found, keyCount } = this.#search(segment, selection);
@@ -144,7 +152,7 @@ export class SegmentReader implements HistoryReader {
           (at) => (found[at] as FoundChange).revision > place.revision,
         );
         if (first < found.length)
-          return this.#read(segment, found.slice(first), { place, selection });
+          return this.#read(segment, found.slice(first), { place, selection, isOver });
         searched += keyCount + segmentEffort * selection.ranges.length;
       }
       return { changes: [], next: { revision: this.#history.appliedIndex, count: 0 } };
@@ -165,13 +173,18 @@ export class SegmentReader implements HistoryReader {
   #read(
     segment: HistorySegment,
     found: readonly FoundChange[],
-    { place, selection }: { readonly place: ChangePlace; readonly selection: ChangeSelection },
+    {
+      place,
+      selection,
+      isOver,
+    }: { place: ChangePlace; selection: ChangeSelection; isOver: () => boolean },
   ): ReturnType<HistoryReader["changesAfter"]> {
     const changes: StoredChange[] = [];
     let { revision, count } = place;
     let bytes = 0;
     for (let at = place.count; at < found.length; at++) {
       if (changes.length >= selection.countMax || bytes >= selection.bytesMax) break;
+      if (changes.length >= batchChangesMin && isOver()) break;
       const record = segment.file.readRow((found[at] as FoundChange).offset);
       const rowBefore = selection.wantsBefore ? this.#rowBefore(segment, record) : null;
       const isLast = found[at + 1]?.revision !== record.revision;

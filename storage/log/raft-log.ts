@@ -326,12 +326,17 @@ export class RaftLog implements LogReader {
     this.#breakOnError(() => this.#startSegment());
   }
 
+  /** The file that `scrub` reads next. */
+  get unverifiedPath(): string | null {
+    return this.#segments.unverified?.path ?? null;
+  }
+
   /**
-   * Verifies the next segment that was not verified at the start. Returns "done" after the last one. Throws
-   * `LogDamaged`.
+   * Verifies the next segment that was not verified at the start, or a part of it until `isOver`. Returns "done" after the
+   * last one. Throws `LogDamaged`.
    */
-  scrub(): "more" | "done" {
-    return this.#segments.scrub();
+  scrub(isOver?: () => boolean): "more" | "done" {
+    return this.#segments.scrub(isOver);
   }
 
   close(): void {

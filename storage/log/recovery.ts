@@ -7,7 +7,7 @@ import { foreignDetail, type Owner } from "../disk/owner.ts";
 import type { LogDamage } from "./damage.ts";
 import { damageAtEnd, unknownEnd } from "./log-end.ts";
 import { readTruncationNote, syncTruncationNote } from "./note.ts";
-import { scanSegment, type Segment, type SegmentTable } from "./segment-scan.ts";
+import { scanSegment, type BegunScan, type Segment, type SegmentTable } from "./segment-scan.ts";
 import {
   decodeSegmentHeader,
   encodeSegmentHeader,
@@ -150,11 +150,16 @@ function readHeader(disk: Disk, path: string): FoundHeader {
 export function verify(
   segment: Segment,
   next: Segment | UnfinishedSegment | undefined,
-  until?: number,
+  { until, begun }: { until?: number | undefined; begun?: BegunScan | undefined } = {},
 ): Verified {
   const { path, header } = segment;
   const file = must(segment.file, "a segment is open while it is verified");
-  const result = scanSegment(readWhole(file), header, next ? undefined : until);
+  const result = scanSegment(
+    begun?.bytes ?? readWhole(file),
+    header,
+    next ? undefined : until,
+    begun?.table,
+  );
   const { table } = result;
   const firstLost = header.firstIndex + table.offsets.length;
   const place = { path, offset: table.end, segment: header.firstIndex, firstLost };
@@ -200,7 +205,7 @@ export function verifySegments(
     const isNeeded = next === undefined || next.header.firstIndex > replayFrom;
     if (!isNeeded && !verifiesAll) continue;
     segment.file = disk.open(segment.path, "readWrite");
-    const verified = verify(segment, next ?? unfinished ?? undefined, until);
+    const verified = verify(segment, next ?? unfinished ?? undefined, { until });
     if (!verified.ok) return failed(verified);
     droppedBytes += verified.droppedBytes;
     if (!isNeeded) closeSegment(segment);

@@ -56,18 +56,42 @@ export type ScanResult =
   /** The damage is at `table.end`. Everything before it is valid. */
   | { readonly kind: "damaged"; readonly table: SegmentTable; readonly detail: string };
 
-/** `until`: the segment is truncated from this index on, so the rest of it is ignored. */
+/**
+ * `until`: the segment is truncated from this index on, so the rest of it is ignored. `table` has the records that
+ * `scanRecords` has read already.
+ */
 export function scanSegment(
   bytes: Buffer,
   header: SegmentHeader,
   until: number = Infinity,
+  table: SegmentTable = emptyTable(),
 ): ScanResult {
-  const table = emptyTable();
-  let chain = header.chain;
-  let lastTerm = header.previousTerm;
+  const end = scanRecords({ bytes, table }, header, until - header.firstIndex);
+  if (end === "enough") return torn(bytes, table);
+  if (end === "misplaced") {
+    return { kind: "damaged", table, detail: "a record is at the place of another one" };
+  }
+  if (isAllZero(bytes, table.end)) return { kind: "clean", table };
+  return classifyEnd(bytes, header, table);
+}
+
+/** The content of a segment, and its valid records so far. */
+export interface BegunScan {
+  readonly bytes: Buffer;
+  readonly table: SegmentTable;
+}
+
+/** Adds valid records to the table, until it has `count`. Returns why it has stopped. */
+export function scanRecords(
+  { bytes, table }: BegunScan,
+  header: SegmentHeader,
+  count: number,
+): "enough" | "misplaced" | "invalid" {
+  let chain = table.chains.at(-1) ?? header.chain;
+  let lastTerm = table.terms.at(-1) ?? header.previousTerm;
   for (;;) {
     const at = table.end;
-    if (header.firstIndex + table.offsets.length === until) return torn(bytes, table);
+    if (table.offsets.length === count) return "enough";
     const record =
       at + recordHeaderBytes <= bytes.length ? decodeHeader(bytes, at, header.salt) : null;
     if (!record) break;
@@ -76,9 +100,7 @@ export function scanSegment(
     const body = bytes.subarray(at + recordHeaderBytes, at + recordHeaderBytes + record.bodyBytes);
     if (!decodeBody(record, { chain, salt: header.salt }, body)) break;
     const isNext = record.index === header.firstIndex + table.offsets.length;
-    if (!isNext || record.term < lastTerm || record.syncedOffset > at) {
-      return { kind: "damaged", table, detail: "a record is at the place of another one" };
-    }
+    if (!isNext || record.term < lastTerm || record.syncedOffset > at) return "misplaced";
     table.offsets.push(at);
     table.terms.push(record.term);
     table.chains.push(record.chain);
@@ -87,8 +109,7 @@ export function scanSegment(
     lastTerm = record.term;
     table.synced = Math.max(table.synced, record.syncedOffset);
   }
-  if (isAllZero(bytes, table.end)) return { kind: "clean", table };
-  return classifyEnd(bytes, header, table);
+  return "invalid";
 }
 
 /**

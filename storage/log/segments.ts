@@ -6,7 +6,14 @@ import { readFully, type Disk } from "../disk/disk.ts";
 import { LogDamaged } from "./damage.ts";
 import { decodeRun } from "./record.ts";
 import { closeSegment, verify } from "./recovery.ts";
-import type { Segment, SegmentTable } from "./segment-scan.ts";
+import { readWhole } from "./segment.ts";
+import {
+  emptyTable,
+  scanRecords,
+  type BegunScan,
+  type Segment,
+  type SegmentTable,
+} from "./segment-scan.ts";
 
 /**
  * Maximum old segments that stay open with their tables. Each follower that lags behind reads one segment after the
@@ -27,7 +34,8 @@ export class Segments {
   readonly #all: Segment[];
   /** Old segments that are open. The last one was used last. */
   #open: Segment[] = [];
-  #scrubPosition = 0;
+  /** The segment that `scrub` has verified in part. */
+  #begun: (BegunScan & { readonly segment: Segment }) | null = null;
 
   constructor(disk: Disk, all: readonly Segment[]) {
     this.#disk = disk;
@@ -58,11 +66,12 @@ export class Segments {
   removeFirst(): void {
     const removed = this.#all.shift();
     this.#open = this.#open.filter((segment) => segment !== removed);
-    this.#scrubPosition = Math.max(0, this.#scrubPosition - 1);
+    if (this.#begun?.segment === removed) this.#begun = null;
   }
 
   removeLast(): void {
     this.#all.pop();
+    this.#begun = null;
     this.#open = this.#open.filter((segment) => segment !== this.last);
   }
 
@@ -77,7 +86,9 @@ export class Segments {
     segment.file ??= this.#disk.open(segment.path, "readWrite");
     if (segment.table === null) {
       const next = this.#all[this.#all.indexOf(segment) + 1];
-      const verified = verify(segment, next);
+      const begun = this.#begun?.segment === segment ? this.#begun : undefined;
+      if (begun !== undefined) this.#begun = null;
+      const verified = verify(segment, next, { begun });
       if (!verified.ok) throw new LogDamaged(verified.damage);
     }
     if (segment !== this.last) {
@@ -91,19 +102,25 @@ export class Segments {
     while (this.#open.length > openMax) closeSegment(must(this.#open.shift(), "a segment is open"));
   }
 
-  /**
-   * Verifies the next segment that was not verified at the start. Returns "done" after the last one. Throws
-   * `LogDamaged`.
-   */
-  scrub(): "more" | "done" {
-    while (this.#scrubPosition < this.#all.length - 1) {
-      const segment = must(this.#all[this.#scrubPosition], "the segment exists");
-      this.#scrubPosition++;
-      if (segment.isVerified) continue;
-      this.table(segment);
-      return "more";
+  /** The oldest segment that was not verified since the start. */
+  get unverified(): Segment | undefined {
+    return this.#all.find((segment) => !segment.isVerified && segment !== this.last);
+  }
+
+  /** Verifies `unverified`, or a further part of it until `isOver`. Returns "done" if there is none. Throws `LogDamaged`. */
+  scrub(isOver = (): boolean => false): "more" | "done" {
+    const segment = this.unverified;
+    if (segment === undefined) return "done";
+    segment.file ??= this.#disk.open(segment.path, "readWrite");
+    if (this.#begun?.segment !== segment) {
+      this.#begun = { segment, bytes: readWhole(segment.file), table: emptyTable() };
     }
-    return "done";
+    const { offsets } = this.#begun.table;
+    while (scanRecords(this.#begun, segment.header, offsets.length + 1) === "enough") {
+      if (isOver()) return "more";
+    }
+    this.table(segment);
+    return "more";
   }
 
   /** Reads entries from `from` on, at most up to the end of its segment. Throws `LogDamaged`. */

@@ -385,6 +385,10 @@ export class RowTable implements MachineRows {
     this.#leased = new TableLeases(this.#leaseIndex, this.#indexed);
   }
 
+  get unverified(): KeyRange {
+    return this.#backgroundCheck.rest;
+  }
+
   /**
    * Continues the background check of the table. No transaction may be open. `hash` is the hash of the rows
    * in the table. Throws `StateDamaged` if a row is invalid, or at the end if the rows do not have this

@@ -6,10 +6,12 @@
  * | a row | its checksum, which covers the key that was asked for |
  * | no row | the twin of the index has no such key either (`storage/tables/twin-indexes.ts`) |
  * | the rows of a range | the twin has the same keys, and each row has its own proof |
+ * | the keys of a range | the twin has the same keys; without twins, the rows are read |
  * | a row without its value | its checksum; if the value is large, the copy of its other columns in `kv_large` |
  */
 
 import { Buffer } from "node:buffer";
+import { index } from "../../server/raft/entry.ts";
 import type { KeyRange } from "../../server/state/commands/key-range.ts";
 import { noBytes, type Row } from "../../server/state/commands/row.ts";
 import type { ScanOptions } from "../../server/state/keys/rows.ts";
@@ -21,11 +23,23 @@ import type { Statements } from "../tables/statements.ts";
 import { hasColumns } from "../tables/twin-indexes.ts";
 import { usableRowid, type StoredVersion } from "./row-versions.ts";
 
-/** Rows that a scan reads at first. Many scans need only one row. */
-const firstScanRows = 16;
-/** A scan of keys doubles the number of rows that it reads at a time, up to this one. */
-const keysPerScanMax = 256;
+/** Rows that a scan reads at a time. Each may wait for the disk, and nothing interrupts a statement. */
+const rowsPerScan = 16;
+/** A scan without values begins with fewer rows, because it often needs only the first one. */
+const firstKeysPerScan = 2;
+/** A scan of the index reads keys of about this total length at a time, and at most `indexKeysMax` keys. */
+const indexLengthPerScan = 8 << 10;
+const indexKeysMax = 64;
 const emptyRangesMax = 256;
+
+const noRevision = index(0);
+const keyAlone = (key: string): Row => ({
+  key,
+  value: noBytes,
+  contentType: null,
+  revision: noRevision,
+  createRevision: noRevision,
+});
 
 export class StoredRows {
   readonly #path: string;
@@ -74,31 +88,40 @@ export class StoredRows {
     return found;
   }
 
-  *scan({ start, end }: KeyRange, { reverse, keysOnly }: ScanOptions): Generator<Row> {
+  *scan({ start, end }: KeyRange, { reverse, keysOnly, indexOnly }: ScanOptions): Generator<Row> {
     if (this.#emptyRanges.get(start) === end) return;
-    const scans = keysOnly ? this.#statements.scanKeys : this.#statements.scanRows;
+    const { hasRowids, scanIndex, scanKeys, scanRows, twins } = this.#statements;
+    const skipsRows = indexOnly === true && hasRowids && twins.exist;
+    const rowScans = keysOnly ? scanKeys : scanRows;
+    const scans = skipsRows ? scanIndex : rowScans;
     let [from, to] = [start, end];
     let last: string | null = null;
-    for (let rowsMax = firstScanRows; ;) {
+    for (let rowsMax = keysOnly && !skipsRows ? firstKeysPerScan : rowsPerScan; ;) {
       const page: SqliteRow[] = reverse
         ? scans.backward.all(from, to, rowsMax)
         : scans.forward.all(from, last ?? "", to, rowsMax);
       for (const found of page) {
         last = found["key"] as string;
-        if (keysOnly) this.#verifyHead(last, found);
-        yield keysOnly ? readRow(last, found, noBytes) : this.#wholeRow(last, found);
+        if (skipsRows) yield keyAlone(last);
+        else yield keysOnly ? this.#rowHead(last, found) : this.#wholeRow(last, found);
       }
       if (last === null) return this.#noteEmpty(start, end);
       if (page.length < rowsMax) return;
       if (reverse) to = last;
       else from = last;
-      if (keysOnly) rowsMax = Math.min(keysPerScanMax, 2 * rowsMax);
+      const keysMax = Math.min(indexKeysMax, Math.ceil(indexLengthPerScan / last.length));
+      rowsMax = skipsRows ? keysMax : rowsPerScan;
     }
   }
 
   #noteEmpty(start: string, end: string): void {
     if (this.#emptyRanges.size === emptyRangesMax) this.#emptyRanges.clear();
     this.#emptyRanges.set(start, end);
+  }
+
+  #rowHead(key: string, scanned: SqliteRow): Row {
+    this.#verifyHead(key, scanned);
+    return readRow(key, scanned, noBytes);
   }
 
   /** Reads the value if the scan has left it out. */

@@ -24,6 +24,7 @@
 import { renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import type { CommandResult, Query, QueryResult } from "../../server/state/commands/command.ts";
+import type { KeyRange } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { assert, must } from "../../server/base/assert.ts";
 import { encodeConfiguration } from "../../server/raft/configuration.ts";
@@ -40,7 +41,7 @@ import type {
   StateView,
 } from "../../server/state/keys/port.ts";
 import type { RequestReader } from "../../server/state/keys/stored-requests.ts";
-import type { RowState } from "../../server/state/keys/rows.ts";
+import type { ReadTimer, RowState } from "../../server/state/keys/rows.ts";
 import { syncDirectory } from "../disk/directory-sync.ts";
 import type { FileDamage } from "../disk/disk.ts";
 import { replaceLarge } from "../disk/large-file.ts";
@@ -182,8 +183,8 @@ export class KeyValueStore implements StateMachine {
   readonly isCold = false;
   readonly prefetch: StateMachine["prefetch"] = () => null;
 
-  lookup(query: Query): QueryResult {
-    return this.#state.current.lookup(query);
+  lookup(query: Query, timer?: ReadTimer): QueryResult {
+    return this.#state.current.lookup(query, timer);
   }
 
   flushedRow(key: string): Row | null {
@@ -275,6 +276,11 @@ export class KeyValueStore implements StateMachine {
 
   shrinkSome(bytesMax: number): number {
     return this.#state.shrinkSome(bytesMax);
+  }
+
+  /** The keys that the background check reads next. */
+  get unverified(): KeyRange {
+    return this.#state.current.rows.unverified;
   }
 
   /**

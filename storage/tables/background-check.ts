@@ -7,6 +7,7 @@
  */
 
 import { Buffer } from "node:buffer";
+import { afterEveryKey, type KeyRange } from "../../server/state/commands/key-range.ts";
 import type { SqliteRow } from "../sqlite/port.ts";
 import { headColumns, keyIndex } from "./schema.ts";
 import { StateHash, type RowVersion } from "./state-hash.ts";
@@ -51,6 +52,11 @@ export class BackgroundCheck {
           : next(`, ${columns}`, `kv AS row ${indexed}`, "row"),
       (indexed) => next("", `kv ${indexed}`, "kv"),
     );
+  }
+
+  /** The keys that are not read yet. */
+  get rest(): KeyRange {
+    return { start: `${this.#lastKey}\0`, end: afterEveryKey };
   }
 
   /**

@@ -63,17 +63,17 @@ export function prepareStatements(database: SqliteDatabase) {
   const rows = `kv INDEXED BY ${keyIndex}`;
   const smallValue = `iif(${isLargeSql}, NULL, value) AS value`;
   const version = `${headColumns}, ${hasRowids ? "rowid" : "0"} AS rowid`;
-  const range = (value: string, clauses: string) =>
+  const range = (columns: string, clauses: string) =>
     twins.prepare(
       keyIndex,
-      (indexed) => `SELECT key, ${value}, ${headColumns} FROM kv ${indexed} ${clauses}`,
+      (indexed) => `SELECT ${columns} FROM kv ${indexed} ${clauses}`,
       (indexed) => `SELECT key FROM kv ${indexed} ${clauses}`,
     );
   // A forward scan continues after the key in the second parameter. A backward scan continues before the
   // key in the last one. SQLite would compile the statement again for each value of a plain `LIMIT ?`.
-  const scan = (value: string) => ({
-    forward: range(value, "WHERE key >= ? AND key <> ? AND key < ? ORDER BY key LIMIT +?"),
-    backward: range(value, "WHERE key >= ? AND key < ? ORDER BY key DESC LIMIT +?"),
+  const scan = (columns: string) => ({
+    forward: range(columns, "WHERE key >= ? AND key <> ? AND key < ? ORDER BY key LIMIT +?"),
+    backward: range(columns, "WHERE key >= ? AND key < ? ORDER BY key DESC LIMIT +?"),
   });
   return {
     hasRowids,
@@ -103,8 +103,11 @@ export function prepareStatements(database: SqliteDatabase) {
         )
       : null,
     delete: database.prepare("DELETE FROM kv WHERE key = ?"),
-    scanRows: scan(`iif(length(value) > ${scannedValueBytesMax}, NULL, value) AS value`),
-    scanKeys: scan(smallValue),
+    scanRows: scan(
+      `key, iif(length(value) > ${scannedValueBytesMax}, NULL, value) AS value, ${headColumns}`,
+    ),
+    scanKeys: scan(`key, ${smallValue}, ${headColumns}`),
+    scanIndex: scan("key"),
     copyWal: database.prepare("PRAGMA main.wal_checkpoint(PASSIVE)"),
     truncateWal: database.prepare("PRAGMA main.wal_checkpoint(TRUNCATE)"),
   };

@@ -95,7 +95,7 @@ test("a node does other work between the steps of a listing, which is of one ins
       return { cancel: () => {} };
     };
     const limits = { ...defaultLimits, listGoneMax: 10 };
-    const common = { limits, clock: { ...systemClock, after } };
+    const common = { limits, clock: { ...systemClock, after, monotonicMs: () => 0 } };
     const client = new ReplicaStore({
       random: { bytes: (count) => new Uint8Array(count) },
       ...common,

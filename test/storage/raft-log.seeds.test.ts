@@ -386,12 +386,20 @@ test("the scrub finds damage in closed segments and ends where there is none", (
   let calls = 1;
   while (whole.scrub() === "more") calls++;
   assert.ok(calls > 2);
+  const hurried = opened(disk, small, 301);
+  let steps = 1;
+  while (hurried.scrub(() => true) === "more") steps++;
+  assert.ok(steps > 2 * calls, "a step ends within a segment");
+  assert.equal(
+    hurried.entries(index(1), index(300), 1e9),
+    whole.entries(index(1), index(300), 1e9),
+  );
   disk.edit(firstFile, (bytes) => {
     bytes[200] = (bytes[200] ?? 0) ^ 1;
   });
   const damaged = opened(disk, small, 301);
   assert.throws(() => {
-    while (damaged.scrub() === "more");
+    while (damaged.scrub(() => true) === "more");
   }, /is damaged/);
 });
 

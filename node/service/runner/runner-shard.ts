@@ -65,6 +65,7 @@ export class ReplicaView {
       reverse: false,
       limit,
       keysOnly: true,
+      indexOnly: true,
       bytesMax: Infinity,
       groups: null,
     });

@@ -11,14 +11,19 @@ import type { ResponseBudget } from "../../store/response-budget.ts";
 import { defaultLimits } from "../../limits.ts";
 import type { Store } from "../../store/store.ts";
 import { integerOfBytes } from "../../state/commands/integer.ts";
+import type { Row } from "../../state/commands/row.ts";
 import type { Index } from "../../raft/entry.ts";
 import { closedMark, tokenOfKey } from "../../api/access/token-table.ts";
 import { leaseKey, leaseOfKey, queueNameOf, queuePrefix } from "../../state/keys/hidden-rows.ts";
+import type { Prefetcher } from "../../state/keys/prefetch.ts";
 import type { LeaseContent } from "../../state/keys/leased-keys.ts";
+
+const stepMs = 10;
 
 type ListedStore = Pick<Store, "list" | "count"> & {
   /** Default: the parts of a response are not counted. */
-  readonly responses?: Pick<ResponseBudget, "collect">;
+  readonly responses?: Pick<ResponseBudget, "collect" | "scanTime">;
+  readonly prefetch?: Prefetcher["prefetch"];
 };
 
 export class StoreSessionLists implements SessionLists {
@@ -85,7 +90,10 @@ export class StoreSessionLists implements SessionLists {
   async leases({ after, limit }: Omit<ListedPart, "prefix">) {
     const prefix = leaseKey("");
     const from = after === null ? null : leaseKey(after);
-    const listed = await this.#store.list({ prefix, after: from, limit });
+    const list = () => this.#store.list({ prefix, after: from, limit });
+    const first = await list();
+    const rehearsal = first.ok ? this.#rehearse(first.rows) : null;
+    const listed = rehearsal === null ? first : await rehearsal.then(list);
     if (!listed.ok) return listed;
     const { rows, more, revision } = listed;
     const all = rows.map(({ key, value, ttlMs = 0 }): LeaseState => {
@@ -96,6 +104,26 @@ export class StoreSessionLists implements SessionLists {
     // Without this lease, a cluster that has no token would be open.
     const leases = all.filter(({ accessToken }) => accessToken !== closedMark);
     return { ok: true, leases, more: more ? String(all.at(-1)?.id) : null, revision } as const;
+  }
+
+  /** Caches the index of these leases in steps. Returns null if one step was enough, so that no other work has run. */
+  #rehearse(rows: readonly Row[]): Promise<void> | null {
+    const time = this.#store.responses?.scanTime;
+    if (time === undefined) return null;
+    const left = rows.map(({ key }) => leaseOfKey(key) ?? 0);
+    const step = (): void =>
+      time.measure(stepMs, (isOver) => {
+        while (left.length > 0 && !isOver()) this.#contentOf(left.pop() as number);
+      });
+    const finish = async (): Promise<void> => {
+      while (left.length > 0) await time.run(step);
+    };
+    const fetching = this.#store.prefetch?.(
+      left.map((lease) => ({ kind: "lease", lease, use: "count" })),
+    );
+    if (fetching) return new Promise<void>(fetching).then(finish);
+    step();
+    return left.length === 0 ? null : finish();
   }
 
   #attachedTo(lease: number): Pick<LeaseState, "keys" | "accessToken"> {

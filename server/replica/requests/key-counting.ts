@@ -1,18 +1,26 @@
-/** Counts the keys of a node in the background, when their number is asked for the first time. */
+/**
+ * Counts the keys of a node in the background, if their number is asked for and is not known. It reads only the index of
+ * keys, and prefetches it.
+ */
 
+import type { TimeShare } from "../../base/time-share.ts";
 import type { CountQuery, CountResult } from "../../state/commands/command.ts";
-import type { Clock } from "../../ports.ts";
-import type { KeyCount } from "../watch/key-count.ts";
+import type { Fetching, Need } from "../../state/keys/prefetch.ts";
+import { countedAtOnceMax, type KeyCount } from "../watch/key-count.ts";
 
-/** Small steps with pauses, because no request waits for the number. A million keys take about 15 seconds. */
-const rowsPerStep = 1_000;
-const pauseMs = 10;
+const stepMs = 1;
+/** A request waits for the first step. */
+const firstStepMs = 25;
+/** The keys between two looks at the clock. A database without twins reads their rows. */
+const keysPerQuery = 50;
+const prefetchedKeys = 5_000;
 
 export interface KeyCountingOptions {
-  readonly clock: Pick<Clock, "after">;
+  readonly time: TimeShare;
   readonly keys: KeyCount;
   /** Returns null if the state can no longer be read. */
   readonly look: (query: CountQuery) => CountResult | null;
+  readonly prefetch: (need: Need) => Fetching | null;
 }
 
 export class KeyCounting {
@@ -26,20 +34,35 @@ export class KeyCounting {
   /** Null until all keys are counted. The first step runs at once, so a small store is counted on return. */
   get total(): number | null {
     const { keys } = this.#options;
-    if (!this.#isRunning) this.#step();
+    if (!this.#isRunning && keys.total === null) this.#step(firstStepMs, countedAtOnceMax);
     return keys.total;
   }
 
-  #step(): void {
-    const { clock, keys, look } = this.#options;
+  /** Counts for `ms`, and at most `keysMax` keys. Further keys need a prefetch. */
+  #step(ms: number, keysMax: number): void {
+    const { time, keys, prefetch } = this.#options;
+    const left = time.measure(ms, (isOver) => this.#count(keysMax, isOver));
     const { rest: range } = keys;
-    this.#isRunning = false;
-    if (range === null) return;
-    const found = look({ type: "count", range, limit: rowsPerStep, goneMax: rowsPerStep });
-    if (found === null) return;
-    keys.add(found);
-    if (found.rest === null) return;
-    this.#isRunning = true;
-    clock.after(pauseMs, () => this.#step());
+    this.#isRunning = left !== null && range !== null;
+    if (left === null || range === null) return;
+    const next = (): void => time.schedule(() => this.#step(stepMs, left || prefetchedKeys));
+    const limit = prefetchedKeys + keysPerQuery;
+    const fetching = left > 0 ? null : prefetch({ kind: "range", range, limit, use: "count" });
+    if (fetching === null) next();
+    else fetching(next);
+  }
+
+  /** Returns what is left of `keysMax`. Null if the state cannot be read. */
+  #count(keysMax: number, isOver: () => boolean): number | null {
+    const { keys, look } = this.#options;
+    let left = keysMax;
+    while (keys.rest !== null && left > 0) {
+      const found = look({ type: "count", range: keys.rest, limit: keysPerQuery, goneMax: 1_000 });
+      if (found === null) return null;
+      keys.add(found);
+      left = Math.max(0, left - keysPerQuery);
+      if (isOver()) break;
+    }
+    return left;
   }
 }

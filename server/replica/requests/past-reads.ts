@@ -8,6 +8,7 @@ import { HistoryUnreadable } from "../../state/history/port.ts";
 import type { KeyVersion } from "../../state/keys/changes.ts";
 import { count, list } from "../../state/keys/listing.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
+import type { ReadTimer } from "../../state/keys/rows.ts";
 import { staleFailure, type Failure, type Result } from "../../store/failure.ts";
 import type { KeyHistoryAnswer } from "../../store/store.ts";
 import type { ReadMeta } from "../../store/options.ts";
@@ -17,6 +18,7 @@ import { notYet, unreadableHistory } from "./failures.ts";
 export interface PastReplica {
   readonly machine: Pick<StateMachine, "applied" | "readRows">;
   readonly history: PastSources["history"];
+  readonly timer?: ReadTimer | undefined;
 }
 
 export interface VersionsQuery {
@@ -49,7 +51,8 @@ export function lookUpAt(
   revision: number,
 ): Result<{ readonly answer: QueryResult }> {
   return readAt(node, revision, (sources) => {
-    const rows = new PastRows(sources, index(revision));
+    const past = new PastRows(sources, index(revision));
+    const rows = node.timer?.timed(past) ?? past;
     if (query.type === "get") return { answer: { type: "get", row: rows.get(query.key) } };
     if (query.type === "list") return { answer: list(rows, query) };
     assert(query.type === "count", "only keys are read at a revision");
@@ -76,7 +79,7 @@ export function lookUpVersions(node: PastReplica, query: VersionsQuery): Version
 }
 
 function readAt<T extends object>(
-  { machine, history }: PastReplica,
+  { machine, history, timer }: PastReplica,
   revision: number,
   read: (sources: PastSources) => T,
 ): Result<T> {
@@ -85,7 +88,7 @@ function readAt<T extends object>(
   if (revision < history.floor) return compacted(revision, history.floor);
   if (history.isBehind) return historyBehind;
   try {
-    return { ok: true, ...machine.readRows((newest) => read({ newest, history, timeMs })) };
+    return { ok: true, ...machine.readRows((newest) => read({ newest, history, timeMs, timer })) };
   } catch (error) {
     if (!(error instanceof HistoryUnreadable)) throw error;
     return revision < history.floor ? compacted(revision, history.floor) : unreadableHistory;

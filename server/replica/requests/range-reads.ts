@@ -3,12 +3,14 @@
  * the steps. At most `runningMax` run at the same time, because each may hold some megabytes. The others
  * wait for a slot. A read waits for the leader, or for a revision, before it takes its slot, so that it delays no other.
  *
+ * Rows and bytes limit these steps, so that pages are equal on every disk. `stepped-reads.ts` interrupts a step that waits for the disk.
+ *
  * A caller that can continue with a cursor gets a page, or a part of a count, after at most `partStepsMax` steps. For other
  * callers the read goes on until it has its result, or until the client has gone.
  */
 
 import { Buffer } from "node:buffer";
-import type { ListQuery, Query } from "../../state/commands/command.ts";
+import type { ListQuery, Query, QueryResult } from "../../state/commands/command.ts";
 import { compareKeys, type KeyRange } from "../../state/commands/key-range.ts";
 import type { Row } from "../../state/commands/row.ts";
 import { placeBefore } from "../../state/keys/page-place.ts";
@@ -30,6 +32,8 @@ import type { ReadMeter, RoomWait } from "../../store/response-budget.ts";
 import type { CountAnswer, GetAnswer, KeyHistoryAnswer, ListAnswer } from "../../store/store.ts";
 import { historyBehind, lookUpAt, type PastReplica } from "./past-reads.ts";
 import { lookUpMetered, lookUpVersionsMetered } from "./metered-reads.ts";
+import type { ReadStep } from "./read-step.ts";
+import type { ReadTimer } from "../../state/keys/rows.ts";
 import { Semaphore } from "./semaphore.ts";
 import { tooManyReads } from "./failures.ts";
 import { delay } from "../../base/delay.ts";
@@ -46,11 +50,17 @@ export interface RangeReadsOptions {
   >;
   readonly clock: Pick<Clock, "after" | "soon" | "monotonicMs">;
   readonly read: (query: Query, options: ReadOptions, wait?: RoomWait) => Promise<QueryAnswer>;
-  /** Calls `read` with the state of this node and its history, as soon as the response has room. */
-  readonly readPast: <T>(read: PastRead<T>, wait: RoomWait) => Result<T> | Promise<Result<T>>;
+  /** Calls `read` as soon as the response has room, and the newest rows of `query` are fetched. */
+  readonly readPast: <T>(
+    read: PastRead<T>,
+    wait: RoomWait,
+    query?: Query,
+  ) => Result<T> | Promise<Result<T>>;
 }
 
-export type PastRead<T> = (past: PastReplica, meter: ReadMeter) => Result<T>;
+/** Calls `read` with the current state of this node and its history. */
+export type WithPast = <T>(read: (past: PastReplica) => Result<T>) => Result<T>;
+export type PastRead<T> = (withPast: WithPast, meter: ReadMeter, step: ReadStep) => Result<T>;
 
 const runningMax = 2;
 /** A step takes 10 to 40 ms. A page of 10,000 rows that have all changed since its revision needs 22 steps. */
@@ -111,8 +121,10 @@ export class RangeReads {
     const run = async ({ revision, ...local }: ReadOptions): Promise<KeyHistoryAnswer> => {
       const ready = await read(nothing, local);
       if (!ready.ok) return ready;
-      const found = await this.#readPast((past, meter) =>
-        lookUpVersionsMetered(meter, past, { ...query, revision }),
+      const found = await this.#readPast((withPast, meter, step) =>
+        withPast((past) =>
+          lookUpVersionsMetered(meter, { ...past, timer: step.start() }, { ...query, revision }),
+        ),
       );
       return found.ok ? { ...found, ...ready.meta } : found;
     };
@@ -129,16 +141,19 @@ export class RangeReads {
     if (revision === undefined) return read(query, options, this.#wait(heldBytes));
     const ready = await read(nothing, options);
     if (!ready.ok) return ready;
-    const found = await this.#readPast(
-      (past, meter) => lookUpMetered(meter, query, (limited) => lookUpAt(past, limited, revision)),
-      heldBytes,
-    );
+    const readAt: PastRead<{ readonly answer: QueryResult }> = (withPast, meter, step) => {
+      // A get needs a timer too, because it searches the files of the history.
+      const lookUp = (limited: Query, timer: ReadTimer = step.start()) =>
+        withPast((past) => lookUpAt({ ...past, timer }, limited, revision));
+      return lookUpMetered(meter, query, (limited) => step.look(limited, lookUp));
+    };
+    const found = await this.#readPast(readAt, heldBytes, query);
     return found.ok ? { ...found, meta: ready.meta, revision: index(revision) } : found;
   }
 
-  async #readPast<T>(read: PastRead<T>, heldBytes = 0): Promise<Result<T>> {
+  async #readPast<T>(read: PastRead<T>, heldBytes = 0, query?: Query): Promise<Result<T>> {
     for (;;) {
-      const found = await this.#options.readPast(read, this.#wait(heldBytes));
+      const found = await this.#options.readPast(read, this.#wait(heldBytes), query);
       if (found !== historyBehind) return found;
       await this.#giveWay(behindPauseMs);
     }

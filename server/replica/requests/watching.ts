@@ -7,7 +7,7 @@ import type { RoleStatus } from "../loop/leadership.ts";
 import type { Replica } from "../loop/replica.ts";
 import type { ReplicaStatus } from "../loop/replica-status.ts";
 import type { ReadAnswer } from "../loop/pending-reads.ts";
-import type { Clock, Timer } from "../../ports.ts";
+import type { Clock, KeyCountStore, Timer } from "../../ports.ts";
 import { unreachable } from "../../base/assert.ts";
 import type { Index } from "../../raft/entry.ts";
 import type { Row, RowRevisions } from "../../state/commands/row.ts";
@@ -43,6 +43,7 @@ export function watchesOf(
     readonly savedHistory?: SavedHistory | null;
     readonly stored?: HistoryStore;
     readonly shared?: SharedByWatches;
+    readonly keyCount?: KeyCountStore;
     /** Follows the tokens in the state. */
     readonly tokens?: RowFollower | undefined;
     /** Follows the catalog in the state. */

@@ -1,10 +1,12 @@
 /**
  * The number of keys, for `/metrics`. The state does not store it, and a scan of all keys takes too long for one
- * request. So the keys are scanned once, in steps, and the changes since then are added.
+ * request. So the keys are scanned once, in steps, and the changes since then are added. The number is saved with
+ * each flush, for the next start.
  *
  * Invariant: `#count` is the number of current keys before `#rest`.
  */
 
+import type { KeyCountStore } from "../../ports.ts";
 import type { CountResult } from "../../state/commands/command.ts";
 import {
   afterEveryKey,
@@ -17,9 +19,25 @@ import { isHidden } from "../../state/keys/hidden-rows.ts";
 
 const allKeys: KeyRange = { start: firstKey, end: afterEveryKey };
 
+/** A request counts this many keys itself, so their number is not saved. */
+export const countedAtOnceMax = 1_000;
+
 export class KeyCount {
-  #count = 0;
-  #rest: KeyRange | null = allKeys;
+  readonly #store: KeyCountStore | undefined;
+  #count: number;
+  #rest: KeyRange | null;
+
+  constructor(store?: KeyCountStore) {
+    const saved = store?.read() ?? null;
+    this.#store = store;
+    this.#count = saved ?? 0;
+    this.#rest = saved === null ? allKeys : null;
+  }
+
+  /** Call it between two entries. */
+  save(): void {
+    if (this.#rest === null && this.#count > countedAtOnceMax) this.#store?.save(this.#count);
+  }
 
   /** Null until all keys are counted. */
   get total(): number | null {
@@ -35,6 +53,7 @@ export class KeyCount {
   add({ count, rest }: CountResult): void {
     this.#count += count;
     this.#rest = rest;
+    this.save();
   }
 
   changed({ key, row, revisionsBefore }: RowChanged): void {

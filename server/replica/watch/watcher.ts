@@ -51,7 +51,7 @@ export interface WatcherOptions {
   readonly wantsBefore: boolean;
   readonly history: ChangeHistory;
   readonly stored: HistoryStore | null;
-  readonly responses: Pick<ResponseBudget, "allowance" | "spend" | "whenRoom">;
+  readonly responses: Pick<ResponseBudget, "allowance" | "scanTime" | "spend" | "whenRoom">;
   readonly appliedIndex: () => Index;
   readonly limits: WatcherLimits;
   /** The changes after this revision are watched. */
@@ -64,6 +64,8 @@ export interface WatcherOptions {
 }
 
 const batchEventsMax = 256;
+/** The time after which a batch from the history on disk ends. */
+const storedBatchMs = 10;
 
 export class Watcher {
   readonly watched: Watched;
@@ -231,7 +233,9 @@ export class Watcher {
     const { stored, responses, awaitTurn } = this.#options;
     const place: ChangePlace = { revision: this.#toldRevision, count: this.#toldCount };
     const mayRead = hasTurn && stored?.isBehind === false;
-    const found = mayRead ? stored.reader.changesAfter(place, selection) : undefined;
+    const found = mayRead
+      ? stored.reader.changesAfter(place, selection, responses.scanTime.deadline(storedBatchMs))
+      : undefined;
     if (found === undefined || found.changes.length === 0) awaitTurn(this);
     if (found === undefined) return this.#progressOfSearch();
     let bytes = 0;

@@ -19,7 +19,7 @@
  * that reconnects can continue from there, even if its keys have not changed for a long time.
  */
 
-import type { Clock, Timer } from "../../ports.ts";
+import type { Clock, KeyCountStore, Timer } from "../../ports.ts";
 import { assert } from "../../base/assert.ts";
 import { defaultLimits, type Limits } from "../../limits.ts";
 import { index, type Index } from "../../raft/entry.ts";
@@ -73,6 +73,8 @@ export interface WatchesOptions {
   readonly stored?: HistoryStore;
   /** Default: the node has no other replicas and no other responses. */
   readonly shared?: SharedByWatches;
+  /** Default: the keys are counted after each start. */
+  readonly keyCount?: KeyCountStore;
 }
 
 /**
@@ -92,7 +94,7 @@ interface Waiting {
 }
 
 export class Watches implements ChangeSink {
-  readonly keys = new KeyCount();
+  readonly keys: KeyCount;
   readonly stored: HistoryStore | null;
   readonly #options: WatchesOptions;
   readonly #history: ChangeHistory;
@@ -130,6 +132,7 @@ export class Watches implements ChangeSink {
       },
     };
     this.#options = options;
+    this.keys = new KeyCount(options.keyCount);
     this.stored = options.stored ?? null;
     this.#responses = options.shared?.responses ?? new ResponseBudget(defaultLimits, clock);
     this.#appliedIndex = appliedIndex;
@@ -282,6 +285,7 @@ export class Watches implements ChangeSink {
 
   flushing(): void {
     this.stored?.flushing();
+    this.keys.save();
   }
 
   applied(appliedIndex: Index): void {

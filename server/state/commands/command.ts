@@ -189,6 +189,8 @@ export interface ListQuery {
    * the next `delimiter` form one group. Null: return every row.
    */
   readonly groups: { readonly prefix: string; readonly delimiter: string } | null;
+  /** See `ScanOptions`. Only without `groups`. */
+  readonly indexOnly?: boolean;
   /** Stop after skipping this many deleted rows. Default: no limit. */
   readonly goneMax?: number;
 }

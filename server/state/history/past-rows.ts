@@ -4,7 +4,13 @@ import type { Index } from "../../raft/entry.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import type { Row } from "../commands/row.ts";
 import type { KeyVersion } from "../keys/changes.ts";
-import { mergeRows, withTtl, type RowReader, type ScanOptions } from "../keys/rows.ts";
+import {
+  mergeRows,
+  withTtl,
+  type ReadTimer,
+  type RowReader,
+  type ScanOptions,
+} from "../keys/rows.ts";
 import type { HistoryReader } from "./port.ts";
 
 export interface PastSources {
@@ -16,6 +22,7 @@ export interface PastSources {
   };
   /** Log time of the last applied entry. The time to live of a past row counts from it. */
   readonly timeMs: number;
+  readonly timer?: ReadTimer | undefined;
 }
 
 /** A value of this size costs a scan as much as a deleted row. */
@@ -36,11 +43,11 @@ export class PastRows implements RowReader {
   }
 
   get(key: string): Row | null {
-    const { newest, history, timeMs } = this.#sources;
+    const { newest, history, timeMs, timer } = this.#sources;
     const row = newest.get(key);
     // A row can get its deadline later than its value.
     if (row !== null && row.revision <= this.#revision && row.expiresMs === undefined) return row;
-    const past = history.reader.rowAt(this.#revision, key);
+    const past = history.reader.rowAt(this.#revision, key, timer);
     return past === undefined ? row : past && withTtl(past, timeMs);
   }
 
@@ -73,8 +80,8 @@ export function* versionsOf(
   key: string,
   revision: Index,
 ): Generator<KeyVersion> {
-  const { history, timeMs } = sources;
-  for (const { type, revision: at, row } of history.reader.versions(key, revision)) {
+  const { history, timeMs, timer } = sources;
+  for (const { type, revision: at, row } of history.reader.versions(key, revision, timer)) {
     yield { type, revision: at, row: row && withTtl(row, timeMs) };
   }
   const oldest = new PastRows(sources, history.floor).get(key);

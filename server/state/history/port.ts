@@ -20,7 +20,7 @@ import type { Index } from "../../raft/entry.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
 import type { KeyVersion, RowChanged } from "../keys/changes.ts";
-import type { RowChange, ScanOptions } from "../keys/rows.ts";
+import type { ReadTimer, RowChange, ScanOptions } from "../keys/rows.ts";
 import type { HistoryCopies } from "./copy-port.ts";
 
 /** A place in the changes that one watcher gets. */
@@ -54,16 +54,17 @@ export interface HistoryReader {
   /** The keys in `range` that have changed after `revision`, in the order of a scan, with their rows at `revision`. */
   rowsAt(revision: Index, range: KeyRange, options: ScanOptions): Iterable<RowChange>;
   /** The row of `key` at `revision`. Undefined if the key has not changed since. */
-  rowAt(revision: Index, key: string): Row | null | undefined;
+  rowAt(revision: Index, key: string, timer?: ReadTimer): Row | null | undefined;
   /** The changes of `key` after the floor and up to `revision`, the newest first. */
-  versions(key: string, revision: Index): Iterable<KeyVersion>;
+  versions(key: string, revision: Index, timer?: ReadTimer): Iterable<KeyVersion>;
   /**
    * The next selected changes, in order, and the place after them. Each call does a bounded amount of work, so it may
-   * return no change although there are more.
+   * return no change although there are more. It ends early if `isOver` says so.
    */
   changesAfter(
     place: ChangePlace,
     selection: ChangeSelection,
+    isOver?: () => boolean,
   ): { readonly changes: readonly StoredChange[]; readonly next: ChangePlace };
 }
 

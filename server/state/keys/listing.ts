@@ -12,11 +12,11 @@ export function list(reader: RowReader, query: ListQuery): ListResult {
 }
 
 function listRows(reader: RowReader, query: ListQuery): ListResult {
-  const { range, after, limit, reverse, keysOnly } = query;
+  const { range, after, limit, reverse, keysOnly, indexOnly = false } = query;
   const answer = new ListMaker(query);
   const left = after === null ? range : rangeBehind(range, after, reverse);
   const effort = effortOf(query);
-  for (const row of reader.scan(left, { reverse, keysOnly, effort })) {
+  for (const row of reader.scan(left, { reverse, keysOnly, indexOnly, effort })) {
     if (answer.count === limit || !answer.addRow(row)) return answer.made(true);
   }
   return answer.ended(left, effort);
@@ -120,7 +120,8 @@ export function count(reader: RowReader, query: CountQuery): CountResult {
   const { range, limit } = query;
   const effort = effortOf(query);
   let found = 0;
-  for (const { key } of reader.scan(range, { reverse: false, keysOnly: true, effort })) {
+  const options = { reverse: false, keysOnly: true, indexOnly: true, effort };
+  for (const { key } of reader.scan(range, options)) {
     if (found === limit) return { type: "count", count: found, rest: { ...range, start: key } };
     found++;
   }

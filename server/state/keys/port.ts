@@ -34,7 +34,7 @@ import type { ChangeSink } from "./changes.ts";
 import type { LeaseContent } from "./leased-keys.ts";
 import type { Prefetcher } from "./prefetch.ts";
 import type { RequestReader } from "./stored-requests.ts";
-import type { RowState } from "./rows.ts";
+import type { ReadTimer, RowState } from "./rows.ts";
 import { isActive } from "./known-features.ts";
 
 /** The position of a state machine in the log. It is stored in the same SQLite transaction as the rows. */
@@ -168,7 +168,7 @@ export interface StateMachine extends Prefetcher {
   /** The stored requests. Valid until the next entry is applied. */
   readonly requests: RequestReader;
   /** Answers a query from the applied state. */
-  lookup(query: Query): QueryResult;
+  lookup(query: Query, timer?: ReadTimer): QueryResult;
   /** The row as it was when the last flush began, or when the state was opened or installed. */
   flushedRow(key: string): Row | null;
   /** Calls `read` with the applied rows, for reads that are no `Query`. */

@@ -21,6 +21,21 @@ export interface ScanOptions {
 }
 
 /**
+ * Interrupts a query that takes too long, with an exception. Commands have no timer, because their results are replicated.
+ * A *cost* is an amount of work, in cached rows.
+ */
+export interface ReadTimer {
+  /** Returns rows whose reads call this timer. */
+  timed(rows: RowReader): RowReader;
+  /** Call it after a read that may have waited for the disk. It throws if the time is over. */
+  check(cost: number): void;
+  /** A scan has skipped this key. It throws if the time is over. */
+  skipped(key: string): void;
+  /** Counts work without a look at the clock. */
+  allow(cost: number): void;
+}
+
+/**
  * Limits the work of a scan. Rows that were deleted in memory but not yet in SQLite must be skipped one by
  * one. Without a limit, a scan over many of them would block the node.
  */
@@ -30,9 +45,14 @@ export class ScanEffort {
   endedAt: string | null = null;
   /** The number of deleted rows so far. */
   skipped = 0;
+  timer: ReadTimer | undefined = undefined;
 
   constructor(goneMax: number) {
     this.#left = goneMax;
+  }
+
+  get left(): number {
+    return this.#left;
   }
 
   get isSpent(): boolean {
@@ -42,11 +62,13 @@ export class ScanEffort {
   /** Counts other work, as much as that of `count` deleted rows. */
   spend(count: number): void {
     this.#left -= count;
+    this.timer?.allow(count);
   }
 
   /** Counts the deleted row `key`. Returns false if the scan must stop there. */
   skip(key: string): boolean {
     this.skipped++;
+    this.timer?.skipped(key);
     if (this.#left-- > 0) return true;
     this.endedAt = key;
     return false;

@@ -27,7 +27,7 @@ test("rows are found and put in order by an index, never by a look at all of the
     findInTwin();
     findLarge();
     const onRows = statements.filter((sql) => /^SELECT[^]* FROM kv /.test(sql));
-    assert.is(onRows.length, 8);
+    assert.is(onRows.length, 10);
     for (const sql of onRows) {
       const values = [...sql.matchAll(/\?/g)].map(() => 0);
       const plan = database.prepare(`EXPLAIN QUERY PLAN ${sql}`).all(...values);

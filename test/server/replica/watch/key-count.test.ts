@@ -4,12 +4,16 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Row } from "../../../../server/state/commands/row.ts";
 import { KeyCounting } from "../../../../server/replica/requests/key-counting.ts";
+import { TimeShare } from "../../../../server/base/time-share.ts";
 import { index } from "../../../../server/raft/entry.ts";
 import { WatchedRows } from "../../../../server/state/keys/changes.ts";
 import { count } from "../../../../server/state/keys/listing.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
 import { Watches } from "../../../../server/replica/watch/watches.ts";
 import { MapRows } from "../../../../lab/state/map-rows.ts";
+import { SimDisk } from "../../../../lab/world/disk.ts";
+import { SeededRandom } from "../../../../lab/world/random.ts";
+import { KeyCountNote } from "../../../../storage/directory/key-count-note.ts";
 import { VirtualTime } from "../../simulated-nodes.ts";
 
 class Scene {
@@ -24,7 +28,8 @@ class Scene {
   #applied = 0;
   isReadable = true;
   readonly counting = new KeyCounting({
-    clock: this.time.clock(),
+    time: new TimeShare(this.time.clock(), 1),
+    prefetch: () => (done) => void this.time.clock().after(10, done),
     keys: this.watches.keys,
     look: (query) => (this.isReadable ? count(new MapRows(this.rows), query) : null),
   });
@@ -75,6 +80,25 @@ test("another state is counted again, and one that cannot be read is not", () =>
   assert.is(scene.counting.total, null);
   scene.isReadable = true;
   assert.is(scene.counting.total, 0);
+});
+
+test("the number of the last flush serves the next start, unless the rows are others by then", () => {
+  const disk = new SimDisk(new SeededRandom(1));
+  let hash = "counted";
+  const keyCount = new KeyCountNote(disk, "g", () => hash);
+  const options = { clock: new VirtualTime().clock(), limits: defaultLimits, keyCount };
+  const start = (): Watches => new Watches({ ...options, appliedIndex: index(0) });
+  const first = start();
+  first.keys.add({ type: "count", count: 5_000, rest: null });
+  assert.is(start().keys.total, 5_000);
+  const row = { key: "a", value: new Uint8Array(), contentType: null };
+  new WatchedRows(new MapRows(new Map()), first).put(row, index(1));
+  hash = "changed";
+  assert.is(start().keys.total, null);
+  first.flushing();
+  assert.is(start().keys.total, 5_001);
+  disk.open("g/key-count", "readWrite").write(hash.length + 1, Buffer.from("6"));
+  assert.is(start().keys.total, null);
 });
 
 test.run();

@@ -1,0 +1,82 @@
+/**
+ * Gives one kind of work a share of the time of the thread. The work runs in steps, and reports how long each has taken.
+ * The next step then waits for so long that all other work gets the rest of the time.
+ */
+
+interface ShareClock {
+  monotonicMs(): number;
+  after(ms: number, run: () => void): unknown;
+}
+
+/** A shorter pause is added to the next one, because timers are not that exact. */
+const pauseMsMin = 2;
+/** A step counts as at most this long, because the whole process may have been suspended during it. */
+const spentMsMax = 100;
+
+export class TimeShare {
+  readonly clock: ShareClock;
+  readonly #share: number;
+  readonly #waiting: (() => void)[] = [];
+  #pausedUntilMs = -Infinity;
+
+  /** `share` is above 0 and at most 1. */
+  constructor(clock: ShareClock, share: number) {
+    this.clock = clock;
+    this.#share = share;
+  }
+
+  /** A step must wait for its turn. */
+  get isSpent(): boolean {
+    return this.#waiting.length > 0 || this.#pauseMs > pauseMsMin;
+  }
+
+  get #pauseMs(): number {
+    return Math.max(0, this.#pausedUntilMs - this.clock.monotonicMs());
+  }
+
+  /** Call it at the end of a step that has taken `ms`. */
+  spend(ms: number): void {
+    if (ms <= 0) return;
+    const spentMs = Math.min(ms, spentMsMax);
+    const startMs = Math.max(this.#pausedUntilMs, this.clock.monotonicMs() - spentMs);
+    this.#pausedUntilMs = startMs + spentMs / this.#share;
+  }
+
+  /** Runs `step` after other work, and after the steps that wait already. It calls `spend` itself, and must not throw. */
+  schedule(step: () => void): void {
+    if (this.#waiting.push(step) === 1) this.#continueLater();
+  }
+
+  /** Schedules a step that has a result, or throws. */
+  run<T>(step: () => T | Promise<T>): Promise<T> {
+    return new Promise((resolve) => this.schedule(() => resolve((async () => step())())));
+  }
+
+  /** Returns a function that tells whether `ms` have passed. */
+  deadline(ms: number): () => boolean {
+    const endMs = this.clock.monotonicMs() + ms;
+    return () => this.clock.monotonicMs() >= endMs;
+  }
+
+  /** Runs `step` now, and spends its time. `isOver` tells the step that `ms` have passed. */
+  measure<T>(ms: number, step: (isOver: () => boolean) => T): T {
+    const startMs = this.clock.monotonicMs();
+    try {
+      return step(this.deadline(ms));
+    } finally {
+      this.spend(this.clock.monotonicMs() - startMs);
+    }
+  }
+
+  #continueLater(): void {
+    this.clock.after(this.#pauseMs, () => {
+      const waiting = this.#waiting;
+      // A step leaves the queue after it has run, so that `schedule` sets no second timer meanwhile.
+      for (let left = waiting.length; left > 0 && this.#pauseMs <= pauseMsMin; left--) {
+        waiting[0]?.();
+        waiting.shift();
+      }
+      if (waiting.length > 0) this.#continueLater();
+    });
+  }
+}
