@@ -100,9 +100,12 @@ export interface LogStore extends LogReader {
   sync(): void;
   /**
    * Like `sync`, but does not block. `done` is called once, perhaps before this call returns, but not after the log was
-   * closed. Until then the log is only read. After an error, the log is not used again.
+   * closed. It covers the entries that were appended before this call. Until `done`, no entry is replaced and no other
+   * background sync begins. After an error, the log is not used again.
    */
   syncInBackground?(done: (error: Error | null) => void): void;
+  /** Whether `append` may be called now, although a background sync is pending. Default: false. */
+  readonly appendsDuringSync?: boolean;
   /** To be called often: within a second of a write it is durably noted how far the log is synced. */
   tick(nowMs: number): void;
   /** Deletes old entries up to `through`. Entries are deleted in whole files, so some of them may remain. */

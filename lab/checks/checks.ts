@@ -147,10 +147,10 @@ export class Checks {
     }
   }
 
-  /** Called when all entries in a node's log are durable. */
-  synced(id: NodeId): void {
+  /** Called when the entries in a node's log are durable up to `through`. Default: all. */
+  synced(id: NodeId, through?: number): void {
     const shadow = this.#shadow(id);
-    shadow.synced = shadow.lastIndex;
+    shadow.synced = Math.max(shadow.synced, through ?? shadow.lastIndex);
   }
 
   saving(id: NodeId, state: HardState): void {

@@ -25,7 +25,7 @@ export interface Observed {
 }
 
 export function observedIn(id: NodeId, replica: Replica, durableIndex: number): Observed {
-  const { term, role } = replica.pausedAs ?? replica.leadership;
+  const { term, role } = replica.leadership;
   const { configuration } = replica;
   return {
     id,
@@ -33,7 +33,7 @@ export function observedIn(id: NodeId, replica: Replica, durableIndex: number): 
     isLeader: role === "leader",
     // If the disk is full, the Raft core may count entries as committed that are only in memory. The
     // checks look only at entries in the log on disk.
-    commitIndex: Math.min(replica.info.commitIndex, replica.info.stableLogIndex),
+    commitIndex: Math.min(replica.info.commitIndex, replica.info.writtenLogIndex),
     durableIndex,
     configuration,
     isWritten:

@@ -19,8 +19,7 @@ export function simulatedNodeClock({ clock, tickMs, coverage, life }: NodeClockO
   /** `count` ticks have passed. If a timer has fired, this is called after the node has handled it. */
   const ticked = (count: number): void => {
     const running = life();
-    // A node that waits for its disk cannot act on a tick.
-    if (!running || running.replica.pausedAs) return;
+    if (!running) return;
     const { leadership, configuration } = running.replica;
     if (count > 1) coverage.add(`a ${leadership.role} rested`);
     running.contact.ticked(leadership, voters(configuration), count);

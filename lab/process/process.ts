@@ -335,7 +335,7 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
 
   /** True if a replica waits for a sync in the background. */
   get isSyncing(): boolean {
-    return [...(this.life?.host.replicas.values() ?? [])].some(({ replica }) => replica?.pausedAs);
+    return [...(this.life?.host.replicas.values() ?? [])].some(({ replica }) => replica?.isSyncing);
   }
 
   #connectDisk(): void {

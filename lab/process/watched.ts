@@ -39,6 +39,7 @@ interface LogSurroundings extends Watched {
 export class WatchedLog implements LogStore {
   readonly #log: RaftLog;
   readonly #watched: LogSurroundings;
+  #isSyncing = false;
 
   constructor(options: LogSurroundings & { log: RaftLog }) {
     this.#log = options.log;
@@ -65,6 +66,7 @@ export class WatchedLog implements LogStore {
     const { id, checks, coverage } = this.#watched;
     const first = entries[0]?.index ?? index(0);
     if (first <= this.#log.lastIndex) coverage.add("conflicting entries were truncated");
+    if (this.#isSyncing) coverage.add("entries were written during a sync");
     checks.appending(id, entries);
     const written = this.#log.append(entries);
     if (written === "full") {
@@ -103,15 +105,29 @@ export class WatchedLog implements LogStore {
     this.#log.tick(nowMs);
   }
 
+  get appendsDuringSync(): boolean {
+    return this.#log.appendsDuringSync;
+  }
+
   sync(): void {
     this.#log.sync();
-    this.#synced();
+    if (this.#isSyncing) this.#watched.coverage.add("a flush could not wait for a sync");
+    else this.#synced();
   }
 
   syncInBackground(done: (error: Error | null) => void): void {
+    const { id, checks, coverage, isRunning, machine } = this.#watched;
+    const { lastIndex } = this.#log;
+    this.#isSyncing = true;
     this.#log.syncInBackground((error) => {
-      this.#watched.coverage.add(`a background sync ${error === null ? "ended" : "failed"}`);
-      if (error === null && this.#watched.isRunning()) this.#synced();
+      this.#isSyncing = false;
+      coverage.add(`a background sync ${error === null ? "ended" : "failed"}`);
+      if (machine.applied.appliedIndex >= lastIndex)
+        coverage.add("entries were applied before their sync");
+      if (error === null && isRunning()) {
+        if (this.#log.lastIndex === lastIndex) this.#synced();
+        else checks.synced(id, lastIndex);
+      }
       done(error);
     });
   }

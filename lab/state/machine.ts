@@ -224,6 +224,7 @@ export class SimMachine implements StateMachine {
   #flushingBytes = 0;
   /** Further `syncSome` calls that return "more" in this checkpoint. Null if no checkpoint is under way. */
   #syncCallsLeft: number | null = null;
+  #prepareFlush: (() => void) | null = null;
   #sink: ChangeSink | null = null;
   #cold: ColdRows | null = null;
   applied: AppliedState;
@@ -264,6 +265,10 @@ export class SimMachine implements StateMachine {
     this.#sink = sink;
   }
 
+  beforeFlush(prepare: () => void): void {
+    this.#prepareFlush = prepare;
+  }
+
   flush(): "done" | "full" {
     while (this.#flushing !== null || this.#isAhead) {
       if (this.flushSome(Infinity) === "full") return "full";
@@ -297,6 +302,7 @@ export class SimMachine implements StateMachine {
   }
 
   #freeze(): void {
+    this.#prepareFlush?.();
     this.#sink?.flushing();
     const { high, low } = this.#hash;
     const after = {

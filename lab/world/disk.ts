@@ -266,16 +266,21 @@ export class SimDisk implements Disk {
     inode.pending.push({ kind: "size", bytes: target.bytes });
   }
 
-  sync(inode: Inode, target: { path: string; life: number; isInBackground?: boolean }): void {
+  /** A background sync covers only the changes in `covered`, which were pending when it began. */
+  sync(inode: Inode, target: { path: string; life: number; covered?: ReadonlySet<Pending> }): void {
+    const { covered } = target;
     this.#checkLife(target.life);
     try {
-      this.#before(target.isInBackground ? "backgroundSync" : "sync", target.path);
+      this.#before(covered ? "backgroundSync" : "sync", target.path);
     } catch (error) {
       if (error instanceof DiskError) this.#failWriteback(inode);
       throw error;
     }
-    inode.damage = inode.damage.filter(({ isCovered }) => !isCovered);
+    const later = covered ? inode.pending.filter((change) => !covered.has(change)) : [];
+    if (later.length === 0) inode.damage = inode.damage.filter(({ isCovered }) => !isCovered);
+    inode.pending.length -= later.length;
     this.#persistSome(inode, 1);
+    inode.pending = later;
   }
 
   // ------------------------------------------------------------------ for the simulation
@@ -506,10 +511,11 @@ class SimFile implements DiskFile {
   }
 
   syncInBackground(done: (error: Error | null) => void): void {
+    const covered = new Set(this.#inode.pending);
     this.#disk.inBackground(() => {
       let error: Error | null = null;
       try {
-        this.#disk.sync(this.#inode, { path: this.path, life: this.#life, isInBackground: true });
+        this.#disk.sync(this.#inode, { path: this.path, life: this.#life, covered });
       } catch (thrown) {
         error = thrown as Error;
       }

@@ -25,6 +25,9 @@ const lostEntries =
   "them again; if there is no leader, start the other nodes; if most nodes have lost entries, restore a " +
   "backup (kv restore), or copies of all directories that were taken while every node was stopped";
 
+/** While syncs are faster than this, passing one to another thread costs more than it saves, unless other replicas wait. */
+const blockingSyncMsMax = 1;
+
 export interface RunningReplicaOptions
   extends
     Pick<
@@ -88,7 +91,8 @@ export class RunningReplica {
       formed: formedConfiguration(formed),
       log: logStore?.(group.log) ?? group.log,
       // A custom log may inherit `syncInBackground` from the node's own, which would bypass its `sync`.
-      syncsInBackground: () => logStore === undefined && shared.hasSeveral,
+      syncsInBackground: (lastSyncMs) =>
+        logStore === undefined && (shared.hasSeveral || lastSyncMs >= blockingSyncMsMax),
       configurationChanged: (now) => {
         members.update(now.committed);
         options.configurationChanged(now);

@@ -2,7 +2,7 @@
 
 import { assert, must } from "../base/assert.ts";
 import { index, type Index, type NodeId, type Term } from "./entry.ts";
-import type { Append, Heartbeat, Snapshot } from "./message.ts";
+import type { Append, Envelope, Heartbeat, Snapshot } from "./message.ts";
 import type { Raft } from "./raft.ts";
 
 export function handleAppend(raft: Raft, from: NodeId, message: Append): void {
@@ -64,6 +64,23 @@ export function handleSnapshot(raft: Raft, from: NodeId, message: Snapshot): voi
  */
 export function answerStaleLeader(raft: Raft, from: NodeId): void {
   raft.send(from, { type: "heartbeatResponse", term: raft.term, readRound: 0 });
+}
+
+/** See `Raft.withoutUnsynced`. */
+export function mayLeave({ log, role, term }: Raft, { message }: Envelope): boolean {
+  if (message.type !== "appendAccepted" || message.matchIndex <= log.stableIndex) return true;
+  if (role.kind === "follower" && message.term === term)
+    role.unacknowledgedIndex = Math.max(role.unacknowledgedIndex, message.matchIndex);
+  return false;
+}
+
+/** After a sync: acknowledges the synced part of the entries that wait for it. Null if none wait. */
+export function lateAcknowledgement({ log, role, term }: Raft): Envelope | null {
+  if (role.kind !== "follower" || role.leaderId === null || role.unacknowledgedIndex === 0)
+    return null;
+  const matchIndex = index(Math.min(role.unacknowledgedIndex, log.stableIndex));
+  if (matchIndex === role.unacknowledgedIndex) role.unacknowledgedIndex = 0;
+  return { to: role.leaderId, message: { type: "appendAccepted", term, matchIndex } };
 }
 
 function accept(raft: Raft, to: NodeId, matchIndex: Index): void {

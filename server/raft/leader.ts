@@ -424,8 +424,10 @@ function handleHeartbeatResponse(
   { from, progress, readRound }: { from: NodeId; progress: Progress; readRound: number },
 ): void {
   const { flow } = progress;
-  if (flow.kind === "probe") flow.sent = false;
-  if (flow.kind === "replicate" && progress.match < progress.next - 1) {
+  const isCheck = progress.isCheckDue || readRound === 0;
+  progress.isCheckDue = false;
+  if (isCheck && flow.kind === "probe") flow.sent = false;
+  if (isCheck && flow.kind === "replicate" && progress.match < progress.next - 1) {
     // Appends are not answered. If they were lost, the follower rejects an empty one, which starts a probe.
     if (flow.inflight.isFull) flow.inflight.freeOldest();
     sendAppend(raft, from, { progress, bytesMax: 0 });
@@ -477,6 +479,7 @@ function sendHeartbeats(
   const readRound = leader.reads.wanted;
   for (const [id, progress] of leader.progress) {
     if (id === raft.self || (to !== null && !to.has(id))) continue;
+    if (to === null) progress.isCheckDue = true;
     // The follower may lack committed entries, so it gets at most the index that it has acknowledged.
     const commitIndex = index(Math.min(progress.match, raft.log.commitIndex));
     raft.send(id, { type: "heartbeat", term: raft.term, commitIndex, readRound });

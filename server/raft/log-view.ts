@@ -48,10 +48,12 @@ export class LogView {
   #unstable: LogEntry[] = [];
   /** Number of entries in `#unstable` that the caller has taken to write them. */
   #taken = 0;
+  /** Number of entries that the last `takeUnwritten` returned. */
+  #lastTaken = 0;
   /** The disk is full: `takeUnwritten` returns nothing. */
   #isHeld = false;
-  /** A full disk has rejected entries of `#unstable`, and they have not been written since. */
-  #wasRejected = false;
+  /** The last entry of `#unstable` that a full disk has rejected. 0 if there is none, or it was synced since. */
+  #rejectedIndex = 0;
   /** Set until the storage has installed a snapshot. */
   #base: SnapshotBase | null = null;
   #commitIndex: Index;
@@ -87,11 +89,16 @@ export class LogView {
     return must(this.term(this.lastIndex), "the last entry has a term");
   }
 
-  /** Index of the last entry on disk. The node acknowledges and applies entries up to it. */
+  /** Index of the last entry that is synced. The node acknowledges entries up to it. */
   get stableIndex(): Index {
     const first = this.#unstable[0];
     if (first) return index(first.index - 1);
     return this.#base ? this.#base.index : this.#reader.lastIndex;
+  }
+
+  /** Index of the last entry that the caller has written, even if it is not synced yet. */
+  get writtenIndex(): Index {
+    return index(this.stableIndex + this.#taken);
   }
 
   /** The term at an index, from firstIndex − 1 to lastIndex. Null for other indexes. */
@@ -204,6 +211,7 @@ export class LogView {
     if (this.#isHeld) return [];
     const unwritten = this.#taken === 0 ? this.#unstable : this.#unstable.slice(this.#taken);
     this.#taken = this.#unstable.length;
+    this.#lastTaken = unwritten.length;
     return unwritten === this.#unstable ? unwritten.slice() : unwritten;
   }
 
@@ -212,13 +220,13 @@ export class LogView {
   }
 
   /**
-   * The disk is full, and the taken entries were not written. `takeUnwritten` returns nothing before
+   * The disk is full, and the entries that were taken last were not written. `takeUnwritten` returns nothing before
    * `resumeWrites`.
    */
   holdWrites(): void {
-    this.#taken = 0;
+    this.#taken -= this.#lastTaken;
     this.#isHeld = true;
-    this.#wasRejected = true;
+    this.#rejectedIndex = this.lastIndex;
   }
 
   resumeWrites(): void {
@@ -231,7 +239,7 @@ export class LogView {
 
   /** The log contains entries that a full disk has rejected. */
   get hasRejectedEntries(): boolean {
-    return this.#wasRejected && this.#unstable.length > 0;
+    return this.#rejectedIndex > 0 && this.#unstable.length > 0;
   }
 
   /** The log is on disk up to the entry (at, atTerm). Ignored if the entry was replaced meanwhile. */
@@ -242,7 +250,7 @@ export class LogView {
     if (this.#unstable[offset]?.term !== atTerm) return;
     assert(this.#reader.lastIndex >= at, "the reader has the written entries");
     this.#unstable = this.#unstable.slice(offset + 1);
-    if (this.#unstable.length === 0) this.#wasRejected = false;
+    if (at >= this.#rejectedIndex || this.#unstable.length === 0) this.#rejectedIndex = 0;
     this.#taken = Math.max(0, this.#taken - offset - 1);
   }
 
@@ -252,7 +260,7 @@ export class LogView {
     this.#base = base;
     this.#unstable = [];
     this.#taken = 0;
-    this.#wasRejected = false;
+    this.#rejectedIndex = 0;
     this.#commitIndex = base.index;
   }
 

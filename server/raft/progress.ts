@@ -80,6 +80,11 @@ export class Progress {
   flow: Flow = { kind: "probe", sent: false };
   /** The follower has answered since the last quorum check. */
   recentlyActive: boolean;
+  /**
+   * The next response to a heartbeat makes the leader look for lost appends. A read round does not set this, because a
+   * follower answers many rounds during one sync.
+   */
+  isCheckDue = true;
   /** The newest read round that the follower has confirmed. */
   readRound = 0;
 

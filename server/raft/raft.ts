@@ -62,7 +62,8 @@
  * It does not vote until a leader has sent it everything again.
  *
  * **Disk writes.** The types show what must be on disk first: `Ready.messages` may be sent before the
- * write, and `Ready.messagesAfterSync` only after it.
+ * write, and `Ready.messagesAfterSync` only after it. The caller need not wait for the sync of entries:
+ * `withoutUnsynced` keeps their acknowledgement back, and `persisted` releases it.
  */
 
 import { assert } from "../base/assert.ts";
@@ -71,7 +72,7 @@ import { memberOf, voters, type Configuration } from "./configuration.ts";
 import { campaign } from "./election.ts";
 import { index, term, type LogEntry, type HardState, type Index } from "./entry.ts";
 import type { NodeId, Term } from "./entry.ts";
-import { needsSnapshot } from "./follower.ts";
+import { lateAcknowledgement, mayLeave, needsSnapshot } from "./follower.ts";
 import * as leading from "./leader.ts";
 import type { ProposeResult, Proposal } from "./leader.ts";
 import { LogView, type LogReader } from "./log-view.ts";
@@ -206,6 +207,15 @@ export class Raft {
 
   get vote(): NodeId | null {
     return this.#vote;
+  }
+
+  /** The next `Ready` has a term or a vote to save. */
+  get hasUnsavedHardState(): boolean {
+    return this.#hardStateChanged;
+  }
+
+  get hasUnsyncedConfiguration(): boolean {
+    return this.configurations.currentIndex > this.log.stableIndex;
   }
 
   get configuration(): Configuration {
@@ -346,6 +356,8 @@ export class Raft {
   /** The log is on this node's disk up to the entry (at, atTerm). */
   persisted(at: Index, atTerm: Term): void {
     this.log.stableTo(at, atTerm);
+    const acknowledgement = lateAcknowledgement(this);
+    if (acknowledgement) this.#messages.push(acknowledgement);
     this.concludeRecovery();
     if (this.role.kind === "leader") leading.ownDiskAdvanced(this, this.role);
   }
@@ -371,15 +383,12 @@ export class Raft {
   }
 
   /**
-   * Removes acknowledgements of entries that a full disk did not take. The leader asks for them again with
-   * an empty append.
+   * Removes acknowledgements of entries whose sync is pending, or that a full disk did not take. After `persisted`, a
+   * `Ready` has them again.
    */
-  withoutHeld(envelopes: readonly Envelope[]): readonly Envelope[] {
-    if (!this.log.isHeld) return envelopes;
-    const { stableIndex } = this.log;
-    return envelopes.filter(
-      ({ message }) => message.type !== "appendAccepted" || message.matchIndex <= stableIndex,
-    );
+  withoutUnsynced(envelopes: readonly Envelope[]): readonly Envelope[] {
+    if (this.log.stableIndex === this.log.lastIndex) return envelopes;
+    return envelopes.filter((envelope) => mayLeave(this, envelope));
   }
 
   /** Whether this node lacks entries that a snapshot up to `lastIndex` would bring. */
@@ -400,14 +409,14 @@ export class Raft {
 
   // ---------------------------------------------------------------- output
 
-  /** Returns the work since the last call. Null if there is none. */
-  ready(): Ready | null {
+  /** Returns the work since the last call. Null if there is none. Unless `mayWrite`, new entries stay for a later call. */
+  ready(mayWrite = true): Ready | null {
     if (this.role.kind === "leader") leading.fillMessages(this, this.role);
     const commitIndex = this.log.commitIndex;
     const hasNews =
       this.#hardStateChanged ||
       this.#snapshot !== null ||
-      this.log.hasUnwritten ||
+      (mayWrite && this.log.hasUnwritten) ||
       this.#messages.length > 0 ||
       this.#messagesAfterSync.length > 0 ||
       this.#reads.length > 0 ||
@@ -423,7 +432,7 @@ export class Raft {
       messages: ahead,
       hardState: this.#hardStateChanged ? { term: this.#term, vote: this.#vote } : null,
       snapshot: this.#snapshot,
-      entries: this.log.takeUnwritten(),
+      entries: mayWrite ? this.log.takeUnwritten() : [],
       messagesAfterSync: withoutCoveredAcknowledgements(behind, this.#term),
       commitIndex,
       reads: this.#reads,
@@ -440,12 +449,12 @@ export class Raft {
   }
 
   /**
-   * Returns the next entries to apply: committed, and on this node's disk, so that the state machine is
-   * never ahead of the log. At most `bytesMax` bytes, but at least one entry if there is one.
+   * Returns the next committed entries to apply, up to `last`. At most `bytesMax` bytes, but at least one entry
+   * if there is one. A caller that applies entries before their sync must not store the result before it.
    */
-  toApply(bytesMax: number): LogEntry[] {
+  toApply(bytesMax: number, last: Index = this.log.stableIndex): LogEntry[] {
     if (this.log.pendingSnapshot) return [];
-    const through = Math.min(this.log.commitIndex, this.log.stableIndex);
+    const through = Math.min(this.log.commitIndex, last);
     const from = this.log.appliedIndex + 1;
     return from > through ? [] : this.log.entries(index(from), index(through), bytesMax);
   }
@@ -514,7 +523,7 @@ export class Raft {
    */
   mayCampaign(): boolean {
     if (this.log.pendingSnapshot !== null || this.recovery !== null) return false;
-    if (this.log.hasRejectedEntries) return false;
+    if (this.log.stableIndex < this.log.lastIndex) return false;
     return this.configurations.mayBeVoter(this.self);
   }
 
@@ -527,7 +536,13 @@ export class Raft {
 
   #newFollower(leaderId: NodeId | null, electionTicks?: number): FollowerRole {
     const electionTimeout = this.drawElectionTimeout(electionTicks);
-    return { kind: "follower", leaderId, electionElapsed: 0, electionTimeout };
+    return {
+      kind: "follower",
+      leaderId,
+      unacknowledgedIndex: 0,
+      electionElapsed: 0,
+      electionTimeout,
+    };
   }
 
   #setTerm(newTerm: Term): void {

@@ -22,8 +22,8 @@ export interface SnapshotToInstall {
  * 1. Send `messages`.
  * 2. Write `hardState` and sync it.
  * 3. Install `snapshot`, and call `snapshotInstalled`.
- * 4. Append `entries`, sync the log, and call `persisted`.
- * 5. Send `messagesAfterSync`.
+ * 4. Append `entries`, and sync the log. Call `persisted` when the sync has ended, which may be after later steps.
+ * 5. Send `messagesAfterSync`, as far as `withoutUnsynced` allows.
  * 6. Apply entries up to `commitIndex`, and call `applied`.
  * 7. Answer `reads` when their index is applied.
  * 8. Call `sendSnapshot` for each follower in `snapshotNeededBy`, if there is a snapshot.

@@ -12,6 +12,8 @@ export interface FollowerRole {
   readonly kind: "follower";
   /** The leader of this term. Null until this node has received a message from it. */
   leaderId: NodeId | null;
+  /** The log equals the leader's up to here, but the acknowledgement waits for a sync. 0 if none waits. */
+  unacknowledgedIndex: number;
   /** Ticks since the last message from the leader. */
   electionElapsed: number;
   /** Random, and new with each role, so that two nodes rarely campaign at the same time (Raft §5.2). */

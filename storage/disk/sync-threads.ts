@@ -3,7 +3,7 @@
  * program around the node, such as password hashes. A sync would wait behind that work, and every write with it.
  *
  * A thread costs 4 to 12 MB, so it is started only when a sync has to wait. While no thread is ready, syncs block the event
- * loop, as those of a node with one Raft group do.
+ * loop.
  */
 
 import type * as workerThreads from "node:worker_threads";

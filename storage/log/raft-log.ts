@@ -11,7 +11,8 @@
  * - *Owner*: each segment says to which node it belongs (`storage/disk/owner.ts`).
  *
  * Writing takes two steps. `append` writes all entries of a turn, and `sync` makes them durable with one
- * sync, or `syncInBackground` does. The node promises nothing about an entry before its sync.
+ * sync, or `syncInBackground` does. The node promises nothing about an entry before its sync. During a
+ * background sync the last segment may grow, but it stays the last one and loses no entry.
  *
  * At the start, `recovery.ts` reads the segments that the state machine still needs. After a crash, the
  * last records may be incomplete. They were never acknowledged, so they are dropped. All other differences
@@ -33,7 +34,7 @@ import { isFullDisk, type DiskFile } from "../disk/disk.ts";
 import type { LogDamage } from "./damage.ts";
 import { EntryCache } from "./entry-cache.ts";
 import { GrowingFile } from "./growing-file.ts";
-import { endOf, unknownEnd } from "./log-end.ts";
+import { endOf, unknownEnd, type LogEnd } from "./log-end.ts";
 import { removeTruncationNote, writeTruncationNote } from "./note.ts";
 import { encodeRun, recordBytes, type EncodedRun } from "./record.ts";
 import {
@@ -88,10 +89,12 @@ export class RaftLog implements LogReader {
   #lastIndex: Index;
   /** End of the last record that was synced, in the last segment. */
   #syncedOffset: number;
-  /** A write or sync failed. The content of the disk is unknown, so this object must not be used again. */
-  #isBroken = false;
-  /** A background sync is pending. It covers the last segment as it is, so the log must not change. */
+  /** Set after `close`, and if a write or sync failed and the content of the disk is unknown. Nothing is written then. */
+  #failure: Error | null = null;
+  /** A background sync of the last segment is pending. */
   #isSyncing = false;
+  /** The last sync ran in the background, so the note is synced there too. */
+  #usesBackground = false;
 
   private constructor(options: Required<RaftLogOptions>, segments: Segment[]) {
     this.#options = options;
@@ -191,6 +194,7 @@ export class RaftLog implements LogReader {
     this.#assertWritable();
     const first = must(entries[0], "an append has entries").index;
     assert(first >= this.firstIndex && first <= this.#lastIndex + 1, "an append leaves no gap");
+    if (first <= this.#lastIndex) this.#assertReplaceable();
     return this.#breakOnError(() => {
       let kept = this.#lastIndex;
       try {
@@ -208,35 +212,54 @@ export class RaftLog implements LogReader {
     });
   }
 
-  sync(): void {
-    this.#assertWritable();
-    this.#breakOnError(() => this.#activeFile.sync());
-    this.#noteSynced();
+  /** False if the last segment is full, because the next one can begin only after the sync. */
+  get appendsDuringSync(): boolean {
+    const { segmentBytes, segmentEntries } = this.#segmentSize;
+    return this.#end < segmentBytes && this.#activeTable.offsets.length < segmentEntries;
   }
 
   /**
-   * Like `sync`, on another thread. Until `done` is called, the log may only be read or closed. After `close`, `done` is
-   * not called, and the next start treats the entries like those of a process that crashed before its sync.
+   * The system reports a failed write to only one of two syncs that run at once. So during a background sync, this notes
+   * nothing, and the caller must acknowledge nothing because of it.
+   */
+  sync(): void {
+    this.#assertWritable();
+    this.#breakOnError(() => this.#activeFile.sync());
+    if (this.#isSyncing) return;
+    this.#usesBackground = false;
+    this.#noteSynced(endOf(this.#active), this.#end);
+  }
+
+  /**
+   * Like `sync`, on another thread, for the entries that are written by now. After `close`, `done` is not called, and the
+   * next start treats the entries like those of a process that crashed before its sync.
    */
   syncInBackground(done: (error: Error | null) => void): void {
     this.#assertWritable();
+    assert(!this.#isSyncing, "one background sync is pending at a time");
+    const { synced } = this.#options;
+    const [end, offset] = [endOf(this.#active), this.#end];
     this.#isSyncing = true;
-    this.#activeFile.syncInBackground((failure) => {
+    this.#usesBackground = true;
+    const conclude = (failure: Error | null): void => {
       if (!this.#isSyncing) return;
       this.#isSyncing = false;
-      let error = failure;
+      this.#failure ??= failure;
       try {
-        if (error === null) this.#noteSynced();
-      } catch (thrown) {
-        error = thrown as Error;
+        if (this.#failure === null) this.#noteSynced(end, offset);
+      } catch {
+        // The error is in `#failure`.
       }
-      if (error !== null) this.#isBroken = true;
-      done(error);
+      done(this.#failure);
+    };
+    this.#activeFile.syncInBackground((failure) => {
+      if (synced && failure === null) synced.afterSync(conclude);
+      else conclude(failure);
     });
   }
 
   tick(nowMs: number): void {
-    this.#breakOnError(() => this.#options.synced?.tick(nowMs));
+    this.#breakOnError(() => this.#options.synced?.tick(nowMs, this.#usesBackground));
   }
 
   /**
@@ -297,7 +320,7 @@ export class RaftLog implements LogReader {
    * the log stays as it is.
    */
   prepareReset(base: LogBase): void {
-    this.#assertWritable();
+    this.#assertReplaceable();
     const { disk, directory } = this.#options;
     this.#breakOnError(() => {
       // The new log may end before the noted end.
@@ -309,9 +332,9 @@ export class RaftLog implements LogReader {
 
   /** Deletes all entries. The log continues after `base`, which was given to `prepareReset`. */
   reset(base: LogBase): void {
-    this.#assertWritable();
+    this.#assertReplaceable();
     const { disk, directory } = this.#options;
-    this.close();
+    this.#segments.close();
     this.#breakOnError(() => {
       const { header, file } = replaceSegments(this.#options, base);
       removeResetNote(disk, directory);
@@ -340,6 +363,7 @@ export class RaftLog implements LogReader {
   }
 
   close(): void {
+    this.#failure ??= new Error("the log is closed");
     this.#isSyncing = false;
     this.#segments.close();
   }
@@ -373,13 +397,17 @@ export class RaftLog implements LogReader {
   }
 
   #assertWritable(): void {
-    assert(!this.#isBroken, "a log that failed is not used again");
-    assert(!this.#isSyncing, "a log does not change during a background sync");
+    assert(this.#failure === null, "a log that failed is not used again");
   }
 
-  #noteSynced(): void {
-    this.#breakOnError(() => this.#options.synced?.synced(endOf(this.#active)));
-    this.#syncedOffset = this.#end;
+  #assertReplaceable(): void {
+    this.#assertWritable();
+    assert(!this.#isSyncing, "no entry is replaced during a background sync");
+  }
+
+  #noteSynced(end: LogEnd, offset: number): void {
+    this.#breakOnError(() => this.#options.synced?.synced(end));
+    this.#syncedOffset = offset;
   }
 
   /** Runs `run`. If it throws, the log cannot be used again. */
@@ -387,7 +415,7 @@ export class RaftLog implements LogReader {
     try {
       return run();
     } catch (error) {
-      this.#isBroken = true;
+      this.#failure ??= error as Error;
       throw error;
     }
   }
@@ -409,8 +437,8 @@ export class RaftLog implements LogReader {
       const isLong = !isFirst && offset + bytes + size > segmentBytes;
       // Only a command begins a new segment. On a full disk there is no space for one, and a new leader
       // must still write its first entry.
-      if (kind === "command" && (isLong || own.offsets.length + end - start >= segmentEntries))
-        break;
+      const isFull = isLong || own.offsets.length + end - start >= segmentEntries;
+      if (kind === "command" && isFull && !this.#isSyncing) break;
       bytes += size;
     }
     if (end === start) {

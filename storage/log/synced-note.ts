@@ -45,6 +45,9 @@ export class SyncedNote {
   #isSynced = true;
   /** Time of the first tick after an unsynced write. Null if there was none. */
   #unsyncedSinceMs: number | null = null;
+  /** The functions that wait for the pending background sync. Null if there is no such sync. */
+  #waiting: ((failure: Error | null) => void)[] | null = null;
+  #failure: Error | null = null;
 
   private constructor(file: DiskFile, slot: Slot, place: 0 | 1) {
     this.#file = file;
@@ -113,17 +116,43 @@ export class SyncedNote {
     this.flush();
   }
 
-  /** Syncs the note if it was written some time ago. */
-  tick(nowMs: number): void {
-    if (this.#isSynced) return;
+  /** Syncs the note if it was written some time ago. Throws if a background sync has failed. */
+  tick(nowMs: number, inBackground = false): void {
+    if (this.#failure !== null) throw this.#failure;
+    if (this.#isSynced || this.#waiting !== null) return;
     this.#unsyncedSinceMs ??= nowMs;
-    if (nowMs - this.#unsyncedSinceMs >= syncAfterMs) this.flush();
+    if (nowMs - this.#unsyncedSinceMs < syncAfterMs) return;
+    if (inBackground) this.#flushInBackground();
+    else this.flush();
+  }
+
+  /** Calls `next` as soon as no background sync is pending. A write during that sync would make another one necessary. */
+  afterSync(next: (failure: Error | null) => void): void {
+    if (this.#waiting === null) next(this.#failure);
+    else this.#waiting.push(next);
   }
 
   /** Makes the note durable. */
   flush(): void {
     if (this.#isSynced) return;
     this.#file.sync();
+    this.#changePlace();
+  }
+
+  #flushInBackground(): void {
+    const covered = this.#slot;
+    this.#waiting = [];
+    this.#file.syncInBackground((failure) => {
+      const waiting = this.#waiting ?? [];
+      this.#waiting = null;
+      this.#failure = failure;
+      if (failure === null && this.#slot === covered && !this.#isSynced) this.#changePlace();
+      for (const next of waiting) next(failure);
+    });
+  }
+
+  /** The copy that was written last is durable. */
+  #changePlace(): void {
     this.#isSynced = true;
     this.#unsyncedSinceMs = null;
     this.#place = this.#place === 0 ? 1 : 0;

@@ -44,6 +44,8 @@ export class CurrentState {
   #entryChain: number;
   /** Versions without features must reject the database. Once true, it stays true. */
   needsFeatures: boolean;
+  /** See `StateMachine.beforeFlush`. */
+  prepareFlush: (() => void) | null = null;
   /** Bytes of the entries that were applied since the last `freeze`. */
   appliedBytes = 0;
 
@@ -189,6 +191,7 @@ export class CurrentState {
 
   /** Begins a flush. It writes the current state. Later changes wait for the next flush. */
   freeze(): StateMeta {
+    this.prepareFlush?.();
     this.#sink?.flushing();
     this.appliedBytes = 0;
     this.rows.freeze();

@@ -183,6 +183,10 @@ export class KeyValueStore implements StateMachine {
   readonly isCold = false;
   readonly prefetch: StateMachine["prefetch"] = () => null;
 
+  beforeFlush(prepare: () => void): void {
+    this.#state.current.prepareFlush = prepare;
+  }
+
   lookup(query: Query, timer?: ReadTimer): QueryResult {
     return this.#state.current.lookup(query, timer);
   }
@@ -360,6 +364,7 @@ export class KeyValueStore implements StateMachine {
   #replace(meta: StateMeta): void {
     const { driver, syncs } = this.#engine;
     const { path } = this.#state;
+    const { prepareFlush } = this.#state.current;
     this.#state.retire();
     for (const end of ["-wal", "-shm"]) rmSync(path + end, { force: true });
     syncDirectory(dirname(path));
@@ -368,6 +373,7 @@ export class KeyValueStore implements StateMachine {
     const database = driver.open(path);
     configure(database);
     this.#state = new StateDatabase(database, meta, syncs);
+    this.#state.current.prepareFlush = prepareFlush;
     this.#state.resize(this.#cachePart);
     if (this.#sink === null) return;
     this.#state.current.watch(this.#sink);

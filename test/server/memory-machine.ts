@@ -72,6 +72,8 @@ export class MemoryMachine implements StateMachine {
     return null;
   }
 
+  beforeFlush(): void {}
+
   watch(sink: ChangeSink): void {
     this.#sink = sink;
   }

@@ -111,6 +111,24 @@ const aims = {
     faultEveryMs: limits.electionTimeoutMs,
     backgroundSyncShare: 1,
   }),
+  /** Syncs take several ticks. Meanwhile other nodes commit and compact, and the power fails. */
+  "pending-syncs": ({ limits }) => ({
+    faults: ["powerLoss", "slowSyncs", "hangingSyncs", "partition", "handOver"],
+    thinkMs: limits.tickMs,
+    callsMax: 500,
+    backgroundSyncShare: 1,
+    backgroundSyncMs: 2 * limits.tickMs,
+    limits: shortLog,
+    logSizes: smallSegments,
+  }),
+  /** Syncs take so long that another leader sends conflicting entries meanwhile. */
+  "syncs-across-terms": ({ limits }) => ({
+    faults: ["isolatedLeaders", "handOver", "powerLoss"],
+    nodeCount: 5,
+    faultEveryMs: limits.electionTimeoutMs,
+    backgroundSyncShare: 0.5,
+    backgroundSyncMs: limits.electionTimeoutMs,
+  }),
   /** Nodes have no cache of their log, so they find a damaged record while they run. */
   "uncached-logs": ({ limits }) => ({
     faults: ["misdirectedWrites"],

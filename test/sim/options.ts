@@ -131,7 +131,7 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
   const batchShare = random.stream("batching").pick([0, 0, 0, 0.3]);
   const remembering = random.stream("remembering");
   const syncing = random.stream("syncing");
-  const backgroundSyncShare = syncing.pick([0, 0, 0, 0, 0.5, 1]);
+  const backgroundSyncShare = syncing.pick([0, 0, 1, 1, 0.5, 1]);
   for (const kind of simFaults) {
     if (kind === "silentChange") {
       if (areCompared && comparing.float() < 0.7 && !without.has(kind)) faults.add(kind);

@@ -17,6 +17,7 @@ import { plantedMemberBugs } from "./planted-member-bugs.ts";
 import { plantedReadBugs } from "./planted-read-bugs.ts";
 import { plantedSessionBugs } from "./planted-session-bugs.ts";
 import { plantedShardBugs } from "./planted-shard-bugs.ts";
+import { syncBugs } from "./planted-sync-bugs.ts";
 import { plantedWatchBugs } from "./planted-watch-bugs.ts";
 
 export interface SourceChange {
@@ -75,14 +76,14 @@ const replicaBugs: readonly PlantedBug[] = [
   {
     name: "what a full disk refused is acknowledged",
     file: "server/raft/raft.ts",
-    find: "if (!this.log.isHeld) return envelopes;",
-    replace: "return envelopes;",
+    find: "if (this.log.stableIndex === this.log.lastIndex) return envelopes;",
+    replace: "if (this.log.isHeld) return envelopes;",
   },
   {
     name: "who has entries that a full disk refused stands for election",
     aim: "full-disks",
     file: "server/raft/raft.ts",
-    find: "    if (this.log.hasRejectedEntries) return false;\n",
+    find: "    if (this.log.stableIndex < this.log.lastIndex) return false;\n",
     replace: "",
   },
   {
@@ -95,13 +96,14 @@ const replicaBugs: readonly PlantedBug[] = [
   {
     name: "acknowledged before the background sync",
     file: "server/replica/loop/ready-handler.ts",
-    find: "          this.#paused = ready;\n",
-    replace: "          this.#paused = ready;\n          this.#send(ready.messagesAfterSync);\n",
+    find: "raft.withoutUnsynced(ready.messagesAfterSync)",
+    replace:
+      "raft.log.isHeld ? raft.withoutUnsynced(ready.messagesAfterSync) : ready.messagesAfterSync",
   },
   {
     name: "a failed background sync counts as done",
-    file: "server/replica/loop/replica.ts",
-    find: "      if (error !== null) throw error;\n",
+    file: "server/replica/loop/log-sync.ts",
+    find: "    if (error !== null) throw error;\n",
     replace: "",
   },
   {
@@ -112,15 +114,16 @@ const replicaBugs: readonly PlantedBug[] = [
   },
   {
     name: "the leader counts itself before its sync",
-    file: "server/replica/loop/ready-handler.ts",
-    find: "        log.sync();\n        this.#persisted(ready);\n",
-    replace: "        this.#persisted(ready);\n        log.sync();\n",
+    file: "server/replica/loop/log-sync.ts",
+    find: "      log.sync();\n      this.#conclude(null);\n",
+    replace: "      this.#conclude(null);\n      log.sync();\n",
   },
   {
     name: "the leader counts itself before its background sync",
-    file: "server/replica/loop/ready-handler.ts",
-    find: "          this.#paused = ready;\n",
-    replace: "          this.#paused = ready;\n          this.#persisted(ready);\n",
+    file: "server/raft/leader.ts",
+    find: "(id) => leader.progress.get(id)?.match ?? 0",
+    replace:
+      "(id) => (id === raft.self ? log.writtenIndex : (leader.progress.get(id)?.match ?? 0))",
   },
   {
     name: "entries of an older term are committed by counting",
@@ -431,6 +434,7 @@ const bugsOfEveryGroup = [
 
 export const plantedBugs: readonly PlantedBug[] = [
   ...replicaBugs,
+  ...syncBugs,
   ...bugsOfEveryGroup,
   ...plantedCaseBugs,
   ...plantedMemberBugs,

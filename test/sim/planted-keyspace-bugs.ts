@@ -6,8 +6,9 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "keyspaces: an acknowledgement leaves before its sync",
     file: "server/replica/loop/ready-handler.ts",
-    find: "          this.#paused = ready;\n",
-    replace: "          this.#paused = ready;\n          this.#send(ready.messagesAfterSync);\n",
+    find: "raft.withoutUnsynced(ready.messagesAfterSync)",
+    replace:
+      "raft.log.isHeld ? raft.withoutUnsynced(ready.messagesAfterSync) : ready.messagesAfterSync",
   },
   {
     name: "keyspaces: a new directory has the incarnation of an earlier one",

@@ -55,9 +55,9 @@ const bugs: readonly PlantedBug[] = [
     name: "read lease: a broken connection ends the promise",
     aim: "read-leases",
     file: "server/replica/loop/replica.ts",
-    find: "    else this.#raft.unreachable(peer);\n",
+    find: "    this.#raft.unreachable(peer);\n",
     replace:
-      "    else this.#raft.unreachable(peer);\n" +
+      "    this.#raft.unreachable(peer);\n" +
       '    this.#promise.holdsBack({ message: { type: "timeoutNow", term: this.#raft.term } });\n',
   },
   {

@@ -105,9 +105,9 @@ export const regressions: readonly Regression[] = [
   {
     name: "the history waits for a background sync",
     file: "server/replica/loop/replica.ts",
-    find: "if (history?.isBehind !== true) return;",
-    replace: "return;",
-    testFile: "test/server/replica/loop/paused-turn.test.ts",
+    find: "    this.#apply();\n",
+    replace: "    if (this.#sync.isComplete) this.#apply();\n",
+    testFile: "test/server/replica/loop/pending-sync.test.ts",
     testName: "the history catches up during the sync, because watchers poll until it has",
   },
   {

@@ -121,6 +121,12 @@ export const aimedStates: Readonly<Partial<Record<Aim, readonly string[]>>> = {
   ],
   "slow-snapshots": ["a snapshot continues"],
   "failed-syncs": ["a background sync failed"],
+  "pending-syncs": [
+    "entries were written during a sync",
+    "entries were applied before their sync",
+    "a snapshot was installed",
+  ],
+  "syncs-across-terms": ["conflicting entries were truncated"],
   "uncached-logs": ["ended by LogDamaged"],
   "short-leases": ["a place in a queue went with its lease"],
   cases: [

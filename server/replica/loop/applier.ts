@@ -5,6 +5,9 @@
  *   2. flush        writes the changed rows to SQLite, in one transaction
  *   3. checkpoint   makes what was flushed survive a power loss, so that the log can be compacted
  *
+ * An entry may be applied before this replica has synced it, if a majority has. A flush begins only when the log has
+ * caught up, so that the database is never ahead of the log.
+ *
  * Flushes are rare, because a key that is written often is then stored once. Flushes and checkpoints run in
  * small parts between other work. If the disk is full, applied rows stay in memory, up to a limit; beyond the
  * limit no more entries are applied until the disk has space.
@@ -20,7 +23,7 @@ import type { ReplicaParts } from "./replica-options.ts";
 
 export interface ApplierOptions extends Pick<
   ReplicaParts,
-  "disk" | "limits" | "machine" | "marks" | "raft"
+  "disk" | "hooks" | "limits" | "machine" | "marks" | "raft"
 > {
   readonly quota?: Pick<Quota, "needsFlush">;
   readonly history?: Pick<HistoryStore, "isBehind" | "catchUp">;
@@ -75,6 +78,8 @@ export class Applier {
   #left: readonly LogEntry[] = [];
   /** The last flush found the disk full, so it must be repeated. */
   #owesFlush = false;
+  /** A flush is due, and waits for the sync of applied entries. */
+  #awaitsLog = false;
   /** A checkpoint was requested, or the last one found the disk full. */
   #owesCheckpoint = false;
   /** A checkpoint is under way. */
@@ -118,6 +123,7 @@ export class Applier {
   run(): "more" | "done" {
     const { history } = this.#options;
     if (history?.isBehind === true) history.catchUp();
+    if (this.#awaitsLog) this.#flush(this.#options.limits.flushRows);
     return this.#applyBatches() === "more" || history?.isBehind === true ? "more" : "done";
   }
 
@@ -142,15 +148,23 @@ export class Applier {
       this.#flush(Math.max(limits.flushRows, 2 * applied.rows));
     }
     if (this.#isHeldUp) return "done";
-    const { appliedIndex, commitIndex, stableIndex } = raft.log;
-    return appliedIndex < Math.min(commitIndex, stableIndex) ? "more" : "done";
+    return raft.log.appliedIndex < this.#lastToApply ? "more" : "done";
+  }
+
+  /** Hooks hear of the steps of an entry in a fixed order, and new members take effect in other files than the log. */
+  get #lastToApply(): Index {
+    const { hooks, raft } = this.#options;
+    const { commitIndex, stableIndex, writtenIndex } = raft.log;
+    if (commitIndex <= stableIndex) return commitIndex;
+    if (this.#awaitsLog || hooks !== undefined || raft.hasUnsyncedConfiguration) return stableIndex;
+    return commitIndex < writtenIndex ? commitIndex : writtenIndex;
   }
 
   #nextEntries(): readonly LogEntry[] {
     const { raft, limits } = this.#options;
     const { appliedIndex, pendingSnapshot } = raft.log;
     const isNext = pendingSnapshot === null && this.#left[0]?.index === appliedIndex + 1;
-    return isNext ? this.#left : raft.toApply(limits.applyBytesMax);
+    return isNext ? this.#left : raft.toApply(limits.applyBytesMax, this.#lastToApply);
   }
 
   /** Applies at least one entry, and more until about `rowsMax` rows are changed. */
@@ -200,7 +214,8 @@ export class Applier {
 
   /** Continues the flush that is under way, or starts one if it is due. */
   #flush(rowsMax: number): void {
-    const { machine, disk, limits } = this.#options;
+    const { machine, disk, limits, raft } = this.#options;
+    this.#awaitsLog = false;
     if (this.#isPaused || this.#isSyncing || this.#awaitsHistory) return;
     if (!machine.isFlushing) {
       // Scattered rows share no pages, so one checkpoint for several flushes would save nothing.
@@ -208,6 +223,8 @@ export class Applier {
         machine.scatteredPages(limits.flushBytes) >= this.#factor * limits.flushPages;
       if (isScattered) this.#owesCheckpoint = true;
       if (!this.#isFlushDue()) return;
+      this.#awaitsLog = raft.log.appliedIndex > raft.log.stableIndex;
+      if (this.#awaitsLog) return;
       this.#changes = 0;
     }
     let outcome = machine.flushSome(rowsMax);

@@ -47,7 +47,8 @@ export class CommitSaver {
   /** Call this in each turn of the node. */
   update(): void {
     const { clock, commits, limits } = this.#options;
-    const { commitIndex } = this.#log;
+    // The saved index counts only if the log has its entry after a restart.
+    const commitIndex = index(Math.min(this.#log.commitIndex, this.#log.stableIndex));
     if (commits === undefined || commitIndex <= this.#savedIndex) return;
     const nowMs = clock.monotonicMs();
     const term = this.#log.term(commitIndex);

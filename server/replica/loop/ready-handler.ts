@@ -1,28 +1,25 @@
 /**
  * Steps 2 to 4 of a turn (`replica.ts`): sends, writes and syncs what the Raft core has decided.
  *
- * The sync of the log either blocks the thread, or runs in the background. In the second case the turn *pauses* before
- * step 4, and the caller must leave the Raft core and the log unchanged until it has called `resume`.
+ * Turns go on while the log is synced (`log-sync.ts`). Only these things wait for a sync:
  *
- * All input is queued meanwhile, so Raft sees the same order in both cases. A node with one Raft group blocks, because a
- * separate thread costs as much time as it saves. A node with keyspaces syncs in the background, so that its groups do not
- * wait for each other.
+ * - An acknowledgement waits for the sync of its entries.
+ * - A new term or vote waits until the whole log is synced, and all messages wait with it.
+ * - Entries that replace others, or begin a new file, wait because they change what is being synced.
  *
  * The leader sends to all followers before its own sync, because delaying the second follower gains nothing. A node sleeps
  * while it waits, because polling makes a single client slower on two cores.
  */
 
-import { must } from "../../base/assert.ts";
 import type { Envelope } from "../../raft/message.ts";
 import type { Ready } from "../../raft/ready.ts";
 import type { LogWriter } from "./log-writer.ts";
-import type { ReplicaMeasures } from "./replica-status.ts";
+import type { LogSync } from "./log-sync.ts";
 import type { PendingReads } from "./pending-reads.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 
 export interface ReadyHandlerOptions extends Pick<
   ReplicaParts,
-  | "clock"
   | "comparison"
   | "freshness"
   | "hardState"
@@ -37,58 +34,43 @@ export interface ReadyHandlerOptions extends Pick<
 > {
   readonly logWriter: LogWriter;
   readonly reads: PendingReads;
-  readonly measures: ReplicaMeasures;
+  readonly sync: LogSync;
   /** Requests another turn. */
   readonly schedule: () => void;
-  /** Called when a background sync has ended. Without an error, the caller calls `resume`. */
-  readonly syncEnded: (error: Error | null) => void;
 }
 
 export class ReadyHandler {
   readonly #options: ReadyHandlerOptions;
-  /** The work that waits for a background sync. Null if the turn is not paused. */
-  #paused: Ready | null = null;
-  #syncStartMs = 0;
 
   constructor(options: ReadyHandlerOptions) {
     this.#options = options;
   }
 
-  get isPaused(): boolean {
-    return this.#paused !== null;
-  }
-
-  /** Does all work of the Raft core, or the part before a background sync. Only with `mayPause` there is one. */
-  run(mayPause: boolean): "done" | "paused" {
-    const { raft, log, clock, syncEnded } = this.#options;
-    for (let ready = raft.ready(); ready; ready = raft.ready()) {
-      if (this.#write(ready)) {
-        this.#syncStartMs = clock.monotonicMs();
-        if (mayPause && log.syncInBackground) {
-          this.#paused = ready;
-          // If the sync ends within this call, so does the turn.
-          log.syncInBackground(syncEnded);
-          return "paused";
-        }
-        log.sync();
-        this.#persisted(ready);
-      }
-      this.#finish(ready);
+  /** Does all work of the Raft core that need not wait for a pending sync. */
+  run(): void {
+    const { raft, sync } = this.#options;
+    for (;;) {
+      const waits = raft.hasUnsavedHardState && !sync.isComplete;
+      const ready = waits ? null : raft.ready(this.#mayWrite);
+      if (ready) this.#write(ready);
+      const hasSynced = sync.begin();
+      if (ready) this.#finish(ready);
+      else if (!hasSynced) return;
     }
-    return "done";
   }
 
-  /** Does the work that has waited for the background sync. Call `run` afterwards. */
-  resume(): void {
-    const ready = must(this.#paused, "a turn is paused");
-    this.#paused = null;
-    this.#persisted(ready);
-    this.#finish(ready);
+  /** During a sync, new entries gather in memory for one write. Committed ones are written at once, to be applied. */
+  get #mayWrite(): boolean {
+    const { log, raft, sync } = this.#options;
+    if (sync.isComplete) return true;
+    const { commitIndex, writtenIndex } = raft.log;
+    if (writtenIndex < log.lastIndex) return false;
+    return !sync.isPending || (commitIndex > writtenIndex && log.appendsDuringSync === true);
   }
 
-  /** Steps 2 and 3, without the sync of the log. Returns whether entries were written. */
-  #write(ready: Ready): boolean {
-    const { raft, hardState, logWriter, machine, maintenance, tracer, marks, logTime } =
+  /** Steps 2 and 3, without the sync of the log. */
+  #write(ready: Ready): void {
+    const { raft, hardState, logWriter, machine, maintenance, tracer, marks, logTime, sync } =
       this.#options;
     this.#send(ready.messages);
     if (ready.hardState) hardState.save(ready.hardState);
@@ -98,26 +80,15 @@ export class ReadyHandler {
       marks.note(machine);
       logTime.observe(machine.applied.appliedTimeMs);
     }
-    if (ready.entries.length === 0) return false;
-    if (logWriter.append(ready.entries) === "written") return true;
-    raft.holdWrites();
-    return false;
-  }
-
-  /** The entries of `ready` are durable. */
-  #persisted({ entries }: Ready): void {
-    const { raft, clock, measures, tracer } = this.#options;
-    const endMs = clock.monotonicMs();
-    measures.logSync.add(endMs - this.#syncStartMs);
-    tracer.stored(entries, this.#syncStartMs, endMs);
-    const last = must(entries[entries.length - 1], "entries were written");
-    raft.persisted(last.index, last.term);
+    if (ready.entries.length === 0) return;
+    if (logWriter.append(ready.entries) === "written") sync.wrote(ready.entries);
+    else raft.holdWrites();
   }
 
   /** Step 4. */
   #finish(ready: Ready): void {
     const { raft, network, reads, freshness, comparison, maintenance, schedule } = this.#options;
-    this.#send(raft.withoutHeld(ready.messagesAfterSync));
+    this.#send(raft.withoutUnsynced(ready.messagesAfterSync));
     network.flush();
     for (const { requestId, readIndex } of ready.reads) {
       reads.confirm(requestId, readIndex);

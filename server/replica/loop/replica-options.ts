@@ -37,10 +37,10 @@ export interface ReplicaOptions extends ReplicaPorts {
   /** Has the timers of the ticks, and no others. Default: `clock`. */
   readonly tickClock?: Clock;
   /**
-   * Whether the log is synced in the background, so that other replicas use the thread meanwhile. It is asked in each
-   * turn. A log without `syncInBackground` always blocks. Default: false.
+   * Whether the next sync of the log runs in the background. `lastSyncMs` is the duration of the sync before. A log without
+   * `syncInBackground` always blocks. Default: false.
    */
-  readonly syncsInBackground?: () => boolean;
+  readonly syncsInBackground?: (lastSyncMs: number) => boolean;
   readonly hardState: HardStateStore;
   readonly space: DiskSpace;
   /** Maximum size of the data (`quota.ts`). It may change at any time. Default: null, which is no limit. */

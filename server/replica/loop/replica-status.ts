@@ -41,9 +41,14 @@ export class ReplicaStatus {
     return this.#options.raft.log.lastTerm;
   }
 
-  /** Entries after this one are in memory only, or are being written. */
+  /** Entries after this one may be lost in a power loss. */
   get stableLogIndex(): Index {
     return this.#options.raft.log.stableIndex;
+  }
+
+  /** Entries after this one are in memory only. */
+  get writtenLogIndex(): Index {
+    return this.#options.raft.log.writtenIndex;
   }
 
   /** The state on disk includes every entry up to here, so the log may be compacted up to here. */

@@ -11,9 +11,10 @@
  * A turn runs without `await`, so no other code sees the replica between two steps. If a step throws, the disk
  * has failed or the program has a bug: the replica stops, and `fatal` ends the process.
  *
- * There is one exception. If several replicas share a thread, the log is synced in the background, and the turn
- * *pauses* between steps 3 and 4. Meanwhile nothing changes the Raft core or the log: all input is queued, so the core
- * sees the same order as with a blocking sync. Applied rows can still be read, and late requests time out.
+ * A turn does not wait for its sync (`log-sync.ts`). Later turns send heartbeats and entries, answer reads, and apply what a
+ * majority has synced, even without this replica. The end of the sync begins a turn, which sends the acknowledgement.
+ * So a disk that hangs does not stop the loop, and the replica must get out of the way: a leader hands over, and a
+ * follower falls silent.
  *
  * While the replica is idle, several ticks pass as one (`ticker.ts`), because each wake-up costs more than the
  * work that an idle replica does.
@@ -46,6 +47,7 @@ import { Freshness } from "./freshness.ts";
 import { Dispatcher, Inbox } from "./inbox.ts";
 import { bestSuccessor, isSameLeadership, leadershipOf, type RoleStatus } from "./leadership.ts";
 import { LeasePromise } from "./lease-promise.ts";
+import { LogSync } from "./log-sync.ts";
 import { LogTime, newestLogTime } from "./log-time.ts";
 import { LogWriter } from "./log-writer.ts";
 import { CommitSaver } from "./lost-commit.ts";
@@ -53,7 +55,6 @@ import { ReplicaStatus, ReplicaMeasures } from "./replica-status.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 import { PendingReads, type ReadAnswer } from "./pending-reads.ts";
 import { PendingWrites, type WriteAnswer } from "./pending-writes.ts";
-import { Postponed } from "./postponed.ts";
 import { Quota } from "./quota.ts";
 import { ReadLease } from "./read-lease.ts";
 import { ReadyHandler } from "./ready-handler.ts";
@@ -80,7 +81,7 @@ export class Replica {
   readonly #disk: DiskMonitor;
   readonly #logTime: LogTime;
   readonly #ready: ReadyHandler;
-  readonly #postponed = new Postponed();
+  readonly #sync: LogSync;
   readonly #applier: Applier;
   readonly #marks = new AppliedMarks();
   readonly #comparison: ReplicaComparison;
@@ -181,15 +182,22 @@ export class Replica {
       wantCheckpoint: () => this.#applier.wantCheckpoint(),
       isCompared: (snapshot) => this.#comparison.isCompared(snapshot),
     });
+    this.#sync = new LogSync({
+      ...parts,
+      measures: this.measures,
+      ended: (conclude) => {
+        this.#guarded(conclude);
+        if (!this.#isScheduled && !this.#isStopped) this.#turn();
+      },
+    });
     this.#ready = new ReadyHandler({
       ...parts,
       logWriter: new LogWriter(parts),
       maintenance: this.#maintenance,
       comparison: this.#comparison,
       reads: this.#reads,
-      measures: this.measures,
+      sync: this.#sync,
       schedule: () => this.#schedule(),
-      syncEnded: (error) => this.#resumeTurn(error),
     });
     const copies = options.history?.copies ?? null;
     this.#historyExchange =
@@ -246,14 +254,15 @@ export class Replica {
       if (message.type === "forward") this.#router.reject(from, "notLeader", message.commands);
       return;
     }
+    // Entries and responses would pile up in memory. To the leader, this replica is down.
+    if (this.#sync.isHanging && "term" in message && this.#raft.role.kind !== "leader") return;
     this.#tracer.received(from, message);
     if (this.#inbox.add({ from, message, incarnation })) this.#schedule();
   }
 
   /** Called when the connection to `peer` breaks. */
   unreachable(peer: NodeId): void {
-    if (this.#ready.isPaused) this.#postponed.unreachable.add(peer);
-    else this.#raft.unreachable(peer);
+    this.#raft.unreachable(peer);
     this.#schedule();
   }
 
@@ -347,9 +356,7 @@ export class Replica {
       answeredMs: (id) => this.#freshness.answeredMs(id),
       freshMs: this.#nowMs() - 2 * this.#options.limits.restHeartbeatMs,
     });
-    if (successor === null) return null;
-    if (this.#ready.isPaused) this.#postponed.successor = successor;
-    else if (!this.#raft.transferLeadership(successor)) return null;
+    if (successor === null || !this.#raft.transferLeadership(successor)) return null;
     this.#schedule();
     return successor;
   }
@@ -363,9 +370,9 @@ export class Replica {
     return this.#options.machine.applied.appliedIndex;
   }
 
-  /** While a turn waits for a background sync: the role that the replica has after that turn. Otherwise null. */
-  get pausedAs(): RoleStatus | null {
-    return this.#ready.isPaused ? leadershipOf(this.#raft) : null;
+  /** A sync of the log is pending. */
+  get isSyncing(): boolean {
+    return this.#sync.isPending;
   }
 
   /** See `Ticker`. */
@@ -437,10 +444,6 @@ export class Replica {
 
   #schedule(): void {
     if (this.#isScheduled || this.#isStopped) return;
-    if (this.#ready.isPaused) {
-      this.#postponed.wantsTurn = true;
-      return;
-    }
     this.#isScheduled = true;
     this.#options.clock.soon(() => this.#turn());
   }
@@ -448,6 +451,7 @@ export class Replica {
   /** Number of ticks that may pass as one, because neither this replica nor another member needs them. */
   get #restTicks(): number {
     const isNeeded =
+      this.#sync.isPending ||
       !this.#reads.isEmpty ||
       this.#writes.count > 0 ||
       !this.#clusterRequests.isEmpty ||
@@ -468,28 +472,19 @@ export class Replica {
       deadlineMs: limits.requestDeadlineMs,
       hasLeader: this.#raft.leaderId !== null,
     };
-    if (this.#ready.isPaused) {
-      this.#postponed.tick(count);
-      this.#guarded(() => {
-        this.#writes.expire(times);
-        this.#reads.tick(times);
-        this.#reads.applied(this.appliedIndex);
-      });
-      return;
-    }
     // Messages come first: they are older than this tick, and after a stall they show that the leader lives.
     this.#guarded(() => {
       this.#tickRaft(count - 1);
       this.#stepInbox();
       this.#raft.tick();
+      this.#tickSync();
       this.#router.tick();
       this.#writes.expire(times);
       this.#reads.tick(times);
       if (this.#disk.tick(times.nowMs)) this.#retryDisk();
       this.#applier.tick(times.nowMs);
       this.#askAgain(times.nowMs);
-      // A tick cannot pause. It handles work of the core only to install a snapshot, which blocks anyway.
-      this.#maintenance.tick(() => void this.#ready.run(false));
+      this.#maintenance.tick(this.#sync.isComplete ? () => this.#ready.run() : null);
       this.#historyExchange?.tick();
       if (!this.#isRejecting) this.#expiry.tick();
       this.#clusterRequests.tick();
@@ -503,14 +498,19 @@ export class Replica {
     else if (!this.#isScheduled) this.#turn();
   }
 
+  #tickSync(): void {
+    const { role } = this.#raft;
+    this.#sync.tick();
+    if (role.kind !== "leader" || role.transfer !== null) return;
+    if (this.#sync.isOvertaken || this.#sync.isHanging) this.transferLeadership();
+  }
+
   #tickRaft(ticks: number): void {
     for (let tick = 0; tick < ticks; tick++) this.#raft.tick();
   }
 
   #turn(): void {
     this.#isScheduled = false;
-    this.#postponed.wantsTurn = this.#ready.isPaused;
-    if (this.#ready.isPaused) return;
     // A message of the leader has woken an idle replica: the tick is done in the same wake-up.
     const isAwaited = !this.#reads.isEmpty || this.#writes.count > 0;
     if (!isAwaited && this.#raft.role.kind !== "leader" && this.#ticker.tickEarly()) return;
@@ -524,48 +524,22 @@ export class Replica {
     });
   }
 
-  /** Steps 2 to 5 of a turn. If the turn pauses, `resumeTurn` calls this again. */
+  /** Steps 2 to 5 of a turn. */
   #finishTurn(): void {
-    if (this.#ready.run(this.#options.syncsInBackground?.() ?? false) === "paused") {
-      this.#catchUpHistory();
-      return;
+    this.#ready.run();
+    // A node that is removed stops, so it acts on new members only after their sync.
+    if (this.#sync.isComplete || !this.#raft.hasUnsyncedConfiguration) {
+      // Cluster requests are answered before the configuration changes: a node that asked for its own
+      // removal is disconnected then.
+      this.#clusterRequests.settle();
+      this.#noteConfigurations();
     }
-    // Cluster requests are answered before the configuration changes: a node that asked for its own
-    // removal is disconnected then.
-    this.#clusterRequests.settle();
-    this.#noteConfigurations();
     this.#noteLeadership();
     this.#apply();
     this.#barriers.settle();
     this.#damageMarker.update();
     this.#commitSaver.update();
     if (this.#restTicks === 1) this.#ticker.wake();
-  }
-
-  /** Watchers and reads at a revision poll while the history is behind, so it also catches up while a turn is paused. */
-  #catchUpHistory(): void {
-    const { clock, history } = this.#options;
-    if (history?.isBehind !== true) return;
-    clock.soon(() =>
-      this.#guarded(() => {
-        if (!this.#ready.isPaused) return;
-        history.catchUp();
-        this.#catchUpHistory();
-      }),
-    );
-  }
-
-  /** Called when the background sync has ended. Finishes the turn, and then handles what has arrived meanwhile. */
-  #resumeTurn(error: Error | null): void {
-    this.#guarded(() => {
-      if (error !== null) throw error;
-      this.#ready.resume();
-      this.#finishTurn();
-    });
-    if (this.#isStopped || this.#ready.isPaused) return;
-    const ticks = this.#postponed.takeTicks();
-    if (ticks > 0) this.#tick(ticks);
-    else if (this.#postponed.wantsTurn) this.#schedule();
   }
 
   /** After an error in the loop the replica keeps no more promises: it stops, and the process must end. */
@@ -582,7 +556,6 @@ export class Replica {
 
   #stepInbox(): void {
     for (const received of this.#inbox.takeAll()) this.#dispatcher.deliver(received);
-    this.#postponed.passTo(this.#raft);
     if (!this.#promise.isHolding) return;
     for (const received of this.#promise.takeDue()) this.#dispatcher.deliver(received);
   }

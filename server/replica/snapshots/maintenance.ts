@@ -159,15 +159,21 @@ export class Maintenance {
     this.#sender.abandon();
   }
 
-  /** If a received snapshot is complete, the core learns of it, and `handleReady` installs it. */
-  tick(handleReady: () => void): void {
+  /**
+   * If a received snapshot is complete, the core learns of it, and `handleReady` installs it. Pass null while the log is
+   * being synced: the snapshot then waits for a later tick.
+   */
+  tick(handleReady: (() => void) | null): void {
     const raft = this.#options.raft;
     const nowMs = this.#nowMs();
     if (raft.role.kind === "leader") this.#sender.tick(nowMs);
     const built = this.#receiver.tick(nowMs);
-    if (built) {
+    if (
+      built &&
+      (handleReady || !raft.needsSnapshot(built.message.lastIndex, built.message.lastTerm))
+    ) {
       raft.step(built.from, built.message);
-      handleReady();
+      handleReady?.();
       // If the core did not need it any more, it was not installed, and is dropped.
       this.#receiver.drop();
     }

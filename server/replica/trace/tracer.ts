@@ -53,13 +53,13 @@ interface Collection {
   readonly requestId: number;
   readonly at: Index;
   readonly askedMs: number;
-  /** Members that have not answered yet. */
+  /** Members whose record is missing. This node is among them until it has synced the entry. */
   readonly awaited: Set<NodeId>;
   readonly records: NodeRecord[];
   readonly finish: () => void;
 }
 
-/** A question of another member that waits until this node has applied the entry. */
+/** A question of another member that waits until this node has synced and applied the entry. */
 interface Question {
   readonly from: NodeId;
   readonly requestId: number;
@@ -70,6 +70,13 @@ interface Question {
 
 /** Maximum number of traces that are collected, and of questions that wait. Further ones are not answered. */
 const pendingMax = 64;
+
+/** The clock of this node is the one that the others are compared with. */
+const noLead = { from: 0, to: 0 };
+
+/** Whether no step is left to wait for. */
+const isComplete = (record: EntryRecord | null): boolean =>
+  record === null || (record.times.applied !== undefined && record.times.synced !== undefined);
 
 /** It takes the place of the node's network, and so sees all messages that are sent. */
 export class Tracer implements Network {
@@ -121,6 +128,7 @@ export class Tracer implements Network {
   stored(entries: readonly LogEntry[], writtenMs: number, syncedMs: number): void {
     this.#syncedMs = syncedMs;
     this.#times.stored(entries, writtenMs, syncedMs);
+    this.#answerWaiting();
     const { hooks, self } = this.#options;
     const [first] = entries;
     if (!hooks || !first) return;
@@ -148,9 +156,7 @@ export class Tracer implements Network {
     hooks?.entries("committed", entries);
     hooks?.entries("applied", entries);
     hooks?.logBegins(log.firstIndex);
-    if (this.#questions.size === 0) return;
-    const last = must(entries.at(-1), "an entry was applied").index;
-    for (const question of this.#questions) if (question.at <= last) this.#reply(question);
+    this.#answerWaiting();
   }
 
   answered(at: Index, write: { startMs: number; forwardedMs: number }, nowMs: number): void {
@@ -184,7 +190,7 @@ export class Tracer implements Network {
       finish,
       askedMs: this.#nowMs(),
       awaited: new Set(others),
-      records: [{ id: self, record: own, lead: { from: 0, to: 0 } }],
+      records: [{ id: self, record: own, lead: noLead }],
     };
     this.#collections.set(requestId, collection);
     const body = encodeRecordQuestion(at);
@@ -192,6 +198,7 @@ export class Tracer implements Network {
       if (!this.send(to, { type: "ask", requestId, body })) collection.awaited.delete(to);
     }
     this.flush();
+    if (own.times.synced === undefined) collection.awaited.add(self);
     if (collection.awaited.size === 0) clock.soon(finish);
   }
 
@@ -204,8 +211,7 @@ export class Tracer implements Network {
     const timer = clock.after(2 * limits.restHeartbeatMs, () => this.#reply(question));
     const question: Question = { from, requestId, at, arrivedMs: this.#nowMs(), timer };
     this.#questions.add(question);
-    const record = this.#times.recordOf(at);
-    if (record === null || record.times.applied !== undefined) this.#reply(question);
+    if (isComplete(this.#times.recordOf(at))) this.#reply(question);
     return true;
   }
 
@@ -227,6 +233,22 @@ export class Tracer implements Network {
     for (const { timer } of this.#questions) timer.cancel();
     this.#questions.clear();
     for (const { finish } of this.#collections.values()) finish();
+  }
+
+  /** The acknowledgement of a sync is a step too, and leaves later in the same turn. So the answers follow the turn. */
+  #answerWaiting(): void {
+    if (this.#questions.size + this.#collections.size === 0) return;
+    const { clock, self } = this.#options;
+    clock.soon(() => {
+      for (const question of this.#questions)
+        if (isComplete(this.#times.recordOf(question.at))) this.#reply(question);
+      for (const { at, awaited, finish, records } of this.#collections.values()) {
+        const record = this.#times.recordOf(at);
+        if (!isComplete(record) || !awaited.delete(self)) continue;
+        if (record !== null) records[0] = { id: self, record, lead: noLead };
+        if (awaited.size === 0) finish();
+      }
+    });
   }
 
   #reply(question: Question): void {

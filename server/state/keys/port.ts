@@ -143,6 +143,8 @@ export interface StateMachine extends Prefetcher {
   apply(entry: LogEntry): CommandResult | null;
   /** Reports all changes to `sink` from now on. It replaces the sink of an earlier call. */
   watch(sink: ChangeSink): void;
+  /** Calls `prepare` before each flush fixes its changes, whatever causes the flush. If it throws, no flush begins. */
+  beforeFlush(prepare: () => void): void;
   /**
    * Writes all changes to SQLite in one transaction. "full": the disk has no space. Queries still see the
    * changes, and the next `flush` writes them.

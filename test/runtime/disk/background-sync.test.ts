@@ -59,14 +59,17 @@ test("more logs than the runtime has threads sync at once, over several segments
   await Promise.all(Array.from({ length: 12 }, (_, count) => fill(`many-${count}`)));
 });
 
-test("during its sync a log can be read, and not changed", async () => {
+test("during its sync a log can be read and extended, and the sync covers only the older entries", async () => {
   const { log, synced } = newLog("busy");
   log.append(entries(1, 40));
   const sync = syncOf(log);
   assert.is(all(log).length, 40);
   assert.throws(() => log.append(entries(40, 41, 2)), /during a background sync/);
-  assert.throws(() => log.compact(index(40)), /during a background sync/);
+  log.append(entries(41, 90));
   assert.is(await sync, null);
+  assert.is(synced.end.index, 40);
+  assert.is(await syncOf(log), null);
+  assert.is(synced.end.index, 90);
   log.close();
   synced.close();
 });

@@ -1,0 +1,125 @@
+/**
+ * Makes the written entries of the log durable, and tells the Raft core. At most one sync is pending. It covers the entries
+ * that were written before it began. Entries that are written meanwhile share the next one.
+ *
+ * A sync runs in the background, and the replica goes on. It runs on the replica's thread only if `syncsInBackground`
+ * says that this is cheaper. Both ways have the same steps.
+ */
+
+import { must } from "../../base/assert.ts";
+import { index, type LogEntry } from "../../raft/entry.ts";
+import type { ReplicaParts } from "./replica-options.ts";
+import type { ReplicaMeasures } from "./replica-status.ts";
+
+export interface LogSyncOptions extends Pick<
+  ReplicaParts,
+  "clock" | "limits" | "log" | "machine" | "raft" | "syncsInBackground" | "tracer"
+> {
+  readonly measures: ReplicaMeasures;
+  /** Called when a background sync has ended. The caller runs `conclude`, which throws if the sync failed, and then a turn. */
+  readonly ended: (conclude: () => void) => void;
+}
+
+/** The entries of one append. */
+interface Written {
+  readonly entries: readonly LogEntry[];
+  readonly atMs: number;
+}
+
+/** Waiting is counted in ticks, so that a pause of the process is not taken for a slow disk. */
+interface PendingSync {
+  readonly covered: readonly Written[];
+  readonly startMs: number;
+  ticks: number;
+  /** Ticks since other members have committed entries that this replica has not synced. */
+  overtakenTicks: number;
+}
+
+/** A sync hangs if it takes this many election timeouts. */
+const hangingTimeouts = 3;
+
+export class LogSync {
+  readonly #options: LogSyncOptions;
+  /** Written after the pending sync began. */
+  #uncovered: Written[] = [];
+  #pending: PendingSync | null = null;
+  #lastDurationMs = 0;
+
+  constructor(options: LogSyncOptions) {
+    const { log, machine, raft } = options;
+    this.#options = options;
+    // After a power loss, a database that is ahead of its log would count as damage. The applier flushes only what is
+    // synced, so this blocks only for a flush that cannot wait: for a snapshot, at a stop, or if the memory is used up.
+    machine.beforeFlush(() => {
+      if (machine.applied.appliedIndex > raft.log.stableIndex) log.sync();
+    });
+  }
+
+  get isPending(): boolean {
+    return this.#pending !== null;
+  }
+
+  /** All entries that were written are durable. */
+  get isComplete(): boolean {
+    return this.#pending === null && this.#uncovered.length === 0;
+  }
+
+  /** The pending sync has not ended, although a majority has had its entries for an election timeout. */
+  get isOvertaken(): boolean {
+    const { electionTimeoutMs, tickMs } = this.#options.limits;
+    return (this.#pending?.overtakenTicks ?? 0) * tickMs >= electionTimeoutMs;
+  }
+
+  get isHanging(): boolean {
+    const { electionTimeoutMs, tickMs } = this.#options.limits;
+    return (this.#pending?.ticks ?? 0) * tickMs >= hangingTimeouts * electionTimeoutMs;
+  }
+
+  tick(): void {
+    if (this.#pending === null) return;
+    const { commitIndex, stableIndex } = this.#options.raft.log;
+    this.#pending.ticks++;
+    if (commitIndex > stableIndex) this.#pending.overtakenTicks++;
+  }
+
+  wrote(entries: readonly LogEntry[]): void {
+    this.#uncovered.push({ entries, atMs: this.#options.clock.monotonicMs() });
+  }
+
+  /** Begins a sync if entries need one and none is pending. Returns true if it has also ended. */
+  begin(): boolean {
+    if (this.#pending !== null || this.#uncovered.length === 0) return false;
+    const { clock, ended, log, syncsInBackground } = this.#options;
+    const startMs = clock.monotonicMs();
+    this.#pending = { covered: this.#uncovered, startMs, ticks: 0, overtakenTicks: 0 };
+    this.#uncovered = [];
+    if (log.syncInBackground && syncsInBackground?.(this.#lastDurationMs) === true) {
+      let hasReturned = false;
+      log.syncInBackground((error) => {
+        if (hasReturned) ended(() => this.#conclude(error));
+        else this.#conclude(error);
+      });
+      hasReturned = true;
+    } else {
+      log.sync();
+      this.#conclude(null);
+    }
+    return !this.isPending;
+  }
+
+  #conclude(error: Error | null): void {
+    if (error !== null) throw error;
+    const { clock, measures, raft, tracer } = this.#options;
+    const { covered, startMs } = must(this.#pending, "a sync is pending");
+    const endMs = clock.monotonicMs();
+    this.#pending = null;
+    this.#lastDurationMs = endMs - startMs;
+    measures.logSync.add(this.#lastDurationMs);
+    for (const { entries, atMs } of covered) tracer.stored(entries, atMs, endMs);
+    const last = must(covered.at(-1)?.entries.at(-1), "a sync covers entries");
+    // Another leader may have replaced the last entries meanwhile, in memory.
+    const through = index(Math.min(last.index, raft.log.writtenIndex));
+    const term = raft.log.term(through);
+    if (term !== null) raft.persisted(through, term);
+  }
+}

@@ -1,0 +1,215 @@
+/** A node whose log is synced in the background: what it does, and leaves undone, while the sync is pending. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { defaultLimits } from "../../../../server/limits.ts";
+import { must } from "../../../../server/base/assert.ts";
+import type { NodeId } from "../../../../server/raft/entry.ts";
+import { DiskError } from "../../../../storage/disk/disk.ts";
+import { HistoryScene } from "../../../storage/history-scene.ts";
+import { SimulatedNodes } from "../../simulated-nodes.ts";
+
+/** A cluster with one key, in which the leader or a follower waits for the sync of a put. */
+function syncingCluster(count: number, role: "leader" | "follower") {
+  const nodes = new SimulatedNodes({ count });
+  const leader = nodes.awaitLeader();
+  const first = nodes.put(leader, "k", "first");
+  nodes.time.until(() => first.answer !== null, 1_000);
+  nodes.time.run(100);
+  const other = nodes.ids.find((each) => each !== leader);
+  const id: NodeId = role === "leader" ? leader : must(other, "there is a follower");
+  const syncs: (() => void)[] = [];
+  let isHanging = true;
+  nodes.syncsInBackground = (each) => each === id;
+  nodes.host(id).disk.inBackground = (sync) => {
+    if (isHanging) syncs.push(sync);
+    else nodes.time.at(nodes.time.nowMs + 1, sync);
+  };
+  const put = nodes.put(leader, "k", "second");
+  nodes.time.until(() => syncs.length > 0, 1_000);
+  const endSync = (): void => {
+    isHanging = false;
+    for (const sync of syncs.splice(0)) sync();
+  };
+  return { nodes, leader, id, replica: nodes.replica(id), put, endSync };
+}
+
+test("a write is answered after its sync, and writes that arrive meanwhile share the next one", () => {
+  const { nodes, id, replica, put, endSync } = syncingCluster(1, "leader");
+  const later = ["a", "b", "c"].map((key) => nodes.put(id, key, "v"));
+  nodes.time.run(500);
+  assert.is(put.answer, null);
+  let entriesInSync = 0;
+  endSync();
+  assert.ok(put.answer?.ok);
+  nodes.time.until(() => {
+    if (replica.isSyncing) entriesInSync = replica.info.lastLogIndex - replica.info.stableLogIndex;
+    return later.every(({ answer }) => answer?.ok);
+  }, 100);
+  assert.is(entriesInSync, 3);
+});
+
+for (const role of ["leader", "follower"] as const) {
+  test(`a ${role} answers writes and reads during its sync, if the others have synced`, () => {
+    const { nodes, id, replica } = syncingCluster(3, role);
+    for (const value of ["third", "fourth"]) {
+      const put = nodes.put(id, "k", value);
+      nodes.time.run(50);
+      const read = nodes.get(id, "k");
+      nodes.time.run(50);
+      assert.ok(put.answer?.ok);
+      assert.is(read.answer, value);
+    }
+    assert.is(replica.appliedIndex - replica.info.stableLogIndex, 3);
+  });
+}
+
+test("a read does not wait for the sync of a write that is not committed", () => {
+  const { nodes, leader, id, endSync } = syncingCluster(3, "follower");
+  nodes.time.run(50);
+  nodes.crash(
+    must(
+      nodes.ids.find((each) => each !== leader && each !== id),
+      "a third node",
+    ),
+  );
+  const put = nodes.put(leader, "k", "third");
+  const reads = [nodes.get(leader, "k"), nodes.get(id, "k")];
+  nodes.time.run(2 * defaultLimits.electionTimeoutMs);
+  assert.equal(
+    reads.map(({ answer }) => answer),
+    ["second", "second"],
+  );
+  assert.is(put.answer, null);
+  endSync();
+  nodes.time.run(10);
+  assert.ok(put.answer?.ok);
+});
+
+test("a follower acknowledges nothing during its sync, falls silent if it hangs, and starts no election", () => {
+  const { nodes, id, replica, leader, endSync } = syncingCluster(3, "follower");
+  const { term } = replica.leadership;
+  const said = new Set<string>();
+  nodes.onMessage = (from, _, { type }) => {
+    if (from === id) said.add(type);
+    return 1;
+  };
+  nodes.time.run(6 * defaultLimits.electionTimeoutMs);
+  assert.ok(said.has("heartbeatResponse"));
+  assert.not(said.has("appendAccepted") || said.has("preVote"));
+  said.clear();
+  nodes.time.run(6 * defaultLimits.electionTimeoutMs);
+  assert.equal([...said], []);
+  endSync();
+  nodes.time.run(3 * defaultLimits.heartbeatMs);
+  assert.equal(replica.leadership, { role: "follower", term, leaderId: leader });
+  assert.is(nodes.replica(leader).info.matchIndex(id), replica.info.lastLogIndex);
+});
+
+test("a leader whose sync hangs hands over, and votes only after the sync", () => {
+  const { nodes, id, put, endSync } = syncingCluster(3, "leader");
+  let votes = 0;
+  nodes.onMessage = (from, _, { type }) => {
+    if (from === id && type === "voteResponse") votes++;
+    return 1;
+  };
+  nodes.time.run(defaultLimits.electionTimeoutMs + 100);
+  assert.ok(put.answer?.ok);
+  assert.ok(nodes.leader !== null && nodes.leader !== id);
+  assert.is(votes, 0);
+  endSync();
+  nodes.time.run(10);
+  assert.is(votes, 1);
+});
+
+test("if all syncs take longer than an election timeout, the leader stays", () => {
+  const nodes = new SimulatedNodes({ count: 3 });
+  const leader = nodes.awaitLeader();
+  nodes.time.run(100);
+  const before = nodes.replica(leader).leadership;
+  nodes.syncsInBackground = () => true;
+  for (const id of nodes.ids) {
+    nodes.host(id).disk.inBackground = (sync) =>
+      void nodes.time.at(nodes.time.nowMs + 2.5 * defaultLimits.electionTimeoutMs, sync);
+  }
+  for (const value of ["a", "b", "c"]) {
+    const put = nodes.put(leader, "k", value);
+    nodes.time.until(() => put.answer !== null, 10_000);
+    assert.ok(put.answer?.ok);
+  }
+  assert.is(nodes.replica(leader).leadership, before);
+});
+
+test("a write times out while the only disk hangs, and may still be applied", () => {
+  const { nodes, put } = syncingCluster(1, "leader");
+  nodes.time.run(defaultLimits.requestDeadlineMs + 100);
+  assert.is(put.answer?.ok === false && put.answer.outcome, "unknown");
+});
+
+test("a trace that is asked for during the sync includes it", () => {
+  for (const role of ["leader", "follower"] as const) {
+    const { nodes, leader, endSync } = syncingCluster(3, role);
+    nodes.time.run(50);
+    let text = "";
+    const replica = nodes.replica(leader);
+    replica.trace(replica.appliedIndex, (answer) => (text = JSON.stringify(answer)));
+    nodes.time.run(50);
+    endSync();
+    nodes.time.run(10);
+    assert.is(text.match(/"synced"/g)?.length, 3);
+  }
+});
+
+test("a node that stops during the sync answers `unknown`, and does nothing when the sync ends", () => {
+  const { nodes, replica, put, endSync } = syncingCluster(1, "leader");
+  const { appliedIndex } = replica;
+  replica.stop();
+  assert.is(put.answer?.ok === false && put.answer.outcome, "unknown");
+  endSync();
+  nodes.time.run(100);
+  assert.is(replica.appliedIndex, appliedIndex);
+});
+
+test("a runtime without threads may end the sync before its call returns", () => {
+  const { nodes, id, endSync } = syncingCluster(1, "leader");
+  nodes.host(id).disk.inBackground = (sync) => sync();
+  endSync();
+  const put = nodes.put(id, "k", "third");
+  nodes.time.run(0);
+  assert.ok(put.answer?.ok);
+});
+
+test("a failed sync ends the node", () => {
+  const { nodes, id, put, endSync } = syncingCluster(1, "leader");
+  const failure = new DiskError("log", "fdatasync", "EIO", "the disk failed");
+  nodes.host(id).disk.beforeOperation = () => {
+    throw failure;
+  };
+  endSync();
+  assert.is(nodes.host(id).died, failure);
+  assert.is(put.answer?.ok === false && put.answer.outcome, "unknown");
+});
+
+test("the history catches up during the sync, because watchers poll until it has", () => {
+  const nodes = new SimulatedNodes({ count: 1 });
+  const id = nodes.awaitLeader();
+  let stepsBehind = 0;
+  const history = Object.defineProperties(new HistoryScene().history, {
+    isBehind: { get: () => stepsBehind > 0 },
+    catchUp: { value: () => stepsBehind-- },
+  });
+  nodes.histories.set(id, history);
+  nodes.crash(id);
+  nodes.start(id);
+  nodes.awaitLeader();
+  nodes.time.run(100);
+  nodes.syncsInBackground = () => true;
+  nodes.host(id).disk.inBackground = () => {};
+  stepsBehind = 5;
+  nodes.put(id, "k", "v");
+  nodes.time.run(100);
+  assert.ok(nodes.replica(id).isSyncing, "the sync is pending");
+  assert.is(stepsBehind, 0);
+});
+
+test.run();
