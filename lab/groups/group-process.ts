@@ -266,7 +266,8 @@ export class GroupProcess implements ProcessPart {
       network: this.#world.linkOf?.(this, group) ?? wiring.network,
       report: async () => encodeJson({ shards: this.#report() }),
       shared: group === 0 ? { writes: shared.writes } : shared,
-      syncsInBackground: () => shared.hasSeveral && wiring.syncsInBackground?.() === true,
+      syncsInBackground: (lastSyncMs) =>
+        shared.hasSeveral && wiring.syncsInBackground?.(lastSyncMs) === true,
     });
     const catalog = group === 0 ? this.catalog.table : undefined;
     const watches = watchesOf(replica, {

@@ -204,6 +204,19 @@ export class SimDisk implements Disk {
     this.#nameChanges = kept;
   }
 
+  syncDirectoryInBackground(path: string, done: (error: Error | null) => void): void {
+    const life = this.#life;
+    this.inBackground(() => {
+      try {
+        this.#checkLife(life);
+        this.syncDirectory(path);
+      } catch (error) {
+        return done(error as Error);
+      }
+      done(null);
+    });
+  }
+
   space(): { freeBytes: number; totalBytes: number } {
     const freeBytes = Math.max(0, this.capacityBytes - this.usedBytes);
     return { freeBytes, totalBytes: this.capacityBytes };

@@ -18,6 +18,7 @@ export function closingOnError<T>(disk: Disk, run: (disk: Disk) => T): T {
     remove: (path) => disk.remove(path),
     removeLarge: (path) => disk.removeLarge(path),
     syncDirectory: (path) => disk.syncDirectory(path),
+    syncDirectoryInBackground: (path, done) => disk.syncDirectoryInBackground(path, done),
     space: (path) => disk.space(path),
   };
   try {

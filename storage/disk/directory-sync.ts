@@ -6,7 +6,8 @@ import { closeSync, fsyncSync, openSync } from "node:fs";
  * Error codes with which `fsync` says that the file system cannot sync directories. A failed write has
  * other codes.
  */
-const unsupported = /^(?:EINVAL|ENOSYS|ENOTSUP|EOPNOTSUPP)$/;
+export const isUnsupported = (error: unknown): boolean =>
+  /^(?:EINVAL|ENOSYS|ENOTSUP|EOPNOTSUPP)$/.test((error as NodeJS.ErrnoException).code ?? "");
 
 /**
  * Returns false if the file system cannot sync directories, for example in shared folders of VirtualBox.
@@ -20,7 +21,7 @@ export function syncDirectory(path: string, platform: string = process.platform)
     fsyncSync(directory);
     return true;
   } catch (error) {
-    if (unsupported.test((error as NodeJS.ErrnoException).code ?? "")) return false;
+    if (isUnsupported(error)) return false;
     throw error;
   } finally {
     closeSync(directory);

@@ -106,6 +106,8 @@ export interface Disk {
   removeLarge(path: string): void;
   /** Makes created, renamed and removed names in `path` durable. */
   syncDirectory(path: string): void;
+  /** Like `syncDirectory`, on another thread. `done` may be called before this call returns. */
+  syncDirectoryInBackground(path: string, done: (error: Error | null) => void): void;
   /**
    * Free and total space of the disk that holds `path`. Space that is reserved for the administrator is not
    * free.

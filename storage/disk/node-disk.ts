@@ -18,7 +18,7 @@ import {
 } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { syncUrgently } from "./background-sync.ts";
-import { syncDirectory } from "./directory-sync.ts";
+import { isUnsupported, syncDirectory } from "./directory-sync.ts";
 import { DiskError, type Disk, type DiskFile, type OpenMode } from "./disk.ts";
 import { freeInSteps, removeLarge, WriteBack } from "./large-file.ts";
 
@@ -187,6 +187,18 @@ export class NodeDisk implements Disk {
 
   syncDirectory(path: string): void {
     call(path, "fsync", () => syncDirectory(path));
+  }
+
+  syncDirectoryInBackground(path: string, done: (error: Error | null) => void): void {
+    // Only Linux is known to sync a directory with `fdatasync`.
+    if (process.platform !== "linux") {
+      this.syncDirectory(path);
+      queueMicrotask(() => done(null));
+      return;
+    }
+    const directory = this.open(path, "read");
+    directory.syncInBackground((error) => done(error && isUnsupported(error) ? null : error));
+    directory.close();
   }
 
   space(path: string): Space {

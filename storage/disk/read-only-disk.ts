@@ -71,6 +71,10 @@ export class ReadOnlyDisk implements Disk {
 
   syncDirectory(): void {}
 
+  syncDirectoryInBackground(_path: string, done: (error: null) => void): void {
+    done(null);
+  }
+
   space(path: string): { readonly freeBytes: number; readonly totalBytes: number } {
     return this.#real.space(path);
   }

@@ -30,13 +30,14 @@ function zerosOf(bytes: number): Uint8Array {
 export class GrowingFile {
   /** The number of zeros that are written at a time. */
   stepBytes: number;
-  readonly #keptBytes: number;
+  /** The space for elections. */
+  readonly keptBytes: number;
   /** Length of the file. After the last record, it contains zeros. */
   bytes: number;
 
   constructor(stepBytes: number, bytes: number) {
     this.stepBytes = stepBytes;
-    this.#keptBytes = Math.min(electionBytes, stepBytes);
+    this.keptBytes = Math.min(electionBytes, stepBytes);
     this.bytes = bytes;
   }
 
@@ -49,7 +50,7 @@ export class GrowingFile {
     { offset, data, hasCommands }: { offset: number; data: Uint8Array; hasCommands: boolean },
   ): void {
     const end = offset + data.byteLength;
-    const needed = hasCommands ? end + this.#keptBytes : end;
+    const needed = hasCommands ? end + this.keptBytes : end;
     if (data.byteLength < longWriteBytes) this.#extend(file, needed);
     writeFully(file, offset, data);
     this.bytes = Math.max(this.bytes, end);
@@ -59,7 +60,7 @@ export class GrowingFile {
   /** Writes the zeros for elections after `offset`, if the disk has space. */
   keepRoom(file: DiskFile, offset: number): void {
     try {
-      this.#fill(file, offset + this.#keptBytes);
+      this.#fill(file, offset + this.keptBytes);
     } catch (error) {
       if (!isFullDisk(error)) throw error;
       this.bytes = file.size();
@@ -71,7 +72,7 @@ export class GrowingFile {
    * because on a full disk another program would take it.
    */
   truncate(file: DiskFile, offset: number): void {
-    let end = Math.min(file.size(), offset + this.#keptBytes);
+    let end = Math.min(file.size(), offset + this.keptBytes);
     try {
       writeFully(file, offset, zerosOf(end - offset));
     } catch (error) {

@@ -12,7 +12,7 @@
  *
  * Writing takes two steps. `append` writes all entries of a turn, and `sync` makes them durable with one
  * sync, or `syncInBackground` does. The node promises nothing about an entry before its sync. During a
- * background sync the last segment may grow, but it stays the last one and loses no entry.
+ * background sync the last segment may grow, but it loses no entry. If the segment is full, that sync begins the next one.
  *
  * At the start, `recovery.ts` reads the segments that the state machine still needs. After a crash, the
  * last records may be incomplete. They were never acknowledged, so they are dropped. All other differences
@@ -30,7 +30,8 @@ import {
   type Term,
 } from "../../server/raft/entry.ts";
 import type { LogReader } from "../../server/raft/log-view.ts";
-import { isFullDisk, type DiskFile } from "../disk/disk.ts";
+import { isFullDisk, writeFully, type DiskFile } from "../disk/disk.ts";
+import { BackgroundSegments } from "./background-segments.ts";
 import type { LogDamage } from "./damage.ts";
 import { EntryCache } from "./entry-cache.ts";
 import { GrowingFile } from "./growing-file.ts";
@@ -93,12 +94,21 @@ export class RaftLog implements LogReader {
   #failure: Error | null = null;
   /** A background sync of the last segment is pending. */
   #isSyncing = false;
-  /** The last sync ran in the background, so the note is synced there too. */
+  /** The last sync ran in the background, so the syncs of the note, and of new and deleted segments, run there too. */
   #usesBackground = false;
+  /** The pending sync also begins the next segment. */
+  #isRotating = false;
+  /** The note is synced beside the next background sync. If it began later, that sync would have to wait for it. */
+  #isNoteDue = false;
+  readonly #background: BackgroundSegments;
 
   private constructor(options: Required<RaftLogOptions>, segments: Segment[]) {
     this.#options = options;
     this.#segmentSize = options;
+    this.#background = new BackgroundSegments({
+      ...options,
+      failed: (error) => void (this.#failure ??= error),
+    });
     this.#segments = new Segments(options.disk, segments);
     this.#cache = new EntryCache(options.cacheBytes);
     const { header, table } = this.#active;
@@ -194,7 +204,7 @@ export class RaftLog implements LogReader {
     this.#assertWritable();
     const first = must(entries[0], "an append has entries").index;
     assert(first >= this.firstIndex && first <= this.#lastIndex + 1, "an append leaves no gap");
-    if (first <= this.#lastIndex) this.#assertReplaceable();
+    if (first <= this.#lastIndex || this.#isRotating) this.#assertReplaceable();
     return this.#breakOnError(() => {
       let kept = this.#lastIndex;
       try {
@@ -214,8 +224,7 @@ export class RaftLog implements LogReader {
 
   /** False if the last segment is full, because the next one can begin only after the sync. */
   get appendsDuringSync(): boolean {
-    const { segmentBytes, segmentEntries } = this.#segmentSize;
-    return this.#end < segmentBytes && this.#activeTable.offsets.length < segmentEntries;
+    return !this.#isRotating && !this.#isSegmentFull;
   }
 
   /**
@@ -241,25 +250,36 @@ export class RaftLog implements LogReader {
     const [end, offset] = [endOf(this.#active), this.#end];
     this.#isSyncing = true;
     this.#usesBackground = true;
-    const conclude = (failure: Error | null): void => {
+    this.#isRotating = this.#isSegmentFull;
+    const finish = (failure: Error | null): void => {
       if (!this.#isSyncing) return;
       this.#isSyncing = false;
-      this.#failure ??= failure;
-      try {
-        if (this.#failure === null) this.#noteSynced(end, offset);
-      } catch {
-        // The error is in `#failure`.
-      }
-      done(this.#failure);
+      this.#isRotating = false;
+      done((this.#failure ??= failure));
     };
+    const note = (failure: Error | null): void => {
+      const error = this.#continueAfter(failure, () => this.#noteSynced(end, offset));
+      if (error === null && this.#isRotating) this.#rotateInBackground(finish);
+      else finish(error);
+    };
+    if (this.#isNoteDue) synced?.flushInBackground();
+    this.#isNoteDue = false;
     this.#activeFile.syncInBackground((failure) => {
-      if (synced && failure === null) synced.afterSync(conclude);
-      else conclude(failure);
+      if (synced && failure === null) synced.afterSync(note);
+      else note(failure);
     });
   }
 
+  /** Throws if work in the background has failed. */
   tick(nowMs: number): void {
-    this.#breakOnError(() => this.#options.synced?.tick(nowMs, this.#usesBackground));
+    const { synced } = this.#options;
+    if (this.#failure !== null) throw this.#failure;
+    this.#breakOnError(() => {
+      if (!synced?.isDue(nowMs)) return;
+      if (this.#isSyncing) this.#isNoteDue = true;
+      else if (this.#usesBackground) synced.flushInBackground();
+      else synced.flush();
+    });
   }
 
   /**
@@ -274,7 +294,9 @@ export class RaftLog implements LogReader {
       oldest.file?.close();
       // Each deletion is durable before the next one, so a crash never leaves a gap.
       this.#breakOnError(() => {
-        removeSegment(disk, directory, oldest.path);
+        if (this.#usesBackground || this.#background.isRemoving)
+          this.#background.remove(oldest.path);
+        else removeSegment(disk, directory, oldest.path);
       });
       this.#segments.removeFirst();
     }
@@ -282,7 +304,7 @@ export class RaftLog implements LogReader {
 
   /**
    * From now on, uses `part` of the memory and of the preallocated space, because the node has other logs too. Segments
-   * stay fairly large, because each new one takes blocking syncs.
+   * stay fairly large, because each new one takes several syncs.
    */
   resize(part: number): void {
     const { preallocateBytes, segmentBytes, segmentEntries } = this.#options;
@@ -334,6 +356,7 @@ export class RaftLog implements LogReader {
   reset(base: LogBase): void {
     this.#assertReplaceable();
     const { disk, directory } = this.#options;
+    this.#background.cancelRemovals();
     this.#segments.close();
     this.#breakOnError(() => {
       const { header, file } = replaceSegments(this.#options, base);
@@ -365,6 +388,7 @@ export class RaftLog implements LogReader {
   close(): void {
     this.#failure ??= new Error("the log is closed");
     this.#isSyncing = false;
+    this.#background.cancelRemovals();
     this.#segments.close();
   }
 
@@ -396,7 +420,14 @@ export class RaftLog implements LogReader {
     return must(this.#active.table, "the last segment has a table");
   }
 
+  get #isSegmentFull(): boolean {
+    const { segmentBytes, segmentEntries } = this.#segmentSize;
+    return this.#end >= segmentBytes || this.#activeTable.offsets.length >= segmentEntries;
+  }
+
   #assertWritable(): void {
+    // The caller may not know yet of a failure in the background.
+    if (this.#failure !== null && this.#usesBackground) throw this.#failure;
     assert(this.#failure === null, "a log that failed is not used again");
   }
 
@@ -408,6 +439,17 @@ export class RaftLog implements LogReader {
   #noteSynced(end: LogEnd, offset: number): void {
     this.#breakOnError(() => this.#options.synced?.synced(end));
     this.#syncedOffset = offset;
+  }
+
+  /** Runs the next step of work in the background, unless the log has failed or is closed. Returns the failure, if any. */
+  #continueAfter(failure: Error | null, step: () => void): Error | null {
+    this.#failure ??= failure;
+    try {
+      if (this.#failure === null) step();
+    } catch (error) {
+      this.#failure = error as Error;
+    }
+    return this.#failure;
   }
 
   /** Runs `run`. If it throws, the log cannot be used again. */
@@ -425,7 +467,10 @@ export class RaftLog implements LogReader {
    * entry.
    */
   #writeRun(entries: readonly LogEntry[], start: number): number {
-    const { segmentBytes, segmentEntries } = this.#segmentSize;
+    // A background sync begins the next segment without blocking, so the segment may grow until then.
+    const slack = this.#usesBackground ? 2 : 1;
+    const segmentBytes = slack * this.#segmentSize.segmentBytes;
+    const segmentEntries = slack * this.#segmentSize.segmentEntries;
     const own = this.#activeTable;
     const offset = own.end;
     let end = start;
@@ -479,21 +524,10 @@ export class RaftLog implements LogReader {
    * before it is complete.
    */
   #rotate(): void {
-    const { disk, directory, group, drawSalt, owner } = this.#options;
-    const old = this.#active;
+    const { disk, directory } = this.#options;
     this.#activeFile.sync();
     this.#syncedOffset = this.#end;
-    const { terms, chains } = this.#activeTable;
-    const header: SegmentHeader = {
-      group,
-      salt: drawSalt(),
-      firstIndex: this.#lastIndex + 1,
-      previousTerm: must(terms[terms.length - 1], "a full segment has records"),
-      chain: must(chains[chains.length - 1], "a full segment has records"),
-      previousFirstIndex: old.header.firstIndex,
-      owner,
-    };
-    const path = `${directory}/${segmentName(header.firstIndex)}`;
+    const { header, path } = this.#nextSegment();
     let file: DiskFile;
     try {
       file = createSegment(disk, directory, header);
@@ -501,8 +535,51 @@ export class RaftLog implements LogReader {
       if (isFullDisk(error) && disk.exists(path)) removeSegment(disk, directory, path);
       throw error;
     }
+    this.#addSegment(header, file);
+  }
+
+  /** Like `#rotate`, after the sync of the old segment. On a full disk the old segment stays the last one. */
+  #rotateInBackground(done: (error: Error | null) => void): void {
+    const { disk, directory } = this.#options;
+    const { header, path } = this.#nextSegment();
+    let file: DiskFile | null = null;
+    const created = (failure: Error | null): void => {
+      const error = this.#continueAfter(isFullDisk(failure) ? null : failure, () => {
+        if (failure === null) this.#addSegment(header, must(file, "the file was created"));
+        else if (disk.exists(path)) removeSegment(disk, directory, path);
+      });
+      if (file !== this.#active.file) file?.close();
+      done(error);
+    };
+    try {
+      file = disk.open(path, "create");
+      // The next entry may be that of an election on a full disk.
+      writeFully(file, 0, new Uint8Array(segmentHeaderBytes + this.#growing.keptBytes));
+      this.#background.begin(file, header, created);
+    } catch (error) {
+      created(error as Error);
+    }
+  }
+
+  #nextSegment(): { header: SegmentHeader; path: string } {
+    const { directory, group, drawSalt, owner } = this.#options;
+    const { terms, chains } = this.#activeTable;
+    const header: SegmentHeader = {
+      group,
+      salt: drawSalt(),
+      firstIndex: this.#lastIndex + 1,
+      previousTerm: must(terms[terms.length - 1], "a full segment has records"),
+      chain: must(chains[chains.length - 1], "a full segment has records"),
+      previousFirstIndex: this.#active.header.firstIndex,
+      owner,
+    };
+    return { header, path: `${directory}/${segmentName(header.firstIndex)}` };
+  }
+
+  #addSegment(header: SegmentHeader, file: DiskFile): void {
+    const { path } = file;
     const table = emptyTable();
-    old.bytes = this.#growing.bytes;
+    this.#active.bytes = this.#growing.bytes;
     this.#segments.add({ path, header, file, table, isVerified: true, bytes: segmentHeaderBytes });
     this.#startSegment();
   }
@@ -513,9 +590,10 @@ export class RaftLog implements LogReader {
    */
   #startSegment(): void {
     this.#syncedOffset = segmentHeaderBytes;
-    this.#growing.bytes = segmentHeaderBytes;
+    this.#growing.bytes = this.#activeFile.size();
     this.#options.synced?.synced(endOf(this.#active));
-    this.#options.synced?.flush();
+    if (this.#isRotating) this.#options.synced?.flushInBackground();
+    else this.#options.synced?.flush();
   }
 
   /** Removes entries that conflict with the log of the leader. They were synced, so a note comes first. */

@@ -27,7 +27,7 @@ export interface RaftLogOptions {
   readonly group: number;
   /** Returns a random number of 32 bits for each new segment. */
   readonly drawSalt: () => number;
-  /** Maximum size of a segment. Default: 4 MiB. Compaction deletes whole segments. */
+  /** Size from which a segment is full. Default: 4 MiB. Compaction deletes whole segments. */
   readonly segmentBytes?: number;
   /** Maximum number of entries in a segment. Default: 65,536. */
   readonly segmentEntries?: number;

@@ -92,7 +92,7 @@ export function removeSegment(disk: Disk, directory: string, path: string): void
   disk.syncDirectory(directory);
 }
 
-/** Reads the whole file. It is at most as long as the maximum segment plus one record. */
+/** Reads the whole file. It is at most as long as two full segments, or as one plus the entries of one append. */
 export function readWhole(file: DiskFile): Buffer {
   const bytes = Buffer.alloc(file.size());
   return bytes.subarray(0, readFully(file, 0, bytes));

@@ -7,7 +7,7 @@
  *
  * The note never claims more than is on the disk. It is written after each sync of the log, and before the
  * log becomes shorter. It is synced within a second, and when a segment begins. So it is exact after a
- * crash of the process, and at most one second old after a power loss.
+ * crash of the process, and at most one second old after a power loss, plus the time of slow syncs.
  */
 
 import { crc32 } from "node:zlib";
@@ -116,14 +116,12 @@ export class SyncedNote {
     this.flush();
   }
 
-  /** Syncs the note if it was written some time ago. Throws if a background sync has failed. */
-  tick(nowMs: number, inBackground = false): void {
+  /** Whether the note was written some time ago, and needs a sync. Throws if a background sync has failed. */
+  isDue(nowMs: number): boolean {
     if (this.#failure !== null) throw this.#failure;
-    if (this.#isSynced || this.#waiting !== null) return;
+    if (this.#isSynced) return false;
     this.#unsyncedSinceMs ??= nowMs;
-    if (nowMs - this.#unsyncedSinceMs < syncAfterMs) return;
-    if (inBackground) this.#flushInBackground();
-    else this.flush();
+    return nowMs - this.#unsyncedSinceMs >= syncAfterMs;
   }
 
   /** Calls `next` as soon as no background sync is pending. A write during that sync would make another one necessary. */
@@ -139,13 +137,14 @@ export class SyncedNote {
     this.#changePlace();
   }
 
-  #flushInBackground(): void {
+  flushInBackground(): void {
+    if (this.#isSynced || this.#waiting !== null) return;
     const covered = this.#slot;
     this.#waiting = [];
     this.#file.syncInBackground((failure) => {
       const waiting = this.#waiting ?? [];
       this.#waiting = null;
-      this.#failure = failure;
+      this.#failure ??= failure;
       if (failure === null && this.#slot === covered && !this.#isSynced) this.#changePlace();
       for (const next of waiting) next(failure);
     });

@@ -26,8 +26,8 @@ const sampled = 9;
 const atOnce = 3;
 /** One case starts a node twice: more of them in one scenario would exceed the time of a test. */
 const casesMax = 12;
-/** The number of calls before the first write differs between starts, so a late call needs more writes. */
-const writesMax = 400;
+/** The number of calls before the first write differs between starts, and syncs spread over threads. So a late call needs more writes. */
+const writesMax = 2_000;
 
 /** `isDone`: the call is made before the process dies, and not kept from it. */
 interface Case {

@@ -60,6 +60,7 @@ export class MemoryMachine implements StateMachine {
   isFull = false;
   needsFeatures = false;
   #syncedIndex = index(0);
+  #prepareFlush: (() => void) | null = null;
   #sink: ChangeSink | null = null;
   applied: AppliedState = nothing;
   readonly incoming = new SavedRows();
@@ -72,7 +73,9 @@ export class MemoryMachine implements StateMachine {
     return null;
   }
 
-  beforeFlush(): void {}
+  beforeFlush(prepare: () => void): void {
+    this.#prepareFlush = prepare;
+  }
 
   watch(sink: ChangeSink): void {
     this.#sink = sink;
@@ -121,6 +124,7 @@ export class MemoryMachine implements StateMachine {
   }
 
   flush(): "done" | "full" {
+    this.#prepareFlush?.();
     return this.isFull ? "full" : "done";
   }
 

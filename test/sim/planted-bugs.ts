@@ -253,8 +253,8 @@ const replicaBugs: readonly PlantedBug[] = [
   {
     name: "a full segment is left unsynced",
     file: "storage/log/raft-log.ts",
-    find: "    const old = this.#active;\n    this.#activeFile.sync();",
-    replace: "    const old = this.#active;",
+    find: "    this.#activeFile.sync();\n    this.#syncedOffset = this.#end;",
+    replace: "    this.#syncedOffset = this.#end;",
   },
   {
     name: "the older of two copies of term and vote is believed",

@@ -31,8 +31,8 @@ export const syncBugs: readonly PlantedBug[] = [
     name: "pending sync: the note of the log's end includes later entries",
     aim: "pending-syncs",
     file: "storage/log/raft-log.ts",
-    find: "this.#noteSynced(end, offset);",
-    replace: "this.#noteSynced(endOf(this.#active), this.#end);",
+    find: "this.#noteSynced(end, offset)",
+    replace: "this.#noteSynced(endOf(this.#active), this.#end)",
   },
   {
     name: "pending sync: the database gets ahead of the log",
@@ -60,5 +60,12 @@ export const syncBugs: readonly PlantedBug[] = [
     file: "server/replica/loop/replica.ts",
     find: "this.#sync.isComplete ? () => this.#ready.run() : null",
     replace: "() => this.#ready.run()",
+  },
+  {
+    name: "pending sync: the name of a new segment is not synced",
+    aim: "pending-syncs",
+    file: "storage/log/background-segments.ts",
+    find: "disk.syncDirectoryInBackground(directory, synced);",
+    replace: "synced(null);",
   },
 ];

@@ -91,6 +91,17 @@ export class MemoryDisk implements Disk {
     }
   }
 
+  syncDirectoryInBackground(path: string, done: (error: Error | null) => void): void {
+    this.inBackground(() => {
+      try {
+        this.syncDirectory(path);
+      } catch (error) {
+        return done(error as Error);
+      }
+      done(null);
+    });
+  }
+
   space(): { freeBytes: number; totalBytes: number } {
     const freeBytes = Math.max(0, this.capacityBytes - this.usedBytes);
     return { freeBytes, totalBytes: this.capacityBytes };

@@ -66,7 +66,7 @@ test("what was noted is durable within a second of ticks", () => {
   const disk = new MemoryDisk();
   const note = created(disk);
   note.synced(endAt(5));
-  for (let nowMs = 0; nowMs < 1_000; nowMs += 50) note.tick(nowMs);
+  for (let nowMs = 0; nowMs < 1_000; nowMs += 50) if (note.isDue(nowMs)) note.flush();
   disk.crash(() => 0.99);
   assert.is(reopened(disk).end.index, 5);
 });

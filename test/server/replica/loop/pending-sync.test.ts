@@ -140,6 +140,49 @@ test("if all syncs take longer than an election timeout, the leader stays", () =
   assert.is(nodes.replica(leader).leadership, before);
 });
 
+test("a flush that cannot wait syncs the log first, and acknowledges nothing", () => {
+  const { nodes, id, leader, replica } = syncingCluster(3, "follower");
+  nodes.time.until(() => replica.appliedIndex > replica.info.stableLogIndex, 1_000);
+  const synced: string[] = [];
+  nodes.host(id).disk.beforeOperation = (operation, path) => {
+    if (operation === "sync") synced.push(path.slice(-4));
+  };
+  replica.machine.flush();
+  assert.equal(synced, [".log"]);
+  nodes.time.run(100);
+  assert.is(nodes.replica(leader).info.matchIndex(id), replica.appliedIndex - 1);
+});
+
+test("under steady writes no sync blocks, although segments begin and are deleted", () => {
+  const limits = { logEntriesMax: 20, flushMs: 50, checkpointIdleMs: 0 };
+  const nodes = new SimulatedNodes({ count: 3, limits });
+  const leader = nodes.awaitLeader();
+  nodes.time.run(100);
+  nodes.syncsInBackground = () => true;
+  const blocking: string[] = [];
+  const seen = new Set<string>();
+  for (const id of nodes.ids) {
+    const { disk } = nodes.host(id);
+    let isExpected = false;
+    disk.inBackground = (sync) =>
+      void nodes.time.at(nodes.time.nowMs + (id === leader ? 30 : 2), () => {
+        isExpected = true;
+        sync();
+      });
+    disk.beforeOperation = (operation, path) => {
+      seen.add(operation);
+      if (operation.startsWith("sync") && !isExpected) blocking.push(path);
+      isExpected = false;
+    };
+  }
+  for (let count = 0; count < 300; count++) {
+    const put = nodes.put(leader, "k", "v".repeat(50));
+    nodes.time.until(() => put.answer?.ok === true, 1_000);
+  }
+  assert.ok(seen.has("create") && seen.has("remove"), [...seen].join());
+  assert.equal(blocking, []);
+});
+
 test("a write times out while the only disk hangs, and may still be applied", () => {
   const { nodes, put } = syncingCluster(1, "leader");
   nodes.time.run(defaultLimits.requestDeadlineMs + 100);
