@@ -5,8 +5,10 @@
  * Each row has a page of its own, as in a store that has grown slowly. Many keys share a page of the index.
  */
 
-import type { KeyRange } from "../../server/state/commands/key-range.ts";
+import { prefixRange, type KeyRange } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
+import { compareDeadlines, expiredPerEntry } from "../../server/state/keys/deadlines.ts";
+import { leaseOfKey } from "../../server/state/keys/hidden-rows.ts";
 import type { Fetching, Need } from "../../server/state/keys/prefetch.ts";
 import type { RowState, ScanOptions } from "../../server/state/keys/rows.ts";
 
@@ -80,7 +82,17 @@ export class ColdRows {
 function keysOf(need: Need, rows: RowState): readonly string[] {
   if (need.kind === "key") return [need.key];
   if (need.kind === "lease") return rows.leased.keysOf(need.lease);
+  if (need.kind === "expiry") return dueKeys(rows, need.timeMs);
   return need.kind === "range" ? keysIn(rows, need.range, need.reverse).slice(0, need.limit) : [];
+}
+
+function dueKeys(rows: RowState, timeMs: number): string[] {
+  return [...rows.scan(prefixRange(""), { reverse: false, keysOnly: false })]
+    .map(({ key, expiresMs = Infinity }) => ({ key, timeMs: expiresMs }))
+    .filter((deadline) => deadline.timeMs < timeMs)
+    .sort(compareDeadlines)
+    .slice(0, expiredPerEntry)
+    .flatMap(({ key }) => [key, ...rows.leased.keysOf(leaseOfKey(key) ?? 0)]);
 }
 
 const keysIn = (rows: RowState, range: KeyRange, reverse = false): string[] =>

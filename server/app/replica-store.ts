@@ -16,6 +16,7 @@
  *     tokens  tokens.ts            transactions of this store, and `owned-store.ts` for the holder of a token
  *
  * Every read, and every write that returns values, first needs room for its response (`store/response-budget.ts`).
+ * Before that, it waits until its rows are fetched from the disk (`state/keys/prefetch.ts`).
  *
  * The store exists before the node does. Until the cluster has formed, requests wait for as long as they would for a
  * leader, and then fail.
@@ -38,6 +39,8 @@ import { notApplied, staleFailure, type Failure, type Result } from "../store/fa
 import type { MemberChange, CompactAnswer, MembersAnswer } from "../store/cluster.ts";
 import { barrierMs } from "../replica/members/barriers.ts";
 import type { ClusterAnswer, ClusterRequest } from "../replica/members/membership.ts";
+import { FetchQueue } from "../replica/loop/fetch-queue.ts";
+import { needsOfCommand, needsOfQuery } from "../state/needs.ts";
 import type { Replica } from "../replica/loop/replica.ts";
 import type { Random, Clock } from "../ports.ts";
 import { assert } from "../base/assert.ts";
@@ -179,6 +182,8 @@ export class ReplicaStore implements Store, DenoBase {
   readonly #startMs: number;
   readonly #ranges: RangeReads;
   readonly #stepped: SteppedReads;
+  /** Writes that wait for the rows of their results, and the writes after them. */
+  readonly #heldWrites: FetchQueue = new FetchQueue(() => this.#heldWrites.runReady());
   #formed: FormedReplica | null = null;
   /** Continues the requests that wait until the cluster has formed. */
   readonly #whenFormed = new Set<() => void>();
@@ -307,11 +312,13 @@ export class ReplicaStore implements Store, DenoBase {
   }
 
   getMany(keys: readonly string[]): Promise<GetManyAnswer> {
-    return this.#readTogether((look, bytesMax) => readRows(keys, look, bytesMax));
+    const needs = keys.map((key): Need => ({ kind: "key", key, use: "read" }));
+    return this.#readTogether(needs, (look, bytesMax) => readRows(keys, look, bytesMax));
   }
 
   queryEach(transactions: readonly TransactionCommand[]): Promise<TransactEachAnswer> {
-    return this.#readTogether((look, bytesMax) => readResults(transactions, look, bytesMax));
+    const needs = transactions.flatMap((reads) => needsOfQuery({ type: "transaction", reads }));
+    return this.#readTogether(needs, (look, bytesMax) => readResults(transactions, look, bytesMax));
   }
 
   async watch(options: WatchOptions): Promise<WatchAnswer> {
@@ -472,7 +479,9 @@ export class ReplicaStore implements Store, DenoBase {
     return this.#standbyFailure ?? this.refresh();
   }
 
-  async readNow<T>(read: (look: AnswerOfQuery) => T): Promise<T | Failure> {
+  async readNow<T>(read: (look: AnswerOfQuery) => T, needs: readonly Need[]): Promise<T | Failure> {
+    const fetching = this.prefetch(needs);
+    if (fetching !== null) await new Promise<void>(fetching);
     return this.#stepped.read((meter, step) => {
       const lookUp = (query: Query): QueryAnswer => step.look(query, this.#lookUpNow);
       return read((query) => lookUpMetered(meter, query, lookUp));
@@ -536,9 +545,17 @@ export class ReplicaStore implements Store, DenoBase {
   }
 
   #writeTransaction(command: TransactionCommand, options: WriteOptions): Promise<ExecutedWrite> {
-    return returnsValues(command)
-      ? this.#writeWithRoom(command, options)
-      : this.#write(command, options);
+    if (!returnsValues(command)) return this.#write(command, options);
+    const timeMs = this.#formed?.replica.machine.applied.appliedTimeMs ?? 0;
+    const fetching = this.prefetch(needsOfCommand(command, timeMs));
+    const write = (): Promise<ExecutedWrite> => this.#writeWithRoom(command, options);
+    return fetching !== null || this.#heldWrites.isHolding ? this.#hold(fetching, write) : write();
+  }
+
+  #hold(fetching: Fetching | null, write: () => Promise<ExecutedWrite>): Promise<ExecutedWrite> {
+    // An exception of `write` belongs to its request.
+    const run = async (): Promise<ExecutedWrite> => write();
+    return new Promise((resolve) => this.#heldWrites.add(fetching, () => resolve(run())));
   }
 
   /** Waits until the result has room, and holds that room until the transaction is applied. */
@@ -583,6 +600,8 @@ export class ReplicaStore implements Store, DenoBase {
     options: OnceOptions,
     machineNumber?: MachineNumber,
   ): Promise<ExecutedWrite> {
+    if (this.#heldWrites.isHolding)
+      return this.#hold(null, () => this.#writeBytes(encode, options, machineNumber));
     const waiting = this.#replica();
     const write = (replica: Replica | null): Promise<ExecutedWrite> => {
       // If the client has disconnected before its write was sent, the write is dropped.
@@ -610,9 +629,14 @@ export class ReplicaStore implements Store, DenoBase {
   }
 
   /** Runs all queries of `read` at one moment, after one linearizable read. */
-  async #readTogether<T>(read: (look: AnswerOfQuery, bytesMax: number) => T): Promise<T | Failure> {
+  async #readTogether<T>(
+    needs: readonly Need[],
+    read: (look: AnswerOfQuery, bytesMax: number) => T,
+  ): Promise<T | Failure> {
     const failure = (await this.refresh()) ?? this.#standbyFailure;
-    return failure ?? this.readNow((look) => read(look, this.#options.limits.batchReadBytesMax));
+    return (
+      failure ?? this.readNow((look) => read(look, this.#options.limits.batchReadBytesMax), needs)
+    );
   }
 
   prefetch(needs: readonly Need[]): Fetching | null {
@@ -650,7 +674,7 @@ export class ReplicaStore implements Store, DenoBase {
     if (level === "local" && replica.info.isDoubted)
       return readFailure({ ok: false, error: "doubted" }, replica);
     if (level !== "local") return this.#readNewest(replica, query, level);
-    return this.#lookUpWithRoom(
+    return this.#lookUpFetched(
       replica,
       { query, meta: { level, ageMs: replica.info.ageMs } },
       wait,
@@ -661,12 +685,12 @@ export class ReplicaStore implements Store, DenoBase {
     if (this.#standbyFailure !== null) return Promise.resolve(this.#standbyFailure);
     const hasReadLease = level === "lease" && replica.mayReadByLease();
     if (hasReadLease)
-      return Promise.resolve(this.#lookUpWithRoom(replica, { query, meta: { level } }));
+      return Promise.resolve(this.#lookUpFetched(replica, { query, meta: { level } }));
     return new Promise((resolve) => {
       replica.read((answer) => {
         resolve(
           answer.ok
-            ? this.#lookUpWithRoom(replica, { query, meta: newest })
+            ? this.#lookUpFetched(replica, { query, meta: newest })
             : readFailure(answer, replica),
         );
       });
@@ -693,6 +717,17 @@ export class ReplicaStore implements Store, DenoBase {
       this.#options.failed(error);
       throw error;
     }
+  }
+
+  #lookUpFetched(
+    replica: Replica,
+    asked: { readonly query: Query; readonly meta: ReadMeta },
+    wait?: RoomWait,
+  ): QueryAnswer | Promise<QueryAnswer> {
+    // A listing may skip most of its range, so `SteppedReads` fetches its rows.
+    const fetching = asked.query.type === "list" ? null : this.prefetch(needsOfQuery(asked.query));
+    if (fetching === null) return this.#lookUpWithRoom(replica, asked, wait);
+    return new Promise<void>(fetching).then(() => this.#lookUpWithRoom(replica, asked, wait));
   }
 
   #lookUpWithRoom(

@@ -86,6 +86,10 @@ export class RowCache {
     this.#ring.resize(part);
   }
 
+  has(key: string): boolean {
+    return this.#find(key) !== 0;
+  }
+
   clear(): void {
     this.#ring.clear();
     this.#types.length = 0;

@@ -79,7 +79,7 @@ export class RowTable implements MachineRows {
   readonly #expiryIndex: ExpiryIndex;
   readonly #leaseIndex: LeaseIndex;
   readonly #indexed: IndexedRows = {
-    isWaiting: (key) => (this.#buffer.get(key) ?? this.#frozen?.get(key)) !== undefined,
+    isWaiting: (key) => this.isWaiting(key),
     version: (key) => this.#before(key, this.#buffer.get(key)),
   };
   #deadlines: TableDeadlines;
@@ -197,6 +197,21 @@ export class RowTable implements MachineRows {
     if (waiting !== undefined) return waiting.row && withTtl(waiting.row, this.timeMs);
     const row = this.#cache.get(key) ?? this.#storedRow(key);
     return row && withTtl(row, this.timeMs);
+  }
+
+  /** Whether the row has a change that is not flushed. */
+  isWaiting(key: string): boolean {
+    return (this.#buffer.get(key) ?? this.#frozen?.get(key)) !== undefined;
+  }
+
+  isCached(key: string): boolean {
+    return this.#cache.has(key);
+  }
+
+  /** Whether it is known without a query that the row does not exist. */
+  isKnownMissing(key: string): boolean {
+    const waiting = this.#buffer.get(key) ?? this.#frozen?.get(key);
+    return (waiting === undefined ? this.#versions.get(key) : waiting.row) === null;
   }
 
   /** The row without the changes in the buffer. */

@@ -58,6 +58,21 @@ export class TableDeadlines implements DeadlinesReader, RowIndexView {
     return earlier(earlier(this.#buffer.next, this.#frozen?.next ?? null), this.#nextStored());
   }
 
+  /** About the first `limit` deadlines before `endMs`, for a prefetch. */
+  before(endMs: number, limit: number): Deadline[] {
+    const first = this.#nextStored();
+    let stored: readonly Deadline[] = this.#near;
+    if (first !== null && stored.every(({ timeMs }) => timeMs < endMs))
+      stored = this.#index.page(first, limit);
+    return [
+      ...stored.filter(({ key, timeMs }) => timeMs < endMs && !this.#rows.isWaiting(key)),
+      ...(this.#frozen?.before(endMs, limit) ?? []),
+      ...this.#buffer.before(endMs, limit),
+    ]
+      .sort(compareDeadlines)
+      .slice(0, limit);
+  }
+
   #nextStored(): Deadline | null {
     for (;;) {
       const next = this.#near.at(-1);

@@ -42,6 +42,11 @@ export class TableLeases implements LeasedKeysReader, RowIndexView {
     return this.#count.value;
   }
 
+  /** Whether `countOf` needs no query. */
+  isCounted(lease: number): boolean {
+    return this.#counts.has(lease);
+  }
+
   countOf(lease: number): number {
     let count = this.#counts.get(lease);
     if (count !== undefined) return count;

@@ -40,6 +40,7 @@ import type {
   SuspendedRecovery,
   StateView,
 } from "../../server/state/keys/port.ts";
+import type { Fetching, Need } from "../../server/state/keys/prefetch.ts";
 import type { RequestReader } from "../../server/state/keys/stored-requests.ts";
 import type { ReadTimer, RowState } from "../../server/state/keys/rows.ts";
 import { syncDirectory } from "../disk/directory-sync.ts";
@@ -180,8 +181,13 @@ export class KeyValueStore implements StateMachine {
     this.#state.current.watch(sink);
   }
 
-  readonly isCold = false;
-  readonly prefetch: StateMachine["prefetch"] = () => null;
+  prefetch(needs: readonly Need[]): Fetching | null {
+    return this.#state.prefetcher.prefetch(needs);
+  }
+
+  get isCold(): boolean {
+    return this.#state.prefetcher.isCold;
+  }
 
   beforeFlush(prepare: () => void): void {
     this.#state.current.prepareFlush = prepare;

@@ -11,6 +11,7 @@ import type { CommandResult } from "../../server/state/commands/command.ts";
 import { assert, must } from "../../server/base/assert.ts";
 import { index, type LogEntry, type Index } from "../../server/raft/entry.ts";
 import type { StateView } from "../../server/state/keys/port.ts";
+import { StatePrefetcher } from "../prefetch/state-prefetcher.ts";
 import { isFullDatabase, SqliteError, type SqliteDatabase } from "../sqlite/port.ts";
 import { damageInRow } from "../tables/row-check.ts";
 import { asDamage, pageBytes, saveMeta, stateTables, type StateMeta } from "../tables/schema.ts";
@@ -45,6 +46,7 @@ export class StateDatabase {
   readonly #checkpoint: StateCheckpoint;
   readonly #shrinking: StateShrinking;
   readonly current: CurrentState;
+  readonly prefetcher: StatePrefetcher;
   /** Content of the table `meta`. */
   #flushed: StateMeta;
   /** Content of the table `meta` after the current flush. Null if no flush is under way. */
@@ -72,6 +74,7 @@ export class StateDatabase {
     this.#database = database;
     this.#statements = prepareStatements(database);
     this.current = new CurrentState(database, this.#statements, meta);
+    this.prefetcher = new StatePrefetcher(database, this.#statements.twins, this.current);
     this.#checkpoint = new StateCheckpoint(database, this.#statements, syncs);
     this.#shrinking = new StateShrinking(database);
     this.#flushed = this.current.meta();
@@ -425,6 +428,7 @@ export class StateDatabase {
       // SQLite deletes the write-ahead log when it closes, so the copied pages must be synced before.
       this.#checkpoint.settle();
     } finally {
+      this.prefetcher.close();
       this.#database.close();
       this.#checkpoint.close();
     }

@@ -93,8 +93,10 @@ export type TwinnedIndex = keyof typeof twinNames;
 /** The columns of `kv` except the key and the value. */
 export const headColumns = "content_type, create_revision, revision, checksum, expires_ms, lease";
 
+export const largeValueBytes = 4096;
+
 /** A value that is too large to be read only because the checksum of its row covers it. */
-export const isLargeSql = "length(value) > 4096";
+export const isLargeSql: string = `length(value) > ${largeValueBytes}`;
 
 /** A copy of the other columns of rows with a large value. It proves them without the checksum. */
 const largeIndex = `CREATE INDEX kv_large ON kv (key, ${headColumns}) WHERE ${isLargeSql}`;

@@ -93,6 +93,8 @@ export interface SimOptions extends QuietOptions, ProcessOptions {
   readonly repeatsRequests: boolean;
   /** How much of what the clients do is in batches. */
   readonly batchShare: number;
+  /** Machines lose their caches again and again, so that reads wait for prefetches. Default: no. */
+  readonly dropsCaches?: boolean;
   /** Share of the syncs of the log that run in the background, and their mean duration. */
   readonly backgroundSyncShare: number;
   readonly backgroundSyncMs: number;

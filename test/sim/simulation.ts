@@ -214,6 +214,15 @@ class Simulation {
     this.#faults.start();
     this.#operator.start();
     this.#upgrades.start();
+    if (this.#options.dropsCaches === true) this.#dropCaches();
+  }
+
+  #dropCaches(random = this.#random.stream("caches")): void {
+    const { durationMs, limits } = this.#options;
+    const process = random.pick(this.#processes);
+    if (process.life) process.dropCaches(limits.tickMs * random.pick([0.01, 0.1, 1]));
+    if (this.#time.nowMs < durationMs)
+      this.#time.after(4 * limits.tickMs * random.float(), () => this.#dropCaches(random));
   }
 
   async #runFor(ms: number): Promise<void> {

@@ -26,14 +26,20 @@ const synchronous =
   /^(?:server\/(?:raft|state|replica\/loop)\/|server\/replica\/members\/formation|storage\/)/;
 
 const bans: readonly Ban[] = [
-  { what: "reads a clock", pattern: time, where: /^(?:server|storage|repl)\// },
+  {
+    what: "reads a clock",
+    pattern: time,
+    where: /^(?:server|storage|repl)\//,
+    // No result depends on a prefetch, and the simulator has its own.
+    except: /^storage\/prefetch\/(?:cache-guess|database-pages)\.ts$/,
+  },
   { what: "draws a random number", pattern: chance, where: /^(?:server|storage|repl)\// },
   {
     what: "sets a timer",
     pattern: timers,
     where: /^(?:server|storage)\//,
-    // It belongs to the disk of the system, which the simulator replaces.
-    except: /^storage\/disk\/sync-threads\.ts$/,
+    // They belong to the disk of the system, which the simulator replaces.
+    except: /^storage\/(?:disk\/sync-threads|prefetch\/(?:database-pages|page-reads))\.ts$/,
   },
   {
     what: "waits",

@@ -165,7 +165,14 @@ const storageRooms: Readonly<Record<string, readonly string[]>> = {
   "storage/sqlite/": ["storage/disk/"],
   "storage/tables/": ["storage/disk/", "storage/sqlite/"],
   "storage/rows/": ["storage/sqlite/", "storage/tables/"],
-  "storage/state/": ["storage/disk/", "storage/sqlite/", "storage/tables/", "storage/rows/"],
+  "storage/prefetch/": ["storage/disk/", "storage/sqlite/", "storage/tables/", "storage/rows/"],
+  "storage/state/": [
+    "storage/disk/",
+    "storage/sqlite/",
+    "storage/tables/",
+    "storage/rows/",
+    "storage/prefetch/",
+  ],
   "storage/history/": ["storage/disk/", "storage/tables/text-hash.ts"],
   "storage/snapshots/": [
     "storage/disk/",

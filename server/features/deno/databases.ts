@@ -25,6 +25,8 @@ import {
 import { writeLinked } from "../../replica/requests/batch-chain.ts";
 import { batchTransactionsMax } from "../../state/commands/batch.ts";
 import { ttlMsMax, type Query, type QueryResult } from "../../state/commands/command.ts";
+import type { Need } from "../../state/keys/prefetch.ts";
+import { needsOfQuery } from "../../state/needs.ts";
 import type { Row } from "../../state/commands/row.ts";
 import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../ports.ts";
@@ -59,8 +61,8 @@ export interface DenoBase {
   ): Promise<Result<{ readonly result: { readonly op: string } }>>;
   /** Waits until this node has applied every write that was acknowledged before. Or returns why it has not. */
   becomeNewest(): Promise<Failure | null>;
-  /** Calls `read` when its response has room. All its queries see one moment. It may be called again. */
-  readNow<T>(read: (look: AnswerOfQuery) => T): Promise<T | Failure>;
+  /** Calls `read` when `needs` are fetched and its response has room. All its queries see one moment. It may be called again. */
+  readNow<T>(read: (look: AnswerOfQuery) => T, needs: readonly Need[]): Promise<T | Failure>;
   /** Reports changes of these keys, even hidden ones. */
   watchKeys(keys: readonly string[], signal: AbortSignal): Promise<WatchAnswer>;
 }
@@ -153,7 +155,7 @@ export class DenoDatabases implements DenoPort {
     const queries = ranges.map((range) => queryOf(prefix, range));
     return this.#held(async () => {
       const failure = await this.#base.becomeNewest();
-      return failure ?? this.#base.readNow((look) => rangesOf(queries, look));
+      return failure ?? readRanges(this.#base, queries);
     });
   }
 
@@ -180,9 +182,7 @@ export class DenoDatabases implements DenoPort {
       const batches = opened.batches[Symbol.asyncIterator]();
       try {
         while (!signal.aborted) {
-          const found: Result<Ranges> | null = isChanged
-            ? await base.readNow((look) => rangesOf(queries, look))
-            : null;
+          const found: Result<Ranges> | null = isChanged ? await readRanges(base, queries) : null;
           if (found?.ok === false && !lacksResponseRoom(found)) return;
           // While the rows wait for room, the client gets signs of life.
           yield found?.ok ? found.ranges.map(([row]) => row ?? null) : null;
@@ -349,3 +349,6 @@ function valueOf(given: Mutation["value"]): DenoValue | Failure {
   if (data.byteLength <= denoValueBytesMax) return { encoding, data };
   return rejected(`a value has ${data.byteLength} bytes; the maximum is ${denoValueBytesMax}`);
 }
+
+const readRanges = (base: DenoBase, queries: readonly Query[]): Promise<Result<Ranges>> =>
+  base.readNow((look) => rangesOf(queries, look), queries.flatMap(needsOfQuery));

@@ -7,6 +7,7 @@
  *
  * An entry may be applied before this replica has synced it, if a majority has. A flush begins only when the log has
  * caught up, so that the database is never ahead of the log.
+ * An entry is applied only when the pages for steps 1 and 2 are fetched (`entry-fetches.ts`).
  *
  * Flushes are rare, because a key that is written often is then stored once. Flushes and checkpoints run in
  * small parts between other work. If the disk is full, applied rows stay in memory, up to a limit; beyond the
@@ -19,12 +20,14 @@ import type { LogEntry, Index } from "../../raft/entry.ts";
 import type { CommandResult } from "../../state/commands/command.ts";
 import { resultBytesOf } from "../../state/commands/result-bytes.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
+import type { EntryFetches } from "./entry-fetches.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 
 export interface ApplierOptions extends Pick<
   ReplicaParts,
   "disk" | "hooks" | "limits" | "machine" | "marks" | "raft"
 > {
+  readonly fetches?: Pick<EntryFetches, "isReady" | "lookAhead">;
   readonly quota?: Pick<Quota, "needsFlush">;
   readonly history?: Pick<HistoryStore, "isBehind" | "catchUp">;
   readonly answer: (
@@ -121,10 +124,12 @@ export class Applier {
 
   /** Applies committed entries. Returns "more" if some are left for the next turn. */
   run(): "more" | "done" {
-    const { history } = this.#options;
+    const { fetches, history } = this.#options;
     if (history?.isBehind === true) history.catchUp();
     if (this.#awaitsLog) this.#flush(this.#options.limits.flushRows);
-    return this.#applyBatches() === "more" || history?.isBehind === true ? "more" : "done";
+    const outcome = this.#applyBatches();
+    fetches?.lookAhead();
+    return outcome === "more" || history?.isBehind === true ? "more" : "done";
   }
 
   /** The history copies old rows from the state of the last flush, so the next flush waits for it. */
@@ -144,6 +149,8 @@ export class Applier {
       rows += applied.rows;
       this.#changes += applied.rows;
       this.#left = entries.slice(applied.count);
+      // The next entry waits for its rows, and their arrival requests a turn.
+      if (applied.count === 0) return "done";
       // Flush more rows than were changed. Otherwise the flush would never end.
       this.#flush(Math.max(limits.flushRows, 2 * applied.rows));
     }
@@ -167,13 +174,14 @@ export class Applier {
     return isNext ? this.#left : raft.toApply(limits.applyBytesMax, this.#lastToApply);
   }
 
-  /** Applies at least one entry, and more until about `rowsMax` rows are changed. */
+  /** Applies entries until about `rowsMax` rows are changed, or until one has to wait for its rows. */
   #apply(entries: readonly LogEntry[], rowsMax: number): { count: number; rows: number } {
-    const { machine, marks, raft, answer } = this.#options;
+    const { fetches, machine, marks, raft, answer } = this.#options;
     const results: (CommandResult | null)[] = [];
     let rows = 0;
     while (results.length < entries.length && rows < rowsMax) {
       const entry = must(entries[results.length], "an entry is left");
+      if (fetches?.isReady(entry) === false) break;
       const result = machine.apply(entry);
       marks.note(machine);
       results.push(result);
@@ -182,6 +190,7 @@ export class Applier {
     }
     this.#isQuiet = false;
     const count = results.length;
+    if (count === 0) return { count, rows };
     raft.applied(must(entries[count - 1], "an entry was applied").index);
     answer(entries.slice(0, count), results);
     return { count, rows };

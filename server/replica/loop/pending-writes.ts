@@ -142,10 +142,10 @@ export class PendingWrites {
     return true;
   }
 
-  /** Takes all waiting writes, each framed as a new attempt. Call `proposed`, `forwarded` or `returned` next. */
-  takeWaiting(): { writes: PendingWrite[]; frames: Uint8Array[] } {
+  /** Takes the first `count` waiting writes, each framed as a new attempt. Call `proposed`, `forwarded` or `returned` next. */
+  takeWaiting(count = Infinity): { writes: PendingWrite[]; frames: Uint8Array[] } {
     const writes = this.#waiting.filter((write) => !write.settled);
-    this.#waiting = [];
+    this.#waiting = writes.splice(count);
     return { writes, frames: writes.map((write) => this.#frame(write)) };
   }
 

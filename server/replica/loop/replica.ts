@@ -42,6 +42,7 @@ import { Applier } from "./applier.ts";
 import { createRaft } from "./create-raft.ts";
 import { DamageMarker } from "./damage-marker.ts";
 import { DiskMonitor } from "./disk-monitor.ts";
+import { EntryFetches } from "./entry-fetches.ts";
 import { Expiry } from "./expiry.ts";
 import { Freshness } from "./freshness.ts";
 import { Dispatcher, Inbox } from "./inbox.ts";
@@ -159,7 +160,7 @@ export class Replica {
     };
     this.#readLease = new ReadLease(parts);
     this.#promise = new LeasePromise(parts);
-    this.#router = new WriteRouter(parts);
+    this.#router = new WriteRouter({ ...parts, schedule: () => this.#schedule() });
     this.#commitSaver = new CommitSaver(options, this.#raft);
     this.#damageMarker = new DamageMarker(parts);
     this.#comparison = new ReplicaComparison({
@@ -169,6 +170,7 @@ export class Replica {
     this.#expiry = new Expiry({ ...parts, added: () => this.#schedule() });
     this.#applier = new Applier({
       ...parts,
+      fetches: new EntryFetches({ ...parts, schedule: () => this.#schedule() }),
       answer: (entries, results) => {
         const nowMs = this.#nowMs();
         tracer.applied(entries, nowMs);

@@ -2,9 +2,13 @@
  * Brings commands into the log. A leader proposes the commands of its own clients and those that other nodes
  * forward to it. Any other node forwards the commands of its clients to the leader. The answer to a client
  * comes when its node applies the entry.
+ *
+ * During a shortage of space, the leader tries each command on its rows (`space-reserve.ts`). The command then waits until
+ * these rows are fetched from the disk.
  */
 
 import type { ForwardRefused } from "../../protocol/peer-message.ts";
+import { FetchQueue } from "./fetch-queue.ts";
 import { isLackOfRoom, type LackOfRoom, type PendingWrite } from "./pending-writes.ts";
 import {
   SpaceReserve,
@@ -22,6 +26,8 @@ import {
   machineIn,
   readCommandHeader,
 } from "../../state/commands/command-header.ts";
+import type { Fetching, Prefetcher } from "../../state/keys/prefetch.ts";
+import { needsOfWrite } from "../../state/needs.ts";
 import { machines } from "../../state/machines.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 
@@ -38,7 +44,9 @@ export interface WriteRouterOptions extends Pick<
   | "self"
   | "writes"
 > {
-  readonly machine: ReserveState;
+  readonly machine: ReserveState & Prefetcher;
+  /** Requests another turn. */
+  readonly schedule: () => void;
 }
 
 export interface AppliedEntries {
@@ -64,9 +72,14 @@ export class WriteRouter {
   /** The reserve of each shortage that this node has found as the leader in `#reservesTerm`. */
   readonly #reserves = new Map<LackOfRoom, SpaceReserve>();
   #reservesTerm: Term | null = null;
+  /** Forwarded commands that wait for their rows. */
+  readonly #forwards: FetchQueue;
+  /** The waiting writes of this node whose rows are fetched. */
+  #fetched: WeakSet<PendingWrite> | "fetching" | null = null;
 
   constructor(options: WriteRouterOptions) {
     this.#options = options;
+    this.#forwards = new FetchQueue(options.schedule);
   }
 
   tick(): void {
@@ -83,6 +96,7 @@ export class WriteRouter {
   /** Proposes the waiting commands if this node leads. Otherwise forwards them to the leader. */
   route(): void {
     this.#noteLeader();
+    this.#forwards.runReady();
     if (!this.#options.writes.hasWaiting || this.#isHeldBack) return;
     const { leaderId, configurations } = this.#options.raft;
     // The other members reject a retired node, and do not tell it the result of its writes.
@@ -111,13 +125,14 @@ export class WriteRouter {
     if (role.kind !== "leader" || role.transfer !== null) return;
     const timeMs = this.#options.logTime.nowMs(role.logTimeMs);
     const shortages = this.#shortages();
+    let count = Infinity;
     if (shortages.length > 0) {
       const pending = this.#options.writes;
-      this.#admit(pending.waiting, shortages, (rejected, reason) => {
+      count = this.#admit(this.#fetchedWrites(), shortages, (rejected, reason) => {
         for (const write of rejected) pending.rejectForRoom(write, reason);
-      });
+      }).length;
     }
-    const { writes, frames } = this.#options.writes.takeWaiting();
+    const { writes, frames } = this.#options.writes.takeWaiting(count);
     if (frames.length === 0) return;
     const proposed = this.#propose(frames, timeMs);
     if (proposed.ok) {
@@ -126,6 +141,33 @@ export class WriteRouter {
     }
     for (const write of writes) this.#options.writes.returned(write);
     this.#isHeldBack = true;
+  }
+
+  /** The first waiting writes, as far as their rows are fetched. A later turn gets the others. */
+  #fetchedWrites(): readonly PendingWrite[] {
+    const { writes, schedule } = this.#options;
+    const fetched = this.#fetched;
+    if (fetched === "fetching") return [];
+    const { waiting } = writes;
+    if (fetched !== null) {
+      this.#fetched = null;
+      schedule();
+      return waiting.slice(0, waiting.findLastIndex((write) => fetched.has(write)) + 1);
+    }
+    const fetching = this.#prefetch(waiting);
+    if (fetching === null) return waiting;
+    this.#fetched = "fetching";
+    fetching(() => {
+      this.#fetched = new WeakSet(waiting);
+      schedule();
+    });
+    return [];
+  }
+
+  #prefetch(writes: readonly OfferedWrite[]): Fetching | null {
+    const { machine } = this.#options;
+    const { appliedTimeMs } = machine.applied;
+    return machine.prefetch(writes.flatMap((write) => needsOfWrite(write, appliedTimeMs)));
   }
 
   #propose(frames: readonly Uint8Array[], timeMs: number): ReturnType<Raft["propose"]> {
@@ -222,7 +264,12 @@ export class WriteRouter {
     );
     if (newer.length > 0) this.reject(from, "notLeader", newer);
     const all = newer.length === 0 ? heard : heard.filter((frame) => !newer.includes(frame));
-    const fresh = this.#withRoom(from, all);
+    const fetching = this.#shortages().length === 0 ? null : this.#prefetch(all.map(offeredIn));
+    this.#forwards.add(fetching, () => this.#proposeForwarded(from, all));
+  }
+
+  #proposeForwarded(from: NodeId, frames: readonly Uint8Array[]): void {
+    const fresh = this.#withRoom(from, frames);
     if (fresh.length === 0) return;
     const { role } = this.#options.raft;
     const timeMs = role.kind === "leader" ? this.#options.logTime.nowMs(role.logTimeMs) : 0;
@@ -235,11 +282,7 @@ export class WriteRouter {
   #withRoom(from: NodeId, frames: readonly Uint8Array[]): readonly Uint8Array[] {
     const shortages = this.#shortages();
     if (shortages.length === 0) return frames;
-    const offered = frames.map((frame) => ({
-      frame,
-      command: commandBytes(frame),
-      machineNumber: machineIn(frame),
-    }));
+    const offered = frames.map(offeredIn);
     const framesOf = (writes: readonly { frame: Uint8Array }[]) => writes.map(({ frame }) => frame);
     return framesOf(
       this.#admit(offered, shortages, (writes, why) => this.reject(from, why, framesOf(writes))),
@@ -262,6 +305,12 @@ export class WriteRouter {
     this.#options.network.flush();
   }
 }
+
+const offeredIn = (frame: Uint8Array): OfferedWrite & { readonly frame: Uint8Array } => ({
+  frame,
+  command: commandBytes(frame),
+  machineNumber: machineIn(frame),
+});
 
 /** The newest command that a node has forwarded, by its own numbering. */
 interface NewestForward {

@@ -72,6 +72,19 @@ export class Deadlines implements DeadlinesReader {
     }
   }
 
+  /** At most `limit` deadlines before `endMs`, in no order. With more of them, these are only about the earliest. */
+  before(endMs: number, limit: number): Deadline[] {
+    const found: Deadline[] = [];
+    const places = [0];
+    for (const at of places) {
+      const [timeMs = Infinity, key = ""] = [this.#heapTimes[at], this.#heapKeys[at]];
+      if (timeMs >= endMs) continue;
+      if (this.#times.get(key) === timeMs && found.push({ key, timeMs }) === limit) break;
+      places.push(2 * at + 1, 2 * at + 2);
+    }
+    return found;
+  }
+
   #rebuild(): void {
     const sorted = [...this.#times].sort(([a, aMs], [b, bMs]) => aMs - bMs || (a < b ? -1 : 1));
     this.#heapTimes = sorted.map(([, timeMs]) => timeMs);

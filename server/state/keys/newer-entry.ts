@@ -30,16 +30,33 @@ export function refuseNewer(entries: readonly LogEntry[]): void {
   for (const { index, kind } of entries) if (kind === "newer") throw new NewerEntry(index);
 }
 
+type DecodedCommand = ReturnType<typeof decodeCommand>;
+
+/** An entry is decoded for its needs, and usually applied at once. Then it is not decoded again. */
+let lastEntry: LogEntry | null = null;
+let lastCommand: DecodedCommand | null = null;
+
+/** Null if the header is invalid. */
+export function decodedCommandOf(entry: LogEntry): DecodedCommand | null {
+  if (entry !== lastEntry) {
+    const { data } = entry;
+    lastCommand = readCommandHeader(data) && decodeCommand(data, commandHeaderBytes);
+    lastEntry = entry;
+  }
+  return lastCommand;
+}
+
 /** Returns the command of the entry. Throws `NewerEntry` if only a later version knows it. */
-export function commandOf({ index, data }: LogEntry): Command | RefusedResult {
-  const isKnownHeader = readCommandHeader(data) !== null;
-  if (!isKnownHeader && data.byteLength < commandHeaderBytes) {
+export function commandOf(entry: LogEntry): Command | RefusedResult {
+  const { index, data } = entry;
+  if (data.byteLength < commandHeaderBytes) {
     return {
       op: "refused",
       detail: "the log entry is too short for a command; nothing was changed",
     };
   }
-  const command = isKnownHeader ? decodeCommand(data, commandHeaderBytes) : null;
+  const command = decodedCommandOf(entry);
+  lastEntry = lastCommand = null;
   if (command === null || command.op === "newer") throw new NewerEntry(index);
   return command;
 }

@@ -1,0 +1,200 @@
+/** The rows that commands and queries will read and change, as far as that is known without the rows (`keys/prefetch.ts`). */
+
+import { unreachable } from "../base/assert.ts";
+import type { LogEntry } from "../raft/entry.ts";
+import { decodeCommand } from "./commands/command-codec.ts";
+import { machineIn, machineNumbers, type MachineNumber } from "./commands/command-header.ts";
+import type { Query } from "./commands/command.ts";
+import { denoPrefix, type DenoWriteCommand } from "./commands/deno-write.ts";
+import { dueKey, duePrefix, valueKeyOfJob } from "./commands/job-rows.ts";
+import { prefixRange } from "./commands/key-range.ts";
+import {
+  rangeRowsMax,
+  resultBytesMax,
+  type TransactionCommand,
+  type TransactionOperation,
+} from "./commands/transaction.ts";
+import { leaseKey, placeKey, queuePrefix } from "./keys/hidden-rows.ts";
+import { decodedCommandOf } from "./keys/newer-entry.ts";
+import type { KeyNeed, Need, PlannedRow, RangeNeed } from "./keys/prefetch.ts";
+import { seriesKey } from "./series/series-rows.ts";
+
+/** Only commands for keys have needs. The catalog is small, and the rows of a command for series depend on other rows. */
+export function needsOfEntry(entry: LogEntry): Need[] {
+  if (entry.kind !== "command" || machineIn(entry.data) !== machineNumbers.keys) return [];
+  const command = decodedCommandOf(entry);
+  return command === null ? [] : needsOfCommand(command, entry.timeMs);
+}
+
+/** `command` has no header. */
+export const needsOfWrite = (
+  write: { readonly command: Uint8Array; readonly machineNumber: MachineNumber },
+  timeMs: number,
+): Need[] =>
+  write.machineNumber === machineNumbers.keys
+    ? needsOfCommand(decodeCommand(write.command), timeMs)
+    : [];
+
+export function needsOfCommand(command: ReturnType<typeof decodeCommand>, timeMs: number): Need[] {
+  const list = new NeedList(timeMs);
+  list.command(command);
+  return list.needs;
+}
+
+/** A long scan fetches its rows itself, part by part. */
+export function needsOfQuery(query: Query): Need[] {
+  switch (query.type) {
+    case "get":
+      return [{ kind: "key", key: query.key, use: "read" }];
+    case "transaction":
+      return needsOfCommand(query.reads, 0);
+    case "list": {
+      const { range, limit, reverse, bytesMax, keysOnly } = query;
+      return [{ kind: "range", range, limit, reverse, bytesMax, use: keysOnly ? "keys" : "read" }];
+    }
+    case "series":
+      return [{ kind: "key", key: seriesKey(query.name), use: "read" }];
+    case "count":
+    case "series-names":
+      return [];
+    default:
+      return unreachable(query);
+  }
+}
+
+function rangeNeed(range: RangeNeed["range"], limit: number, use: RangeNeed["use"]): RangeNeed {
+  const bytesMax = use === "read" ? resultBytesMax : Infinity;
+  return { kind: "range", range, limit: Math.min(limit, rangeRowsMax), use, bytesMax };
+}
+
+/** A row with a number. */
+const smallRow: PlannedRow = { valueBytes: 20 };
+
+class NeedList {
+  readonly needs: Need[] = [];
+  readonly #timeMs: number;
+
+  constructor(timeMs: number) {
+    this.#timeMs = timeMs;
+  }
+
+  command(command: ReturnType<typeof decodeCommand>): void {
+    switch (command.op) {
+      case "put":
+      case "delete":
+        return this.#operation(command);
+      case "transaction":
+        return this.#transaction(command);
+      case "batch":
+        for (const transaction of command.transactions) this.#transaction(transaction);
+        return;
+      case "deno":
+        return this.#deno(command);
+      case "once":
+        this.needs.push({ kind: "request", key: command.requestKey });
+        return this.command(command.command);
+      case "expire":
+        this.needs.push({ kind: "expiry", timeMs: this.#timeMs });
+        return;
+      case "refused":
+      case "newer":
+        return;
+      default:
+        return unreachable(command);
+    }
+  }
+
+  #transaction({ conditions, then, otherwise }: TransactionCommand): void {
+    for (const { kind, key } of conditions) {
+      if (kind === "holder") this.#firstPlace(key);
+      else this.#key(key, "read");
+    }
+    for (const operation of then) this.#operation(operation);
+    for (const operation of otherwise) this.#operation(operation);
+  }
+
+  #operation(operation: TransactionOperation): void {
+    switch (operation.op) {
+      case "put": {
+        const { key, value, ttlMs, lease } = operation;
+        if (lease !== undefined) this.#lease(lease, "count");
+        return this.#key(key, this.#row(value.byteLength, ttlMs, lease));
+      }
+      case "get":
+      case "revision":
+        return this.#key(operation.key, "read");
+      case "delete":
+      case "getdel":
+        return this.#key(operation.key, "delete");
+      case "touch":
+      case "incr":
+        return this.#key(operation.key, this.#row(smallRow.valueBytes, operation.ttlMs));
+      case "max":
+      case "min":
+      case "append":
+        return this.#key(operation.key, smallRow);
+      case "range":
+        this.needs.push(rangeNeed(operation.range, operation.limit, "read"));
+        return;
+      case "deleteRange":
+        this.needs.push(rangeNeed(operation.range, operation.limit ?? rangeRowsMax, "delete"));
+        return;
+      case "leaseGrant":
+        return;
+      case "leaseRenew":
+        return this.#key(leaseKey(operation.lease), smallRow);
+      case "leaseRevoke":
+        return this.#lease(operation.lease, "delete");
+      case "join":
+        if (operation.lease !== null) this.#lease(operation.lease, "count");
+        return this.#firstPlace(operation.key);
+      case "leave":
+        this.#lease(operation.token, "delete");
+        return this.#key(placeKey(operation.key, operation.token), "delete");
+      case "setValue":
+        return this.#key(
+          placeKey(operation.key, operation.token),
+          this.#row(operation.value.byteLength),
+        );
+      case "nextJobs": {
+        const { queue, finish, take } = operation;
+        for (const token of finish) {
+          this.#key(dueKey(queue, token), "delete");
+          this.#key(valueKeyOfJob(queue, token), "delete");
+        }
+        if (take > 0) this.needs.push(rangeNeed(prefixRange(duePrefix(queue)), take, "delete"));
+        return;
+      }
+      default:
+        return unreachable(operation);
+    }
+  }
+
+  #deno({ database, checks, mutations }: DenoWriteCommand): void {
+    const prefix = denoPrefix(database);
+    for (const { key } of checks) this.#key(prefix + key, "read");
+    for (const mutation of mutations) {
+      const key = prefix + mutation.key;
+      if (mutation.op === "delete") this.#key(key, "delete");
+      else if (mutation.op !== "enqueue")
+        this.#key(key, this.#row(mutation.value.data.byteLength, mutation.ttlMs ?? undefined));
+    }
+  }
+
+  #row(valueBytes: number, ttlMs?: number, lease?: number): PlannedRow {
+    return { valueBytes, expiresMs: ttlMs === undefined ? ttlMs : this.#timeMs + ttlMs, lease };
+  }
+
+  #key(key: string, use: KeyNeed["use"]): void {
+    this.needs.push({ kind: "key", key, use });
+  }
+
+  #lease(lease: number, use: "count" | "delete"): void {
+    this.#key(leaseKey(lease), use === "count" ? "read" : use);
+    this.needs.push({ kind: "lease", lease, use });
+  }
+
+  #firstPlace(queue: string): void {
+    this.needs.push(rangeNeed(prefixRange(queuePrefix(queue)), 1, "keys"));
+  }
+}

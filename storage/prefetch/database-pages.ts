@@ -1,0 +1,158 @@
+/** The pages of one database file, through a descriptor of their own. */
+
+import { Buffer } from "node:buffer";
+import { closeSync, openSync, readSync } from "node:fs";
+import { closeKeepingLocks } from "../disk/held-files.ts";
+import { pageBytes, walBytes } from "../tables/schema.ts";
+import { CacheGuess } from "./cache-guess.ts";
+import { PageReads } from "./page-reads.ts";
+import type { PageSource } from "./page-walk.ts";
+import { pageBuffer, systemReads } from "./system-reads.ts";
+
+type PageReader = (bytes: Buffer | null) => void;
+
+interface OpenFile {
+  readonly descriptor: number;
+  readonly reads: PageReads;
+  /** Null if the system tells whether a page is cached. */
+  readonly guess: CacheGuess | null;
+}
+
+const noPage = Buffer.alloc(0);
+/** The write-ahead log is cached unless it is old. So it is fetched only with the first miss after this time without one. */
+const walPauseMs = 1_000;
+const walPartBytes = 256 << 10;
+const walBytesMax = 64 << 20;
+
+/** Undefined before the first use. Null if this system cannot prefetch. */
+let processReads: PageReads | null | undefined;
+
+function sharedReads(): PageReads | null {
+  if (processReads !== undefined) return processReads;
+  const system = systemReads();
+  return (processReads = system && new PageReads(system));
+}
+
+export class DatabasePages implements PageSource {
+  readonly #path: string;
+  /** Null before `open` and after `close`. */
+  #file: OpenFile | null = null;
+  #isClosed = false;
+  /** The callers that wait for each page. */
+  readonly #readers = new Map<number, PageReader[]>();
+  /** Reads that use the descriptor. It stays open for them, because its number could be given to another file. */
+  #readCount = 0;
+  #missedMs = -Infinity;
+  #isFetchingWal = false;
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  /** Opens the file at the first call. Returns whether pages can be fetched now. Throws if the file cannot be read. */
+  open(): boolean {
+    const reads = this.#isClosed ? null : sharedReads();
+    if (reads === null || reads.isHung) return false;
+    if (this.#file !== null) return true;
+    const descriptor = openSync(this.#path, "r");
+    this.#file = { descriptor, reads, guess: new CacheGuess(descriptor) };
+    // Some file systems reject every read that may not wait, even of a page that was just read.
+    readSync(descriptor, pageBuffer, 0, pageBytes, 0);
+    if ((reads.system.readCached?.(descriptor, 0) ?? -1) >= 0)
+      this.#file = { descriptor, reads, guess: null };
+    return true;
+  }
+
+  cached(page: number): Buffer | null {
+    return this.#file !== null && this.#readers.has(page) ? null : this.#read(page);
+  }
+
+  #read(page: number): Buffer | null {
+    if (this.#file === null) return noPage;
+    const { descriptor, reads, guess } = this.#file;
+    const offset = (page - 1) * pageBytes;
+    const bytes = guess?.readCached(offset) ?? reads.system.readCached?.(descriptor, offset) ?? -1;
+    if (bytes < 0) return null;
+    return bytes === pageBytes ? pageBuffer : noPage;
+  }
+
+  fetch(page: number, count: number, done: PageReader): void {
+    if (this.#file === null) return this.later(() => done(null));
+    const others = this.#readers.get(page);
+    if (others !== undefined) return void others.push(done);
+    const { descriptor, reads, guess } = this.#file;
+    const readers = [done];
+    const offset = (page - 1) * pageBytes;
+    this.#readers.set(page, readers);
+    this.#readCount++;
+    reads.add({
+      descriptor,
+      offset,
+      bytes: count * pageBytes,
+      arrived: () => (guess === null || this.#isClosed ? this.#read(page) : null),
+      done: (bytes) => {
+        this.#readers.delete(page);
+        if (bytes !== null) guess?.fetched(offset, count);
+        // The first reader goes on to other pages, which overwrite `pageBuffer`.
+        const kept = bytes === pageBuffer && readers.length > 1 ? Buffer.from(bytes) : bytes;
+        for (const reader of readers) reader(this.#isClosed ? null : kept);
+      },
+      release: () => {
+        if (--this.#readCount === 0 && this.#isClosed) closeQuietly(descriptor, closeKeepingLocks);
+      },
+    });
+    const nowMs = performance.now();
+    if (nowMs - this.#missedMs > walPauseMs && !this.#isFetchingWal) this.#fetchWal(reads);
+    this.#missedMs = nowMs;
+  }
+
+  later(run: () => void): void {
+    setImmediate(run);
+  }
+
+  close(): void {
+    if (this.#file !== null && this.#readCount === 0)
+      closeQuietly(this.#file.descriptor, closeKeepingLocks);
+    this.#file = null;
+    this.#isClosed = true;
+  }
+
+  /** Reads the write-ahead log, one part after the other. SQLite has no lock on that file. */
+  #fetchWal(reads: PageReads): void {
+    const wal = openWal(this.#path);
+    if (wal === null) return;
+    const { descriptor, end } = wal;
+    const readFrom = (offset: number): void => {
+      this.#isFetchingWal = offset < end && !this.#isClosed && !reads.isHung;
+      if (!this.#isFetchingWal) return closeQuietly(descriptor, closeSync);
+      const release = (): void => readFrom(offset + walPartBytes);
+      reads.add({
+        descriptor,
+        offset,
+        bytes: walPartBytes,
+        arrived: () => null,
+        done() {},
+        release,
+      });
+    };
+    readFrom(0);
+  }
+}
+
+/** Null if the database at `path` has no write-ahead log that can be read. */
+function openWal(path: string): { descriptor: number; end: number } | null {
+  try {
+    const end = Math.min(walBytesMax, walBytes(path));
+    return end === 0 ? null : { descriptor: openSync(`${path}-wal`, "r"), end };
+  } catch {
+    return null;
+  }
+}
+
+function closeQuietly(descriptor: number, close: (descriptor: number) => void): void {
+  try {
+    close(descriptor);
+  } catch {
+    // Nothing was written through this descriptor.
+  }
+}
