@@ -221,8 +221,8 @@ export interface SnapshotStore {
    * disk is full.
    */
   make(): void;
-  /** Writes the next part of the snapshot. "full": the snapshot was aborted. */
-  work(): "more" | "done" | "full";
+  /** Writes the next part of the snapshot, about `bytesMax` bytes. "full": the snapshot was aborted. */
+  work(bytesMax?: number): "more" | "done" | "full";
   /** Reads a part of `newest`. */
   read(offset: number, bytesMax: number): Uint8Array;
   /** Deletes `newest`, and the snapshot that is being made. */

@@ -23,7 +23,9 @@ import {
 } from "../../storage/directory/group-making.ts";
 import type { Identity } from "../../storage/directory/identity.ts";
 import { readReplica } from "../../storage/directory/replica-directories.ts";
+import type { Disk } from "../../storage/disk/disk.ts";
 import { BackupReader, shardOfBackup } from "../../storage/snapshots/backup-file.ts";
+import { SortedView } from "../../storage/snapshots/sorted-view.ts";
 import type { SqliteDriver } from "../../storage/sqlite/port.ts";
 import { StateHash } from "../../storage/tables/state-hash.ts";
 import { groupIn } from "../directory/group-directory.ts";
@@ -154,14 +156,14 @@ function replicaSource(
   const { place, replicas, identity } = directory;
   const path = replicas.pathOf(shard.group);
   const running = keepers.get(shard.group)?.running;
-  if (running) return sourceIn(running.group, path);
+  if (running) return sourceIn(running.group, path, place.disk);
   const found = place.disk.exists(path) ? readReplica(place.disk, path, identity.nodeId) : null;
   if (found?.kind === "damaged") return restoreConflict(found.detail);
   if (found?.clusterId !== shard.clusterId) return withoutData(path);
   const files = openAlone({ ...groupIn(place, found, shard.group), cutsLog });
   let source: Result<SeedSource> | undefined;
   try {
-    source = sourceIn(files, path);
+    source = sourceIn(files, path, place.disk);
   } finally {
     if (source?.ok !== true) abandonFiles(files);
   }
@@ -179,17 +181,19 @@ const withoutData = (path: string) =>
     `this node has no data of the keyspace in ${path}; name another node, or a backup (--file)`,
   );
 
-/** The open files of the replica at `path` as a source. */
+/** The open files of the replica at `path` as a source. With `disk`, the rows are sorted there. */
 export function sourceIn(
   { machine, log, note }: Pick<GroupFiles<StateMachine>, "machine" | "log" | "note">,
   path: string,
+  disk?: Disk,
 ): Result<SeedSource> {
   if (note.current.state !== null || machine.applied.configuration === null)
     return withoutData(path);
   const view = machine.prepareSnapshot();
   if (typeof view === "string")
     return staleFailure(`${path} cannot be copied now (${view}); try again`);
-  return { ok: true, head: view, batches: () => batchesOf(view), log, close: () => view.close() };
+  const rows = disk ? new SortedView(view, disk, path) : view;
+  return { ok: true, head: view, batches: () => batchesOf(rows), log, close: () => rows.close() };
 }
 
 function* batchesOf(view: StateView): Generator<RowBatch> {

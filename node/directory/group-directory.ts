@@ -142,7 +142,11 @@ export class GroupDirectory {
       formed,
     };
     const snapshots = new SnapshotFiles({ ...snapshotOptions, directory });
-    const copies = new SnapshotFiles({ ...snapshotOptions, directory: `${directory}/standbys` });
+    const copies = new SnapshotFiles({
+      ...snapshotOptions,
+      directory: `${directory}/standbys`,
+      readsBack: true,
+    });
     const backups = new BackupFiles({
       disk,
       driver,

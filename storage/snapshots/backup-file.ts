@@ -5,6 +5,7 @@
  */
 
 import { openSync } from "node:fs";
+import { dirname } from "node:path";
 import { crc32 } from "node:zlib";
 import { configuration, decodeFeatures, decodeMembers } from "../../server/raft/configuration.ts";
 import { index, term } from "../../server/raft/entry.ts";
@@ -17,7 +18,9 @@ import type {
   StateDigest,
   StateView,
 } from "../../server/state/keys/port.ts";
+import { isFullDisk } from "../disk/disk.ts";
 import { removeDatabase, WriteBack } from "../disk/large-file.ts";
+import { NodeDisk } from "../disk/node-disk.ts";
 import {
   isFullDatabase,
   type SqliteDatabase,
@@ -28,6 +31,7 @@ import { sizeOf } from "../state/state-replacement.ts";
 import { readRow, rowBatches, verifyRows } from "../tables/row-check.ts";
 import { asDamage, isTruncated, stateTables, stateTablesSql, insertSql } from "../tables/schema.ts";
 import { StateDamaged } from "../tables/state-damaged.ts";
+import { SortedView } from "./sorted-view.ts";
 
 /** Increase this number if the meaning of the tables changes. */
 const format = 3;
@@ -73,7 +77,7 @@ export class BackupWriter {
   constructor(options: { driver: SqliteDriver; path: string; view: StateView; head: BackupHead }) {
     const { driver, path, view, head } = options;
     this.#path = path;
-    this.#view = view;
+    this.#view = new SortedView(view, new NodeDisk(), dirname(path));
     removeDatabase(path);
     this.#database = driver.open(path);
     const database = this.#database;
@@ -102,7 +106,7 @@ export class BackupWriter {
       this.#add(batch);
       return "more";
     } catch (error) {
-      if (!isFullDatabase(error)) throw error;
+      if (!isFullDatabase(error) && !isFullDisk(error)) throw error;
       return this.#end("full");
     }
   }

@@ -4,8 +4,7 @@
  *
  * Sending:
  *
- * 1. `make` and `work` write the state to a file in `group-G/snapshots`, in small steps. They read the file
- *    back to verify it.
+ * 1. `make` and `work` write the state to a file in `group-G/snapshots`, in small steps.
  * 2. `read` returns parts of the file for each follower.
  *
  * Receiving:
@@ -35,6 +34,7 @@ import { FileSource } from "./chunk-file.ts";
 import type { SnapshotHead } from "./format.ts";
 import { contradiction, IncomingSnapshot, partOf, type Part } from "./incoming.ts";
 import { SnapshotReader } from "./reader.ts";
+import { SortedView } from "./sorted-view.ts";
 import { SnapshotWriter } from "./writer.ts";
 
 export interface SnapshotFilesOptions {
@@ -49,6 +49,8 @@ export interface SnapshotFilesOptions {
   readonly log: { prepareReset(base: LogBase): void; reset(base: LogBase): void };
   /** The members if no configuration was applied yet. */
   readonly formed: Configuration;
+  /** Verify each file by reading it back, because its receivers cannot report damage. Default: false. */
+  readonly readsBack?: boolean;
 }
 
 interface Outgoing {
@@ -110,8 +112,9 @@ export class SnapshotFiles implements SnapshotStore {
   make(): void {
     if (this.#outgoing) return;
     const { disk, drawId, formed, group, clusterId, machine } = this.#options;
-    const view = machine.prepareSnapshot();
-    if (typeof view === "string") return;
+    const unsorted = machine.prepareSnapshot();
+    if (typeof unsorted === "string") return;
+    const view = new SortedView(unsorted, disk, this.directory);
     const head: SnapshotHead = {
       group,
       clusterId,
@@ -128,10 +131,12 @@ export class SnapshotFiles implements SnapshotStore {
     }
   }
 
-  work(): "more" | "done" | "full" {
+  work(bytesMax?: number): "more" | "done" | "full" {
     const outgoing = must(this.#outgoing, "a snapshot is being made");
     try {
-      return outgoing.check ? this.#verify(outgoing, outgoing.check) : this.#writeSome(outgoing);
+      return outgoing.check
+        ? this.#verify(outgoing, outgoing.check)
+        : this.#writeSome(outgoing, bytesMax);
     } catch (error) {
       if (!isFull(error)) throw error;
       this.#stopMaking();
@@ -156,9 +161,10 @@ export class SnapshotFiles implements SnapshotStore {
     this.#options.disk.removeLarge(this.#path("outgoing"));
   }
 
-  #writeSome(outgoing: Outgoing): "more" {
-    if (outgoing.writer.step() === "more") return "more";
+  #writeSome(outgoing: Outgoing, bytesMax?: number): "more" | "done" {
+    if (outgoing.writer.step(bytesMax) === "more") return "more";
     outgoing.view.close();
+    if (this.#options.readsBack !== true) return this.#complete(outgoing);
     outgoing.check = new SnapshotReader(new FileSource(this.#options.disk, this.#path("new")));
     const head = outgoing.check.readHead();
     if (head === null || typeof head === "string") {
@@ -173,6 +179,10 @@ export class SnapshotFiles implements SnapshotStore {
     if (step === null) return "more";
     if (step !== "end") throw this.#differsFromWritten(step.damage);
     check.close();
+    return this.#complete(outgoing);
+  }
+
+  #complete(outgoing: Outgoing): "done" {
     outgoing.writer.close();
     this.#outgoing = null;
     this.discard();

@@ -9,7 +9,7 @@ import type { Disk } from "../disk/disk.ts";
 import { ChunkWriter } from "./chunk-file.ts";
 import { encodeHead, encodeRows, type SnapshotHead } from "./format.ts";
 
-/** Bytes of rows in a chunk, and so in one step. A single row may be larger. */
+/** Default bytes of rows in a chunk, and so in one step. A single row may be larger. */
 const chunkBytes = 128 << 10;
 
 export class SnapshotWriter {
@@ -33,7 +33,7 @@ export class SnapshotWriter {
   }
 
   /** "done": the file is complete. Throws `DiskError` with `ENOSPC` if the disk is full. */
-  step(): "more" | "done" {
+  step(bytesMax = chunkBytes): "more" | "done" {
     assert(this.#state !== "done", "a complete snapshot is not written to");
     if (this.#state === "head") {
       this.#chunks.write("head", encodeHead(this.#head));
@@ -41,10 +41,10 @@ export class SnapshotWriter {
       return "more";
     }
     if (this.#chunks.isBehind) return "more";
-    const batch = this.#view.read(chunkBytes);
+    const batch = this.#view.read(bytesMax);
     if (batch) {
       this.#rows += batch.rows.length;
-      this.#chunks.write("rows", encodeRows(batch));
+      if (batch.rows.length > 0) this.#chunks.write("rows", encodeRows(batch));
       return "more";
     }
     this.#chunks.write("end", new TextEncoder().encode(JSON.stringify({ rows: this.#rows })));

@@ -30,8 +30,8 @@ const walPageBytes = pageBytes + 24;
 const appliedBytesMax = 8 << 20;
 /** With more applied bytes, a checkpoint hurries, so that it ends before everything is flushed at once. */
 const patientBytesMax = 2 << 20;
-/** Replaces `appliedBytesMax` while a view is open, because each step of the view finishes the flush. */
-const viewedBytesMax = 256 << 10;
+/** With a larger write-ahead log, a flush waits for the checkpoint that is under way, and does not cancel it. */
+const walBytesMax = 64 << 20;
 
 /** Maximum bytes of values in one part of a flush. */
 const partBytesMax = 256 << 10;
@@ -58,6 +58,8 @@ export class StateDatabase {
   #triedBytes = 0;
   /** Everything up to this index is durable. Null if that is unknown. */
   #checkpointIndex: Index | null = null;
+  /** The result of a checkpoint that a flush has completed, until `syncSome` has returned it. */
+  #settledIndex: Index | null = null;
   /** Size of the write-ahead log after the last transaction. */
   #walBytes: number;
   /** Size of the database file. It changes only at a checkpoint. */
@@ -92,7 +94,7 @@ export class StateDatabase {
   apply(entry: LogEntry): CommandResult | null {
     try {
       const result = this.current.apply(entry);
-      const bytesMax = this.#view === null ? this.#bufferPart * appliedBytesMax : viewedBytesMax;
+      const bytesMax = this.#bufferPart * appliedBytesMax;
       const isDue = this.current.appliedBytes - this.#triedBytes > bytesMax;
       if (isDue && this.flush() === "full") this.#triedBytes = this.current.appliedBytes;
       return result;
@@ -215,16 +217,18 @@ export class StateDatabase {
   }
 
   #begin(): void {
-    this.#settle();
+    this.#settle(this.#walBytes > walBytesMax);
     this.#statements.begin.run();
     this.#isInTransaction = true;
   }
 
-  #settle(): void {
+  #settle(mustComplete = false): void {
     if (!this.#checkpoint.isUnderWay) return;
-    this.#checkpoint.settle();
+    if (mustComplete) this.#checkpoint.run();
+    else this.#checkpoint.settle();
     // The checkpoint is either complete or has to start again.
     this.#measureWal();
+    if (this.#walBytes === 0) this.#settledIndex = this.#checkpointDone();
   }
 
   /** Rolls the transaction back. The flush stays under way, and its next part begins a new transaction. */
@@ -326,6 +330,9 @@ export class StateDatabase {
 
   syncSome(hasRoom: boolean): Index | "more" | "full" {
     assert(!this.#isInTransaction, "no checkpoint runs during a transaction");
+    const settled = this.#settledIndex;
+    this.#settledIndex = null;
+    if (settled !== null) return settled;
     try {
       const keepsFile = hasRoom && this.unflushedBytes > 0;
       const isUrgent = this.current.appliedBytes > this.#bufferPart * patientBytesMax;
@@ -341,6 +348,7 @@ export class StateDatabase {
   #checkpointDone(): Index {
     const appliedIndex = index(this.#flushed.appliedIndex);
     this.#checkpointIndex = appliedIndex;
+    this.#settledIndex = null;
     this.#stateBytes = this.#checkpoint.files.verify().databaseBytes;
     this.#walBytes = 0;
     return appliedIndex;
@@ -388,8 +396,18 @@ export class StateDatabase {
   }
 
   #outsideTransaction<Result>(run: () => Result): Result {
-    if (this.#isInTransaction) this.flushSome(Infinity, Infinity);
+    // A flush that is under way writes its rows again later.
+    if (this.#isInTransaction) this.#endTransaction();
     return this.#checkpoint.keeper.outsideTransaction(run);
+  }
+
+  #besideTransaction<Result>(run: () => Result): Result {
+    try {
+      return this.#checkpoint.keeper.outsideTransaction(run);
+    } catch (error) {
+      if (this.#isInTransaction) this.#endTransaction();
+      throw error;
+    }
   }
 
   #openView(): StateView {
@@ -399,6 +417,7 @@ export class StateDatabase {
       applied: this.current.applied,
       digest: this.current.digest(),
       outsideTransaction: (run) => this.#outsideTransaction(run),
+      besideTransaction: (run) => this.#besideTransaction(run),
       check: (table, row) => {
         const detail = damageInRow(table, row);
         if (detail !== null) throw new StateDamaged(this.path, detail);

@@ -7,13 +7,15 @@
  *
  * - Before a row that was not read yet changes for the first time, a trigger saves the old row in
  *   `scratch`.
- * - The view reads each table in the order of its keys and skips rows that have changed. Then it reads the
- *   saved rows.
+ * - The view reads each table in the order of its *places*. The place of a row is its rowid, so the file is read from front
+ *   to back. In a table without rowids, the place is the key.
+ * - At a place that has changed, the view reads the saved row instead.
  *
- * So statements that change rows need no special code.
+ * So statements that change rows need no special code. The view can also be read in the middle of a transaction, because
+ * a change and its saved row are committed or rolled back together.
  */
 
-import { assert, must } from "../../server/base/assert.ts";
+import { assert } from "../../server/base/assert.ts";
 import type {
   AppliedState,
   RowBatch,
@@ -24,12 +26,10 @@ import { removeLarge } from "../disk/large-file.ts";
 import type { SqliteDatabase, SqliteRow, SqliteStatement, SqliteValue } from "../sqlite/port.ts";
 import type { StateTable } from "../tables/schema.ts";
 
-/**
- * Maximum number of rows whose sizes are read in one step. SQLite reads the whole row to get its size. So a
- * step reads at most twice as many sizes as the step before returned rows.
- */
+/** Maximum number of rows whose sizes are read in one step. A step reads only as many sizes as it expects to return rows. */
 const scanRowsMax = 512;
-const firstScanRows = 16;
+/** The size of a row that the first step expects. */
+const firstRowBytes = 4 << 10;
 const scratchCacheKib = 2 << 10;
 
 export interface StateViewOptions {
@@ -38,8 +38,10 @@ export interface StateViewOptions {
   readonly tables: readonly StateTable[];
   readonly applied: AppliedState;
   readonly digest: StateDigest;
-  /** Calls `run` while no transaction is open. It completes a flush that has begun one. */
+  /** Calls `run` while no transaction is open. */
   readonly outsideTransaction: <Result>(run: () => Result) => Result;
+  /** Calls `run`, which may become a part of an open transaction. If `run` throws, SQLite may have rolled that back. */
+  readonly besideTransaction: <Result>(run: () => Result) => Result;
   /** Throws if the row does not match its checksum. */
   readonly check: (table: string, row: readonly SqliteValue[]) => void;
   readonly onClose: () => void;
@@ -51,7 +53,8 @@ export class SqliteStateView implements StateView {
   readonly applied: AppliedState;
   readonly digest: StateDigest;
   readonly #options: StateViewOptions;
-  #left: TableScan[];
+  readonly #scans: readonly TableScan[];
+  readonly #left: TableScan[];
   #isClosed = false;
 
   constructor(options: StateViewOptions) {
@@ -68,13 +71,13 @@ export class SqliteStateView implements StateView {
     database.exec(`PRAGMA scratch.cache_size = -${scratchCacheKib}`);
     // If REPLACE removes a row, the delete triggers run only with this setting.
     database.exec("PRAGMA recursive_triggers = ON");
-    this.#left = tables.map((table) => new TableScan(database, table));
+    this.#scans = tables.map((table) => new TableScan(database, table));
+    this.#left = [...this.#scans];
   }
 
   read(bytesMax: number): RowBatch | null {
     assert(!this.#isClosed, "a closed view is not read");
-    // The position of the view must not be rolled back with the transaction of a flush.
-    return this.#options.outsideTransaction(() => this.#read(bytesMax));
+    return this.#options.besideTransaction(() => this.#read(bytesMax));
   }
 
   #read(bytesMax: number): RowBatch | null {
@@ -83,11 +86,9 @@ export class SqliteStateView implements StateView {
       if (!scan) return null;
       const rows = scan.read(bytesMax);
       if (rows === null) {
-        scan.close();
         this.#left.shift();
         continue;
       }
-      if (rows.length === 0) continue;
       for (const row of rows) this.#options.check(scan.table, row);
       return { table: scan.table, rows };
     }
@@ -102,7 +103,7 @@ export class SqliteStateView implements StateView {
     this.#isClosed = true;
     const { database, outsideTransaction, onClose } = this.#options;
     outsideTransaction(() => {
-      for (const scan of this.#left) scan.close();
+      for (const scan of this.#scans) scan.close();
       database.exec("DETACH scratch");
     });
     removeLarge(scratchPath(database.path));
@@ -110,157 +111,162 @@ export class SqliteStateView implements StateView {
   }
 }
 
-/** Reads one table: first its unchanged rows, then the saved rows. */
+/** Reads one table. */
 class TableScan {
   readonly table: string;
   readonly #database: SqliteDatabase;
-  readonly #columns: readonly string[];
-  readonly #keyCount: number;
+  readonly #placed: PlacedTable;
   readonly #statements: ReturnType<typeof prepareScan>;
   readonly #triggers: readonly string[];
-  #isCapturing = true;
-  /** Key of the last row that was read. Null before the first one. */
+  /** The last place that was read. Null before the first one. */
   #last: SqliteValue[] | null = null;
-  #scanRows = firstScanRows;
+  /** Average size of the rows of the last step. */
+  #rowBytes = firstRowBytes;
 
-  constructor(database: SqliteDatabase, { name, columns, keyCount }: StateTable) {
-    this.table = name;
+  constructor(database: SqliteDatabase, table: StateTable) {
+    this.table = table.name;
     this.#database = database;
-    this.#columns = columns;
-    this.#keyCount = keyCount;
-    this.#triggers = createCapture(database, { name, columns, keyCount });
-    this.#statements = prepareScan(database, { name, columns, keyCount });
+    this.#placed = withPlaces(database, table);
+    this.#triggers = createCapture(database, this.#placed);
+    this.#statements = prepareScan(database, this.#placed);
   }
 
   /** Returns null after the last row. May return no rows before that. */
   read(bytesMax: number): SqliteValue[][] | null {
-    const { main, before } = this.#statements;
-    if (!this.#isCapturing) return this.#next(before, bytesMax);
-    const rows = this.#next(main, bytesMax);
-    if (rows !== null) {
-      this.#statements.moveOn.run(...must(this.#last, "a row was read"));
-      return rows;
-    }
-    this.#stopCapture();
-    this.#last = null;
-    return this.#next(before, bytesMax);
-  }
-
-  close(): void {
-    this.#stopCapture();
-    const { main, before, moveOn } = this.#statements;
-    moveOn.release();
-    for (const { sizes, rows } of [main, before]) {
-      for (const statement of [sizes.first, sizes.next, rows.first, rows.next]) statement.release();
-    }
-  }
-
-  #stopCapture(): void {
-    if (!this.#isCapturing) return;
-    this.#isCapturing = false;
-    for (const trigger of this.#triggers) this.#database.exec(`DROP TRIGGER temp.${trigger}`);
-  }
-
-  #next({ sizes, rows }: Scan, bytesMax: number): SqliteValue[][] | null {
-    const from = this.#last;
+    const { first, next, moveOn } = this.#statements;
+    const { sizes, rows } = this.#last === null ? first : next;
+    const from = this.#last ?? [];
     // The sizes are read first, because a row may have a hundred bytes or a megabyte.
-    const found =
-      from === null ? sizes.first.all(this.#scanRows) : sizes.next.all(...from, this.#scanRows);
+    const limit = Math.min(scanRowsMax, Math.ceil(bytesMax / this.#rowBytes));
+    const found = sizes.all(...from, ...from, limit);
     let count = 0;
     let bytes = 0;
     for (const { size } of found) {
+      if (count > 0 && bytes + (size as number) > bytesMax) break;
       bytes += size as number;
-      if (count > 0 && bytes > bytesMax) break;
       count++;
     }
-    this.#scanRows = Math.min(scanRowsMax, 2 * count + 1);
     const end = found[count - 1];
     if (!end) return null;
-    const through = this.#values(end, this.#keyCount);
+    this.#rowBytes = Math.max(1, bytes / count);
+    const through = valuesOf(end, this.#placed.saved);
+    const whole = rows.all(...from, ...through, ...from, ...through);
+    // If this is rolled back, the triggers only save more rows than necessary.
+    moveOn.run(...through);
     this.#last = through;
-    const whole = from === null ? rows.first.all(...through) : rows.next.all(...from, ...through);
-    return whole.map((row) => this.#values(row, this.#columns.length));
+    return whole.map((row) => valuesOf(row, this.#placed.columns));
   }
 
-  #values(row: SqliteRow, count: number): SqliteValue[] {
-    return this.#columns.slice(0, count).map((column) => row[column] as SqliteValue);
+  close(): void {
+    for (const trigger of this.#triggers) this.#database.exec(`DROP TRIGGER temp.${trigger}`);
+    const { first, next, moveOn } = this.#statements;
+    for (const each of [first.sizes, first.rows, next.sizes, next.rows, moveOn]) each.release();
   }
 }
 
-interface Scan {
-  /** Keys and sizes of the rows, from the start or after a key. */
-  readonly sizes: { readonly first: SqliteStatement; readonly next: SqliteStatement };
-  /** Complete rows, up to and including a key. */
-  readonly rows: { readonly first: SqliteStatement; readonly next: SqliteStatement };
-}
+const valuesOf = (row: SqliteRow, columns: readonly string[]): SqliteValue[] =>
+  columns.map((column) => row[column] as SqliteValue);
 
 const list = (columns: readonly string[], before = ""): string =>
   columns.map((column) => before + column).join(", ");
 
+interface PlacedTable extends StateTable {
+  /** The columns that are the place of a row. */
+  readonly place: readonly string[];
+  /** The names of the columns of `place` in `scratch`. */
+  readonly saved: readonly string[];
+}
+
+function withPlaces(database: SqliteDatabase, table: StateTable): PlacedTable {
+  const query = database.prepare("SELECT sql FROM main.sqlite_schema WHERE name = ?");
+  const hasRowids = !String(query.get(table.name)?.["sql"]).endsWith("WITHOUT ROWID");
+  query.release();
+  const place = hasRowids ? ["rowid"] : table.columns.slice(0, table.keyCount);
+  return { ...table, place, saved: place.map((column) => `kv_${column}`) };
+}
+
+/** SQL: the place of `row` has changed. The `+` removes the affinity of a column, which would keep SQLite from using the index. */
+const hasChanged = ({ name, place, saved }: PlacedTable, row: string): string =>
+  `EXISTS (SELECT 1 FROM scratch.${name}_before WHERE (${list(saved)}) = (${list(place, `+${row}.`)}))`;
+
+/** SQL: `row` is not after the last row that the table had at the moment of the view. */
+const isWithinEnd = ({ name, place, saved }: PlacedTable, row: string): string =>
+  `(${list(place, `${row}.`)}) <= (SELECT ${list(saved)} FROM scratch.${name}_end)`;
+
 /** Creates the tables for saved rows, and the triggers that fill them. Returns the names of the triggers. */
-function createCapture(
-  database: SqliteDatabase,
-  { name, columns, keyCount }: StateTable,
-): readonly string[] {
-  const keys = columns.slice(0, keyCount);
-  const others = columns.slice(keyCount);
-  const nothing = others.map(() => "NULL");
-  // `kv_was_there` is 0 if the row did not exist at the moment of the view.
+function createCapture(database: SqliteDatabase, table: PlacedTable): readonly string[] {
+  const { name, columns, place, saved } = table;
+  // `kv_was_there` is 0 if the place had no row at the moment of the view. The saved rows have rowids of their own, so that
+  // a search reads no values.
   database.exec(
-    `CREATE TABLE scratch.${name}_before (${list(columns)}, kv_was_there, PRIMARY KEY (${list(keys)}))
-       WITHOUT ROWID;
-     CREATE TABLE scratch.${name}_reached (kv_one INTEGER PRIMARY KEY, ${list(keys)})`,
+    `CREATE TABLE scratch.${name}_before (${list(saved)}, kv_was_there, ${list(columns)}, UNIQUE (${list(saved)}));
+     CREATE TABLE scratch.${name}_reached (kv_one INTEGER PRIMARY KEY, ${list(saved)});
+     CREATE TABLE scratch.${name}_end (${list(saved)});
+     INSERT INTO scratch.${name}_end
+       SELECT ${list(place)} FROM main.${name} ORDER BY ${place.join(" DESC, ")} DESC LIMIT 1`,
   );
-  const trigger = (event: string, row: "NEW" | "OLD", values: readonly string[]): string => {
-    const key = list(keys, `${row}.`);
+  const trigger = (event: string, row: "NEW" | "OLD", values: string): string => {
+    const at = list(place, `${row}.`);
     // Not "INSERT OR IGNORE": the conflict clause of the statement that runs the trigger would replace it.
     database.exec(
       `CREATE TEMP TRIGGER ${name}_${event} AFTER ${event} ON main.${name}
-       WHEN NOT EXISTS (SELECT 1 FROM scratch.${name}_reached WHERE (${list(keys)}) >= (${key}))
-        AND NOT EXISTS (SELECT 1 FROM scratch.${name}_before WHERE (${list(keys)}) = (${key}))
+       WHEN ${isWithinEnd(table, row)}
+        AND NOT EXISTS (SELECT 1 FROM scratch.${name}_reached WHERE (${list(saved)}) >= (${at}))
+        AND NOT ${hasChanged(table, row)}
        BEGIN
-         INSERT INTO scratch.${name}_before VALUES (${list([key, ...values])});
+         INSERT INTO scratch.${name}_before VALUES (${at}, ${values});
        END`,
     );
     return `${name}_${event}`;
   };
-  const old = [...others.map((column) => `OLD.${column}`), "1"];
+  const old = `1, ${list(columns, "OLD.")}`;
   return [
-    trigger("insert", "NEW", [...nothing, "0"]),
+    trigger("insert", "NEW", `0, ${list(columns.map(() => "NULL"))}`),
     trigger("update", "OLD", old),
     trigger("delete", "OLD", old),
   ];
 }
 
-function prepareScan(database: SqliteDatabase, { name, columns, keyCount }: StateTable) {
-  const keys = columns.slice(0, keyCount);
-  const marks = keys.map(() => "?").join(", ");
-  const behind = `(${list(keys)}) > (${marks})`;
-  const through = `(${list(keys)}) <= (${marks})`;
-  const size = columns.map((column) => `ifnull(length(${column}), 0)`).join(" + ");
-  const scan = (table: string, isCounted: string): Scan => {
-    const sizes = (where: string): SqliteStatement =>
-      database.prepare(
-        `SELECT ${list(keys)}, iif(${isCounted}, ${size}, 0) AS size FROM ${table} ${where}
-         ORDER BY ${list(keys)} LIMIT ?`,
-      );
-    const rows = (where: string): SqliteStatement =>
-      database.prepare(
-        `SELECT ${list(columns)} FROM ${table} WHERE ${where} AND ${isCounted}
-         ORDER BY ${list(keys)}`,
-      );
+/** Both statements take their places twice: for the saved rows, and for the rows of the table. */
+interface Scan {
+  /** Places and sizes of the rows. A place that has changed may come a second time, with the size 0. */
+  readonly sizes: SqliteStatement;
+  /** Complete rows, up to and including a place. */
+  readonly rows: SqliteStatement;
+}
+
+function prepareScan(database: SqliteDatabase, table: PlacedTable) {
+  const { name, columns, place, saved } = table;
+  const marks = list(place.map(() => "?"));
+  // The length of a blob is in the header of its row. To reach a column after a large blob, SQLite would read the blob.
+  const size = columns
+    .map((column, at) =>
+      at < table.keyCount
+        ? `ifnull(length(${column}), 0)`
+        : `iif(typeof(${column}) = 'blob', length(${column}), 8)`,
+    )
+    .join(" + ");
+  const scan = (after: (at: readonly string[]) => string): Scan => {
+    const before = `FROM scratch.${name}_before WHERE ${after(saved)}`;
+    const main = `FROM main.${name} AS m WHERE ${after(place)}`;
     return {
-      sizes: { first: sizes(""), next: sizes(`WHERE ${behind}`) },
-      rows: { first: rows(through), next: rows(`${behind} AND ${through}`) },
+      sizes: database.prepare(
+        `SELECT ${list(saved)}, ${size} AS size ${before}
+         UNION ALL
+         SELECT ${list(place)}, iif(${hasChanged(table, "m")}, 0, ${size}) ${main} AND ${isWithinEnd(table, "m")}
+         ORDER BY ${list(saved)} LIMIT +?`,
+      ),
+      rows: database.prepare(
+        `SELECT ${list(saved)}, ${list(columns)} ${before} AND (${list(saved)}) <= (${marks}) AND kv_was_there
+         UNION ALL
+         SELECT ${list(place)}, ${list(columns)} ${main} AND (${list(place)}) <= (${marks}) AND NOT ${hasChanged(table, "m")}
+         ORDER BY ${list(saved)}`,
+      ),
     };
   };
-  const same = keys.map((key) => `b.${key} = main.${name}.${key}`).join(" AND ");
   return {
-    main: scan(
-      `main.${name}`,
-      `NOT EXISTS (SELECT 1 FROM scratch.${name}_before AS b WHERE ${same})`,
-    ),
-    before: scan(`scratch.${name}_before`, "kv_was_there = 1"),
+    first: scan(() => "1"),
+    next: scan((at) => `(${list(at)}) > (${marks})`),
     moveOn: database.prepare(`REPLACE INTO scratch.${name}_reached VALUES (1, ${marks})`),
   };
 }

@@ -171,6 +171,36 @@ test("a failed sync of the log is reported, even if a flush has cancelled its ch
   });
 });
 
+test("a checkpoint that a flush has completed is reported, so that the log is compacted", () => {
+  copied(({ scene }) => {
+    scene.put("k", "w");
+    scene.store.flush();
+    assert.is(scene.store.syncSome(), 1);
+    scene.store.close();
+  });
+});
+
+test("the write-ahead log stays bounded if writes overtake every checkpoint", () => {
+  copied(({ scene, walBytes }) => {
+    for (let round = 0; round < 100; round++) {
+      scene.put("k", new Uint8Array(1 << 20).fill(round));
+      scene.store.flush();
+      scene.store.syncSome();
+      assert.ok(walBytes() < 70 << 20, `${walBytes()} bytes`);
+    }
+    scene.store.close();
+  });
+});
+
+test("an open view does not make writes wait for a checkpoint", () => {
+  copied(({ scene, waited }) => {
+    roomy(scene.store.prepareSnapshot());
+    scene.put("k", new Uint8Array(1 << 20));
+    assert.is(waited.length, 0);
+    scene.store.close();
+  });
+});
+
 test("a snapshot is read while the database is being synced", () => {
   copied(({ scene, waited }) => {
     const view = roomy(scene.store.prepareSnapshot());

@@ -305,7 +305,12 @@ test("a failed write of a snapshot is a failed disk", () => {
 });
 
 test("a disk that does not give back what it was given is a failed disk", () => {
-  const from = place(0, 20);
+  const { disk, machine, log } = place(0, 20);
+  const options = { disk, directory: "group", group: 0, clusterId: "c", drawId: () => 1 };
+  const from = {
+    disk,
+    files: new SnapshotFiles({ ...options, machine, log, formed, readsBack: true }),
+  };
   from.files.make();
   for (let step = 0; step < 5; step++) from.files.work();
   from.disk.edit("group/snapshots/new", (bytes) => {

@@ -85,8 +85,8 @@ export interface StateView {
   readonly applied: AppliedState;
   readonly digest: StateDigest;
   /**
-   * Returns the next rows: about `bytesMax` bytes, at least one row, in any order. Null after the last row.
-   * Each call does a bounded amount of work.
+   * Returns the next rows: about `bytesMax` bytes, in any order. Null after the last row.
+   * Each call does a bounded amount of work, so a batch may be empty.
    */
   read(bytesMax: number): RowBatch | null;
   /** Frees what the view holds. The view cannot be read afterwards. */
@@ -189,7 +189,7 @@ export interface StateMachine extends Prefetcher {
   sync(): Index;
   /**
    * Makes all flushed changes durable, without blocking. Call it until it does not return "more". A flush
-   * between the calls would wait for the disk. Do not call it while `isFlushing`. If `hasRoom` is false,
+   * between the calls would wait for the disk, and may be left out of the result. Do not call it while `isFlushing`. If `hasRoom` is false,
    * the disk space that the sync frees is given back at once.
    */
   syncSome(hasRoom?: boolean): Index | "more" | "full";

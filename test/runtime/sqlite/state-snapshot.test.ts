@@ -102,17 +102,22 @@ test("a transaction that is taken back takes nothing out of the view and puts no
     scene.put("k0040", "new");
     assert.is(scene.store.flushSome(1), "more");
     const first = must(view.read(100), "there are rows");
-    assert.is(scene.store.isFlushing, false);
+    assert.ok(
+      scene.store.isFlushing,
+      "only the applier ends a flush, and then begins a checkpoint",
+    );
+    scene.store.flush();
     const [firstKey] = must(first.rows[0], "a piece has rows");
     const again = scene.putEntry(firstKey as string, "new");
     scene.store.apply(again);
     assert.is(scene.store.flushSome(1), "more");
+    const during = must(view.read(1_000), "there are more rows");
     scene.putEntry("k0031", "skipped");
     const late = scene.putEntry("k0045", "new");
     assert.throws(() => scene.store.apply(late), /without a gap/);
     scene.store.apply(again);
     scene.store.flush();
-    assert.equal(byKey(contents([first, ...rest(view, 100)])), byKey(oldRows(50)));
+    assert.equal(byKey(contents([first, during, ...rest(view, 100)])), byKey(oldRows(50)));
     view.close();
   });
 });
@@ -163,6 +168,7 @@ test("a view of tables with keys of several columns survives whatever changes ro
       applied: scene.store.applied,
       digest: scene.store.digest(),
       outsideTransaction: (run) => run(),
+      besideTransaction: (run) => run(),
       check: () => {},
       onClose: () => {},
     });
