@@ -241,19 +241,19 @@ const defaults = {
   logEntriesMax: 65_536,
   /** Bytes that may always stay in the log for followers. More stays only up to half the size of the data, because a snapshot is cheaper then. */
   logTailBytesMin: 4 << 20,
-  /** Maximum bytes of the log that are kept for followers, or the size of the data if that is more. */
+  /** Maximum bytes of the log that are kept for followers, or the size of the data if that is more. After a snapshot, up to 8 times that. */
   logBytesMax: 64 << 20,
   /** Bytes of a snapshot in one message. */
   snapshotChunkBytes: 128 << 10,
-  /** Maximum bytes of a snapshot to one follower that are not acknowledged yet. */
+  /** Maximum bytes of a snapshot to one follower that are not acknowledged yet. Under heavy writes, up to four times that. */
   snapshotWindowBytes: 2 << 20,
-  /** Maximum bytes of snapshots that are sent in a tick, to all followers together. */
+  /** Bytes of snapshots that are sent in a tick while no client writes, to all followers together. */
   snapshotTickBytes: 512 << 10,
-  /** Maximum bytes of snapshots that are sent in a tick while clients write, if there is time. */
+  /** Bytes of snapshots that are sent in a tick while clients write, or four times what they write if that is more. */
   snapshotLeisureBytes: 128 << 10,
-  /** Maximum steps of work on snapshots in a tick. A step is 128 KiB or one row. */
-  snapshotTickSteps: 8,
-  /** If the work on snapshots takes longer than this, the rest waits for the next tick. */
+  /** Maximum steps of work on snapshots in a tick. A step is at most 128 KiB or one row. */
+  snapshotTickSteps: 64,
+  /** If a step of making a snapshot takes longer than this, the next steps are smaller. */
   snapshotTickMs: 4,
   /** Maximum followers that get a snapshot at the same time. */
   snapshotTransfersMax: 2,

@@ -214,8 +214,6 @@ export interface SnapshotStore {
   readonly newest: SnapshotInfo | null;
   /** Applied index of the snapshot that is being made. Null if none is. */
   readonly makingIndex: Index | null;
-  /** Completed part of the snapshot that is being made, from 0 to 1. Null if none is. */
-  readonly makingShare: number | null;
   /**
    * Begins a snapshot of the applied state. Does nothing if a snapshot or a backup is being made, or the
    * disk is full.
@@ -322,6 +320,8 @@ export interface ReplicaPorts {
   readonly report?: () => Promise<Uint8Array>;
   /** Number of entries whose steps are remembered for traces. Default: `tracedEntries`. */
   readonly tracedEntries?: number;
+  /** Logs a sentence about normal operation. Default: it is not logged. */
+  readonly inform?: ((text: string) => void) | undefined;
   /** Logs a sentence. A warning about a peer is given once, however often its reason recurs. */
   readonly warn: (text: string) => void;
 }

@@ -97,6 +97,7 @@ export class RunningReplica {
         members.update(now.committed);
         options.configurationChanged(now);
       },
+      inform: (text) => log.info(text),
       warn: (text) => log.warn(text),
       ...(hooks && { hooks }),
     });

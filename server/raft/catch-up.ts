@@ -1,4 +1,7 @@
-/** Limits how fast a leader sends committed entries to followers that lag behind, while clients write. */
+/**
+ * Limits how fast a leader sends committed entries to followers that lag behind, while clients write. With the *brake*, it also
+ * limits how fast clients write.
+ */
 
 import type { Index } from "./entry.ts";
 
@@ -15,13 +18,19 @@ const smoothingTicks = 16;
  * followers that lag behind.
  */
 const quietTicks = 8;
+/** The brake holds writes back for at most this many ticks at a time. */
+const heldTicksMax = 3;
 
 /**
  * Clients do not wait for committed entries to reach every follower. But they do wait for the leader's
  * processor and for the disks, which sending old entries keeps busy.
  */
 export class CatchUp {
+  /** Clients may write half as much as before, but at least `bytesMin` in a tick. */
+  isBraking = false;
   readonly #bytesMin: number;
+  /** Bytes that clients have written beyond what the brake allows. */
+  #excessBytes = 0;
   #budget = Infinity;
   #appendedBytes = 0;
   #bytesPerTick = 0;
@@ -39,6 +48,20 @@ export class CatchUp {
   /** Entry bytes that may still be sent before the next tick. */
   get budget(): number {
     return this.#budget;
+  }
+
+  /** The average bytes that clients write in a tick without the brake. */
+  get bytesPerTick(): number {
+    return this.#bytesPerTick;
+  }
+
+  /** Proposals must wait. It changes only between ticks, so forwarded writes have the same chance as the leader's own. */
+  get holdsWrites(): boolean {
+    return this.#excessBytes >= this.#brakedBytes;
+  }
+
+  get #brakedBytes(): number {
+    return Math.max(1, this.#bytesMin, this.#bytesPerTick / 2);
   }
 
   /** No entry was committed for `quietTicks`. */
@@ -60,7 +83,13 @@ export class CatchUp {
   }
 
   tick(commitIndex: Index, lastIndex: Index): void {
-    this.#bytesPerTick += (this.#appendedBytes - this.#bytesPerTick) / smoothingTicks;
+    if (this.isBraking) {
+      const excess = Math.max(0, this.#excessBytes + this.#appendedBytes - this.#brakedBytes);
+      this.#excessBytes = Math.min(excess, heldTicksMax * this.#brakedBytes);
+    } else {
+      this.#excessBytes = 0;
+      this.#bytesPerTick += (this.#appendedBytes - this.#bytesPerTick) / smoothingTicks;
+    }
     this.#appendedBytes = 0;
     this.#ticksSinceCommit = commitIndex > this.#commitIndex ? 0 : this.#ticksSinceCommit + 1;
     this.#commitIndex = commitIndex;

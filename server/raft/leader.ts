@@ -28,7 +28,7 @@ export type ProposeResult =
         | "notLeader"
         /** The leadership is being transferred. */
         | "transferring"
-        /** The leader has too many bytes of uncommitted entries. */
+        /** The leader has too many bytes of uncommitted entries, or slows writes down for a follower. */
         | "overloaded"
         /** The last configuration change, or the first entry of this term, is not committed yet. */
         | "changePending"
@@ -79,7 +79,7 @@ export function propose(raft: Raft, proposals: readonly Proposal[]): ProposeResu
   const leader = raft.role;
   if (leader.kind !== "leader") return { ok: false, error: "notLeader" };
   if (leader.transfer !== null) return { ok: false, error: "transferring" };
-  if (leader.uncommittedBytes >= raft.options.uncommittedBytesMax) {
+  if (leader.uncommittedBytes >= raft.options.uncommittedBytesMax || leader.catchUp.holdsWrites) {
     return { ok: false, error: "overloaded" };
   }
   const firstIndex = appendOwn(

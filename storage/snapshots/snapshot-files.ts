@@ -101,14 +101,6 @@ export class SnapshotFiles implements SnapshotStore {
     return this.#outgoing?.head.applied.appliedIndex ?? null;
   }
 
-  /** An estimate, which is good if the state consists mostly of values. */
-  get makingShare(): number | null {
-    if (!this.#outgoing) return null;
-    const { machine } = this.#options;
-    const stateBytes = Math.max(1, machine.stateBytes - machine.reusableBytes);
-    return Math.min(1, this.#outgoing.writer.bytes / stateBytes);
-  }
-
   make(): void {
     if (this.#outgoing) return;
     const { disk, drawId, formed, group, clusterId, machine } = this.#options;

@@ -121,6 +121,7 @@ export class SimulatedNodes {
   /** The history that a node gets at its next start. */
   readonly histories = new Map<NodeId, HistoryStore>();
   quotaBytes: number | null = null;
+  readonly notices: string[] = [];
   readonly warnings: string[] = [];
   readonly #hosts = new Map<NodeId, SimulatedHost>();
   readonly #members: readonly Member[];
@@ -205,6 +206,7 @@ export class SimulatedNodes {
         files.members.update(now.committed);
         host.roster?.update(now);
       },
+      inform: (text) => this.notices.push(text),
       warn: (text) => this.warnings.push(text),
     });
     host.meet(host.replica.configurations);

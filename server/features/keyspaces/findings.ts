@@ -1,6 +1,7 @@
 /**
- * Finds the faults of the shards of a survey. A *problem* fails `kv health`: a shard does not serve or rejects writes, or a replica of
- * the asked node lags. A *warning* does not. To add a finding, add its cause, a check to `checksOfServingShard`, and a row to
+ * Finds the faults of the shards of a survey. A *problem* fails `kv health`: a shard does not serve or rejects writes, a replica
+ * cannot catch up, or a replica of the asked node lags.
+ * A *warning* does not. To add a finding, add its cause, a check to `checksOfServingShard`, and a row to
  * the table of remedies in `docs/operate/repair.md`. `test/e2e/remedies.ts` says how a test runs that row.
  */
 
@@ -257,18 +258,27 @@ function damageOf({ survey, shard }: CheckedShard): Fault[] {
   );
 }
 
-/** Wanted replicas on nodes that are up. A replica that only takes the place of a working one is no finding. */
+/** Replicas on nodes that are up. A replica that only takes the place of a working one is no finding, unless its snapshots fail. */
 function lagsOf({ survey, shard, self }: CheckedShard): Fault[] {
+  const up = [...survey.reports.keys()];
+  const named = new Set(up.flatMap((id) => replicaOn(survey, shard, id)?.failing ?? []));
+  const failures = up
+    .filter((id) => named.has(id))
+    .map((id) => {
+      const text = `the replica on node ${id} has not caught up, because its snapshots fail repeatedly; see the log of the leader`;
+      return problem("replica_behind", [id], text);
+    });
   const serving = shard.voters.filter(({ node }) => isServing(survey, shard, node));
-  if (serving.length >= shard.wanted.length) return [];
-  return shard.wanted
-    .filter((id) => survey.reports.has(id) && !isServing(survey, shard, id))
+  if (serving.length >= shard.wanted.length) return failures;
+  const lags = shard.wanted
+    .filter((id) => up.includes(id) && !named.has(id) && !isServing(survey, shard, id))
     .map((id) => {
       const fault = id === self ? problem : warning;
       return replicaOn(survey, shard, id) === undefined
         ? fault("replica_stopped", [id], `the replica on node ${id} does not run`)
         : fault("replica_behind", [id], `the replica on node ${id} has not caught up yet`);
     });
+  return [...failures, ...lags];
 }
 
 function lossesOf({ survey, shard, keyspace: { replicas } }: CheckedShard): Fault[] {

@@ -6,6 +6,7 @@
  * it. It is deleted when none has used it for `keptMs`.
  */
 
+import { CopySlices } from "../../base/copy-slices.ts";
 import type { Clock, SnapshotInfo, SnapshotStore, Timer } from "../../ports.ts";
 import { index, term, type Index } from "../../raft/entry.ts";
 import type { FeedEnd, Fed } from "./feed.ts";
@@ -19,7 +20,7 @@ export interface CopiesOptions {
   readonly firstLogIndex: () => Index;
 }
 
-/** The work on a copy runs for this time, and then pauses for as long. */
+/** The pause between two slices of the work, and the time that a step should take at most. */
 const sliceMs = 4;
 /** Time after which the node tries again to begin a copy, because another snapshot is being made. */
 const busyPollMs = 100;
@@ -33,6 +34,7 @@ const stillMaking: Fed = { type: "append", term: term(0), ...start, entries: [] 
 
 export class Copies {
   readonly #options: CopiesOptions;
+  readonly #slices: CopySlices;
   #users = 0;
   /** Counts how often the files of the node were closed. */
   #closings = 0;
@@ -40,6 +42,7 @@ export class Copies {
 
   constructor(options: CopiesOptions) {
     this.#options = options;
+    this.#slices = new CopySlices(options.clock, sliceMs);
   }
 
   /** The last entry in the copy. The standby that gets it needs the entries after it. Null without a copy. */
@@ -84,12 +87,8 @@ export class Copies {
           return void clock.after(busyPollMs, step);
         }
       }
-      const sliceEndMs = clock.monotonicMs() + sliceMs;
-      do {
-        const result = store.work();
-        if (result === "full") return done(end("the disk of the source has no space for the copy"));
-        if (result === "done") break;
-      } while (clock.monotonicMs() < sliceEndMs);
+      if (this.#slices.run((bytesMax) => store.work(bytesMax)) === "full")
+        return done(end("the disk of the source has no space for the copy"));
       clock.after(sliceMs, step);
     };
     step();

@@ -111,6 +111,11 @@ export class ReplicaStatus {
     return this.#options.maintenance.lackedRoom && !this.isCaughtUp;
   }
 
+  /** On the leader: the members whose snapshots have failed repeatedly. */
+  get failing(): readonly NodeId[] {
+    return this.#options.maintenance.failing;
+  }
+
   /** Damaged parts that are still being repaired; null if there are none. */
   get repairs(): Repairs | null {
     const { current } = this.#options.repairs;

@@ -10,6 +10,7 @@ import { CutOff, staleFailure, type Failure, type Result } from "../../store/fai
 import type { Replica } from "../loop/replica.ts";
 import type { BackupMaking, BackupStore, Clock } from "../../ports.ts";
 import { whenCurrent } from "./replica-calls.ts";
+import { CopySlices } from "../../base/copy-slices.ts";
 import { delay } from "../../base/delay.ts";
 
 export interface BackupSource {
@@ -27,9 +28,9 @@ export interface BackupsOptions {
   readonly isStandby?: () => boolean;
 }
 
-/** Size of the pieces in which the file is made and sent. */
+/** Size of the pieces in which the file is sent. */
 const pieceBytes = 128 << 10;
-/** The backup works for this long, and then pauses for as long, so that other work continues. */
+/** The pause between two slices of the work, and the time that a step should take at most. */
 const sliceMs = 5;
 /** Maximum time that a backup waits for another backup, or for a snapshot that is being made for another node. */
 const busyWaitMs = 10_000;
@@ -189,13 +190,11 @@ export class Backups {
 
   async #work(making: BackupMaking): Promise<"done" | "full" | "lost"> {
     const { clock } = this.#options;
+    const slices = new CopySlices(clock, sliceMs);
     for (;;) {
-      const endMs = clock.monotonicMs() + sliceMs;
-      do {
-        if (!this.#running.has(making)) return "lost";
-        const result = making.work(pieceBytes);
-        if (result !== "more") return result;
-      } while (clock.monotonicMs() < endMs);
+      if (!this.#running.has(making)) return "lost";
+      const result = slices.run((bytesMax) => making.work(bytesMax));
+      if (result !== "more") return result;
       await delay(clock, sliceMs);
     }
   }

@@ -33,6 +33,8 @@ const replicaShape = v.object({
   conditions: v.optional(v.array(v.string())),
   /** The members whose data differs, as the leader has told this replica. */
   differing: v.optional(v.array(count)),
+  /** From a leader: the members whose snapshots have failed repeatedly. */
+  failing: v.optional(v.array(count)),
 });
 export type ReplicaReport = v.InferOutput<typeof replicaShape>;
 
@@ -100,7 +102,7 @@ function spareBytesOf(keepers: readonly Pick<KeptReplica, "replica">[]): number 
 }
 
 function reportOf(group: number, { info, leadership: { role, term } }: Replica): ReplicaReport {
-  const { commitIndex, dataBytes: bytes, differing, isCaughtUp } = info;
+  const { commitIndex, dataBytes: bytes, differing, failing, isCaughtUp } = info;
   const conditions = conditionsOf(info);
   return {
     group,
@@ -112,6 +114,7 @@ function reportOf(group: number, { info, leadership: { role, term } }: Replica):
     last: lastEntryOf(info),
     ...(conditions.length > 0 && { conditions }),
     ...(differing.length > 0 && { differing: [...differing] }),
+    ...(failing.length > 0 && { failing: [...failing] }),
   };
 }
 

@@ -6,15 +6,16 @@
  *     of the state or `logTailBytesMin`
  *   - for a follower that answers but lags: entries up to the size of the state, or `logBytesMax` if that is more.
  *     If the follower needs more than that, a snapshot is cheaper
- *   - for a follower that is sent a snapshot: the entries after the snapshot. Their limit is higher by `logBytesMax`
- *
- * If the limit for a lagging follower were lower than the size of the state, a follower that has just received a
- * large state could need the next snapshot before it has read the entries written meanwhile, and so on for ever.
+ *   - while there is a snapshot: the entries after it. Their limit is higher by `logBytesMax`
+ *   - for a follower on its return (`returns.ts`): `returnFactor` times the limit for a lagging follower, if the disk has room.
+ *     Another snapshot would not help this follower, because as much would be written again meanwhile
  */
 
 import type { Limits } from "../../limits.ts";
 import type { LogStore } from "../../ports.ts";
 import { index, type Index } from "../../raft/entry.ts";
+
+const returnFactor = 8;
 
 export interface CompactionBounds {
   /** The state on disk includes every entry up to here. Later entries are never dropped. */
@@ -23,6 +24,10 @@ export interface CompactionBounds {
   readonly pinnedIndex: Index | null;
   /** Every follower and standby that answers has the entries up to here. Null if this node sends entries to none. */
   readonly matchIndex: Index | null;
+  /** Followers on their return need the entries after this one. Null if there are none. */
+  readonly returnIndex: Index | null;
+  /** Free space that the disk can spare. Negative if it lacks space. */
+  readonly spareBytes: number;
   /** Size of the state, without the space of deleted rows. */
   readonly stateBytes: number;
   readonly limits: Pick<Limits, "logEntriesMax" | "logTailBytesMin" | "logBytesMax">;
@@ -39,7 +44,17 @@ export function compactionTarget(log: LogStore, bounds: CompactionBounds): Index
   const fedBytes = fedBytesMax(bounds);
   const wanted = Math.max(Math.min(behindTail, matchIndex ?? Infinity), log.lastBeyond(fedBytes));
   const pinBytesMax = limits.logBytesMax + fedBytes;
-  return index(Math.max(Math.min(wanted, pinnedIndex ?? Infinity), log.lastBeyond(pinBytesMax)));
+  const usual = Math.max(Math.min(wanted, pinnedIndex ?? Infinity), log.lastBeyond(pinBytesMax));
+  const { returnIndex } = bounds;
+  if (returnIndex === null) return index(usual);
+  return index(Math.max(Math.min(usual, returnIndex), log.lastBeyond(returnBytesMax(log, bounds))));
+}
+
+/** Maximum bytes of the log that are kept for a follower on its return. The log leaves half of the spare space to others. */
+export function returnBytesMax(log: LogStore, bounds: CompactionBounds): number {
+  const fedBytes = fedBytesMax(bounds);
+  const roomBytes = Math.min(returnFactor * fedBytes, (log.bytes + bounds.spareBytes) / 2);
+  return Math.max(bounds.limits.logBytesMax + fedBytes, roomBytes);
 }
 
 /** Maximum bytes of the log that are kept for a follower that lags behind. */
@@ -55,20 +70,6 @@ export const neededFrom = ({
   pinnedIndex,
 }: Pick<CompactionBounds, "matchIndex" | "pinnedIndex">): number =>
   Math.min(matchIndex ?? Infinity, pinnedIndex ?? Infinity);
-
-/**
- * Whether a snapshot transfer is faster than the log grows. `gone` is the completed share of the transfer, from 0
- * to 1. The log after the snapshot must fill at most that share of `part` of its limit.
- */
-export function isAheadOfLog(
-  log: LogStore,
-  { gone, part }: { gone: number; part: number },
-  bounds: Pick<CompactionBounds, "pinnedIndex" | "stateBytes" | "limits">,
-): boolean {
-  const { pinnedIndex } = bounds;
-  if (pinnedIndex === null) return true;
-  return log.lastBeyond(gone * part * fedBytesMax(bounds)) < pinnedIndex;
-}
 
 /**
  * Whether to request a checkpoint, because the log is long only for lack of one. Usually a checkpoint follows from

@@ -11,15 +11,15 @@
  *     keeps later log entries  <- snapshotProgress --   reports how far it is
  *                                                       replaces its state and log when the new state is complete
  *
- * `sender.ts` and `receiver.ts` are the two sides, `compaction.ts` decides how much of the log may go. All work
- * is done in small pieces, driven by the ticks and messages of the node.
+ * `sender.ts` and `receiver.ts` are the two sides, `compaction.ts` decides how much of the log may go, and `returns.ts`
+ * sees to it that the follower catches up. All work is done in small pieces, driven by the ticks and messages of the node.
  */
 
 import {
   compactionTarget,
-  isAheadOfLog,
   isCheckpointDue,
   neededFrom,
+  returnBytesMax,
   type CompactionBounds,
 } from "./compaction.ts";
 import type { SnapshotMessage, SnapshotOffer } from "../../protocol/peer-message.ts";
@@ -30,7 +30,8 @@ import type { SnapshotToInstall } from "../../raft/ready.ts";
 import type { SharedResources } from "../sharing/shared-resources.ts";
 import { SnapshotTurn, TurnQueue } from "../sharing/snapshot-turns.ts";
 import { SnapshotReceiver } from "./receiver.ts";
-import { SnapshotSender, type Pace } from "./sender.ts";
+import { Returns } from "./returns.ts";
+import { SnapshotSender } from "./sender.ts";
 import type { ReplicaPorts } from "../../ports.ts";
 import type { Raft } from "../../raft/raft.ts";
 
@@ -38,6 +39,7 @@ export interface MaintenanceOptions extends Pick<
   ReplicaPorts,
   | "clock"
   | "followedIndex"
+  | "inform"
   | "limits"
   | "log"
   | "machine"
@@ -47,6 +49,8 @@ export interface MaintenanceOptions extends Pick<
   | "warn"
 > {
   readonly raft: Raft;
+  /** The free space, and the free space below which writes are rejected. */
+  readonly disk: { readonly freeBytes: number; readonly neededBytes: number };
   /** Default: no other replica sends or receives snapshots. */
   readonly shared?: Partial<Pick<SharedResources, "snapshotTurns">>;
   /** Monotonic time of the last answer of a member to this leader. Null if there was none. */
@@ -75,19 +79,30 @@ export class Maintenance {
   #isClosed = false;
   readonly #sender: SnapshotSender;
   readonly #receiver: SnapshotReceiver;
+  readonly #returns: Returns;
   readonly #turns: { readonly sending: SnapshotTurn; readonly receiving: SnapshotTurn };
   #syncedIndex = index(0);
   /** The newest `changedIndex`, and the time when it was first seen. */
   #idle = { index: index(0), sinceMs: 0 };
   /** The bounds at the last compaction. If they are unchanged, there is nothing new to drop. */
-  #compacted: Pick<CompactionBounds, "syncedIndex" | "pinnedIndex" | "matchIndex"> & {
+  #compacted: Pick<
+    CompactionBounds,
+    "syncedIndex" | "pinnedIndex" | "matchIndex" | "returnIndex"
+  > & {
     readonly lastIndex: Index;
-  } = { lastIndex: index(0), syncedIndex: index(0), pinnedIndex: null, matchIndex: null };
+  } = {
+    lastIndex: index(0),
+    syncedIndex: index(0),
+    pinnedIndex: null,
+    matchIndex: null,
+    returnIndex: null,
+  };
 
   constructor(options: MaintenanceOptions) {
-    const { clock, limits, network, snapshots, warn } = options;
+    const { clock, inform, limits, network, snapshots, warn } = options;
     this.#options = options;
-    const transfers = { store: snapshots, limits, clock, send: network.send.bind(network), warn };
+    const send = network.send.bind(network);
+    const transfers = { store: snapshots, limits, clock, send, inform, warn };
     const queues = options.shared?.snapshotTurns;
     const turn = (queue = new TurnQueue(limits)): SnapshotTurn => new SnapshotTurn(queue);
     this.#turns = { sending: turn(queues?.sending), receiving: turn(queues?.receiving) };
@@ -101,8 +116,18 @@ export class Maintenance {
       turn: this.#turns.sending,
       finished: (to, arrived) => options.raft.snapshotFinished(to, arrived),
       canContinue: (to, lastIndex) => this.#canContinue(to, lastIndex),
-      pace: (gone) => this.#pace(gone),
+      failed: (to, reason) => this.#returns.failed(to, reason),
     });
+    this.#returns = new Returns({
+      ...options,
+      sender: this.#sender,
+      keptBytesMax: () => returnBytesMax(options.log, this.#bounds()),
+    });
+  }
+
+  /** On the leader: the followers whose snapshots have failed repeatedly, and that have not caught up since. */
+  get failing(): readonly NodeId[] {
+    return this.#returns.failing;
   }
 
   /** The index of the snapshot that this node makes or sends. Null if there is none. */
@@ -134,6 +159,7 @@ export class Maintenance {
    */
   provideSnapshot(to: NodeId): void {
     const { isCompared, log, raft } = this.#options;
+    this.#returns.begin(to);
     const snapshot = this.#sender.want(to, index(log.firstIndex - 1), this.#nowMs());
     if (snapshot && isCompared(snapshot.lastIndex)) raft.sendSnapshot(to, snapshot);
   }
@@ -149,14 +175,16 @@ export class Maintenance {
    */
   makeRoom(room: "low" | "full"): void {
     this.#sender.stopWaiting();
+    // The limit of the log depends on the free space.
+    this.#compacted = { ...this.#compacted, returnIndex: null };
     if (room === "low") return;
-    this.#sender.abandon();
+    this.#sender.abandon("the disk of this node is full; free space on it");
     this.#receiver.dropPart();
   }
 
   /** Called when this node's state may be wrong: no follower may get it. */
   withdrawSnapshot(): void {
-    this.#sender.abandon();
+    this.#sender.abandon("the data of this node differs from that of other nodes");
   }
 
   /**
@@ -166,7 +194,10 @@ export class Maintenance {
   tick(handleReady: (() => void) | null): void {
     const raft = this.#options.raft;
     const nowMs = this.#nowMs();
-    if (raft.role.kind === "leader") this.#sender.tick(nowMs);
+    if (raft.role.kind === "leader") {
+      this.#sender.tick(nowMs, raft.role.catchUp);
+      this.#returns.tick(raft.role, nowMs);
+    }
     const built = this.#receiver.tick(nowMs);
     if (
       built &&
@@ -234,6 +265,7 @@ export class Maintenance {
 
   leadershipLost(): void {
     this.#sender.stop();
+    this.#returns.stop();
   }
 
   #nowMs(): number {
@@ -268,27 +300,14 @@ export class Maintenance {
     return match !== undefined && match < lastIndex && log.firstIndex <= lastIndex + 1;
   }
 
-  /**
-   * How fast to send. A transfer should end before the log behind it reaches its maximum size, because then the
-   * follower would need another snapshot.
-   */
-  #pace(gone: number): Pace {
-    const { log, raft } = this.#options;
-    const { role } = raft;
-    if (role.kind !== "leader" || role.catchUp.isQuiet) return "full";
-    const bounds = this.#bounds();
-    if (isAheadOfLog(log, { gone, part: 3 / 4 }, bounds)) {
-      return role.catchUp.isStrained ? "yielding" : "leisure";
-    }
-    return isAheadOfLog(log, { gone, part: 1 }, bounds) ? "brisk" : "full";
-  }
-
   #bounds(): CompactionBounds {
-    const { limits, machine } = this.#options;
+    const { disk, limits, machine } = this.#options;
     return {
       syncedIndex: this.#syncedIndex,
       pinnedIndex: this.#sender.pinnedIndex,
       matchIndex: this.#neededAfter(),
+      returnIndex: this.#returns.neededIndex,
+      spareBytes: disk.freeBytes - 2 * disk.neededBytes,
       stateBytes: machine.stateBytes - machine.reusableBytes,
       limits,
     };
@@ -304,6 +323,7 @@ export class Maintenance {
     if (isDue || requested > this.#syncedIndex) this.#options.wantCheckpoint();
     const target = Math.max(given, Math.min(requested, neededFrom(bounds)));
     if (target >= log.firstIndex) log.compact(index(Math.min(target, this.#syncedIndex)));
+    this.#returns.compacted();
     if (this.#requests.length > 0) this.#answerRequests();
   }
 
@@ -315,6 +335,7 @@ export class Maintenance {
       syncedIndex: this.#syncedIndex,
       pinnedIndex: this.#sender.pinnedIndex,
       matchIndex: this.#neededAfter(),
+      returnIndex: this.#returns.neededIndex,
     };
     this.#compacted = now;
     return (
@@ -322,6 +343,7 @@ export class Maintenance {
       before.lastIndex !== now.lastIndex ||
       before.syncedIndex !== now.syncedIndex ||
       before.pinnedIndex !== now.pinnedIndex ||
+      before.returnIndex !== now.returnIndex ||
       before.matchIndex !== now.matchIndex
     );
   }

@@ -13,13 +13,14 @@
 import type { SnapshotChunk, SnapshotOffer } from "../../protocol/peer-message.ts";
 import type { SnapshotDamage, SnapshotInfo, SnapshotPart } from "../../ports.ts";
 import { assert, must } from "../../base/assert.ts";
+import { CopySlices } from "../../base/copy-slices.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Snapshot } from "../../raft/message.ts";
-import type { SnapshotSenderOptions } from "./sender.ts";
+import { windowFactor, type SnapshotSenderOptions } from "./sender.ts";
 
 interface SnapshotReceiverOptions extends Omit<
   SnapshotSenderOptions,
-  "finished" | "pace" | "canContinue"
+  "finished" | "failed" | "canContinue"
 > {
   /** Whether the log lacks the last entry of this snapshot. */
   readonly isNeeded: (part: SnapshotPart) => boolean;
@@ -46,6 +47,7 @@ interface Incoming {
 
 export class SnapshotReceiver {
   readonly #options: SnapshotReceiverOptions;
+  readonly #slices: CopySlices;
   #incoming: Incoming | null = null;
   #lackedRoom = false;
   /** The progress is not saved before this time. */
@@ -55,6 +57,7 @@ export class SnapshotReceiver {
 
   constructor(options: SnapshotReceiverOptions) {
     this.#options = options;
+    this.#slices = new CopySlices(options.clock, options.limits.snapshotTickMs);
   }
 
   get isIdle(): boolean {
@@ -68,7 +71,7 @@ export class SnapshotReceiver {
   /** Starts to receive a snapshot. Continues if the same file has arrived in part; drops any other one. */
   offer(from: NodeId, offer: SnapshotOffer, nowMs: number): void {
     const { term, lastIndex, lastTerm, configuration, id, bytes } = offer;
-    const { limits, store, warn } = this.#options;
+    const { inform, limits, store, warn } = this.#options;
     this.#suspendWithoutTurn();
     if (store.part?.id !== id) this.dropPart();
     // The sender still has the snapshot, so the part must not expire while this replica waits for its turn.
@@ -93,6 +96,8 @@ export class SnapshotReceiver {
       this.#saveMs = nowMs + limits.snapshotSaveMs;
       if (offset > 0)
         warn(`the snapshot from node ${from} continues at byte ${offset} of ${bytes}`);
+      else
+        inform?.(`receiving the snapshot of entry ${lastIndex} from node ${from} (${bytes} bytes)`);
     }
     this.#tell(this.#incoming, nowMs);
   }
@@ -115,7 +120,7 @@ export class SnapshotReceiver {
     // A repeated chunk, or one after a lost chunk, is ignored. The answer says which offset is next.
     const isNext = offset === incoming.offset && offset + data.byteLength <= incoming.info.bytes;
     // Chunks beyond the window are ignored: the sender should wait, and memory is limited.
-    const isInWindow = offset - incoming.toldOffset < limits.snapshotWindowBytes;
+    const isInWindow = offset - incoming.toldOffset < windowFactor * limits.snapshotWindowBytes;
     if (isNext && data.byteLength > 0 && (isInWindow || !store.hasWork)) {
       store.write(data);
       incoming.offset += data.byteLength;
@@ -145,6 +150,7 @@ export class SnapshotReceiver {
     const { from, info } = must(this.#incoming, "a snapshot was built");
     assert(info.lastIndex === lastIndex, "the core takes the snapshot that is here");
     this.#options.store.install();
+    this.#options.inform?.(`installed the snapshot of entry ${lastIndex} from node ${from}`);
     this.#leave();
     const { id, bytes } = info;
     this.#options.send(from, { type: "snapshotProgress", id, offset: bytes, phase: "installed" });
@@ -182,6 +188,8 @@ export class SnapshotReceiver {
 
   #suspend(): void {
     if (!this.#incoming) return;
+    const { from, offset } = this.#incoming;
+    this.#options.inform?.(`the snapshot from node ${from} is interrupted at byte ${offset}`);
     this.#leave();
     this.#options.store.suspend();
   }
@@ -198,21 +206,15 @@ export class SnapshotReceiver {
   #build(incoming: Incoming, nowMs: number): { from: NodeId; message: Snapshot } | null {
     const { clock, limits, store } = this.#options;
     if (nowMs - incoming.toldMs >= limits.snapshotRetryMs) this.#sayBusy(incoming, nowMs);
-    for (let step = 0; step < limits.snapshotTickSteps; step++) {
-      const result = store.build();
-      this.#options.turn.keep(clock.monotonicMs());
-      if (result === "more") {
-        if (!store.hasWork) {
-          this.#tell(incoming, nowMs);
-          return null;
-        }
-        if (clock.monotonicMs() - nowMs >= limits.snapshotTickMs) return null;
-        continue;
-      }
-      if (result === "built") return incoming;
-      this.#fail(result);
-      return null;
-    }
+    let steps = limits.snapshotTickSteps;
+    const result = this.#slices.run(() => {
+      const built = store.build();
+      return built === "more" && (--steps <= 0 || !store.hasWork) ? "paced" : built;
+    });
+    this.#options.turn.keep(clock.monotonicMs());
+    if (result === "built") return incoming;
+    if (result !== "more" && result !== "paced") this.#fail(result);
+    else if (!store.hasWork) this.#tell(incoming, nowMs);
     return null;
   }
 

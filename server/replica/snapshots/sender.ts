@@ -1,10 +1,10 @@
 /**
  * The leader's side of snapshot transfers. When a follower needs entries that the log no longer holds, the leader
  * makes one snapshot file for all followers that need it, and sends each of them the file in chunks. At most
- * `snapshotWindowBytes` are under way without an acknowledgement.
+ * `snapshotWindowBytes` are under way without an acknowledgement, or `windowFactor` times that under heavy writes.
  *
- * Making and sending take processor time, disk and network away from clients. So the *pace* depends on how busy the
- * cluster is, and on how much time is left before the log after the snapshot gets too long.
+ * Making and sending take processor time, disk and network away from clients. So the *pace* is low while clients write little. It
+ * grows with their rate, because the log has to keep all that they write meanwhile.
  *
  * If a transfer is interrupted, the snapshot is kept for `snapshotResumeMs`, so that the receiver can continue after the part
  * that it has saved.
@@ -14,13 +14,15 @@
 
 import type { Limits } from "../../limits.ts";
 import type { PeerMessage, SnapshotProgress } from "../../protocol/peer-message.ts";
-import type { Clock, SnapshotInfo, SnapshotStore } from "../../ports.ts";
+import type { Clock, ReplicaPorts, SnapshotInfo, SnapshotStore } from "../../ports.ts";
 import { assert } from "../../base/assert.ts";
+import { CopySlices, stepBytesMax } from "../../base/copy-slices.ts";
+import type { CatchUp } from "../../raft/catch-up.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
 import type { Snapshot } from "../../raft/message.ts";
 import type { SnapshotTurn } from "../sharing/snapshot-turns.ts";
 
-export interface SnapshotSenderOptions {
+export interface SnapshotSenderOptions extends Pick<ReplicaPorts, "inform" | "warn"> {
   readonly store: SnapshotStore;
   readonly limits: Limits;
   readonly clock: Clock;
@@ -30,25 +32,18 @@ export interface SnapshotSenderOptions {
   readonly finished: (to: NodeId, arrived: boolean) => void;
   /** Whether `to` still needs the snapshot that ends at `lastIndex`, and the log still has the entries after it. */
   readonly canContinue: (to: NodeId, lastIndex: Index) => boolean;
-  readonly warn: (text: string) => void;
-  /**
-   * Returns the pace at which to continue. `gone` is the share of the work that is done: from 0 (nothing is made) to 1
-   * (all is sent).
-   */
-  readonly pace: (gone: number) => Pace;
+  /** Called when a transfer has failed. `to` is null if the snapshot has failed for all followers. */
+  readonly failed: (to: NodeId | null, reason: string) => void;
 }
 
-/**
- * - `full`: no client writes, or the log after the snapshot has reached its limit.
- * - `brisk`: the log will reach its limit soon.
- * - `leisure`: clients write, and there is enough time.
- * - `yielding`: clients wait for their writes, and there is enough time.
- */
-export type Pace = "full" | "brisk" | "leisure" | "yielding";
-
-/** Chunks in one tick at pace `brisk`. `leisure` sends one in each tick, `yielding` one in `yieldedTicks`. */
-const briskPieces = 2;
-const yieldedTicks = 4;
+/** The pace as a multiple of the bytes that clients write. */
+const paceFactor = 4;
+/** Making a snapshot may handle each row twice, because it sorts the rows. */
+const makingFactor = 2;
+/** The window holds what is sent in this many ticks, because a busy receiver acknowledges late. */
+const windowTicks = 4;
+/** The window is at most this many times `snapshotWindowBytes`. */
+export const windowFactor = 4;
 
 /** A follower whose disk was full is tried again after `snapshotTimeoutMs`. The pause doubles at most this many times. */
 const doublingsMax = 3;
@@ -66,6 +61,8 @@ interface Transfer {
   heardMs: number;
   /** Time of the receiver's last progress, or of the sender's last repetition. */
   movedMs: number;
+  /** After lost chunks, the window is not widened until this time. Version 1.0.0 drops chunks beyond `snapshotWindowBytes`. */
+  narrowUntilMs: number;
 }
 
 export class SnapshotSender {
@@ -83,21 +80,36 @@ export class SnapshotSender {
   readonly #awaited = new Map<NodeId, number>();
   /** Bytes that may still be sent before the next tick. */
   #budget = 0;
-  /** Steps of making a snapshot that may be done in this tick. */
-  #steps = 0;
-  /** Consecutive ticks without a step, at pace `yielding`. */
-  #ticksYielded = 0;
+  /** Bytes in a tick that the writes of clients call for. */
+  #paceBytes = 0;
+  readonly #slices: CopySlices;
   /** Transfers that had to wait for their receiver, since the last one that a receiver took. */
   #waits = 0;
 
   constructor(options: SnapshotSenderOptions) {
     this.#options = options;
+    this.#slices = new CopySlices(options.clock, options.limits.snapshotTickMs);
   }
 
   /** Last entry in the snapshot. A receiver needs the log entries after it, so they must not be compacted. */
   get pinnedIndex(): Index | null {
     const { store } = this.#options;
     return store.newest?.lastIndex ?? store.makingIndex;
+  }
+
+  get isMaking(): boolean {
+    return this.#options.store.makingIndex !== null;
+  }
+
+  /** The part of the snapshot that `to` has acknowledged, from 0 to 1. */
+  sentShare(to: NodeId): number {
+    const transfer = this.#transfers.get(to);
+    return transfer ? transfer.acknowledged / transfer.info.bytes : 0;
+  }
+
+  /** Whether `to` has rejected its last snapshot, because its disk was full. */
+  lacksRoom(to: NodeId): boolean {
+    return this.#withoutRoom.has(to) && this.sentShare(to) === 0;
   }
 
   get isIdle(): boolean {
@@ -145,8 +157,12 @@ export class SnapshotSender {
       sent: 0,
       heardMs: nowMs,
       movedMs: nowMs,
+      narrowUntilMs: 0,
     };
     this.#transfers.set(to, { offer, info, ...places });
+    this.#options.inform?.(
+      `sending node ${to} the snapshot of entry ${lastIndex} (${bytes} bytes)`,
+    );
     send(to, offer);
   }
 
@@ -161,10 +177,11 @@ export class SnapshotSender {
         this.#usedMs = nowMs;
         this.#withoutRoom.delete(from);
         this.#awaited.delete(from);
+        this.#options.inform?.(`node ${from} has the snapshot of entry ${transfer.info.lastIndex}`);
         this.#finish(from, true);
         return;
       case "refused":
-        this.#finish(from, false);
+        this.#fail(from, "the node has interrupted the transfer; see its log");
         return;
       case "noRoom":
         this.#awaited.delete(from);
@@ -176,7 +193,7 @@ export class SnapshotSender {
         return;
       case "damaged":
         // The file has changed on this disk, so no receiver may get it.
-        this.abandon();
+        this.abandon("it has arrived damaged; check the disk of this node");
         return;
       case "building":
         // All chunks have arrived, so none is sent again.
@@ -192,14 +209,18 @@ export class SnapshotSender {
   }
 
   /** Call only while this node leads. */
-  tick(nowMs: number): void {
-    const { limits, pace } = this.#options;
+  tick(nowMs: number, writes: Pick<CatchUp, "bytesPerTick" | "isQuiet">): void {
+    const { limits } = this.#options;
     this.#endWithoutTurn();
-    this.#setPace(pace(this.#gone));
-    if (this.#steps > 0) this.#make(nowMs);
+    const leisureBytes = Math.min(limits.snapshotTickBytes, limits.snapshotLeisureBytes);
+    this.#paceBytes = paceFactor * writes.bytesPerTick;
+    this.#budget = writes.isQuiet
+      ? limits.snapshotTickBytes
+      : Math.max(leisureBytes, this.#paceBytes);
+    this.#make(nowMs);
     for (const [to, transfer] of this.#transfers) {
       if (nowMs - transfer.heardMs >= limits.snapshotTimeoutMs) {
-        this.#finish(to, false);
+        this.#fail(to, "the node does not respond; check that it runs, and its network");
         continue;
       }
       if (nowMs - transfer.movedMs >= limits.snapshotRetryMs) this.#sendAgain(to, transfer, nowMs);
@@ -231,8 +252,9 @@ export class SnapshotSender {
     if (this.pinnedIndex !== null) this.#options.store.discard();
   }
 
-  /** Aborts all transfers and deletes the snapshot. The next follower that needs one gets a new one. */
-  abandon(): void {
+  /** Aborts all transfers and deletes the snapshot. The next follower that needs one gets a new one. A `reason` is reported as a failure. */
+  abandon(reason?: string): void {
+    if (reason !== undefined && this.pinnedIndex !== null) this.#options.failed(null, reason);
     for (const to of this.#transfers.keys()) this.#finish(to, false);
     this.#isWanted = false;
     this.#options.turn.leave();
@@ -248,56 +270,41 @@ export class SnapshotSender {
     if (store.makingIndex !== null) store.discard();
   }
 
-  #setPace(pace: Pace): void {
-    const { snapshotLeisureBytes, snapshotTickBytes, snapshotTickSteps } = this.#options.limits;
-    let pieces = pace === "brisk" ? briskPieces : 1;
-    if (pace === "yielding" && this.#ticksYielded < yieldedTicks - 1) pieces = 0;
-    this.#ticksYielded = pieces === 0 ? this.#ticksYielded + 1 : 0;
-    const isFull = pace === "full";
-    this.#steps = isFull ? snapshotTickSteps : Math.min(snapshotTickSteps, pieces);
-    this.#budget = isFull
-      ? snapshotTickBytes
-      : Math.min(snapshotTickBytes, pieces * snapshotLeisureBytes);
-  }
-
-  /** Making the snapshot is the first half, sending it to the slowest receiver the second. */
-  get #gone(): number {
-    const { makingShare, newest } = this.#options.store;
-    if (makingShare !== null) return makingShare / 2;
-    let sentShare = 1;
-    for (const { acknowledged, info } of this.#transfers.values()) {
-      sentShare = Math.min(sentShare, acknowledged / info.bytes);
-    }
-    return newest === null ? 0 : (1 + sentShare) / 2;
-  }
-
   // ------------------------------------------------------------------ making
 
   #make(nowMs: number): void {
-    const { clock, limits, store } = this.#options;
+    const { failed, limits, store, turn } = this.#options;
     if (store.makingIndex === null) {
       const isBusy = this.#transfers.size > 0 || nowMs < this.#notBeforeMs;
       if (!this.#isWanted || isBusy) return;
       this.#awaited.clear();
+      // The log does not continue after the old snapshot.
+      store.discard();
       store.make();
       if (store.makingIndex === null) {
         this.#notBeforeMs = nowMs + limits.snapshotTimeoutMs;
         return;
       }
     }
-    for (let step = 0; step < this.#steps; step++) {
-      const result = store.work();
-      this.#options.turn.keep(nowMs);
-      if (result === "more") {
-        if (clock.monotonicMs() - nowMs >= limits.snapshotTickMs) return;
-        continue;
-      }
-      if (result === "full") this.#notBeforeMs = nowMs + limits.snapshotTimeoutMs;
-      // This snapshot also serves followers that have asked while it was being made.
-      this.#isWanted = false;
-      this.#usedMs = nowMs;
-      return;
+    const left = {
+      steps: limits.snapshotTickSteps,
+      bytes: makingFactor * Math.max(stepBytesMax, this.#budget),
+    };
+    const result = this.#slices.run((bytesMax) => {
+      const worked = store.work(bytesMax);
+      left.steps--;
+      left.bytes -= bytesMax;
+      return worked === "more" && (left.steps <= 0 || left.bytes <= 0) ? "paced" : worked;
+    });
+    turn.keep(nowMs);
+    if (result === "more" || result === "paced") return;
+    if (result === "full") {
+      this.#notBeforeMs = nowMs + limits.snapshotTimeoutMs;
+      failed(null, "the disk of this node has no room for it; free space on it");
     }
+    // This snapshot also serves followers that have asked while it was being made.
+    this.#isWanted = false;
+    this.#usedMs = nowMs;
   }
 
   // ------------------------------------------------------------------ sending
@@ -338,6 +345,7 @@ export class SnapshotSender {
 
   #sendAgain(to: NodeId, transfer: Transfer, nowMs: number): void {
     transfer.movedMs = nowMs;
+    transfer.narrowUntilMs = nowMs + this.#options.limits.snapshotTimeoutMs;
     if (transfer.isTaken) transfer.sent = transfer.acknowledged;
     else this.#options.send(to, transfer.offer);
   }
@@ -348,14 +356,22 @@ export class SnapshotSender {
     const { limits, send, store } = this.#options;
     const { id, bytes } = transfer.info;
     assert(store.newest?.id === id, "a snapshot is kept while it is sent");
+    const narrow = limits.snapshotWindowBytes;
+    const wide = Math.min(windowFactor * narrow, windowTicks * this.#paceBytes);
+    const windowBytes = transfer.movedMs < transfer.narrowUntilMs ? narrow : Math.max(narrow, wide);
     while (transfer.sent < bytes && this.#budget > 0) {
-      if (transfer.sent - transfer.acknowledged >= limits.snapshotWindowBytes) return;
+      if (transfer.sent - transfer.acknowledged >= windowBytes) return;
       const data = store.read(transfer.sent, limits.snapshotChunkBytes);
       const chunk = { type: "snapshotChunk", id, offset: transfer.sent, data } as const;
       if (!send(to, chunk)) return;
       transfer.sent += data.byteLength;
       this.#budget -= data.byteLength;
     }
+  }
+
+  #fail(to: NodeId, reason: string): void {
+    this.#options.failed(to, reason);
+    this.#finish(to, false);
   }
 
   #finish(to: NodeId, arrived: boolean): void {

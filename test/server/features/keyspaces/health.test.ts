@@ -114,6 +114,12 @@ const cases: readonly (readonly [name: string, scene: Scene, asked: number, find
   ["a founder is down", { shard: { revision: 0 }, down: [3] }, 1, /^problem.*cannot form/],
   ["the asked node lags", { replicas: { 2: lagging } }, 2, /^problem.*node 2 has not caught up/],
   ["another node lags", { replicas: { 2: lagging } }, 3, /^warning.*node 2 has not caught up/],
+  [
+    "the snapshots for another node fail",
+    { replicas: { 1: { failing: [2] }, 2: lagging } },
+    3,
+    /^problem.*node 2 .* snapshots fail repeatedly/,
+  ],
   ["another node is healed", { shard: wiped(2) }, 4, /^warning.*node 2 has not caught up/],
   [
     "a voter's disk is full",

@@ -2,24 +2,33 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { compactionTarget, isAheadOfLog } from "../../../../server/replica/snapshots/compaction.ts";
+import { compactionTarget } from "../../../../server/replica/snapshots/compaction.ts";
 import type { LogStore } from "../../../../server/ports.ts";
 import { index } from "../../../../server/raft/entry.ts";
 
 /** 1,000 entries of ten bytes. */
 const log = {
   lastIndex: index(1_000),
+  bytes: 10_000,
   lastBeyond: (bytes: number) => index(Math.max(0, 1_000 - Math.floor(bytes / 10))),
 } as LogStore;
 
 const limits = { logEntriesMax: 100, logTailBytesMin: 100, logBytesMax: 2_000 };
 
-function target(given: { match?: number; pinned?: number; stateBytes?: number }): number {
-  const { match, pinned, stateBytes = 0 } = given;
+function target(given: {
+  match?: number;
+  pinned?: number;
+  stateBytes?: number;
+  returning?: number;
+  spareBytes?: number;
+}): number {
+  const { match, pinned, returning, stateBytes = 0, spareBytes = 0 } = given;
   return compactionTarget(log, {
     syncedIndex: index(1_000),
     pinnedIndex: pinned === undefined ? null : index(pinned),
     matchIndex: match === undefined ? null : index(match),
+    returnIndex: returning === undefined ? null : index(returning),
+    spareBytes,
     stateBytes,
     limits,
   });
@@ -44,15 +53,10 @@ test("what comes behind a snapshot on its way stays, within bounds", () => {
   assert.is(target({ pinned: 10, stateBytes: 5_000 }), 300);
 });
 
-test("a transfer takes its time until the log behind it has taken more of its room than it has gone", () => {
-  const isAhead = (gone: number, stateBytes: number, pinned = 500): boolean =>
-    isAheadOfLog(log, { gone, part: 3 / 4 }, { pinnedIndex: index(pinned), stateBytes, limits });
-  // 5,000 bytes have come since.
-  assert.not(isAhead(0, 10_000));
-  assert.not(isAhead(0.6, 10_000));
-  assert.ok(isAhead(0.7, 10_000));
-  assert.ok(isAhead(0.4, 20_000), "of a larger state more of the log stays");
-  assert.not(isAhead(1, 5_000), "in the end there has to be room to spare");
+test("the entries for a returning follower stay as far as the disk has room", () => {
+  assert.is(target({ returning: 10, spareBytes: 10_000 }), 10);
+  assert.is(target({ returning: 10, spareBytes: 2_000 }), 400, "half of the room");
+  assert.is(target({ returning: 10, spareBytes: -9_000 }), 600, "twice logBytesMax");
 });
 
 test.run();

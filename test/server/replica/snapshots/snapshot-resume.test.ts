@@ -92,7 +92,7 @@ test("the sender waits no longer when the log has passed its snapshot", () => {
   nodes.start(down);
   heal();
   assert.is(link.offsets[0], 0);
-  assert.equal(nodes.warnings, []);
+  assert.match(nodes.warnings.join("\n"), /^the snapshot for node . has failed .*$/);
 });
 
 test("the sender waits no longer when its disk is nearly full", () => {

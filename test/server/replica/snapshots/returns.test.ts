@@ -1,0 +1,156 @@
+/** A follower that needs a snapshot while clients write without a pause. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { must } from "../../../../server/base/assert.ts";
+import { CopySlices } from "../../../../server/base/copy-slices.ts";
+import type { Limits } from "../../../../server/limits.ts";
+import { awaitEqual, cluster, lagging, other } from "../../snapshot-scene.ts";
+
+const logBytesMax = 12 << 10;
+
+/** Two clients, one of them on a follower, put one key each in every tick, unless their last put has no response yet. */
+function underWrites(limits: Partial<Limits> = {}) {
+  const nodes = cluster({ catchUpTickBytes: 10, ...limits });
+  const down = lagging(nodes);
+  const leader = nodes.awaitLeader();
+  const seen = { writes: 0, logBytes: 0 };
+  const timers = [leader, other(nodes, leader, down)].map((id) => {
+    let call = nodes.put(id, "k0", "");
+    return nodes.time.clock().every(25, () => {
+      if (call.answer === null) return;
+      assert.ok(call.answer.ok, "no write fails");
+      call = nodes.put(id, `k${seen.writes++ % 60}`, "x".repeat(50));
+      seen.logBytes = Math.max(seen.logBytes, nodes.host(leader).log.bytes);
+    });
+  });
+  nodes.time.run(1_000);
+  nodes.start(down);
+  const lag = (): number => nodes.replica(leader).appliedIndex - nodes.replica(down).appliedIndex;
+  return {
+    ...{ nodes, down, leader, seen },
+    catchUp: (limitMs: number) => nodes.time.until(() => lag() < 40, limitMs),
+    stop: () => timers.forEach((timer) => timer.cancel()),
+    /** The part of their full rate that the clients get in the next `ms`. */
+    rateIn(ms: number): number {
+      const before = seen.writes;
+      nodes.time.run(ms);
+      return (seen.writes - before) / (ms / 12.5);
+    },
+    /** The follower builds nothing of a snapshot for `ms`. */
+    stall(ms: number): void {
+      const store = must(nodes.host(down).snapshots, "it runs");
+      const [build, untilMs] = [store.build.bind(store), nodes.time.nowMs + ms];
+      store.build = () => (nodes.time.nowMs < untilMs ? "more" : build());
+    },
+    /** Entries reach the follower at `speed` times the full rate of the clients. */
+    slowDown(speed: number): void {
+      let freeMs = 0;
+      nodes.onMessage = (from, to, message) => {
+        if (to !== down || message.type !== "append") return 1;
+        freeMs = Math.max(freeMs, nodes.time.nowMs) + (12.5 * message.entries.length) / speed;
+        nodes.time.at(freeMs, () => nodes.deliver(to, from, message));
+        return "lost";
+      };
+    },
+  };
+}
+
+test("the pace of a snapshot follows the writes, and both nodes log its start and its end", () => {
+  const { nodes, catchUp } = underWrites({ snapshotChunkBytes: 20, snapshotTickBytes: 20 });
+  catchUp(4_000);
+  nodes.time.run(1_000);
+  assert.equal(nodes.warnings, []);
+  const story = /needs a snapshot.*sending.*receiving.*installed.*has the snapshot.*has caught up$/;
+  assert.match(nodes.notices.join("; "), story);
+});
+
+test("the window of a snapshot follows the writes", () => {
+  underWrites({ snapshotChunkBytes: 20, snapshotWindowBytes: 20 }).catchUp(4_000);
+});
+
+test("the log keeps what is written during a slow snapshot, and shrinks afterwards", () => {
+  const { nodes, leader, seen, catchUp, stall } = underWrites();
+  stall(3_000);
+  catchUp(15_000);
+  assert.ok(seen.logBytes > 2.3 * logBytesMax, `${seen.logBytes} bytes`);
+  assert.equal(nodes.warnings, []);
+  nodes.time.run(1_000);
+  assert.ok(nodes.host(leader).log.bytes <= 2 * logBytesMax);
+});
+
+test("writes are slowed down for a follower that is a little too slow, until it has caught up", () => {
+  const { nodes, catchUp, rateIn, slowDown, stall } = underWrites();
+  stall(2_000);
+  slowDown(0.9);
+  nodes.time.until(() => nodes.warnings.join().includes("slowed down"), 10_000);
+  const rate = rateIn(2_000);
+  assert.ok(rate > 0.45 && rate < 0.6, `${rate}`);
+  catchUp(15_000);
+  nodes.time.run(1_000);
+  assert.ok(rateIn(2_000) > 0.95);
+});
+
+test("writes are no longer slowed down when the follower dies", () => {
+  const { nodes, down, rateIn, slowDown, stall } = underWrites();
+  stall(2_000);
+  slowDown(0.9);
+  nodes.time.until(() => nodes.warnings.join().includes("slowed down"), 10_000);
+  nodes.crash(down);
+  nodes.time.run(1_200);
+  assert.is(rateIn(2_000), 1);
+});
+
+test("writes are not slowed down for a follower that is much too slow", () => {
+  const { rateIn, slowDown } = underWrites();
+  slowDown(0.3);
+  assert.is(rateIn(12_000), 1);
+});
+
+test("a hung follower costs no writes and a bounded log, and is reported until it has caught up", () => {
+  const { nodes, down, leader, seen, rateIn, stall, stop } = underWrites();
+  stall(40_000);
+  assert.is(rateIn(40_000), 1);
+  assert.ok(seen.logBytes < 8.5 * logBytesMax, `${seen.logBytes} bytes`);
+  assert.match(nodes.warnings.join(), "has failed (attempt 3): the log has no room");
+  assert.equal(nodes.replica(leader).info.failing, [down]);
+  stop();
+  awaitEqual(nodes);
+  nodes.time.run(500);
+  assert.equal(nodes.replica(leader).info.failing, []);
+});
+
+test("a snapshot from a slow disk is made in short steps, and leaves clients half of the time", () => {
+  const { nodes, leader } = underWrites();
+  const store = must(nodes.host(leader).snapshots, "it runs");
+  const stepsMs: number[] = [];
+  store.work = (bytesMax = 128 << 10) => {
+    // Each page takes a millisecond.
+    stepsMs.push(bytesMax / 4096);
+    nodes.time.nowMs += bytesMax / 4096;
+    return "more";
+  };
+  nodes.time.run(3_000);
+  assert.is(stepsMs.at(-1), 4);
+  assert.ok(stepsMs.reduce((sum, ms) => sum + ms) < 1_500);
+});
+
+test("a copy keeps its share of the time, however long its steps and its pauses are", () => {
+  for (const [stepMs, pauseMs] of [
+    [1, 30],
+    [100, 5],
+  ] as const) {
+    let nowMs = 0;
+    const slices = new CopySlices({ monotonicMs: () => nowMs }, 4);
+    for (let slice = 0; slice < 1_000; slice++, nowMs += pauseMs) {
+      slices.run(() => {
+        nowMs += stepMs;
+        return "more";
+      });
+    }
+    const share = 1 - (1_000 * pauseMs) / nowMs;
+    assert.ok(share > 0.4 && share < 0.45, `${share}`);
+  }
+});
+
+test.run();
