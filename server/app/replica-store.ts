@@ -220,7 +220,7 @@ export class ReplicaStore implements Store, DenoBase {
       limits,
       read: (query, read, wait) => this.#read(query, read, wait),
       readPast: (read, wait, query) =>
-        this.#stepped.read((meter, step) => read(this.#withPast, meter, step), wait, query),
+        this.#stepped.read((meter, step) => read(this.#withPast, meter, step), { wait, query }),
     });
   }
 
@@ -741,8 +741,14 @@ export class ReplicaStore implements Store, DenoBase {
       return this.responses.read((meter) => lookUpMetered(meter, query, lookUp), wait);
     return this.#stepped.read(
       (meter, step) => lookUpMetered(meter, query, (limited) => step.look(limited, lookUp)),
-      wait,
-      query,
+      {
+        wait,
+        query,
+        newest: this.#watches && {
+          followers: this.#watches.followers,
+          timeMs: () => replica.machine.readRows((rows) => rows.timeMs),
+        },
+      },
     );
   }
 

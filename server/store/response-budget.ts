@@ -112,6 +112,8 @@ export class ResponseBudget {
   readonly scanTime: TimeShare;
   /** The time for scans that no request waits for. */
   readonly backgroundTime: TimeShare;
+  /** The number of listings that keep rows between their steps. */
+  keepingCount = 0;
   /** Requests that got `noResponseRoom`. */
   rejectedTotal = 0;
   /** Responses that were ended to make room. */

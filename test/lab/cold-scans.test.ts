@@ -9,9 +9,7 @@ import { localOrigin } from "../../node/http/local-fetch.ts";
 import { declared } from "../../server/app/operations.ts";
 import { portsOfStore } from "../../server/app/replica-store.ts";
 import { must } from "../../server/base/assert.ts";
-import { denoPrefix } from "../../server/state/commands/deno-write.ts";
-import { leaseKey, placeKey } from "../../server/state/keys/hidden-rows.ts";
-import { seriesKey } from "../../server/state/series/series-rows.ts";
+import { labOptions } from "../../lab/process/options.ts";
 import { dropCaches, longestPutMs, withCluster } from "./cold-disks.ts";
 
 /** Reading this many rows in one go takes longer than a put may. */
@@ -45,6 +43,8 @@ const watchPast: Read = async ({ process }, since) => {
   return keys;
 };
 
+const denoOf = ({ process }: LabServer) => portsOfStore(process.store, process.clock).deno;
+
 const range = { op: "range", prefix: "k/", limit: 1_000 };
 const denoRange = { start: Uint8Array.of(1), end: Uint8Array.of(255), limit: 500, reverse: false };
 
@@ -60,14 +60,12 @@ const scansOf: Record<string, Read[]> = {
   transact: [ask("/v1/txn", { then: [range] })],
   leases: [ask("/v1/leases?limit=1000")],
   locks: [ask("/v1/locks?limit=1000")],
-  lock: [ask("/v1/locks/long")],
+  lock: [ask("/v1/locks/1000")],
   elections: [ask("/v1/elections?limit=1000")],
-  leader: [ask("/v1/elections/long")],
+  leader: [ask("/v1/elections/1000")],
   jobs: [ask("/v1/jobs/q")],
   series: [ask("/v1/series?names&limit=1000")],
-  denoRead: [
-    ({ process }) => portsOfStore(process.store, process.clock).deno.read("", [denoRange]),
-  ],
+  denoRead: [(server) => denoOf(server).read("", [denoRange])],
 };
 
 /** Operations that read at most a few rows. */
@@ -95,7 +93,8 @@ const leaderOf = (lab: FullLab, cluster: StoryCluster): LabServer =>
 
 /** Returns the revision of the last put. */
 async function putAll({ process }: LabServer, keyOf: (at: number) => string, text = "1") {
-  await Promise.all(numbers.map((at) => process.store.put(keyOf(at), Buffer.from(text))));
+  const puts = numbers.map((at) => process.store.put(keyOf(at), Buffer.from(text)));
+  for (const put of await Promise.all(puts)) assert.ok(put.ok, JSON.stringify(put));
   return process.replica.appliedIndex;
 }
 
@@ -106,14 +105,24 @@ async function fill(server: LabServer): Promise<number> {
   const revision = await putAll(server, (at) => `k/${at}/a`, page);
   await putAll(server, (at) => `k/${at}/a`, page.toUpperCase());
   await putAll(server, () => "often", page);
-  await putAll(server, leaseKey);
-  await putAll(server, (at) => seriesKey(`s${at}`));
-  await putAll(server, (at) => denoPrefix("") + at);
-  for (const kind of ["lock", "election"]) {
-    await putAll(server, (at) => placeKey(`${kind}/${at}`, 1));
-    await putAll(server, (at) => placeKey(`${kind}/long`, at));
-  }
-  await Promise.all(numbers.map(() => ask("/v1/jobs/q", { value: "" })(server, 0)));
+  const postAll = (path: string, body: object) =>
+    Promise.all(numbers.map((at) => ask(path.replace("EACH", String(at)), body)(server, 0)));
+  await postAll("/v1/locks/EACH", { ttl: "1h" });
+  await postAll("/v1/elections/EACH", { ttl: "1h", value: "" });
+  await postAll("/v1/jobs/q", { value: "" });
+  for (const at of numbers)
+    await ask("/v1/series", { values: [{ name: `s${at}`, value: 1 }] })(server, 0);
+  const none = new Uint8Array();
+  const mutations = numbers.map((at) => ({
+    ...{ key: Buffer.from(`\u0002${at}\0`), value: { data: none, encoding: 3 }, mutationType: 1 },
+    ...{ expireAtMs: 0n, sumMin: none, sumMax: none, sumClamp: false },
+  }));
+  assert.ok((await denoOf(server).write("", { checks: [], mutations, enqueues: [] })).ok);
+  // Watchers must read these changes from the disk.
+  const { watchChangesMax } = labOptions.limits;
+  Object.assign(labOptions.limits, { watchChangesMax: 1 });
+  server.process.watches.trim();
+  Object.assign(labOptions.limits, { watchChangesMax });
   return revision;
 }
 
@@ -132,6 +141,7 @@ test("puts go on during each cold read, also without prefetches, and its respons
           let cold: unknown;
           dropCaches(cluster);
           const ms = await longestPutMs(lab, async () => (cold = await run()));
+          console.log(id, ms, JSON.stringify(cold).slice(0, 110));
           if (ms > putMsMax) slow.push(`${id} ${at}: ${Math.round(ms)} ms`);
           assert.equal(cold, await run(), `${id} ${at}`);
         }

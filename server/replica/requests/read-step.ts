@@ -10,6 +10,7 @@ import type { Row } from "../../state/commands/row.ts";
 import { rangeBehind } from "../../state/keys/listing.ts";
 import type { RangeNeed } from "../../state/keys/prefetch.ts";
 import type { ReadTimer, RowReader, ScanOptions } from "../../state/keys/rows.ts";
+import type { KeptRows } from "./kept-rows.ts";
 
 export class StepOver extends Error {
   override name = "StepOver";
@@ -25,12 +26,16 @@ export interface StepRules {
   readonly isAttempt: boolean;
   /** If it returns true, the step ends before it scans. */
   readonly mustWait?: () => boolean;
+  /** The rows of the earlier steps of a listing. This step adds its own. */
+  readonly kept?: KeptRows | undefined;
 }
 
 export const stepMs = 4;
 /** The processor time for a cached row. The other costs are in such rows. */
-const rowMs = 0.008;
-const [indexKeyCost, scanCost, bytesPerCost] = [0.25, 6, 8 << 10];
+const rowMs = 0.02;
+/** An attempt gets at most this time for cached rows. */
+const allowedMsMax = 25;
+const [indexKeyCost, scanCost, bytesPerCost] = [0.15, 3, 8 << 10];
 /** The rows to prefetch if the query does not tell how far its scan goes. */
 const guessedRows = 1_000;
 
@@ -40,11 +45,15 @@ export class ReadStep implements ReadTimer {
   /** Null before the first scan. */
   #startMs: number | null = null;
   #endMs: number | null = null;
-  /** The part of the time since the start that does not count. */
+  /** The time that the reads of earlier steps have taken again. */
+  #repeatedMs = 0;
+  /** The time that the later reads need if they are cached. */
   #allowedMs = 0;
   #progress: Progress | null = null;
   /** Reads of rows and of files so far. */
   reads = 0;
+  /** Further reads that the kept rows have served. */
+  keptReads = 0;
 
   constructor(clock: Pick<Clock, "monotonicMs">, rules: StepRules) {
     this.#clock = clock;
@@ -76,7 +85,7 @@ export class ReadStep implements ReadTimer {
 
   /** The time beyond what cached rows need. */
   get waitedMs(): number {
-    return this.elapsedMs - this.#allowedMs;
+    return this.elapsedMs - this.#repeatedMs - this.#allowedMs;
   }
 
   /** The rows that the last query has read or skipped. */
@@ -85,13 +94,14 @@ export class ReadStep implements ReadTimer {
   }
 
   allow(cost: number): void {
-    this.#allowedMs += cost * rowMs;
+    this.#allowedMs = Math.min(allowedMsMax, this.#allowedMs + cost * rowMs);
   }
 
   check(cost: number): void {
-    const { cachedReads, isAttempt } = this.#rules;
+    const { cachedReads, isAttempt, kept } = this.#rules;
+    if (kept?.isServing === true) return void this.keptReads++;
     this.allow(cost);
-    if (++this.reads === cachedReads) this.#allowedMs = this.elapsedMs;
+    if (++this.reads === cachedReads) [this.#repeatedMs, this.#allowedMs] = [this.elapsedMs, 0];
     if (this.reads <= cachedReads) return;
     const usedMs = isAttempt || cachedReads > 0 ? this.waitedMs : this.elapsedMs;
     if (usedMs > stepMs) throw new StepOver();
@@ -99,10 +109,18 @@ export class ReadStep implements ReadTimer {
 
   skipped(key: string): void {
     this.#pass(key);
-    this.check(1);
+    try {
+      this.check(1);
+    } catch (error) {
+      // The scan may not have returned all rows before this key yet.
+      if (this.#rules.kept !== undefined) this.#rules.kept.hasGap = true;
+      throw error;
+    }
   }
 
-  timed(rows: RowReader): RowReader {
+  timed(stored: RowReader): RowReader {
+    const { isAttempt, kept } = this.#rules;
+    const rows = (isAttempt ? kept?.serving(stored) : kept?.adding(stored)) ?? stored;
     return {
       revisions: (key) => rows.revisions(key),
       get: (key) => {
@@ -123,7 +141,7 @@ export class ReadStep implements ReadTimer {
     for (const row of rows.scan(range, options)) {
       this.#pass(row.key);
       progress.rows++;
-      progress.bytes += row.value.byteLength;
+      progress.bytes += row.key.length + row.value.byteLength;
       yield row;
       this.check(options.indexOnly === true ? indexKeyCost : costOf(row));
     }
@@ -163,7 +181,7 @@ interface Progress {
   readonly query: Query;
   readonly lookUp: TimedLookUp<unknown>;
   scan: ScanPlace | null;
-  /** The rows that its scans have returned, and the bytes of their values. */
+  /** The rows that its scans have returned, and about their bytes. */
   rows: number;
   bytes: number;
   /** `rows`, and the skipped rows. */

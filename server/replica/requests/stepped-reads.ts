@@ -2,47 +2,91 @@
  * Keeps scans from blocking the thread while the disk is slow. A response shows one revision, so its rows must be read
  * without an entry in between. That is quick only if they are cached.
  *
- *   1. *Attempt*: the whole read runs. If it has waited a few milliseconds, it is interrupted, and its rows are dropped.
+ *   1. *Attempt*: the whole read runs. It is interrupted if it has waited a few milliseconds, or is very large.
  *   2. The rest of the interrupted scan is prefetched.
- *   3. *Rehearsal*: a list or a count reads its rest in steps of a few milliseconds, and drops these rows too. That caches
- *      what no prefetch reaches, such as the history and the first row of each group.
+ *   3. *Rehearsal*: a list or a count reads its rest in steps of a few milliseconds. That caches what no prefetch reaches,
+ *      such as the history and the first row of each group.
  *   4. The next attempt follows. It is not interrupted before it has come further than all steps before.
  *
- * So the clock decides only when a read responds, and never what. Writes cannot keep a read from ending, and a read
- * holds no rows while it waits. All steps of a node share `ResponseBudget.scanTime`.
+ * So each response is the result of one whole attempt, and writes cannot keep a read from ending. A few listings of the newest
+ * rows keep what their steps have read (`kept-rows.ts`). All other reads hold no rows while they wait.
+ *
+ * The steps of all replicas share `ResponseBudget.scanTime`.
  */
 
 import type { Query } from "../../state/commands/command.ts";
 import type { Fetching, Need } from "../../state/keys/prefetch.ts";
 import type { Failure } from "../../store/failure.ts";
 import type { ReadMeter, ResponseBudget, RoomWait } from "../../store/response-budget.ts";
+import type { KeyFollower } from "../watch/watches.ts";
+import { KeptRows } from "./kept-rows.ts";
 import { needOf, ReadStep, stepMs, StepOver, type StepRules } from "./read-step.ts";
 
 /** A read without effects. It may be called several times. */
 export type SteppedRead<T> = (meter: ReadMeter, step: ReadStep) => T;
 
+export interface SteppedOptions {
+  readonly wait?: RoomWait | undefined;
+  /** The only query of the read. Its rows are prefetched first. */
+  readonly query?: Query | undefined;
+  /** Set if `query` reads the newest rows. `timeMs` returns their log time. */
+  readonly newest?: { readonly followers: Set<KeyFollower>; readonly timeMs: () => number } | null;
+}
+
+/** Maximum listings of a node that keep rows. Each may hold some megabytes. */
+const keepingMax = 2;
+/** Writes may outdate kept rows again and again, so only this many attempts use them. */
+const keptAttemptsMax = 3;
+/** After the kept rows, a listing looks for one more row. That must not start another rehearsal. */
+const readsAfterKept = 4;
+
 export class SteppedReads {
   readonly #responses: ResponseBudget;
   readonly #prefetch: (need: Need) => Fetching | null;
-  readonly #firstRules: StepRules;
+  readonly #mustWait = (): boolean => this.#responses.scanTime.isSpent;
 
   constructor(responses: ResponseBudget, prefetch: (need: Need) => Fetching | null) {
     this.#responses = responses;
     this.#prefetch = prefetch;
-    const mustWait = (): boolean => responses.scanTime.isSpent;
-    this.#firstRules = { cachedReads: 0, isAttempt: true, mustWait };
   }
 
-  /** Calls `read` when its response has room, until it is not interrupted. The rows of `query` are prefetched first. */
-  read<T>(read: SteppedRead<T>, wait?: RoomWait, query?: Query): T | Promise<T | Failure> {
+  /** Calls `read` when its response has room, until it is not interrupted. */
+  read<T>(read: SteppedRead<T>, options: SteppedOptions = {}): T | Promise<T | Failure> {
+    const { query, wait } = options;
     const need = query === undefined ? null : needOf(query);
     const fetching = need && this.#prefetch(need);
-    if (fetching !== null) {
-      return whileWaiting(wait, new Promise<void>(fetching)).then(() => this.read(read, wait));
+    if (fetching === null) return this.#begin(read, options);
+    return whileWaiting(wait, new Promise<void>(fetching)).then(() => this.#begin(read, options));
+  }
+
+  #begin<T>(
+    read: SteppedRead<T>,
+    { query, newest, wait }: SteppedOptions,
+  ): T | Promise<T | Failure> {
+    const responses = this.#responses;
+    if (query?.type !== "list" || !newest || responses.keepingCount >= keepingMax) {
+      return this.#run(read, wait, undefined);
     }
+    const kept = new KeptRows(query, newest.timeMs);
+    const found = this.#run(read, wait, kept);
+    if (!(found instanceof Promise)) return found;
+    responses.keepingCount++;
+    newest.followers.add(kept);
+    return found.finally(() => {
+      responses.keepingCount--;
+      newest.followers.delete(kept);
+    });
+  }
+
+  #run<T>(
+    read: SteppedRead<T>,
+    wait: RoomWait | undefined,
+    kept: KeptRows | undefined,
+  ): T | Promise<T | Failure> {
     const finish = <Found>(found: Found | ReadStep): Found | Promise<T | Failure> =>
-      found instanceof ReadStep ? this.#continue(read, found, wait) : found;
-    const found = this.#attempt(read, this.#firstRules, wait);
+      found instanceof ReadStep ? this.#continue(read, found, { wait, kept }) : found;
+    const rules = { cachedReads: 0, isAttempt: true, mustWait: this.#mustWait, kept };
+    const found = this.#attempt(read, rules, wait);
     return found instanceof Promise ? found.then(finish<T | Failure>) : finish<T>(found);
   }
 
@@ -51,6 +95,8 @@ export class SteppedReads {
     return this.#responses.read((meter) => {
       const { step, result } = this.#step((timer) => read(meter, timer), rules);
       if (result === step) meter.bytes = 0;
+      // A result without room is dropped, and the read may wait long.
+      else rules.kept?.replaced();
       return result;
     }, wait);
   }
@@ -71,11 +117,17 @@ export class SteppedReads {
     }
   }
 
-  async #continue<T>(read: SteppedRead<T>, first: ReadStep, wait?: RoomWait): Promise<T | Failure> {
+  async #continue<T>(
+    read: SteppedRead<T>,
+    first: ReadStep,
+    { wait, kept }: { wait: RoomWait | undefined; kept: KeptRows | undefined },
+  ): Promise<T | Failure> {
     let found: T | Failure | ReadStep = first;
-    while (found instanceof ReadStep) {
-      const cachedReads: number = await whileWaiting(wait, this.#rehearse(found));
-      const rules: StepRules = { cachedReads, isAttempt: true };
+    for (let attempt = 1; found instanceof ReadStep; attempt++) {
+      const used = attempt <= keptAttemptsMax ? kept : undefined;
+      const reads: number = await whileWaiting(wait, this.#rehearse(found, used));
+      const cachedReads = used === undefined ? reads : Math.min(reads, readsAfterKept);
+      const rules: StepRules = { cachedReads, isAttempt: true, kept: used };
       found = await this.#responses.scanTime.run<T | Failure | ReadStep>(() =>
         this.#attempt(read, rules, wait),
       );
@@ -84,11 +136,11 @@ export class SteppedReads {
   }
 
   /** Caches the rest of an interrupted attempt. Returns how many of its reads are cached then. */
-  async #rehearse(attempt: ReadStep): Promise<number> {
+  async #rehearse(attempt: ReadStep, kept: KeptRows | undefined): Promise<number> {
     let { reads, rest } = attempt;
     await this.#fetchFor(attempt);
     for (let cachedReads = 0, slowSteps = 0; rest !== null;) {
-      const [run, rules] = [rest, { cachedReads, isAttempt: false }];
+      const [run, rules] = [rest, { cachedReads, isAttempt: false, kept }];
       const { step, result } = await this.#responses.scanTime.run(() => this.#step(run, rules));
       reads += step.passed;
       if (result !== step) break;
@@ -99,7 +151,7 @@ export class SteppedReads {
       const isSlow = step.waitedMs > stepMs / 2;
       if (isSlow && Number.isInteger(Math.log2(++slowSteps))) await this.#fetchFor(step);
     }
-    return reads;
+    return attempt.keptReads + reads;
   }
 
   async #fetchFor({ need }: ReadStep): Promise<void> {

@@ -93,7 +93,16 @@ interface Waiting {
   readonly reached: () => void;
 }
 
+/** A read that has kept rows, and must know which of them are outdated. */
+export interface KeyFollower {
+  /** The key has another value or deadline now. `row` is null if it is deleted. */
+  changed(key: string, row: Row | null): void;
+  /** Any key may have changed. */
+  replaced(): void;
+}
+
 export class Watches implements ChangeSink {
+  readonly followers = new Set<KeyFollower>();
   readonly keys: KeyCount;
   readonly stored: HistoryStore | null;
   readonly #options: WatchesOptions;
@@ -277,10 +286,12 @@ export class Watches implements ChangeSink {
     if (isNeeded && rowBefore !== null) this.#entryBeforeBytes += rowBefore.value.byteLength;
     this.#entry.push(isNeeded ? change : { ...change, rowBefore: null });
     this.keys.changed(change);
+    if (this.followers.size > 0) for (const each of this.followers) each.changed(key, change.row);
   }
 
   touched(row: Row): void {
     this.stored?.touched(row);
+    for (const each of this.followers) each.changed(row.key, row);
   }
 
   flushing(): void {
@@ -311,6 +322,7 @@ export class Watches implements ChangeSink {
     this.#entry.length = 0;
     this.#entryBeforeBytes = 0;
     this.keys.restart();
+    for (const each of this.followers) each.replaced();
     this.#endAll("replaced");
     this.#history.restart(appliedIndex);
     this.stored?.restart();
