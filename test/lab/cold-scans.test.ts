@@ -14,7 +14,7 @@ import { dropCaches, longestPutMs, withCluster } from "./cold-disks.ts";
 
 /** Reading this many rows in one go takes longer than a put may. */
 const rowCount = 128;
-const putMsMax = 100;
+const putMsMax = 75;
 const numbers = Array.from({ length: rowCount }, (_, at) => 1_000 + at);
 
 type Read = (server: LabServer, revision: number) => Promise<unknown>;
@@ -110,8 +110,10 @@ async function fill(server: LabServer): Promise<number> {
   await postAll("/v1/locks/EACH", { ttl: "1h" });
   await postAll("/v1/elections/EACH", { ttl: "1h", value: "" });
   await postAll("/v1/jobs/q", { value: "" });
-  for (const at of numbers)
-    await ask("/v1/series", { values: [{ name: `s${at}`, value: 1 }] })(server, 0);
+  await ask("/v1/series", { values: numbers.map((at) => ({ name: `s${at}`, value: 1 })) })(
+    server,
+    0,
+  );
   const none = new Uint8Array();
   const mutations = numbers.map((at) => ({
     ...{ key: Buffer.from(`\u0002${at}\0`), value: { data: none, encoding: 3 }, mutationType: 1 },
@@ -141,7 +143,6 @@ test("puts go on during each cold read, also without prefetches, and its respons
           let cold: unknown;
           dropCaches(cluster);
           const ms = await longestPutMs(lab, async () => (cold = await run()));
-          console.log(id, ms, JSON.stringify(cold).slice(0, 110));
           if (ms > putMsMax) slow.push(`${id} ${at}: ${Math.round(ms)} ms`);
           assert.equal(cold, await run(), `${id} ${at}`);
         }

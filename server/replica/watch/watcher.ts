@@ -65,7 +65,7 @@ export interface WatcherOptions {
 
 const batchEventsMax = 256;
 /** The time after which a batch from the history on disk ends. */
-const storedBatchMs = 10;
+export const storedBatchMs = 10;
 
 export class Watcher {
   readonly watched: Watched;

@@ -32,7 +32,7 @@ import { restoreHistory, saveHistory } from "./history-rows.ts";
 import type { SavedHistory } from "../../state/keys/port.ts";
 import { KeyCount } from "./key-count.ts";
 import { WatchIndex, type Watched } from "./watch-index.ts";
-import { Watcher, type WatchEnd, type WatcherLimits } from "./watcher.ts";
+import { storedBatchMs, Watcher, type WatchEnd, type WatcherLimits } from "./watcher.ts";
 
 export type WatchLimits = Pick<
   Limits,
@@ -346,12 +346,18 @@ export class Watches implements ChangeSink {
   #scheduleTurn(): void {
     if (this.#isTurnScheduled || this.#catchingUp.size === 0) return;
     this.#isTurnScheduled = true;
-    this.#options.clock.soon(() => {
+    const { clock } = this.#options;
+    const { scanTime } = this.#responses;
+    const turn = (): void => {
       this.#isTurnScheduled = false;
+      const startMs = clock.monotonicMs();
       const [first] = this.#catchingUp;
       if (first !== undefined && this.#catchingUp.delete(first)) first.takeTurn();
+      const tookMs = clock.monotonicMs() - startMs;
+      if (tookMs >= storedBatchMs) scanTime.spend(tookMs);
       this.#scheduleTurn();
-    });
+    };
+    clock.soon(() => (scanTime.isSpent ? scanTime.schedule(turn) : turn()));
   }
 
   #wake(watcher: Watcher): void {
