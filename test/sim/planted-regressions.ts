@@ -103,6 +103,23 @@ export const regressions: readonly Regression[] = [
       "a watcher is not behind where only others' changes of a revision it was told of are gone",
   },
   {
+    name: "the note of the log's end includes entries that were written during the sync",
+    file: "storage/log/raft-log.ts",
+    find: "this.#noteSynced(end, offset)",
+    replace: "this.#noteSynced(endOf(this.#active), this.#end)",
+    testFile: "test/runtime/disk/background-sync.test.ts",
+    testName:
+      "during its sync a log can be read and extended, and the sync covers only the older entries",
+  },
+  {
+    name: "a flush does not wait for the sync of the log",
+    file: "server/replica/loop/applier.ts",
+    find: "      if (this.#awaitsLog) return;\n",
+    replace: "",
+    testFile: "test/server/replica/loop/pending-sync.test.ts",
+    testName: "under steady writes no sync blocks, although segments begin and are deleted",
+  },
+  {
     name: "the history waits for a background sync",
     file: "server/replica/loop/replica.ts",
     find: "    this.#apply();\n",

@@ -28,13 +28,6 @@ export const syncBugs: readonly PlantedBug[] = [
     replace: "role.unacknowledgedIndex",
   },
   {
-    name: "pending sync: the note of the log's end includes later entries",
-    aim: "pending-syncs",
-    file: "storage/log/raft-log.ts",
-    find: "this.#noteSynced(end, offset)",
-    replace: "this.#noteSynced(endOf(this.#active), this.#end)",
-  },
-  {
     name: "pending sync: the database gets ahead of the log",
     aim: "pending-syncs",
     file: logSync,
