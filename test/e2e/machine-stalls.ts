@@ -6,7 +6,9 @@
 import { once } from "node:events";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
+import * as assert from "uvu/assert";
 import { skipped } from "../harness/skipped.ts";
+import type { ClusterNode } from "./cluster.ts";
 import type { Scope } from "./scope.ts";
 
 /** Half an election timeout. */
@@ -47,5 +49,19 @@ export async function watchMachine(scope: Scope): Promise<(check: () => void) =>
       hasStalled = true;
       skipped(`one check, because the machine has stalled for ${Math.round(longestMs)} ms`);
     }
+  };
+}
+
+/** The returned function asserts that the nodes are still in their term, unless the machine has stalled since this call. */
+export async function watchTerm(
+  scope: Scope,
+  nodes: readonly ClusterNode[],
+): Promise<() => Promise<void>> {
+  const termsNow = () => Promise.all(nodes.map(async (node) => (await node.status()).term));
+  const unlessStalled = await watchMachine(scope);
+  const before = await termsNow();
+  return async () => {
+    const after = await termsNow();
+    await unlessStalled(() => assert.equal(after, before, "there was an election"));
   };
 }

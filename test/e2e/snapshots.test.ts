@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { CheckedLoad } from "./load.ts";
+import { watchTerm } from "./machine-stalls.ts";
 import { scenario } from "./scope.ts";
 import {
   assertNothingLeft,
@@ -10,7 +11,6 @@ import {
   shortLogCluster,
   snapshotCatchUpMs,
 } from "./snapshots-scene.ts";
-import { watchTerm } from "./steady-leader.ts";
 import { until } from "./wait.ts";
 
 scenario("a follower down past compaction is brought back while writes go on", async (scope) => {
@@ -21,7 +21,7 @@ scenario("a follower down past compaction is brought back while writes go on", a
   await load.progresses(20, 10_000);
   const leader = await cluster.leader();
   const { appliedIndex } = await leader.status();
-  const assertSameTerm = await watchTerm(cluster.running);
+  const assertSameTerm = await watchTerm(scope, cluster.running);
   down.start();
   await until("the follower has caught up", snapshotCatchUpMs, async () => {
     const [own, its] = await Promise.all([leader.status(), down.status()]);

@@ -5,9 +5,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster, type ClusterNode, electionMs } from "../e2e/cluster.ts";
 import { ScopedConnection } from "../e2e/http.ts";
-import { watchMachine } from "../e2e/machine-stalls.ts";
+import { watchMachine, watchTerm } from "../e2e/machine-stalls.ts";
 import { type Scope, scenario } from "../e2e/scope.ts";
-import { watchTerm } from "../e2e/steady-leader.ts";
 import { inTime, throughout, until } from "../e2e/wait.ts";
 import { FaultClients } from "./clients.ts";
 import { isLongForm } from "./form.ts";
@@ -119,7 +118,10 @@ scenario("a follower that is stopped under load costs the others nothing", async
   const leader = await cluster.leader();
   const [stopped] = await cluster.followers();
   assert.ok(stopped);
-  const assertSameTerm = await watchTerm(cluster.nodes.filter((node) => node !== stopped));
+  const assertSameTerm = await watchTerm(
+    scope,
+    cluster.nodes.filter((node) => node !== stopped),
+  );
   const before = memoryOf(leader);
   stopped.process.signal("SIGSTOP");
   scope.onEnd(() => stopped.process.signal("SIGCONT"));

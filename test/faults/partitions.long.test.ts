@@ -4,8 +4,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type ClusterNode, electionMs } from "../e2e/cluster.ts";
 import { type ReceivedAnswer, NoAnswer } from "../e2e/http.ts";
+import { watchTerm } from "../e2e/machine-stalls.ts";
 import { scenario, shared } from "../e2e/scope.ts";
-import { watchTerm } from "../e2e/steady-leader.ts";
 import { throughout, until } from "../e2e/wait.ts";
 import { FaultClients } from "./clients.ts";
 import { isLongForm } from "./form.ts";
@@ -110,13 +110,16 @@ for (const way of ["cannot receive", "cannot send"] as const) {
   });
 }
 
-scenario("a follower that was isolated for long does not depose the leader", async () => {
+scenario("a follower that was isolated for long does not depose the leader", async (scope) => {
   const { cluster, network } = world();
   const leader = await cluster.leader();
   const [follower] = await cluster.followers();
   assert.ok(follower);
   const { term } = await leader.status();
-  const assertSameTerm = await watchTerm(cluster.nodes.filter((node) => node !== follower));
+  const assertSameTerm = await watchTerm(
+    scope,
+    cluster.nodes.filter((node) => node !== follower),
+  );
   await cut(network.waysOf(follower.id));
   let written = 0;
   await throughout(isolatedMs, async () => {
