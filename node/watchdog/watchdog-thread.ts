@@ -134,6 +134,15 @@ function inspect(method, params, done) {
   }
 }
 
+function firstThatFit(labels) {
+  let room = ${labelsBytesMax};
+  return labels.filter((each) => (room -= Buffer.byteLength(JSON.stringify(each)) + 1) > 0);
+}
+
+function tellEnded({ served = [], ...run }) {
+  tell({ ...over, ended: { ...run, served: firstThatFit(served.toReversed()).toReversed() } });
+}
+
 function culprits() {
   const bytes = Atomics.load(cells, ${cell.labelBytes});
   if (bytes > 0) {
@@ -143,9 +152,8 @@ function culprits() {
   }
   const known = jobs.get(Atomics.load(cells, ${cell.job}) || block.job);
   if (known !== undefined) return { labels: [known], cause: "known" };
-  let room = ${labelsBytesMax};
-  const labels = [...jobs.values()].filter((each) => (room -= Buffer.byteLength(JSON.stringify(each)) + 1) > 0);
-  return { labels, cause: room > 0 ? "listed" : "unlisted" };
+  const labels = firstThatFit([...jobs.values()]);
+  return { labels, cause: labels.length === jobs.size ? "listed" : "unlisted" };
 }
 
 function askForJob(asked) {
@@ -191,7 +199,7 @@ function tick() {
 
 parentPort.on("message", (message) => {
   if (message.contacts) contacts = message.contacts;
-  else if (message.ended) tell({ ...over, ended: message.ended });
+  else if (message.ended) tellEnded(message.ended);
   else if (message.label) jobs.set(message.job, message.label);
   else jobs.delete(message.job);
 });

@@ -38,7 +38,7 @@ export interface Watchdog {
   /** Ends `work` after `timeoutMs`, which may be Infinity. Throws what `work` throws. */
   method<T>(run: WatchedRun, work: () => T): Ending<T>;
   job(label: string, handler: () => unknown): Promise<unknown>;
-  /** Tells the other nodes. */
+  /** Tells the other nodes. If `served` is too long for a notice, they get its last labels. */
   ended(run: EndedRun): void;
 }
 

@@ -1,8 +1,7 @@
 /** The runs of one method that have returned, and the runs that any node has ended. A label stands for an object. */
 
-import { Buffer } from "node:buffer";
 import { setNewest } from "../../../server/base/newest-entries.ts";
-import { labelsBytesMax, type EndedRun } from "../../../server/protocol/block-notice.ts";
+import type { EndedRun } from "../../../server/protocol/block-notice.ts";
 import { suspicionMs } from "./trials.ts";
 
 const runsMax = 1_000;
@@ -24,11 +23,9 @@ export class MethodHistory {
     return this.#served.has(label);
   }
 
-  /** The objects that the method has served last, as many as fit into a notice. */
+  /** The objects that the method has served last, the oldest first. */
   lastServed(): string[] {
-    let room = labelsBytesMax;
-    const fits = (label: string) => (room -= Buffer.byteLength(JSON.stringify(label)) + 1) > 0;
-    return [...this.#served.keys()].toReversed().filter(fits).toReversed();
+    return [...this.#served.keys()];
   }
 
   /** The ends of the last ten minutes, the oldest first. */

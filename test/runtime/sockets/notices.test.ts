@@ -4,6 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MethodHistory } from "../../../node/service/guard/method-history.ts";
 import { ThreadWatchdog } from "../../../node/watchdog/watchdog.ts";
+import { labelsBytesMax } from "../../../server/protocol/block-notice.ts";
 import { scenario, type Scope } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { Station } from "../../server/station.ts";
@@ -12,6 +13,9 @@ const history = new MethodHistory();
 for (let id = 0; id < 2_000; id++) history.returned(`a.b of "a/${"ü".repeat(40)}${id}"`);
 const served = history.lastServed();
 const ended = { method: "a.b", label: 'a.b of "a/ü"', call: null, timeoutMs: 10, served };
+const labelBytes = new TextEncoder().encode(`${JSON.stringify(served[0])},`).length;
+/** A notice has only the last labels that fit. */
+const told = { ...ended, served: served.slice(-Math.floor(labelsBytesMax / labelBytes)) };
 const [right, wrong] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)];
 
 async function tell(scope: Scope, secret: Uint8Array | null, accepted: Uint8Array[]) {
@@ -37,8 +41,8 @@ async function tell(scope: Scope, secret: Uint8Array | null, accepted: Uint8Arra
 }
 
 scenario("notices arrive without a secret, and with one over TLS", async (scope) => {
-  assert.equal(await tell(scope, null, []), { runs: [ended, ended], warnings: "" });
-  assert.equal(await tell(scope, right, [wrong, right]), { runs: [ended, ended], warnings: "" });
+  assert.equal(await tell(scope, null, []), { runs: [told, told], warnings: "" });
+  assert.equal(await tell(scope, right, [wrong, right]), { runs: [told, told], warnings: "" });
 });
 
 scenario("the notice of a stranger is rejected", async (scope) => {
