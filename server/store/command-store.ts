@@ -1,6 +1,6 @@
 /**
- * What the prompt and the commands talk to: a node in the same process or a cluster, both through the client library.
- * Most commands only `send` requests. The other methods are for commands that need more than one request, or more than JSON.
+ * The store interface of the prompt and the commands. It uses the client library to reach a cluster, or a node in the same process.
+ * Most commands only call `send`. The other methods serve commands that need several requests, or data that is not JSON.
  */
 
 import type { Failure, Result } from "./failure.ts";

@@ -1,4 +1,4 @@
-/** Reasons of failures. The sentences here are those of 1.0.0, whose nodes and commands write and read them. */
+/** Failures have typed reasons. Their messages must not change, because the nodes and commands of 1.0.0 match the text. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
