@@ -69,7 +69,7 @@ function scenarios(path: string): void {
     cluster.startAll();
     const pages = await Pages.of(await startBrowser(scope, path));
     await cluster.whole(3 * formationMs);
-    return { scope, cluster, pages };
+    return { cluster, pages };
   });
   const opened = (
     scope: Scope,
@@ -163,26 +163,24 @@ function scenarios(path: string): void {
     },
   );
 
-  /** Resolves when the page says that the key has expired. The other tests run meanwhile. */
-  let expired: Promise<void> | undefined;
-
-  scenario("a key with a time to live and a type is edited, and keeps both", async () => {
+  scenario("a key with a time to live and a type is edited, and keeps both", async (scope) => {
     const { cluster } = scene();
-    const page = await opened(scene().scope, "#key?name=short");
+    const page = await opened(scope, "#key?name=short");
     await page.getByText("There is no such key.").waitFor();
-    const headers = { "X-TTL": "20", "Content-Type": "text/x-note" };
+    const headers = { "X-TTL": "600", "Content-Type": "text/x-note" };
     await cluster.node(1).put("short", "a", { headers });
-    await page.getByText(/^in \d+ s$/).waitFor();
+    await page.getByText(/^in [\d.]+ min$/).waitFor();
     await button(page, "Edit").click();
     await value(page).fill("b");
     await button(page, "Save").click();
     await page.getByText("Saved.").waitFor();
     const { text: stored, headers: kept } = await cluster.node(1).get("short");
     assert.equal([stored, kept["content-type"]], ["b", "text/x-note"]);
-    assert.ok(Number(kept["x-ttl"]) < 20, `${String(kept["x-ttl"])} s are left`);
-    expired = page.getByText("There is no such key.").waitFor({ timeout: 30_000 });
-    // The last test throws this error.
-    expired.catch(() => {});
+    const leftSeconds = Number(kept["x-ttl"]);
+    assert.ok(leftSeconds > 300 && leftSeconds < 600, `${leftSeconds} s are left`);
+    await cluster.node(1).put("short", "b", { headers: { "X-TTL": "1" } });
+    await page.getByText("There is no such key.").waitFor();
+    assert.is((await cluster.node(1).get("short")).status, 404);
   });
 
   scenario("a key that belongs to a lease still belongs to it after an edit", async (scope) => {
@@ -435,7 +433,7 @@ function scenarios(path: string): void {
     await page.evaluate(() => new Promise((resolve) => setTimeout(resolve, 2_500)));
     assert.is(requests, 0);
     await setHidden(page, false);
-    await until("the page asks again", 5_000, () => requests > 0);
+    await until("the page asks again", formationMs, () => requests > 0);
   });
 
   scenario("everything can be done with the keyboard alone", async (scope) => {
@@ -547,11 +545,6 @@ function scenarios(path: string): void {
     assert.ok(rows >= 100 && rows <= 1_000, queries.join("\n"));
     await button(page, "Show more").click();
     await page.getByRole("link", { name: "000199" }).waitFor();
-  });
-
-  scenario("the edited key has expired", async () => {
-    await expired;
-    assert.is((await scene().cluster.node(1).get("short")).status, 404);
   });
 }
 

@@ -10,7 +10,7 @@ const contentType = "application/json";
 const minuteMs = 60_000;
 
 export function clientAt(scope: Scope, node: ClusterNode, keyspace = "default"): Client {
-  const kv = connect([`127.0.0.1:${node.httpPort}`]);
+  const kv = connect([`127.0.0.1:${node.httpPort}`], { timeout: "1m" });
   scope.onEnd(() => kv.close());
   return kv.keyspace(keyspace);
 }

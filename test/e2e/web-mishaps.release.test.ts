@@ -216,7 +216,7 @@ function scenarios(path: string): void {
     await kv.put("show/half/row", "1");
     const page = await opened(scope, "#objects?kind=show&id=half");
     await page.getByText("This object is deleted.").waitFor();
-    await page.getByRole("button", { name: "Finish" }).click({ timeout: 2_000 });
+    await page.getByRole("button", { name: "Finish" }).click();
     await page.getByText("This object has no stored state.").waitFor();
     assert.is(await kv.count({ prefix: "show/half" }), 0);
   });
@@ -224,23 +224,30 @@ function scenarios(path: string): void {
   scenario("a value that could not be read appears when the node answers again", async (scope) => {
     await scene().kv.jobs("late").add("letter");
     const page = await opened(scope, "#tokens");
-    await page.route(/start=late\/job/, (route) => route.abort(), { times: 1 });
+    await page.route(/start=late\/job/, (route) => route.abort());
     await page.evaluate(() => (location.hash = "#queues?name=late"));
     await tableRow(page, /not read/).waitFor();
-    await tableRow(page, / letter /).waitFor({ timeout: 10_000 });
+    await page.unrouteAll();
+    await tableRow(page, / letter /).waitFor();
   });
 
   scenario("after one slow answer, as in an election, a list still follows", async (scope) => {
     const queue = scene().kv.jobs("slow");
     await queue.add("first");
     const page = await opened(scope, "#tokens");
-    await page.route("**/v1/jobs/slow", (route) => pauseFor(2_000).then(() => route.continue()), {
-      times: 1,
+    scope.onEnd(() => page.unrouteAll({ behavior: "ignoreErrors" }));
+    const added = Promise.withResolvers<void>();
+    let requests = 0;
+    await page.route("**/v1/jobs/slow", async (route) => {
+      await (++requests === 1 ? pauseFor(2_000) : added.promise);
+      await route.continue();
     });
     await page.evaluate(() => (location.hash = "#queues?name=slow"));
     await linkIn(page, "Due 1").waitFor();
     await queue.add("second");
-    await linkIn(page, "Due 2").waitFor({ timeout: 15_000 });
+    added.resolve();
+    // If the page took the slow response for a long list, it would pause for 40 s.
+    await linkIn(page, "Due 2").waitFor({ timeout: 30_000 });
   });
 
   scenario("if a shard is down, objects and queues of the others are shown", async (scope) => {
@@ -302,7 +309,7 @@ function scenarios(path: string): void {
     cluster.token = await tokenWith(node, { admin: true });
     const page = await openConsole(scope, pages, { node, view: "#queues" });
     await logInWith(page, await tokenWith(node, { write: ["mail/eu/failed/", "show/hamlet"] }));
-    await linkIn(page, "2 due in mail/eu/failed").waitFor({ timeout: 10_000 });
+    await linkIn(page, "2 due in mail/eu/failed").waitFor();
     await page.evaluate(() => (location.hash = "#objects?kind=show&id=hamlet"));
     await tableRow(page, /^A10 /).waitFor();
     await page.getByText("To see alarms and messages").or(alerts(page)).first().waitFor();

@@ -12,13 +12,14 @@ import { openKv } from "../../../client/adapters/deno-kv.ts";
 import { sessionStore } from "../../../client/adapters/express-session.ts";
 import { keyvStore } from "../../../client/adapters/keyv.ts";
 import { rateLimiter } from "../../../client/adapters/rate-limiter-flexible.ts";
-import { connect, type Client, type ConnectOptions } from "../../../client/client.ts";
+import { connect, KvError, type Client, type ConnectOptions } from "../../../client/client.ts";
 import { shardOfKey, shardOfRevision } from "../../../client/values/shard-key.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { kvErrorOf } from "../../client/errors.ts";
 import { limits, session } from "../../client/libraries.ts";
 import { scenario, shared, type Scope } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
+import { suspendMachine } from "../../fake-time.ts";
 import { keyspaceNodes, planAt, settleMs, untilShardsSettle } from "./keyspace-nodes.ts";
 
 const layout = { shards: 3, depth: 2 };
@@ -46,7 +47,7 @@ const nodes = shared(async (scope) => {
 const originOf = (id: number): string => `http://127.0.0.1:${nodes().portOf(id)}`;
 
 function connected(scope: Scope, options: ConnectOptions = {}): Client {
-  const kv = connect(originOf(1), { keyspace: "shop", ...options });
+  const kv = connect(originOf(1), { keyspace: "shop", timeout: "1m", ...options });
   scope.onEnd(() => kv.close());
   return kv;
 }
@@ -57,15 +58,15 @@ async function useShardKey(kv: Client, key: string): Promise<void> {
   await kv.put(`${key}/b`, "1", { idempotencyKey: `${key} ${Math.random()}` });
   assert.is((await kv.update(key, (old) => `${old?.text()}2`))?.text(), "12");
   assert.is((await kv.getMany([key, `${key}/a`]))[1]?.text(), "1");
-  await using lock = await kv.lock(key);
+  await using lock = await kv.lock(key, { ttl: "10m" });
   const fenced = kv.txn().when({ lock: key, token: lock.token });
   const put = { op: "put", key: `${key}/c`, value: "", lease: lock.lease } as const;
   assert.ok((await fenced.do(put).commit()).succeeded);
-  const leadership = await kv.campaign(key, "me");
+  const leadership = await kv.campaign(key, "me", { ttl: "10m" });
   assert.is((await kv.leader(key))?.text(), "me");
   await leadership.resign();
   await kv.jobs(`${key}/jobs`).add("work");
-  const job = await kv.jobs(`${key}/jobs`).take();
+  const job = await kv.jobs(`${key}/jobs`).take({ ttl: "10m" });
   assert.is(job?.text(), "work");
   await job?.finish();
   kv.series.count(key);
@@ -104,6 +105,7 @@ scenario("all calls work behind one address, and in the process of a node", asyn
   let turn = 0;
   const balanced = connect("balancer:80", {
     keyspace: "shop",
+    timeout: "1m",
     fetch: (url, init) => {
       const { host, pathname, search } = new URL(url);
       if (host === "balancer") return fetch(originOf((turn++ % 3) + 1) + pathname + search, init);
@@ -271,35 +273,50 @@ scenario("new calls reach a keyspace that was created again with other shards", 
   assert.is((await kvErrorOf(numbered?.count() ?? Promise.resolve())).code, "no_keyspace");
 });
 
+/** Deletes a range while one shard is down. The call runs out of time only after the other shards have responded. */
+async function failedDeletion(scope: Scope, prefix: string): Promise<KvError> {
+  let applied = 0;
+  const onRequest: ConnectOptions["onRequest"] = ({ method, status }) => {
+    if (method === "DELETE" && status === 200) applied++;
+  };
+  const failing = kvErrorOf(connected(scope, { onRequest }).deleteRange({ prefix }));
+  await until("the other shards have responded", settleMs, () => applied >= layout.shards - 1);
+  using _suspended = suspendMachine(10 * 60_000);
+  return await failing;
+}
+
 scenario("a shard that is down fails its own calls, and a watch misses nothing", async (scope) => {
   const kv = connected(scope, { timeout: "1s" });
   const keys = [0, 1, 2].map((shard) => keyOn(shard, "down"));
-  const healthy = connected(scope, { timeout: settleMs });
+  const healthy = connected(scope);
   const listing = healthy.list({ prefix: "down/" });
   await listing.next();
   const seen: string[] = [];
-  const watching = (async () => {
-    for await (const { type, key } of kv.watch({ prefix: "down/", since: listing.revisions })) {
-      seen.push(`${type} ${key}`);
+  const watch = async (): Promise<void> => {
+    try {
+      for await (const { type, key } of kv.watch({ prefix: "down/", since: listing.revisions }))
+        seen.push(`${type} ${key}`);
+    } catch (error) {
+      // The outage has to outlast the timeout of this client. On a busy machine, the first connection may outlast it too.
+      if (seen.length === 0 && KvError.is(error, "timeout")) await watch();
     }
-  })();
-  watching.catch(() => {});
+  };
+  void watch();
   await Promise.all(keys.map((key) => healthy.put(key, "")));
   await until("the watch has the puts", settleMs, () => seen.length === 3);
   const { shards = [] } = nodes().serverOf(1).shards.catalog.table.find("shop") ?? {};
   const down = shards.findIndex(({ wanted }) => wanted.includes(nodeId(3)));
   await nodes().nodeOf(3).stop();
-  const patient = connected(scope, { timeout: "4s" });
   const [{ parts = [] }] = await Promise.all([
-    kvErrorOf(patient.deleteRange({ prefix: "down/" })),
-    kvErrorOf(patient.count()),
+    failedDeletion(scope, "down/"),
+    kvErrorOf(connected(scope, { timeout: "4s" }).count()),
   ]);
   assert.equal(
     parts.map(({ outcome, deleted }) => [outcome === "applied", deleted]),
     keys.map((_, shard) => (shard === down ? [false, 0] : [true, 1])),
   );
   await nodes().startAgain(3);
-  await connected(scope, { timeout: settleMs }).delete(keys[down] ?? "");
+  await connected(scope).delete(keys[down] ?? "");
   await until("the watch has all changes", settleMs, () => seen.length >= 6);
   assert.equal(seen.sort(), keys.flatMap((key) => [`put ${key}`, `delete ${key}`]).sort());
 });

@@ -8,6 +8,7 @@ import { object, type Service } from "../../../node/service/service.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { blockThread, serveAlone } from "../../node/service/lone-service.ts";
+import { limitOnlyEndlessRuns } from "../../node/service/method-limit.ts";
 import { failureLine } from "../../node/service/scripted-objects.ts";
 
 const user = new AsyncLocalStorage<string>();
@@ -22,8 +23,10 @@ const top = object(
       blockThread(ms);
       return state.count;
     },
-    spinAsAdmin: () =>
-      user.run("admin", () => new AsyncResource("x").runInAsyncScope(() => blockThread(Infinity))),
+    spinAsAdmin(): void {
+      runs++;
+      user.run("admin", () => new AsyncResource("x").runInAsyncScope(() => blockThread(Infinity)));
+    },
     user: () => user.getStore() ?? null,
     exit: () => process.exit(3),
   },
@@ -38,6 +41,7 @@ scenario("only the ended call fails, it runs once, and health warns", async (sco
   const [a, b] = [service.get(top, "a"), service.get(top, "b")];
   assert.not.match(await textAt(service, "/v1/health"), "top.spin");
   runs = 0;
+  limitOnlyEndlessRuns(scope, top, () => runs === 1);
   assert.equal(await Promise.all([a.spin(0), failureLine(a.spin()), a.spin(50), b.spin(50)]), [
     1,
     'internal: top.spin of "top/a" did not return within 1000 ms, so it was ended; if it needs longer, raise `timeout` of its kind, `methodTimeout` of `serve` or KV_METHOD_TIMEOUT',
@@ -68,6 +72,8 @@ scenario("an end inside a scope leaves no store behind, and `exit` works again",
   const hook = createHook({ init: () => {} }).enable();
   scope.onEnd(() => void hook.disable());
   const exit: unknown = Reflect.get(process, "exit");
+  runs = 0;
+  limitOnlyEndlessRuns(scope, top, () => runs === 0);
   const [line, other] = await Promise.all([failureLine(one.spinAsAdmin()), one.user()]);
   assert.match(line, "did not return");
   assert.equal([other, user.getStore(), await one.user()], [null, undefined, null]);
