@@ -7,7 +7,7 @@ import * as assert from "uvu/assert";
 import { manualPages } from "../style/manual.ts";
 import { Cluster, electionMs, type ClusterNode } from "./cluster.ts";
 import { root } from "./executable.ts";
-import { kvOutput } from "./members-scene.ts";
+import { createKeyspaceAt } from "./keyspaces.ts";
 import { scenario, shared, type Scope } from "./scope.ts";
 import { startSecure, storeCertificate } from "./secure-cluster.ts";
 import { until } from "./wait.ts";
@@ -73,17 +73,7 @@ scenario("the figures are those of the node's status", async () => {
 /** The samples of a member with a keyspace, and those of a standby. */
 async function allSamples(scope: Scope): Promise<string[]> {
   const leader = await cluster().leader();
-  await kvOutput(
-    scope,
-    [leader],
-    "keyspace",
-    "create",
-    "measured",
-    "--max-bytes",
-    "1GB",
-    "--shards",
-    "3",
-  );
+  await createKeyspaceAt(leader, { name: "measured", maxBytes: 1e9, shards: 3 });
   const ofShards = await until(
     "the leader has counted the keys of a shard",
     electionMs,
@@ -101,7 +91,11 @@ async function allSamples(scope: Scope): Promise<string[]> {
     const found = [...(await metricsOf(standby)).keys()];
     return found.some(isListed) ? [found, [...(await metricsOf(cluster().node(1))).keys()]] : null;
   });
-  await kvOutput(scope, [leader], "keyspace", "delete", "measured", "--confirm", "measured");
+  // New replicas can stall a slow disk. A node then rejects writes for a moment.
+  await until("the keyspace is deleted", electionMs, async () => {
+    const { status } = await leader.ask("DELETE", "/v1/keyspaces/measured?confirm=measured");
+    return status < 300 || status === 404;
+  });
   // This cluster has no samples of them. `bad-states.release.test.ts` and `archive/archive.test.ts` see their samples.
   const empty = ["kv_finding", "kv_archive_lag_seconds"];
   const { text } = await leader.ask("GET", "/metrics");
@@ -109,8 +103,10 @@ async function allSamples(scope: Scope): Promise<string[]> {
   return [...new Set([...empty, ...ofShards, ...(own ?? []), ...(others ?? [])])];
 }
 
+let collected: Promise<string[]> | undefined;
+
 scenario("the manual knows every metric", async (scope) => {
-  const samples = await allSamples(scope);
+  const samples = await (collected ??= allSamples(scope));
   const names = samples.map((sample) => sample.replace(/(?:_(?:bucket|sum|count))?(?:\{.*)?$/, ""));
   const page = manualPages().find(({ path }) => path === "docs/operate/monitoring.md")?.text ?? "";
   const known = new Set(page.match(/\b(?:kv|process)_[a-z_]+/g));
@@ -126,7 +122,7 @@ scenario("the manual knows every metric", async (scope) => {
 });
 
 scenario("the dashboard and the alert rules name only metrics of a node", async (scope) => {
-  const samples = await allSamples(scope);
+  const samples = await (collected ??= allSamples(scope));
   const names = new Set(samples.map((sample) => sample.replace(/\{.*/, "")));
   for (const file of ["dashboard.json", "alerts.yaml"]) {
     const text = readFileSync(join(root, "deploy", file), "utf8");
