@@ -1,10 +1,10 @@
-/** What the tests of changes of the members share: a cluster of three nodes, and commands. */
+/** Runs commands against nodes, and reads the role of a member. */
 
 import * as assert from "uvu/assert";
-import { Cluster, type ClusterNode } from "./cluster.ts";
+import type { ClusterNode } from "./cluster.ts";
 import { commandLineOf } from "./executable.ts";
 import { KvProcess } from "./process.ts";
-import { type Scope, shared } from "./scope.ts";
+import type { Scope } from "./scope.ts";
 
 /** How long a newcomer may take to be a member, and to catch up. */
 export const joinMs = 20_000;
@@ -38,6 +38,3 @@ export async function memberRole(id: number, at: ClusterNode): Promise<string | 
   const { members } = await at.status();
   return members.find((member) => member.id === id)?.role ?? null;
 }
-
-/** Several tests use this cluster, one after the other. Its three nodes stay members. */
-export const threeNodes = shared((scope) => Cluster.start(scope));

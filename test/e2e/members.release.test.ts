@@ -6,9 +6,12 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster, type ClusterNode, electionMs, memberSpecOf } from "./cluster.ts";
 import { CheckedLoad } from "./load.ts";
-import { joinMs, kvOutput, kvTo, memberRole, threeNodes } from "./members-scene.ts";
-import { scenario } from "./scope.ts";
+import { joinMs, kvOutput, kvTo, memberRole } from "./members-scene.ts";
+import { scenario, shared } from "./scope.ts";
 import { until } from "./wait.ts";
+
+/** Several tests use this cluster, one after the other. Its three nodes stay members. */
+const threeNodes = shared((scope) => Cluster.start(scope));
 
 /** Promotes once the learner has caught up. */
 async function promote(nodes: readonly ClusterNode[], id: number): Promise<void> {

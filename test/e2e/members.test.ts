@@ -2,12 +2,15 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { type ClusterNode, memberSpecOf } from "./cluster.ts";
+import { Cluster, type ClusterNode, memberSpecOf } from "./cluster.ts";
 import { CheckedLoad } from "./load.ts";
-import { joinMs, kvOutput, kvTo, memberRole, threeNodes } from "./members-scene.ts";
+import { joinMs, kvOutput, kvTo, memberRole } from "./members-scene.ts";
 import { RetryingLoad } from "./retrying-load.ts";
-import { scenario } from "./scope.ts";
+import { scenario, shared } from "./scope.ts";
 import { until } from "./wait.ts";
+
+/** Several tests use this cluster, one after the other. Its three nodes stay members. */
+const threeNodes = shared((scope) => Cluster.start(scope));
 
 scenario("leadership goes where it is sent", async (scope) => {
   const { nodes } = threeNodes();
