@@ -65,7 +65,7 @@ export class GrpcCaller implements Caller {
     this.#socket = sockets.dial(
       { host: "127.0.0.1", port },
       {
-        connected: () => void this.#socket.write(preface),
+        connected: () => this.#socket.write(preface),
         secured: () => {},
         data: (chunk) => this.#take(chunk),
         drained: () => {},
