@@ -151,11 +151,24 @@ export class Applier {
       this.#left = entries.slice(applied.count);
       // The next entry waits for its rows, and their arrival requests a turn.
       if (applied.count === 0) return "done";
-      // Flush more rows than were changed. Otherwise the flush would never end.
-      this.#flush(Math.max(limits.flushRows, 2 * applied.rows));
+      this.#flush(this.#flushRowsAfter(applied.rows));
     }
     if (this.#isHeldUp) return "done";
     return raft.log.appliedIndex < this.#lastToApply ? "more" : "done";
+  }
+
+  /**
+   * More rows are flushed than were changed. Otherwise the flush would never end. A large entry has taken long already, so it
+   * only begins a flush, unless writes wait for the space that it frees.
+   */
+  #flushRowsAfter(changedRows: number): number {
+    const { disk, limits, machine, quota } = this.#options;
+    const mayWait =
+      changedRows > 2 * turnRowsMax &&
+      !machine.isFlushing &&
+      disk.own === "ok" &&
+      quota?.needsFlush !== true;
+    return Math.max(limits.flushRows, mayWait ? 0 : 2 * changedRows);
   }
 
   /** Hooks hear of the steps of an entry in a fixed order, and new members take effect in other files than the log. */

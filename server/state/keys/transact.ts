@@ -60,15 +60,21 @@ export function transact(
   return { op: "transaction", succeeded, results, revision };
 }
 
-/**
- * Whether the transaction may fail after a change. Reads change nothing, and a put or an increment fails before it changes
- * its row, and `nextJobs` never fails. So one of these may follow the reads.
- */
+/** Operations that can fail only before their first change. */
+const failingEarly: ReadonlySet<TransactionOperation["op"]> = new Set([
+  "put",
+  "incr",
+  "nextJobs",
+  "deleteRange",
+  "leaseRevoke",
+]);
+
+/** Whether the transaction may fail after a change. Reads change nothing, so an operation that fails early may follow them. */
 function needsOverlay(operations: readonly TransactionOperation[], options: RunOptions): boolean {
   const first = operations.findIndex((operation) => !isReadOperation(operation));
   const op = operations[first]?.op;
   if (op === undefined) return false;
-  if (first === operations.length - 1) return op !== "put" && op !== "incr" && op !== "nextJobs";
+  if (first === operations.length - 1) return !failingEarly.has(op);
   return !endsWithOwnRow(operations, options);
 }
 

@@ -14,6 +14,8 @@ const noBytes = new Uint8Array();
 class Scene {
   readonly applier: Applier;
   readonly answered: number[] = [];
+  /** The maximum rows of each part of a flush. */
+  readonly flushed: number[] = [];
   appliedIndex = 0;
   /** Of the log. */
   reads = 0;
@@ -41,7 +43,11 @@ class Scene {
       unflushedBytes: 0,
       unsyncedBytes: 0,
       scatteredPages: () => 0,
-      flushSome: () => "done",
+      flushSome: (rowsMax: number) => {
+        this.flushed.push(rowsMax);
+        machine.isFlushing = true;
+        return "more";
+      },
     };
     this.applier = new Applier({
       machine,
@@ -110,6 +116,13 @@ test("entries of one row each go by hundreds", () => {
     Array.from({ length: 10 }, () => 1_000),
   );
   assert.is(scene.reads, 1, "what is left of what was read is not read again");
+});
+
+test("a large deletion only begins a flush, and the next one has to keep up", () => {
+  const results = [{ op: "deleteRange", deleted: 4_000 }] as const;
+  const scene = new Scene(2, { op: "transaction", succeeded: true, results, revision: index(1) });
+  scene.turns();
+  assert.equal(scene.flushed, [defaultLimits.flushRows, 8_004]);
 });
 
 test.run();
