@@ -1,5 +1,5 @@
 /**
- * Guesses whether a page is cached, where the system cannot be asked. Pages are read at once until one read has waited for
+ * Guesses whether a page is cached, where the system cannot be asked. Pages are read at once until two reads have waited for
  * the disk. For some time afterwards, only the pages that were fetched in that time count as cached.
  */
 
@@ -11,7 +11,7 @@ import { pageBuffer } from "./system-reads.ts";
 const slowMs = 0.05;
 const coldMs = 500;
 /** A slow read is no accident if it comes within this many reads after another one. */
-const nearReads = 8;
+const nearReads = 16;
 
 export class CacheGuess {
   readonly #descriptor: number;
@@ -54,7 +54,7 @@ export class CacheGuess {
     const [blocks, reads] = [this.#diskBlocks, this.#readsSinceSlow];
     this.#diskBlocks = diskBlocks();
     this.#readsSinceSlow = 0;
-    return blocks === null ? reads <= nearReads : this.#diskBlocks !== blocks;
+    return reads <= nearReads && (blocks === null || this.#diskBlocks !== blocks);
   }
 }
 

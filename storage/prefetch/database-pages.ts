@@ -1,9 +1,10 @@
 /** The pages of one database file, through a descriptor of their own. */
 
 import { Buffer } from "node:buffer";
-import { closeSync, openSync, readSync } from "node:fs";
+import { openSync, readSync } from "node:fs";
+import { prefetchFile } from "../disk/file-prefetch.ts";
 import { closeKeepingLocks } from "../disk/held-files.ts";
-import { pageBytes, walBytes } from "../tables/schema.ts";
+import { pageBytes } from "../tables/schema.ts";
 import { CacheGuess } from "./cache-guess.ts";
 import { PageReads } from "./page-reads.ts";
 import type { PageSource } from "./page-walk.ts";
@@ -21,8 +22,6 @@ interface OpenFile {
 const noPage = Buffer.alloc(0);
 /** The write-ahead log is cached unless it is old. So it is fetched only with the first miss after this time without one. */
 const walPauseMs = 1_000;
-const walPartBytes = 256 << 10;
-const walBytesMax = 64 << 20;
 
 /** Undefined before the first use. Null if this system cannot prefetch. */
 let processReads: PageReads | null | undefined;
@@ -43,7 +42,6 @@ export class DatabasePages implements PageSource {
   /** Reads that use the descriptor. It stays open for them, because its number could be given to another file. */
   #readCount = 0;
   #missedMs = -Infinity;
-  #isFetchingWal = false;
 
   constructor(path: string) {
     this.#path = path;
@@ -98,11 +96,11 @@ export class DatabasePages implements PageSource {
         for (const reader of readers) reader(this.#isClosed ? null : kept);
       },
       release: () => {
-        if (--this.#readCount === 0 && this.#isClosed) closeQuietly(descriptor, closeKeepingLocks);
+        if (--this.#readCount === 0 && this.#isClosed) closeQuietly(descriptor);
       },
     });
     const nowMs = performance.now();
-    if (nowMs - this.#missedMs > walPauseMs && !this.#isFetchingWal) this.#fetchWal(reads);
+    if (nowMs - this.#missedMs > walPauseMs) fetchWal(this.#path);
     this.#missedMs = nowMs;
   }
 
@@ -111,47 +109,24 @@ export class DatabasePages implements PageSource {
   }
 
   close(): void {
-    if (this.#file !== null && this.#readCount === 0)
-      closeQuietly(this.#file.descriptor, closeKeepingLocks);
+    if (this.#file !== null && this.#readCount === 0) closeQuietly(this.#file.descriptor);
     this.#file = null;
     this.#isClosed = true;
   }
-
-  /** Reads the write-ahead log, one part after the other. SQLite has no lock on that file. */
-  #fetchWal(reads: PageReads): void {
-    const wal = openWal(this.#path);
-    if (wal === null) return;
-    const { descriptor, end } = wal;
-    const readFrom = (offset: number): void => {
-      this.#isFetchingWal = offset < end && !this.#isClosed && !reads.isHung;
-      if (!this.#isFetchingWal) return closeQuietly(descriptor, closeSync);
-      const release = (): void => readFrom(offset + walPartBytes);
-      reads.add({
-        descriptor,
-        offset,
-        bytes: walPartBytes,
-        arrived: () => null,
-        done() {},
-        release,
-      });
-    };
-    readFrom(0);
-  }
 }
 
-/** Null if the database at `path` has no write-ahead log that can be read. */
-function openWal(path: string): { descriptor: number; end: number } | null {
-  try {
-    const end = Math.min(walBytesMax, walBytes(path));
-    return end === 0 ? null : { descriptor: openSync(`${path}-wal`, "r"), end };
-  } catch {
-    return null;
-  }
+/** One write-ahead log at a time, because each takes a thread. SQLite has no lock on that file. */
+let isFetchingWal = false;
+
+function fetchWal(path: string): void {
+  if (isFetchingWal) return;
+  isFetchingWal = true;
+  prefetchFile(`${path}-wal`, () => (isFetchingWal = false));
 }
 
-function closeQuietly(descriptor: number, close: (descriptor: number) => void): void {
+function closeQuietly(descriptor: number): void {
   try {
-    close(descriptor);
+    closeKeepingLocks(descriptor);
   } catch {
     // Nothing was written through this descriptor.
   }

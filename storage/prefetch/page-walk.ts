@@ -26,7 +26,7 @@ const inFlightMax = 96;
 /** Visits before other work gets a turn: about 2 ms. */
 const sliceVisits = 1_024;
 /** Enough for the largest deletion. It also ends a walk through damaged pages that form a circle. */
-export const visitsMax = 200_000;
+const visitsMax = 200_000;
 
 export class PageWalk {
   readonly #source: PageSource;

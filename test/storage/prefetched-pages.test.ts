@@ -23,14 +23,22 @@ import {
   walkedState,
   walkThrough,
 } from "./scattered-state.ts";
-import { openedStore, wholeQuery, withScene, type Scene } from "./store-scene.ts";
+import { driver, openedStore, wholeQuery, withScene, type Scene } from "./store-scene.ts";
 
 let file: Buffer;
 let state: WalkedState;
 
+const request = (nth: number): Command => ({
+  op: "once",
+  requestKey: String(nth).padEnd(60, "-"),
+  fingerprint: new Uint8Array(32),
+  command: { op: "delete", key: "missing" },
+});
+
 test.before(() =>
   withScene((scene) => {
     fillScattered(scene, 3_000);
+    for (let nth = 0; nth < 500; nth++) scene.do(request(nth));
     scene.store.close();
     file = readFileSync(scene.path);
     state = walkedState(scene.path);
@@ -112,6 +120,25 @@ test("the expiry of a lease reads only fetched pages", () =>
     const result = scene.do({ op: "expire" }, 2e9);
     assert.is(result.op === "expired" && result.keys.length, 601);
     assert.is(scene.store.flush(), "done");
+  }));
+
+test("a repeated request reads only fetched pages", () =>
+  withOnly(needsOfCommand(request(250), 0), 20, (scene) => {
+    const result = scene.do(request(250));
+    assert.ok(result.op === "delete" && result.revision < scene.store.applied.appliedIndex);
+  }));
+
+test("a row is found in a table without rowids", () =>
+  withScene((scene) => {
+    const path = `${scene.path}-old`;
+    const database = driver.open(path);
+    database.exec(`CREATE TABLE kv (key TEXT PRIMARY KEY, value BLOB) WITHOUT ROWID;
+      WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 500)
+      INSERT INTO kv SELECT 'k' || i, CAST(hex(zeroblob(600)) || 'end ' || i AS BLOB) FROM n`);
+    database.close();
+    const old = readFileSync(path);
+    const { pages } = walkThrough(old, walkedState(path), needsOfQuery(get("k321")));
+    assert.ok(pages.size < 8 && pages.has(1 + Math.floor(old.indexOf("end 321") / pageBytes)));
   }));
 
 test("a read of a page that was not fetched fails", () =>
