@@ -17,6 +17,7 @@ const logEveryMs = 2_000;
 const stateEveryMs = 1_000;
 const stateBytesMax = 64 << 10;
 const stateRowsMax = 256;
+const spareRows = 64;
 /** The pause after all rows were read. */
 const stateRestMs = 600_000;
 
@@ -47,6 +48,8 @@ export class BackgroundChecks {
   #verifier: Timer;
   /** Bytes that were read ahead of the allowed rate. */
   #debt = 0;
+  /** The rows of the last round. The next round prefetches a few more. */
+  #rowCount = stateRowsMax;
   #isStopped = false;
 
   constructor(options: NodeCheckOptions) {
@@ -82,8 +85,9 @@ export class BackgroundChecks {
     const { machine } = this.#options;
     this.#debt = Math.max(0, this.#debt - stateBytesMax);
     if (this.#debt >= stateBytesMax) return null;
-    const ahead = { range: machine.unverified, limit: stateRowsMax, bytesMax: 2 * stateBytesMax };
-    let rowsLeft = stateRowsMax;
+    const limit = Math.min(stateRowsMax, this.#rowCount + spareRows);
+    const ahead = { range: machine.unverified, limit, bytesMax: 2 * stateBytesMax };
+    this.#rowCount = 0;
     return {
       fetching: machine.prefetch([{ kind: "range", use: "read", ...ahead }]),
       step: (isOver) => {
@@ -92,7 +96,12 @@ export class BackgroundChecks {
           const { bytes, isEnd } = machine.verify(1);
           this.#debt += bytes;
           if (isEnd) this.#rest();
-          if (isEnd || bytes === 0 || --rowsLeft === 0 || this.#debt >= stateBytesMax)
+          if (
+            isEnd ||
+            bytes === 0 ||
+            ++this.#rowCount === stateRowsMax ||
+            this.#debt >= stateBytesMax
+          )
             return "done";
         } while (!isOver());
         return "more";

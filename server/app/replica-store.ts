@@ -196,7 +196,7 @@ export class ReplicaStore implements Store, DenoBase {
     this.#options = options;
     this.#startMs = clock.monotonicMs();
     this.responses = options.responses ?? new ResponseBudget(limits, clock);
-    this.#stepped = new SteppedReads(this.responses, (need) => this.prefetch([need]));
+    this.#stepped = new SteppedReads(this.responses, this);
     this.waits = new QueueWaits({ clock, onBug: options.onBug ?? options.failed });
     this.sessions = new StoreSessions(this, this.waits);
     this.tokens = new StoreTokens(this, {
@@ -637,6 +637,10 @@ export class ReplicaStore implements Store, DenoBase {
     return (
       failure ?? this.readNow((look) => read(look, this.#options.limits.batchReadBytesMax), needs)
     );
+  }
+
+  get isCold(): boolean {
+    return this.#formed?.replica.machine.isCold === true;
   }
 
   prefetch(needs: readonly Need[]): Fetching | null {

@@ -153,6 +153,12 @@ export class ReadStep implements ReadTimer {
     if (progress.scan !== null) progress.scan.last = key;
   }
 
+  /** Then `need` names only a part of the rest. */
+  get listsGroups(): boolean {
+    const query = this.#progress?.query;
+    return query?.type === "list" && query.groups !== null;
+  }
+
   /** The rows that the interrupted scan would have read next. */
   get need(): RangeNeed | null {
     const progress = this.#progress;

@@ -15,7 +15,7 @@
  */
 
 import type { Query } from "../../state/commands/command.ts";
-import type { Fetching, Need } from "../../state/keys/prefetch.ts";
+import type { Prefetcher } from "../../state/keys/prefetch.ts";
 import type { Failure } from "../../store/failure.ts";
 import type { ReadMeter, ResponseBudget, RoomWait } from "../../store/response-budget.ts";
 import type { KeyFollower } from "../watch/watches.ts";
@@ -27,7 +27,7 @@ export type SteppedRead<T> = (meter: ReadMeter, step: ReadStep) => T;
 
 export interface SteppedOptions {
   readonly wait?: RoomWait | undefined;
-  /** The only query of the read. Its rows are prefetched first. */
+  /** The only query of the read. If the data is cold, its rows are prefetched first. */
   readonly query?: Query | undefined;
   /** Set if `query` reads the newest rows. `timeMs` returns their log time. */
   readonly newest?: { readonly followers: Set<KeyFollower>; readonly timeMs: () => number } | null;
@@ -42,19 +42,20 @@ const readsAfterKept = 4;
 
 export class SteppedReads {
   readonly #responses: ResponseBudget;
-  readonly #prefetch: (need: Need) => Fetching | null;
+  readonly #rows: Prefetcher;
   readonly #mustWait = (): boolean => this.#responses.scanTime.isSpent;
 
-  constructor(responses: ResponseBudget, prefetch: (need: Need) => Fetching | null) {
+  constructor(responses: ResponseBudget, rows: Prefetcher) {
     this.#responses = responses;
-    this.#prefetch = prefetch;
+    this.#rows = rows;
   }
 
   /** Calls `read` when its response has room, until it is not interrupted. */
   read<T>(read: SteppedRead<T>, options: SteppedOptions = {}): T | Promise<T | Failure> {
     const { query, wait } = options;
-    const need = query === undefined ? null : needOf(query);
-    const fetching = need && this.#prefetch(need);
+    // A prefetch of cached rows costs half as much as their scan.
+    const need = query === undefined || !this.#rows.isCold ? null : needOf(query);
+    const fetching = need && this.#rows.prefetch([need]);
     if (fetching === null) return this.#begin(read, options);
     return whileWaiting(wait, new Promise<void>(fetching)).then(() => this.#begin(read, options));
   }
@@ -139,7 +140,7 @@ export class SteppedReads {
   async #rehearse(attempt: ReadStep, kept: KeptRows | undefined): Promise<number> {
     let { reads, rest } = attempt;
     await this.#fetchFor(attempt);
-    for (let cachedReads = 0, slowSteps = 0; rest !== null;) {
+    for (let cachedReads = 0; rest !== null;) {
       const [run, rules] = [rest, { cachedReads, isAttempt: false, kept }];
       const { step, result } = await this.#responses.scanTime.run(() => this.#step(run, rules));
       reads += step.passed;
@@ -147,15 +148,13 @@ export class SteppedReads {
       // A step that has reached no row is repeated, and gets further then.
       cachedReads = step.passed === 0 ? step.reads : 0;
       if (step.passed > 0) rest = step.rest;
-      // If steps stay slow, prefetches do not help, so they become rare.
-      const isSlow = step.waitedMs > stepMs / 2;
-      if (isSlow && Number.isInteger(Math.log2(++slowSteps))) await this.#fetchFor(step);
+      if (step.listsGroups && step.waitedMs > stepMs / 2) await this.#fetchFor(step);
     }
     return attempt.keptReads + reads;
   }
 
   async #fetchFor({ need }: ReadStep): Promise<void> {
-    const fetching = need && this.#prefetch(need);
+    const fetching = need && this.#rows.prefetch([need]);
     if (fetching !== null) await new Promise<void>(fetching);
   }
 }

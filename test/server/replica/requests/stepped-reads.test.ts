@@ -52,7 +52,10 @@ function listerOf({ store }: Scene, rowMs: () => number, between: () => void) {
       time.longestMs = Math.max(time.longestMs, time.nowMs - startMs);
     }
   };
-  const reads = new SteppedReads(new ResponseBudget(defaultLimits, clock), () => null);
+  const reads = new SteppedReads(new ResponseBudget(defaultLimits, clock), {
+    isCold: false,
+    prefetch: () => null,
+  });
   const newest = {
     followers: watches.followers,
     timeMs: () => store.readRows((rows) => rows.timeMs),
