@@ -193,7 +193,7 @@ export class NodeDisk implements Disk {
     // Only Linux is known to sync a directory with `fdatasync`.
     if (process.platform !== "linux") {
       this.syncDirectory(path);
-      setImmediate(done, null);
+      done(null);
       return;
     }
     const directory = this.open(path, "read");
