@@ -13,7 +13,7 @@ import type { ReplicaMeasures } from "./replica-status.ts";
 
 export interface LogSyncOptions extends Pick<
   ReplicaParts,
-  "clock" | "limits" | "log" | "machine" | "raft" | "syncsInBackground" | "tracer"
+  "clock" | "limits" | "log" | "machine" | "raft" | "syncsInBackground" | "tracer" | "warn"
 > {
   readonly measures: ReplicaMeasures;
   /** Called when a background sync has ended. The caller runs `conclude`, which throws if the sync failed, and then a turn. */
@@ -37,6 +37,7 @@ interface PendingSync {
 
 /** A sync hangs if it takes this many election timeouts. */
 const hangingTimeouts = 3;
+const warningPauseMs = 60_000;
 
 export class LogSync {
   readonly #options: LogSyncOptions;
@@ -44,6 +45,7 @@ export class LogSync {
   #uncovered: Written[] = [];
   #pending: PendingSync | null = null;
   #lastDurationMs = 0;
+  #warnedMs = -Infinity;
 
   constructor(options: LogSyncOptions) {
     const { log, machine, raft } = options;
@@ -64,10 +66,10 @@ export class LogSync {
     return this.#pending === null && this.#uncovered.length === 0;
   }
 
-  /** The pending sync has not ended, although a majority has had its entries for an election timeout. */
-  get isOvertaken(): boolean {
+  /** The pending sync hangs, or a majority has had its entries for an election timeout. */
+  get isLate(): boolean {
     const { electionTimeoutMs, tickMs } = this.#options.limits;
-    return (this.#pending?.overtakenTicks ?? 0) * tickMs >= electionTimeoutMs;
+    return this.isHanging || (this.#pending?.overtakenTicks ?? 0) * tickMs >= electionTimeoutMs;
   }
 
   get isHanging(): boolean {
@@ -78,8 +80,20 @@ export class LogSync {
   tick(): void {
     if (this.#pending === null) return;
     const { commitIndex, stableIndex } = this.#options.raft.log;
+    const wasLate = this.isLate;
     this.#pending.ticks++;
     if (commitIndex > stableIndex) this.#pending.overtakenTicks++;
+    if (this.isLate && !wasLate) this.#warn(this.#pending);
+  }
+
+  #warn({ startMs }: PendingSync): void {
+    const { clock, warn } = this.#options;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.#warnedMs < warningPauseMs) return;
+    this.#warnedMs = nowMs;
+    warn(
+      `a sync of the log has not ended after ${Math.round(nowMs - startMs)} ms, so this node acknowledges no writes; check its disk`,
+    );
   }
 
   wrote(entries: readonly LogEntry[]): void {

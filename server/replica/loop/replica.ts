@@ -504,7 +504,7 @@ export class Replica {
     const { role } = this.#raft;
     this.#sync.tick();
     if (role.kind !== "leader" || role.transfer !== null) return;
-    if (this.#sync.isOvertaken || this.#sync.isHanging) this.transferLeadership();
+    if (this.#sync.isLate) this.transferLeadership();
   }
 
   #tickRaft(ticks: number): void {

@@ -117,6 +117,7 @@ test("a leader whose sync hangs hands over, and votes only after the sync", () =
   assert.ok(put.answer?.ok);
   assert.ok(nodes.leader !== null && nodes.leader !== id);
   assert.is(votes, 0);
+  assert.match(nodes.warnings.join(), /a sync of the log has not ended after \d+ ms/);
   endSync();
   nodes.time.run(10);
   assert.is(votes, 1);
