@@ -83,9 +83,9 @@ function linuxOnDeno(deno: DenoLibraries): SystemReads {
     posix_fadvise: { parameters: ["i32", "i64", "i64", "i32"], result: "i32" },
     pread: { parameters: ["i32", "buffer", "i64", "i64"], result: "i32", nonblocking: true },
   });
-  const address = BigInt(deno.UnsafePointer.value(deno.UnsafePointer.of(pageBuffer)));
-  return onLinux(symbols, address, ({ descriptor, offset, bytes }, into, done) => {
-    symbols.pread(descriptor, into, bytes, offset).then(done, () => done(-1));
+  const address = deno.UnsafePointer.value(deno.UnsafePointer.of(pageBuffer));
+  return onLinux(symbols, address, ({ descriptor, offset, bytes }, into, finished) => {
+    symbols.pread(descriptor, into, bytes, offset).then(finished, () => finished(-1));
   });
 }
 

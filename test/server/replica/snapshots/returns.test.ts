@@ -32,19 +32,19 @@ function underWrites(limits: Partial<Limits> = {}) {
     catchUp: (limitMs: number) => nodes.time.until(() => lag() < 40, limitMs),
     stop: () => timers.forEach((timer) => timer.cancel()),
     /** The part of their full rate that the clients get in the next `ms`. */
-    rateIn(ms: number): number {
+    rateIn: (ms: number): number => {
       const before = seen.writes;
       nodes.time.run(ms);
       return (seen.writes - before) / (ms / 12.5);
     },
     /** The follower builds nothing of a snapshot for `ms`. */
-    stall(ms: number): void {
+    stall: (ms: number): void => {
       const store = must(nodes.host(down).snapshots, "it runs");
       const [build, untilMs] = [store.build.bind(store), nodes.time.nowMs + ms];
       store.build = () => (nodes.time.nowMs < untilMs ? "more" : build());
     },
     /** Entries reach the follower at `speed` times the full rate of the clients. */
-    slowDown(speed: number): void {
+    slowDown: (speed: number): void => {
       let freeMs = 0;
       nodes.onMessage = (from, to, message) => {
         if (to !== down || message.type !== "append") return 1;
