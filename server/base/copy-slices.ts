@@ -9,7 +9,7 @@
 const timePart = 3 / 4;
 const sliceMsMax = 100;
 /** After a longer time without a slice, the copy has been idle. Its first slice is short. */
-const idleMs = 1_000;
+const idleMs = 5_000;
 const firstSliceMs = 4;
 /** A step counts as at most this long, because the whole process may have been suspended during it. */
 const stepMsMax = 250;

@@ -18,6 +18,8 @@ const { values } = parseArgs({
     "writes-per-second": { type: "string", default: "1000" },
     /** Stores the keys in a scattered order, as in a store that has grown slowly. */
     shuffled: { type: "boolean", default: false },
+    /** The `--history` of the nodes. With `off`, they accept more writes. */
+    history: { type: "string" },
     /** Of the measurements before the transfer and after it. */
     seconds: { type: "string", default: "20" },
   },
@@ -116,7 +118,7 @@ function shown(phases: readonly Phase[]): string {
   );
 }
 
-const cluster = await BenchCluster.start(3);
+const cluster = await BenchCluster.start(3, values.history ? ["--history", values.history] : []);
 const leader = await cluster.leader();
 const [receiver] = cluster.nodes.filter((node) => node !== leader);
 if (!receiver) throw new Error("there are followers");
