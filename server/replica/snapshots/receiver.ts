@@ -205,7 +205,8 @@ export class SnapshotReceiver {
 
   #build(incoming: Incoming, nowMs: number): { from: NodeId; message: Snapshot } | null {
     const { clock, limits, store } = this.#options;
-    if (nowMs - incoming.toldMs >= limits.snapshotRetryMs) this.#sayBusy(incoming, nowMs);
+    // Well before the sender would take the silence for a loss, and send its whole window again.
+    if (nowMs - incoming.toldMs >= limits.snapshotRetryMs / 4) this.#sayBusy(incoming, nowMs);
     let steps = limits.snapshotTickSteps;
     const result = this.#slices.run(() => {
       const built = store.build();

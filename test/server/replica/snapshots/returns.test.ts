@@ -71,8 +71,14 @@ test("the window of a snapshot follows the writes", () => {
 
 test("the log keeps what is written during a slow snapshot, and shrinks afterwards", () => {
   const { nodes, leader, seen, catchUp, stall } = underWrites();
+  const offsets: number[] = [];
+  nodes.onMessage = (_from, _to, message) => {
+    if (message.type === "snapshotChunk") offsets.push(message.offset);
+    return 1;
+  };
   stall(3_000);
   catchUp(15_000);
+  assert.is(new Set(offsets).size, offsets.length, "no chunk is sent twice");
   assert.ok(seen.logBytes > 2.3 * logBytesMax, `${seen.logBytes} bytes`);
   assert.equal(nodes.warnings, []);
   nodes.time.run(1_000);
