@@ -59,5 +59,5 @@ export class CacheGuess {
 }
 
 /** The blocks that this process has read from disks. Null if they are not counted. */
-const diskBlocks = (): number | null =>
+export const diskBlocks = (): number | null =>
   process.platform === "linux" && !("Deno" in globalThis) ? process.resourceUsage().fsRead : null;

@@ -29,6 +29,7 @@ import {
 import type { RowTable } from "../rows/row-table.ts";
 import type { SqliteDatabase } from "../sqlite/port.ts";
 import type { TwinIndexes } from "../tables/twin-indexes.ts";
+import { diskBlocks } from "./cache-guess.ts";
 import { DatabasePages } from "./database-pages.ts";
 import { NeedWalk, type WalkedState } from "./need-walk.ts";
 import { PageWalk } from "./page-walk.ts";
@@ -36,6 +37,8 @@ import { PageWalk } from "./page-walk.ts";
 /** A sample has one of this many rows. It is prime, so that it does not follow a pattern of the requests. */
 const sampleStride = 61;
 const coldRows = 256;
+/** Some file systems do not count their reads, so at most this many samples in a row are skipped. */
+const skippedSamplesMax = 31;
 /** Beyond this number of walks, the callers read without a prefetch. */
 const walksMax = 2_048;
 
@@ -51,6 +54,8 @@ export class StatePrefetcher implements Prefetcher {
   /** Rows until the cold mode ends. A database begins in that mode. */
   #coldRowsLeft = coldRows;
   #rowsUntilSample = sampleStride;
+  #skippedSamples = 0;
+  #diskBlocks: number | null = null;
   #walks = 0;
   /** For each queue of stored requests, the first number whose deletion is not prepared. */
   readonly #preparedEnds: number[] = [];
@@ -100,7 +105,19 @@ export class StatePrefetcher implements Prefetcher {
       this.#rowsUntilSample = sampleStride;
       (sample ??= []).push(need);
     }
-    return sample === null || (this.#walkOf(sample, sampleStride)?.isCached() ?? true);
+    if (sample === null || this.#skips(sample)) return true;
+    this.#skippedSamples = 0;
+    return this.#walkOf(sample, sampleStride)?.isCached() ?? true;
+  }
+
+  /** A sample that stands for few rows is skipped if the process has read nothing from a disk since the last one. */
+  #skips(sample: readonly Need[]): boolean {
+    if (sample.length > 2 || sample.some((need) => rowsOf(need) === sampleStride)) return false;
+    const before = this.#diskBlocks;
+    this.#diskBlocks = diskBlocks();
+    return (
+      before !== null && before === this.#diskBlocks && this.#skippedSamples++ < skippedSamplesMax
+    );
   }
 
   #fetch(needs: readonly Need[]): Fetching | null {
