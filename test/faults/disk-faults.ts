@@ -50,7 +50,8 @@ class DiskError extends FatalCall {
   protected async prove(victim: ClusterNode, injection: Injection): Promise<string> {
     const { code, signal } = await victim.process.endsWithin(proofMs);
     const last = victim.process.errorLines.at(-1) ?? "";
-    assert.is(injection.count, 1, "it fails once");
+    // The tracer counts for each thread, and two threads may sync at once.
+    assert.ok(injection.count >= 1, "a call has failed");
     assert.ok(code !== null && code !== 0, `it ends with an error, not ${code} ${signal}`);
     assert.ok(last.includes(victim.directory), `the last line names a file: ${last}`);
     return `ended with code ${code}`;

@@ -31,9 +31,10 @@ scenario("a leader whose sync hangs is replaced, and comes back as a follower", 
   });
   await next.mustPut("meanwhile", "x");
   await clients.progresses(20, hangMs);
+  // The tracer reports a call when it returns. It would delay the first sync of each further thread too.
+  await until("the end of the hung sync", hangMs + formationMs, () => injection.count > 0);
+  await injection.detach();
   await cluster.whole(hangMs + formationMs);
-  // The tracer counts for each thread: more than one of them may sync.
-  assert.ok(injection.count >= 1, "a sync hung");
   await clients.stop();
   await cluster.assertSameState();
   await clients.readAll();
