@@ -296,11 +296,11 @@ export class ReplicaStore implements Store, DenoBase {
     options: DeleteRowsOptions = {},
   ): Promise<DeleteRangeAnswer> {
     const { limit = null } = options;
-    const range = rangeOf(selection);
-    const answer = await this.#write(
-      transactionOf([], { op: "deleteRange", range, limit }),
-      options,
-    );
+    const command = transactionOf([], { op: "deleteRange", range: rangeOf(selection), limit });
+    // Once the deletion is in the log, all later writes would wait for its rows.
+    const fetching = this.prefetch(needsOfCommand(command, 0));
+    if (fetching !== null) await new Promise<void>(fetching);
+    const answer = await this.#write(command, options);
     return answer.ok ? deleteRangeAnswer(answer.result) : answer;
   }
 

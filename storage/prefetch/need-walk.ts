@@ -50,6 +50,8 @@ interface IndexScan extends Pick<TreeScan, "from" | "to" | "limit" | "ended"> {
 const otherBytes = 32;
 /** A scan reads several rows at a time, and so some beyond its limit. */
 const extraScanRows = 16;
+/** A scan that follows no row decodes one of this many records, to estimate how many are deleted. */
+const countStride = 13;
 const expiresColumn = userTable.columns.indexOf("expires_ms");
 const leaseColumn = userTable.columns.indexOf("lease");
 
@@ -222,7 +224,7 @@ export class NeedWalk {
         limit,
         reverse,
         bytesMax,
-        stride: this.#stride,
+        stride: follow === null ? Math.max(this.#stride, countStride) : this.#stride,
         found,
         ended,
       });

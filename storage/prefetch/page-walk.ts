@@ -43,6 +43,10 @@ export class PageWalk {
     this.#source = source;
   }
 
+  get visitCount(): number {
+    return visitsMax - this.#visitsLeft;
+  }
+
   /** If `page` is not cached, `count` pages are fetched from it on. */
   visit(page: number, read: Visit["read"] = null, count = 1): void {
     // Page 1 has the schema, and belongs to no other tree.

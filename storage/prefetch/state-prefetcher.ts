@@ -37,6 +37,8 @@ import { PageWalk } from "./page-walk.ts";
 /** A sample has one of this many rows. It is prime, so that it does not follow a pattern of the requests. */
 const sampleStride = 61;
 const coldRows = 256;
+/** In the cold mode, a smaller sample does not tell that the other rows are cached. */
+const tellingVisitsMin = 128;
 /** Some file systems do not count their reads, so at most this many samples in a row are skipped. */
 const skippedSamplesMax = 31;
 /** Beyond this number of walks, the callers read without a prefetch. */
@@ -85,7 +87,7 @@ export class StatePrefetcher implements Prefetcher {
         if (this.#isSampleCached(needs)) return null;
         this.#coldRowsLeft = coldRows;
       }
-      return this.#fetch(needs);
+      return this.#fetch(needs.filter((need) => !this.#isCachedDeletion(need)));
     } catch {
       // The database is damaged or cannot be opened. If that matters, the read that follows reports it.
       return null;
@@ -108,6 +110,13 @@ export class StatePrefetcher implements Prefetcher {
     if (sample === null || this.#skips(sample)) return true;
     this.#skippedSamples = 0;
     return this.#walkOf(sample, sampleStride)?.isCached() ?? true;
+  }
+
+  /** The node that got a deletion has fetched its rows before the entry. Later writes would wait for a second walk. */
+  #isCachedDeletion(need: Need): boolean {
+    if (need.kind !== "range" || need.use !== "delete" || need.limit <= coldRows) return false;
+    const sample = this.#walkOf([need], sampleStride);
+    return sample?.isCached() === true && sample.visitCount >= tellingVisitsMin;
   }
 
   /** A sample that stands for few rows is skipped if the process has read nothing from a disk since the last one. */

@@ -44,6 +44,22 @@ for (const [name, work] of Object.entries(cases)) {
     }));
 }
 
+test("a put does not wait while the leader fetches the rows of an earlier deletion", () =>
+  withCluster(async (lab, cluster) => {
+    await putAll(lab);
+    const { store } = must(cluster.serverOf(lab.leader.id), "the leader runs").process;
+    dropCaches(cluster);
+    const both = Promise.all([
+      store.deleteRange({ prefix: "k/" }),
+      store.put("other", new Uint8Array()),
+    ]);
+    while (await lab.kv.get("k/0")) await lab.sleep(10);
+    const [deletion, put] = await both;
+    assert.ok(deletion.ok && put.ok);
+    assert.is(deletion.deleted, count);
+    assert.ok(put.revision < deletion.revision);
+  }));
+
 test("other puts go on during the revocation of a lease", () =>
   withCluster(async (lab, cluster) => {
     const lease = await lab.kv.lease("1h");

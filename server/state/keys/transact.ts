@@ -225,7 +225,8 @@ class Run {
 
   #deleteRange(range: KeyRange, limit: number | null): TransactionOperationResult | Failed {
     const keys: string[] = [];
-    for (const { key } of this.#rows.scan(range, { reverse: false, keysOnly: true })) {
+    const options = { reverse: false, keysOnly: true, indexOnly: true };
+    for (const { key } of this.#rows.scan(range, options)) {
       if (keys.length === limit) break;
       if (keys.length === this.#deletesLeft) {
         return rejected("rangeTooLarge", null, rangeRowsMax);
