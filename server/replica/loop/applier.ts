@@ -27,6 +27,7 @@ export interface ApplierOptions extends Pick<
   ReplicaParts,
   "disk" | "hooks" | "limits" | "machine" | "marks" | "raft"
 > {
+  readonly clock: Pick<ReplicaParts["clock"], "monotonicMs">;
   readonly fetches?: Pick<EntryFetches, "isReady" | "lookAhead">;
   readonly quota?: Pick<Quota, "needsFlush">;
   readonly history?: Pick<HistoryStore, "isBehind" | "catchUp">;
@@ -65,6 +66,8 @@ const heldFactorMax = 2;
 /** Parts of a flush in one tick: few while entries are applied, more while the node is quiet. */
 const tickPartsMax = 16;
 const quietPartsMax = 64;
+/** No further part begins after this time of a tick, because a write needs several turns. */
+const tickFlushMs = 8;
 
 /** Changes with more bytes on average fill their pages anyway, so a larger flush saves no writes. */
 const smallChangeBytesMax = 512;
@@ -210,14 +213,15 @@ export class Applier {
   }
 
   tick(nowMs: number): void {
-    const { limits, machine } = this.#options;
+    const { clock, limits, machine } = this.#options;
+    const endMs = clock.monotonicMs() + tickFlushMs;
     this.#nowMs = nowMs;
     if (this.#isSyncing && !this.#isPaused) this.#checkpoint();
     const partsMax = this.#isQuiet ? quietPartsMax : tickPartsMax;
     this.#isQuiet = true;
     for (let part = 0; part < partsMax; part++) {
       this.#flush(limits.flushRows);
-      if (!machine.isFlushing) break;
+      if (!machine.isFlushing || clock.monotonicMs() >= endMs) break;
     }
     this.#shrink();
   }

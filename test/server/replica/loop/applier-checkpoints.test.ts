@@ -54,7 +54,9 @@ function endless(
     toApply: () => [{ index: index(applied + 1) }],
     applied: () => {},
   };
+  const clock = { nowMs: 0, monotonicMs: (): number => clock.nowMs };
   const applier = new Applier({
+    clock,
     machine: machine as unknown as StateMachine,
     raft: raft as unknown as Raft,
     disk: { own: "ok", freeBytes, neededBytes: 0, foundRoom: () => {} } as unknown as DiskMonitor,
@@ -65,7 +67,7 @@ function endless(
       machine.unsyncedBytes = machine.unflushedBytes;
     },
   });
-  return { applier, machine, applied: () => applied };
+  return { applier, clock, machine, applied: () => applied };
 }
 
 test("whoever applies faster than the disk syncs waits for it, and goes on then", () => {
@@ -81,6 +83,17 @@ test("whoever applies faster than the disk syncs waits for it, and goes on then"
   const before = applied();
   assert.is(applier.run(), "more");
   assert.ok(applied() > before);
+});
+
+test("a tick begins no further part of a flush when its time is over", () => {
+  const { applier, clock, machine } = endless(() => "more");
+  machine.isFlushing = true;
+  machine.flushSome = () => {
+    clock.nowMs += 3;
+    return "more";
+  };
+  applier.tick(0);
+  assert.is(clock.nowMs, 9);
 });
 
 test("a leader goes on", () => {

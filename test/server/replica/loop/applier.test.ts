@@ -52,6 +52,7 @@ class Scene {
     this.applier = new Applier({
       machine,
       raft,
+      clock: { monotonicMs: () => 0 },
       marks: { note() {} },
       limits: defaultLimits,
       disk: { own: "ok", foundRoom() {} },
