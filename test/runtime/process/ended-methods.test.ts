@@ -13,12 +13,14 @@ import { failureLine } from "../../node/service/scripted-objects.ts";
 
 const user = new AsyncLocalStorage<string>();
 let runs = 0;
+const spunMs = new Set();
 const top = object(
   "top",
   { count: 0 },
   {
     spin({ state }, ms: number = Infinity): number {
       runs++;
+      spunMs.add(ms);
       state.count++;
       blockThread(ms);
       return state.count;
@@ -41,8 +43,9 @@ scenario("only the ended call fails, it runs once, and health warns", async (sco
   const [a, b] = [service.get(top, "a"), service.get(top, "b")];
   assert.not.match(await textAt(service, "/v1/health"), "top.spin");
   runs = 0;
-  limitOnlyEndlessRuns(scope, top, () => runs === 1);
-  assert.equal(await Promise.all([a.spin(0), failureLine(a.spin()), a.spin(50), b.spin(50)]), [
+  // A batch of calls ends by time, so the call of `b` may run at any place.
+  limitOnlyEndlessRuns(scope, top, () => spunMs.has(0) && !spunMs.has(Infinity));
+  assert.equal(await Promise.all([a.spin(0), failureLine(a.spin()), a.spin(50), b.spin(1)]), [
     1,
     'internal: top.spin of "top/a" did not return within 1000 ms, so it was ended; if it needs longer, raise `timeout` of its kind, `methodTimeout` of `serve` or KV_METHOD_TIMEOUT',
     2,
