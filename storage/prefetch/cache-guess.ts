@@ -15,7 +15,7 @@ const nearReads = 16;
 
 export class CacheGuess {
   readonly #descriptor: number;
-  /** `offsets` are those of the fetched pages. Null while all pages count as cached. */
+  /** `offsets` has the offset of each fetched page. Null while all pages count as cached. */
   #cold: { readonly endMs: number; readonly offsets: Set<number> } | null = null;
   #readsSinceSlow = Infinity;
   #diskBlocks = diskBlocks();

@@ -29,7 +29,7 @@ import { TreeWalk, type TreeScan } from "./tree-walk.ts";
 
 /** The facts that a walk cannot find in the database file. */
 export interface WalkedState {
-  /** The first page of a table or an index. 0 if the database has none with this name. */
+  /** The first page of a table or an index. 0 if no tree has this name. */
   rootOf(name: string): number;
   /** Whether the row is known to be deleted. The file has it until the next checkpoint. */
   isGone(key: string): boolean;

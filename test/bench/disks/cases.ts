@@ -63,7 +63,7 @@ async function warm(scene: Scene): Promise<void> {
   await setSpeed(scene, cloudSpeed);
 }
 
-/** The rates of loads that run at the same time. Costs are those of all nodes together. */
+/** The rates of loads that run at the same time. Costs are summed over all nodes. */
 const rates =
   (...loads: (Pick<Clients, "operation" | "clients"> & Partial<Clients>)[]): Case =>
   async (scene) => {

@@ -1,4 +1,4 @@
-/** What the cases need from kv and from etcd. */
+/** The interface through which the cases use kv and etcd. */
 
 import type { BenchOperation } from "../subject.ts";
 import type { SlowDisk } from "./slow-disk.ts";
