@@ -302,6 +302,8 @@ test("a transaction in the midst of a checkpoint waits for it, and loses nothing
         assert.equal(result.store.digest(), scene.store.digest());
         result.store.close();
       }
+      // If the flush has completed the first checkpoint, the next step reports that one.
+      assert.ok([1, "more"].includes(scene.store.syncSome()));
       await syncAll(scene.store);
       assert.is(scene.store.unsyncedBytes, 0);
       scene.reopen();
