@@ -78,9 +78,9 @@ test("a program ends, although it has a lease that no node renews", () => {
     const fetch = async (url) => {
       if (url.endsWith("/v1/leases")) return new Response('{"id":7,"ttlMs":30000}');
       clearInterval(work);
-      throw new TypeError("fetch failed", { cause: new Error("connect ECONNREFUSED") });
+      return Response.json({ code: "forbidden" }, { status: 403 });
     };
-    const lease = await connect("one:1", { fetch, discover: false, timeout: 50 }).lease("30s");
+    const lease = await connect("one:1", { fetch, discover: false }).lease("30s");
     // The machine was suspended, so the lease has to be renewed at once.
     const { now } = Date;
     Date.now = () => now() + 11_000;
