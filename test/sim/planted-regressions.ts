@@ -14,6 +14,12 @@ export const regressions: readonly Regression[] = [
     testName: "an entry that a start finds after a failed sync survives a power loss",
   },
   {
+    ...plantedBug("a snapshot's switch is not noted before it begins"),
+    testFile: "test/storage/snapshot-files.test.ts",
+    testName:
+      "power loss at every operation of taking one in leaves the old state and log, or the new",
+  },
+  {
     name: "a start does not write the vote that it found again",
     file: "storage/directory/hard-state.ts",
     find: "writesCurrent of [false, true]",
