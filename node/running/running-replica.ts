@@ -80,7 +80,8 @@ export class RunningReplica {
       ...given,
       limits,
       // A node without group 0 serves no keyspace, so the snapshots of that group wait for no turn.
-      shared: catalog === undefined ? shared : { writes: shared.writes },
+      shared:
+        catalog === undefined ? shared : { conditions: shared.conditions, writes: shared.writes },
       random: systemRandom,
       hardState,
       machine,

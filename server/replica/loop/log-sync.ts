@@ -13,7 +13,15 @@ import type { ReplicaMeasures } from "./replica-status.ts";
 
 export interface LogSyncOptions extends Pick<
   ReplicaParts,
-  "clock" | "limits" | "log" | "machine" | "raft" | "syncsInBackground" | "tracer" | "warn"
+  | "clock"
+  | "conditions"
+  | "limits"
+  | "log"
+  | "machine"
+  | "raft"
+  | "syncsInBackground"
+  | "tracer"
+  | "warn"
 > {
   readonly measures: ReplicaMeasures;
   /** Called when a background sync has ended. The caller runs `conclude`, which throws if the sync failed, and then a turn. */
@@ -64,6 +72,14 @@ export class LogSync {
   /** All entries that were written are durable. */
   get isComplete(): boolean {
     return this.#pending === null && this.#uncovered.length === 0;
+  }
+
+  get pendingMs(): number {
+    return (this.#pending?.ticks ?? 0) * this.#options.limits.tickMs;
+  }
+
+  get overtakenMs(): number {
+    return (this.#pending?.overtakenTicks ?? 0) * this.#options.limits.tickMs;
   }
 
   /** The pending sync hangs, or a majority has had its entries for an election timeout. */
@@ -123,12 +139,13 @@ export class LogSync {
 
   #conclude(error: Error | null): void {
     if (error !== null) throw error;
-    const { clock, measures, raft, tracer } = this.#options;
+    const { clock, conditions, measures, raft, tracer } = this.#options;
     const { covered, startMs } = must(this.#pending, "a sync is pending");
     const endMs = clock.monotonicMs();
     this.#pending = null;
     this.#lastDurationMs = endMs - startMs;
     measures.logSync.add(this.#lastDurationMs);
+    conditions.vitals.synced(this.#lastDurationMs, 0, 0);
     for (const { entries, atMs } of covered) tracer.stored(entries, atMs, endMs);
     const last = must(covered.at(-1)?.entries.at(-1), "a sync covers entries");
     // Another leader may have replaced the last entries meanwhile, in memory.

@@ -10,6 +10,7 @@ import type {
 } from "../../ports.ts";
 import type { Configuration, Configurations } from "../../raft/configuration.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
+import type { NodeConditions } from "../condition/node-conditions.ts";
 import type { Steer } from "../members/membership.ts";
 import type { SharedResources } from "../sharing/shared-resources.ts";
 import type { Hooks } from "../trace/hooks.ts";
@@ -33,7 +34,7 @@ export interface ReplicaOptions extends ReplicaPorts {
   readonly steer?: Steer;
   /** The resources that this replica shares with the other replicas of its process. Default: it is alone. */
   readonly shared?: Pick<SharedResources, "writes"> &
-    Partial<Pick<SharedResources, "hasSeveral" | "snapshotTurns">>;
+    Partial<Pick<SharedResources, "conditions" | "hasSeveral" | "snapshotTurns">>;
   /** Has the timers of the ticks, and no others. Default: `clock`. */
   readonly tickClock?: Clock;
   /**
@@ -67,6 +68,7 @@ export interface ReplicaOptions extends ReplicaPorts {
 export interface ReplicaParts extends ReplicaOptions {
   readonly raft: Raft;
   readonly tracer: Tracer;
+  readonly conditions: NodeConditions;
   readonly disk: DiskMonitor;
   readonly quota: Quota;
   readonly freshness: Freshness;

@@ -20,6 +20,9 @@
  * work that an idle replica does.
  */
 
+import { NodeConditions, type Carrier } from "../condition/node-conditions.ts";
+import { isPulse } from "../condition/pulse.ts";
+import type { MeasuredReplica } from "../condition/vitals.ts";
 import type { Floors } from "../history/floor-survey.ts";
 import { HistoryExchange } from "../history/history-exchange.ts";
 import { Barriers } from "../members/barriers.ts";
@@ -68,6 +71,15 @@ export class Replica {
   /** The reports of the other members. */
   readonly reports: NodeReports;
   readonly measures = new ReplicaMeasures();
+  /** Tells which nodes are sick. The replicas of a process share it. */
+  readonly conditions: NodeConditions;
+  /** Null for a replica of a shard. */
+  readonly #carrier: Carrier | null;
+  readonly #measured: MeasuredReplica = {
+    pendingMs: () => this.#sync.pendingMs,
+    overtakenMs: () => this.#sync.overtakenMs,
+    lacksRoom: () => this.#disk.own !== "ok",
+  };
   readonly #options: ReplicaOptions;
   readonly #raft: Raft;
   readonly #inbox: Inbox;
@@ -115,6 +127,8 @@ export class Replica {
     this.#configurations = raft.configurations.newest;
     refuseNewerFeatures(this.#configurations.committed, options.features);
 
+    this.conditions = options.shared?.conditions ?? new NodeConditions(clock);
+    this.#carrier = options.steer ? null : { ...given, members: () => raft.configuration.members };
     this.#inbox = new Inbox(limits.inboxMessagesMax);
     this.#ticker = new Ticker({
       clock: options.tickClock ?? clock,
@@ -149,6 +163,7 @@ export class Replica {
       ...options,
       raft,
       tracer,
+      conditions: this.conditions,
       disk: this.#disk,
       quota: new Quota(options),
       freshness: this.#freshness,
@@ -246,6 +261,7 @@ export class Replica {
   }
 
   start(): void {
+    this.conditions.vitals.replicas.add(this.#measured);
     this.#ticker.start();
     this.#schedule();
   }
@@ -256,6 +272,9 @@ export class Replica {
       if (message.type === "forward") this.#router.reject(from, "notLeader", message.commands);
       return;
     }
+    if (this.#carrier !== null && this.#raft.isMember(from, incarnation))
+      this.conditions.receive(from, message);
+    if (isPulse(message)) return;
     // Entries and responses would pile up in memory. To the leader, this replica is down.
     if (this.#sync.isHanging && "term" in message && this.#raft.role.kind !== "leader") return;
     this.#tracer.received(from, message);
@@ -264,6 +283,7 @@ export class Replica {
 
   /** Called when the connection to `peer` breaks. */
   unreachable(peer: NodeId): void {
+    if (this.#carrier !== null) this.conditions.disconnected(peer);
     this.#raft.unreachable(peer);
     this.#schedule();
   }
@@ -430,6 +450,8 @@ export class Replica {
     this.#isClosed = true;
     this.#isStopped = true;
     this.#ticker.cancel();
+    this.conditions.vitals.replicas.delete(this.#measured);
+    if (this.#carrier !== null) this.conditions.stop();
     this.#writes.close();
     this.#reads.close();
     this.#clusterRequests.close();
@@ -467,7 +489,7 @@ export class Replica {
   }
 
   #tick(count: number): void {
-    const { limits } = this.#options;
+    const { incarnation, limits, self } = this.#options;
     const times = {
       nowMs: this.#nowMs(),
       leaderlessMs: limits.leaderlessHoldMs,
@@ -476,6 +498,9 @@ export class Replica {
     };
     // Messages come first: they are older than this tick, and after a stall they show that the leader lives.
     this.#guarded(() => {
+      // A standby is no member.
+      if (this.#carrier !== null && this.#raft.isMember(self, incarnation))
+        this.conditions.tick(this.#carrier, times.nowMs);
       this.#tickRaft(count - 1);
       this.#stepInbox();
       this.#raft.tick();

@@ -14,6 +14,7 @@
 import type { Limits } from "../../limits.ts";
 import type { Clock } from "../../ports.ts";
 import { ResponseBudget } from "../../store/response-budget.ts";
+import { NodeConditions } from "../condition/node-conditions.ts";
 import { TurnQueue } from "./snapshot-turns.ts";
 import { WritePool } from "./write-pool.ts";
 
@@ -28,6 +29,7 @@ export interface Sharer {
 export class SharedResources {
   /** The limits of each replica. They change with the number of replicas, so read them when they are needed. */
   readonly limits: Limits;
+  readonly conditions: NodeConditions;
   readonly writes: WritePool;
   readonly responses: ResponseBudget;
   readonly snapshotTurns: { readonly sending: TurnQueue; readonly receiving: TurnQueue };
@@ -35,8 +37,9 @@ export class SharedResources {
   readonly #sharers = new Set<Sharer>();
   #cachePart = 1;
 
-  /** `limits` are those of the whole node. */
-  constructor(limits: Limits, clock: Clock) {
+  /** `limits` are those of the whole node. `processorMs` returns the processor time that the process has used. */
+  constructor(limits: Limits, clock: Clock, processorMs?: () => number) {
+    this.conditions = new NodeConditions(clock, processorMs);
     this.#whole = limits;
     this.limits = { ...limits };
     this.writes = new WritePool(limits.pendingWriteBytesMax, () => this.#sharers.size);

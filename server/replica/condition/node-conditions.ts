@@ -1,0 +1,234 @@
+/**
+ * # The condition of each node
+ *
+ * A node can be connected and still make too little progress. Such a node is *sick*. This is the only place that decides it:
+ *
+ *     replicas ─► vitals.ts ─► pulse.ts ◄─► other nodes
+ *                                 └─► sickness.ts ─► leaders, health, probes, metrics, streams, self-repair
+ *
+ * Each node judges all nodes from the same pulses, because a frozen node cannot speak for itself.
+ *
+ * A healthy cluster sends few pulses, and needs no timer for them. A slow sync or a late heartbeat begins an *alert*, which the
+ * pulses spread. During an alert, a timer *beats*: it measures the delay of the loop, and sends several pulses a second. Silence
+ * is counted in beats, so a node does not blame its peers for a pause of its own.
+ *
+ * A node of an earlier version sends no pulses. It is never sick, and it is no witness.
+ */
+
+import type { Clock, ReplicaPorts, Timer } from "../../ports.ts";
+import type { PeerMessage } from "../../protocol/peer-message.ts";
+import type { NodeId } from "../../raft/entry.ts";
+import { isPulse, pulseIn, pulseMessage, type Pulse } from "./pulse.ts";
+import { sicknessIn, type Sickness } from "./sickness.ts";
+import { Vitals } from "./vitals.ts";
+
+/** The replica of group 0, whose connections carry the pulses. */
+export interface Carrier extends Pick<ReplicaPorts, "clock" | "limits" | "network" | "self"> {
+  readonly members: () => readonly { readonly id: NodeId }[];
+}
+
+interface Peer {
+  readonly pulse: Pulse;
+  /** The times at which late pulses have arrived. */
+  readonly lateMs: readonly number[];
+  /** Beats since the pulse. */
+  beats: number;
+  /** The connection has ended after a silence. */
+  isLost: boolean;
+}
+
+const beatMs = 50;
+const [alertPulseMs, calmPulseMs] = [250, 5_000];
+/** An alert ends this long after its last reason. Late pulses count for the same time. */
+const alertMs = 8_000;
+/** A heartbeat or a pulse is late after this delay. TCP needs longer to replace a lost packet. */
+const lateMsMin = 150;
+const stallMsMin = 2_000;
+/** A process that gets a third of a processor is busy, and not starved. */
+const busyFactor = 3;
+
+export class NodeConditions {
+  readonly vitals: Vitals;
+  readonly #processorMs: () => number;
+  readonly #peers = new Map<NodeId, Peer>();
+  /** When the last heartbeat, or the last response to one, has arrived from each node. */
+  readonly #heartbeatMs = new Map<NodeId, number>();
+  /** The peers that have been sent a pulse since `#calmSinceMs`. */
+  readonly #told = new Set<NodeId>();
+  #calmSinceMs = -Infinity;
+  #carrier: Carrier | null = null;
+  #alert: { readonly timer: Timer; endMs: number; pulsedMs: number | null } | null = null;
+  #sick: ReadonlyMap<NodeId, Sickness> = new Map();
+
+  /** `processorMs` returns the processor time that the process has used. */
+  constructor(clock: Pick<Clock, "monotonicMs">, processorMs: () => number = () => 0) {
+    this.vitals = new Vitals(clock);
+    this.#processorMs = processorMs;
+  }
+
+  /** The nodes that are sick now. */
+  get sick(): ReadonlyMap<NodeId, Sickness> {
+    return this.#sick;
+  }
+
+  /** Null if the node is well, or if nothing is known about it. */
+  sicknessOf(id: NodeId): Sickness | null {
+    return this.#sick.get(id) ?? null;
+  }
+
+  /** Call it on each tick of the carrier. */
+  tick(carrier: Carrier, nowMs: number): void {
+    this.#carrier = carrier;
+    for (const id of this.#heartbeatMs.keys()) this.#checkHeartbeat(carrier, id, nowMs);
+    if (this.vitals.isSuspect(nowMs)) this.#alertFor(carrier, alertMs);
+    if (this.#alert !== null) return;
+    if (nowMs - this.#calmSinceMs >= calmPulseMs) {
+      this.#calmSinceMs = nowMs;
+      this.#told.clear();
+    }
+    if (this.#send(carrier) || this.#sick.size > 0) this.#judge(carrier);
+  }
+
+  /** Call it when the carrier stops. */
+  stop(): void {
+    this.#alert?.timer.cancel();
+    this.#alert = null;
+    this.#carrier = null;
+    this.#peers.clear();
+    this.#sick = new Map();
+  }
+
+  /** Call it with each message that a member sends to the carrier. */
+  receive(from: NodeId, message: PeerMessage): void {
+    const carrier = this.#carrier;
+    if (carrier === null) return;
+    if (message.type === "heartbeat" || message.type === "heartbeatResponse") {
+      const nowMs = carrier.clock.monotonicMs();
+      this.#checkHeartbeat(carrier, from, nowMs);
+      this.#heartbeatMs.set(from, nowMs);
+    } else if (isPulse(message)) {
+      const pulse = pulseIn(message);
+      if (pulse !== null) this.#take(carrier, from, pulse);
+    }
+  }
+
+  /** The peer may come back with an earlier version, so only its silence is remembered. */
+  disconnected(id: NodeId): void {
+    const peer = this.#peers.get(id);
+    if (peer !== undefined && this.#isSilent(peer)) peer.isLost = true;
+    else this.#peers.delete(id);
+    this.#heartbeatMs.delete(id);
+    this.#told.delete(id);
+  }
+
+  get #stallMs(): number {
+    return Math.max(stallMsMin, 2 * (this.#carrier?.limits.electionTimeoutMs ?? 0));
+  }
+
+  #isSilent({ beats }: Peer): boolean {
+    return beats * beatMs >= this.#stallMs;
+  }
+
+  #checkHeartbeat(carrier: Carrier, id: NodeId, nowMs: number): void {
+    const { heartbeatMs, restHeartbeatMs } = carrier.limits;
+    const gapMs = nowMs - (this.#heartbeatMs.get(id) ?? nowMs);
+    if (gapMs < Math.max(heartbeatMs, restHeartbeatMs) + lateMsMin) return;
+    this.#heartbeatMs.delete(id);
+    // A tick would have found the gap earlier, unless this process was paused.
+    if (gapMs < 2 * this.#stallMs) this.#alertFor(carrier, alertMs);
+  }
+
+  #take(carrier: Carrier, from: NodeId, pulse: Pulse): void {
+    const nowMs = carrier.clock.monotonicMs();
+    const before = this.#peers.get(from);
+    if (before === undefined) this.#told.delete(from);
+    const delayMs = (before?.beats ?? 0) * beatMs - (pulse.afterMs ?? Infinity);
+    const isLate = delayMs >= lateMsMin && !this.vitals.hasBulk;
+    const lateMs = before?.lateMs.filter((atMs) => nowMs - atMs < alertMs) ?? [];
+    if (isLate) lateMs.push(nowMs);
+    this.#peers.set(from, { pulse, lateMs, beats: 0, isLost: false });
+    // A little less than the sender, or the nodes would prolong each other's alerts for ever.
+    this.#alertFor(carrier, isLate ? alertMs : Math.min(alertMs, pulse.alertMs) - alertPulseMs);
+    if (this.#sick.size > 0) this.#judge(carrier);
+  }
+
+  #alertFor(carrier: Carrier, ms: number): void {
+    if (ms <= 0) return;
+    const { clock } = carrier;
+    let lastMs = clock.monotonicMs();
+    if (this.#alert !== null) {
+      this.#alert.endMs = Math.max(this.#alert.endMs, lastMs + ms);
+      return;
+    }
+    let usedMs = this.#processorMs();
+    const timer = clock.every(beatMs, () => {
+      const [nowMs, nowUsedMs] = [clock.monotonicMs(), this.#processorMs()];
+      this.vitals.delayed(Math.max(0, nowMs - lastMs - beatMs), busyFactor * (nowUsedMs - usedMs));
+      [lastMs, usedMs] = [nowMs, nowUsedMs];
+      this.#beat(carrier, nowMs);
+    });
+    this.#alert = { timer, endMs: lastMs + ms, pulsedMs: null };
+  }
+
+  #beat(carrier: Carrier, nowMs: number): void {
+    const alert = this.#alert;
+    if (alert === null) return;
+    for (const peer of this.#peers.values()) {
+      peer.beats++;
+      if (this.#isSilent(peer) && !peer.isLost) alert.endMs = nowMs + alertMs;
+    }
+    if (nowMs >= alert.endMs) {
+      alert.timer.cancel();
+      this.#alert = null;
+    } else if (nowMs - (alert.pulsedMs ?? -Infinity) < alertPulseMs - beatMs / 2) return;
+    this.#told.clear();
+    this.#send(carrier);
+    alert.pulsedMs = nowMs;
+    this.#judge(carrier);
+  }
+
+  #ownPulse(nowMs: number): Pulse {
+    const peers = [...this.#peers];
+    const { endMs = nowMs, pulsedMs = null } = this.#alert ?? {};
+    return {
+      ...this.vitals.figures,
+      silent: peers.flatMap(([id, peer]) => (this.#isSilent(peer) ? [id] : [])),
+      late: peers.flatMap(([id, { lateMs }]) => lateMs.map(() => id)),
+      alertMs: Math.max(0, Math.round(endMs - nowMs)),
+      afterMs: pulsedMs === null ? null : Math.round(nowMs - pulsedMs),
+    };
+  }
+
+  /** Returns whether any peer needed a pulse. */
+  #send({ clock, members, network, self }: Carrier): boolean {
+    let message: PeerMessage | null = null;
+    for (const { id } of members()) {
+      if (id === self || this.#told.has(id) || !network.isConnected(id)) continue;
+      network.send(id, (message ??= pulseMessage(this.#ownPulse(clock.monotonicMs()))));
+      this.#told.add(id);
+    }
+    if (message !== null) network.flush();
+    return message !== null;
+  }
+
+  #judge({ clock, members, network, self }: Carrier): void {
+    for (const [id, peer] of this.#peers) {
+      const isConnected = network.isConnected(id);
+      const isMember = members().some((each) => each.id === id);
+      if (!isMember || (peer.isLost && isConnected)) this.#peers.delete(id);
+      else if (!isConnected) this.disconnected(id);
+    }
+    const pulses = new Map([[self, this.#ownPulse(clock.monotonicMs())]]);
+    const current = [self];
+    for (const [id, peer] of this.#peers) {
+      pulses.set(id, peer.pulse);
+      if (!this.#isSilent(peer)) current.push(id);
+    }
+    const sick = new Map<NodeId, Sickness>();
+    for (const id of pulses.keys()) {
+      const sickness = sicknessIn({ pulses, current, stallMs: this.#stallMs }, id);
+      if (sickness !== null) sick.set(id, sickness);
+    }
+    this.#sick = sick;
+  }
+}

@@ -1,0 +1,148 @@
+/** Measures the progress of this node, over all of its replicas. Whether a figure is bad is decided in `sickness.ts`. */
+
+import { Histogram } from "../../base/histogram.ts";
+import type { Clock } from "../../ports.ts";
+
+/** A running replica. */
+export interface MeasuredReplica {
+  /** The age of its pending sync, without pauses of the process. 0 if no sync is pending. */
+  readonly pendingMs: () => number;
+  /** For how long a majority has had the entries of that sync. */
+  readonly overtakenMs: () => number;
+  readonly lacksRoom: () => boolean;
+}
+
+/** Shorter syncs and delays are never slow, however fast the peers are. */
+const slowSyncMsMin = 100;
+const slowLoopMsMin = 150;
+/** Slowness counts after this time, and after this many slow samples in a row. */
+const [sustainedMs, sustainedCount] = [2_000, 3];
+/** An older sample says nothing about the present. */
+const recentMs = 5_000;
+/** If one sync covers this many bytes, the entries may delay other messages on a healthy network. */
+const bulkBytes = 256 << 10;
+
+/** The recent durations of one kind of work. */
+class Durations {
+  readonly #slowMsMin: number;
+  /** The slow samples since the last fast one. */
+  #streak: { readonly sinceMs: number; readonly last: readonly number[] } | null = null;
+  /** The longest sample of each recent second, oldest first. */
+  #peaks: { readonly atMs: number; ms: number }[] = [];
+  #addedMs = -Infinity;
+
+  constructor(slowMsMin: number) {
+    this.#slowMsMin = slowMsMin;
+  }
+
+  /** Only `ownMs` of the duration can make this node slow. */
+  add(nowMs: number, ms: number, ownMs = ms): void {
+    if (ownMs < this.#slowMsMin || nowMs - ms - this.#addedMs > recentMs) this.#streak = null;
+    if (ownMs >= this.#slowMsMin) {
+      // A single pause delays the work of all replicas at once, so it counts only in part.
+      const { sinceMs = nowMs - Math.min(ms, sustainedMs / 2), last = [] } = this.#streak ?? {};
+      this.#streak = { sinceMs, last: [...last, ms].slice(-sustainedCount) };
+    }
+    this.#addedMs = nowMs;
+    const peak = this.#peaks.at(-1);
+    if (peak !== undefined && nowMs - peak.atMs < 1_000) peak.ms = Math.max(peak.ms, ms);
+    else this.#peaks = [...this.#recentPeaks(nowMs), { atMs: nowMs, ms }];
+  }
+
+  #recentPeaks(nowMs: number) {
+    return this.#peaks.filter(({ atMs }) => nowMs - atMs <= recentMs);
+  }
+
+  isSlow(nowMs: number): boolean {
+    return this.#streak !== null && nowMs - this.#addedMs <= recentMs;
+  }
+
+  /** The shortest of the last samples, if all samples have been slow for some time. Otherwise 0. */
+  slowMs(nowMs: number): number {
+    if (this.#streak === null || !this.isSlow(nowMs)) return 0;
+    const { sinceMs, last } = this.#streak;
+    const isSustained = last.length === sustainedCount && this.#addedMs - sinceMs >= sustainedMs;
+    return isSustained ? Math.round(Math.min(...last)) : 0;
+  }
+
+  longestMs(nowMs: number): number {
+    return Math.round(Math.max(0, ...this.#recentPeaks(nowMs).map(({ ms }) => ms)));
+  }
+
+  /** The second highest of the last three peaks, so that one outlier hides no sick peer. Null without recent samples. */
+  usualMs(nowMs: number): number | null {
+    const peaks = this.#recentPeaks(nowMs).map(({ ms }) => Math.round(ms));
+    const last = peaks.slice(-3).sort((a, b) => a - b);
+    return last[last.length >> 1] ?? null;
+  }
+}
+
+export interface VitalFigures {
+  /** The age of the oldest pending sync of a log. */
+  readonly pendingMs: number;
+  readonly overtakenMs: number;
+  /** The longest recent sync. */
+  readonly longestSyncMs: number;
+  /** See `Durations`. */
+  readonly slowSyncMs: number;
+  readonly usualSyncMs: number | null;
+  readonly slowLoopMs: number;
+  readonly usualLoopMs: number | null;
+  readonly lacksRoom: boolean;
+}
+
+export class Vitals {
+  /** The syncs of the logs of all replicas. */
+  readonly logSync = new Histogram();
+  readonly replicas = new Set<MeasuredReplica>();
+  readonly #clock: Pick<Clock, "monotonicMs">;
+  readonly #syncs = new Durations(slowSyncMsMin);
+  readonly #delays = new Durations(slowLoopMsMin);
+  /** The time for which the logs have blocked the loop since its last sample. */
+  #blockedMs = 0;
+  #bulkMs = -Infinity;
+
+  constructor(clock: Pick<Clock, "monotonicMs">) {
+    this.#clock = clock;
+  }
+
+  /** A replica has needed `ms` to write and sync entries, and has blocked the loop for `blockedMs` of that time. */
+  synced(ms: number, blockedMs: number, bytes: number): void {
+    const nowMs = this.#clock.monotonicMs();
+    this.#syncs.add(nowMs, ms);
+    this.#blockedMs += blockedMs;
+    if (bytes >= bulkBytes) this.#bulkMs = nowMs;
+  }
+
+  /** A timer was late by `ms`. Work of the process explains `busyMs` of that, and any node would have to do this work. */
+  delayed(ms: number, busyMs: number): void {
+    this.#delays.add(this.#clock.monotonicMs(), ms, ms - busyMs - this.#blockedMs);
+    this.#blockedMs = 0;
+  }
+
+  get hasBulk(): boolean {
+    return this.#clock.monotonicMs() - this.#bulkMs <= recentMs;
+  }
+
+  /** Whether a figure could make this node sick soon. */
+  isSuspect(nowMs: number): boolean {
+    for (const replica of this.replicas)
+      if (replica.pendingMs() >= slowSyncMsMin || replica.lacksRoom()) return true;
+    return this.#syncs.isSlow(nowMs) || this.#delays.isSlow(nowMs);
+  }
+
+  get figures(): VitalFigures {
+    const nowMs = this.#clock.monotonicMs();
+    const replicas = [...this.replicas];
+    return {
+      pendingMs: Math.max(0, ...replicas.map((each) => each.pendingMs())),
+      overtakenMs: Math.max(0, ...replicas.map((each) => each.overtakenMs())),
+      longestSyncMs: this.#syncs.longestMs(nowMs),
+      slowSyncMs: this.#syncs.slowMs(nowMs),
+      usualSyncMs: this.#syncs.usualMs(nowMs),
+      slowLoopMs: this.#delays.slowMs(nowMs),
+      usualLoopMs: this.#delays.usualMs(nowMs),
+      lacksRoom: replicas.some((each) => each.lacksRoom()),
+    };
+  }
+}
