@@ -157,7 +157,7 @@ function conditionOf(
   if (state === "missing" && (shards.length < 2 || replicas.length === 0)) return ["bad", state];
   if (state === "deleting" || state === "forming") return ["warn", state];
   if (!hasMajority) return ["bad", "no majority"];
-  if (leader === null) return ["bad", "no leader"];
+  if (leader === null) return ["bad", found.down > 0 ? "leader not reachable" : "no leader"];
   if (found.isFull) return ["warn", "full"];
   if (found.down > 0) return ["warn", `${found.down} down`];
   return ["good", found.isMoving ? "moving" : "ready"];

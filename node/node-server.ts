@@ -48,7 +48,7 @@ import type { CommonStoreOptions, LocalReader } from "./running/replica-keeper.t
 import type { RunningReplica } from "./running/running-replica.ts";
 import { NodeShards } from "./shards/node-shards.ts";
 import type { NodeObjects, NodeServerOptions } from "./running/server-options.ts";
-import { systemClock, systemRandom } from "./process/system.ts";
+import { processorMs, systemClock, systemRandom } from "./process/system.ts";
 import { gitCommit, version } from "./process/version.ts";
 import { removedAdvice } from "../server/replica/shards/kept-advice.ts";
 import { SharedResources } from "../server/replica/sharing/shared-resources.ts";
@@ -62,6 +62,8 @@ const unsyncedNames =
 
 /** Time between two checks that the data directory still exists. */
 const directoryCheckMs = 1_000;
+/** A stop warns of a pending sync of this age. */
+const hungSyncMs = 2_000;
 
 export class NodeServer {
   readonly id: NodeId;
@@ -114,7 +116,7 @@ export class NodeServer {
     this.blocked = new BlockedNodes(clock, (text) => this.log.warn(text));
     this.#hooks = observe ? new Hooks(observe, (text) => this.log.warn(text)) : null;
     this.#context = {
-      shared: new SharedResources(config.limits, clock),
+      shared: new SharedResources(config.limits, clock, processorMs),
       clock,
       config,
       failed: (error) => failed(this.#causeOf(error)),
@@ -418,12 +420,16 @@ export class NodeServer {
     return this.#keeper.replica?.leadership.role ?? "forming";
   }
 
-  /** Transfers the leadership, finishes pending requests and closes the files. Takes at most three seconds. */
+  /** Transfers the leadership, finishes pending requests and closes the files. Takes at most three seconds, unless the disk hangs. */
   async shutDown(): Promise<void> {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#directoryCheck?.cancel();
     this.log.info("stopping");
+    if (this.#context.shared.conditions.vitals.figures.pendingMs >= hungSyncMs)
+      this.log.warn(
+        `the disk of ${absolute(this.directoryPath)} hangs, so the stop waits for it; SIGKILL loses no acknowledged write`,
+      );
     this.http.listener?.drain();
     const { listener } = this.http;
     await Promise.all([

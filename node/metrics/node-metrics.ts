@@ -196,7 +196,10 @@ function admissionMetrics(admission: Admission): Metric[] {
   ];
 }
 
-function measuredMetrics({ measures, machine }: Replica, neededDiskBytes: number): Metric[] {
+function measuredMetrics(
+  { conditions, measures, machine }: Replica,
+  neededDiskBytes: number,
+): Metric[] {
   return [
     counter(
       "kv_raft_leader_changes_total",
@@ -215,8 +218,13 @@ function measuredMetrics({ measures, machine }: Replica, neededDiskBytes: number
     ),
     histogram(
       "kv_log_sync_duration_seconds",
-      "Time to make new log entries durable.",
-      measures.logSync,
+      "Time to make new log entries durable, over all replicas.",
+      conditions.vitals.logSync,
+    ),
+    gauge(
+      "kv_log_sync_pending_seconds",
+      "Age of the oldest pending sync of a log, over all replicas.",
+      conditions.vitals.figures.pendingMs / 1000,
     ),
     histogram(
       "kv_event_loop_lag_seconds",

@@ -41,6 +41,12 @@ function everySeconds(ms: number, run: () => void): Timer {
   return { cancel: () => clearTimeout(timer) };
 }
 
+/** The processor time that this process has used. */
+export function processorMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
+}
+
 export const systemRandom: Random = {
   fraction: () => Math.random(),
   bytes: (count: number) => new Uint8Array(randomBytes(count)),

@@ -115,8 +115,8 @@ const replicaBugs: readonly PlantedBug[] = [
   {
     name: "the leader counts itself before its sync",
     file: "server/replica/loop/log-sync.ts",
-    find: "      log.sync();\n      this.#conclude(null);\n",
-    replace: "      this.#conclude(null);\n      log.sync();\n",
+    find: "      log.sync();\n      this.#conclude(null, true);\n",
+    replace: "      this.#conclude(null, true);\n      log.sync();\n",
   },
   {
     name: "the leader counts itself before its background sync",

@@ -110,6 +110,7 @@ export class ClusterKeyspaces implements KeyspacePort {
       clock: options.clock,
       survey: () => (options.cluster() === null ? null : this.#clusterSurvey()),
       ownWarnings: () => options.ownWarnings?.() ?? [],
+      sickNodes: () => options.cluster()?.replica.conditions.reported ?? [],
       archives: options.archives,
       repairFindings: (survey) => this.selfRepair.findingsIn(survey),
     });
@@ -119,7 +120,14 @@ export class ClusterKeyspaces implements KeyspacePort {
   topology(): Topology {
     const { replica, clusterId } = this.#cluster;
     const configuration = replica.configurations.committed;
-    return topologyOf({ ...this.#options, clusterId, configuration, catalog: this.#catalog });
+    const hasStalled = (id: NodeId): boolean => replica.conditions.hasStalled(id);
+    return topologyOf({
+      ...this.#options,
+      hasStalled,
+      clusterId,
+      configuration,
+      catalog: this.#catalog,
+    });
   }
 
   async list(): Promise<Result<{ readonly keyspaces: readonly KeyspaceInfo[] }>> {
@@ -459,7 +467,7 @@ export class ClusterKeyspaces implements KeyspacePort {
     const { ownReport, self } = this.#options;
     const received = await this.#cluster.replica.reports.collectNew();
     const topology = this.topology();
-    const reports = new Map([[self, ownReport()]]);
+    const reports = new Map(this.#cluster.replica.info.hasStalled ? [] : [[self, ownReport()]]);
     for (const [id, { body, ageMs }] of received) {
       if (nodeIn(topology, id)?.isUp && ageMs <= reportMs) reports.set(id, replicasReportIn(body));
     }

@@ -6,6 +6,7 @@
  */
 
 import type { NodeId } from "../../raft/entry.ts";
+import { sicknessText, type Sickness } from "../../replica/condition/sickness.ts";
 import {
   hasLostMajority,
   recordOn,
@@ -58,7 +59,7 @@ type FindingCause =
   | "directory";
 
 interface Fault {
-  readonly cause: FindingCause;
+  readonly cause: FindingCause | Sickness;
   readonly isProblem: boolean;
   /** The nodes at fault. If no node is at fault: the nodes with the replicas that the finding concerns. */
   readonly nodes: readonly NodeId[];
@@ -123,6 +124,14 @@ export function findingsIn(survey: ShardSurvey, self: NodeId): Finding[] {
     );
   return [...ofShards, ...ofSkew, ...ofDirectories];
 }
+
+/** `docs/operate/sick-nodes.md` has their remedies. They are warnings, because the other nodes serve. */
+export const sicknessFindings = (sick: Iterable<readonly [NodeId, Sickness]>): Finding[] =>
+  [...sick].flatMap(([id, cause]) => {
+    // The findings of each shard say what a lack of space means for it.
+    if (cause === "disk_low") return [];
+    return { cause, isProblem: false, nodes: [id], text: sicknessText(cause), place: null };
+  });
 
 function outageOf(checked: CheckedShard): Fault | null {
   const { survey, shard } = checked;

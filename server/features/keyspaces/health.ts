@@ -13,11 +13,12 @@
 
 import type { Clock } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
+import type { Sickness } from "../../replica/condition/sickness.ts";
 import { isActive } from "../../state/keys/known-features.ts";
 import type { KeyspaceHealth } from "../../store/keyspaces.ts";
 import { defaultSurvey, type ClusterSurvey } from "./default-survey.ts";
 import { findingLines } from "./finding-lines.ts";
-import { findingsIn, type Finding } from "./findings.ts";
+import { findingsIn, sicknessFindings, type Finding } from "./findings.ts";
 import type { RepairFindings } from "./repair-findings.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
 import { fragileShards } from "./stop-safety.ts";
@@ -29,6 +30,8 @@ export interface ClusterHealthOptions {
   readonly survey: () => Promise<ClusterSurvey> | null;
   /** Warnings about this node alone, such as the shards that a standby lacks. */
   readonly ownWarnings: () => readonly string[];
+  /** Default: no node is sick. */
+  readonly sickNodes?: () => Iterable<readonly [NodeId, Sickness]>;
   /** The lag of each archive, as a warning or a note. Default: there are no archives. */
   readonly archives?:
     | (() => readonly { readonly isWarning: boolean; readonly text: string }[])
@@ -64,7 +67,7 @@ export class ClusterHealth {
   async #check(): Promise<HealthCheck> {
     const { clock, ownWarnings, self } = this.#options;
     const survey = await this.#options.survey();
-    // A node that is slow to report is no finding, because its connection ends if it hangs. But no restart may rely on it,
+    // A node that is slow to report is no finding, because it counts as sick if it hangs. But no restart may rely on it,
     // unless the members are too old to be asked.
     const canAsk = survey !== null && isActive(survey.configuration, "node-reports");
     const { waits = [], notes: repairs = [] } =
@@ -74,6 +77,7 @@ export class ClusterHealth {
       archives.flatMap(({ isWarning, text }) => (isWarning === areWarnings ? [text] : []));
     const notes = [...repairs, ...ofArchives(false)];
     const findings = [
+      ...sicknessFindings(this.#options.sickNodes?.() ?? []),
       ...surveysIn(survey, true).flatMap((each) => findingsIn(each, self)),
       ...waits,
     ];

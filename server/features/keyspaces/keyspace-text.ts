@@ -102,8 +102,12 @@ function replicaLine(replica: ReplicaInfo): string {
   return renderLine(`  node ${node}: ${parts.join(", ")}`);
 }
 
+/** For a shard that has a majority. Its leader may be a node that only the asked node cannot reach. */
+const noLeaderText = (replicas: ShardInfo["replicas"]): string =>
+  replicas.some(({ role }) => role === "down") ? "leader not reachable from here" : "no leader";
+
 function shardLines({ shard, group, leader, hasMajority, replicas }: ShardInfo): string[] {
-  const led = leader === null ? "no leader" : `leader ${leader}`;
+  const led = leader === null ? noLeaderText(replicas) : `leader ${leader}`;
   const head = `shard ${shard} (group-${group}): ${hasMajority ? led : "no majority"}`;
   return replicas.length === 0 ? [] : [head, ...replicas.map(replicaLine)];
 }
@@ -117,7 +121,7 @@ function oneOfShards(info: ShardInfo, quota: number | null): string {
     keys === undefined ? "counting keys" : counted(keys, "key", "keys"),
     sizeOf(bytes ?? 0) + (quota === null ? "" : ` of ${sizeOf(quota)}`),
   ];
-  const led = leader === null ? "no leader" : `${figures.join(", ")}, leader ${leader}`;
+  const led = leader === null ? noLeaderText(replicas) : `${figures.join(", ")}, leader ${leader}`;
   const nodes = nodesPhrase(replicas.map(({ node }) => node));
   const odd = replicas.filter(
     ({ role, isWanted, lag, lastIndex }) =>

@@ -17,6 +17,8 @@ export interface TopologySources {
   /** The members of group 0. */
   readonly configuration: Configuration;
   readonly catalog: Catalog;
+  /** Whether the disk of a node has stalled. Such a node counts as down. Default: false. */
+  readonly hasStalled?: (id: NodeId) => boolean;
 }
 
 /** A node that is down has the zone that it has recorded last. */
@@ -27,8 +29,9 @@ export function topologyOf(sources: TopologySources): Topology {
   const nodes = [...configuration.members, ...awaited].map(({ id, raft, incarnation }) => {
     const row = catalog.nodes.find((each) => each.id === id);
     const peer = id === self ? { incarnation, zone: sources.zone } : network.identityOf(id);
-    const isUp = peer?.incarnation === incarnation;
-    const zone = (isUp ? peer.zone : row?.zone) ?? null;
+    const isConnected = peer?.incarnation === incarnation;
+    const isUp = isConnected && sources.hasStalled?.(id) !== true;
+    const zone = (isConnected ? peer.zone : row?.zone) ?? null;
     const host = parseAddress(raft)?.host.toLowerCase() ?? raft;
     const isDrained = row !== undefined && (row.isDrained || row.replaced === incarnation);
     return { id, zone, host, isUp, isDrained };

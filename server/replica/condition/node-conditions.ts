@@ -19,11 +19,14 @@ import type { Clock, ReplicaPorts, Timer } from "../../ports.ts";
 import type { PeerMessage } from "../../protocol/peer-message.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { isPulse, pulseIn, pulseMessage, type Pulse } from "./pulse.ts";
-import { sicknessIn, type Sickness } from "./sickness.ts";
+import { sicknessIn, sicknessText, type Sickness } from "./sickness.ts";
 import { Vitals } from "./vitals.ts";
 
 /** The replica of group 0, whose connections carry the pulses. */
-export interface Carrier extends Pick<ReplicaPorts, "clock" | "limits" | "network" | "self"> {
+export interface Carrier extends Pick<
+  ReplicaPorts,
+  "clock" | "inform" | "limits" | "network" | "self"
+> {
   readonly members: () => readonly { readonly id: NodeId }[];
 }
 
@@ -37,6 +40,15 @@ interface Peer {
   isLost: boolean;
 }
 
+/** The last sickness of a node. */
+interface Episode {
+  readonly sickness: Sickness;
+  readonly seenMs: number;
+  /** It began within `relapseMs` after the one before. */
+  readonly isRelapse: boolean;
+}
+
+const relapseMs = 10_000;
 const beatMs = 50;
 const [alertPulseMs, calmPulseMs] = [250, 5_000];
 /** An alert ends this long after its last reason. Late pulses count for the same time. */
@@ -47,6 +59,9 @@ const stallMsMin = 2_000;
 /** A process that gets a third of a processor is busy, and not starved. */
 const busyFactor = 3;
 
+const recent = (timesMs: readonly number[], nowMs: number): number[] =>
+  timesMs.filter((atMs) => nowMs - atMs < alertMs);
+
 export class NodeConditions {
   readonly vitals: Vitals;
   readonly #processorMs: () => number;
@@ -55,7 +70,9 @@ export class NodeConditions {
   readonly #heartbeatMs = new Map<NodeId, number>();
   /** The peers that have been sent a pulse since `#calmSinceMs`. */
   readonly #told = new Set<NodeId>();
+  readonly #episodes = new Map<NodeId, Episode>();
   #calmSinceMs = -Infinity;
+  #lackedRoom = false;
   #carrier: Carrier | null = null;
   #alert: { readonly timer: Timer; endMs: number; pulsedMs: number | null } | null = null;
   #sick: ReadonlyMap<NodeId, Sickness> = new Map();
@@ -71,16 +88,33 @@ export class NodeConditions {
     return this.#sick;
   }
 
+  /** Adds the nodes whose sickness keeps returning, so that their findings do not come and go. */
+  get reported(): ReadonlyMap<NodeId, Sickness> {
+    const sinceMs = (this.#carrier?.clock.monotonicMs() ?? Infinity) - relapseMs;
+    const reported = new Map(this.#sick);
+    for (const [id, { sickness, seenMs, isRelapse }] of this.#episodes)
+      if (isRelapse && seenMs > sinceMs) reported.set(id, sickness);
+    return reported;
+  }
+
   /** Null if the node is well, or if nothing is known about it. */
   sicknessOf(id: NodeId): Sickness | null {
     return this.#sick.get(id) ?? null;
+  }
+
+  /** A node whose disk has stalled counts as down. */
+  hasStalled(id: NodeId): boolean {
+    return this.#sick.get(id) === "disk_stalled";
   }
 
   /** Call it on each tick of the carrier. */
   tick(carrier: Carrier, nowMs: number): void {
     this.#carrier = carrier;
     for (const id of this.#heartbeatMs.keys()) this.#checkHeartbeat(carrier, id, nowMs);
-    if (this.vitals.isSuspect(nowMs)) this.#alertFor(carrier, alertMs);
+    const { lacksRoom } = this.vitals;
+    if (lacksRoom !== this.#lackedRoom || this.vitals.isSuspect(nowMs))
+      this.#alertFor(carrier, alertMs);
+    this.#lackedRoom = lacksRoom;
     if (this.#alert !== null) return;
     if (nowMs - this.#calmSinceMs >= calmPulseMs) {
       this.#calmSinceMs = nowMs;
@@ -144,7 +178,7 @@ export class NodeConditions {
     if (before === undefined) this.#told.delete(from);
     const delayMs = (before?.beats ?? 0) * beatMs - (pulse.afterMs ?? Infinity);
     const isLate = delayMs >= lateMsMin && !this.vitals.hasBulk;
-    const lateMs = before?.lateMs.filter((atMs) => nowMs - atMs < alertMs) ?? [];
+    const lateMs = recent(before?.lateMs ?? [], nowMs);
     if (isLate) lateMs.push(nowMs);
     this.#peers.set(from, { pulse, lateMs, beats: 0, isLost: false });
     // A little less than the sender, or the nodes would prolong each other's alerts for ever.
@@ -193,7 +227,7 @@ export class NodeConditions {
     return {
       ...this.vitals.figures,
       silent: peers.flatMap(([id, peer]) => (this.#isSilent(peer) ? [id] : [])),
-      late: peers.flatMap(([id, { lateMs }]) => lateMs.map(() => id)),
+      late: peers.flatMap(([id, { lateMs }]) => recent(lateMs, nowMs).map(() => id)),
       alertMs: Math.max(0, Math.round(endMs - nowMs)),
       afterMs: pulsedMs === null ? null : Math.round(nowMs - pulsedMs),
     };
@@ -211,7 +245,8 @@ export class NodeConditions {
     return message !== null;
   }
 
-  #judge({ clock, members, network, self }: Carrier): void {
+  #judge(carrier: Carrier): void {
+    const { clock, members, network, self } = carrier;
     for (const [id, peer] of this.#peers) {
       const isConnected = network.isConnected(id);
       const isMember = members().some((each) => each.id === id);
@@ -222,13 +257,26 @@ export class NodeConditions {
     const current = [self];
     for (const [id, peer] of this.#peers) {
       pulses.set(id, peer.pulse);
-      if (!this.#isSilent(peer)) current.push(id);
+      if (2 * peer.beats * beatMs < this.#stallMs) current.push(id);
     }
     const sick = new Map<NodeId, Sickness>();
     for (const id of pulses.keys()) {
       const sickness = sicknessIn({ pulses, current, stallMs: this.#stallMs }, id);
       if (sickness !== null) sick.set(id, sickness);
     }
+    for (const [id, sickness] of sick) this.#note(carrier, id, sickness);
     this.#sick = sick;
+  }
+
+  #note({ clock, inform }: Carrier, id: NodeId, sickness: Sickness): void {
+    const seenMs = clock.monotonicMs();
+    const last = this.#episodes.get(id);
+    const isNew = last === undefined || seenMs - last.seenMs > relapseMs;
+    if (isNew) inform?.(`node ${id} is sick: ${sicknessText(sickness)}`);
+    // The witnesses see a recovery at different moments, so a short break is no recovery.
+    const isRelapse =
+      !isNew &&
+      (last.isRelapse || (!this.#sick.has(id) && seenMs - last.seenMs > 2 * alertPulseMs));
+    this.#episodes.set(id, { sickness, seenMs, isRelapse });
   }
 }

@@ -3,7 +3,6 @@
  * slow, or all nodes are busy, no node is sick.
  */
 
-import { unreachable } from "../../base/assert.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Pulse } from "./pulse.ts";
 
@@ -44,30 +43,29 @@ export function sicknessIn(evidence: Evidence, id: NodeId): Sickness | null {
     return Math.max(own.longestSyncMs, 2 * own.pendingMs) >= stallMs
       ? "disk_stalled"
       : "unresponsive";
-  if (!current.includes(id)) return null;
-
-  const standsOut = (ms: number, msOf: (peer: Pulse) => number | null): boolean =>
-    ms > 0 &&
-    holdsForMost(
-      peers.flatMap((peer) => msOf(peer) ?? []),
-      (peerMs) => factor * peerMs <= ms,
-    );
-  // Earlier versions send no pulses, but their commits show that their disks work.
-  const hasStalled =
-    peers.length === 0
-      ? 2 * own.overtakenMs >= stallMs
-      : standsOut(own.pendingMs, (peer) => Math.max(peer.pendingMs, peer.longestSyncMs));
-  if (own.pendingMs >= stallMs && hasStalled) return "disk_stalled";
-  if (standsOut(own.slowLoopMs, (peer) => peer.usualLoopMs)) return "starved";
-  // A late loop also notices the end of a sync late.
-  if (standsOut(own.slowSyncMs, syncMsOf)) return "disk_slow";
+  const slowness = current.includes(id) ? slownessOf(own, peers, stallMs) : null;
+  if (slowness !== null) return slowness;
   if (hasFaultyLinks(pulses, id)) return "network_faulty";
   return own.lacksRoom && holdsForMost(peers, (peer) => !peer.lacksRoom) ? "disk_low" : null;
 }
 
-/** Null for an idle node, because the speed of its disk is unknown. */
-const syncMsOf = ({ usualSyncMs, pendingMs }: Pulse): number | null =>
-  usualSyncMs === null ? null : Math.max(usualSyncMs, pendingMs);
+function slownessOf(own: Pulse, peers: readonly Pulse[], stallMs: number): Sickness | null {
+  const standsOut = (ms: number, ofPeers: readonly number[]): boolean =>
+    ms > 0 && holdsForMost(ofPeers, (peerMs) => factor * peerMs <= ms);
+  // The speed of an idle disk is unknown.
+  const writing = peers.filter((peer) => peer.usualSyncMs !== null || peer.pendingMs > 0);
+  if (own.pendingMs >= stallMs) {
+    const witnesses = writing.length > 0 ? writing : peers;
+    const longest = witnesses.map((peer) => Math.max(peer.pendingMs, peer.longestSyncMs));
+    // Earlier versions send no pulses, but their commits show that their disks work.
+    const isOvertaken = peers.length === 0 && 2 * own.overtakenMs >= stallMs;
+    if (isOvertaken || standsOut(own.pendingMs, longest)) return "disk_stalled";
+  }
+  const syncs = writing.map((peer) => Math.max(peer.pendingMs, peer.usualSyncMs ?? 0));
+  if (standsOut(own.slowSyncMs, syncs)) return "disk_slow";
+  const delays = peers.flatMap((peer) => peer.usualLoopMs ?? []);
+  return standsOut(own.slowLoopMs, delays) ? "starved" : null;
+}
 
 /** Whether the links to most peers are far worse than the links among those peers. A single link has no end to blame. */
 function hasFaultyLinks(pulses: Evidence["pulses"], id: NodeId): boolean {
@@ -84,22 +82,17 @@ function hasFaultyLinks(pulses: Evidence["pulses"], id: NodeId): boolean {
   });
 }
 
-/** The cause and the remedy. */
-export function sicknessText(id: NodeId, sickness: Sickness): string {
-  switch (sickness) {
-    case "unresponsive":
-      return `node ${id} has stopped responding without closing its connections; check whether its disk hangs, its process is frozen, or its network drops packets`;
-    case "disk_stalled":
-      return `the disk of node ${id} has stalled, so the node acknowledges no writes; check the disk, or replace the node`;
-    case "starved":
-      return `the process of node ${id} runs too rarely; check its processor limit, its memory, and other programs on its machine`;
-    case "disk_slow":
-      return `the disk of node ${id} is much slower than the disks of the other nodes; check the disk, or replace the node`;
-    case "network_faulty":
-      return `messages between node ${id} and the other nodes are lost or late; check its network`;
-    case "disk_low":
-      return `the disk of node ${id} has too little space; free space there`;
-    default:
-      return unreachable(sickness);
-  }
-}
+const texts: Readonly<Record<Sickness, string>> = {
+  unresponsive:
+    "it has stopped responding without closing its connections; check whether its disk hangs, its process is frozen, or its network drops packets",
+  disk_stalled: "its disk has stalled, so it counts as down; check the disk, or replace the node",
+  starved:
+    "its process runs too rarely; check its processor limit, its memory, and other programs on its machine",
+  disk_slow:
+    "its disk is much slower than the disks of the other nodes; check the disk, or replace the node",
+  network_faulty: "its messages to or from the other nodes are lost or late; check its network",
+  disk_low: "its disk has too little space; free space there",
+};
+
+/** The cause and the remedy, without the name of the node. */
+export const sicknessText = (sickness: Sickness): string => texts[sickness];

@@ -36,7 +36,7 @@ class Durations {
   }
 
   /** Only `ownMs` of the duration can make this node slow. */
-  add(nowMs: number, ms: number, ownMs = ms): void {
+  add(nowMs: number, ms: number, ownMs: number): void {
     if (ownMs < this.#slowMsMin || nowMs - ms - this.#addedMs > recentMs) this.#streak = null;
     if (ownMs >= this.#slowMsMin) {
       // A single pause delays the work of all replicas at once, so it counts only in part.
@@ -106,11 +106,15 @@ export class Vitals {
     this.#clock = clock;
   }
 
-  /** A replica has needed `ms` to write and sync entries, and has blocked the loop for `blockedMs` of that time. */
-  synced(ms: number, blockedMs: number, bytes: number): void {
+  /** A replica has blocked the loop to write or sync its log. */
+  blocked(ms: number): void {
+    this.#blockedMs += ms;
+  }
+
+  /** A replica has needed `ms` to write and sync entries. At most `diskMs` of that time were spent waiting for the disk. */
+  synced(ms: number, diskMs: number, bytes: number): void {
     const nowMs = this.#clock.monotonicMs();
-    this.#syncs.add(nowMs, ms);
-    this.#blockedMs += blockedMs;
+    this.#syncs.add(nowMs, ms, diskMs);
     if (bytes >= bulkBytes) this.#bulkMs = nowMs;
   }
 
@@ -120,14 +124,18 @@ export class Vitals {
     this.#blockedMs = 0;
   }
 
+  get lacksRoom(): boolean {
+    for (const replica of this.replicas) if (replica.lacksRoom()) return true;
+    return false;
+  }
+
   get hasBulk(): boolean {
     return this.#clock.monotonicMs() - this.#bulkMs <= recentMs;
   }
 
   /** Whether a figure could make this node sick soon. */
   isSuspect(nowMs: number): boolean {
-    for (const replica of this.replicas)
-      if (replica.pendingMs() >= slowSyncMsMin || replica.lacksRoom()) return true;
+    for (const replica of this.replicas) if (replica.pendingMs() >= slowSyncMsMin) return true;
     return this.#syncs.isSlow(nowMs) || this.#delays.isSlow(nowMs);
   }
 
@@ -142,7 +150,7 @@ export class Vitals {
       usualSyncMs: this.#syncs.usualMs(nowMs),
       slowLoopMs: this.#delays.slowMs(nowMs),
       usualLoopMs: this.#delays.usualMs(nowMs),
-      lacksRoom: replicas.some((each) => each.lacksRoom()),
+      lacksRoom: this.lacksRoom,
     };
   }
 }

@@ -32,6 +32,7 @@ export interface LogSyncOptions extends Pick<
 interface Written {
   readonly entries: readonly LogEntry[];
   readonly atMs: number;
+  readonly tookMs: number;
 }
 
 /** Waiting is counted in ticks, so that a pause of the process is not taken for a slow disk. */
@@ -112,8 +113,11 @@ export class LogSync {
     );
   }
 
-  wrote(entries: readonly LogEntry[]): void {
-    this.#uncovered.push({ entries, atMs: this.#options.clock.monotonicMs() });
+  wrote(entries: readonly LogEntry[], startMs: number): void {
+    const { clock, conditions } = this.#options;
+    const atMs = clock.monotonicMs();
+    conditions.vitals.blocked(atMs - startMs);
+    this.#uncovered.push({ entries, atMs, tookMs: atMs - startMs });
   }
 
   /** Begins a sync if entries need one and none is pending. Returns true if it has also ended. */
@@ -132,25 +136,43 @@ export class LogSync {
       hasReturned = true;
     } else {
       log.sync();
-      this.#conclude(null);
+      this.#conclude(null, true);
     }
     return !this.isPending;
   }
 
-  #conclude(error: Error | null): void {
+  #conclude(error: Error | null, hasBlocked = false): void {
     if (error !== null) throw error;
-    const { clock, conditions, measures, raft, tracer } = this.#options;
-    const { covered, startMs } = must(this.#pending, "a sync is pending");
+    const { clock, raft, tracer } = this.#options;
+    const pending = must(this.#pending, "a sync is pending");
+    const { covered, startMs } = pending;
     const endMs = clock.monotonicMs();
     this.#pending = null;
     this.#lastDurationMs = endMs - startMs;
-    measures.logSync.add(this.#lastDurationMs);
-    conditions.vitals.synced(this.#lastDurationMs, 0, 0);
+    this.#measure(pending, hasBlocked);
     for (const { entries, atMs } of covered) tracer.stored(entries, atMs, endMs);
     const last = must(covered.at(-1)?.entries.at(-1), "a sync covers entries");
     // Another leader may have replaced the last entries meanwhile, in memory.
     const through = index(Math.min(last.index, raft.log.writtenIndex));
     const term = raft.log.term(through);
     if (term !== null) raft.persisted(through, term);
+  }
+
+  #measure({ covered, ticks }: PendingSync, hasBlocked: boolean): void {
+    const { conditions, limits, measures } = this.#options;
+    const { vitals } = conditions;
+    const syncMs = this.#lastDurationMs;
+    let writeMs = 0;
+    let bytes = 0;
+    for (const { entries, tookMs } of covered) {
+      writeMs += tookMs;
+      for (const { data } of entries) bytes += data.byteLength;
+    }
+    // A busy loop notices the end of a sync late, and misses ticks meanwhile.
+    const waitedMs = hasBlocked ? syncMs : Math.min(syncMs, ticks * limits.tickMs);
+    if (hasBlocked) vitals.blocked(syncMs);
+    vitals.synced(writeMs + syncMs, writeMs + waitedMs, bytes);
+    vitals.logSync.add(syncMs);
+    measures.logSync.add(syncMs);
   }
 }

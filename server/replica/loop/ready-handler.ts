@@ -20,6 +20,7 @@ import type { ReplicaParts } from "./replica-options.ts";
 
 export interface ReadyHandlerOptions extends Pick<
   ReplicaParts,
+  | "clock"
   | "comparison"
   | "freshness"
   | "hardState"
@@ -81,7 +82,8 @@ export class ReadyHandler {
       logTime.observe(machine.applied.appliedTimeMs);
     }
     if (ready.entries.length === 0) return;
-    if (logWriter.append(ready.entries) === "written") sync.wrote(ready.entries);
+    const startMs = this.#options.clock.monotonicMs();
+    if (logWriter.append(ready.entries) === "written") sync.wrote(ready.entries, startMs);
     else raft.holdWrites();
   }
 

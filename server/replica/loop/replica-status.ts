@@ -12,7 +12,15 @@ import type { ReplicaParts } from "./replica-options.ts";
 
 export type ReplicaStatusOptions = Pick<
   ReplicaParts,
-  "comparison" | "disk" | "freshness" | "machine" | "maintenance" | "quota" | "raft" | "repairs"
+  | "comparison"
+  | "conditions"
+  | "disk"
+  | "freshness"
+  | "machine"
+  | "maintenance"
+  | "quota"
+  | "raft"
+  | "repairs"
 >;
 
 export class ReplicaStatus {
@@ -75,6 +83,20 @@ export class ReplicaStatus {
   /** Whether this replica applies writes about as soon as the leader commits them. */
   get isCaughtUp(): boolean {
     return this.#options.freshness.isCaughtUp;
+  }
+
+  /** Whether the disk of this node has stalled, for this replica or for another one. */
+  get hasStalled(): boolean {
+    const { conditions, raft } = this.#options;
+    return conditions.hasStalled(raft.self);
+  }
+
+  /** Whether watchers should continue on another node, because a sickness of this node holds changes back. */
+  get isFailing(): boolean {
+    const { conditions, raft } = this.#options;
+    if (conditions.sicknessOf(raft.self) === null) return false;
+    // Without a leader, the other nodes may be no better. Clients notice that state themselves.
+    return this.hasStalled || (raft.leaderId !== null && !this.isCaughtUp);
   }
 
   /**

@@ -32,8 +32,15 @@ export const stoppingFailure: Failure = {
   retryAfterSeconds: 1,
 };
 
+/** Clients stay with a node that answers `stale`, and leave one that answers `no_leader`. */
+export const stalledFailure: Failure = {
+  ...stoppingFailure,
+  detail: "the disk of this node has stalled; ask another node, and check the disk",
+};
+
 /** `node` is null if the cluster has not formed. */
 export function noLeader(replica: Replica | null): Failure {
+  if (replica?.info.hasStalled) return stalledFailure;
   if (replica?.info.repairs?.log) {
     const detail =
       "this node has lost log entries, and needs a leader to get them back: start the other nodes";

@@ -13,7 +13,7 @@ import { knownFeatures, type Feature } from "../../state/keys/known-features.ts"
 import type { MemberInfo, MembersAnswer, ShownRole } from "../../store/cluster.ts";
 import { staleFailure, type Failure } from "../../store/failure.ts";
 import type { MemberStatus, Status } from "../../store/store.ts";
-import { noLeader, readFailure } from "./failures.ts";
+import { noLeader, readFailure, stalledFailure } from "./failures.ts";
 
 export interface StatusOptions {
   readonly self: NodeId;
@@ -180,6 +180,7 @@ export function whyNotReady(
 ): Failure | null {
   if (replica === null || replica.leadership.leaderId === null) return noLeader(replica);
   const { info } = replica;
+  if (info.hasStalled) return stalledFailure;
   if (info.isDoubted) return readFailure({ ok: false, error: "doubted" }, replica);
   if (isStandby && replica.appliedIndex === 0) return noCopy;
   if (info.repairs?.state) return repairing;

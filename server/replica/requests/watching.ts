@@ -36,7 +36,11 @@ interface RowFollower {
 
 /** Starts the change history of a node. Call before the node applies its first entry, so that no change is missing. */
 export function watchesOf(
-  replica: { readonly machine: StateMachine; readonly leadership: Pick<RoleStatus, "leaderId"> },
+  replica: {
+    readonly machine: StateMachine;
+    readonly leadership: Pick<RoleStatus, "leaderId">;
+    readonly info?: Pick<ReplicaStatus, "isFailing">;
+  },
   options: {
     readonly clock: Clock;
     readonly limits: WatchLimits;
@@ -53,7 +57,8 @@ export function watchesOf(
   const { machine } = replica;
   const { appliedIndex } = machine.applied;
   const hasLeader = (): boolean => replica.leadership.leaderId !== null;
-  const watches = new Watches({ ...options, appliedIndex, hasLeader });
+  const isFailing = (): boolean => replica.info?.isFailing === true;
+  const watches = new Watches({ ...options, appliedIndex, hasLeader, isFailing });
   const followers = [options.tokens, options.catalog].filter((each) => each !== undefined);
   for (const follower of followers) follower.load(machine);
   machine.watch(followers.length === 0 ? watches : new FollowedSink(followers, watches, machine));
@@ -136,6 +141,7 @@ interface WatchPlace {
 /** Starts a watch as soon as the node is up to date. */
 export async function watchAt(place: WatchPlace, asked: WatchOptions): Promise<WatchAnswer> {
   const options = asked.since === 0 ? { ...asked, since: place.emptyRevision?.() ?? 0 } : asked;
+  if (place.watches.isFailing) return endFailure("failing");
   // Changes reach a standby late in any case, so its watchers do not wait for the newest state.
   if (!place.isStandby) {
     const answer = await new Promise<ReadAnswer>((resolve) =>
@@ -236,6 +242,10 @@ export function endFailure(end: WatchEnd): Failure {
       const detail =
         "this node got a snapshot, so it lacks some changes: continue the watch on another node";
       return { ok: false, code: "stale", detail };
+    }
+    case "failing": {
+      const detail = "this node falls behind (see kv health): continue the watch on another node";
+      return { ...stoppingFailure, detail };
     }
     case "unreadable":
       return unreadableHistory;

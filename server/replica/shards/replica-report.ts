@@ -52,7 +52,7 @@ const replicasShape = v.object({
   replicas: v.array(replicaShape),
   /** The replica of group 0. An earlier version leaves it out. */
   ofDefault: v.optional(replicaShape),
-  /** The members to which the node has no connection. An earlier version leaves it out. */
+  /** The members to which the node has no connection, or whose disks have stalled. An earlier version leaves it out. */
   unreachable: v.optional(v.array(count)),
   /** The free space above the watermark. 0 if the disk is low. An earlier version leaves it out. */
   spareBytes: v.optional(count),
@@ -86,7 +86,9 @@ export function reportOfReplicas(
       ofDefault: reportOf(0, defaultReplica),
       spareBytes: spareBytesOf([{ replica: defaultReplica }, ...running.values()]),
     }),
-    unreachable: members.map(({ id }) => id).filter((id) => !reaches(id)),
+    unreachable: members
+      .map(({ id }) => id)
+      .filter((id) => !reaches(id) || defaultReplica?.conditions.hasStalled(id)),
     problems: problems.slice(0, problemsMax).map((text) => text.slice(0, problemLengthMax)),
     ...(kept.length > 0 && { kept: kept.slice(0, keptMax) }),
     ...(removal !== null && { removal }),

@@ -30,10 +30,11 @@ import type { ChangeEvent, WatchEvent } from "../../store/watching.ts";
  * - `behind`: the client was too slow, and its next change is no longer in the history.
  * - `replaced`: a snapshot has replaced the state, so the changes in between are unknown.
  * - `unreadable`: a file of the history on disk cannot be read.
+ * - `failing`: the node is sick, and gets changes late or never.
  * - `stopped`: the node is stopping, or the client has closed the watch.
  * - `failed`: making a batch has thrown `bug`.
  */
-export type WatchEnd = "behind" | "replaced" | "unreadable" | "stopped" | "failed";
+export type WatchEnd = "behind" | "replaced" | "unreadable" | "failing" | "stopped" | "failed";
 
 export type WatchBatch = readonly WatchEvent[] | WatchEnd;
 

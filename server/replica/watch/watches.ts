@@ -67,6 +67,8 @@ export interface WatchesOptions {
   readonly appliedIndex: Index;
   /** Whether this node knows a leader. Without one it may miss changes, so it sends no `progress`. Default: yes. */
   readonly hasLeader?: () => boolean;
+  /** While it returns true, watchers are disconnected, so that they continue on another node. Default: false. */
+  readonly isFailing?: () => boolean;
   /** The history from before a restart. Without it, or if it belongs to another state, the history starts empty. */
   readonly savedHistory?: SavedHistory | null;
   /** The history on disk. It ends at `appliedIndex`. Default: no history on disk. */
@@ -153,7 +155,7 @@ export class Watches implements ChangeSink {
       if (watcher.push(this.#history.nextPlace - 1)) this.#wake(watcher);
     };
     this.#timers = [
-      clock.every(checkMs, () => this.#all.forEach((watcher) => watcher.check())),
+      clock.every(checkMs, () => this.#check()),
       clock.every(limits.watchProgressMs, () => this.#sendProgress()),
     ];
   }
@@ -178,6 +180,10 @@ export class Watches implements ChangeSink {
 
   get #countOnNode(): number {
     return this.#options.shared?.watcherCount ?? this.#all.size;
+  }
+
+  get isFailing(): boolean {
+    return this.#options.isFailing?.() === true;
   }
 
   get isClosed(): boolean {
@@ -330,6 +336,13 @@ export class Watches implements ChangeSink {
   }
 
   // ------------------------------------------------------------------ inside
+
+  #check(): void {
+    for (const watcher of this.#all) watcher.check();
+    if (!this.isFailing) return;
+    this.#sendProgress();
+    this.#endAll("failing");
+  }
 
   /** Without a leader nothing is sent, so that clients notice, and watch another node. */
   #sendProgress(): void {

@@ -6,6 +6,7 @@ import { keyspaceInfo } from "../../../../server/features/keyspaces/catalog-view
 import { defaultSurvey } from "../../../../server/features/keyspaces/default-survey.ts";
 import { findingLines } from "../../../../server/features/keyspaces/finding-lines.ts";
 import { findingsIn } from "../../../../server/features/keyspaces/findings.ts";
+import { detailsReply } from "../../../../server/features/keyspaces/keyspace-text.ts";
 import { fragileShards } from "../../../../server/features/keyspaces/stop-safety.ts";
 import {
   keyspaceDetails,
@@ -330,6 +331,12 @@ test("a planned leader is awaited only if it can take over", () => {
   assert.equal(awaited({ replicas }), [1]);
   assert.equal(awaited({ replicas, down: [1] }), []);
   assert.equal(awaited({ replicas, down: [2, 3] }), []);
+});
+
+test("a leader that only the asked node cannot reach is not shown as missing", () => {
+  const survey = surveyOf({ down: [1] });
+  const details = keyspaceDetails(survey, must(survey.catalog.keyspaces[0], "there is a keyspace"));
+  assert.match(detailsReply(details).text(null) ?? "", "leader not reachable from here");
 });
 
 test.run();

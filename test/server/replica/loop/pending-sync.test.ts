@@ -99,7 +99,7 @@ test("a follower acknowledges nothing during its sync, falls silent if it hangs,
   assert.not(said.has("appendAccepted") || said.has("preVote"));
   said.clear();
   nodes.time.run(6 * defaultLimits.electionTimeoutMs);
-  assert.equal([...said], []);
+  assert.equal([...said], ["answer"], "only pulses");
   endSync();
   nodes.time.run(3 * defaultLimits.heartbeatMs);
   assert.equal(replica.leadership, { role: "follower", term, leaderId: leader });
