@@ -246,6 +246,19 @@ export class PendingWrites {
     }
   }
 
+  /**
+   * Called for the first applied entry of a term. Terms never decrease along the log, so later proposals of an older term can never
+   * commit. Their writes wait again at once, because the new leader may not reach their indexes for a long time.
+   */
+  termBegan({ index, term }: { readonly index: Index; readonly term: Term }): void {
+    for (const write of this.#order) {
+      const { place } = write;
+      if (place.kind !== "proposed" || place.index <= index || place.term >= term) continue;
+      if (this.#byIndex.get(place.index) === write) this.#byIndex.delete(place.index);
+      this.returned(write);
+    }
+  }
+
   /** Answers writes that have waited for a leader for `leaderlessMs`, or for their result for `deadlineMs`. */
   expire(options: {
     nowMs: number;

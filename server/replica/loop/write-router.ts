@@ -69,6 +69,8 @@ export class WriteRouter {
   #isHeldBack = false;
   /** The term of the newest leader that this node knew. */
   #leaderTerm: Term | null = null;
+  /** The term of the last applied entry. */
+  #appliedTerm: Term | null = null;
   /** The reserve of each shortage that this node has found as the leader in `#reservesTerm`. */
   readonly #reserves = new Map<LackOfRoom, SpaceReserve>();
   #reservesTerm: Term | null = null;
@@ -245,9 +247,11 @@ export class WriteRouter {
     const { self, raft, writes } = this.#options;
     let othersWait = false;
     for (let i = 0; i < entries.length; i++) {
-      const { index, kind, data } = must(entries[i], "the entry exists");
+      const { index, term, kind, data } = must(entries[i], "the entry exists");
       const header = kind === "command" ? readCommandHeader(data) : null;
       writes.applied({ index, header, nowMs }, results[i] ?? null);
+      if (term !== this.#appliedTerm) writes.termBegan({ index, term });
+      this.#appliedTerm = term;
       if (!header || header.origin === self) continue;
       raft.announceCommit(header.origin);
       othersWait = true;

@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { Histogram } from "../../../../server/base/histogram.ts";
 import { PendingWrites, type WriteAnswer } from "../../../../server/replica/loop/pending-writes.ts";
 import { WritePool } from "../../../../server/replica/sharing/write-pool.ts";
-import { index, nodeId } from "../../../../server/raft/entry.ts";
+import { index, nodeId, term } from "../../../../server/raft/entry.ts";
 
 const runId = 7;
 
@@ -72,6 +72,21 @@ test("an answer to either attempt is the answer, and a refusal of the first one 
     writes.applied({ index: index(9), header, nowMs: 0 }, result);
     assert.equal(answers, [{ ok: true, result }]);
   }
+});
+
+test("the first entry of a newer term returns the later proposals, but none that a snapshot may have", () => {
+  const { writes } = forwarded();
+  for (const at of [5, 6, 7, 8]) writes.add(Uint8Array.of(at), 0, () => {});
+  writes.proposed(writes.takeWaiting().writes, index(5), term(2));
+  writes.termBegan({ index: index(4), term: term(2) });
+  assert.is(writes.hasWaiting, false);
+  writes.applied({ index: index(6), header: null, nowMs: 0 }, null);
+  writes.termBegan({ index: index(6), term: term(3) });
+  writes.applied({ index: index(7), header: null, nowMs: 0 }, null);
+  assert.equal(
+    writes.waiting.map(({ command }) => command[0]),
+    [6, 7, 8],
+  );
 });
 
 test.run();
