@@ -17,8 +17,9 @@ export interface Running {
   process: ChildProcess;
 }
 
-/** An executable, or the command of a service, which takes the flags of a node. */
-type Program = string | readonly [string, ...string[]];
+/** An executable, or the command of a service, which takes the flags of a node. A function gets the id of the node. */
+type Program = string | Words | ((id: number) => Words);
+type Words = readonly [string, ...string[]];
 
 /** Makes the files of a new cluster, whose members are `spec`. Returns the `--data-dir` of each node. */
 type Preparation = (directory: string, spec: string) => readonly string[];
@@ -99,6 +100,15 @@ export class BenchCluster {
     return cluster;
   }
 
+  /** Starts a further node. Resolves to the argument of `kv member add`. */
+  async startNewcomer(): Promise<string> {
+    const [id, httpPort] = [this.nodes.length + 1, await freePort()];
+    const member = `${id}=127.0.0.1:${await freePort()}/127.0.0.1:${httpPort}`;
+    this.#spec += `,${member}`;
+    this.nodes.push({ id, httpPort, process: this.#spawn(id) });
+    return member;
+  }
+
   async kill(node: Running): Promise<void> {
     node.process.kill("SIGKILL");
     await once(node.process, "exit");
@@ -163,8 +173,8 @@ export class BenchCluster {
       "--cluster",
       this.#spec,
     ];
-    const [executable, ...first] =
-      typeof this.#program === "string" ? [this.#program] : this.#program;
+    const program = typeof this.#program === "function" ? this.#program(id) : this.#program;
+    const [executable, ...first] = typeof program === "string" ? [program] : program;
     return spawn(executable, [...first, ...words, ...where, ...this.#flags], {
       stdio: ["ignore", "ignore", "inherit"],
       // A node warns of a variable that it does not know.

@@ -78,6 +78,8 @@ static void read_speed(double now) {
   if (!file) return;
   if (fscanf(file, "%lf %lf %lf", &read_us, &write_us, &mb_per_s) == 2) mb_per_s = 0;
   fclose(file);
+  if (read_us + write_us + mb_per_s == 0) /* Full speed also ends a hang. */
+    for (int i = 0; i < waiting_count; i++) waiting[i].due = now;
 }
 
 /* Reads and writes each have the whole bandwidth. A request of up to 16 KiB uses it, but overtakes large ones. */
@@ -131,6 +133,7 @@ static void serve(void) {
     if (got > 0) handle((void *)buffer);
     else if (errno == ENODEV) end_server(0);
     double now = now_us(), next = now + 9e5;
+    read_speed(now);
     for (int i = waiting_count - 1; i >= 0; i--) {
       if (waiting[i].due <= now + 50) { complete(waiting[i]); waiting[i] = waiting[--waiting_count]; }
       else if (waiting[i].due < next) next = waiting[i].due;
