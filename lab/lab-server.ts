@@ -241,6 +241,7 @@ export class LabServer {
       wallMs: () => clock.wallMs(),
       clusterId: () => clusterId,
       responses: store.responses,
+      lead: () => store.lead,
       notReady: () => store.notReady,
       jobs: {
         time: () => store.logTime,

@@ -5,7 +5,7 @@
  *   1. While a node holds a request or a stream of this client, it is asked for `/readyz` once a second.
  *   2. If it has given no good answer for three seconds, all these requests are ended. They go on with another node.
  *
- * A long read asks for single probes (`long-read.ts`).
+ * A long read asks for single probes (`long-read.ts`), and so does any other slow request (`leader-search.ts`).
  *
  * Time is counted in ticks of a timer, not by a clock. So a program that blocks its event loop does not blame the node.
  */
@@ -67,6 +67,11 @@ export class NodeProbes {
     return asked;
   }
 
+  /** A probe whose response has the term of the node, and says whether it leads. */
+  askWhetherLeader(url: string): Exchange {
+    return this.#send(url, silentTicks * tickMs, "/readyz?leader=true");
+  }
+
   /** Another call has found the node silent. If a probe is overdue as well, no further ticks are needed. */
   suspect(url: string): void {
     const node = this.#nodes.get(url);
@@ -86,8 +91,8 @@ export class NodeProbes {
     if (node.ticks >= probeTicks && node.probe === null) void this.#probe(url, node);
   }
 
-  #send(url: string, timeoutMs: number): Exchange {
-    const path = this.#keyspace?.pathOf("/readyz", this.#shard) ?? "/readyz";
+  #send(url: string, timeoutMs: number, target = "/readyz"): Exchange {
+    const path = this.#keyspace?.pathOf(target, this.#shard) ?? target;
     const request = { method: "GET", path, headers: this.#keyspace?.probeHeaders() ?? {} };
     return beginExchange(this.#ways, url, request, { repeatable: true, timeoutMs });
   }

@@ -6,7 +6,7 @@
  *   1. In each round, every node that can be asked gets the call, one after the other.
  *   2. The node that leads, or has answered last, comes first.
  *   3. An error that another node may not have (no leader, overloaded, stale …) leads to the next node.
- *   4. A node that stays silent loses its turn after its share of the time.
+ *   4. A node that stays silent loses its turn after its share of the time, or when it is sick and another node leads.
  *   5. After a pause, the next round begins, until the time limit of the call.
  *
  * A connection that was kept from an earlier request may have died without a sign. So if the last node of a round is silent,
@@ -32,6 +32,7 @@
  *   exchange.ts        one request to one node
  *   verdicts.ts        what the end of that request means
  *   node-probes.ts     notices that a node which holds a request has gone silent
+ *   leader-search.ts   finds the leader while a request is slow, and ends the requests at a sick node
  *   cluster-pin.ts     notices that another cluster has taken the addresses
  *   history-gaps.ts    finds a node that has the past which a call reads
  *   longest-history.ts finds the node that has the most versions of a key
@@ -46,6 +47,7 @@ import { KvError, keyspaceHeader, type ErrorAnswer } from "../values/error.ts";
 import { FetchExchange, type Exchange, type Ways } from "./exchange.ts";
 import { sendingMsOf } from "./idempotency-key.ts";
 import { HistoryGaps, withMoreHistory } from "./history-gaps.ts";
+import { LeaderSearch } from "./leader-search.ts";
 import { Limit } from "./limit.ts";
 import { isLongRead, LongRead } from "./long-read.ts";
 import { LongestHistory } from "./longest-history.ts";
@@ -112,12 +114,14 @@ export class RequestLoop {
   readonly #options: RequestLoopOptions;
   /** Null if the node is in this process. */
   readonly #probes: NodeProbes | null;
+  readonly #search: LeaderSearch | null;
   readonly #verdicts: Verdicts;
 
   constructor(options: RequestLoopOptions) {
     this.#options = options;
     const { isInProcess, keyspace, shard } = options;
     this.#probes = isInProcess ? null : new NodeProbes(options, keyspace ?? null, shard);
+    this.#search = this.#probes && new LeaderSearch(options, this.#probes);
     this.#verdicts = new Verdicts(options, this.#probes);
   }
 
@@ -273,6 +277,8 @@ export class RequestLoop {
         if (url !== undefined && !misses.isTooLate(limit.leftMs)) {
           newest = this.#send(url, call, { ...progress, asked, running, turnMs });
           running.add(newest);
+          if (!eachNodeOnce && !isLong && !isHeld(call))
+            this.#search?.attend(newest, mayMove(call));
         }
         if (newest === null || running.size === 0) break;
         const hasMore = endpoints.candidates().some((each) => !asked.has(each));
@@ -514,6 +520,9 @@ export class RequestLoop {
  */
 const mayOverlap = ({ repeatable, isExclusive, isUncut, headers = {} }: Call): boolean =>
   repeatable && isExclusive !== true && (isUncut !== true || "Idempotency-Key" in headers);
+
+/** Whether a request may leave a sick node before its share is over. A method may be what has stopped the node. */
+const mayMove = (call: Call): boolean => mayOverlap(call) && call.needsMethod !== true;
 
 const limitMsOf = ({ waitMs = 0, spentMs = 0 }: Call, timeoutMs: number): number =>
   timeoutMs + waitMs - spentMs;

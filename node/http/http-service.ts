@@ -314,6 +314,7 @@ export class HttpService {
       // A standby that cannot tell whether tokens are valid answers no reads.
       notReady: () =>
         store.notReady ?? (store.isStandby && !this.gate.isOpen ? store.tokenDoubt : null),
+      lead: () => store.lead,
       hosts: new Set(["localhost", ...bracketed, ...allowedHosts]),
       origins: new Set(allowedOrigins),
       clusterId: () => directory()?.identity.clusterId ?? null,

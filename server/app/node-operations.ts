@@ -68,6 +68,10 @@ const checkReady = operation({
   access: "public",
   query: {
     findings: optionalField(v.literal("count"), "Also count the findings of `GET /v1/health`."),
+    leader: optionalField(
+      v.literal("true"),
+      "Add the Raft `term`. The leader also adds its node id as `leadsAs`.",
+    ),
   },
   answer: plainKind(
     "The node is ready.",
@@ -76,21 +80,25 @@ const checkReady = operation({
       problems: findingCount,
       warnings: findingCount,
       notes: findingCount,
+      term: v.optional(natural),
+      leadsAs: v.optional(natural),
     }),
   ),
   serve({ target }, node) {
     const failure = node.notReady();
     if (failure !== null) return problemAnswer(failure);
-    const asked = new URLSearchParams(queryOf(target)).get("findings") === "count";
-    return (asked && node.keyspaceHealth?.().then(withCounts)) || plainJson({ ready: true });
+    const query = new URLSearchParams(queryOf(target));
+    const ready = { ready: true, ...(query.get("leader") === "true" && node.lead?.()) };
+    const health = query.get("findings") === "count" ? node.keyspaceHealth?.() : undefined;
+    return health?.then((found) => withCounts(ready, found)) ?? plainJson(ready);
   },
 });
 
 /** The texts name keyspaces and paths, so they need a token. */
-const withCounts = (found: Result<KeyspaceHealth>) =>
+const withCounts = (ready: object, found: Result<KeyspaceHealth>) =>
   found.ok
     ? plainJson({
-        ready: true,
+        ...ready,
         problems: found.problems.length,
         warnings: found.warnings.length,
         ...(found.notes && { notes: found.notes.length }),

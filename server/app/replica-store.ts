@@ -450,6 +450,13 @@ export class ReplicaStore implements Store, DenoBase {
     return whyNotReady(this.#formed.replica, { self, isStandby: this.isStandby });
   }
 
+  /** The term, and the id of this node if it leads. Null until the cluster has formed. */
+  get lead(): { readonly term: number; readonly leadsAs?: number } | null {
+    if (this.#formed === null) return null;
+    const { role, term } = this.#formed.replica.leadership;
+    return role === "leader" ? { term, leadsAs: this.#options.self } : { term };
+  }
+
   /** The time by which keys expire and jobs are due. */
   get logTime(): { readonly ms: number; readonly isRecent: boolean } {
     return this.#formed?.replica.logTime ?? { ms: 0, isRecent: false };

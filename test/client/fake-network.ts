@@ -43,7 +43,7 @@ export class FakeNetwork {
   /** Addresses that have done what the client was asked for. */
   get served(): string[] {
     return this.requests
-      .filter(({ isStatus }) => !isStatus)
+      .filter(({ isStatus, to }) => !isStatus && !to.endsWith("/readyz"))
       .map(({ to }) => to.split("/")[0] ?? "");
   }
 

@@ -20,10 +20,14 @@ export type Handler = (
   turn: number,
 ) => Response | Promise<Response> | "refused";
 
-/** A client of `handler`, which stands for all endpoints, and everything that was asked. */
+/**
+ * A client of `handler`, which stands for all endpoints, and everything that was asked. `probed` gets the probes for the leader
+ * instead, because their number depends on the time.
+ */
 export function fakeClient(
   handler: Handler,
   options: ConnectOptions = {},
+  probed: (origin: string) => Response | Promise<Response> = () => new Response("{}"),
 ): { readonly kv: Client; readonly asked: readonly FakeRequest[] } {
   const asked: FakeRequest[] = [];
   const kv = connect(["one:1", "two:2"], {
@@ -32,6 +36,7 @@ export function fakeClient(
     fetch: async (url, init) => {
       const { origin, pathname, search } = new URL(url);
       if (pathname === "/v1/status") return new Response("{}");
+      if (search === "?leader=true") return Promise.race([probed(origin), aborted(init.signal)]);
       const method = init.method ?? "GET";
       const question = {
         origin,

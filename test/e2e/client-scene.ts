@@ -14,7 +14,7 @@ export function observedClient(scope: Scope, endpoints: readonly string[], timeo
   const kv = connect(endpoints, {
     timeout,
     fetch: (url, init) => {
-      if (!url.endsWith("/v1/status")) asked.push(new URL(url).origin);
+      if (!/\/(?:v1\/status|readyz\?leader=true)$/.test(url)) asked.push(new URL(url).origin);
       return fetch(url, init);
     },
   });

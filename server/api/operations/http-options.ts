@@ -42,6 +42,8 @@ export interface HttpOptions extends NodeFacts, WebGuardOptions {
   leaderId?(): NodeId | null;
   /** Why the node cannot answer requests without a delay. Null if it can. */
   notReady(): Failure | null;
+  /** The term of the replica, and the id of this node if it leads. Null if the replica is not open. */
+  lead?(): { readonly term: number; readonly leadsAs?: number } | null;
   /** Without it, the node has no keyspaces. */
   readonly keyspaceHealth?: KeyspacePort["health"];
   /** The number of shards that the stop of one node could leave without a majority. Default: 0. */

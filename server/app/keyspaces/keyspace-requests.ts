@@ -131,6 +131,9 @@ type Choice = Exclude<ShardChoice, "any"> | "map";
 const longReadGraceMs = 1_000;
 const longReadQuery = /[?&](?:count|revision)(?:[=&]|$)/;
 
+/** A client asks this while its request is slow. The request may wait in the replica of this node, so no other replica answers for it. */
+const leaderProbe = "/readyz?leader=true";
+
 export class KeyspaceRequests {
   readonly relay: Relay;
   readonly #options: KeyspaceRequestsOptions;
@@ -336,12 +339,15 @@ export class KeyspaceRequests {
     const { table } = this.#options.catalog;
     const { name } = table.current.keyspaces.find((each) => String(each.id) === id) ?? {};
     const found = name === undefined ? null : table.find(name);
-    const path = keyspacePathOf(`/keyspaces/${name}/readyz`);
+    const asksLead = call.target === leaderProbe;
+    const path = keyspacePathOf(`/keyspaces/${name}${asksLead ? leaderProbe : "/readyz"}`);
     if (found === null || String(found.keyspace.id) !== id || path === null) return null;
     const shard = Number(call.keyspace?.shard ?? this.#nearestShard(found));
     if (this.#shardIn(found, shard) === null) return null;
     const asked: ShardRequest = { access: "trusted", call, path, refuse: problemAnswer, resource };
-    return Promise.resolve(this.#answerOn(found, shard, asked)).then(withoutDetail);
+    return Promise.resolve(this.#answerOn(found, shard, asked)).then((answer) =>
+      withoutDetail(answer, asksLead),
+    );
   }
 
   #answerOn(found: FoundKeyspace, number: number, request: ShardRequest): Answering {
@@ -349,7 +355,10 @@ export class KeyspaceRequests {
     const [shard, place] = [this.#shardIn(found, number), placeIn(found, number)];
     if (shard === null) return refuse(missingShard(place));
     const isStandby = this.#options.isStandby();
-    const replica = request.isCall && !isStandby ? null : this.#options.replicas.preferred(shard);
+    const { replicas } = this.#options;
+    const own =
+      call.target === leaderProbe ? replicas.serving(shard.group) : replicas.preferred(shard);
+    const replica = request.isCall && !isStandby ? null : own;
     if (replica === null && isStandby) return refuse(notOnStandby(path.name));
     if (replica === null && this.#isStopping && access !== "trusted")
       return refuse(stoppingFailure);
@@ -504,9 +513,13 @@ const operationOf = ({ call, resource }: KeyspaceRequest) =>
 /** A merged watch or listing asks the shards for a long time, so each of these requests passes the gate. */
 const laterAccess = (access: Access): Access => (access === "trusted" ? access : "unchecked");
 
-/** Keeps the status and the code of an answer to `/readyz`. */
-function withoutDetail(answer: OperationAnswer): OperationAnswer {
+/** Keeps the status and the code of an answer to `/readyz`. `keepsLead`: also the body of a ready node, which has no name. */
+function withoutDetail(answer: OperationAnswer, keepsLead: boolean): OperationAnswer {
   const { status } = answer;
+  if (status === 200 && keepsLead && !(answer instanceof Response)) {
+    const headers = { "Cache-Control": "no-store", "Content-Type": "application/json" };
+    return { status, headers, body: answer.body };
+  }
   if (status === 200) return { status, headers: { "Cache-Control": "no-store" }, body: null };
   const isStale = hasCode(answer, "stale");
   const detail = "this node cannot serve the keyspace with this id now";

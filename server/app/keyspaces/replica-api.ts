@@ -100,6 +100,7 @@ export class ReplicaApi {
       ...node,
       gate: this.#gate,
       jobs: { ...node.jobs, time: () => store.logTime, hasSteps: () => store.hasJobSteps },
+      lead: () => store.lead,
       notReady: () => store.notReady,
       onBug: (error) => void (replica.repairs(error) || node.onBug?.(error)),
     });

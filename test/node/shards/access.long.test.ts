@@ -53,6 +53,10 @@ scenario("a token has rights by keyspace, and strangers learn no names", async (
       headers: { "X-KV-Keyspace": "1" },
     });
     assert.equal([byId.status, byId.text], [200, ""]);
+    const lead = await ask(1, `GET /keyspaces/${name}/readyz?leader=true`, {
+      headers: { "X-KV-Keyspace": "1" },
+    });
+    assert.match(lead.text, /^\{"ready":true,"term":\d+,"leadsAs":3\}$/);
   }
   assert.is((await fetch(`${watchUrl}&token=${web.text}`)).status, 401);
   const watcher = await tokenOf(nodes, "page", { keyspaces: { shop: { watch: ["cart/"] } } });

@@ -37,7 +37,8 @@ const nodes = shared(async (scope) => {
     const { relay } = started.serverOf(id).http.keyspaces;
     const send = relay.send.bind(relay);
     relay.send = (...given) => {
-      relayed++;
+      // The number of probes depends on the speed of the machine.
+      if (!given[1].target.endsWith("?leader=true")) relayed++;
       return send(...given);
     };
   }

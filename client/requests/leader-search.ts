@@ -1,0 +1,148 @@
+/**
+ * Decides whether a slow request would fare better on another node. Time alone cannot tell: if the whole cluster is slow, a
+ * retry only adds to its load. So the client asks the nodes:
+ *
+ *   1. While a request is slow, the nodes get rounds of `/readyz?leader=true`. All requests of a shard share these probes.
+ *   2. If a ready node says that it leads, later calls go there. Of two such nodes, the newer term counts.
+ *   3. The slow request follows only if its own node is also *sick*: it is not ready, is in an older term, or stays silent.
+ *
+ * So a request never leaves a leader that is merely slow, or a follower that is ready. If no node says that it leads, as in
+ * version 1.0.0, the request keeps its share of the time (`request-loop.ts`).
+ *
+ * Silence is counted in rounds, so a program that blocks its event loop does not blame the node.
+ */
+
+import type { Reply } from "./call.ts";
+import type { Discovery } from "./discovery.ts";
+import type { NodeChoice } from "./endpoints.ts";
+import type { Exchange } from "./exchange.ts";
+import type { NodeProbes } from "./node-probes.ts";
+import { jsonOf } from "./reply.ts";
+import type { Silence } from "../sockets/silence.ts";
+import { afterQuietly } from "../values/time.ts";
+
+/** A request is slow after one tick. */
+const tickMs = 200;
+/** The age of a request, in ticks, at which an election is likely to end. Each of these ticks begins a round. */
+const electionTicks = { first: 5, last: 12 };
+/** The minimum time between two rounds at that age, and at any other. */
+const electionRoundMs = 150;
+const roundMs = 1_000;
+/** A node is silent if this many rounds have begun since it got its probe. */
+const silentRounds = 2;
+/** The maximum number of candidates in a round. The nodes with a replica come first. */
+const probedMax = 9;
+
+interface SlowRequest {
+  readonly exchange: Exchange;
+  readonly mayMove: boolean;
+}
+
+/** The state of the last probe of a node. `unclear`: an older node or a proxy has responded. */
+type Probe =
+  | { readonly kind: "pending"; readonly exchange: Exchange; readonly round: number }
+  | { readonly kind: "ready"; readonly term: number; readonly leaderId: number | null }
+  | { readonly kind: "unready" | "unclear" };
+
+export interface LeaderSearchOptions {
+  readonly endpoints: NodeChoice;
+  readonly discovery: Discovery | null;
+}
+
+export class LeaderSearch {
+  readonly #options: LeaderSearchOptions;
+  readonly #sender: NodeProbes;
+  readonly #slow = new Set<SlowRequest>();
+  /** By origin. Empty while no request is slow. */
+  readonly #probes = new Map<string, Probe>();
+  #round = { number: 0, startMs: -Infinity };
+
+  constructor(options: LeaderSearchOptions, sender: NodeProbes) {
+    this.#options = options;
+    this.#sender = sender;
+  }
+
+  /** With `mayMove`, the request ends like one that has timed out if its node is sick. Otherwise only later calls avoid the node. */
+  attend(exchange: Exchange, mayMove: boolean): void {
+    if (this.#options.endpoints.count < 2) return;
+    const request = { exchange, mayMove };
+    let ticks = 0;
+    const tick = (): void => {
+      cancel = afterQuietly(tickMs, tick);
+      this.#slow.add(request);
+      const mayElect = ++ticks >= electionTicks.first && ticks <= electionTicks.last;
+      const pauseMs = mayElect ? electionRoundMs : roundMs;
+      if (performance.now() - this.#round.startMs >= pauseMs) this.#beginRound();
+    };
+    let cancel = afterQuietly(tickMs, tick);
+    const ended = (): void => {
+      cancel();
+      if (this.#slow.delete(request) && this.#slow.size === 0) this.#end();
+    };
+    void exchange.ended.then(ended);
+  }
+
+  #beginRound(): void {
+    const { endpoints, discovery } = this.#options;
+    this.#round = { number: this.#round.number + 1, startMs: performance.now() };
+    const candidates = endpoints.candidates();
+    // A new client has not asked the other addresses for their cluster yet.
+    if (candidates.length < endpoints.count) discovery?.refresh();
+    for (const [url, { kind }] of this.#probes) if (kind !== "pending") this.#probes.delete(url);
+    const holders = [...this.#slow].map(({ exchange }) => exchange.url);
+    for (const url of [...holders, ...candidates.slice(0, probedMax)]) {
+      if (!this.#probes.has(url)) void this.#probe(url);
+    }
+  }
+
+  async #probe(url: string): Promise<void> {
+    const exchange = this.#sender.askWhetherLeader(url);
+    const pending = { kind: "pending", exchange, round: this.#round.number } as const;
+    this.#probes.set(url, pending);
+    const ended = await exchange.ended;
+    if (this.#probes.get(url) !== pending) return;
+    this.#probes.set(url, probeOf(ended));
+    this.#judge();
+  }
+
+  #judge(): void {
+    const { endpoints } = this.#options;
+    const ready = endpoints.candidates().flatMap((url) => {
+      const probe = this.#probes.get(url);
+      return probe?.kind === "ready" ? { url, ...probe } : [];
+    });
+    const term = Math.max(...ready.map((each) => each.term));
+    const leader = ready.find((each) => each.term === term && each.leaderId !== null);
+    if (leader === undefined || leader.leaderId === null) return;
+    endpoints.hint(leader.leaderId);
+    for (const { exchange, mayMove } of this.#slow) {
+      if (!this.#isSick(exchange.url, term)) continue;
+      // A client without discovery knows no ids.
+      endpoints.answered(leader.url);
+      if (mayMove && !exchange.isAnswering) exchange.giveUp();
+    }
+  }
+
+  #isSick(url: string, leaderTerm: number): boolean {
+    const probe = this.#probes.get(url);
+    if (probe?.kind === "pending") return this.#round.number - probe.round >= silentRounds;
+    return probe?.kind === "ready" ? probe.term < leaderTerm : probe?.kind === "unready";
+  }
+
+  /** A pending probe would keep the process alive. */
+  #end(): void {
+    for (const probe of this.#probes.values()) {
+      if (probe.kind === "pending") probe.exchange.giveUp();
+    }
+    this.#probes.clear();
+  }
+}
+
+function probeOf(ended: Reply | Silence): Probe {
+  // A node that shuts down rejects new connections, but completes its requests.
+  if ("sent" in ended) return { kind: "unclear" };
+  if (ended.status >= 500) return { kind: "unready" };
+  const { term, leadsAs } = jsonOf(ended);
+  if (typeof term !== "number") return { kind: "unclear" };
+  return { kind: "ready", term, leaderId: typeof leadsAs === "number" ? leadsAs : null };
+}

@@ -1,0 +1,101 @@
+/** Slow requests leave a sick node for the leader, and stay on a cluster that is merely slow. The time is simulated. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import type { ConnectOptions } from "../../client/client.ts";
+import { simulateTimeInEachTest } from "../fake-time.ts";
+import { rejection } from "../lab/relayed-client.ts";
+import { fakeClient, problem, written } from "./fake-server.ts";
+
+simulateTimeInEachTest();
+
+type Respond = () => Response | Promise<Response>;
+
+const frozen: Respond = () => new Promise(() => {});
+const unready: Respond = () => problem(503, "no_leader");
+const ready =
+  (term?: number, leadsAs?: number): Respond =>
+  () =>
+    Response.json({ ready: true, term, leadsAs });
+const electedAt =
+  (ms: number): Respond =>
+  () =>
+    (performance.now() < ms ? ready(1) : ready(2, 2))();
+
+/** `one` and `two` respond to the probes. Node one takes 3 s for a write, and `second` responds to a write at node two. */
+function twoNodes(
+  [one, two]: readonly [Respond, Respond],
+  options: ConnectOptions = {},
+  second: Respond = () => written(2),
+) {
+  const probed: string[] = [];
+  const { kv, asked: writes } = fakeClient(
+    ({ origin }) =>
+      origin.includes("one")
+        ? new Promise((resolve) => setTimeout(() => resolve(written(1)), 3_000))
+        : second(),
+    { discover: false, timeout: 10_000, ...options },
+    (origin) => {
+      probed.push(origin);
+      return origin.includes("one") ? one() : two();
+    },
+  );
+  return { kv, probed, writes };
+}
+
+const sickNodes = {
+  "is frozen": frozen,
+  "is not ready": unready,
+  "leads an older term": ready(1, 1),
+  "follows in an older term": ready(1),
+};
+for (const [name, sick] of Object.entries(sickNodes)) {
+  test(`a write leaves a node that ${name} just after the election, with its idempotency key`, async () => {
+    const { kv, writes } = twoNodes([sick, electedAt(1_500)]);
+    assert.is((await kv.put("k", "v")).revision, 2);
+    assert.is(performance.now(), 1_600);
+    const [first, ...later] = writes.map(({ headers }) => headers.get("idempotency-key"));
+    assert.equal(later, [first]);
+  });
+}
+
+const slowClusters = {
+  "its node leads": [ready(1, 1), ready(1)],
+  "its node is a ready follower": [ready(1), ready(1, 2)],
+  "the leader is too busy for probes": [frozen, ready(1)],
+  "both addresses lead to the leader": [ready(1, 1), ready(1, 1)],
+  "the other node leads an older term": [ready(2, 1), ready(1, 2)],
+  "no node is ready": [unready, unready],
+  "its node has an older version": [ready(), ready(2, 2)],
+} as const;
+for (const [name, nodes] of Object.entries(slowClusters)) {
+  test(`a slow write is sent once if ${name}, and all writes share few probes`, async () => {
+    const { kv, probed, writes } = twoNodes(nodes);
+    await Promise.all(Array.from({ length: 50 }, (_, number) => kv.put(`k${number}`, "v")));
+    await new Promise((resolve) => setTimeout(resolve, 5_000));
+    assert.is(writes.length, 50);
+    assert.ok(probed.length <= 2 * 9, `${probed.length} probes`);
+  });
+}
+
+test("a write without an idempotency key stays at a sick node, and later writes go to the leader", async () => {
+  const { kv, writes } = twoNodes([unready, ready(2, 2)], { idempotencyKeys: false });
+  const first = kv.put("a", "v");
+  await new Promise((resolve) => setTimeout(resolve, 300));
+  const second = await kv.put("b", "v");
+  assert.equal([(await first).revision, second.revision, writes.length], [1, 2, 2]);
+});
+
+test("the call of a method stays at a frozen node, because it may freeze the next one too", async () => {
+  const { kv, writes } = twoNodes([frozen, ready(2, 2)]);
+  await kv.request({ method: "POST", path: "/v1/objects/a/b/c", needsMethod: true });
+  assert.is(writes.length, 1);
+});
+
+test("the outcome is unknown if the leader rejects a write that has left a sick node", async () => {
+  const forbid: Respond = () => problem(403, "forbidden", { outcome: "not_applied" });
+  const { kv } = twoNodes([unready, ready(2, 2)], {}, forbid);
+  assert.is((await rejection(kv.put("k", "v"))).outcome, "unknown");
+});
+
+test.run();
