@@ -7,6 +7,7 @@ import { SimCluster, type SimClusterOptions } from "./process/cluster.ts";
 import { Meetings } from "./process/meetings.ts";
 import { labOptions } from "./process/options.ts";
 import type { Life, SimProcess } from "./process/process.ts";
+import type { Surroundings } from "./process/surroundings.ts";
 import { watchingIn } from "./process/watching.ts";
 import { epochMs } from "./simulated-globals.ts";
 import { CommittedChanges } from "./state/changes.ts";
@@ -15,7 +16,8 @@ import { StoryWaits } from "./story-waits.ts";
 import type { Delivery } from "./world/network.ts";
 
 export type PlainClusterOptions = Omit<ServerSetting, "waits"> &
-  Pick<SimClusterOptions, "nodeCount" | "time" | "clusterId">;
+  Pick<SimClusterOptions, "nodeCount" | "time" | "clusterId"> &
+  Pick<Surroundings, "backgroundSyncs">;
 
 export class PlainCluster extends SimCluster implements StoryCluster {
   readonly waits = new StoryWaits(this.time);
@@ -30,10 +32,11 @@ export class PlainCluster extends SimCluster implements StoryCluster {
   constructor(options: PlainClusterOptions) {
     super(options.random, { ...options, latencyMs: 0.5, process: labOptions });
     const { changes, coverage, network, time } = this;
+    const { backgroundSyncs } = options;
     const metOthers = (): void => this.#meetings.changed();
     this.#setting = { ...options, waits: this.waits };
     this.machines = this.members.members.map(({ id }) =>
-      this.newMachine(id, { changes, metOthers }),
+      this.newMachine(id, { changes, metOthers, ...(backgroundSyncs && { backgroundSyncs }) }),
     );
     for (const { clock } of this.machines) clock.wallOffsetMs = epochMs;
     const everyMs = labOptions.limits.electionTimeoutMs / 4;

@@ -6,6 +6,7 @@ import type { FullLab, LabKeyspace } from "./lab.ts";
 import type { ServerSetting } from "./lab-server.ts";
 import { PlainCluster } from "./plain-cluster.ts";
 import { labOptions } from "./process/options.ts";
+import type { BackgroundSyncs } from "./process/surroundings.ts";
 import { simulatedFetch } from "./simulated-fetch.ts";
 import { SimulatedGlobals } from "./simulated-globals.ts";
 import { Skipping } from "./skipping.ts";
@@ -22,6 +23,8 @@ export interface StoryOptions {
   readonly keyspace?: LabKeyspace | undefined;
   /** Only without `keyspace`. */
   readonly guardOf?: ServerSetting["guardOf"];
+  /** Only without `keyspace`. Default: all syncs block. */
+  readonly backgroundSyncs?: BackgroundSyncs;
   /** Stops the run, which then rejects with the reason. */
   readonly signal?: AbortSignal;
 }
@@ -75,8 +78,8 @@ export async function runStory(options: StoryOptions, story: InnerStory): Promis
 }
 
 function clusterFor(options: StoryOptions, random: RandomStreams): StoryCluster {
-  const { nodeCount, kinds, keyspace, guardOf } = options;
-  if (keyspace === undefined) return new PlainCluster({ nodeCount, kinds, random, guardOf });
+  const { nodeCount, kinds, keyspace } = options;
+  if (keyspace === undefined) return new PlainCluster({ ...options, random });
   const world = { ...labOptions, syncMs: 0.5, latencyMs: 0.5, hasHistory: true };
   return new KeyspaceCluster(random, { ...world, nodeCount, kinds, keyspace });
 }

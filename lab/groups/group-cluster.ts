@@ -77,13 +77,13 @@ export abstract class GroupCluster extends SimCluster<GroupProcess> implements G
       interfere: (machine, operation) => {
         if (operation === "backgroundSync") this.#spend(machine, "syncs", 0);
         if (operation === "sync")
-          this.#spend(machine, "syncs", machine.slowSyncMs ?? (isBlocking ? syncMs : 0));
+          this.#spend(machine, "syncs", machine.faultySyncMs ?? (isBlocking ? syncMs : 0));
         return { kind: "none" };
       },
       backgroundSyncs: {
         isUsed: () => !isBlocking,
-        begin: ({ slowSyncMs }) =>
-          slowSyncMs ?? (costs ? syncMs : 2 * syncMs * this.random.stream("syncs").float()),
+        begin: ({ faultySyncMs }) =>
+          faultySyncMs ?? (costs ? syncMs : 2 * syncMs * this.random.stream("syncs").float()),
       },
       ...own,
     });

@@ -238,7 +238,7 @@ export class GroupProcess implements ProcessPart {
     const served = this.#served(checked, {
       ...wiring,
       fatal: this.life.fatal,
-      syncsInBackground: () => world.backgroundSyncs?.isUsed() ?? false,
+      syncsInBackground: (lastSyncMs) => world.backgroundSyncs?.isUsed(lastSyncMs) ?? false,
       leadershipChanged: changed,
       configurationChanged: (now) => {
         files.members.update(now.committed);

@@ -147,7 +147,7 @@ export abstract class SimCluster<Part extends ProcessPart = ProcessPart> {
       },
       isAnythingDamaged: () => false,
       interfere: (machine, operation) => {
-        if (operation === "sync") machine.stall(machine.slowSyncMs ?? 0);
+        if (operation === "sync") machine.stall(machine.faultySyncMs ?? 0);
         return { kind: "none" };
       },
       started: () => {},

@@ -73,6 +73,9 @@ export interface Life<Part extends ProcessPart = ProcessPart> {
   readonly part: Part | null;
 }
 
+/** The operations of a disk that hang. */
+export type HangScope = "syncs" | "everything";
+
 export class SimProcess<Part extends ProcessPart = ProcessPart> {
   readonly id: NodeId;
   readonly disk: SimDisk;
@@ -100,8 +103,9 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
   hadDamage = false;
   /** True if the machine loses power at the next end of the process. Unsynced data may then be lost. */
   crashLosesPower = false;
-  /** The time of each sync while the disk is slow. The surroundings apply it. Null if the disk is not slow. */
+  /** The time of each sync while the disk is slow. Null if the disk is not slow. */
   slowSyncMs: number | null = null;
+  #hang: { readonly untilMs: number; readonly scope: HangScope } | null = null;
   #suspect: Suspect | null = null;
   #directories = 0;
   #blockedUntilMs = 0;
@@ -299,13 +303,35 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
   /** Empties the cache of a running machine. The first read of each row and of each page of a file then takes `readMs`. */
   dropCaches(readMs: number): void {
     const { clock, replicas } = must(this.life, "the process runs").host;
+    const durationMs = (reads: number): number => this.#accessHangsForMs + reads * readMs;
     const block = (reads = 1): void => {
-      this.#readUntilMs = this.nowMs + reads * readMs;
+      this.#readUntilMs = this.nowMs + durationMs(reads);
       this.#blockedUntilMs = Math.max(this.#blockedUntilMs, this.#readUntilMs);
     };
-    const after = (reads: number, done: () => void): void => void clock.after(reads * readMs, done);
+    const after = (reads: number, done: () => void): void =>
+      void clock.after(durationMs(reads), done);
     this.disk.dropCache(block);
     for (const { files } of replicas.values()) files.machine.dropCache({ block, after });
+  }
+
+  /** Operations that begin within `ms` end only after that time. Reads and writes block the process, which must be running. */
+  hangDisk(ms: number, scope: HangScope): void {
+    this.#hang = { untilMs: this.#world.time.nowMs + ms, scope };
+    if (scope === "everything") this.dropCaches(0);
+  }
+
+  /** The time of a sync that begins now. The surroundings apply it. Null if the disk is neither slow nor hung. */
+  get faultySyncMs(): number | null {
+    return this.#hangsForMs > 0 ? this.#hangsForMs : this.slowSyncMs;
+  }
+
+  get #hangsForMs(): number {
+    return Math.max(0, (this.#hang?.untilMs ?? 0) - this.nowMs);
+  }
+
+  /** The time for which a read or a write hangs if it begins now. */
+  get #accessHangsForMs(): number {
+    return this.#hang?.scope === "everything" ? this.#hangsForMs : 0;
   }
 
   fullDisk(): void {
@@ -317,6 +343,7 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
   heal(): void {
     this.resume();
     this.slowSyncMs = null;
+    this.#hang = null;
     this.#connectDisk();
     this.disk.capacityBytes = Infinity;
     for (const file of this.#machineFiles.values()) file.isFull = false;
@@ -330,7 +357,9 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
   /** True if the process runs, and is paused or has a slow or full disk. */
   get hasFault(): boolean {
     const isPaused = this.#blockedUntilMs > this.#world.time.nowMs;
-    return this.life !== null && (isPaused || this.slowSyncMs !== null || this.machineFile.isFull);
+    return (
+      this.life !== null && (isPaused || this.faultySyncMs !== null || this.machineFile.isFull)
+    );
   }
 
   /** True if a replica waits for a sync in the background. */
@@ -339,7 +368,11 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
   }
 
   #connectDisk(): void {
-    this.disk.interfere = (operation, path) => this.#world.interfere(this, operation, path);
+    this.disk.interfere = (operation, path) => {
+      const hangsForMs = operation === "backgroundSync" ? 0 : this.#accessHangsForMs;
+      if (hangsForMs > 0) this.stall(hangsForMs);
+      return this.#world.interfere(this, operation, path);
+    };
   }
 
   /**
@@ -413,7 +446,7 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
     const wiring: Wiring = {
       network: host.network,
       fatal: host.fatal,
-      syncsInBackground: () => backgroundSyncs?.isUsed() ?? false,
+      syncsInBackground: (lastSyncMs) => backgroundSyncs?.isUsed(lastSyncMs) ?? false,
       configurationChanged: (now) => {
         if (!host.isAlive()) return;
         files.members.save(now.committed);

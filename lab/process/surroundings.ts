@@ -19,7 +19,7 @@ import type { Life, SimProcess } from "./process.ts";
 /** Decides about syncs of the log in the background. */
 export interface BackgroundSyncs {
   /** Whether the next sync of a node is one. */
-  isUsed(): boolean;
+  isUsed(lastSyncMs: number): boolean;
   /** Called when a sync begins. Returns its duration in milliseconds. */
   begin(process: SimProcess): number;
 }

@@ -25,6 +25,10 @@ interface Link {
    * is no extra delay.
    */
   lag: { readonly sinceMs: number; readonly factor: number } | null;
+  /** The share of packets that are lost. As with TCP, a lost packet is sent again, and later messages wait for it. */
+  packetLoss: number;
+  /** No packet arrives before this simulated time. Unlike a cut, this loses no message. */
+  heldUntilMs: number;
 }
 
 export interface Delivery {
@@ -72,6 +76,10 @@ const codecEvery = 16;
 /** Maximum number of messages of each sender that `sayAgain` can repeat. */
 const rememberedMax = 6;
 
+/** The shortest retransmission timeout of Linux. It doubles with each loss of the same packet. */
+const firstResendMs = 200;
+const lossesMax = 8;
+
 export class SimNetwork {
   readonly #options: NetworkOptions;
   readonly #links: Link[];
@@ -103,6 +111,8 @@ export class SimNetwork {
       epoch: 0,
       downUntilMs: 0,
       lag: null,
+      packetLoss: 0,
+      heldUntilMs: 0,
     }));
   }
 
@@ -180,6 +190,8 @@ export class SimNetwork {
       link.slowness = 1;
       link.downUntilMs = 0;
       link.lag = null;
+      link.packetLoss = 0;
+      link.heldUntilMs = 0;
     }
   }
 
@@ -193,7 +205,8 @@ export class SimNetwork {
     const { time, random, latencyMs, deliver, incarnationOf } = this.#options;
     const link = this.link(from, to);
     const lagMs = link.lag ? (sentAtMs - link.lag.sinceMs) * link.lag.factor : 0;
-    const arrivalMs = sentAtMs + lagMs + latencyMs * link.slowness * (0.5 + random.float());
+    const leavesMs = Math.max(sentAtMs + this.#resendMs(link, sentAtMs), link.heldUntilMs);
+    const arrivalMs = leavesMs + lagMs + latencyMs * link.slowness * (0.5 + random.float());
     const isOutOfOrder = random.float() < this.reorderRate || isAlone;
     const atMs = isOutOfOrder ? arrivalMs : Math.max(arrivalMs, link.lastArrivalMs);
     if (!isOutOfOrder) link.lastArrivalMs = atMs;
@@ -202,6 +215,14 @@ export class SimNetwork {
       if (link.epoch !== epoch || incarnationOf(to) !== ends.to) return;
       deliver({ from, to, message, incarnation: ends.from, route });
     });
+  }
+
+  /** The time until a packet gets through. Messages that wait for an earlier one share its packet. */
+  #resendMs({ packetLoss, lastArrivalMs }: Link, sentAtMs: number): number {
+    if (packetLoss === 0 || sentAtMs < lastArrivalMs) return 0;
+    let losses = 0;
+    while (losses < lossesMax && this.#options.random.float() < packetLoss) losses++;
+    return firstResendMs * (2 ** losses - 1);
   }
 
   #throughCodec(message: PeerMessage): PeerMessage {
