@@ -142,8 +142,10 @@ export class KeyspaceCluster extends GroupCluster implements StoryCluster {
       withEachShard(catalog, (shard) => (shard.group === group ? { ...shard, wanted } : shard));
     const isDone = (): boolean => {
       const shard = this.catalog.shards.find((each) => each.group === group);
+      if (shard === undefined) return true;
+      const isLed = this.checks.leaderOf(group) === shard.wanted[0];
       return (
-        shard === undefined || (isSettled(shard) && this.checks.leaderOf(group) === shard.wanted[0])
+        isSettled(shard) && (isLed || (this.time.nowMs > endMs && this.#avoidsPlannedLeader(shard)))
       );
     };
     for (let isPlanned = false; ; await this.waits.sleep(checkEveryMs)) {
@@ -154,6 +156,14 @@ export class KeyspaceCluster extends GroupCluster implements StoryCluster {
         throw new Error(`the move has not ended after a simulated minute; it needs ${needs}`);
       }
     }
+  }
+
+  /** Whether the planned leader runs, but is sick or has been so lately. */
+  #avoidsPlannedLeader({ group, wanted: [planned] }: Shard): boolean {
+    const leader = this.checks.leaderOf(group);
+    if (leader === null || planned === undefined || this.machine(planned).life === null)
+      return false;
+    return this.machine(leader).process?.replicas.at(group)?.replica.isFitToLead(planned) === false;
   }
 
   /** Asks any node. Resolves to false if the change may not have happened. */

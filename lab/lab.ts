@@ -53,7 +53,7 @@ export interface LabShard {
   readonly leader: LabNode;
   /**
    * Moves the replicas to the nodes with these ids, while the shard serves. Resolves when they vote and the first one leads.
-   * Rejects if that takes a simulated minute, because nodes are down.
+   * Rejects if that takes a simulated minute, because nodes are down. If leaders avoid the first node, it resolves then.
    */
   move(nodes: readonly number[]): Promise<void>;
 }

@@ -71,6 +71,7 @@ export class DefaultKeeper extends ReplicaKeeper {
       incarnation,
       tokens: this.store.tokenTable,
       catalog,
+      leaderPlan: catalog.leaderPlanOf(0),
       network: replace?.network?.(network) ?? network,
       logStore: replace?.logStore,
       report: () => http.report(),

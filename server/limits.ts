@@ -33,7 +33,7 @@ const commandBytesMax = 4 << 20;
 const defaults = {
   // ---------------------------------------------------------------- Raft
 
-  /** A node starts an election if it hears from no leader for a random time, from this to twice this. */
+  /** A node starts an election if it hears from no leader for a random time, from this to 1.5 times this. */
   electionTimeoutMs: 1_000,
   /** Replaces `electionTimeoutMs` once after a start, and after the connection to the leader broke. */
   firstElectionTimeoutMs: 250,
@@ -49,6 +49,10 @@ const defaults = {
   requestDeadlineMs: 5_000,
   /** A request is rejected if there is no leader for this time. */
   leaderlessHoldMs: 2_000,
+  /** A node that has lost the leadership through a fault gets it back after this time without faults. */
+  leaderQuietMs: 10_000,
+  /** Each further loss doubles `leaderQuietMs`, up to this time. Losses are forgotten after twice this time. */
+  leaderQuietMsMax: 320_000,
 
   // ---------------------------------------------------------------- rows, lists and transactions
 
@@ -322,6 +326,7 @@ export const raftLimits = (limits: Limits) =>
   ({
     electionTicks: ticksIn(limits.electionTimeoutMs, limits),
     firstElectionTicks: ticksIn(limits.firstElectionTimeoutMs, limits),
+    silenceTicksMax: ticksIn(1.5 * limits.electionTimeoutMs, limits),
     heartbeatTicks: ticksIn(limits.heartbeatMs, limits),
     restHeartbeatTicks: ticksIn(limits.restHeartbeatMs, limits),
     commitWaitTicks: 1,

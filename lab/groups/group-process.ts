@@ -123,7 +123,10 @@ export class GroupProcess implements ProcessPart {
       followedCluster: () => (isStandby ? clusterId : null),
       run: (ofShard) => this.#runUnlessFull(ofShard),
     });
-    this.cluster = this.#served(first, wiring);
+    this.cluster = this.#served(first, {
+      ...wiring,
+      leaderPlan: this.catalog.table.leaderPlanOf(0),
+    });
   }
 
   start(): void {

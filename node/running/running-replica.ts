@@ -36,6 +36,7 @@ export interface RunningReplicaOptions
       | "fatal"
       | "followedIndex"
       | "incarnation"
+      | "leaderPlan"
       | "leadershipChanged"
       | "network"
       | "oldestCallMs"

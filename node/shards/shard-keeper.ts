@@ -62,16 +62,18 @@ export class ShardKeeper extends ReplicaKeeper implements KeptReplica {
   }
 
   protected override wire(): GroupWiring {
-    const { incarnation, network, quotaBytes, steer, changed } = this.#wiring;
+    const { incarnation, leaderPlan, network, quotaBytes, steer, changed } = this.#wiring;
     return {
       incarnation,
       network,
       steer,
+      leaderPlan,
       quotaBytes,
       tracedEntries: tracedShardEntries,
       configurationChanged: changed,
       leadershipChanged: (now) => {
-        this.log.debug(leadershipText(now));
+        if (now.role === "leader") this.log.info(leadershipText(now));
+        else this.log.debug(leadershipText(now));
         changed();
       },
     };

@@ -25,6 +25,14 @@ export function isInLease(raft: Raft): boolean {
   );
 }
 
+/** Whether a follower whose election timeout has passed still waits for another voter to campaign. */
+export function isYielding({ options, role }: Raft): boolean {
+  if (role.kind !== "follower" || role.hasRejectedCandidate) return false;
+  const extraTicks = Math.min(role.electionTimeout, options.electionTicks);
+  if (role.electionElapsed >= role.electionTimeout + extraTicks) return false;
+  return options.yieldsCampaign?.() ?? false;
+}
+
 export function campaign(raft: Raft, kind: Campaign): void {
   const votes = new Map<NodeId, boolean>([[raft.self, true]]);
   const electionTimeout = raft.drawElectionTimeout();
@@ -54,12 +62,16 @@ export function handleVote(raft: Raft, from: NodeId, message: PreVote | Vote): v
   const { lastLogIndex, lastLogTerm } = message;
   // A node that has lost entries cannot tell whether the candidate's log is complete, so it does not vote.
   const isComplete = raft.recovery === null && raft.log.isUpToDate(lastLogIndex, lastLogTerm);
+  if (!isComplete && raft.role.kind === "follower") raft.role.hasRejectedCandidate = true;
   switch (message.type) {
     case "preVote": {
       // In the current term this node may have voted already, so only a later term is granted.
       const granted = isComplete && message.term > raft.term;
       const answer = granted ? message.term : raft.term;
       raft.send(from, { type: "preVoteResponse", term: answer, granted });
+      // Two nodes that ask at the same time would split the vote, and wait another timeout. The greater id withdraws.
+      if (granted && raft.role.kind === "preCandidate" && from < raft.self)
+        raft.becomeFollower(raft.term, null);
       return;
     }
     case "vote": {

@@ -49,6 +49,7 @@ export function becomeLeader(raft: Raft): void {
     earlyReads: [],
     heartbeatElapsed: 0,
     quorumCheckElapsed: 0,
+    silenceElapsed: 0,
     transfer: null,
     hasSentTimeoutNow: false,
     uncommitted: [],
@@ -129,11 +130,16 @@ function isIdle({ self, log }: Raft, leader: LeaderRole): boolean {
 
 export function tick(raft: Raft, leader: LeaderRole): void {
   leader.catchUp.tick(raft.log.commitIndex, raft.log.lastIndex);
+  leader.silenceElapsed = raft.voters.length > 1 ? leader.silenceElapsed + 1 : 0;
+  if (leader.silenceElapsed >= (raft.options.silenceTicksMax ?? Infinity)) {
+    resign(raft, leader);
+    return;
+  }
   leader.quorumCheckElapsed++;
   if (leader.quorumCheckElapsed >= raft.options.electionTicks) {
     leader.quorumCheckElapsed = 0;
     if (!isQuorumActive(raft, leader)) {
-      raft.becomeFollower(raft.term, null);
+      resign(raft, leader);
       return;
     }
   }
@@ -167,6 +173,7 @@ export function handleAnswer(
   const progress = leader.progress.get(from);
   if (!progress) return;
   progress.recentlyActive = true;
+  leader.silenceElapsed = 0;
   switch (message.type) {
     case "appendAccepted":
       handleAccepted(raft, leader, { progress, matchIndex: message.matchIndex });
@@ -517,6 +524,19 @@ function isQuorumActive(raft: Raft, leader: LeaderRole): boolean {
   const isQuorum = voters.filter(isActive).length >= majority(voters.length);
   for (const progress of leader.progress.values()) progress.recentlyActive = false;
   return isQuorum;
+}
+
+/**
+ * Steps down for lack of responses. If this node only receives nothing, its heartbeats have kept the others from campaigning.
+ * So it asks one of them to campaign at once.
+ */
+function resign(raft: Raft, { progress, silenceElapsed }: LeaderRole): void {
+  const { electionTicks, silenceTicksMax } = raft.options;
+  raft.becomeFollower(raft.term, null);
+  if (silenceTicksMax === undefined || silenceElapsed < electionTicks) return;
+  const sentTo = (id: NodeId): number => progress.get(id)?.next ?? 0;
+  const [to] = raft.voters.filter((id) => id !== raft.self).sort((a, b) => sentTo(b) - sentTo(a));
+  if (to !== undefined) raft.send(to, { type: "timeoutNow", term: raft.term });
 }
 
 /** Asks the target of a transfer to start an election, if it has all entries. */

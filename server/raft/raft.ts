@@ -69,7 +69,7 @@
 import { assert } from "../base/assert.ts";
 import { ConfigurationHistory } from "./configuration-history.ts";
 import { memberOf, voters, type Configuration } from "./configuration.ts";
-import { campaign } from "./election.ts";
+import { campaign, isYielding } from "./election.ts";
 import { index, term, type LogEntry, type HardState, type Index } from "./entry.ts";
 import type { NodeId, Term } from "./entry.ts";
 import { lateAcknowledgement, mayLeave, needsSnapshot } from "./follower.ts";
@@ -120,6 +120,13 @@ export interface RaftOptions {
    * because PreVote prevents a candidate from deposing a leader that is alive. Default: `electionTicks`.
    */
   readonly firstElectionTicks?: number;
+  /**
+   * Bounds the time without a working leader. The election timeout of a follower is below it. A leader that hears from no
+   * member for this time resigns, and names a successor. Default: neither applies.
+   */
+  readonly silenceTicksMax?: number;
+  /** Whether other voters should campaign first. Then a follower waits at most `electionTicks` longer. Default: false. */
+  readonly yieldsCampaign?: () => boolean;
   /** Ticks between two heartbeats of a leader. */
   readonly heartbeatTicks: number;
   /** Ticks between two heartbeats while the cluster is idle. Default: `heartbeatTicks`. */
@@ -277,7 +284,7 @@ export class Raft {
     }
     this.recovery?.tick(this);
     role.electionElapsed++;
-    if (role.electionElapsed < role.electionTimeout) return;
+    if (role.electionElapsed < role.electionTimeout || isYielding(this)) return;
     // A node that may not campaign must still drop a silent leader, or the leader's lease would never expire.
     if (this.mayCampaign()) campaign(this, "pre");
     else this.becomeFollower(this.#term, null);
@@ -496,9 +503,11 @@ export class Raft {
     this.#setTerm(term(this.#term + 1));
   }
 
-  /** Returns a random number of ticks, from `ticks` to almost twice as many. */
-  drawElectionTimeout(ticks: number = this.options.electionTicks): number {
-    return ticks + Math.floor(this.options.random() * ticks);
+  /** Returns a random number of ticks, from `ticks` to almost twice as many, and below `ticksMax`. */
+  drawElectionTimeout(ticks: number = this.options.electionTicks, ticksMax = Infinity): number {
+    return (
+      ticks + Math.floor(this.options.random() * Math.min(ticks, Math.max(1, ticksMax - ticks)))
+    );
   }
 
   /** Appends entries to the log. A configuration among them takes effect at once. */
@@ -535,11 +544,12 @@ export class Raft {
   // ---------------------------------------------------------------- private
 
   #newFollower(leaderId: NodeId | null, electionTicks?: number): FollowerRole {
-    const electionTimeout = this.drawElectionTimeout(electionTicks);
+    const electionTimeout = this.drawElectionTimeout(electionTicks, this.options.silenceTicksMax);
     return {
       kind: "follower",
       leaderId,
       unacknowledgedIndex: 0,
+      hasRejectedCandidate: false,
       electionElapsed: 0,
       electionTimeout,
     };

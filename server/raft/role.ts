@@ -14,6 +14,8 @@ export interface FollowerRole {
   leaderId: NodeId | null;
   /** The log equals the leader's up to here, but the acknowledgement waits for a sync. 0 if none waits. */
   unacknowledgedIndex: number;
+  /** A candidate lacked entries of this node, so this node may be the only one that can win. */
+  hasRejectedCandidate: boolean;
   /** Ticks since the last message from the leader. */
   electionElapsed: number;
   /** Random, and new with each role, so that two nodes rarely campaign at the same time (Raft §5.2). */
@@ -66,6 +68,8 @@ export interface LeaderRole {
   readonly earlyReads: WaitingRead[];
   heartbeatElapsed: number;
   quorumCheckElapsed: number;
+  /** Ticks since the last response of any member. It stays 0 while this node is the only voter. */
+  silenceElapsed: number;
   transfer: Transfer | null;
   /** A voter was told to start an election in this term. Unlike `transfer`, it stays set if the transfer is aborted. */
   hasSentTimeoutNow: boolean;

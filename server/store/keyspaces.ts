@@ -39,7 +39,12 @@ export interface KeyspacePort {
   repair(): Promise<Result<RepairState>>;
   /** Null turns self-repair off. */
   setRepair(afterMs: number | null): Promise<Result<RepairState>>;
-  setMaintenance(id: NodeId, isInMaintenance: boolean): Promise<Result<RepairState>>;
+  /** Without `evictsLeaders`, a maintenance that has begun keeps its setting. */
+  setMaintenance(
+    id: NodeId,
+    isInMaintenance: boolean,
+    evictsLeaders?: boolean,
+  ): Promise<Result<RepairState>>;
 }
 
 /** Without `keyspace`, all shards are selected. */
@@ -213,6 +218,10 @@ export const repairJson = namedObject("Repair", {
     "A node that is down this long is repaired. Null: never.",
   ),
   maintenance: documented(nodeList, "The nodes under maintenance."),
+  evicted: optionalField(
+    nodeList,
+    "The nodes that leaders are kept off. Absent if there are none.",
+  ),
   waits: documented(sentences, "Why the nodes that are down are not repaired yet."),
   decisions: documented(frozenList(repairDecisionJson), "The last decisions, the oldest first."),
 });

@@ -285,6 +285,14 @@ scopedTest(
       await assertShardsCaughtUp(each, cluster);
       await each.stop();
     }
+    // The released node reads a maintenance that evicts leaders, and ends both.
+    const path = "/v1/members/3/maintenance";
+    assert.match(
+      (await cluster.node(1).ask("PUT", `${path}?evictLeaders=true`)).text,
+      '"evicted":[3]',
+    );
+    assert.match((await cluster.node(2).ask("DELETE", path)).text, '"maintenance":[]');
+    assert.not.match((await cluster.node(1).ask("DELETE", path)).text, "evicted");
     await forceSnapshot(cluster, cluster.node(1), cluster.node(2));
     await forceSnapshot(cluster, cluster.node(2), cluster.node(3));
     await cluster.assertSameState();

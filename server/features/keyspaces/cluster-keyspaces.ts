@@ -274,9 +274,13 @@ export class ClusterKeyspaces implements KeyspacePort {
     return planned.ok ? this.repair() : planned;
   }
 
-  async setMaintenance(id: NodeId, isInMaintenance: boolean): Promise<Result<RepairState>> {
+  async setMaintenance(
+    id: NodeId,
+    isInMaintenance: boolean,
+    evictsLeaders?: boolean,
+  ): Promise<Result<RepairState>> {
     const planned = await this.#plan((newest, topology) =>
-      withMaintenance(newest, topology, { id, isInMaintenance }),
+      withMaintenance(newest, topology, { id, isInMaintenance, evictsLeaders }),
     );
     return planned.ok ? this.repair() : planned;
   }

@@ -8,6 +8,7 @@ import { unknownKeyspace } from "../../api/operations/keyspace-request.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { CatalogAnswer } from "../../replica/shards/catalog-access.ts";
 import {
+  evictedNodes,
   newShard,
   recordOn,
   votesOn,
@@ -157,17 +158,30 @@ export function withReplacementMark(
 const notMember = (id: NodeId): Failure =>
   conflict(`node ${id} is not a member; see kv member list`);
 
+interface MaintenanceChange {
+  readonly id: NodeId;
+  readonly isInMaintenance: boolean;
+  /** Default: a maintenance that has begun keeps its setting. */
+  readonly evictsLeaders?: boolean | undefined;
+}
+
 export function withMaintenance(
   catalog: Catalog,
   topology: Topology,
-  { id, isInMaintenance }: { readonly id: NodeId; readonly isInMaintenance: boolean },
+  { id, isInMaintenance, evictsLeaders }: MaintenanceChange,
 ): CatalogAnswer {
   const node = nodeIn(topology, id);
   if (node === undefined) return notMember(id);
   const old = catalog.nodes.find((each) => each.id === id);
-  if ((old?.isInMaintenance ?? false) === isInMaintenance) return { ok: true, catalog };
+  const wasEvicted = evictedNodes(catalog).includes(id);
+  const isEvicted = isInMaintenance && (evictsLeaders ?? wasEvicted);
+  const isSame = (old?.isInMaintenance ?? false) === isInMaintenance && wasEvicted === isEvicted;
+  if (isSame) return { ok: true, catalog };
   const row = { id, zone: node.zone, isDrained: false, ...old, isInMaintenance };
-  return { ok: true, catalog: withCatalogNode(catalog, row) };
+  return {
+    ok: true,
+    catalog: withCatalogNode(catalog, { ...row, evictsLeaders: isEvicted || undefined }),
+  };
 }
 
 /** The end of a drain moves nothing back. */

@@ -5,14 +5,14 @@ import { plainKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
 import { booleanField, timeField } from "../../api/operations/common-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
-import { documented, nodeIdField, withTraits } from "../../store/field.ts";
+import { documented, nodeIdField, optionalField, withTraits } from "../../store/field.ts";
 import { parseDuration } from "../../store/format/duration.ts";
 import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
 import { stepText } from "../../store/format/series-json.ts";
 import { renderLine } from "../../store/format/terminal-text.ts";
 import { repairJson, type RepairState } from "../../store/keyspaces.ts";
 import { changingCatalog, nodeWord, sinceSelfRepair, undoFlag } from "./move-operations.ts";
-import { nodesAre } from "./phrases.ts";
+import { nodesAre, nodesPhrase } from "./phrases.ts";
 import { decisionLine } from "./repair-findings.ts";
 
 /** A shorter time could take an election or a reconnection for the loss of a node. */
@@ -74,7 +74,13 @@ const beginMaintenance = operation({
   id: "beginMaintenance",
   summary: "Keeps self-repair from replacing a node, and from giving it replicas",
   route: "PUT /v1/members/{id}/maintenance",
-  run: ({ keyspaces }, { id }) => keyspaces.setMaintenance(id, true),
+  query: {
+    evictLeaders: optionalField(
+      booleanField,
+      "Also keep all leaders off the node, unless no other node can lead.",
+    ),
+  },
+  run: ({ keyspaces }, { id, evictLeaders }) => keyspaces.setMaintenance(id, true, evictLeaders),
 });
 
 const endMaintenance = operation({
@@ -86,12 +92,13 @@ const endMaintenance = operation({
 });
 
 function repairReply(state: RepairState): ReplyForms {
-  const { afterMs, maintenance, waits, decisions } = state;
+  const { afterMs, maintenance, evicted, waits, decisions } = state;
   const lines = [
     afterMs === null
       ? "self-repair is off"
       : `self-repair replaces the copies of a node that is down for ${stepText(afterMs)}`,
     ...(maintenance.length === 0 ? [] : [nodesAre(maintenance, "under maintenance")]),
+    ...(evicted === undefined ? [] : [`leaders are kept off ${nodesPhrase(evicted)}`]),
     ...decisions.map(decisionLine),
     ...waits,
   ];
@@ -124,14 +131,30 @@ const maintenanceCommand = ownCommand({
   name: "member maintenance",
   help: "Keep self-repair away from a node that will be down for a while",
   example: "member maintenance 3",
-  fields: { id: nodeWord, undo: v.optional(booleanField) },
+  fields: { id: nodeWord, undo: v.optional(booleanField), evictLeaders: v.optional(booleanField) },
   words: ["id"],
-  flags: undoFlag,
+  flags: { ...undoFlag, evictLeaders: "Also keep all leaders off the node" },
+  check: ({ undo, evictLeaders }) =>
+    undo && evictLeaders
+      ? {
+          at: "undo",
+          problem: [
+            "--undo cannot be combined with --evict-leaders",
+            "--undo alone lets leaders return",
+          ],
+        }
+      : null,
   isWrite: true,
-  async run(store, { id, undo }, signal) {
-    const asked = undo ? endMaintenance : beginMaintenance;
-    const sent = await sendOperation(store, asked, { id }, { signal });
+  async run(store, { id, undo, evictLeaders }, signal) {
+    const sent = undo
+      ? await sendOperation(store, endMaintenance, { id }, { signal })
+      : await sendOperation(store, beginMaintenance, { id, evictLeaders }, { signal });
     if (!sent.ok) return sent;
+    if (sent.answer.evicted?.includes(id))
+      return reply(
+        `node ${id} is under maintenance, and leads only if no other node can`,
+        sent.answer,
+      );
     const remark =
       sent.answer.afterMs === null ? "self-repair is off, so nothing follows from it" : null;
     return reply(`node ${id} is ${undo ? "not " : ""}under maintenance`, sent.answer, { remark });

@@ -17,7 +17,7 @@ import type { Timer } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { VoteHandover } from "../../replica/members/member-change.ts";
 import type { ClusterAnswer } from "../../replica/members/membership.ts";
-import type { Catalog, RepairDecision } from "../../state/catalog/catalog.ts";
+import { evictedNodes, type Catalog, type RepairDecision } from "../../state/catalog/catalog.ts";
 import { stepText } from "../../store/format/series-json.ts";
 import type { RepairState } from "../../store/keyspaces.ts";
 import { Absences } from "./absences.ts";
@@ -83,7 +83,8 @@ export class SelfRepair {
       text,
     }));
     const waits = this.#planFor(survey).waits.map(waitLine);
-    return { afterMs, maintenance: nodesInMaintenance(catalog), waits, decisions };
+    const [maintenance, evicted] = [nodesInMaintenance(catalog), evictedNodes(catalog)];
+    return { afterMs, maintenance, ...(evicted.length > 0 && { evicted }), waits, decisions };
   }
 
   #planFor(survey: ClusterSurvey): RepairPlan {

@@ -8,6 +8,7 @@ import type {
   ReplicaCondition,
 } from "../../replica/shards/replica-report.ts";
 import {
+  evictedNodes,
   hasLostMajority,
   shardsOf,
   votesOn,
@@ -187,7 +188,8 @@ export function pendingLeaders(survey: ShardSurvey): PendingLeader[] {
     const [leader] = shard.wanted;
     if (leader === undefined || !isInPlace(shard) || !replicaOn(survey, shard, leader)) return [];
     const now = shardInfo(survey, shard);
-    if (now.leader === leader || !now.hasMajority) return [];
+    if (now.leader === leader || !now.hasMajority || evictedNodes(catalog).includes(leader))
+      return [];
     return [{ keyspace: nameOfShard(catalog, shard), shard: shard.number, leader }];
   });
 }

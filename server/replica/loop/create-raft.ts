@@ -7,7 +7,7 @@ import { committedRule, knownCommitIndex } from "../../raft/step.ts";
 import { CommitLost, savedCommitIndex } from "./lost-commit.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 
-export function createRaft(options: ReplicaOptions): Raft {
+export function createRaft(options: ReplicaOptions, yieldsCampaign: () => boolean): Raft {
   const { self, incarnation, limits, log, hardState, machine, random, repairs, warn } = options;
   const configuration = machine.applied.configuration ?? options.formed;
   const warnOfConflict = warnOfConflicts(warn);
@@ -21,6 +21,7 @@ export function createRaft(options: ReplicaOptions): Raft {
     reader: log,
     appliedIndex: machine.applied.appliedIndex,
     random: () => random.fraction(),
+    yieldsCampaign,
     ...raftLimits(limits),
     // These two limits change with the number of replicas on the node.
     get uncommittedBytesMax() {

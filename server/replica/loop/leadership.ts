@@ -1,6 +1,5 @@
-/** The role of this node and the leader, as the status shows them; and the choice of a leader's successor. */
+/** The role of this node and the leader, as the status shows them. */
 
-import type { Network } from "../../ports.ts";
 import { nodeId, type NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 
@@ -27,28 +26,6 @@ function shownRole(kind: Raft["role"]["kind"], isLearner: boolean): NodeRole {
   if (kind === "leader") return "leader";
   if (kind === "candidate" || kind === "preCandidate") return "candidate";
   return isLearner ? "learner" : "follower";
-}
-
-export interface Candidates {
-  readonly network: Pick<Network, "isConnected">;
-  /** Monotonic time of the last answer of a member to this leader. Null if there was none. */
-  readonly answeredMs: (id: NodeId) => number | null;
-  /** A voter that has answered since then is preferred. A voter that has not may hang. */
-  readonly freshMs: number;
-}
-
-/** On the leader: the connected voter whose log is the most complete. Null if there is none. */
-export function bestSuccessor(
-  { role, self, voters }: Raft,
-  { network, answeredMs, freshMs }: Candidates,
-): NodeId | null {
-  if (role.kind !== "leader") return null;
-  const match = (id: NodeId): number => role.progress.get(id)?.match ?? 0;
-  const isFresh = (id: NodeId): number => ((answeredMs(id) ?? 0) >= freshMs ? 1 : 0);
-  const found = voters
-    .filter((id) => id !== self && network.isConnected(id))
-    .sort((a, b) => isFresh(b) - isFresh(a) || match(b) - match(a));
-  return found[0] ?? null;
 }
 
 /** For the log, such as `follower, term 3, leader 2`. */

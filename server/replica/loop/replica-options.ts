@@ -9,6 +9,7 @@ import type {
   ReplicaPorts,
 } from "../../ports.ts";
 import type { Configuration, Configurations } from "../../raft/configuration.ts";
+import type { LeaderPlan } from "../../state/catalog/catalog-table.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
 import type { NodeConditions } from "../condition/node-conditions.ts";
 import type { Steer } from "../members/membership.ts";
@@ -32,6 +33,8 @@ export interface ReplicaOptions extends ReplicaPorts {
   readonly formed: Configuration;
   /** For a replica of a shard: decides its members, its features and its leader, in place of an operator. */
   readonly steer?: Steer;
+  /** Default: no leader is planned, and no node is evicted. */
+  readonly leaderPlan?: LeaderPlan;
   /** The resources that this replica shares with the other replicas of its process. Default: it is alone. */
   readonly shared?: Pick<SharedResources, "writes"> &
     Partial<Pick<SharedResources, "conditions" | "hasSeveral" | "snapshotTurns">>;

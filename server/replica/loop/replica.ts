@@ -29,6 +29,7 @@ import { Barriers } from "../members/barriers.ts";
 import { ClusterRequests } from "../members/cluster-requests.ts";
 import type { MachineNumber } from "../../state/commands/command-header.ts";
 import { refuseNewerFeatures } from "../members/features.ts";
+import { LeaderChoice } from "../members/leader-choice.ts";
 import type { Newcomer } from "../members/member-change.ts";
 import { NodeReports } from "../members/node-reports.ts";
 import { Membership, type ClusterAnswer, type ClusterRequest } from "../members/membership.ts";
@@ -49,7 +50,7 @@ import { EntryFetches } from "./entry-fetches.ts";
 import { Expiry } from "./expiry.ts";
 import { Freshness } from "./freshness.ts";
 import { Dispatcher, Inbox } from "./inbox.ts";
-import { bestSuccessor, isSameLeadership, leadershipOf, type RoleStatus } from "./leadership.ts";
+import { isSameLeadership, leadershipOf, type RoleStatus } from "./leadership.ts";
 import { LeasePromise } from "./lease-promise.ts";
 import { LogSync } from "./log-sync.ts";
 import { LogTime, newestLogTime } from "./log-time.ts";
@@ -105,6 +106,7 @@ export class Replica {
   readonly #commitSaver: CommitSaver;
   readonly #tracer: Tracer;
   readonly #membership: Membership;
+  readonly #leaderChoice: LeaderChoice;
   readonly #clusterRequests: ClusterRequests;
   readonly #barriers: Barriers;
   #leadership: RoleStatus;
@@ -120,7 +122,7 @@ export class Replica {
     const options: ReplicaOptions = { ...given, network: tracer };
     const { clock, limits, machine, random } = options;
     this.#tracer = tracer;
-    const raft = createRaft(options);
+    const raft = createRaft(options, () => this.#leaderChoice.yieldsCampaign);
     this.#options = options;
     this.#raft = raft;
     this.#leadership = leadershipOf(raft);
@@ -226,8 +228,10 @@ export class Replica {
         firstId: firstRequestId(),
         isDoubted: () => this.#comparison.isDoubted || this.#comparison.isContradicted,
       });
+    this.#leaderChoice = new LeaderChoice({ ...parts, members: () => this.#membership });
     this.#membership = new Membership({
       ...parts,
+      isFitToLead: (id) => this.isFitToLead(id),
       historyExchange: this.#historyExchange,
       transferLeadership: () => this.transferLeadership(),
       isDoubted: () => this.#comparison.isDoubted,
@@ -278,6 +282,7 @@ export class Replica {
     // Entries and responses would pile up in memory. To the leader, this replica is down.
     if (this.#sync.isHanging && "term" in message && this.#raft.role.kind !== "leader") return;
     this.#tracer.received(from, message);
+    this.#leaderChoice.heard(message);
     if (this.#inbox.add({ from, message, incarnation })) this.#schedule();
   }
 
@@ -285,6 +290,7 @@ export class Replica {
   unreachable(peer: NodeId): void {
     if (this.#carrier !== null) this.conditions.disconnected(peer);
     this.#raft.unreachable(peer);
+    this.#leaderChoice.disconnected(peer);
     this.#schedule();
   }
 
@@ -369,18 +375,19 @@ export class Replica {
   }
 
   /**
-   * On the leader: transfers leadership to the voter whose log is the most complete. Returns that voter. Null
+   * On the leader: transfers leadership to the best other voter. Returns that voter. Null
    * if this replica does not lead, or if no voter is connected.
    */
   transferLeadership(): NodeId | null {
-    const successor = bestSuccessor(this.#raft, {
-      network: this.#options.network,
-      answeredMs: (id) => this.#freshness.answeredMs(id),
-      freshMs: this.#nowMs() - 2 * this.#options.limits.restHeartbeatMs,
-    });
+    const successor = this.#leaderChoice.successor();
     if (successor === null || !this.#raft.transferLeadership(successor)) return null;
     this.#schedule();
     return successor;
+  }
+
+  /** Whether this replica knows no reason to keep the leadership away from the node. */
+  isFitToLead(id: NodeId): boolean {
+    return this.#leaderChoice.isFit(id);
   }
 
   get machine(): StateMachine {
@@ -504,7 +511,7 @@ export class Replica {
       this.#tickRaft(count - 1);
       this.#stepInbox();
       this.#raft.tick();
-      this.#tickSync();
+      this.#sync.tick();
       this.#router.tick();
       this.#writes.expire(times);
       this.#reads.tick(times);
@@ -518,18 +525,12 @@ export class Replica {
       this.#comparison.tick(this.#maintenance.snapshotIndex);
       if (this.#comparison.isContradicted) this.#maintenance.withdrawSnapshot();
       this.#membership.tick();
+      this.#leaderChoice.tick();
     });
     // If reads wait, their answers may be among the messages that have arrived since: take these in first.
     // Otherwise the turn follows at once, because another wake-up would double the cost of an idle replica.
     if (!this.#reads.isEmpty) this.#schedule();
     else if (!this.#isScheduled) this.#turn();
-  }
-
-  #tickSync(): void {
-    const { role } = this.#raft;
-    this.#sync.tick();
-    if (role.kind !== "leader" || role.transfer !== null) return;
-    if (this.#sync.isLate) this.transferLeadership();
   }
 
   #tickRaft(ticks: number): void {
@@ -651,6 +652,7 @@ export class Replica {
     this.#leadership = now;
     this.measures.noteLeader(now);
     this.#options.leadershipChanged(now);
+    this.#leaderChoice.leadershipChanged();
     // Reads and writes that waited for a leader are sent in the next turn.
     if (now.leaderId !== null) this.#schedule();
   }

@@ -41,6 +41,7 @@ import {
   membersWithoutKeyspacesMax,
   type Feature,
 } from "../../state/keys/known-features.ts";
+import type { LeaderPlan } from "../../state/catalog/catalog-table.ts";
 import { setNewest } from "../../base/newest-entries.ts";
 import type { ReplicaPorts } from "../../ports.ts";
 
@@ -73,6 +74,8 @@ export interface MemberView extends Pick<LeaderView, "isConnected" | "isCaughtUp
   isAnswering(id: NodeId): boolean;
   /** The member still copies the history from before its snapshot. */
   isCopyingHistory(id: NodeId): boolean;
+  /** See `leader-choice.ts`. */
+  isFitToLead(id: NodeId): boolean;
 }
 
 /** A transfer that is not urgent waits until it has been asked for during an election timeout. */
@@ -90,6 +93,8 @@ export interface MembershipOptions extends Pick<
   readonly raft: Raft;
   /** For a shard: decides its members, its features and its leader. */
   readonly steer?: Steer;
+  readonly leaderPlan?: LeaderPlan;
+  readonly isFitToLead: (id: NodeId) => boolean;
   /** Monotonic time of the last answer of a member to this leader. Null if there was none. */
   readonly answeredMs: (id: NodeId) => number | null;
   /** Transfers the leadership to another voter, and returns it. Null if none is available. */
@@ -324,6 +329,10 @@ export class Membership implements LeaderView, MemberView {
     if (!member) return answered(conflict(`node ${to} is not a member`));
     if (member.role !== "voter")
       return answered(conflict(`node ${to} is a learner; promote it first`));
+    if (this.#options.leaderPlan?.isEvicted(to)) {
+      const advice = `run kv member maintenance ${to} --undo first`;
+      return answered(conflict(`leaders are kept off node ${to}; ${advice}`));
+    }
     if (!this.isAnswering(to)) {
       return {
         ...answered(conflict(`node ${to} does not answer; check that it runs`)),
@@ -372,6 +381,10 @@ export class Membership implements LeaderView, MemberView {
 
   isCopyingHistory(id: NodeId): boolean {
     return this.#options.historyExchange?.isCopying(id) ?? false;
+  }
+
+  isFitToLead(id: NodeId): boolean {
+    return this.#options.isFitToLead(id);
   }
 
   isMajorityThere(ids: readonly NodeId[]): boolean {

@@ -60,7 +60,9 @@ export interface KeptReplica {
 }
 
 /** Everything that a `Replica` gets from here. */
-export interface ReplicaWiring extends Required<Pick<ReplicaOptions, "network" | "steer">> {
+export interface ReplicaWiring extends Required<
+  Pick<ReplicaOptions, "leaderPlan" | "network" | "steer">
+> {
   readonly group: number;
   readonly incarnation: string;
   readonly clusterId: string;
@@ -477,6 +479,7 @@ export class Replicas<Running extends KeptReplica> {
       group,
       incarnation,
       steer,
+      leaderPlan: table.leaderPlanOf(group),
       label: () => {
         const { name, shardDepth } = this.#keyspaceOf(group) ?? {};
         if (name === undefined) return `group ${group}`;

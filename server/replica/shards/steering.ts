@@ -133,7 +133,7 @@ function commitsWithout(id: NodeId, { self, current }: SteeringState, view: Memb
   return ready.length >= majority(left.length);
 }
 
-/** When all wanted replicas vote: removes the others, and hands the leadership to the planned node. */
+/** When all wanted replicas vote: removes the others, and hands the leadership to the planned node if that is fit. */
 function stepOfVoters(
   current: Configuration,
   goal: SteeringGoal,
@@ -146,7 +146,8 @@ function stepOfVoters(
   if (planned === undefined || kept.length < shard.wanted.length) return null;
   const surplus = voting.map(({ id }) => id).filter((id) => !kept.includes(id));
   if (surplus.includes(self)) {
-    const to = shard.wanted.find((id) => view.isCaughtUp(id));
+    const able = shard.wanted.filter((id) => view.isCaughtUp(id));
+    const to = able.find((id) => view.isFitToLead(id)) ?? able[0];
     return to === undefined ? null : { kind: "transfer", to, isUrgent: true };
   }
   // A replica that works stays for as long as a wanted one is down, or copies the history.
@@ -156,6 +157,6 @@ function stepOfVoters(
   );
   const next = leaving === undefined ? null : nextOf(retire(current, leaving, null));
   if (next !== null) return { kind: "propose", next };
-  const mayReturn = planned !== self && view.isCaughtUp(planned);
+  const mayReturn = planned !== self && view.isCaughtUp(planned) && view.isFitToLead(planned);
   return mayReturn ? { kind: "transfer", to: planned, isUrgent: false } : null;
 }

@@ -4,12 +4,13 @@
  */
 
 import { shardDepthDefault, type ShardLayout } from "../../../client/values/shard-key.ts";
+import type { NodeId } from "../../raft/entry.ts";
 import { prefixRange } from "../commands/key-range.ts";
 import type { Row } from "../commands/row.ts";
 import type { RowChanged } from "../keys/changes.ts";
 import type { StateMachine } from "../keys/port.ts";
 import { catalogPrefix, type CatalogWrite } from "./catalog-command.ts";
-import { emptyCatalog, type Catalog, type Keyspace, type Shard } from "./catalog.ts";
+import { emptyCatalog, evictedNodes, type Catalog, type Keyspace, type Shard } from "./catalog.ts";
 import { groupedBy } from "../commands/grouped.ts";
 
 /** A keyspace that is not deleted, with its shards in their order. */
@@ -34,6 +35,14 @@ export function placeIn(found: FoundKeyspace, shard: number): ShardPlace {
   return { shards, depth, keyspace: found.keyspace.name, shard };
 }
 
+/** What the catalog says about the leader of one group. The results follow its changes. */
+export interface LeaderPlan {
+  /** Null for `default`. */
+  planned(): NodeId | null;
+  /** An operator keeps all leaders off the node. */
+  isEvicted(id: NodeId): boolean;
+}
+
 interface ParsedRow {
   readonly revision: number;
   readonly value: unknown;
@@ -44,6 +53,7 @@ interface Views {
   readonly catalog: Catalog;
   readonly byName: ReadonlyMap<string, FoundKeyspace>;
   readonly byGroup: ReadonlyMap<number, Shard>;
+  readonly evicted: readonly NodeId[];
 }
 
 export class CatalogTable {
@@ -78,6 +88,13 @@ export class CatalogTable {
       if (shard !== undefined) return placeIn(found, shard.number);
     }
     return null;
+  }
+
+  leaderPlanOf(group: number): LeaderPlan {
+    return {
+      planned: () => this.shard(group)?.wanted[0] ?? null,
+      isEvicted: (id) => this.#currentViews.evicted.includes(id),
+    };
   }
 
   /** The writes that turn `current` into `next`. */
@@ -151,5 +168,6 @@ function viewsOf(catalog: Catalog): Views {
     shards.sort((a, b) => a.number - b.number);
     if (!keyspace.isDeleted) byName.set(keyspace.name, { keyspace, shards });
   }
-  return { catalog, byName, byGroup: new Map(catalog.shards.map((each) => [each.group, each])) };
+  const byGroup = new Map(catalog.shards.map((each) => [each.group, each]));
+  return { catalog, byName, byGroup, evicted: evictedNodes(catalog) };
 }

@@ -122,6 +122,8 @@ export interface CatalogNode {
   readonly replaced?: string | undefined;
   /** Self-repair neither replaces the node nor gives it replicas. Default: false. */
   readonly isInMaintenance?: boolean;
+  /** Leaders stay off the node. It counts only during maintenance, because version 1.0.0 ends that and keeps this field. */
+  readonly evictsLeaders?: true | undefined;
 }
 
 /** Each list is sorted by the number in the keys of its rows. */
@@ -138,6 +140,9 @@ export const emptyCatalog: Catalog = {
   shards: [],
   nodes: [],
 };
+
+export const evictedNodes = ({ nodes }: Catalog): NodeId[] =>
+  nodes.filter((node) => node.isInMaintenance && node.evictsLeaders).map(({ id }) => id);
 
 export const shardsOf = ({ shards }: Catalog, { id }: Keyspace): Shard[] =>
   shards.filter(({ keyspace }) => keyspace === id);

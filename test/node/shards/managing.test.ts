@@ -37,6 +37,7 @@ scenario("bad input gets one line, and changes nothing, not even the features", 
     ["member drain 7", /node 7 is not a member/],
     ["member drain x", /needs the id of a node/],
     ["member maintenance 7", /node 7 is not a member/],
+    ["member maintenance 2 --undo --evict-leaders", /cannot be combined/],
     ["repair --after 4999ms", /from 5s/],
     ["repair --after soon", /such as 30s or 10m/],
     ["repair --after 1m --off", /cannot be combined/],
@@ -64,6 +65,7 @@ scenario("bad input gets one line, and changes nothing, not even the features", 
     ["DELETE /v1/keyspaces/mail?confirm=mail", undefined, 404],
     ["PUT /v1/repair", { after: 4 }, 400],
     ["PUT /v1/repair", {}, 400],
+    ["PUT /v1/members/2/maintenance?evictLeaders=all", undefined, 400],
     ["DELETE /v1/moves", undefined, 400],
     ["DELETE /v1/moves?all&shard=0", undefined, 400],
   ];
@@ -101,6 +103,15 @@ scenario(
       assert.equal([shardOfRevision(replica.appliedIndex), replica.info.quotaBytes], [number, 2e6]);
       assert.ok(start.features.includes("shards"), "earlier versions reject its backup");
     }
+    const leads = (): boolean[] =>
+      [...replicas.running.values()].map(({ replica }) => replica?.leadership.role === "leader");
+    await type("transfer 1");
+    assert.match(await type("member maintenance 1 --evict-leaders"), /only if no other node can/);
+    assert.match(await type("repair"), /leaders are kept off node 1/);
+    await until("node 1 leads nothing", settleMs, async () => {
+      const { role } = (await ask(1, "GET /v1/status")).json();
+      return role === "follower" && !leads().includes(true);
+    });
     assert.match(await type("keyspace set shop --max-bytes 2MB"), /at least 3MB/);
     assert.is(await type("keyspace delete shop --confirm shop"), "shop: deleted");
   },

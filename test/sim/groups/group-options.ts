@@ -21,6 +21,8 @@ export function drawGroupOptions(random: SeededRandom): GroupRunOptions {
     logEntriesMax: random.pick([2, 30, 65_536]),
     snapshotChunkBytes: random.pick([200, 128 << 10]),
     snapshotTimeoutMs: 3_000,
+    leaderQuietMs: 2_000,
+    leaderQuietMsMax: 8_000,
   };
   return {
     limits,

@@ -201,6 +201,7 @@ const viewWithout = (...silent: number[]) => {
     isAnswering: answers,
     isCaughtUp: answers,
     isConnected: answers,
+    isFitToLead: answers,
     isCopyingHistory: () => false,
   };
 };

@@ -113,7 +113,7 @@ test("a leader whose sync hangs hands over, and votes only after the sync", () =
     if (from === id && type === "voteResponse") votes++;
     return 1;
   };
-  nodes.time.run(defaultLimits.electionTimeoutMs + 100);
+  nodes.time.run(2.5 * defaultLimits.electionTimeoutMs);
   assert.ok(put.answer?.ok);
   assert.ok(nodes.leader !== null && nodes.leader !== id);
   assert.is(votes, 0);

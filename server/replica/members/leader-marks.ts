@@ -1,0 +1,53 @@
+/**
+ * The memory of the choice of leaders (`leader-choice.ts`). A node that loses the leadership through a fault gets a *mark*.
+ * The mark ends after a *quiet time* without faults. Each further loss doubles that time.
+ */
+
+import type { Limits } from "../../limits.ts";
+import type { NodeId } from "../../raft/entry.ts";
+
+type QuietLimits = Pick<Limits, "leaderQuietMs" | "leaderQuietMsMax">;
+
+interface Mark {
+  readonly quietMs: number;
+  /** The monotonic time of the last fault. */
+  faultMs: number;
+}
+
+export class LeaderMarks {
+  readonly #limits: QuietLimits;
+  /** It includes marks that have ended, because they decide the next quiet time. */
+  readonly #marks = new Map<NodeId, Mark>();
+
+  constructor(limits: QuietLimits) {
+    this.#limits = limits;
+  }
+
+  has(id: NodeId, nowMs: number): boolean {
+    const mark = this.#marks.get(id);
+    return mark !== undefined && nowMs < mark.faultMs + mark.quietMs;
+  }
+
+  /** Returns the quiet time. A first disconnection has none, because one crash says little about the next process. */
+  add(id: NodeId, cause: "fault" | "disconnection", nowMs: number): number {
+    const { leaderQuietMs, leaderQuietMsMax } = this.#limits;
+    const last = this.#marks.get(id);
+    const isRepeated = last !== undefined && nowMs - last.faultMs < 2 * leaderQuietMsMax;
+    const firstMs = cause === "fault" ? leaderQuietMs : 0;
+    const grownMs = isRepeated ? Math.max(leaderQuietMs, 2 * last.quietMs) : firstMs;
+    const quietMs = Math.min(grownMs, leaderQuietMsMax);
+    this.#marks.set(id, { quietMs, faultMs: nowMs });
+    return quietMs;
+  }
+
+  /** Restarts the quiet time of each marked node that has a fault now. */
+  prolong(hasFault: (id: NodeId) => boolean, nowMs: number): void {
+    for (const [id, mark] of this.#marks) {
+      if (this.has(id, nowMs) && hasFault(id)) mark.faultMs = nowMs;
+    }
+  }
+
+  forget(id: NodeId): void {
+    this.#marks.delete(id);
+  }
+}
