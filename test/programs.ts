@@ -295,6 +295,10 @@ const sim: Record<string, Program> = {
     summary: "slow, endless and deadly methods and jobs: --minutes M, --seeds A-B, or --seed N",
     command: ["bun", "test/lab/guard/run.ts"],
   },
+  "sick-nodes": {
+    summary: "the progress of writes beside one sick node: --seeds A-B, or --seed N",
+    command: ["bun", "test/lab/sick-nodes/run.ts"],
+  },
   examples: {
     summary: "seats and transfers under faults, with and without shards: --seeds A-B, or --seed N",
     command: ["bun", "test/lab/examples/run.ts"],

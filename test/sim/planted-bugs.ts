@@ -12,6 +12,7 @@ import { plantedGuardBugs } from "./planted-guard-bugs.ts";
 import { plantedExampleBugs } from "./planted-example-bugs.ts";
 import { plantedHistoryBugs } from "./planted-history-bugs.ts";
 import { plantedKeyspaceBugs } from "./planted-keyspace-bugs.ts";
+import { plantedLeaderBugs } from "./planted-leader-bugs.ts";
 import { plantedLeaseBugs } from "./planted-lease-bugs.ts";
 import { plantedMemberBugs } from "./planted-member-bugs.ts";
 import { plantedReadBugs } from "./planted-read-bugs.ts";
@@ -40,7 +41,8 @@ export interface PlantedBug extends SourceChange {
     | "leases"
     | "recovery"
     | "repair"
-    | "shards";
+    | "shards"
+    | "sick-nodes";
   /** With the simulators of the nodes and of the client: the aim of the runs, if few plain seeds reach the bug. */
   readonly aim?: Aim | ClientAim;
   /** With the simulator `examples`: the story that has to find it. */
@@ -448,6 +450,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...plantedShardBugs,
   ...plantedExampleBugs,
   ...plantedGuardBugs,
+  ...plantedLeaderBugs,
 ];
 
 export const plantedBug = (name: string): PlantedBug =>

@@ -34,6 +34,7 @@ export const sample = [
   "examples: an alarm runs 40 ms early",
   "examples: an alarm is removed without its changes",
   "guard: another node runs a call that was ended",
+  "sick nodes: a sick leader stays",
 ].map(plantedBug);
 
 /** The test file of each simulator. One file for all would come close to its deadline. */
@@ -47,6 +48,7 @@ const partOf = {
   shards: "clients",
   examples: "clients",
   guard: "clients",
+  "sick-nodes": "groups",
 } as const;
 
 /** Registers a test for each bug of the sample that belongs to this file. */

@@ -26,6 +26,7 @@ const simulators = {
   repair: "test/sim/groups/run-repair.ts",
   shards: "test/lab/shards/run.ts",
   guard: "test/lab/guard/run.ts",
+  "sick-nodes": "test/lab/sick-nodes/run.ts",
   examples: "test/lab/examples/run.ts",
 } as const;
 
