@@ -37,7 +37,7 @@ export function sicknessIn(evidence: Evidence, id: NodeId): Sickness | null {
   const own = pulses.get(id);
   if (own === undefined) return null;
   const peers = current.flatMap((each) => (each === id ? [] : (pulses.get(each) ?? [])));
-  // A single witness may itself be cut off.
+  // A single witness may itself be disconnected.
   if (peers.length > 1 && holdsForMost(peers, ({ silent }) => silent.includes(id)))
     // A sync may block the whole process. The node can tell that only between two stalls.
     return Math.max(own.longestSyncMs, 2 * own.pendingMs) >= stallMs

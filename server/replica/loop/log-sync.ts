@@ -83,24 +83,19 @@ export class LogSync {
     return (this.#pending?.overtakenTicks ?? 0) * this.#options.limits.tickMs;
   }
 
-  /** The pending sync hangs, or a majority has had its entries for an election timeout. */
-  get isLate(): boolean {
-    const { electionTimeoutMs, tickMs } = this.#options.limits;
-    return this.isHanging || (this.#pending?.overtakenTicks ?? 0) * tickMs >= electionTimeoutMs;
-  }
-
+  /** Whatever the disks of the peers do, the replica must then limit the entries that wait in memory. */
   get isHanging(): boolean {
-    const { electionTimeoutMs, tickMs } = this.#options.limits;
-    return (this.#pending?.ticks ?? 0) * tickMs >= hangingTimeouts * electionTimeoutMs;
+    return this.pendingMs >= hangingTimeouts * this.#options.limits.electionTimeoutMs;
   }
 
   tick(): void {
     if (this.#pending === null) return;
-    const { commitIndex, stableIndex } = this.#options.raft.log;
-    const wasLate = this.isLate;
+    const { conditions, raft } = this.#options;
+    const { commitIndex, stableIndex } = raft.log;
     this.#pending.ticks++;
     if (commitIndex > stableIndex) this.#pending.overtakenTicks++;
-    if (this.isLate && !wasLate) this.#warn(this.#pending);
+    if (this.isHanging || (this.overtakenMs > 0 && conditions.hasStalled(raft.self)))
+      this.#warn(this.#pending);
   }
 
   #warn({ startMs }: PendingSync): void {
