@@ -207,7 +207,7 @@ function warningsAbout(node: ClusterNode): string[] {
   const lack = isEmpty(node) ? "has no data yet" : `is ${countText(behind)} changes behind`;
   return [
     ...absenceOf(node),
-    disk?.state === "low" && `the disk of node ${id} is almost full, so writes are refused`,
+    disk?.state === "low" && `the disk of node ${id} is almost full. Free space there`,
     behind > behindMax && `node ${id} ${lack}`,
     repairing === true && `node ${id} is repairing damaged data from the other nodes`,
   ].filter((text) => text !== false);

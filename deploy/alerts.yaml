@@ -63,7 +63,7 @@ groups:
           description: Writes that add data are rejected. Free space, delete keys, or raise the quota.
 
       - alert: KvCopyMissing
-        expr: kv:finding{cause=~"too_few_replicas|node_down|link_down|replica_stopped|replica_behind|no_room_for_snapshot|repairing"}
+        expr: kv:finding{cause=~"too_few_replicas|node_down|link_down|replica_stopped|replica_behind|voter_disk_low|no_room_for_snapshot|repairing"}
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -221,7 +221,7 @@ const defaults = {
   // ---------------------------------------------------------------- disk space and idle time
 
   /**
-   * If a voter has less free space than this, the cluster rejects writes that need space. At least the size
+   * Unless a majority of the voters has this much free space, the cluster rejects writes that need space. At least the size
    * of the data, so that a snapshot fits, and at most an eighth of the disk.
    */
   diskFreeBytesMin: 64 << 20,

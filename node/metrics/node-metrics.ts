@@ -239,7 +239,7 @@ function measuredMetrics(
     ),
     gauge(
       "kv_disk_needed_bytes",
-      "Free space below which writes are rejected.",
+      "Free space below which the disk counts as almost full.",
       Math.round(neededDiskBytes),
     ),
   ];
@@ -287,11 +287,7 @@ function raftMetrics({ keeper: { running }, standby, status, watchers }: NodeFig
       history?.floor ?? 0,
     ),
     gauge("kv_disk_free_bytes", "Free space on the disk of the data directory.", disk.freeBytes),
-    gauge(
-      "kv_disk_low",
-      "1 if writes are rejected because the disk is almost full.",
-      disk.state === "ok" ? 0 : 1,
-    ),
+    gauge("kv_disk_low", "1 if the disk is almost full.", disk.state === "ok" ? 0 : 1),
   ];
 }
 

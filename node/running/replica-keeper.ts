@@ -124,6 +124,7 @@ export abstract class ReplicaKeeper {
   reader(): LocalReader | null {
     const { replica } = this;
     if (!replica || replica.info.isDoubted || replica.info.repairs?.state) return null;
+    if (replica.info.isLeftBehind) return null;
     return {
       lookup: (query) => this.#reporting(() => replica.machine.lookup(query)),
       limitedDeadlines: () => this.#reporting(() => limitedDeadlinesOf(replica.machine)),

@@ -2,7 +2,6 @@
 
 import { Buffer } from "node:buffer";
 import type { Client } from "../../client/client.ts";
-import { callError } from "../../client/objects/call-error.ts";
 import { FetchedData } from "../../client/objects/fetched-data.ts";
 import type { ObjectData, RowRange, StoredRow } from "../../client/objects/object-data.ts";
 import type { ObjectHost } from "../../client/objects/object-host.ts";
@@ -20,7 +19,7 @@ const minuteMs = 60_000;
 
 /** `reader` returns null while this node has no data that it can vouch for. */
 export const localData =
-  (kv: Pick<Client, "get">, reader: () => LocalReader | null) =>
+  (kv: Pick<Client, "get" | "list">, reader: () => LocalReader | null) =>
   (): ObjectData | Promise<ObjectData> => {
     const read = reader();
     return read === null ? laterData(kv, reader) : new LocalData(read);
@@ -48,14 +47,14 @@ export const keyspaceData = (
 });
 
 async function laterData(
-  kv: Pick<Client, "get">,
+  kv: Pick<Client, "get" | "list">,
   reader: () => LocalReader | null,
 ): Promise<ObjectData> {
   // Waits until the node serves, or rejects with the reason why it does not.
   await kv.get("any");
   const read = reader();
-  if (read === null) throw callError("stale", "this node is repairing its data; ask another one");
-  return new LocalData(read);
+  // A node that is left behind serves by the data of other nodes.
+  return read === null ? new FetchedData(kv) : new LocalData(read);
 }
 
 class LocalData implements ObjectData {

@@ -28,7 +28,7 @@ export interface ForwardRefused {
   readonly sequences: readonly number[];
 }
 
-/** A voter reports its disk space to the other voters, regularly while it is not "ok". */
+/** A member reports its disk space to the voters: when it changes, and regularly while it is not "ok". */
 export interface DiskReport {
   readonly type: "diskReport";
   readonly room: Room;

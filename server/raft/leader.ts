@@ -268,7 +268,7 @@ export function configurationChanged(raft: Raft, leader: LeaderRole): void {
     if (ids.has(id)) continue;
     leader.progress.delete(id);
     const isReachable = id !== raft.self && progress.flow.kind === "replicate";
-    if (isReachable) leader.removed.set(id, { progress, through });
+    if (isReachable && !progress.isSuspended) leader.removed.set(id, { progress, through });
   }
   for (const id of ids) {
     leader.removed.delete(id);
@@ -431,7 +431,7 @@ function handleHeartbeatResponse(
   { from, progress, readRound }: { from: NodeId; progress: Progress; readRound: number },
 ): void {
   const { flow } = progress;
-  const isCheck = progress.isCheckDue || readRound === 0;
+  const isCheck = (progress.isCheckDue || readRound === 0) && !progress.isSuspended;
   progress.isCheckDue = false;
   if (isCheck && flow.kind === "probe") flow.sent = false;
   if (isCheck && flow.kind === "replicate" && progress.match < progress.next - 1) {

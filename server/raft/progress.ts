@@ -87,6 +87,8 @@ export class Progress {
   isCheckDue = true;
   /** The newest read round that the follower has confirmed. */
   readRound = 0;
+  /** Set by the caller: the follower gets no entries and no snapshot, because its disk has no room. Heartbeats continue. */
+  isSuspended = false;
 
   constructor(options: { next: Index; limits: InflightLimits; recentlyActive: boolean }) {
     this.next = options.next;
@@ -96,6 +98,7 @@ export class Progress {
 
   /** No append may be sent now. */
   get isPaused(): boolean {
+    if (this.isSuspended) return true;
     switch (this.flow.kind) {
       case "probe":
         return this.flow.sent;

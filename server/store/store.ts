@@ -216,7 +216,7 @@ export const statusFields = {
   uptimeSeconds: v.number(),
   disk: documented(
     v.object({ freeBytes: v.number(), state: v.picklist(["ok", "low"]) }),
-    "The disk of the node. If it is `low`, the cluster rejects writes that need space.",
+    "The disk of the node. If it is `low`, writes that need space depend on a majority of other nodes.",
   ),
   limits: documented(v.record(v.string(), v.number()), "Every limit and timeout in force."),
 };

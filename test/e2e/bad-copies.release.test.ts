@@ -92,7 +92,7 @@ badScenario("a voter stays behind, because no snapshot fits on its disk", async 
   await started(scope, cluster);
   await poor.stop();
   for (const keyspace of ["mail", "default"]) await storeBeyondLog(cluster, keyspace);
-  // Writes are rejected below 40 MiB, an eighth of the disk. A snapshot needs 84 MB.
+  // The disk is low below 40 MiB, an eighth of the disk. A snapshot needs 84 MB.
   disk.fill(60 << 20);
   poor.start();
   const state = { keyspaces: ["default", "mail"], nodes: [3], alert: "KvCopyMissing" } as const;

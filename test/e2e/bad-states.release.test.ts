@@ -190,7 +190,7 @@ badScenario("a shard is above its quota, and then lacks a replica", async (scope
   await remedy.assertEnded("too_few_replicas");
 });
 
-badScenario("a disk stops the writes of a shard, and then those of default", async (scope) => {
+badScenario("one low disk is a warning, and a second one stops the writes", async (scope) => {
   const why = whyNoSmallDisks(scope);
   if (why !== null) return skipped(why);
   const flags = ["--history", "off", "--limits", `diskFreeBytesMin=${4 << 20}`];
@@ -198,6 +198,7 @@ badScenario("a disk stops the writes of a shard, and then those of default", asy
   const remedy = new Remedy(scope, cluster);
   const poor = cluster.node(3);
   const disk = new SmallDisk(scope, poor, 320 << 20);
+  const second = new SmallDisk(scope, cluster.node(2), 320 << 20);
   await started(scope, cluster);
   await store(cluster.node(1), 30);
   await until("the size of the shard counts", noticeMs, async () => {
@@ -206,35 +207,36 @@ badScenario("a disk stops the writes of a shard, and then those of default", asy
   });
   disk.fill(10 << 20);
   await assertShown(scope, cluster, {
-    cause: "disk_low",
+    cause: "voter_disk_low",
     keyspaces: ["mail"],
     nodes: [3],
-    line: /^problem: keyspace mail: writes .* rejected, because the disk of node 3 is almost full/,
-    alert: "KvWritesRejected",
+    line: /^warning: keyspace mail: the disk of node 3 is almost full, so writes depend/,
+    alert: "KvCopyMissing",
   });
   assert.match((await poor.ask("GET", "/metrics")).text, /^kv_disk_low 1$/m);
   assert.match((await poor.ask("GET", "/v1/status")).text, /"state":"low"/);
   await cluster.node(1).mustPut("k", "default still takes writes");
 
-  disk.fill(1 << 20);
+  for (const each of [disk, second]) each.fill(1 << 20);
   await assertShown(scope, cluster, {
     cause: "disk_low",
     keyspaces: ["default", "mail"],
-    nodes: [3],
-    line: /^problem: keyspaces default, mail: .* the disk of node 3 is almost full/,
+    nodes: [2, 3],
+    line: /^problem: keyspaces default, mail: .* the disk of nodes 2, 3 is almost full/,
     alert: "KvWritesRejected",
   });
   for (const node of cluster.nodes) {
     for (const path of ["/v1/kv/more", "/keyspaces/mail/v1/kv/more"]) {
       await until("a rejection names the node", noticeMs, async () =>
         (await node.ask("PUT", path, { body: "x" })).text.includes(
-          "the disk of node 3 is nearly full",
+          "the disk of nodes 2, 3 is nearly full",
         ),
       );
     }
   }
-  await remedy.byHand("disk_low", "free space", () => disk.empty());
-  await remedy.assertEnded("disk_low");
+  await remedy.byHand("disk_low", "free space", () => second.empty());
+  await remedy.byHand("voter_disk_low", "free space", () => disk.empty());
+  await remedy.assertEnded("disk_low", "voter_disk_low");
 });
 
 badScenario("a move to a node without room says so, and can be cancelled", async (scope) => {

@@ -1,4 +1,4 @@
-/** Disks that are full: writes are refused, the rest goes on, and so does all of it with new space. */
+/** Disks that are full: writes are refused unless a majority has room, the rest goes on, and so does all of it with new space. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -43,15 +43,37 @@ async function refuses(node: ClusterNode): Promise<void> {
 }
 
 scenario(
-  "one disk full: 507 on every node, deletes and reads go on, and it ends by itself",
+  "the leader's disk is full: every node takes writes, and the node catches up",
   async (scope) => {
     const setup = await prepared(scope);
     if (!setup) return;
     const { cluster, disks } = setup;
-    const [poor] = await cluster.followers();
-    assert.ok(poor);
-    for (let i = 0; i < 20; i++) await poor.mustPut(`k${i}`, `v${i}`);
+    const poor = await cluster.leader();
     disks.get(poor)?.fill();
+    for (let i = 0; i < 20; i++) await poor.mustPut(`k${i}`, new Uint8Array(200_000), noticeMs);
+    await until("the node is left behind", noticeMs, async () =>
+      (await poor.ask("GET", "/readyz")).text.includes("its disk had no room"),
+    );
+    for (const node of cluster.nodes) {
+      await node.mustPut("more", `${node.id}`, noticeMs);
+      assert.is((await poor.get("more")).text, `${node.id}`);
+      assert.is((await node.ask("GET", "/safez")).status, 503);
+    }
+    disks.get(poor)?.empty();
+    await cluster.assertSameState();
+  },
+);
+
+scenario(
+  "two disks full: 507 on every node, deletes and reads go on, and it ends by itself",
+  async (scope) => {
+    const setup = await prepared(scope);
+    if (!setup) return;
+    const { cluster, disks } = setup;
+    const [poor, second] = await cluster.followers();
+    assert.ok(poor && second);
+    for (let i = 0; i < 20; i++) await poor.mustPut(`k${i}`, `v${i}`);
+    for (const node of [poor, second]) disks.get(node)?.fill();
     for (const node of cluster.nodes) await refuses(node);
     assert.is(await diskState(poor), "low");
     for (const node of cluster.nodes) {
@@ -65,6 +87,7 @@ scenario(
     disks.get(poor)?.empty();
     for (const node of cluster.nodes) await node.mustPut("after", "x", noticeMs);
     assert.is(await diskState(poor), "ok");
+    disks.get(second)?.empty();
     await cluster.assertSameState();
   },
 );

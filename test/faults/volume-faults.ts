@@ -27,15 +27,15 @@ class FullDisk implements Fault {
     const volume = world.volumeOf(victim);
     const filled = volume.fill();
     // Large values are what uses up the rest of the segment at hand.
-    let refused = 0;
     const large = new Uint8Array(500_000);
     await until("somebody notices that the disk is full", fullMs, async () => {
       const answer = await victim.put("large", large, { timeoutMs: 2_000 }).catch(() => null);
-      if (answer?.status === 507) refused++;
+      const ready = await victim.ask("GET", "/readyz").catch(() => null);
       assert.ok(victim.isRunning, victim.process.stderr);
-      return refused > 0;
+      // If another fault has taken a node away, no majority has room.
+      return answer?.status === 507 || ready?.text.includes("its disk had no room");
     });
-    return `node ${victim.id}: ${filled} bytes of ballast, it answers 507`;
+    return `node ${victim.id}: ${filled} bytes of ballast`;
   }
 
   async heal(world: World): Promise<void> {

@@ -67,10 +67,10 @@ export function answerAdmitted(resource: Resource, call: Admitted): Answering {
   return operation.handle === undefined ? runOperation(operation, call) : operation.handle(call);
 }
 
-/** Like `answerAdmitted`, but a request for `default` may go to a node with more history. */
-function answerFromHistories(resource: Resource, call: Admitted, node: HttpOptions): Answering {
+/** Like `answerAdmitted`, but a request for `default` may go to another node. */
+function answerInDefault(resource: Resource, call: Admitted, node: HttpOptions): Answering {
   const here = (): Answering => answerAdmitted(resource, call);
-  return node.keyspaces?.answerWithHistory?.(call, resource, here) ?? here();
+  return node.keyspaces?.answerInDefault?.(call, resource, here) ?? here();
 }
 
 function withoutOperation({ operations, failure, prefix }: Resource, call: Arrived): HttpAnswer {
@@ -223,7 +223,7 @@ export class HttpDispatcher {
     const dropped = droppedPart(resource, call, sender);
     if (dropped !== null) return rejection(resource, call, dropped);
     const admitted = { head, target, body, requester, port: admission.port, node };
-    return answerFromHistories(resource, admitted, node);
+    return answerInDefault(resource, admitted, node);
   }
 
   #inKeyspace(
@@ -248,7 +248,7 @@ export class HttpDispatcher {
         (isStream ? unstreamed(call.head, failure) : refusal(call, failure)),
       answerHere: (objects = port.objects) =>
         operation?.serve?.(call, node, resource) ??
-        answerFromHistories(resource, { ...call, port: { ...port, objects }, node }, node),
+        answerInDefault(resource, { ...call, port: { ...port, objects }, node }, node),
     };
     return answerInKeyspace(request, node);
   }

@@ -41,8 +41,13 @@ export interface KeyspaceRouter {
   answer(request: KeyspaceRequest): Answering;
   /** Answers `/readyz` for the keyspace with this id. Null if this node knows none. */
   probe(id: string, call: Arrived, resource: Resource): Answering | null;
-  /** Answers a request for `default` that may need the history: with `here`, or by a node that has more history. */
-  answerWithHistory?(call: Arrived, resource: Resource, here: () => Answering): Answering;
+  /** Answers a request for `default`: with `here`, or by another node if this one lacks the history or is left behind. */
+  answerInDefault?(
+    call: Arrived,
+    resource: Resource,
+    here: () => Answering,
+    refuse?: KeyspaceRequest["refuse"],
+  ): Answering;
 }
 
 /** Has the id of the keyspace, in every answer. A request may have it too. */

@@ -46,6 +46,7 @@ import { callObject } from "../../features/objects/operations.ts";
 import type { Limits } from "../../limits.ts";
 import type { Network, Random } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
+import type { Replica } from "../../replica/loop/replica.ts";
 import { Relay, type RelayedAnswer, type RelayedRequest } from "../../replica/relay/relay.ts";
 import type { ExecuteRelayed } from "../../replica/relay/relayed.ts";
 import { ShardRouting, type ShardRoutingOptions } from "../../replica/relay/routing.ts";
@@ -70,6 +71,7 @@ import {
   uncertainName,
   unservedShard,
 } from "./keyspace-failures.ts";
+import { answerFromOthers, isForAnyReplica } from "./left-behind.ts";
 import { answerFromLongest, readsPast, type PastRequest } from "./past-requests.ts";
 import {
   arrivedOf,
@@ -103,8 +105,8 @@ export interface KeyspaceRequestsOptions extends Pick<
   readonly objectsIn: (keyspace: string) => ObjectPort | null;
   /** Executes a request that was relayed to group 0, and so to this node itself. Null rejects it. */
   readonly executeForNode?: ExecuteRelayed;
-  /** The replica of `default`. Without it, no request for `default` goes to a node with more history. */
-  readonly defaultReplica?: () => PastRequest["replica"] | null;
+  /** The replica of `default`. Without it, no request for `default` goes to another node. */
+  readonly defaultReplica?: () => Replica | null;
 }
 
 /** A request on its way to a shard. */
@@ -185,10 +187,16 @@ export class KeyspaceRequests {
     return {
       answer: (request) => this.#answer(request, isTrusted),
       probe: (id, call, resource) => this.#probe(id, call, resource),
-      answerWithHistory: (call, resource, here) => {
-        if (!readsPast(resource, call)) return here();
-        const replica = this.#options.defaultReplica?.() ?? null;
-        return this.#past(replica, { group: 0, prefix: "", call, resource, isTrusted }, here);
+      answerInDefault: (call, resource, here, refuse = problemAnswer) => {
+        const { self, defaultReplica } = this.#options;
+        const replica = defaultReplica?.() ?? null;
+        const isPassedOn =
+          replica?.info.isLeftBehind === true && isForAnyReplica(resource, call.head.method);
+        if (!isPassedOn && !readsPast(resource, call)) return here();
+        const request = { group: 0, prefix: "", call, resource, isTrusted };
+        if (!isPassedOn) return this.#past(replica, request, here);
+        const send = this.#senderOf(request);
+        return answerFromOthers({ self, call, resource, replica, here, refuse, send });
       },
     };
   }
@@ -380,11 +388,15 @@ export class KeyspaceRequests {
 
   async #past(
     replica: PastRequest["replica"] | null,
-    { group, prefix, call, resource, isTrusted }: ReplicaRequest,
+    request: ReplicaRequest,
     here: () => Answering,
   ): Promise<OperationAnswer> {
     if (replica === null) return here();
-    const send = (to: NodeId, more: RelayedRequest["headers"]) => {
+    return answerFromLongest({ ...request, replica, here, send: this.#senderOf(request) });
+  }
+
+  #senderOf({ group, prefix, call, resource, isTrusted }: ReplicaRequest): PastRequest["send"] {
+    return (to, more) => {
       const { headers, body } = relayedContentOf(call);
       const head = { method: call.head.method, target: prefix + call.target };
       const client = { address: call.requester.address ?? null, isTrusted };
@@ -393,7 +405,6 @@ export class KeyspaceRequests {
       const signal = isShort ? this.#signalOfShort(call) : call.requester.disconnectSignal();
       return this.relay.send(to, relayed, signal);
     };
-    return answerFromLongest({ call, resource, replica, here, send });
   }
 
   async #route(
@@ -463,8 +474,10 @@ export class KeyspaceRequests {
   ): Promise<RelayedAnswer> | null {
     const { catalog, clock, gate, node, replicas } = this.#options;
     const { group, target, isTrusted } = request;
-    if (group === 0 && resource.operations.get(request.method)?.readsHistory === true)
-      return this.#executeInDefault(request, signal, resource);
+    if (group === 0 && isForAnyReplica(resource, request.method)) {
+      const isLeftBehind = this.#options.defaultReplica?.()?.info.isLeftBehind === true;
+      return isLeftBehind ? null : this.#executeInDefault(request, signal, resource);
+    }
     if (group === 0) return this.#options.executeForNode?.(request, signal) ?? null;
     const found = catalog.table.find(keyspacePathOf(target)?.name ?? "");
     const shard = found?.shards.find((each) => each.group === group);
@@ -479,7 +492,7 @@ export class KeyspaceRequests {
     );
   }
 
-  /** Executes a read that a node with less history has relayed. */
+  /** Executes a request from a node that has less history, or that is left behind. */
   async #executeInDefault(
     request: RelayedRequest,
     signal: AbortSignal,

@@ -52,13 +52,16 @@ async function answerDeno(
   const metadata = () => answerMetadata(call, path?.prefix ?? "", options.wallMs());
   if (!admission.ok) return metadata();
   const needsReplica = action !== "metadata";
-  const answerHere = () =>
-    needsReplica ? answerOfPort(call, admission.port.deno, options) : metadata();
-  if (path === undefined) return answerHere();
   const refuse = (failure: Failure) =>
     needsReplica || httpStatusOf(failure.code) < 500
       ? failureOutsidePort(call, failure)
       : metadata();
+  const ofPort = () => answerOfPort(call, admission.port.deno, options);
+  const answerHere = () =>
+    needsReplica
+      ? (options.keyspaces?.answerInDefault?.(arrived, resource, ofPort, refuse) ?? ofPort())
+      : metadata();
+  if (path === undefined) return answerHere();
   const token = admission.token ?? null;
   return answerInKeyspace(
     { call: arrived, path, resource, token, refuse, answerHere, needsReplica },

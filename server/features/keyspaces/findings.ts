@@ -30,6 +30,7 @@ import {
   replicaOn,
   separatedVoters,
   silentVoters,
+  writesByMajority,
   type ShardSurvey,
 } from "./shard-survey.ts";
 import { skewOf, skewText } from "./skew.ts";
@@ -43,6 +44,7 @@ type FindingCause =
   | "no_majority"
   | "lost"
   | "disk_low"
+  | "voter_disk_low"
   | "learner_disk_low"
   | "over_quota"
   | "no_room_for_snapshot"
@@ -200,8 +202,35 @@ function restoreAdvice({ survey, shard, keyspace }: CheckedShard): string {
   return `of the nodes that answer, node ${newest.node} has the newest copy: keep its group-${shard.group}, and run ${command}`;
 }
 
-/** The leader rejects writes for the disk of any voter, and for its own size. */
-function shortagesOf({ survey, shard, keyspace }: CheckedShard): Fault[] {
+const rejected = "writes that add data are rejected, because";
+
+/** `low` are the voters whose disks are low or full. */
+function lowVotersOf({ survey, shard }: CheckedShard, low: readonly NodeId[]): Fault {
+  const full = nodesWith(survey, shard, "disk_full");
+  const isFull = low.every((id) => full.includes(id));
+  const disks = `the disk of ${nodesPhrase(low)} is ${isFull ? "full" : "almost full"}`;
+  if (writesByMajority(survey, shard)) {
+    const advice =
+      "free space there, or replace the node: add another one, and use kv member drain and kv member remove";
+    return warning(
+      "voter_disk_low",
+      low,
+      `${disks}, so writes depend on the other nodes; ${advice}`,
+    );
+  }
+  const silent = silentVoters(survey, shard);
+  const writing = shard.voters.filter(({ node }) => !full.includes(node) && !silent.includes(node));
+  const start = silent.length > 0 ? `, or start ${nodesPhrase(silent)}` : "";
+  const text =
+    2 * writing.length > shard.voters.length
+      ? `${rejected} ${disks}; free space there${start || ", or delete keys"}`
+      : `all writes are rejected, because ${disks}; free space there${start}`;
+  return problem("disk_low", low, text);
+}
+
+/** The leader rejects writes if no majority has room, and for its own size. */
+function shortagesOf(checked: CheckedShard): Fault[] {
+  const { survey, shard, keyspace } = checked;
   const low = nodesWith(survey, shard, "disk_low");
   const voters = low.filter((id) => votesOn(shard, id));
   const learners = low.filter((id) => !voters.includes(id));
@@ -209,14 +238,9 @@ function shortagesOf({ survey, shard, keyspace }: CheckedShard): Fault[] {
     (id) => replicaOn(survey, shard, id)?.role === "leader",
   );
   const cramped = nodesWith(survey, shard, "no_room_for_snapshot");
-  const rejected = "writes that add data are rejected, because";
   const quota = `delete keys, or raise it with kv keyspace set ${keyspace.name} --max-bytes SIZE`;
   return ofSomeNode(
-    problem(
-      "disk_low",
-      voters,
-      `${rejected} the disk of ${nodesPhrase(voters)} is almost full; free space there, or delete keys`,
-    ),
+    lowVotersOf(checked, voters),
     problem(
       "over_quota",
       leaders,

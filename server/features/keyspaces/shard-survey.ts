@@ -79,10 +79,15 @@ export const nodesWith = (survey: ShardSurvey, shard: Shard, name: ReplicaCondit
     replicaOn(survey, shard, id)?.conditions?.includes(name),
   );
 
+/** Whether the leader accepts all writes although a member lacks space. */
+export const writesByMajority = (survey: ShardSurvey, shard: Shard): boolean =>
+  shard.voters.some(({ node }) => replicaOn(survey, shard, node)?.writesByMajority === true);
+
 /** Whether the shard can rely on the node if another voter stops. */
 export function isFullCopy(survey: ShardSurvey, shard: Shard, id: NodeId): boolean {
   const { role, conditions = [], differing = [] } = replicaOn(survey, shard, id) ?? {};
   const isDamaged = conditions.includes("repairing") || differing.includes(id);
+  if (conditions.includes("disk_low") && writesByMajority(survey, shard)) return false;
   return isServing(survey, shard, id) && role !== "learner" && !isDamaged;
 }
 
@@ -187,6 +192,7 @@ export function pendingLeaders(survey: ShardSurvey): PendingLeader[] {
   return liveShards(catalog, topology).flatMap((shard) => {
     const [leader] = shard.wanted;
     if (leader === undefined || !isInPlace(shard) || !replicaOn(survey, shard, leader)) return [];
+    if (nodesWith(survey, shard, "disk_low").includes(leader)) return [];
     const now = shardInfo(survey, shard);
     if (now.leader === leader || !now.hasMajority || evictedNodes(catalog).includes(leader))
       return [];

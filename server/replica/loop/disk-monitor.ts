@@ -1,6 +1,5 @@
 /**
- * Watches the free space on this node's disk and on the disks of the other voters. The leader
- * rejects writes while any voter has too little space, because every voter has to store what is committed.
+ * Watches the free space on this node's disk. The room of a majority of the voters decides about writes (`group-space.ts`):
  *
  *   - ok     writes are accepted
  *   - low    less is free than the watermark: only commands that add no data are accepted (`space-reserve.ts`)
@@ -16,17 +15,16 @@
 
 import type { Room } from "../../protocol/peer-message.ts";
 import { assert, unreachable } from "../../base/assert.ts";
-import type { NodeId } from "../../raft/entry.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
 import { reserveBytesMax, type Shortage } from "./space-reserve.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 
-export interface DiskMonitorOptions extends Pick<
-  ReplicaOptions,
-  "limits" | "self" | "space" | "warn"
-> {
-  readonly machine: Pick<StateMachine, "stateBytes" | "unsyncedBytes" | "reusableBytes">;
+export interface DiskMonitorOptions extends Pick<ReplicaOptions, "limits" | "space" | "warn"> {
+  readonly machine: Pick<
+    StateMachine,
+    "dataBytes" | "stateBytes" | "unsyncedBytes" | "reusableBytes"
+  >;
   readonly history?: Pick<HistoryStore, "bytes" | "fit">;
 }
 
@@ -36,6 +34,14 @@ export interface DiskMonitorOptions extends Pick<
  */
 export type DiskUse = "log" | "state" | "checkpoint" | "note";
 
+/** How much a replica can still store while its disk is short of space. */
+export interface Allowance {
+  /** Maximum size of the data. */
+  readonly dataBytes: number;
+  /** The free space, or the reserve if that is more. */
+  readonly usableBytes: number;
+}
+
 /** The watermark and the reserve are at most these parts of the whole disk. */
 const watermarkPart = 1 / 8;
 const reservePart = 1 / 32;
@@ -43,6 +49,8 @@ const reservePart = 1 / 32;
 const easedFactor = 1.25;
 /** While the disk is low, writes that add no data may store this part of the watermark, and at most half of what is free. */
 const growthPart = 1 / 4;
+/** On a low disk, the data may grow by this part of what is free, or of the reserve if that is more. */
+const allowancePart = 1 / 4;
 /** Below this part of the watermark, no key with a day's life is stored. */
 const scarcePart = 1 / 2;
 /** The history leaves this many times the watermark free. */
@@ -51,25 +59,9 @@ const historyFactor = 1.5;
 /** The free space is measured again after this many written bytes. */
 const measureBytes = 256 << 10;
 
-const worse = (a: Room, b: Room): Room => (rank(a) < rank(b) ? b : a);
-
-function rank(room: Room): number {
-  switch (room) {
-    case "ok":
-      return 0;
-    case "low":
-      return 1;
-    case "full":
-      return 2;
-    default:
-      return unreachable(room);
-  }
-}
-
 export class DiskMonitor {
   readonly #options: DiskMonitorOptions;
-  /** The last report of each member. Its age counts in checks, so a stall of this process does not end a shortage. */
-  readonly #reports = new Map<NodeId, { readonly room: Room; checksLeft: number }>();
+  #allowance: Allowance = { dataBytes: Infinity, usableBytes: Infinity };
   #freeBytes = 0;
   #neededBytes = 0;
   /** Bytes written since the last measurement. */
@@ -90,7 +82,7 @@ export class DiskMonitor {
     return this.#freeBytes;
   }
 
-  /** Free space below which writes are rejected. */
+  /** Free space below which the disk is low. */
   get neededBytes(): number {
     return this.#neededBytes;
   }
@@ -105,8 +97,6 @@ export class DiskMonitor {
   tick(nowMs: number): boolean {
     if (nowMs - this.#checkedMs < this.#options.limits.diskCheckMs) return false;
     this.#checkedMs = nowMs;
-    for (const [id, report] of this.#reports)
-      if (--report.checksLeft <= 0) this.#reports.delete(id);
     const before = this.own;
     this.#measure();
     this.#logChange(before);
@@ -139,16 +129,12 @@ export class DiskMonitor {
     if (this.#full.delete(use)) this.#logChange(before);
   }
 
-  /** Called with the report of another member. A follower keeps it too, because it may be the next leader. */
-  report(from: NodeId, room: Room): void {
-    const { leaderlessHoldMs, diskCheckMs } = this.#options.limits;
-    this.#reports.set(from, { room, checksLeft: leaderlessHoldMs / diskCheckMs });
+  get allowance(): Allowance {
+    return this.#allowance;
   }
 
-  /** "full" if every command is rejected. Null if this node and all of `voters` have enough space. */
-  shortage(voters: readonly NodeId[]): Shortage | "full" | null {
-    const room = this.#worstAmong(voters);
-    if (room !== "low") return room === "ok" ? null : room;
+  /** The limits for writes while this replica leads, and no majority has enough space. */
+  get shortage(): Shortage {
     const leftBytes = this.#freeBytes + this.#options.machine.reusableBytes;
     return {
       reserveBytes: Math.min(reserveBytesMax, this.#neededBytes * growthPart, leftBytes / 2),
@@ -156,15 +142,6 @@ export class DiskMonitor {
       rejectsOverwrites: true,
       isScarce: this.#isScarce,
     };
-  }
-
-  /** The least space that this node or one of `voters` has reported. */
-  #worstAmong(voters: readonly NodeId[]): Room {
-    let room = this.own;
-    for (const [id, report] of this.#reports) {
-      if (voters.includes(id)) room = worse(room, report.room);
-    }
-    return room;
   }
 
   #measure(): void {
@@ -184,9 +161,17 @@ export class DiskMonitor {
     const left = freeBytes - machine.unsyncedBytes;
     const lacks = (bytes: number): boolean =>
       left + machine.reusableBytes < bytes || left < bytes / 2;
+    const wasLow = this.#isLow;
     this.#isLow = lacks(needed);
     this.#isScarce = lacks(watermark * scarcePart);
     const reserve = Math.min(limits.diskReserveBytes, totalBytes * reservePart);
+    const usableBytes = Math.min(Number.MAX_SAFE_INTEGER, Math.max(left, reserve));
+    const dataBytes = machine.dataBytes + machine.reusableBytes + usableBytes * allowancePart;
+    this.#allowance = {
+      // It must not rise with the data, or it would never be reached.
+      dataBytes: wasLow ? Math.min(dataBytes, this.#allowance.dataBytes) : dataBytes,
+      usableBytes,
+    };
     if (this.#full.size === 0 && freeBytes >= 2 * reserve) space.reserve(Math.floor(reserve));
   }
 
@@ -210,7 +195,7 @@ export class DiskMonitor {
         break;
       case "low":
         warn(
-          `the disk is nearly full (${free}): the node rejects writes, but not deletes and reads`,
+          `the disk is nearly full (${free}): writes that add data need a majority of other nodes with room; free space`,
         );
         break;
       case "full":

@@ -51,7 +51,7 @@ const nothing: readonly Received[] = [];
 
 export interface DispatcherOptions extends Pick<
   ReplicaParts,
-  "comparison" | "disk" | "freshness" | "maintenance" | "raft" | "tracer"
+  "comparison" | "freshness" | "groupSpace" | "maintenance" | "raft" | "tracer"
 > {
   readonly router: WriteRouter;
   readonly clusterRequests: ClusterRequests;
@@ -77,7 +77,7 @@ export class Dispatcher {
     const {
       raft,
       router,
-      disk,
+      groupSpace,
       comparison,
       clusterRequests,
       barriers,
@@ -97,7 +97,7 @@ export class Dispatcher {
         else router.reject(from, "notLeader", message.commands);
         break;
       case "diskReport":
-        if (raft.isMember(from, incarnation)) disk.report(from, message.room);
+        if (raft.isMember(from, incarnation)) groupSpace.reported(from, message.room);
         break;
       case "forwardRefused":
         router.rejectedBy(message);
@@ -106,6 +106,7 @@ export class Dispatcher {
         if (raft.isMember(from, incarnation) && historyExchange?.receive(from, message.body)) break;
         if (raft.isMember(from, incarnation) && tracer.asked(from, message)) break;
         if (raft.isMember(from, incarnation) && comparison.receive(from, message.body)) break;
+        if (raft.isMember(from, incarnation) && groupSpace.receive(from, message.body)) break;
         if (!barriers.receive(from, message)) clusterRequests.receive(from, message);
         break;
       case "answer":
@@ -137,7 +138,10 @@ export class Dispatcher {
         // While the disk is full, entries would pile up in memory. The leader sends them again.
         if (message.type === "append" && message.entries.length > 0 && raft.log.isHeld) break;
         if (message.type === "heartbeatResponse" || message.type === "appendAccepted") {
-          if (raft.isMember(from, incarnation)) freshness.answered(from);
+          if (raft.isMember(from, incarnation)) {
+            freshness.answered(from);
+            groupSpace.answered(from);
+          }
         }
         if (!promise.holdsBack(received)) raft.step(from, message, incarnation);
     }

@@ -13,7 +13,7 @@ export type ReadAnswer =
   | { readonly ok: true }
   | {
       readonly ok: false;
-      readonly error: "noLeader" | "stale" | "overloaded" | "stopping" | "doubted";
+      readonly error: "noLeader" | "stale" | "overloaded" | "stopping" | "doubted" | "leftBehind";
     };
 
 interface WaitingRead {
@@ -155,7 +155,8 @@ export class PendingReads {
     this.#confirmed = this.#confirmed.filter(({ reads }) => reads.length > 0);
   }
 
-  close(): void {
+  /** Rejects all pending reads. */
+  close(error: "stopping" | "leftBehind" = "stopping"): void {
     const all = [
       this.#gathering,
       ...[...this.#asked.values()].map((batch) => batch.reads),
@@ -164,7 +165,7 @@ export class PendingReads {
     this.#gathering = [];
     this.#asked.clear();
     this.#confirmed = [];
-    for (const reads of all) this.#finish(reads, { ok: false, error: "stopping" });
+    for (const reads of all) this.#finish(reads, { ok: false, error });
   }
 
   #drop(

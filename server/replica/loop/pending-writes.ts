@@ -29,7 +29,14 @@ export type WriteAnswer =
   | { readonly ok: true; readonly result: CommandResult }
   | {
       readonly ok: false;
-      readonly error: "noLeader" | "timeout" | "overloaded" | LackOfRoom | "stopping" | "doubted";
+      readonly error:
+        | "noLeader"
+        | "timeout"
+        | "overloaded"
+        | LackOfRoom
+        | "stopping"
+        | "doubted"
+        | "leftBehind";
       readonly outcome: "not_applied" | "unknown";
     };
 
@@ -190,7 +197,7 @@ export class PendingWrites {
   }
 
   /**
-   * The leader has rejected forwarded writes. If a voter's disk is full, the client gets the error, because
+   * The leader has rejected forwarded writes. If space is short, the client gets the error, because
    * every leader would reject the write. Otherwise the write waits for the next attempt.
    */
   rejected({ reason, runId, sequences }: ForwardRefused): void {
@@ -281,16 +288,16 @@ export class PendingWrites {
     }
   }
 
-  /** Answers all pending writes, because the node stops. */
-  close(): void {
+  /** Answers all pending writes, because this replica will not apply them. */
+  close(error: "stopping" | "leftBehind" = "stopping"): void {
     for (const write of [...this.#order]) {
-      if (write.place.kind === "waiting") this.#reject(write, "stopping");
-      else this.#settle(write, { ok: false, error: "stopping", outcome: "unknown" });
+      if (write.place.kind === "waiting") this.#reject(write, error);
+      else this.#settle(write, { ok: false, error, outcome: "unknown" });
     }
   }
 
   /** Ends a write whose current attempt will never be applied. Earlier attempts may be. */
-  #reject(write: PendingWrite, error: "noLeader" | "overloaded" | LackOfRoom | "stopping"): void {
+  #reject(write: PendingWrite, error: (WriteAnswer & { ok: false })["error"]): void {
     const outcome = mayBeApplied(write) ? "unknown" : "not_applied";
     this.#settle(write, { ok: false, error, outcome });
   }

@@ -19,6 +19,7 @@ import type { RoleStatus } from "./leadership.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Tracer } from "../trace/tracer.ts";
 import type { DiskMonitor } from "./disk-monitor.ts";
+import type { GroupSpace } from "./group-space.ts";
 import type { Quota } from "./quota.ts";
 import type { Freshness } from "./freshness.ts";
 import type { LogTime } from "./log-time.ts";
@@ -73,6 +74,7 @@ export interface ReplicaParts extends ReplicaOptions {
   readonly tracer: Tracer;
   readonly conditions: NodeConditions;
   readonly disk: DiskMonitor;
+  readonly groupSpace: GroupSpace;
   readonly quota: Quota;
   readonly freshness: Freshness;
   readonly logTime: LogTime;

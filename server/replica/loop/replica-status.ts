@@ -16,6 +16,7 @@ export type ReplicaStatusOptions = Pick<
   | "conditions"
   | "disk"
   | "freshness"
+  | "groupSpace"
   | "machine"
   | "maintenance"
   | "quota"
@@ -82,7 +83,17 @@ export class ReplicaStatus {
 
   /** Whether this replica applies writes about as soon as the leader commits them. */
   get isCaughtUp(): boolean {
-    return this.#options.freshness.isCaughtUp;
+    return this.#options.freshness.isCaughtUp && !this.isLeftBehind;
+  }
+
+  /** Whether the others have gone on without this replica, because its disk had no room. It rejects requests then. */
+  get isLeftBehind(): boolean {
+    return this.#options.groupSpace.isLeftBehind;
+  }
+
+  /** Whether this replica leads, and accepts all writes although a member lacks space. */
+  get writesByMajority(): boolean {
+    return this.#options.groupSpace.writesByMajority;
   }
 
   /** Whether the disk of this node has stalled, for this replica or for another one. */
@@ -94,6 +105,7 @@ export class ReplicaStatus {
   /** Whether watchers should continue on another node, because a sickness of this node holds changes back. */
   get isFailing(): boolean {
     const { conditions, raft } = this.#options;
+    if (this.isLeftBehind) return true;
     if (conditions.sicknessOf(raft.self) === null) return false;
     // Without a leader, the other nodes may be no better. Clients notice that state themselves.
     return this.hasStalled || (raft.leaderId !== null && !this.isCaughtUp);

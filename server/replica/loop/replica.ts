@@ -49,6 +49,7 @@ import { DiskMonitor } from "./disk-monitor.ts";
 import { EntryFetches } from "./entry-fetches.ts";
 import { Expiry } from "./expiry.ts";
 import { Freshness } from "./freshness.ts";
+import { GroupSpace } from "./group-space.ts";
 import { Dispatcher, Inbox } from "./inbox.ts";
 import { isSameLeadership, leadershipOf, type RoleStatus } from "./leadership.ts";
 import { LeasePromise } from "./lease-promise.ts";
@@ -93,6 +94,7 @@ export class Replica {
   readonly #readLease: ReadLease;
   readonly #promise: LeasePromise;
   readonly #disk: DiskMonitor;
+  readonly #space: GroupSpace;
   readonly #logTime: LogTime;
   readonly #ready: ReadyHandler;
   readonly #sync: LogSync;
@@ -157,6 +159,18 @@ export class Replica {
     });
     this.#freshness = new Freshness(clock, limits);
     this.#disk = new DiskMonitor(options);
+    this.#space = new GroupSpace({
+      ...options,
+      raft,
+      disk: this.#disk,
+      freshness: this.#freshness,
+      nowMs: () => this.#nowMs(),
+      lacksRoomForSnapshot: (id) => this.#maintenance.lacksRoom(id),
+      leftBehind: () => {
+        this.#writes.close("leftBehind");
+        this.#reads.close("leftBehind");
+      },
+    });
     this.#logTime = new LogTime(clock, newestLogTime(options));
     this.#marks.note(machine);
 
@@ -167,6 +181,7 @@ export class Replica {
       tracer,
       conditions: this.conditions,
       disk: this.#disk,
+      groupSpace: this.#space,
       quota: new Quota(options),
       freshness: this.#freshness,
       logTime: this.#logTime,
@@ -197,6 +212,7 @@ export class Replica {
     });
     this.#maintenance = new Maintenance({
       ...parts,
+      keepsLogFor: (id, progress) => this.#space.keepsLogFor(id, progress),
       changedIndex: () => this.#applier.changedIndex,
       wantCheckpoint: () => this.#applier.wantCheckpoint(),
       isCompared: (snapshot) => this.#comparison.isCompared(snapshot),
@@ -300,10 +316,11 @@ export class Replica {
     done: (answer: WriteAnswer) => void,
     machineNumber?: MachineNumber,
   ): void {
-    const reject = (error: "stopping" | "overloaded" | "doubted"): void =>
+    const reject = (error: "stopping" | "overloaded" | "doubted" | "leftBehind"): void =>
       this.#options.clock.soon(() => done({ ok: false, error, outcome: "not_applied" }));
     if (this.#isStopped || this.#isRejecting) reject("stopping");
     else if (this.#comparison.isDoubted) reject("doubted");
+    else if (this.#space.isLeftBehind) reject("leftBehind");
     else if (this.#writes.add(command, this.#nowMs(), done, machineNumber)) this.#schedule();
     else reject("overloaded");
   }
@@ -313,10 +330,11 @@ export class Replica {
    * write that was acknowledged before this call. Read it in `done`, without `await`.
    */
   read(done: (answer: ReadAnswer) => void): void {
-    const reject = (error: "stopping" | "overloaded" | "doubted"): void =>
+    const reject = (error: "stopping" | "overloaded" | "doubted" | "leftBehind"): void =>
       this.#options.clock.soon(() => done({ ok: false, error }));
     if (this.#isStopped || this.#isRejecting) reject("stopping");
     else if (this.#comparison.isDoubted) reject("doubted");
+    else if (this.#space.isLeftBehind) reject("leftBehind");
     else if (this.#reads.add(this.#nowMs(), done)) this.#schedule();
     else reject("overloaded");
   }
@@ -516,6 +534,7 @@ export class Replica {
       this.#writes.expire(times);
       this.#reads.tick(times);
       if (this.#disk.tick(times.nowMs)) this.#retryDisk();
+      this.#space.tick(count);
       this.#applier.tick(times.nowMs);
       this.#askAgain(times.nowMs);
       this.#maintenance.tick(this.#sync.isComplete ? () => this.#ready.run() : null);
@@ -567,6 +586,7 @@ export class Replica {
     this.#barriers.settle();
     this.#damageMarker.update();
     this.#commitSaver.update();
+    this.#space.reportChange();
     if (this.#restTicks === 1) this.#ticker.wake();
   }
 
@@ -588,7 +608,7 @@ export class Replica {
     for (const received of this.#promise.takeDue()) this.#dispatcher.deliver(received);
   }
 
-  /** Retries writes that found the disk full. Reports a disk with little space to all voters, so a new leader knows it at once. */
+  /** Retries writes that found the disk full. */
   #retryDisk(): void {
     const { own } = this.#disk;
     if (own !== "ok") this.#maintenance.makeRoom(own);
@@ -597,12 +617,7 @@ export class Replica {
     // A snapshot may have replaced the entries that were held back.
     if (!this.#raft.log.hasUnwritten) this.#disk.foundRoom("log");
     this.#applier.resume();
-    if (own === "ok" || this.#raft.leaderId === null) return;
-    const { network, self } = this.#options;
-    for (const id of this.#raft.voters) {
-      if (id !== self) network.send(id, { type: "diskReport", room: own });
-    }
-    network.flush();
+    this.#space.checked();
   }
 
   // ------------------------------------------------------------------ reads
@@ -618,6 +633,8 @@ export class Replica {
     for (const id of this.#reads.unanswered(nowMs, 2 * heartbeatMs)) this.#raft.readIndex(id);
     // Minus a tick, because the heartbeat that wakes an idle replica may come a little early.
     const isDue = this.#freshness.isDue(2 * heartbeatMs - tickMs);
+    // A suspended replica could apply no answer, and they would pile up.
+    if (this.#space.isSuspended) return;
     if (this.#raft.leaderId !== null && isDue) this.#askFor(this.#reads.nextId());
   }
 

@@ -34,7 +34,7 @@ import type { ReplicaParts } from "./replica-options.ts";
 export interface WriteRouterOptions extends Pick<
   ReplicaParts,
   | "clock"
-  | "disk"
+  | "groupSpace"
   | "incarnation"
   | "limits"
   | "logTime"
@@ -173,7 +173,8 @@ export class WriteRouter {
   }
 
   #propose(frames: readonly Uint8Array[], timeMs: number): ReturnType<Raft["propose"]> {
-    const { raft } = this.#options;
+    const { groupSpace, raft } = this.#options;
+    if (groupSpace.awaitsSuccessor) return { ok: false, error: "transferring" };
     const proposed = raft.propose(frames.map((data) => ({ data, timeMs })));
     for (const reserve of this.#reserves.values()) reserve.proposed(raft.log.lastIndex);
     return proposed;
@@ -181,7 +182,7 @@ export class WriteRouter {
 
   /** Empty if there is room for every command. Also empty unless this node leads, because its data may be out of date. */
   #shortages(): readonly FoundShortage[] {
-    const { disk, quota, raft } = this.#options;
+    const { groupSpace, quota, raft } = this.#options;
     if (raft.role.kind !== "leader") return [];
     if (raft.term !== this.#reservesTerm) this.#reserves.clear();
     this.#reservesTerm = raft.term;
@@ -190,7 +191,7 @@ export class WriteRouter {
       if (shortage === null) this.#reserves.delete(reason);
       else found.push({ reason, shortage });
     };
-    note("noSpace", disk.shortage(raft.voters));
+    note("noSpace", groupSpace.shortage);
     note("overQuota", quota.shortage);
     return found;
   }

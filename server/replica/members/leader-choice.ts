@@ -5,8 +5,9 @@
  *   marked    it has lost the leadership through a fault, and its quiet time has not passed (`leader-marks.ts`)
  *   evicted   an operator keeps leaders off it
  *   sick      it does far worse than its peers (`../condition/node-conditions.ts`)
+ *   full      it cannot write, while a majority can (`../loop/group-space.ts`)
  *
- * 1. A leader that is evicted or sick hands over to a voter of a better rank that has caught up.
+ * 1. A leader that is evicted, sick or full hands over to a voter of a better rank that has caught up.
  * 2. The leadership of a shard returns to the planned node only if that node is fit (`../shards/steering.ts`).
  * 3. In an election, a node lets voters of a better rank campaign first.
  *
@@ -25,6 +26,7 @@ export interface LeaderChoiceOptions extends Pick<
   ReplicaParts,
   | "conditions"
   | "freshness"
+  | "groupSpace"
   | "inform"
   | "leaderPlan"
   | "limits"
@@ -36,7 +38,7 @@ export interface LeaderChoiceOptions extends Pick<
   readonly members: () => Pick<MemberView, "isAnswering" | "isCaughtUp">;
 }
 
-const ranks = { fit: 0, marked: 1, evicted: 2, sick: 3 } as const;
+const ranks = { fit: 0, marked: 1, evicted: 2, sick: 3, full: 4 } as const;
 
 interface KnownLeader {
   readonly id: NodeId;
@@ -170,7 +172,7 @@ export class LeaderChoice {
     if (to === null || !raft.transferLeadership(to)) return;
     const pauseMsMax = pauseTimeoutsMax * limits.electionTimeoutMs;
     this.#attempt = { atMs: nowMs, pauseMs: Math.min(2 * pauseMs, pauseMsMax) };
-    const sickness = conditions.sicknessOf(self);
+    const sickness = this.#rankOf(self) === ranks.full ? "disk_low" : conditions.sicknessOf(self);
     const reason = sickness === null ? "it is under maintenance" : sicknessText(sickness);
     inform?.(`this node hands the leadership to node ${to}, because ${reason}`);
   }
@@ -189,7 +191,8 @@ export class LeaderChoice {
   }
 
   #rankOf(id: NodeId): number {
-    const { leaderPlan, nowMs } = this.#options;
+    const { groupSpace, leaderPlan, nowMs } = this.#options;
+    if (groupSpace.isOutOfRoom(id)) return ranks.full;
     if (this.#isSick(id)) return ranks.sick;
     if (leaderPlan?.isEvicted(id)) return ranks.evicted;
     return this.#marks.has(id, nowMs()) ? ranks.marked : ranks.fit;

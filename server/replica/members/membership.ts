@@ -374,6 +374,7 @@ export class Membership implements LeaderView, MemberView {
     const { role, log } = this.#options.raft;
     const progress = role.kind === "leader" ? role.progress.get(id) : undefined;
     if (progress?.flow.kind !== "replicate" || !this.isAnswering(id)) return false;
+    if (progress.isSuspended) return false;
     // A count of entries alone would not do, because a few hundred large ones take many seconds.
     if (progress.match < this.#commits.older) return false;
     return progress.match + this.#options.limits.caughtUpEntries >= log.commitIndex;

@@ -18,6 +18,10 @@ const doubted: Failure = {
   retryAfterSeconds: 5,
 };
 
+const leftBehind = staleFailure(
+  "this node has fallen behind, because its disk had no room; ask another node, and see kv health",
+);
+
 export const tooManyReads: Failure = {
   ok: false,
   code: "overloaded",
@@ -85,8 +89,8 @@ export function writeFailure(answer: WriteAnswer & { ok: false }, replica: Repli
     }
     case "noSpace": {
       const detail =
-        `${someDisk} is nearly full, so nothing was written: free space there, or delete keys ` +
-        `(see kv health); in this replica, ${spaceUseAt(replica)}; ${reserveNote}`;
+        `${someDisk} is nearly full, so nothing was written: free space there, start nodes that are down, ` +
+        `or delete keys unless that is rejected too (see kv health); in this replica, ${spaceUseAt(replica)}; ${reserveNote}`;
       return { ok: false, code: "no_space", detail, outcome };
     }
     case "overQuota": {
@@ -99,6 +103,8 @@ export function writeFailure(answer: WriteAnswer & { ok: false }, replica: Repli
     }
     case "doubted":
       return { ...doubted, outcome };
+    case "leftBehind":
+      return { ...leftBehind, code: outcome === "unknown" ? "timeout" : "stale", outcome };
     case "stopping":
       return { ...stoppingFailure, code: outcome === "unknown" ? "timeout" : "no_leader", outcome };
     default:
@@ -116,6 +122,8 @@ export function readFailure(answer: ReadAnswer & { ok: false }, replica: Replica
       return tooManyReads;
     case "doubted":
       return doubted;
+    case "leftBehind":
+      return leftBehind;
     case "stopping":
       return stoppingFailure;
     default:

@@ -187,6 +187,7 @@ export function whyNotReady(
   // A standby serves the data that it has, even if its source is gone.
   if (isStandby) return null;
   if (info.repairs !== null) return repairing;
+  if (info.isLeftBehind) return readFailure({ ok: false, error: "leftBehind" }, replica);
   if (!info.isCaughtUp) return staleFailure("this node has not caught up with the leader");
   return awaitsVote(replica, self)
     ? staleFailure("this node has caught up, and waits for its vote")

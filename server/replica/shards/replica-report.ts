@@ -33,6 +33,8 @@ const replicaShape = v.object({
   conditions: v.optional(v.array(v.string())),
   /** The members whose data differs, as the leader has told this replica. */
   differing: v.optional(v.array(count)),
+  /** From a leader: it accepts all writes although a member lacks space. An earlier version never does. */
+  writesByMajority: v.optional(v.boolean()),
   /** From a leader: the members whose snapshots have failed repeatedly. */
   failing: v.optional(v.array(count)),
 });
@@ -116,6 +118,7 @@ function reportOf(group: number, { info, leadership: { role, term } }: Replica):
     last: lastEntryOf(info),
     ...(conditions.length > 0 && { conditions }),
     ...(differing.length > 0 && { differing: [...differing] }),
+    ...(info.writesByMajority && { writesByMajority: true }),
     ...(failing.length > 0 && { failing: [...failing] }),
   };
 }
@@ -149,6 +152,7 @@ export const replicasReportIn = (bytes: Uint8Array): ReplicasReport =>
 const checks = {
   /** The watermark grows with the replica, so the replicas on one disk can differ in this. */
   disk_low: ({ disk }) => disk.room !== "ok",
+  disk_full: ({ disk }) => disk.room === "full",
   over_quota: ({ isOverQuota }) => isOverQuota,
   no_room_for_snapshot: ({ lacksRoomForSnapshot }) => lacksRoomForSnapshot,
   repairing: ({ repairs }) => repairs !== null,

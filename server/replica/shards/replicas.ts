@@ -289,6 +289,8 @@ export class Replicas<Running extends KeptReplica> {
   preferred(shard: Shard): Running | null {
     const keeper = this.serving(shard.group);
     if (this.#followedCluster !== null) return keeper;
+    // Without news from group 0, this node soon may not serve the shard (`last-removal.ts`).
+    if (this.#options.cluster()?.replica.info.isLeftBehind === true) return null;
     const isCaughtUp = keeper?.replica?.info.isCaughtUp === true;
     return isCaughtUp && shard.wanted.includes(this.#options.self) ? keeper : null;
   }

@@ -26,6 +26,7 @@ import type { SnapshotMessage, SnapshotOffer } from "../../protocol/peer-message
 import { unreachable } from "../../base/assert.ts";
 import { index, type Index, type NodeId } from "../../raft/entry.ts";
 import type { Snapshot } from "../../raft/message.ts";
+import type { Progress } from "../../raft/progress.ts";
 import type { SnapshotToInstall } from "../../raft/ready.ts";
 import type { SharedResources } from "../sharing/shared-resources.ts";
 import { SnapshotTurn, TurnQueue } from "../sharing/snapshot-turns.ts";
@@ -49,12 +50,14 @@ export interface MaintenanceOptions extends Pick<
   | "warn"
 > {
   readonly raft: Raft;
-  /** The free space, and the free space below which writes are rejected. */
+  /** The free space, and the free space below which the disk is low. */
   readonly disk: { readonly freeBytes: number; readonly neededBytes: number };
   /** Default: no other replica sends or receives snapshots. */
   readonly shared?: Partial<Pick<SharedResources, "snapshotTurns">>;
   /** Monotonic time of the last answer of a member to this leader. Null if there was none. */
   readonly answeredMs: (id: NodeId) => number | null;
+  /** False if the entries that a member lacks need not be kept for it. */
+  readonly keepsLogFor: (id: NodeId, progress: Progress) => boolean;
   /** The newest applied entry that is more than a time stamp. */
   readonly changedIndex: () => Index;
   /** Requests a checkpoint soon. `synced` is called after it. */
@@ -143,6 +146,11 @@ export class Maintenance {
   /** Whether the last snapshot that was offered to this node did not fit on its disk. */
   get lackedRoom(): boolean {
     return this.#receiver.lackedRoom;
+  }
+
+  /** On the leader: whether the last snapshot for the member did not fit on its disk. */
+  lacksRoom(id: NodeId): boolean {
+    return this.#sender.lacksRoom(id);
   }
 
   /** Whether nothing is left to do: the state on disk includes the whole log except for time stamps, and no snapshot is under way. */
@@ -371,12 +379,14 @@ export class Maintenance {
 
   /** On the leader: the lowest match index of the members that answer. Null on other nodes. */
   #slowestMatch(): Index | null {
-    const { answeredMs, limits, raft, self } = this.#options;
+    const { answeredMs, keepsLogFor, limits, raft, self } = this.#options;
     const { role } = raft;
     if (role.kind !== "leader") return null;
     const liveMs = this.#nowMs() - limits.snapshotTimeoutMs;
     let slowest: Index | null = null;
-    for (const [id, { match }] of role.progress) {
+    for (const [id, progress] of role.progress) {
+      if (!keepsLogFor(id, progress)) continue;
+      const { match } = progress;
       const isLive = id === self || (answeredMs(id) ?? -Infinity) >= liveMs;
       if (isLive && (slowest === null || match < slowest)) slowest = match;
     }

@@ -63,7 +63,7 @@ test("calls that take long together do not keep the node from its other work", a
     kinds: [kind],
     host: {
       kv: { get } as never,
-      data: localData({ get }, () => reader),
+      data: localData({ get } as never, () => reader),
       clock: { ...systemClock, monotonicMs: () => nowMs },
     },
     guard,

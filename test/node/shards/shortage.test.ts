@@ -169,4 +169,23 @@ for (const [name, begin] of Object.entries(shortages)) {
   });
 }
 
+scenario(
+  "the methods of a node that is left behind run on the data of the others",
+  async (scope) => {
+    const { lines, nodes } = await startMembers(scope, async (given) =>
+      given.id === 2 ? serve([session], given) : startedServer(given),
+    );
+    const [{ kv: other }, { kv }] = nodes;
+    await kv.remote(session, "a").fill(10);
+    fillDisks(scope, (path) => path.includes("node-2"));
+    let count = 0;
+    await until("node 2 is left behind", settleMs, async () => {
+      await other.put(`${count++}`, new Uint8Array(100_000));
+      return lines.some((line) => line.includes("falls behind until"));
+    });
+    await kv.remote(session, "a").clear();
+    assert.is(await kv.remote(session, "a").has(), false);
+  },
+);
+
 test.run();

@@ -81,7 +81,7 @@ function surveyOf(scene: Scene): ShardSurvey {
 }
 
 const lagging = { isCaughtUp: false };
-const having = (condition: string) => ({ conditions: [condition] });
+const having = (...conditions: string[]) => ({ conditions });
 const moving = { wanted: [1, 2, 4].map(nodeId), replicas: [...voters, record(4)] };
 const wiped = (...ids: number[]) => ({
   replicas: [1, 2, 3].map((id) => record(id, ids.includes(id) ? "b" : "a")),
@@ -127,6 +127,18 @@ const cases: readonly (readonly [name: string, scene: Scene, asked: number, find
     { replicas: { 2: having("disk_low") } },
     4,
     /^problem.*rejected.*disk of node 2/,
+  ],
+  [
+    "the others write without a voter whose disk is full",
+    { replicas: { 1: { writesByMajority: true }, 2: having("disk_low", "disk_full") } },
+    4,
+    /^warning.*disk of node 2 is full, so writes depend.*kv member drain/,
+  ],
+  [
+    "most voters cannot write",
+    { replicas: { 1: having("disk_low", "disk_full"), 2: having("disk_low", "disk_full") } },
+    4,
+    /^problem.*all writes are rejected.*nodes 1, 2 is full; free space there$/,
   ],
   [
     "a learner's disk is full",
@@ -199,7 +211,13 @@ for (const [name, scene, asked, isSafe] of [
   ["a voter has an empty directory", { shard: wiped(2) }, 1, false],
   ["the catalog takes a learner for a voter", { replicas: { 2: { role: "learner" } } }, 1, false],
   ["a voter is repaired", { replicas: { 2: having("repairing") } }, 1, false],
-  ["a disk is full", { replicas: { 2: having("disk_low") } }, 1, true],
+  ["a disk stops the writes already", { replicas: { 2: having("disk_low") } }, 1, true],
+  [
+    "writes depend on the voters with room",
+    { replicas: { 1: { writesByMajority: true }, 2: having("disk_low") } },
+    1,
+    false,
+  ],
   ["a voter was removed", { shard: { voters: voters.slice(0, 2) } }, 1, false],
   ["a learner catches up", { shard: moving, replicas: { 4: lagging } }, 4, true],
   ["one of four voters is down", { shard: fourVoters, down: [3] }, 1, false],

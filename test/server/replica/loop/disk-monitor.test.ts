@@ -1,4 +1,4 @@
-/** Which commands with an idempotency key a leader rejects while a disk has little space, and how long a report counts. */
+/** Which commands with an idempotency key a leader rejects while a disk has little space. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -26,7 +26,6 @@ const forMinutes = (command: PlainCommand) => ({ ...forDay(command), isShortLive
 function monitorAt(freePart: number, machine = new MemoryMachine()): DiskMonitor {
   const freeBytes = freePart * defaultLimits.diskFreeBytesMin;
   return new DiskMonitor({
-    self,
     limits: defaultLimits,
     machine,
     space: {
@@ -44,8 +43,8 @@ function ruleAt(freePart: number, features = ["lasting-requests"]): (command: Co
   ] as const;
   const machine = new MemoryMachine();
   machine.applied = { ...machine.applied, configuration: configuration(members, { features }) };
-  const shortage = monitorAt(freePart, machine).shortage([self]);
-  if (shortage === null || shortage === "full") return () => shortage === "full";
+  const { own, shortage } = monitorAt(freePart, machine);
+  if (own === "ok") return () => false;
   const { appliedIndex } = machine.applied;
   return (command) => {
     const write = { command: encodeCommand(command), machineNumber: machineNumbers.keys };
@@ -68,17 +67,6 @@ test("below half of the watermark, a delete is rejected if its key would be stor
 
 test("before keys can state a short life, every delete is accepted on a low disk", () => {
   assert.not.ok(ruleAt(0.1, ["result-codes"])(forDay(remove)));
-});
-
-test("the report of a voter outlasts a stall of this process, and ends if it is not repeated", () => {
-  const [disk, other] = [monitorAt(2), nodeId(2)];
-  disk.tick(0);
-  disk.report(other, "full");
-  const found = [60_000, 60_500, 61_000, 61_500].map((nowMs) => {
-    disk.tick(nowMs);
-    return disk.shortage([self, other]);
-  });
-  assert.equal(found, ["full", "full", "full", null]);
 });
 
 test.run();

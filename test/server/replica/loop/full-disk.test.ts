@@ -2,10 +2,11 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { defaultLimits } from "../../../../server/limits.ts";
+import { defaultLimits, type Limits } from "../../../../server/limits.ts";
 import type { WriteAnswer } from "../../../../server/replica/loop/pending-writes.ts";
 import { nodeId, type NodeId } from "../../../../server/raft/entry.ts";
 import { encodeCommand } from "../../../../server/state/commands/command-codec.ts";
+import { MemoryMachine } from "../../memory-machine.ts";
 import { SimulatedNodes } from "../../simulated-nodes.ts";
 
 type Call = { answer: WriteAnswer | null };
@@ -49,11 +50,22 @@ function read(nodes: SimulatedNodes, id: NodeId, key: string): string | undefine
   return call.answer;
 }
 
-function started(limits: { diskFreeBytesMin?: number; diskReserveBytes?: number } = {}): {
+/** Its `dataBytes` follow its rows. */
+function measuredMachine(): MemoryMachine {
+  const machine = new MemoryMachine();
+  const get = () => [...machine.rows.values()].reduce((sum, { value }) => sum + value.length, 0);
+  return Object.defineProperty(machine, "dataBytes", { get });
+}
+
+function started(limits: Partial<Limits> = {}): {
   nodes: SimulatedNodes;
   leader: NodeId;
 } {
-  const nodes = new SimulatedNodes({ count: 3, limits: { diskFreeBytesMin: 0, ...limits } });
+  const nodes = new SimulatedNodes({
+    count: 3,
+    machine: measuredMachine,
+    limits: { diskFreeBytesMin: 0, ...limits },
+  });
   const leader = nodes.awaitLeader();
   assert.ok(answered(nodes, nodes.put(leader, "a", "1"))?.ok);
   return { nodes, leader };
@@ -63,23 +75,22 @@ function assertAlive(nodes: SimulatedNodes): void {
   for (const id of nodes.ids) assert.is(nodes.host(id).died, null, `node ${id}`);
 }
 
-test("a new leader knows at once that the disk of a voter is low", () => {
+test("a new leader knows at once that no majority has room", () => {
   const nodes = new SimulatedNodes({ count: 5, limits: { diskFreeBytesMin: 1_000 } });
   const first = nodes.awaitLeader();
-  const low = other(nodes, first, other(nodes, first));
-  fill(nodes, low, 500);
+  const low = nodes.ids.filter((id) => id !== first).slice(2);
+  for (const id of low) fill(nodes, id, 500);
   nodes.time.run(reportMs);
   nodes.crash(first);
   const next = nodes.awaitLeader();
-  assert.is.not(next, low);
   assert.equal(answered(nodes, nodes.put(next, "b", "2")), refused);
 });
 
-test("little room on any voter's disk refuses puts on every node; deletes and reads go on", () => {
+test("little room on most disks refuses puts on every node; deletes and reads go on", () => {
   for (const poor of ["leader", "follower"]) {
     const { nodes, leader } = started({ diskFreeBytesMin: 1_000 });
     const low = poor === "leader" ? leader : other(nodes, leader);
-    fill(nodes, low, 500);
+    for (const id of [low, other(nodes, leader, low)]) fill(nodes, id, 500);
     nodes.time.run(reportMs);
     assert.is(nodes.replica(low).info.disk.room, "low");
     for (const id of nodes.ids) {
@@ -87,24 +98,178 @@ test("little room on any voter's disk refuses puts on every node; deletes and re
       assert.is(read(nodes, id, "a"), "1");
     }
     assert.ok(answered(nodes, remove(nodes, other(nodes, leader, low), "a"))?.ok);
-    const { commitIndex } = nodes.replica(leader).info;
+    const { info } = nodes.replica(nodes.awaitLeader());
+    const { commitIndex } = info;
     assert.equal(answered(nodes, nodes.put(leader, "b", "2")), refused);
-    assert.is(nodes.replica(leader).info.lastLogIndex, commitIndex, "it never entered the log");
+    assert.is(info.lastLogIndex, commitIndex, "it never entered the log");
     empty(nodes, low);
     nodes.time.run(reportMs + defaultLimits.leaderlessHoldMs);
     assert.ok(answered(nodes, nodes.put(low, "b", "2"))?.ok);
   }
 });
 
-test("a voter whose disk is low and that is not heard any more does not stand in the way", () => {
-  const { nodes, leader } = started({ diskFreeBytesMin: 1_000 });
-  const low = other(nodes, leader);
-  fill(nodes, low, 500);
-  nodes.time.run(reportMs);
+test("the low disk of an earlier version stops additions until its report ends, also after a stall", () => {
+  const { nodes, leader } = started();
+  nodes.deliver(leader, other(nodes, leader), { type: "diskReport", room: "low" });
   assert.equal(answered(nodes, nodes.put(leader, "b", "2")), refused);
-  nodes.crash(low);
+  nodes.time.nowMs += 60_000;
+  nodes.time.run(100);
+  assert.equal(answered(nodes, nodes.put(leader, "b", "2")), refused);
   nodes.time.run(defaultLimits.leaderlessHoldMs);
   assert.ok(answered(nodes, nodes.put(leader, "b", "2"))?.ok);
+});
+
+/** The disk has `bytes` free, and is so large that its watermark is `diskFreeBytesMin`. The data counts too. */
+function shrink(nodes: SimulatedNodes, id: NodeId, bytes: number): void {
+  const { disk, machine } = nodes.host(id);
+  const sizeBytes = machine.dataBytes + bytes;
+  disk.space = () => ({
+    freeBytes: Math.max(0, sizeBytes - machine.dataBytes),
+    totalBytes: 2 ** 40,
+  });
+}
+
+const keysOf = (count: number): string[] => Array.from({ length: count }, (_, at) => `k${at}`);
+
+function add(nodes: SimulatedNodes, id: NodeId, count: number): void {
+  for (const key of keysOf(count)) {
+    assert.ok(answered(nodes, nodes.put(id, key, "x".repeat(1_000)))?.ok, key);
+    nodes.time.run(50);
+  }
+}
+
+/** One disk has 40 kB left, and the data has grown by `count` kB since. */
+function outgrown(count: number, role = "follower", limits: Partial<Limits> = {}) {
+  const { nodes, leader: first } = started({ diskFreeBytesMin: 50_000, ...limits });
+  const poor = role === "leader" ? first : other(nodes, first);
+  shrink(nodes, poor, 40_000);
+  nodes.time.run(2 * reportMs);
+  assert.ok(answered(nodes, nodes.put(poor, "b", "2"))?.ok, "it serves within its allowance");
+  add(nodes, other(nodes, poor), count);
+  const { info } = nodes.replica(poor);
+  assert.ok(info.isLeftBehind && !info.isCaughtUp);
+  assert.ok(info.disk.freeBytes > 25_000, "the disk keeps most of its space");
+  const leader = nodes.awaitLeader();
+  return { nodes, leader, poor, third: other(nodes, leader, poor) };
+}
+
+const awaitReturn = (nodes: SimulatedNodes, id: NodeId): void =>
+  nodes.time.until(() => nodes.replica(id).info.isCaughtUp, 20_000);
+
+const shortLog = { logEntriesMax: 16, logTailBytesMin: 4_000, logBytesMax: 20_000 };
+
+for (const role of ["follower", "leader"]) {
+  test(`a ${role} whose disk is outgrown falls behind, holds no request, and returns with room`, () => {
+    const { nodes, leader, poor } = outgrown(30, role);
+    const rejected = { ok: false, error: "leftBehind", outcome: "not_applied" };
+    assert.equal(answered(nodes, nodes.put(poor, "c", "3"), 0), rejected);
+    assert.is(read(nodes, poor, "a"), "error: leftBehind");
+    const sent = new Set<string>();
+    nodes.onMessage = (_, to, { type }) => (to === poor && sent.add(type), 1);
+    add(nodes, leader, 30);
+    assert.ok(sent.has("heartbeat") && !sent.has("append"));
+    shrink(nodes, poor, 1e9);
+    awaitReturn(nodes, poor);
+    assert.is(read(nodes, poor, "k29")?.length, 1_000);
+    assertAlive(nodes);
+  });
+}
+
+test("the log stays bounded beside a suspended voter, which returns by a snapshot", () => {
+  const { nodes, leader, poor } = outgrown(20, "follower", shortLog);
+  for (let round = 0; round < 10; round++) add(nodes, leader, 20);
+  const { firstLogIndex, lastLogIndex } = nodes.replica(leader).info;
+  assert.ok(lastLogIndex - firstLogIndex < 100);
+  assert.not.match(nodes.notices.join(), "snapshot");
+  shrink(nodes, poor, 1e9);
+  awaitReturn(nodes, poor);
+  assert.match(nodes.notices.join(), "installed the snapshot");
+});
+
+test("deletes bring a suspended voter back: by the log if the missed entries fit, else by a snapshot", () => {
+  for (const count of [15, 100]) {
+    const { nodes, leader, poor } = outgrown(count, "follower", {
+      ...shortLog,
+      logEntriesMax: 50,
+      logTailBytesMin: 15_000,
+      logBytesMax: 1e6,
+    });
+    for (const key of keysOf(count)) assert.ok(answered(nodes, remove(nodes, leader, key))?.ok);
+    awaitReturn(nodes, poor);
+    assert.is(nodes.notices.join().includes("installed the snapshot"), count === 100);
+    assert.is(read(nodes, poor, "k0"), undefined);
+  }
+});
+
+for (const fault of ["the other follower ends", "the other follower hangs", "the leader ends"]) {
+  test(`if ${fault}, a suspended voter follows again: puts are refused, and deletes go on`, () => {
+    const { nodes, leader, third } = outgrown(20);
+    if (fault.endsWith("hangs")) nodes.onMessage = (from) => (from === third ? "lost" : 1);
+    else nodes.crash(fault === "the leader ends" ? leader : third);
+    nodes.time.run(4_000);
+    const left = fault === "the leader ends" ? third : leader;
+    assert.equal(answered(nodes, nodes.put(left, "c", "3")), refused);
+    assert.ok(answered(nodes, remove(nodes, left, "k19"))?.ok);
+  });
+}
+
+test("the restart of another voter does not fill the disk of a voter that is far behind", () => {
+  const { nodes, leader, poor, third } = outgrown(100);
+  nodes.crash(third);
+  nodes.time.run(2_000);
+  assert.equal(answered(nodes, remove(nodes, leader, "a")), refused);
+  assert.ok(nodes.replica(poor).info.disk.freeBytes > 25_000);
+  nodes.start(third);
+  nodes.time.run(reportMs);
+  assert.ok(answered(nodes, nodes.put(leader, "c", "3"))?.ok);
+});
+
+test("a suspended voter can start again with an empty directory", () => {
+  const { nodes, poor } = outgrown(20);
+  nodes.wipe(poor);
+  nodes.time.until(() => nodes.host(poor).replica?.info.isCaughtUp === true, 20_000);
+  assert.is(read(nodes, poor, "k19")?.length, 1_000);
+});
+
+test("equal disks that fill together refuse puts in time, and leave no voter behind", () => {
+  const { nodes, leader } = started({ diskFreeBytesMin: 200_000 });
+  for (const id of nodes.ids) shrink(nodes, id, 250_000 + 5_000 * id);
+  const accepted = keysOf(120).filter((key) => {
+    nodes.time.run(50);
+    return answered(nodes, nodes.put(leader, key, "x".repeat(1_000)))?.ok;
+  });
+  assert.ok(accepted.length > 10 && accepted.length < 90, `${accepted.length} puts`);
+  assert.not.match(nodes.warnings.join(), "falls behind");
+  for (const id of nodes.ids) assert.ok(answered(nodes, remove(nodes, id, `k${id}`))?.ok);
+});
+
+test("puts go on only while the voters with room are a majority", () => {
+  for (const [count, lowMax] of [
+    [1, 0],
+    [2, 0],
+    [4, 1],
+    [5, 2],
+  ] as const) {
+    const nodes = new SimulatedNodes({ count, limits: { diskFreeBytesMin: 50_000 } });
+    nodes.awaitLeader();
+    for (const id of nodes.ids.slice(0, lowMax + 1)) {
+      shrink(nodes, id, 40_000);
+      nodes.time.run(2 * reportMs);
+      assert.is(answered(nodes, nodes.put(id, "a", "1"))?.ok, id <= lowMax, `${id} of ${count}`);
+      assert.ok(answered(nodes, remove(nodes, id, "a"))?.ok);
+    }
+  }
+});
+
+test("with one disk full and another node down, writes are refused and reads go on", () => {
+  const { nodes, leader } = started();
+  const full = other(nodes, leader);
+  fill(nodes, full, crumbs);
+  add(nodes, leader, 10);
+  nodes.crash(other(nodes, leader, full));
+  assert.equal(answered(nodes, remove(nodes, leader, "a")), refused);
+  nodes.time.run(5_000);
+  assert.is(read(nodes, leader, "a"), "1");
 });
 
 test("a follower's full log acknowledges nothing, and is filled when there is room", () => {
@@ -112,12 +277,11 @@ test("a follower's full log acknowledges nothing, and is filled when there is ro
   const full = other(nodes, leader);
   const healthy = other(nodes, leader, full);
   fill(nodes, full, crumbs);
-  // What the disk refuses is committed by the others, until its word is out.
   assert.ok(answered(nodes, nodes.put(leader, "b", "2".repeat(3_000)))?.ok);
   nodes.time.run(reportMs);
   assert.is(nodes.replica(full).info.disk.room, "full");
-  assert.equal(answered(nodes, nodes.put(healthy, "c", "3")), refused);
-  assert.equal(answered(nodes, remove(nodes, healthy, "a")), refused);
+  assert.ok(answered(nodes, nodes.put(healthy, "c", "3"))?.ok);
+  assert.ok(answered(nodes, remove(nodes, healthy, "a"))?.ok);
   nodes.time.run(2_000);
   assert.ok(
     (nodes.replica(leader).info.matchIndex(full) ?? 0) < nodes.replica(leader).info.commitIndex,
@@ -136,39 +300,37 @@ test("a follower's full log acknowledges nothing, and is filled when there is ro
   assertAlive(nodes);
 });
 
-test("what a leader's full log refused is committed by the others and written when there is room", () => {
+test("a leader whose log is full hands over at once, and the others commit its entries", () => {
   const { nodes, leader } = started();
   fill(nodes, leader, crumbs);
   const call = nodes.put(leader, "b", "2".repeat(3_000));
-  nodes.time.run(1_000);
-  assert.is(call.answer, null);
-  assert.is(nodes.leader, leader);
-  assert.equal(answered(nodes, nodes.put(leader, "c", "3")), refused);
-  assert.equal(answered(nodes, nodes.put(other(nodes, leader), "c", "3")), refused);
+  assert.ok(answered(nodes, nodes.put(other(nodes, leader), "c", "3"), 200)?.ok);
+  assert.equal(answered(nodes, call, 200), { ok: false, error: "leftBehind", outcome: "unknown" });
+  assert.is.not(nodes.leader, leader);
   assert.is(read(nodes, other(nodes, leader), "b")?.length, 3_000);
   empty(nodes, leader);
-  assert.ok(answered(nodes, call)?.ok);
+  awaitReturn(nodes, leader);
   assert.ok(answered(nodes, nodes.put(leader, "c", "3"))?.ok);
   assertAlive(nodes);
 });
 
-test("a full database stops applying; what is applied can be read, and it goes on by itself", () => {
+test("full databases stop applying; what is applied can be read, and it goes on by itself", () => {
   const { nodes, leader } = started();
-  const { machine } = nodes.host(leader);
-  machine.isFull = true;
-  nodes.time.run(defaultLimits.flushMs + reportMs);
+  const machines = nodes.ids.map((id) => nodes.host(id).machine);
+  for (const machine of machines) machine.isFull = true;
+  nodes.time.run(defaultLimits.flushMs + 3 * reportMs);
   assert.is(nodes.replica(leader).info.disk.room, "full");
   assert.is(read(nodes, leader, "a"), "1");
   for (const id of nodes.ids) assert.equal(answered(nodes, nodes.put(id, "b", "2")), refused);
-  machine.isFull = false;
-  nodes.time.run(reportMs);
+  for (const machine of machines) machine.isFull = false;
+  nodes.time.run(3 * reportMs);
   assert.ok(answered(nodes, nodes.put(leader, "b", "2"))?.ok);
   assertAlive(nodes);
 });
 
 test("a checkpoint that found no room is owed, whoever makes the next one", () => {
   const limits = { diskFreeBytesMin: 0, checkpointBytes: 1_000, checkpointIdleMs: Infinity };
-  const nodes = new SimulatedNodes({ count: 3, limits });
+  const nodes = new SimulatedNodes({ count: 2, limits });
   const leader = nodes.awaitLeader();
   const { machine } = nodes.host(leader);
   const sync = machine.syncSome.bind(machine);

@@ -198,7 +198,7 @@ test("a loss noticed on a full disk costs the vote at once, and is noted when th
   disk.capacityBytes = Infinity;
   nodes.start(leader);
   nodes.time.until(() => !isMending(nodes, poor), 10_000);
-  assert.is(nodes.replica(poor).info.disk.room, "ok");
+  nodes.time.until(() => nodes.replica(poor).info.disk.room === "ok", defaultLimits.diskCheckMs);
   assertReads(nodes, poor, "k39");
 });
 

@@ -1,0 +1,289 @@
+/**
+ * The disk space of all members of a group. Writes go on while a majority of the voters responds and has room:
+ *
+ *   1. A member whose disk is low or full (`disk-monitor.ts`) reports that to the voters, with its *allowance*.
+ *   2. The leader admits writes by the room of the best majority. If it lacks room itself, it hands over (`../members/leader-choice.ts`).
+ *   3. A voter on a low disk follows until the data outgrows its allowance. Then the leader *suspends* it, and sends it no
+ *      entries. So the disk keeps space for a restart, for the other replicas of the node, and for the voter's return.
+ *   4. The leader tells the suspended member, which is then *left behind*: its node passes requests to other nodes.
+ *   5. The suspension ends when the member has room, when the data fits again, or when the others are no majority without it
+ *      and the missed entries may fit.
+ *
+ * Only the leader decides, so no member ever rejects entries that a commit needs. A suspended voter still votes, and confirms reads.
+ *
+ * Versions up to 1.0.0 report no allowance, and cannot pass requests on. The disk of such a voter limits the whole group.
+ */
+
+import * as v from "valibot";
+import { decodeJson } from "../../base/json.ts";
+import { encodeJson, shaped } from "../../protocol/peer-json.ts";
+import type { Room } from "../../protocol/peer-message.ts";
+import type { NodeId } from "../../raft/entry.ts";
+import type { Progress } from "../../raft/progress.ts";
+import { majority } from "../../raft/quorum.ts";
+import type { Allowance } from "./disk-monitor.ts";
+import type { ReplicaParts } from "./replica-options.ts";
+import type { Shortage } from "./space-reserve.ts";
+
+export interface GroupSpaceOptions extends Pick<
+  ReplicaParts,
+  | "disk"
+  | "freshness"
+  | "limits"
+  | "log"
+  | "machine"
+  | "network"
+  | "nowMs"
+  | "raft"
+  | "self"
+  | "warn"
+> {
+  /** On the leader: whether the last snapshot for the member did not fit on its disk. */
+  readonly lacksRoomForSnapshot: (id: NodeId) => boolean;
+  /** Called when this replica is left behind. Its pending requests would wait in vain. */
+  readonly leftBehind: () => void;
+}
+
+/** They travel as `ask`, which an earlier version ignores if it does not know the kind. */
+const messageShape = v.variant("kind", [
+  v.object({
+    kind: v.literal("allowance"),
+    room: v.picklist(["low", "full"]),
+    allowance: v.object({ dataBytes: v.number(), usableBytes: v.number() }),
+  }),
+  v.object({ kind: v.literal("suspended"), term: v.number() }),
+]);
+
+interface Report {
+  readonly room: Room;
+  /** Null from an earlier version. */
+  readonly allowance: Allowance | null;
+  /** Ages count in checks and ticks, so that a stall of this process changes nothing. */
+  checksLeft: number;
+}
+
+const ranks: Readonly<Record<Room, number>> = { ok: 0, low: 1, full: 2 };
+
+/** The leader repeats its notice of a suspension at each check. A notice counts for this many checks. */
+const noticeChecks = 3;
+
+export class GroupSpace {
+  readonly #options: GroupSpaceOptions;
+  /** The other members that lack space. A follower keeps them too, because it may be the next leader. */
+  readonly #reports = new Map<NodeId, Report>();
+  /** On the leader: ticks since the last response of each member. */
+  readonly #silentTicks = new Map<NodeId, number>();
+  #reported: Room = "ok";
+  /** The last notice that this replica is suspended. Null when it has caught up since. */
+  #notice: { readonly atMs: number; checksLeft: number } | null = null;
+
+  constructor(options: GroupSpaceOptions) {
+    this.#options = options;
+  }
+
+  /** The leader sends this replica no entries. */
+  get isSuspended(): boolean {
+    return (this.#notice?.checksLeft ?? 0) > 0;
+  }
+
+  /** This replica is suspended, or has not caught up since. */
+  get isLeftBehind(): boolean {
+    return this.#notice !== null;
+  }
+
+  /** Call it after each regular check of the disk. */
+  checked(): void {
+    const { disk, raft } = this.#options;
+    for (const [id, report] of this.#reports)
+      if (--report.checksLeft <= 0) this.#reports.delete(id);
+    if (this.#notice !== null) this.#notice.checksLeft--;
+    if (disk.own !== "ok") this.#report();
+    if (raft.role.kind !== "leader") return;
+    for (const [id, { isSuspended }] of raft.role.progress)
+      if (isSuspended) this.#send(id, { kind: "suspended", term: raft.term });
+  }
+
+  tick(count: number): void {
+    const { freshness, limits, nowMs, raft } = this.#options;
+    if (raft.role.kind === "leader") {
+      this.#notice = null;
+      for (const id of raft.role.progress.keys())
+        this.#silentTicks.set(id, (this.#silentTicks.get(id) ?? 0) + count);
+      this.#suspend();
+      return;
+    }
+    this.#silentTicks.clear();
+    if (this.#notice === null || this.isSuspended) return;
+    const ageMsMax = Math.min(nowMs() - this.#notice.atMs, limits.electionTimeoutMs);
+    if ((freshness.ageMs ?? Infinity) < ageMsMax) this.#notice = null;
+  }
+
+  // ------------------------------------------------------------------ messages
+
+  /** Reports a change of the own room at once, because heavy writes could fill the disks before the next check. */
+  reportChange(): void {
+    if (this.#options.disk.own !== this.#reported) this.#report();
+  }
+
+  /** Called when a member responds to this leader. */
+  answered(from: NodeId): void {
+    this.#silentTicks.set(from, 0);
+  }
+
+  /** Takes a `diskReport`, which every version sends. */
+  reported(from: NodeId, room: Room): void {
+    if (room === "ok") this.#reports.delete(from);
+    else if (!this.#reports.get(from)?.allowance) this.#keep(from, room, null);
+  }
+
+  /** False if the message is about something else. */
+  receive(from: NodeId, body: Uint8Array): boolean {
+    const message = shaped(messageShape, decodeJson(body));
+    if (message === null) return false;
+    if (message.kind === "allowance") this.#keep(from, message.room, message.allowance);
+    else if (message.term >= this.#options.raft.term) this.#takeNotice();
+    return true;
+  }
+
+  #keep(from: NodeId, room: Room, allowance: Allowance | null): void {
+    const { leaderlessHoldMs, diskCheckMs } = this.#options.limits;
+    this.#reports.set(from, { room, allowance, checksLeft: leaderlessHoldMs / diskCheckMs });
+  }
+
+  #takeNotice(): void {
+    const { disk, leftBehind, nowMs, warn } = this.#options;
+    if (disk.own === "ok") return;
+    const isNew = this.#notice === null;
+    this.#notice = { atMs: nowMs(), checksLeft: noticeChecks };
+    if (!isNew) return;
+    warn("this replica falls behind until its disk has space; the other nodes serve its requests");
+    leftBehind();
+  }
+
+  #report(): void {
+    const { disk, network, raft, self } = this.#options;
+    const { own: room, allowance } = disk;
+    this.#reported = room;
+    for (const id of raft.voters) {
+      if (id === self) continue;
+      if (room !== "ok") this.#send(id, { kind: "allowance", room, allowance });
+      network.send(id, { type: "diskReport", room });
+    }
+    network.flush();
+  }
+
+  #send(to: NodeId, message: v.InferOutput<typeof messageShape>): void {
+    const { network } = this.#options;
+    network.send(to, { type: "ask", requestId: 0, body: encodeJson(message) });
+    network.flush();
+  }
+
+  // ------------------------------------------------------------------ on the leader
+
+  /** "full" if every command is rejected. Null if there is enough space. */
+  get shortage(): Shortage | "full" | null {
+    const { disk, raft } = this.#options;
+    if (this.#haveAllRoom || this.awaitsSuccessor) return null;
+    const ofEarlier = raft.voters.filter((id) => this.#reports.get(id)?.allowance === null);
+    const rooms = [this.#majorityRoom, ...ofEarlier.map((id) => this.#roomOf(id))];
+    if (rooms.includes("full")) return "full";
+    return rooms.includes("low") ? disk.shortage : null;
+  }
+
+  /** Whether this replica leads, and accepts all writes although a member lacks space. */
+  get writesByMajority(): boolean {
+    return this.#options.raft.role.kind === "leader" && !this.#haveAllRoom && !this.shortage;
+  }
+
+  /** Whether the member cannot write, while a majority can. It must not lead then. */
+  isOutOfRoom(id: NodeId): boolean {
+    return this.#roomOf(id) === "full" && this.#majorityRoom !== "full";
+  }
+
+  /** This leader cannot write, so commands wait for the next one. */
+  get awaitsSuccessor(): boolean {
+    return this.isOutOfRoom(this.#options.self);
+  }
+
+  /** False if the member can return only by a snapshot, or if it cannot write and this node needs the space. */
+  keepsLogFor(id: NodeId, { isSuspended }: Progress): boolean {
+    const { disk, machine } = this.#options;
+    const report = this.#reports.get(id);
+    if (!isSuspended || !report?.allowance) return true;
+    if (report.room === "full") return disk.own === "ok";
+    return machine.dataBytes > report.allowance.dataBytes;
+  }
+
+  get #haveAllRoom(): boolean {
+    return this.#reports.size === 0 && this.#options.disk.own === "ok";
+  }
+
+  #roomOf(id: NodeId): Room {
+    const { disk, lacksRoomForSnapshot, self } = this.#options;
+    if (id === self) return disk.own;
+    const { room = "ok" } = this.#reports.get(id) ?? {};
+    return room === "low" && (lacksRoomForSnapshot(id) || this.#wouldOverflow(id)) ? "full" : room;
+  }
+
+  get #respondingVoters(): NodeId[] {
+    const { limits, network, raft, self } = this.#options;
+    const isSilent = (id: NodeId): boolean =>
+      (this.#silentTicks.get(id) ?? 0) * limits.tickMs > limits.electionTimeoutMs;
+    return raft.voters.filter((id) => id === self || (network.isConnected(id) && !isSilent(id)));
+  }
+
+  /** The least room within the best majority. If fewer voters respond, all of them count. */
+  get #majorityRoom(): Room {
+    const rooms = this.#respondingVoters.map((id) => this.#roomOf(id));
+    rooms.sort((a, b) => ranks[a] - ranks[b]);
+    return rooms.slice(0, majority(this.#options.raft.voters.length)).at(-1) ?? "ok";
+  }
+
+  /** Suspends the members that have no room for entries, if the other voters can commit without them. */
+  #suspend(): void {
+    const { raft } = this.#options;
+    if (raft.role.kind !== "leader") return;
+    const { progress } = raft.role;
+    const spent = [...this.#reports.keys()].filter((id) => this.#isSpent(id, progress.get(id)));
+    const canWrite = (id: NodeId): boolean => !spent.includes(id) && this.#roomOf(id) !== "full";
+    const areSpare =
+      spent.length > 0 &&
+      this.#respondingVoters.filter(canWrite).length >= majority(raft.voters.length);
+    for (const [id, each] of progress) {
+      const isSuspended = (areSpare && spent.includes(id)) || this.#wouldOverflow(id);
+      if (isSuspended && !each.isSuspended) this.#send(id, { kind: "suspended", term: raft.term });
+      each.isSuspended = isSuspended;
+    }
+  }
+
+  #isSpent(id: NodeId, progress: Progress | undefined): boolean {
+    const { machine, raft } = this.#options;
+    const report = this.#reports.get(id);
+    if (!report?.allowance || progress === undefined) return false;
+    if (report.room === "full") return true;
+    // A learner has to complete its copy, or to report that the copy does not fit.
+    if (!raft.voters.includes(id)) return false;
+    const isOutgrown = machine.dataBytes > report.allowance.dataBytes;
+    // Even if the data fits again, the missed entries may fill the disk before the deletes among them arrive.
+    const lacksMuch = this.#lacksEntries(id, report.allowance.usableBytes / 2);
+    if (progress.isSuspended) return isOutgrown || lacksMuch;
+    // While most disks are low, new entries free space or fit into the reserve.
+    return isOutgrown && (lacksMuch || this.#majorityRoom === "ok");
+  }
+
+  /** Whether the missed entries would only fill the disk of the voter, before it could help with any commit. */
+  #wouldOverflow(id: NodeId): boolean {
+    const { machine, raft } = this.#options;
+    const allowance = this.#reports.get(id)?.allowance;
+    if (!allowance || !raft.voters.includes(id)) return false;
+    const { dataBytes, usableBytes } = allowance;
+    return machine.dataBytes > dataBytes + usableBytes && this.#lacksEntries(id, usableBytes);
+  }
+
+  /** Whether the member is known to lack more than `bytes` of the log. False if it needs a snapshot, whose room it checks itself. */
+  #lacksEntries(id: NodeId, bytes: number): boolean {
+    const { log, raft } = this.#options;
+    const match = raft.role.kind === "leader" ? (raft.role.progress.get(id)?.match ?? 0) : 0;
+    return match > 0 && match >= log.firstIndex - 1 && match < log.lastBeyond(bytes);
+  }
+}
