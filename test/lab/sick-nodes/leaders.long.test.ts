@@ -87,11 +87,11 @@ test("orderly restarts and one crash do not delay the return, but a second crash
 
 test("a new plan ends the quiet time", () =>
   tell({ shards: 1 }, async (lab, cluster) => {
-    const { group, wanted } = must(cluster.shards[0], "there is a shard");
+    const { wanted } = must(cluster.shards[0], "there is a shard");
     lab.leader.pause(3_000);
     await lab.sleep(4_000);
-    await cluster.move(group, wanted.toReversed());
-    await cluster.move(group, wanted);
+    await lab.shardOf("any").move(wanted.toReversed());
+    await lab.shardOf("any").move(wanted);
     assertBetween(lab.now / 1_000, 4, 10);
   }));
 
@@ -144,8 +144,8 @@ test("a marked node leads if no other node has all entries", () =>
     const { leader } = lab;
     lab.partition([marked.id, leader.id]);
     await leader.kv.put("key", "value");
-    leader.kill();
     lab.heal();
+    leader.kill();
     assertBetween(await secondsUntil(lab, () => lab.leader === marked), 0, 2);
     assert.is((await lab.kv.get("key"))?.text(), "value");
   }));
