@@ -2,7 +2,7 @@
 
 import type { PlantedBug } from "./planted-bugs.ts";
 
-const leaderChoice = "server/replica/members/leader-choice.ts";
+const leaderChoice = "server/replica/loop/leader-choice.ts";
 
 const bugs: readonly PlantedBug[] = [
   {

@@ -2,7 +2,7 @@
  * The disk space of all members of a group. Writes go on while a majority of the voters responds and has room:
  *
  *   1. A member whose disk is low or full (`disk-monitor.ts`) reports that to the voters, with its *allowance*.
- *   2. The leader admits writes by the room of the best majority. If it lacks room itself, it hands over (`../members/leader-choice.ts`).
+ *   2. The leader admits writes by the room of the best majority. If it lacks room itself, it hands over (`../loop/leader-choice.ts`).
  *   3. A voter on a low disk follows until the data outgrows its allowance. Then the leader *suspends* it, and sends it no
  *      entries. So the disk keeps space for a restart, for the other replicas of the node, and for the voter's return.
  *   4. The leader tells the suspended member, which is then *left behind*: its node passes requests to other nodes.

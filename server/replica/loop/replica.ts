@@ -29,7 +29,7 @@ import { Barriers } from "../members/barriers.ts";
 import { ClusterRequests } from "../members/cluster-requests.ts";
 import type { MachineNumber } from "../../state/commands/command-header.ts";
 import { refuseNewerFeatures } from "../members/features.ts";
-import { LeaderChoice } from "../members/leader-choice.ts";
+import { LeaderChoice } from "./leader-choice.ts";
 import type { Newcomer } from "../members/member-change.ts";
 import { NodeReports } from "../members/node-reports.ts";
 import { Membership, type ClusterAnswer, type ClusterRequest } from "../members/membership.ts";

@@ -74,7 +74,7 @@ export interface MemberView extends Pick<LeaderView, "isConnected" | "isCaughtUp
   isAnswering(id: NodeId): boolean;
   /** The member still copies the history from before its snapshot. */
   isCopyingHistory(id: NodeId): boolean;
-  /** See `leader-choice.ts`. */
+  /** See `../loop/leader-choice.ts`. */
   isFitToLead(id: NodeId): boolean;
 }
 

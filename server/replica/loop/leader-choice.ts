@@ -18,9 +18,9 @@
 import type { PeerMessage } from "../../protocol/peer-message.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { sicknessText } from "../condition/sickness.ts";
-import type { ReplicaParts } from "../loop/replica-options.ts";
+import type { ReplicaParts } from "./replica-options.ts";
 import { LeaderMarks } from "./leader-marks.ts";
-import type { MemberView } from "./membership.ts";
+import type { MemberView } from "../members/membership.ts";
 
 export interface LeaderChoiceOptions extends Pick<
   ReplicaParts,

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { nodeId } from "../../../../server/raft/entry.ts";
-import { LeaderMarks } from "../../../../server/replica/members/leader-marks.ts";
+import { LeaderMarks } from "../../../../server/replica/loop/leader-marks.ts";
 
 const id = nodeId(1);
 const limits = { leaderQuietMs: 10, leaderQuietMsMax: 40 };
