@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { connect, type Client } from "../../../client/client.ts";
+import { shardOfKey } from "../../../client/values/shard-key.ts";
 import { must } from "../../../server/base/assert.ts";
 import type { KeyspaceHealth } from "../../../server/store/keyspaces.ts";
 import { BenchCluster, kvExecutable, type Running } from "../cluster.ts";
@@ -76,7 +77,10 @@ async function startKv(storages: readonly NodeStorage[]): Promise<BenchCluster> 
 
 /** Holds several locks and jobs, so that they spread over the shards. The returned function ends them, and counts the lost ones. */
 async function hold(kv: Client): Promise<() => Promise<{ locks: number; jobs: number }>> {
-  const names = Array.from({ length: 8 }, (_, number) => `held-${number}`);
+  const names = Array.from(
+    { length: column === "shards" ? 8 : 1 },
+    (_, number) => `held-${number}`,
+  );
   const locks = await Promise.all(names.map((name) => kv.lock(name, { ttl: "10s" })));
   const jobs = await Promise.all(
     names.map(async (name) => {
@@ -106,6 +110,17 @@ function watchKeys(kv: Client): ReadonlySet<string> {
   };
   read().catch(console.error);
   return keys;
+}
+
+/** Opens one mirror for each shard. */
+async function mirrorKeys(kv: Client): Promise<{ has(key: string): boolean }> {
+  const layout = { shards: column === "shards" ? 3 : 1, depth: 2 };
+  const keys = Array.from({ length: 100 }, (_, number) => `${writtenPrefix}${number}`);
+  const byShard = new Map(keys.map((key) => [shardOfKey(key, layout), key]));
+  const mirrors = await Promise.all(
+    [...byShard.values()].map((key) => kv.shardOf(key).mirror({ prefix: writtenPrefix })),
+  );
+  return { has: (key) => mirrors.some((mirror) => mirror.has(key)) };
 }
 
 async function findingAt(healthy: Running, sick: Running): Promise<Pick<CellFigures, "finding">> {
@@ -139,7 +154,7 @@ async function measureKv(storages: readonly NodeStorage[]): Promise<CellFigures>
   // Without discovery, a client begins at the sick node, whatever its role is.
   const atSickNode = (): Client => connect(endpoints, { keyspace, discover: false });
   const watched = watchKeys(atSickNode());
-  const mirror = await atSickNode().mirror({ prefix: writtenPrefix });
+  const mirror = await mirrorKeys(atSickNode());
   const release = await hold(atSickNode());
   storage.device?.cool();
 
@@ -190,7 +205,8 @@ async function measureEtcd(storages: readonly NodeStorage[]): Promise<CellFigure
   return (await offerPuts(puts, seconds, () => device.setSpeed(comparedRow.speed))).figures;
 }
 
-process.once("exit", () => cleanUps.toReversed().forEach((cleanUp) => cleanUp()));
+// The nodes end before their disks.
+process.prependOnceListener("exit", () => cleanUps.toReversed().forEach((cleanUp) => cleanUp()));
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
 const storages = await Promise.all([newStorage(), newStorage(), newStorage()]);
 console.log(JSON.stringify(await (column === "etcd" ? measureEtcd : measureKv)(storages)));

@@ -61,7 +61,7 @@ export async function runControl(minutes: number, writeMs: number): Promise<bool
   const cluster = await BenchCluster.start(3, [], kvExecutable, () =>
     disks.map(({ directory }) => directory),
   );
-  process.once("exit", () => cluster.end());
+  process.prependOnceListener("exit", () => cluster.end());
   await untilAllReady(cluster);
   await createShards(cluster);
   runCommand(cluster, `member add ${await cluster.startNewcomer()}`);
