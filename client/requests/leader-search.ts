@@ -129,10 +129,12 @@ export class LeaderSearch {
     return probe?.kind === "ready" ? probe.term < leaderTerm : probe?.kind === "unready";
   }
 
-  /** A pending probe would keep the process alive. */
+  /** A pending probe keeps the process alive. It gets a little more time, because its timeout closes the free connections too. */
   #end(): void {
     for (const probe of this.#probes.values()) {
-      if (probe.kind === "pending") probe.exchange.giveUp();
+      if (probe.kind !== "pending") continue;
+      const { exchange } = probe;
+      void exchange.ended.then(afterQuietly(roundMs, () => exchange.giveUp()));
     }
     this.#probes.clear();
   }

@@ -7,7 +7,7 @@ export const writtenPrefix = "w/";
 /** The rate counts from this time after the onset. */
 export const settleSeconds = 5;
 const periodMs = 100;
-const warmUpMs = 1_000;
+const warmUpMs = 2_000;
 
 export interface WriterFigures {
   /** The rate divided by the offered rate. */
