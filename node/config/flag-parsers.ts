@@ -1,7 +1,7 @@
 /** Parsers for the values of flags. Each throws a `UsageError` that names the flag or variable of a wrong value. */
 
 import { isIP } from "node:net";
-import { isZoneName } from "../../server/protocol/peer-identity.ts";
+import { zoneNamed } from "../../server/protocol/peer-identity.ts";
 import { parseAddress } from "../../server/socket/address.ts";
 import type { SocketAddress } from "../../server/socket/socket.ts";
 import { UsageError } from "../process/exit.ts";
@@ -54,7 +54,8 @@ export function parseHostName({ text, from }: Setting): string {
 }
 
 export function parseZone({ text, from }: Setting): string {
-  if (isZoneName(text)) return text;
+  const zone = zoneNamed(text);
+  if (zone !== null) return zone;
   throw new UsageError(
     `${from}: "${text}" is not a zone; use 1 to 63 of a-z, 0-9, "-", "_" and ".", such as eu-west-1a`,
   );

@@ -46,7 +46,13 @@ export interface PeerIdentity {
   readonly zone?: string;
 }
 
-export const isZoneName = (text: string): boolean => /^[a-z0-9_.-]{1,63}$/.test(text);
+const isZoneName = (text: string): boolean => /^[a-z0-9_.-]{1,63}$/.test(text);
+
+/** The zone that a user means, or null if the name is invalid. Capitals become lowercase, because version 1.0.0 rejects a peer with them. */
+export function zoneNamed(text: string): string | null {
+  const zone = text.toLowerCase();
+  return isZoneName(zone) ? zone : null;
+}
 
 const hexId = v.pipe(v.string(), v.regex(/^[0-9a-f]{32}$/));
 const address = v.pipe(v.string(), v.check(isAddressText));

@@ -180,6 +180,11 @@ test("an empty variable counts as unset, unless 2b670db5 rejected it too", () =>
   assertRefused(() => config({ zone: "" }), "--zone is empty");
 });
 
+test("every value of a Kubernetes label is a zone", () => {
+  for (const label of ["EU-FRANKFURT-1-AD-1", "0", "a_B.c", "Z".repeat(63)])
+    assert.is(config({}, { KV_ZONE: label }).zone, label.toLowerCase());
+});
+
 test("endpoints are hosts and ports", () => {
   const given = "127.0.0.1:8001, http://localhost:8002/,[::1]:8003,https://a:1";
   const http = ["http://127.0.0.1:8001", "http://localhost:8002", "http://[::1]:8003"];

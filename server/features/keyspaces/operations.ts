@@ -5,7 +5,7 @@ import { plainKind, type AnswerKind } from "../../api/operations/answer-kinds.ts
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
 import { booleanField } from "../../api/operations/common-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
-import { isZoneName } from "../../protocol/peer-identity.ts";
+import { zoneNamed } from "../../protocol/peer-identity.ts";
 import { shardDepthMax, shardsMax } from "../../state/catalog/catalog.ts";
 import { badRequest, type Failure } from "../../store/failure.ts";
 import { countField, optionalField, parsedBy, withTraits } from "../../store/field.ts";
@@ -44,8 +44,10 @@ const zonesMax = 64;
 const zonesField = withTraits(
   parsedBy(
     v.array(v.string()),
-    (zones) => {
-      const isValid = zones.length > 0 && zones.length <= zonesMax && zones.every(isZoneName);
+    (names) => {
+      const zones = names.map(zoneNamed);
+      const isValid =
+        zones.length > 0 && zones.length <= zonesMax && zones.every((zone) => zone !== null);
       return isValid ? [...new Set(zones)].sort() : null;
     },
     "a list of zones, such as a and b",
