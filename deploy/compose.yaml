@@ -8,7 +8,7 @@ name: kv
 
 x-node: &node
   image: kv
-  build: { context: .., dockerfile: deploy/Dockerfile }
+  pull_policy: never
   restart: unless-stopped
 
 x-environment: &environment
@@ -18,6 +18,8 @@ x-environment: &environment
 services:
   kv-1:
     <<: *node
+    # Only one service builds the image, because concurrent builds of one tag can fail.
+    build: { context: .., dockerfile: deploy/Dockerfile }
     environment: { <<: *environment, KV_NODEID: 1 }
     ports: ["127.0.0.1:8001:8001"]
     volumes: ["data-1:/data"]

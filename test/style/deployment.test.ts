@@ -42,6 +42,23 @@ test("systemd does not restart a removed node", () => {
   assert.ok(/^RestartPreventExitStatus=(.*)$/m.exec(unit)?.[1]?.split(" ").includes(code));
 });
 
+test("the unit of a node finds its secret without %d, which systemd 247 lacks", () => {
+  assert.match(textOf("deploy/kv.service"), /--secret-file \$\{CREDENTIALS_DIRECTORY\}\/secret$/m);
+});
+
+test("an archiver that always fails reaches the start limit, even if each start takes two minutes", () => {
+  const unit = textOf("deploy/kv-archive.service");
+  const numberOf = (pattern: RegExp): number => Number(pattern.exec(unit)?.[1]);
+  const seconds = numberOf(/^StartLimitBurst=(\d+)$/m) * (numberOf(/^RestartSec=(\d+)$/m) + 120);
+  assert.ok(seconds < 3600 * numberOf(/^StartLimitIntervalSec=(\d+)h$/m));
+});
+
+test("one service of the compose file builds the image", () => {
+  const [common = "", services = ""] = textOf("deploy/compose.yaml").split(/^services:$/m);
+  assert.not.match(common, /build:/);
+  assert.is(services.match(/build:/g)?.length, 1);
+});
+
 test("the README says when a cluster is open", () => {
   assertSaid("README.md", /API is open/, /network .*`--open`/);
 });
