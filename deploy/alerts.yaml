@@ -1,5 +1,4 @@
-# Alert rules for Prometheus: docs/operate/monitoring.md says how to load them. All nodes of a cluster must have the
-# same labels except `instance`, and each cluster a `job` of its own.
+# Alert rules for Prometheus: docs/operate/monitoring.md says how to load them. Each cluster must have a `job` of its own.
 
 groups:
   - name: kv
@@ -11,9 +10,15 @@ groups:
           up{job=~"kv([-_].*)?"}
           or (up and on (job, instance) (kv_raft_leader_known or kv_standby_connected or last_over_time(kv:up[1d])))
 
-      - alert: KvNoLeader
+      # A node that knows no leader although another node leads. Its view of the cluster does not count.
+      - record: kv:cut_off
         expr: >-
           kv_raft_leader_known == 0
+          and on (job) (kv_raft_role{role="leader"} == 1 and on (job, instance) kv_raft_leader_known)
+
+      - alert: KvNoLeader
+        expr: >-
+          (kv_raft_leader_known == 0 unless on (job, instance) kv:cut_off)
           or max by (job) (kv:up) == 0
           or (absent(kv_raft_leader_known) unless on () kv:up)
         for: 30s
@@ -23,27 +28,61 @@ groups:
             {{ if $labels.instance }}{{ $labels.instance }} knows no leader{{ else }}No node of {{ or $labels.job "kv" }} responds{{ end }}
           description: Most nodes are down, or cannot reach each other. Start them, and check the network between them.
 
+      - record: kv:peer_connected
+        expr: min by (job, peer) (kv_peer_connected unless on (job, instance) kv:cut_off)
+
       - alert: KvNodeDown
-        expr: min without (instance) (kv_peer_connected) == 0
+        expr: kv:peer_connected == 0
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.peer }} of {{ $labels.job }} is down or cannot be reached
           description: The cluster works as long as most nodes do. Start the node before another one fails.
 
-      # The leader of the keyspace default shows the findings. A node without a leader shows some too, which count only if
-      # no node leads.
-      - record: kv:finding
+      # Each return of a node resets KvNodeDown. Two restarts are four changes.
+      - alert: KvNodeUnstable
+        expr: 1 - avg_over_time(kv:peer_connected[15m]) > 0.1 and changes(kv:peer_connected[15m]) > 4
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.peer }} of {{ $labels.job }} was unreachable for {{ $value | humanizePercentage }} of the last 15 minutes
+          description: The node fails and returns repeatedly. Check its log and its network.
+
+      - alert: KvRestarts
+        expr: changes(process_start_time_seconds[15m]) > 2 and on (job, instance) last_over_time(kv_build_info[15m])
+        labels: { severity: warning }
+        annotations:
+          summary: The node {{ $labels.instance }} of {{ $labels.job }} has restarted {{ $value }} times in 15 minutes
+          description: Check its log, its exit code and its memory limit.
+
+      # A rolling restart causes up to one election for each voter, and one more when the planned leader returns.
+      - alert: KvElections
         expr: >-
-          max without (instance) (kv_finding
-          unless on (job, instance) (kv_raft_leader_known == 0 and on (job) kv_raft_role{role="leader"} == 1))
+          max by (job) (increase(kv_raft_leader_changes_total[15m])) > 7
+          or max by (job, keyspace) (increase(kv_shard_leader_changes_total[15m])) > 7
+        labels: { severity: warning }
+        annotations:
+          summary: A leader of the keyspace {{ or $labels.keyspace "default" }} of {{ $labels.job }} changes often
+          description: Each election pauses writes. Look for a node with a slow disk, a busy processor or a bad network.
+
+      # The leader of the keyspace default shows the findings. A node without a leader shows some too.
+      - record: kv:finding
+        expr: max by (job, cause, keyspace, shard, node) (kv_finding unless on (job, instance) kv:cut_off)
+
+      # A sickness may come and go, so a finding counts for two minutes.
+      - alert: KvNodeSick
+        expr: max_over_time(kv:finding{cause=~"disk_stalled|disk_slow|starved|unresponsive|network_faulty"}[2m])
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "Node {{ $labels.node }} of {{ $labels.job }} is sick: {{ $labels.cause }}"
+          description: Its disk, processor or network is much slower than on the other nodes. `kv health` says what to do.
 
       # The other two metrics also come from version 0.3, and from nodes that know no leader of the keyspace default.
       - alert: KvShardDown
         expr: >-
           kv:finding{cause=~"missing|forming|no_leader|no_majority|lost"}
-          or on (job, keyspace, shard) max without (instance) (kv_shard_majority_connected) == 0
-          or on (job, keyspace, shard) max without (instance) (kv_shard_leader_known) == 0
+          or on (job, keyspace, shard) max by (job, keyspace, shard) (kv_shard_majority_connected) == 0
+          or on (job, keyspace, shard) max by (job, keyspace, shard) (kv_shard_leader_known) == 0
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -91,7 +130,7 @@ groups:
           description: It serves, but its replicas or keys are spread unevenly, or a learner lacks space. `kv health` says what to do.
 
       - alert: KvShardFull
-        expr: max without (instance) (kv_shard_data_bytes / kv_shard_quota_bytes) > 0.9
+        expr: max by (job, keyspace, shard) (kv_shard_data_bytes / kv_shard_quota_bytes) > 0.9
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -120,7 +159,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The disk of {{ $labels.instance }} is almost full
-          description: The cluster rejects writes when one node has too little space. Free some, or delete keys.
+          description: Free space on this disk. If most nodes lack space, the cluster rejects writes.
 
       # The free space that a node needs grows with its database, so only half of the rest is available.
       - alert: KvIdempotencyKeys
@@ -136,7 +175,7 @@ groups:
 
       - alert: KvDataDiffers
         expr: >-
-          kv:finding{cause="differs"} or on (job, node) max without (instance) (kv_replica_differs) == 1
+          kv:finding{cause="differs"} or on (job, node) max by (job, node) (kv_replica_differs) == 1
         labels: { severity: critical }
         annotations:
           summary: Node {{ $labels.node }} of {{ $labels.job }} has other data than the majority{{ with $labels.keyspace }} in the keyspace {{ . }}{{ end }}
@@ -144,8 +183,8 @@ groups:
 
       - alert: KvSlowWrites
         expr: >-
-          histogram_quantile(0.99, sum without (instance) (rate(kv_raft_commit_duration_seconds_bucket[5m]))) > 1
-          or histogram_quantile(0.99, sum without (instance) (rate(kv_shard_commit_duration_seconds_bucket[5m]))) > 1
+          histogram_quantile(0.99, sum by (job, le) (rate(kv_raft_commit_duration_seconds_bucket[5m]))) > 1
+          or histogram_quantile(0.99, sum by (job, keyspace, shard, le) (rate(kv_shard_commit_duration_seconds_bucket[5m]))) > 1
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -311,6 +311,10 @@ export class HttpService {
       keyspaceHealth: () => this.#options.shards.keyspaces.health(),
       fragileShardCount: async () =>
         (await this.#options.shards.keyspaces.checks.check()).fragileShardCount,
+      memberNotReady: async (ofDefault) =>
+        store.isStandby
+          ? ofDefault
+          : this.#options.shards.keyspaces.checks.readiness.whyNot(ofDefault),
       // A standby that cannot tell whether tokens are valid answers no reads.
       notReady: () =>
         store.notReady ?? (store.isStandby && !this.gate.isOpen ? store.tokenDoubt : null),

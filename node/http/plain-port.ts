@@ -9,12 +9,13 @@ import type { Failure } from "../../server/store/failure.ts";
 import type { SocketAddress } from "../../server/socket/socket.ts";
 import { isLoopback } from "../config/node-config.ts";
 
-const healthPaths: ReadonlySet<string> = new Set(["/livez", "/readyz", "/safez"]);
+const healthPaths: ReadonlySet<string> = new Set(["/livez", "/readyz", "/memberz", "/safez"]);
 
 const healthOnly: Failure = {
   ok: false,
   code: "forbidden",
-  detail: "this port answers /livez, /readyz and /safez only; use the HTTPS port of this node",
+  detail:
+    "this port answers /livez, /readyz, /memberz and /safez only; use the HTTPS port of this node",
 };
 
 /** The options of the plain port at `address`; `secure` are those of the HTTPS port. */

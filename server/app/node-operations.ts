@@ -105,6 +105,20 @@ const withCounts = (ready: object, found: Result<KeyspaceHealth>) =>
       })
     : problemAnswer(found);
 
+const checkMember = operation({
+  id: "memberReady",
+  summary: "Whether the node's own replicas have caught up and vote; 503 if not",
+  route: "GET /memberz",
+  ignoresParameters: "all",
+  access: "public",
+  answer: plainKind("The node is ready.", v.looseObject({ ready: v.boolean() })),
+  async serve(_, node) {
+    const ofDefault = node.notReady();
+    const failure = node.memberNotReady ? await node.memberNotReady(ofDefault) : ofDefault;
+    return failure === null ? plainJson({ ready: true }) : problemAnswer(failure);
+  },
+});
+
 const checkSafe = operation({
   id: "safeToStop",
   summary: "Whether any one node may be stopped now; 503 if a shard could lose its majority",
@@ -152,6 +166,7 @@ export const nodeDeclarations: readonly Declaration[] = [
   showConsole,
   checkLive,
   checkReady,
+  checkMember,
   checkSafe,
   showVersion,
   showMetrics,

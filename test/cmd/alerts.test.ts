@@ -61,11 +61,27 @@ const growthOfTwo = {
   'kv_shard_idempotency_growth_bytes{keyspace="mail",shard="0"}': "3000000x40",
 };
 
-/** Node 1 sees no majority, although node 2 leads. */
+const pod = (id: number): string => `job="a",instance="${id}",pod="kv-${id - 1}"`;
+
+/** Node 1 reaches no other node, and node 2 leads. Prometheus reaches both. */
 const cutOffNode = {
-  'kv_raft_leader_known{job="a",instance="1"}': "0x40",
-  'kv_finding{job="a",instance="1",cause="no_majority",keyspace="default"}': "1x40",
-  'kv_raft_role{job="a",instance="2",role="leader"}': "1x40",
+  [`kv_raft_leader_known{${pod(1)}}`]: "0x40",
+  [`kv_finding{${pod(1)},cause="no_majority",keyspace="default"}`]: "1x40",
+  [`kv_shard_leader_known{${pod(1)},keyspace="mail",shard="0"}`]: "0x40",
+  [`kv_peer_connected{${pod(1)},peer="2"}`]: "0x40",
+  [`kv_peer_connected{${pod(1)},peer="3"}`]: "0x40",
+  [`kv_raft_leader_known{${pod(2)}}`]: "1x40",
+  [`kv_raft_role{${pod(2)},role="leader"}`]: "1x40",
+  [`kv_shard_leader_known{${pod(2)},keyspace="mail",shard="0"}`]: "1x40",
+  [`kv_peer_connected{${pod(2)},peer="1"}`]: "0x40",
+  [`kv_peer_connected{${pod(2)},peer="3"}`]: "1x40",
+  [`kv_peer_connected{${pod(3)},peer="1"}`]: "0x40",
+};
+
+/** A standby has a role, but no `kv_raft_leader_known`. */
+const onlyStandbyLeads = {
+  [`kv_raft_leader_known{${pod(1)}}`]: "0x40",
+  [`kv_raft_role{${pod(4)},role="leader"}`]: "1x40",
 };
 
 const slowShard = {
@@ -75,7 +91,9 @@ const slowShard = {
 };
 
 /** What differs from a healthy node, and the alert that fires. */
-const scenes: readonly (readonly [alert: string | null, differing: Record<string, string>])[] = [
+type Scene = readonly [alert: string | null, differing: Record<string, string>];
+
+const scenes: readonly Scene[] = [
   [null, {}],
   ["KvNoLeader", { kv_raft_leader_known: "0x40" }],
   ["KvNoLeader", absent],
@@ -94,7 +112,17 @@ const scenes: readonly (readonly [alert: string | null, differing: Record<string
   ["KvShardAtRisk", { 'kv_finding{cause="skew",keyspace="mail"}': "1x40" }],
   ["KvShardDirectory", { 'kv_finding{cause="directory",node="2"}': "1x40" }],
   ["KvDataDiffers", { 'kv_finding{cause="differs",keyspace="mail",node="2"}': "1x40" }],
-  ["KvNoLeader", cutOffNode],
+  ["KvNodeDown", cutOffNode],
+  ["KvNoLeader", onlyStandbyLeads],
+  ["KvRestarts", { kv_build_info: "1x40", process_start_time_seconds: "1x9 2x9 3x9 4x10" }],
+  [null, { kv_build_info: "1x40", process_start_time_seconds: "1x9 2x9 3x20" }],
+  [null, { 'process_start_time_seconds{job="another-program"}': "1+1x40" }],
+  ["KvElections", { kv_raft_leader_changes_total: "0+1x8 8x31" }],
+  ["KvElections", { 'kv_shard_leader_changes_total{keyspace="mail",shard="0"}': "0+1x40" }],
+  [null, { kv_raft_leader_changes_total: "0+1x6 6x33" }],
+  ...["disk_stalled", "disk_slow", "starved", "unresponsive", "network_faulty"].map(
+    (cause) => ["KvNodeSick", { [`kv_finding{cause="${cause}",node="2"}`]: "1x40" }] as const,
+  ),
   ["KvSlowWrites", slowShard],
   ["KvShardFull", { kv_shard_data_bytes: "901x40" }],
   ["KvShardDirectory", { kv_shard_directory_problems: "1x40" }],
@@ -119,11 +147,16 @@ const scenes: readonly (readonly [alert: string | null, differing: Record<string
   ["KvSlowWrites", { 'kv_raft_commit_duration_seconds_bucket{le="0.05"}': "0+98x40" }],
 ];
 
-test("each alert fires for its reason, and none for a healthy node", () => {
-  if (!hasPromtool) return lacksProgram(whyNoPromtool);
-  const rules = readFileSync(rulesPath, "utf8").match(/(?<=alert: )\w+/g) ?? [];
-  assert.equal(new Set(scenes.flatMap(([alert]) => alert ?? [])), new Set(rules));
-  const tests = scenes.map(([alert, differing]) => ({
+/** These faults are shorter than a minute, so the rules must be evaluated more often. */
+const briefScenes: readonly Scene[] = [
+  ["KvNodeUnstable", { 'kv_peer_connected{peer="2"}': `${"1 0 0 0 ".repeat(10)}1` }],
+  [null, { 'kv_peer_connected{peer="2"}': "1x9 0x2 1x9 0x2 1x14" }],
+  ["KvNodeSick", { 'kv_finding{cause="disk_stalled",node="2"}': `${"1 stale _ _ ".repeat(10)}1` }],
+  [null, { 'kv_finding{cause="disk_stalled",node="2"}': "_x32 1 1 stale" }],
+];
+
+function assertAlerts(checked: readonly Scene[], interval: string): void {
+  const tests = checked.map(([alert, differing]) => ({
     interval: "15s",
     input_series: Object.entries({ ...healthy, ...differing }).map(([series, values]) => {
       return { series, values };
@@ -136,7 +169,16 @@ test("each alert fires for its reason, and none for a healthy node", () => {
       },
     ],
   }));
-  runPromtool(["test", "rules"], { rule_files: [rulesPath], evaluation_interval: "15s", tests });
+  runPromtool(["test", "rules"], { rule_files: [rulesPath], evaluation_interval: interval, tests });
+}
+
+test("each alert fires for its reason, and none for a healthy node", () => {
+  if (!hasPromtool) return lacksProgram(whyNoPromtool);
+  const rules = readFileSync(rulesPath, "utf8").match(/(?<=alert: )\w+/g) ?? [];
+  const alerts = [...scenes, ...briefScenes].flatMap(([alert]) => alert ?? []);
+  assert.equal(new Set(alerts), new Set(rules));
+  assertAlerts(scenes, "2m");
+  assertAlerts(briefScenes, "15s");
 });
 
 /** For a target that answers for `samples` scrapes, and then no more. A scrape takes place every five minutes. */

@@ -8,7 +8,7 @@ import * as assert from "uvu/assert";
 import { root } from "../e2e/executable.ts";
 
 export const rulesPath = join(root, "deploy/alerts.yaml");
-const promtoolMs = 30_000;
+const promtoolMs = 120_000;
 export const hasPromtool =
   spawnSync("promtool", ["--version"], { timeout: promtoolMs }).status === 0;
 export const whyNoPromtool = "there is no promtool; Debian's package prometheus has it";

@@ -6,7 +6,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster, formationMs } from "./cluster.ts";
 import { commandLineOf, root } from "./executable.ts";
-import { deploymentPage } from "./nginx.ts";
+import { deploymentPage } from "./http-proxies.ts";
 import { freePorts } from "./ports.ts";
 import { KvProcess } from "./process.ts";
 import { scenario } from "./scope.ts";

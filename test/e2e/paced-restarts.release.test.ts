@@ -1,18 +1,21 @@
-/** All nodes are restarted, and then renewed with empty disks, paced only by `/safez`. */
+/** All nodes are restarted, and then renewed with empty disks, paced only by `/safez` or by the readiness probe of the Kubernetes manifest. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
 import { Cluster, type ClusterNode, formationMs } from "./cluster.ts";
 import { kvOutput } from "./members-scene.ts";
+import { deploymentPage } from "./http-proxies.ts";
 import { scopedTest } from "./scope.ts";
 import { pauseFor, until } from "./wait.ts";
 
 const catchUpMs = 8 * formationMs;
 const keyspaces = ["default", "mail", "wide"];
 
-const probe = async (node: ClusterNode): Promise<number> =>
-  (await node.ask("GET", "/safez", { headers: { authorization: "" } })).status;
+const [, podPath = ""] = /readinessProbe:.*\s+httpGet: \{ path: (\S+),/.exec(deploymentPage) ?? [];
+
+const probe = async (node: ClusterNode, path = "/safez"): Promise<number> =>
+  (await node.ask("GET", path, { headers: { authorization: "" } })).status;
 
 scopedTest("no shard loses its majority", async (scope) => {
   const cluster = await Cluster.start(scope);
@@ -46,20 +49,25 @@ scopedTest("no shard loses its majority", async (scope) => {
     catchUpMs,
     async () => (await probe(cluster.node(1))) === 200,
   );
+  const untilPasses = (node: ClusterNode, path: string) =>
+    until(`${path} of node ${node.id}`, catchUpMs, async () => (await probe(node, path)) === 200);
+  for (const node of cluster.nodes) await untilPasses(node, podPath);
   for (const isRenewed of [false, true]) {
     for (const node of cluster.nodes) {
       await node.kill();
       await writeToEachShard();
-      for (const other of cluster.running) assert.is(await probe(other), 503);
+      for (const other of cluster.running)
+        assert.equal([await probe(other), await probe(other, podPath)], [503, 200]);
       // So `default` catches up long before `mail` does.
       for (let at = 0; at < 10; at++) await kv.keyspace("mail").put(`${at}`, new Uint8Array(1e6));
       const mark = `${node.id} ${isRenewed}`;
       await kv.keyspace("mail").put("mark", mark);
       if (isRenewed) node.wipe();
       node.start();
-      await until(`node ${node.id} is safe`, catchUpMs, async () => (await probe(node)) === 200);
+      await untilPasses(node, node.id === 2 ? "/safez" : podPath);
       const own = await node.ask("GET", "/keyspaces/mail/v1/kv/mark?level=local");
       assert.is(own.text, mark);
+      await untilPasses(node, podPath);
     }
   }
   load.isOver = true;
@@ -68,6 +76,10 @@ scopedTest("no shard loses its majority", async (scope) => {
     const [name = "", key = ""] = path.split("/");
     assert.is((await kv.keyspace(name).get(key))?.text(), `${count}`, path);
   }
+
+  await Promise.all([2, 3].map((id) => cluster.node(id).kill()));
+  await until("node 1 has no leader", catchUpMs, async () => !(await cluster.node(1).isReady()));
+  assert.is(await probe(cluster.node(1), podPath), 200, "a pod stays ready without a majority");
 });
 
 test.run();

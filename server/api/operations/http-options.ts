@@ -48,6 +48,8 @@ export interface HttpOptions extends NodeFacts, WebGuardOptions {
   readonly keyspaceHealth?: KeyspacePort["health"];
   /** The number of shards that the stop of one node could leave without a majority. Default: 0. */
   readonly fragileShardCount?: () => Promise<number>;
+  /** Decides `/memberz`, given the result of `notReady`. Default: that result. */
+  readonly memberNotReady?: (ofDefault: Failure | null) => Promise<Failure | null>;
   /** Loads the console page for `/`. Resolves to null if the page was not built. Without this option, `/` answers 404. */
   page?(): Promise<WebPage | null>;
   /** Called with each error that an operation throws. Each is a bug. */

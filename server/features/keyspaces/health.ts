@@ -6,6 +6,7 @@
  *     replica-report.ts ─► surveys ─► findings.ts ─► /v1/health, kv health, console
  *                                                      │            └───────► kv_finding ─► alerts, dashboard
  *                                                      ├─► stop-safety.ts ──► /safez
+ *                                                      ├─► member-readiness.ts ──► /memberz
  *                                                      └─► repair-plan.ts ──► repair-findings.ts ─► the same as findings.ts
  *
  * A check needs no leader, only connections. So it also explains a cluster that has lost its majority.
@@ -19,6 +20,7 @@ import type { KeyspaceHealth } from "../../store/keyspaces.ts";
 import { defaultSurvey, type ClusterSurvey } from "./default-survey.ts";
 import { findingLines } from "./finding-lines.ts";
 import { findingsIn, sicknessFindings, type Finding } from "./findings.ts";
+import { laggingNodes, MemberReadiness } from "./member-readiness.ts";
 import type { RepairFindings } from "./repair-findings.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
 import { fragileShards } from "./stop-safety.ts";
@@ -45,6 +47,8 @@ interface HealthCheck {
   readonly health: KeyspaceHealth & { readonly ok: true };
   /** The number of shards that the stop of one node could leave without a majority. */
   readonly fragileShardCount: number;
+  /** The nodes that should vote for a shard, and have no full copy of it. */
+  readonly lagging: readonly NodeId[];
 }
 
 /** Rejected writes may come by the thousand, so they share findings up to this age. */
@@ -52,11 +56,13 @@ const recentMs = 1_000;
 
 export class ClusterHealth {
   readonly #options: ClusterHealthOptions;
+  readonly readiness: MemberReadiness;
   #running: Promise<HealthCheck> | null = null;
   #recent: { readonly atMs: number; readonly findings: readonly Finding[] } | null = null;
 
   constructor(options: ClusterHealthOptions) {
     this.#options = options;
+    this.readiness = new MemberReadiness(options.self, async () => (await this.check()).lagging);
   }
 
   /** Concurrent calls share one check, because probes need no token and a check reads all shards. */
@@ -81,7 +87,8 @@ export class ClusterHealth {
       ...surveysIn(survey, true).flatMap((each) => findingsIn(each, self)),
       ...waits,
     ];
-    const fragile = surveysIn(survey, !canAsk).flatMap((each) => fragileShards(each, self));
+    const reported = surveysIn(survey, !canAsk);
+    const fragile = reported.flatMap((each) => fragileShards(each, self));
     const { problems, warnings } = findingLines(findings);
     this.#recent = { atMs: clock.monotonicMs(), findings };
     return {
@@ -93,6 +100,7 @@ export class ClusterHealth {
         ...(notes.length > 0 && { notes }),
       },
       fragileShardCount: fragile.length,
+      lagging: reported.flatMap(laggingNodes),
     };
   }
 

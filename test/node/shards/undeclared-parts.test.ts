@@ -80,7 +80,16 @@ const headersOfReads = {
 const headersOfWrites = { ...headersOfReads, "if-none-match": "*", "x-ttl": "1h", "x-lease": "1" };
 
 /** These routes say the same about every keyspace and every revision. */
-const probes = ["console", "live", "ready", "safeToStop", "version", "metrics", "describe"];
+const probes = [
+  "console",
+  "live",
+  "ready",
+  "memberReady",
+  "safeToStop",
+  "version",
+  "metrics",
+  "describe",
+];
 
 /** Each request has one part that the operation does not obey. The key is the name of that part. */
 function wrongRequests(operation: HttpOperation, prefix: string): Map<string, Sent> {

@@ -134,6 +134,7 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   console: { right: "free" },
   live: { right: "free" },
   ready: { right: "free" },
+  memberReady: { right: "free" },
   safeToStop: { right: "free" },
   version: { right: "free" },
   metrics: { right: monitor },

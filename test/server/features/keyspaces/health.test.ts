@@ -7,6 +7,10 @@ import { defaultSurvey } from "../../../../server/features/keyspaces/default-sur
 import { findingLines } from "../../../../server/features/keyspaces/finding-lines.ts";
 import { findingsIn } from "../../../../server/features/keyspaces/findings.ts";
 import { detailsReply } from "../../../../server/features/keyspaces/keyspace-text.ts";
+import {
+  laggingNodes,
+  MemberReadiness,
+} from "../../../../server/features/keyspaces/member-readiness.ts";
 import { fragileShards } from "../../../../server/features/keyspaces/stop-safety.ts";
 import {
   keyspaceDetails,
@@ -16,9 +20,10 @@ import {
   type ShardSurvey,
 } from "../../../../server/features/keyspaces/shard-survey.ts";
 import { must } from "../../../../server/base/assert.ts";
-import { nodeId } from "../../../../server/raft/entry.ts";
+import { nodeId, type NodeId } from "../../../../server/raft/entry.ts";
 import type { ReplicaReport } from "../../../../server/replica/shards/replica-report.ts";
 import { emptyCatalog, newShard, type Shard } from "../../../../server/state/catalog/catalog.ts";
+import { staleFailure } from "../../../../server/store/failure.ts";
 
 interface Scene {
   /** One letter for each node. Default: four nodes without a zone, on one host. */
@@ -233,6 +238,57 @@ for (const [name, scene, asked, isSafe] of [
     assert.is(fragileShards(surveyOf(scene), nodeId(asked)).length === 0, isSafe);
   });
 }
+
+/** Whether `/memberz` of node 2 is 200 in the last of the scenes. */
+async function isReadyAfter(...scenes: Scene[]): Promise<boolean> {
+  let found: NodeId[] = [];
+  const readiness = new MemberReadiness(nodeId(2), () => Promise.resolve(found));
+  let isReady = false;
+  for (const scene of scenes) {
+    found = laggingNodes(surveyOf(scene));
+    isReady = (await readiness.whyNot(null)) === null;
+  }
+  return isReady;
+}
+
+const election = { 1: { ...lagging, role: "candidate" as const }, 2: lagging, 3: lagging };
+const votersOn = (...ids: number[]) => ({ voters: ids.map((id) => record(id)) });
+
+for (const [name, scene, afterStart, later] of [
+  ["all replicas work", {}, true, true],
+  ["another node is down", { down: [3] }, true, true],
+  ["another node lags", { replicas: { 3: lagging } }, true, true],
+  ["its replica lags", { replicas: { 2: lagging } }, false, false],
+  ["its replica does not run", { absent: [2] }, false, false],
+  ["its replica is repaired", { replicas: { 2: having("repairing") } }, false, false],
+  ["its directory is new", { shard: wiped(2) }, false, false],
+  ["it waits for its vote", { shard: votersOn(1, 3) }, false, false],
+  ["the majority is down", { down: [1, 3], replicas: { 2: lagging } }, false, true],
+  ["an election lasts", { replicas: election }, false, true],
+  ["the shard grows from one replica to three", { shard: votersOn(1) }, false, true],
+  [
+    "a replica moves to it",
+    { shard: { ...votersOn(1, 3, 4), replicas: moving.replicas } },
+    true,
+    true,
+  ],
+  ["the shard is lost", { shard: wiped(2, 3) }, true, true],
+  ["the shard is missing", { shard: { clusterId: "old" }, absent: [2] }, true, true],
+  ["the shard cannot form", { shard: { revision: 0, voters: [] }, down: [3] }, true, true],
+] satisfies [string, Scene, boolean, boolean][]) {
+  test(`the readiness of a member if ${name}`, async () => {
+    assert.is(await isReadyAfter(scene, scene), afterStart, "after its start");
+    assert.is(await isReadyAfter({}, scene), later, "after it was ready");
+  });
+}
+
+test("a member waits for /readyz only after its start", async () => {
+  const readiness = new MemberReadiness(nodeId(2), () => Promise.resolve([]));
+  const failure = staleFailure("behind");
+  assert.is(await readiness.whyNot(failure), failure);
+  assert.is(await readiness.whyNot(null), null);
+  assert.is(await readiness.whyNot(failure), null);
+});
 
 /** Group 0 with the voters 1, 2 and 3 and the learner 4. Its nodes report as an earlier version does. */
 function surveyOfDefault(
