@@ -56,7 +56,9 @@ function slownessOf(own: Pulse, peers: readonly Pulse[], stallMs: number): Sickn
   const writing = peers.filter((peer) => peer.usualSyncMs !== null || peer.pendingMs > 0);
   if (own.pendingMs >= stallMs) {
     const witnesses = writing.length > 0 ? writing : peers;
-    const longest = witnesses.map((peer) => Math.max(peer.pendingMs, peer.longestSyncMs));
+    const longest = witnesses.map((peer) =>
+      Math.max(peer.pendingMs, peer.longestSyncMs, peer.usualSyncMs ?? 0),
+    );
     // Earlier versions send no pulses, but their commits show that their disks work.
     const isOvertaken = peers.length === 0 && 2 * own.overtakenMs >= stallMs;
     if (isOvertaken || standsOut(own.pendingMs, longest)) return "disk_stalled";

@@ -28,7 +28,7 @@ class Durations {
   /** The slow samples since the last fast one. */
   #streak: { readonly sinceMs: number; readonly last: readonly number[] } | null = null;
   /** The longest sample of each recent second, oldest first. */
-  #peaks: { readonly atMs: number; ms: number }[] = [];
+  #peaks: { readonly atMs: number; ms: number; ownMs: number }[] = [];
   #addedMs = -Infinity;
 
   constructor(slowMsMin: number) {
@@ -45,8 +45,10 @@ class Durations {
     }
     this.#addedMs = nowMs;
     const peak = this.#peaks.at(-1);
-    if (peak !== undefined && nowMs - peak.atMs < 1_000) peak.ms = Math.max(peak.ms, ms);
-    else this.#peaks = [...this.#recentPeaks(nowMs), { atMs: nowMs, ms }];
+    if (peak !== undefined && nowMs - peak.atMs < 1_000) {
+      peak.ms = Math.max(peak.ms, ms);
+      peak.ownMs = Math.max(peak.ownMs, ownMs);
+    } else this.#peaks = [...this.#recentPeaks(nowMs), { atMs: nowMs, ms, ownMs }];
   }
 
   #recentPeaks(nowMs: number) {
@@ -66,7 +68,7 @@ class Durations {
   }
 
   longestMs(nowMs: number): number {
-    return Math.round(Math.max(0, ...this.#recentPeaks(nowMs).map(({ ms }) => ms)));
+    return Math.round(Math.max(0, ...this.#recentPeaks(nowMs).map(({ ownMs }) => ownMs)));
   }
 
   /** The second highest of the last three peaks, so that one outlier hides no sick peer. Null without recent samples. */
@@ -81,7 +83,7 @@ export interface VitalFigures {
   /** The age of the oldest pending sync of a log. */
   readonly pendingMs: number;
   readonly overtakenMs: number;
-  /** The longest recent sync. */
+  /** The longest recent wait for the disk, without delays of the loop. */
   readonly longestSyncMs: number;
   /** See `Durations`. */
   readonly slowSyncMs: number;

@@ -80,4 +80,10 @@ test("one long pause of many replicas is no slow disk", () => {
   assert.is(vitals.figures.slowSyncMs, 0);
 });
 
+test("a sync whose end a paused process notices late is no stall", () => {
+  const vitals = new Vitals(new VirtualTime().clock());
+  vitals.synced(3_000, 25, 1);
+  assert.is(vitals.figures.longestSyncMs, 25);
+});
+
 test.run();

@@ -6,6 +6,7 @@ import { PendingCalls } from "../../../../server/api/access/pending-calls.ts";
 import { barrierMs } from "../../../../server/replica/members/barriers.ts";
 import type { NodeId } from "../../../../server/raft/entry.ts";
 import type { ObjectAnswer } from "../../../../server/store/objects.ts";
+import { isPulse } from "../../../../server/replica/condition/pulse.ts";
 import { SimulatedNodes } from "../../simulated-nodes.ts";
 
 /** Asks `id` for a barrier at its newest entry. */
@@ -63,7 +64,8 @@ test("a question or an answer that got lost is repeated", () => {
     write(nodes, asked, "k");
     nodes.time.run(1_000);
     let count = 0;
-    nodes.onMessage = (_from, _to, { type }) => (type === lost && count++ < 2 ? "lost" : 1);
+    nodes.onMessage = (_from, _to, message) =>
+      message.type === lost && !isPulse(message) && count++ < 2 ? "lost" : 1;
     const { call } = ask(nodes, asked);
     nodes.time.until(() => call.missing !== null, barrierMs + 100);
     assert.equal(call.missing, []);
