@@ -32,6 +32,13 @@ async function prepared(
 const diskState = async (node: ClusterNode): Promise<unknown> =>
   ((await node.status()) as unknown as { disk: { state: unknown } }).disk.state;
 
+/** Retries a 503, as the client library does. A checkpoint may fill one small disk for a moment, which ends the writes in flight there. */
+const decided = (ask: () => ReturnType<ClusterNode["ask"]>) =>
+  until("the write is accepted or refused", 2 * noticeMs, async () => {
+    const answer = await ask();
+    return answer.status === 503 || answer.status === 504 ? null : answer;
+  });
+
 async function refuses(node: ClusterNode): Promise<void> {
   await until(`node ${node.id} refuses writes`, noticeMs, async () => {
     const answer = await node.put("more", "x");
@@ -131,15 +138,17 @@ scenario(
     const large = new Uint8Array(1 << 20).fill(7);
     let count = 0;
     for (; ; count++) {
-      const answer = await leader.put(`large${count}`, large);
+      const answer = await decided(() => leader.put(`large${count}`, large));
       if (answer.status === 507) break;
       assert.ok(answer.status < 300, answer.text);
       assert.ok(count < diskBytes >> 20, "the disk is not endless");
     }
     assert.ok(count > 10, `${count} large values had room`);
-    for (const node of cluster.nodes) assert.ok((disks.get(node)?.freeBytes ?? 0) > 1 << 20);
+    await until("every disk keeps some space", noticeMs, () =>
+      [...disks.values()].every(({ freeBytes }) => freeBytes > 1 << 20),
+    );
     for (let i = 0; i < count; i++) {
-      const answer = await leader.ask("DELETE", kvPath(`large${i}`));
+      const answer = await decided(() => leader.ask("DELETE", kvPath(`large${i}`)));
       assert.is(answer.status, 200, answer.text);
     }
     await leader.mustPut("again", large, 2 * electionMs);

@@ -5,7 +5,8 @@
  *   2. The leader admits writes by the room of the best majority. If it lacks room itself, it hands over (`../loop/leader-choice.ts`).
  *   3. A voter on a low disk follows until the data outgrows its allowance. Then the leader *suspends* it, and sends it no
  *      entries. So the disk keeps space for a restart, for the other replicas of the node, and for the voter's return.
- *   4. The leader tells the suspended member, which is then *left behind*: its node passes requests to other nodes.
+ *   4. The leader tells the member first, which is then *left behind*: its node passes new requests to other nodes. If the member
+ *      can still write, the suspension waits until its pending requests have ended.
  *   5. The suspension ends when the member has room, when the data fits again, or when the others are no majority without it
  *      and the missed entries may fit.
  *
@@ -40,8 +41,9 @@ export interface GroupSpaceOptions extends Pick<
 > {
   /** On the leader: whether the last snapshot for the member did not fit on its disk. */
   readonly lacksRoomForSnapshot: (id: NodeId) => boolean;
-  /** Called when this replica is left behind. Its pending requests would wait in vain. */
-  readonly leftBehind: () => void;
+  readonly hasRequests: () => boolean;
+  /** Called while this replica is suspended. Its pending requests would wait in vain. */
+  readonly endRequests: () => void;
 }
 
 /** They travel as `ask`, which an earlier version ignores if it does not know the kind. */
@@ -49,15 +51,18 @@ const messageShape = v.variant("kind", [
   v.object({
     kind: v.literal("allowance"),
     room: v.picklist(["low", "full"]),
+    hasLeft: v.boolean(),
     allowance: v.object({ dataBytes: v.number(), usableBytes: v.number() }),
   }),
-  v.object({ kind: v.literal("suspended"), term: v.number() }),
+  v.object({ kind: v.literal("leave"), term: v.number(), isSuspended: v.boolean() }),
 ]);
 
 interface Report {
   readonly room: Room;
   /** Null from an earlier version. */
   readonly allowance: Allowance | null;
+  /** The member is left behind, and has no pending requests. */
+  readonly hasLeft: boolean;
   /** Ages count in checks and ticks, so that a stall of this process changes nothing. */
   checksLeft: number;
 }
@@ -73,7 +78,7 @@ export class GroupSpace {
   readonly #reports = new Map<NodeId, Report>();
   /** On the leader: ticks since the last response of each member. */
   readonly #silentTicks = new Map<NodeId, number>();
-  #reported: Room = "ok";
+  #reported: Pick<Report, "room" | "hasLeft"> = { room: "ok", hasLeft: false };
   /** The last notice that this replica is suspended. Null when it has caught up since. */
   #notice: { readonly atMs: number; checksLeft: number } | null = null;
 
@@ -81,7 +86,7 @@ export class GroupSpace {
     this.#options = options;
   }
 
-  /** The leader sends this replica no entries. */
+  /** The leader sends this replica no entries, or is about to stop. */
   get isSuspended(): boolean {
     return (this.#notice?.checksLeft ?? 0) > 0;
   }
@@ -89,6 +94,10 @@ export class GroupSpace {
   /** This replica is suspended, or has not caught up since. */
   get isLeftBehind(): boolean {
     return this.#notice !== null;
+  }
+
+  get #hasLeft(): boolean {
+    return this.isLeftBehind && !this.#options.hasRequests();
   }
 
   /** Call it after each regular check of the disk. */
@@ -100,7 +109,7 @@ export class GroupSpace {
     if (disk.own !== "ok") this.#report();
     if (raft.role.kind !== "leader") return;
     for (const [id, { isSuspended }] of raft.role.progress)
-      if (isSuspended) this.#send(id, { kind: "suspended", term: raft.term });
+      if (isSuspended) this.#send(id, { kind: "leave", term: raft.term, isSuspended });
   }
 
   tick(count: number): void {
@@ -122,7 +131,8 @@ export class GroupSpace {
 
   /** Reports a change of the own room at once, because heavy writes could fill the disks before the next check. */
   reportChange(): void {
-    if (this.#options.disk.own !== this.#reported) this.#report();
+    const { room, hasLeft } = this.#reported;
+    if (this.#options.disk.own !== room || this.#hasLeft !== hasLeft) this.#report();
   }
 
   /** Called when a member responds to this leader. */
@@ -133,40 +143,42 @@ export class GroupSpace {
   /** Takes a `diskReport`, which every version sends. */
   reported(from: NodeId, room: Room): void {
     if (room === "ok") this.#reports.delete(from);
-    else if (!this.#reports.get(from)?.allowance) this.#keep(from, room, null);
+    else if (!this.#reports.get(from)?.allowance)
+      this.#keep(from, { room, allowance: null, hasLeft: false });
   }
 
   /** False if the message is about something else. */
   receive(from: NodeId, body: Uint8Array): boolean {
     const message = shaped(messageShape, decodeJson(body));
     if (message === null) return false;
-    if (message.kind === "allowance") this.#keep(from, message.room, message.allowance);
-    else if (message.term >= this.#options.raft.term) this.#takeNotice();
+    if (message.kind === "allowance") this.#keep(from, message);
+    else if (message.term >= this.#options.raft.term) this.#takeNotice(message.isSuspended);
     return true;
   }
 
-  #keep(from: NodeId, room: Room, allowance: Allowance | null): void {
+  #keep(from: NodeId, report: Omit<Report, "checksLeft">): void {
     const { leaderlessHoldMs, diskCheckMs } = this.#options.limits;
-    this.#reports.set(from, { room, allowance, checksLeft: leaderlessHoldMs / diskCheckMs });
+    this.#reports.set(from, { ...report, checksLeft: leaderlessHoldMs / diskCheckMs });
   }
 
-  #takeNotice(): void {
-    const { disk, leftBehind, nowMs, warn } = this.#options;
+  #takeNotice(isSuspended: boolean): void {
+    const { disk, endRequests, nowMs, warn } = this.#options;
     if (disk.own === "ok") return;
     const isNew = this.#notice === null;
     this.#notice = { atMs: nowMs(), checksLeft: noticeChecks };
+    if (isSuspended) endRequests();
     if (!isNew) return;
     warn("this replica falls behind until its disk has space; the other nodes serve its requests");
-    leftBehind();
   }
 
   #report(): void {
     const { disk, network, raft, self } = this.#options;
     const { own: room, allowance } = disk;
-    this.#reported = room;
+    const hasLeft = this.#hasLeft;
+    this.#reported = { room, hasLeft };
     for (const id of raft.voters) {
       if (id === self) continue;
-      if (room !== "ok") this.#send(id, { kind: "allowance", room, allowance });
+      if (room !== "ok") this.#send(id, { kind: "allowance", room, allowance, hasLeft });
       network.send(id, { type: "diskReport", room });
     }
     network.flush();
@@ -250,8 +262,14 @@ export class GroupSpace {
       spent.length > 0 &&
       this.#respondingVoters.filter(canWrite).length >= majority(raft.voters.length);
     for (const [id, each] of progress) {
-      const isSuspended = (areSpare && spent.includes(id)) || this.#wouldOverflow(id);
-      if (isSuspended && !each.isSuspended) this.#send(id, { kind: "suspended", term: raft.term });
+      const isDue = (areSpare && spent.includes(id)) || this.#wouldOverflow(id);
+      const isSuspended =
+        isDue &&
+        (this.#reports.get(id)?.hasLeft === true ||
+          this.#roomOf(id) === "full" ||
+          each.isSuspended);
+      if (isDue && !each.isSuspended)
+        this.#send(id, { kind: "leave", term: raft.term, isSuspended });
       each.isSuspended = isSuspended;
     }
   }

@@ -166,7 +166,8 @@ export class Replica {
       freshness: this.#freshness,
       nowMs: () => this.#nowMs(),
       lacksRoomForSnapshot: (id) => this.#maintenance.lacksRoom(id),
-      leftBehind: () => {
+      hasRequests: () => this.#writes.count > 0 || !this.#reads.isEmpty,
+      endRequests: () => {
         this.#writes.close("leftBehind");
         this.#reads.close("leftBehind");
       },

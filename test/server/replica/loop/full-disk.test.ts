@@ -175,6 +175,20 @@ for (const role of ["follower", "leader"]) {
   });
 }
 
+test("a voter that can still write ends its pending writes before it is suspended", () => {
+  const { nodes, leader } = started({ diskFreeBytesMin: 500_000 });
+  const poor = other(nodes, leader);
+  shrink(nodes, poor, 100_000);
+  nodes.time.run(reportMs);
+  const calls: Call[] = [];
+  while (!nodes.replica(poor).info.isLeftBehind && calls.length < 200) {
+    calls.push(nodes.put(poor, `k${calls.length}`, "x".repeat(1_000)));
+    nodes.time.run(1);
+  }
+  assert.ok(nodes.replica(poor).info.isLeftBehind && calls.at(-1)?.answer === null);
+  assert.ok(calls.every((call) => answered(nodes, call)?.ok));
+});
+
 test("the log stays bounded beside a suspended voter, which returns by a snapshot", () => {
   const { nodes, leader, poor } = outgrown(20, "follower", shortLog);
   for (let round = 0; round < 10; round++) add(nodes, leader, 20);
