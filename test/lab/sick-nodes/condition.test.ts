@@ -135,7 +135,7 @@ test("a stalled node ends its watches and rejects new ones, and a client misses 
       "a shard runs",
     );
     assert.ok(watches.count > 0);
-    sicknesses["syncs hang"](cluster.machine(id), cluster);
+    sicknesses["syncs hang"](cluster.machine(id));
     for (const [at, key] of keys.entries()) {
       await lab.kv.put(key, "");
       await lab.sleep(850);
@@ -158,7 +158,7 @@ for (const [name, isReplaced] of [
     tell(4, async (lab, cluster) => {
       await serverOf(cluster, 1).run(() => processOf(cluster, 1).keyspaces.setRepair(5_000));
       const { id } = lab.leader;
-      sicknesses[name](cluster.machine(id), cluster);
+      sicknesses[name](cluster.machine(id));
       await writeUntil(lab, 12_000);
       assert.is(
         cluster.shards[0]?.voters.every(({ node }) => node !== id),
