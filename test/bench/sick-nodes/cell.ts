@@ -5,6 +5,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { connect, type Client } from "../../../client/client.ts";
+import type { Job } from "../../../client/jobs/job.ts";
+import type { Lock } from "../../../client/locks/lock.ts";
 import { shardOfKey } from "../../../client/values/shard-key.ts";
 import { must } from "../../../server/base/assert.ts";
 import type { KeyspaceHealth } from "../../../server/store/keyspaces.ts";
@@ -79,15 +81,15 @@ async function startKv(storages: readonly NodeStorage[]): Promise<BenchCluster> 
 async function hold(kv: Client): Promise<() => Promise<{ locks: number; jobs: number }>> {
   const names = Array.from(
     { length: column === "shards" ? 8 : 1 },
-    (_, number) => `held-${number}`,
+    (_, number) => `{held-${number}}`,
   );
-  const locks = await Promise.all(names.map((name) => kv.lock(name, { ttl: "10s" })));
-  const jobs = await Promise.all(
-    names.map(async (name) => {
-      await kv.jobs(name).add(value);
-      return must(await kv.jobs(name).take({ ttl: "10s", wait: "10s" }), "the job is due");
-    }),
-  );
+  const locks: Lock[] = [];
+  const jobs: Job[] = [];
+  for (const name of names) {
+    locks.push(await kv.lock(name, { ttl: "10s" }));
+    await kv.jobs(name).add(value);
+    jobs.push(must(await kv.jobs(name).take({ ttl: "10s", wait: "10s" }), "the job is due"));
+  }
   return async () => {
     const finished = await Promise.allSettled(
       jobs.map(async (job) => {

@@ -55,7 +55,7 @@ function beginLoad({ nodes }: BenchCluster, signal: AbortSignal) {
   return counts;
 }
 
-/** Resolves to whether no leader has moved and no repair has begun. */
+/** Resolves to whether puts have succeeded, no leader has moved, and no repair has begun. */
 export async function runControl(minutes: number, writeMs: number): Promise<boolean> {
   const disks = await Promise.all(Array.from({ length: 4 }, () => SlowDisk.mount()));
   const cluster = await BenchCluster.start(3, [], kvExecutable, () =>
@@ -90,7 +90,7 @@ export async function runControl(minutes: number, writeMs: number): Promise<bool
         `${counts.failed} failed, ${counts.unanswered} requests abandoned`,
     );
     for (const text of [...problems, ...warnings]) console.log(`  ${text}`);
-    isCalm = moves === 0 && decisions.length === 0;
+    isCalm = moves === 0 && decisions.length === 0 && counts.puts > 0;
   }
   stop.abort();
   cluster.end();
