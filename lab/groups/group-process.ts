@@ -302,6 +302,7 @@ export class GroupProcess implements ProcessPart {
       store.endWatches();
       replica.stop();
       history?.close();
+      files.log.close();
       shared.leave(sharer);
     };
     return {
