@@ -105,11 +105,11 @@ scenario(
       assert.ok(start.features.includes("shards"), "earlier versions reject its backup");
     }
     const leads = (): boolean[] =>
-      [...replicas.running.values()].map(({ replica }) => replica?.leadership.role === "leader");
+      shards.map(({ group }) => replicas.at(group)?.replica?.leadership.role === "leader");
     await type("transfer 1");
     assert.match(await type("member maintenance 1 --evict-leaders"), /only if no other node can/);
     assert.match(await type("repair"), /leaders are kept off node 1/);
-    await until("node 1 leads nothing", settleMs, async () => {
+    await until("node 1 leads only mail, which has no other replica", settleMs, async () => {
       const { role } = (await ask(1, "GET /v1/status")).json();
       return role === "follower" && !leads().includes(true);
     });
