@@ -127,9 +127,9 @@ async function printTable(): Promise<boolean> {
   let isMet = true;
   const work = async (): Promise<void> => {
     for (const [at, cell] of waiting) {
-      const figures = await measure(cell).catch(
-        (error: unknown) => void console.error(String(error)),
-      );
+      const figures = await measure(cell).catch((error: unknown): undefined => {
+        console.error(String(error));
+      });
       const missed = figures === undefined ? ["not measured"] : missedGoals(cell, figures);
       const columns = [...(figures === undefined ? [] : columnsOf(figures)), missed.join(", ")];
       console.error([nameOf(cell), ...columns, figures?.finding?.text].join(" | "));
