@@ -81,13 +81,19 @@ export function handleVote(raft: Raft, from: NodeId, message: PreVote | Vote): v
         raft.voteFor(from);
         // Raft §5.2: after granting a vote, a node waits a full election timeout.
         if (raft.role.kind === "follower") raft.role.electionElapsed = 0;
-      }
+      } else if (message.transfer && !isComplete) campaignSoon(raft);
       raft.send(from, { type: "voteResponse", term: raft.term, granted });
       return;
     }
     default:
       unreachable(message);
   }
+}
+
+/** A late `timeoutNow` has made a node without all entries depose the leader. That candidate is unlikely to win. */
+function campaignSoon({ options, role }: Raft): void {
+  if (role.kind !== "follower" || role.leaderId !== null || options.yieldsCampaign?.()) return;
+  role.electionElapsed = role.electionTimeout - options.heartbeatTicks;
 }
 
 export function handleVoteResponse(

@@ -528,14 +528,24 @@ function isQuorumActive(raft: Raft, leader: LeaderRole): boolean {
 
 /**
  * Steps down for lack of responses. If this node only receives nothing, its heartbeats have kept the others from campaigning.
- * So it asks one of them to campaign at once.
+ * So it asks them to campaign.
  */
 function resign(raft: Raft, { progress, silenceElapsed }: LeaderRole): void {
   const { electionTicks, silenceTicksMax } = raft.options;
   raft.becomeFollower(raft.term, null);
   if (silenceTicksMax === undefined || silenceElapsed < electionTicks) return;
   const sentTo = (id: NodeId): number => progress.get(id)?.next ?? 0;
-  const [to] = raft.voters.filter((id) => id !== raft.self).sort((a, b) => sentTo(b) - sentTo(a));
+  const others = raft.voters.filter((id) => id !== raft.self).sort((a, b) => sentTo(b) - sentTo(a));
+  assert(raft.role.kind === "follower", "the leader has stepped down");
+  raft.role.successors.push(...others);
+  askSuccessor(raft);
+}
+
+/** A request may be lost, so the next voter gets one a little later. If a campaign has begun by then, its term is too old. */
+export function askSuccessor(raft: Raft): void {
+  const { options, role } = raft;
+  if (role.kind !== "follower" || role.electionElapsed % (2 * options.heartbeatTicks) !== 0) return;
+  const to = role.successors.shift();
   if (to !== undefined) raft.send(to, { type: "timeoutNow", term: raft.term });
 }
 

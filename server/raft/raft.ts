@@ -284,6 +284,7 @@ export class Raft {
     }
     this.recovery?.tick(this);
     role.electionElapsed++;
+    leading.askSuccessor(this);
     if (role.electionElapsed < role.electionTimeout || isYielding(this)) return;
     // A node that may not campaign must still drop a silent leader, or the leader's lease would never expire.
     if (this.mayCampaign()) campaign(this, "pre");
@@ -550,6 +551,7 @@ export class Raft {
       leaderId,
       unacknowledgedIndex: 0,
       hasRejectedCandidate: false,
+      successors: [],
       electionElapsed: 0,
       electionTimeout,
     };

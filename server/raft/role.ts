@@ -16,6 +16,8 @@ export interface FollowerRole {
   unacknowledgedIndex: number;
   /** A candidate lacked entries of this node, so this node may be the only one that can win. */
   hasRejectedCandidate: boolean;
+  /** This node has resigned as the leader, and has yet to ask these voters to campaign. */
+  readonly successors: NodeId[];
   /** Ticks since the last message from the leader. */
   electionElapsed: number;
   /** Random, and new with each role, so that two nodes rarely campaign at the same time (Raft §5.2). */

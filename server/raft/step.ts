@@ -101,7 +101,9 @@ function dispatch(raft: Raft, from: NodeId, message: Message, isMember: boolean)
       if (raft.role.kind === "leader") handleAnswer(raft, raft.role, { from, message });
       return;
     case "timeoutNow":
-      if (raft.role.kind === "follower" && raft.mayCampaign()) campaign(raft, "transfer");
+      // On a bad network, the message may arrive after the election timeout.
+      if (raft.role.kind !== "follower" && raft.role.kind !== "preCandidate") return;
+      if (raft.mayCampaign()) campaign(raft, "transfer");
       return;
     case "readIndex":
       if (raft.role.kind === "leader") {

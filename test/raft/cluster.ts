@@ -21,6 +21,7 @@ export interface ClusterLimits {
   readonly commitWaitTicks: number;
   readonly restHeartbeatTicks: number;
   readonly catchUpTickBytes: number;
+  readonly silenceTicksMax?: number;
 }
 
 export const electionTicks = 10;
@@ -167,6 +168,7 @@ export class RaftCluster {
       heartbeatTicks,
       commitWaitTicks: this.limits.commitWaitTicks,
       restHeartbeatTicks: this.limits.restHeartbeatTicks,
+      ...(this.limits.silenceTicksMax && { silenceTicksMax: this.limits.silenceTicksMax }),
       appendBytesMax,
       catchUpTickBytes,
       inflight: { messagesMax, bytesMax },
