@@ -130,7 +130,7 @@ async function findingAt(healthy: Running, sick: Running): Promise<Pick<CellFigu
   const passed = (): number => (performance.now() - startMs) / 1_000;
   const node = new RegExp(`\\bnode ${sick.id}\\b`);
   let other: string | undefined;
-  for (; passed() < seconds - 1; await pause(250)) {
+  for (; passed() < seconds - 1; await pause(500)) {
     const health = await jsonAt<KeyspaceHealth>(healthy, "/v1/health").catch(() => null);
     const texts = [...(health?.problems ?? []), ...(health?.warnings ?? [])].filter((text) =>
       node.test(text),
@@ -158,6 +158,7 @@ async function measureKv(storages: readonly NodeStorage[]): Promise<CellFigures>
   const watched = watchKeys(atSickNode());
   const mirror = await mirrorKeys(atSickNode());
   const release = await hold(atSickNode());
+  await jsonAt(leader, "/v1/health");
   storage.device?.cool();
 
   const puts = Array.from({ length: writerCount }, () => {

@@ -26,7 +26,7 @@ export interface BenchSickness {
 
 const hourMs = 3_600_000;
 const ofDisk = /disk|sync/;
-const ofNetwork = /network|down|connect|reach/;
+const ofNetwork = /network/;
 
 export const slowWrites = (ms: number): Speed => ({
   readUs: 1_000,
@@ -97,5 +97,5 @@ export const benchSicknesses: Readonly<Record<string, BenchSickness>> = {
     cause: /processor|CPU|loop/,
     begin: (node) => recur(380, 400, (isSick) => node.process.kill(isSick ? "SIGSTOP" : "SIGCONT")),
   },
-  frozen: { cause: /down|frozen|respond/, begin: (node) => node.process.kill("SIGSTOP") },
+  frozen: { cause: /frozen/, begin: (node) => node.process.kill("SIGSTOP") },
 };

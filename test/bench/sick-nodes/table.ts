@@ -26,7 +26,7 @@ const { values: flags } = parseArgs({
     /** The duration of a sickness. Locks and jobs last 10 s without a renewal. */
     seconds: { type: "string", default: "12" },
     /** The number of clusters that run at the same time. */
-    parallel: { type: "string", default: "2" },
+    parallel: { type: "string", default: "1" },
     /** Prints the warnings of the nodes. */
     logs: { type: "boolean", default: false },
     /** The executable of etcd. */

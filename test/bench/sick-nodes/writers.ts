@@ -7,7 +7,8 @@ export const writtenPrefix = "w/";
 /** The rate counts from this time after the onset. */
 export const settleSeconds = 5;
 const periodMs = 100;
-const warmUpMs = 2_000;
+/** A new process spends most of its time compiling. So each writer first puts without pauses, and then at its rate. */
+const [rushMs, warmUpMs] = [3_000, 1_500];
 
 export interface WriterFigures {
   /** The rate divided by the offered rate. */
@@ -47,6 +48,13 @@ export async function offerPuts(
       if (performance.now() >= onsetMs + 1_000 * settleSeconds) counted++;
     }
   };
+  const rushEndMs = performance.now() + rushMs;
+  await Promise.all(
+    puts.map(async (put) => {
+      for (let number = 0; performance.now() < rushEndMs; number++)
+        await put(`warm/${number % 100}`);
+    }),
+  );
   for (const [writer, put] of puts.entries()) void write(put, writer);
   await pause(warmUpMs);
   onsetMs = performance.now();
