@@ -4,9 +4,9 @@
  *
  *   1. While a request is slow, the nodes get rounds of `/readyz?leader=true`. All requests of a shard share these probes.
  *   2. If a ready node says that it leads, later calls go there. Of two such nodes, the newer term counts.
- *   3. The slow request follows only if its own node is also *sick*: it is not ready, is in an older term, or stays silent.
+ *   3. The slow request follows only if its own node is also *sick*: it says so, is not ready, is in an older term, or stays silent.
  *
- * So a request never leaves a leader that is merely slow, or a follower that is ready. If no node says that it leads, as in
+ * So a request never leaves a leader that is merely slow, or a healthy follower. If no node says that it leads, as in
  * version 1.0.0, the request keeps its share of the time (`request-loop.ts`).
  *
  * Silence is counted in rounds, so a program that blocks its event loop does not blame the node.
@@ -53,7 +53,7 @@ export class LeaderSearch {
   readonly #options: LeaderSearchOptions;
   readonly #sender: NodeProbes;
   readonly #slow = new Set<SlowRequest>();
-  /** By origin. Empty while no request is slow. */
+  /** By origin. A response counts even if its slow request has ended, because it guides later calls. */
   readonly #probes = new Map<string, Probe>();
   #round = { number: 0, startMs: -Infinity };
 
@@ -136,7 +136,6 @@ export class LeaderSearch {
       const { exchange } = probe;
       void exchange.ended.then(afterQuietly(roundMs, () => exchange.giveUp()));
     }
-    this.#probes.clear();
   }
 }
 
@@ -144,7 +143,8 @@ function probeOf(ended: Reply | Silence): Probe {
   // A node that shuts down rejects new connections, but completes its requests.
   if ("sent" in ended) return { kind: "unclear" };
   if (ended.status >= 500) return { kind: "unready" };
-  const { term, leadsAs } = jsonOf(ended);
+  const { term, leadsAs, sick } = jsonOf(ended);
+  if (sick === true) return { kind: "unready" };
   if (typeof term !== "number") return { kind: "unclear" };
   return { kind: "ready", term, leaderId: typeof leadsAs === "number" ? leadsAs : null };
 }

@@ -4,6 +4,7 @@
  *
  *   1. While a node holds a request or a stream of this client, it is asked for `/readyz` once a second.
  *   2. If it has given no good answer for three seconds, all these requests are ended. They go on with another node.
+ *      An answer that says `sick` is good only if the client knows no other node.
  *
  * A long read asks for single probes (`long-read.ts`), and so does any other slow request (`leader-search.ts`).
  *
@@ -11,6 +12,7 @@
  */
 
 import type { Reply } from "./call.ts";
+import type { NodeChoice } from "./endpoints.ts";
 import { beginExchange, type Exchange, type Ways } from "./exchange.ts";
 import { jsonOf } from "./reply.ts";
 import type { RequestRoute } from "./route.ts";
@@ -33,8 +35,10 @@ interface Probed {
   cancelTimer: () => void;
 }
 
+type ProbeWays = Ways & { readonly endpoints: Pick<NodeChoice, "count"> };
+
 export class NodeProbes {
-  readonly #ways: Ways;
+  readonly #ways: ProbeWays;
   readonly #keyspace: RequestRoute | null;
   readonly #shard: number | undefined;
   readonly #nodes = new Map<string, Probed>();
@@ -42,7 +46,7 @@ export class NodeProbes {
   readonly #single = new Map<string, Promise<boolean>>();
 
   /** A keyspace may be ready although `default` is not, and one shard although another is not. */
-  constructor(ways: Ways, keyspace: RequestRoute | null, shard?: number) {
+  constructor(ways: ProbeWays, keyspace: RequestRoute | null, shard?: number) {
     this.#shard = shard;
     this.#keyspace = keyspace;
     this.#ways = ways;
@@ -101,7 +105,7 @@ export class NodeProbes {
     node.probe = this.#send(url, Infinity);
     const ended = await node.probe.ended;
     node.probe = null;
-    if (isGood(ended)) node.ticks = 0;
+    if (isGood(ended, this.#ways.endpoints.count > 1)) node.ticks = 0;
   }
 
   #end(url: string, { held, probe, cancelTimer }: Probed): void {
@@ -112,9 +116,11 @@ export class NodeProbes {
   }
 }
 
-function isGood(ended: Reply | Silence): boolean {
+function isGood(ended: Reply | Silence, hasOthers: boolean): boolean {
   // A browser may hide the answer, and a proxy may hide the path. Neither says anything against the node.
   if ("sent" in ended) return ended.sent;
+  const { code, sick } = jsonOf(ended);
+  if (sick === true) return !hasOthers;
   // A node that catches up has a leader, and makes progress.
-  return ended.status < 500 || jsonOf(ended)["code"] === "stale";
+  return ended.status < 500 || code === "stale";
 }

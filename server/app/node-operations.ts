@@ -74,7 +74,7 @@ const checkReady = operation({
     ),
   },
   answer: plainKind(
-    "The node is ready.",
+    "The node is ready. With `sick`, another node would serve faster.",
     v.looseObject({
       ready: v.boolean(),
       problems: findingCount,
@@ -82,13 +82,15 @@ const checkReady = operation({
       notes: findingCount,
       term: v.optional(natural),
       leadsAs: v.optional(natural),
+      sick: v.optional(v.boolean()),
     }),
   ),
   serve({ target }, node) {
     const failure = node.notReady();
     if (failure !== null) return problemAnswer(failure);
     const query = new URLSearchParams(queryOf(target));
-    const ready = { ready: true, ...(query.get("leader") === "true" && node.lead?.()) };
+    const { sick, ...lead } = node.lead?.() ?? {};
+    const ready = { ready: true, sick, ...(query.get("leader") === "true" && lead) };
     const health = query.get("findings") === "count" ? node.keyspaceHealth?.() : undefined;
     return health?.then((found) => withCounts(ready, found)) ?? plainJson(ready);
   },

@@ -23,6 +23,7 @@
  */
 
 import { TokenTable, type KnownToken } from "../api/access/token-table.ts";
+import type { Lead } from "../api/operations/http-options.ts";
 import type { DenoWriteCommand } from "../state/commands/deno-write.ts";
 import { DenoDatabases, type DenoBase } from "../features/deno/databases.ts";
 import { encodeCommand } from "../state/commands/command-codec.ts";
@@ -450,11 +451,14 @@ export class ReplicaStore implements Store, DenoBase {
     return whyNotReady(this.#formed.replica, { self, isStandby: this.isStandby });
   }
 
-  /** The term, and the id of this node if it leads. Null until the cluster has formed. */
-  get lead(): { readonly term: number; readonly leadsAs?: number } | null {
+  /** Null until the cluster has formed. */
+  get lead(): Lead | null {
     if (this.#formed === null) return null;
-    const { role, term } = this.#formed.replica.leadership;
-    return role === "leader" ? { term, leadsAs: this.#options.self } : { term };
+    const { self } = this.#options;
+    const { conditions, leadership } = this.#formed.replica;
+    const { role, term } = leadership;
+    if (role === "leader") return { term, leadsAs: self };
+    return conditions.sicknessOf(self) === null ? { term } : { term, sick: true };
   }
 
   /** The time by which keys expire and jobs are due. */

@@ -46,6 +46,7 @@ function twoNodes(
 const sickNodes = {
   "is frozen": frozen,
   "is not ready": unready,
+  "says that it is sick": () => Response.json({ ready: true, sick: true, term: 2 }),
   "leads an older term": ready(1, 1),
   "follows in an older term": ready(1),
 };

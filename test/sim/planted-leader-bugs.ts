@@ -8,8 +8,8 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "a sick leader stays",
     file: leaderChoice,
-    find: "else this.#leave(nowMs);",
-    replace: "",
+    find: "if (this.#rankOf(self) < ranks.evicted) {",
+    replace: "if (true) {",
   },
   {
     name: "the leadership returns to a sick node",

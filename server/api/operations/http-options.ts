@@ -42,8 +42,8 @@ export interface HttpOptions extends NodeFacts, WebGuardOptions {
   leaderId?(): NodeId | null;
   /** Why the node cannot answer requests without a delay. Null if it can. */
   notReady(): Failure | null;
-  /** The term of the replica, and the id of this node if it leads. Null if the replica is not open. */
-  lead?(): { readonly term: number; readonly leadsAs?: number } | null;
+  /** Null if the replica is not open. */
+  lead?(): Lead | null;
   /** Without it, the node has no keyspaces. */
   readonly keyspaceHealth?: KeyspacePort["health"];
   /** The number of shards that the stop of one node could leave without a majority. Default: 0. */
@@ -54,4 +54,13 @@ export interface HttpOptions extends NodeFacts, WebGuardOptions {
   page?(): Promise<WebPage | null>;
   /** Called with each error that an operation throws. Each is a bug. */
   onBug?(error: unknown): void;
+}
+
+/** Tells a client whether another node would serve it better. */
+export interface Lead {
+  readonly term: number;
+  /** The id of this node, if it leads. */
+  readonly leadsAs?: number;
+  /** This node is sick, and does not lead. */
+  readonly sick?: true;
 }

@@ -8,7 +8,7 @@
  *
  * Each node judges all nodes from the same pulses, because a frozen node cannot speak for itself.
  *
- * A healthy cluster sends few pulses, and needs no timer for them. A slow sync or a late heartbeat begins an *alert*, which the
+ * A healthy cluster sends few pulses, and needs no timer for them. A slow sync or write, or a late heartbeat, begins an *alert*, which the
  * pulses spread. During an alert, a timer *beats*: it measures the delay of the loop, and sends several pulses a second. Silence
  * is counted in beats, so a node does not blame its peers for a pause of its own.
  *
@@ -194,6 +194,7 @@ export class NodeConditions {
       this.#alert.endMs = Math.max(this.#alert.endMs, lastMs + ms);
       return;
     }
+    this.vitals.beginDelay();
     let usedMs = this.#processorMs();
     const timer = clock.every(beatMs, () => {
       const [nowMs, nowUsedMs] = [clock.monotonicMs(), this.#processorMs()];

@@ -15,6 +15,7 @@ const pulseShape = v.object({
   pendingMs: amount,
   overtakenMs: amount,
   longestSyncMs: amount,
+  longestLoopMs: amount,
   slowSyncMs: amount,
   usualSyncMs: v.nullable(amount),
   slowLoopMs: amount,

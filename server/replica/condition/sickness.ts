@@ -39,19 +39,27 @@ export function sicknessIn(evidence: Evidence, id: NodeId): Sickness | null {
   const peers = current.flatMap((each) => (each === id ? [] : (pulses.get(each) ?? [])));
   // A single witness may itself be disconnected.
   if (peers.length > 1 && holdsForMost(peers, ({ silent }) => silent.includes(id)))
-    // A sync may block the whole process. The node can tell that only between two stalls.
-    return Math.max(own.longestSyncMs, 2 * own.pendingMs) >= stallMs
-      ? "disk_stalled"
-      : "unresponsive";
+    return causeOfSilence(own, peers, stallMs);
   const slowness = current.includes(id) ? slownessOf(own, peers, stallMs) : null;
   if (slowness !== null) return slowness;
   if (hasFaultyLinks(pulses, id)) return "network_faulty";
   return own.lacksRoom && holdsForMost(peers, (peer) => !peer.lacksRoom) ? "disk_low" : null;
 }
 
+const standsOut = (ms: number, ofPeers: readonly number[]): boolean =>
+  ms > 0 && holdsForMost(ofPeers, (peerMs) => factor * peerMs <= ms);
+
+const loopDelaysOf = (peers: readonly Pulse[]): number[] =>
+  peers.flatMap((peer) => peer.usualLoopMs ?? []);
+
+/** A disk or a lack of processor time may block the whole process. Then only its last pulse can tell why. */
+function causeOfSilence(last: Pulse, peers: readonly Pulse[], stallMs: number): Sickness {
+  if (Math.max(last.longestSyncMs, 2 * last.pendingMs) >= stallMs) return "disk_stalled";
+  const wasStarved = standsOut(last.longestLoopMs, loopDelaysOf(peers));
+  return slownessOf(last, peers, stallMs) ?? (wasStarved ? "starved" : "unresponsive");
+}
+
 function slownessOf(own: Pulse, peers: readonly Pulse[], stallMs: number): Sickness | null {
-  const standsOut = (ms: number, ofPeers: readonly number[]): boolean =>
-    ms > 0 && holdsForMost(ofPeers, (peerMs) => factor * peerMs <= ms);
   // The speed of an idle disk is unknown.
   const writing = peers.filter((peer) => peer.usualSyncMs !== null || peer.pendingMs > 0);
   if (own.pendingMs >= stallMs) {
@@ -65,8 +73,7 @@ function slownessOf(own: Pulse, peers: readonly Pulse[], stallMs: number): Sickn
   }
   const syncs = writing.map((peer) => Math.max(peer.pendingMs, peer.usualSyncMs ?? 0));
   if (standsOut(own.slowSyncMs, syncs)) return "disk_slow";
-  const delays = peers.flatMap((peer) => peer.usualLoopMs ?? []);
-  return standsOut(own.slowLoopMs, delays) ? "starved" : null;
+  return standsOut(own.slowLoopMs, loopDelaysOf(peers)) ? "starved" : null;
 }
 
 /** Whether the links to most peers are far worse than the links among those peers. A single link has no end to blame. */

@@ -9,6 +9,8 @@ export interface MeasuredReplica {
   readonly pendingMs: () => number;
   /** For how long a majority has had the entries of that sync. */
   readonly overtakenMs: () => number;
+  /** When it has accepted its oldest pending write. */
+  readonly oldestWriteMs: () => number | null;
   readonly lacksRoom: () => boolean;
 }
 
@@ -35,9 +37,11 @@ class Durations {
     this.#slowMsMin = slowMsMin;
   }
 
-  /** Only `ownMs` of the duration can make this node slow. */
-  add(nowMs: number, ms: number, ownMs: number): void {
-    if (ownMs < this.#slowMsMin || nowMs - ms - this.#addedMs > recentMs) this.#streak = null;
+  /** Only `knownMs` of the duration can make this node slow. With null, the sample neither ends nor prolongs a streak. */
+  add(nowMs: number, ms: number, knownMs: number | null): void {
+    const isFast = knownMs !== null && knownMs < this.#slowMsMin;
+    if (isFast || nowMs - ms - this.#addedMs > recentMs) this.#streak = null;
+    const ownMs = knownMs ?? 0;
     if (ownMs >= this.#slowMsMin) {
       // A single pause delays the work of all replicas at once, so it counts only in part.
       const { sinceMs = nowMs - Math.min(ms, sustainedMs / 2), last = [] } = this.#streak ?? {};
@@ -68,7 +72,8 @@ class Durations {
   }
 
   longestMs(nowMs: number): number {
-    return Math.round(Math.max(0, ...this.#recentPeaks(nowMs).map(({ ownMs }) => ownMs)));
+    const ms = Math.max(0, ...this.#recentPeaks(nowMs).map(({ ownMs }) => ownMs));
+    return ms < this.#slowMsMin ? 0 : Math.round(ms);
   }
 
   /** The second highest of the last three peaks, so that one outlier hides no sick peer. Null without recent samples. */
@@ -83,8 +88,10 @@ export interface VitalFigures {
   /** The age of the oldest pending sync of a log. */
   readonly pendingMs: number;
   readonly overtakenMs: number;
-  /** The longest recent wait for the disk, without delays of the loop. */
+  /** The longest recent wait for the disk, without delays of the loop. 0 if none was slow. */
   readonly longestSyncMs: number;
+  /** The longest recent delay of the loop that neither work nor the disk explains. 0 if none was slow. */
+  readonly longestLoopMs: number;
   /** See `Durations`. */
   readonly slowSyncMs: number;
   readonly usualSyncMs: number | null;
@@ -108,7 +115,7 @@ export class Vitals {
     this.#clock = clock;
   }
 
-  /** A replica has blocked the loop to write or sync its log. */
+  /** A replica has blocked the loop to write or sync its log, or to save its vote. */
   blocked(ms: number): void {
     this.#blockedMs += ms;
   }
@@ -122,7 +129,15 @@ export class Vitals {
 
   /** A timer was late by `ms`. Work of the process explains `busyMs` of that, and any node would have to do this work. */
   delayed(ms: number, busyMs: number): void {
-    this.#delays.add(this.#clock.monotonicMs(), ms, ms - busyMs - this.#blockedMs);
+    const ownMs = ms - busyMs - this.#blockedMs;
+    // A pause of the process may fall into a sync, so such a delay says nothing either way.
+    const isUnclear = ownMs < slowLoopMsMin && ms - busyMs >= slowLoopMsMin;
+    this.#delays.add(this.#clock.monotonicMs(), ms, isUnclear ? null : ownMs);
+    this.beginDelay();
+  }
+
+  /** The next call of `delayed` concerns the time from now. */
+  beginDelay(): void {
     this.#blockedMs = 0;
   }
 
@@ -135,9 +150,12 @@ export class Vitals {
     return this.#clock.monotonicMs() - this.#bulkMs <= recentMs;
   }
 
-  /** Whether a figure could make this node sick soon. */
+  /** Whether this node or its leader may turn out to be sick. */
   isSuspect(nowMs: number): boolean {
-    for (const replica of this.replicas) if (replica.pendingMs() >= slowSyncMsMin) return true;
+    for (const replica of this.replicas) {
+      const waitedMs = nowMs - (replica.oldestWriteMs() ?? nowMs);
+      if (Math.max(replica.pendingMs(), waitedMs) >= slowSyncMsMin) return true;
+    }
     return this.#syncs.isSlow(nowMs) || this.#delays.isSlow(nowMs);
   }
 
@@ -148,6 +166,7 @@ export class Vitals {
       pendingMs: Math.max(0, ...replicas.map((each) => each.pendingMs())),
       overtakenMs: Math.max(0, ...replicas.map((each) => each.overtakenMs())),
       longestSyncMs: this.#syncs.longestMs(nowMs),
+      longestLoopMs: this.#delays.longestMs(nowMs),
       slowSyncMs: this.#syncs.slowMs(nowMs),
       usualSyncMs: this.#syncs.usualMs(nowMs),
       slowLoopMs: this.#delays.slowMs(nowMs),

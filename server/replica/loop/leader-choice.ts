@@ -124,8 +124,12 @@ export class LeaderChoice {
     this.#followPlan();
     this.#judgeFormer(nowMs);
     this.#marks.prolong(this.#hasFault, nowMs);
-    if (this.#rankOf(this.#options.self) < ranks.evicted) this.#attempt = null;
-    else this.#leave(nowMs);
+    this.#leave();
+  }
+
+  /** Call it before new commands are proposed. On a starved node, waiting for the next tick may take a second. */
+  beforeProposals(): void {
+    if (this.#isSick(this.#options.self)) this.#leave();
   }
 
   /** A new plan outranks a mark, because a command waits for the planned leader. */
@@ -162,9 +166,14 @@ export class LeaderChoice {
    * A leader accepts no writes during a transfer, so the pause between two attempts grows. That also limits the elections if a
    * node of an earlier version keeps returning the leadership.
    */
-  #leave(nowMs: number): void {
+  #leave(): void {
     const { conditions, inform, limits, members, raft, self } = this.#options;
+    if (this.#rankOf(self) < ranks.evicted) {
+      this.#attempt = null;
+      return;
+    }
     if (raft.role.kind !== "leader" || raft.role.transfer !== null) return;
+    const nowMs = this.#options.nowMs();
     const { atMs = -Infinity, pauseMs = limits.electionTimeoutMs } = this.#attempt ?? {};
     if (nowMs < atMs + pauseMs) return;
     const able = this.#connectedVoters.filter((id) => members().isCaughtUp(id));

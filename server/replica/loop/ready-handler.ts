@@ -11,6 +11,7 @@
  * while it waits, because polling makes a single client slower on two cores.
  */
 
+import type { HardState } from "../../raft/entry.ts";
 import type { Envelope } from "../../raft/message.ts";
 import type { Ready } from "../../raft/ready.ts";
 import type { LogWriter } from "./log-writer.ts";
@@ -22,6 +23,7 @@ export interface ReadyHandlerOptions extends Pick<
   ReplicaParts,
   | "clock"
   | "comparison"
+  | "conditions"
   | "freshness"
   | "hardState"
   | "log"
@@ -71,10 +73,9 @@ export class ReadyHandler {
 
   /** Steps 2 and 3, without the sync of the log. */
   #write(ready: Ready): void {
-    const { raft, hardState, logWriter, machine, maintenance, tracer, marks, logTime, sync } =
-      this.#options;
+    const { raft, logWriter, machine, maintenance, tracer, marks, logTime, sync } = this.#options;
     this.#send(ready.messages);
-    if (ready.hardState) hardState.save(ready.hardState);
+    if (ready.hardState) this.#save(ready.hardState);
     if (ready.snapshot) {
       maintenance.install(ready.snapshot);
       tracer.installed(ready.snapshot.lastIndex);
@@ -85,6 +86,13 @@ export class ReadyHandler {
     const startMs = this.#options.clock.monotonicMs();
     if (logWriter.append(ready.entries) === "written") sync.wrote(ready.entries, startMs);
     else raft.holdWrites();
+  }
+
+  #save(state: HardState): void {
+    const { clock, conditions, hardState } = this.#options;
+    const startMs = clock.monotonicMs();
+    hardState.save(state);
+    conditions.vitals.blocked(clock.monotonicMs() - startMs);
   }
 
   /** Step 4. */

@@ -80,6 +80,7 @@ export class Replica {
   readonly #measured: MeasuredReplica = {
     pendingMs: () => this.#sync.pendingMs,
     overtakenMs: () => this.#sync.overtakenMs,
+    oldestWriteMs: () => this.oldestWriteMs,
     lacksRoom: () => this.#disk.own !== "ok",
   };
   readonly #options: ReplicaOptions;
@@ -565,6 +566,7 @@ export class Replica {
     this.#guarded(() => {
       this.#tickRaft(this.#ticker.takePassed());
       this.#stepInbox();
+      this.#leaderChoice.beforeProposals();
       this.#router.route();
       this.#readLease.renew();
       if (this.#raft.leaderId !== null) this.#askForReads();

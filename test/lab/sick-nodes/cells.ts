@@ -31,7 +31,7 @@ export async function runCell(seed: number, aim?: "client") {
   const shards = role === "leader of a shard" ? 1 : 0;
   const isLossy = role !== "follower" && begin === sicknesses["20 % of peer packets lost"];
   const { graceMs, pauseMsMax } = isLossy ? lossyLeaderBounds : usualBounds;
-  let figures = "";
+  let [figures, isPrompt] = ["", false];
   const { failure, storyMs } = await runScene({ seed, shards }, async (lab, cluster) => {
     const onsetMs = 200 + Math.floor(1_000 * lab.random());
     const endMs = onsetMs + graceMs + judgedMs;
@@ -51,6 +51,7 @@ export async function runCell(seed: number, aim?: "client") {
       if (lab.leader.id === machine.id) ledMs += everyMs;
     const { share, pauseMs } = progressOf(await writers, endMs);
     figures = `${share.toFixed(2)} of the offered writes, longest pause ${pauseMs} ms`;
+    isPrompt = pauseMs <= usualBounds.pauseMsMax;
     claim(ledMs === 0, () => `the sick node has led for ${ledMs} ms too long`);
     claim(share >= shareMin && pauseMs <= pauseMsMax, () => "too little progress");
   });
@@ -58,5 +59,5 @@ export async function runCell(seed: number, aim?: "client") {
   const line = `seed ${seed} ${verdict} (${name}: ${figures})`;
   const coverage = new Coverage();
   coverage.add(name);
-  return { line, failure, coverage, simulatedMs: storyMs };
+  return { line, failure, isPrompt, coverage, simulatedMs: storyMs };
 }

@@ -112,29 +112,62 @@ test("a node with a stalled disk is not ready, no node may stop, and both end wi
       assert.equal([check.findings, check.fragileShardCount], [[], 0]);
   }));
 
-test("a stalled node ends its watches and rejects new ones, and a client misses no change", () =>
+/** Opens a watch of the client library at the leader. It ends after all `keys`. */
+async function watchAtLeader(lab: FullLab, cluster: KeyspaceCluster, knowsOthers = true) {
+  const { id } = lab.leader;
+  const others = lab.nodes.map((node) => node.id).filter((each) => knowsOthers && each !== id);
+  const fetch = simulatedFetch(cluster, new SeededRandom(1).stream("watcher"));
+  let streamCount = 0;
+  const kv = connect([id, ...others].map(originOf), {
+    keyspace: cluster.name,
+    discover: false,
+    fetch,
+    warn: () => {},
+    onRequest: ({ url }) => void (url.includes("/watch") && streamCount++),
+  });
+  const keys = Array.from({ length: 8 }, (_, at) => `key-${at}`);
+  const seen: string[] = [];
+  const watching = (async () => {
+    for await (const { key } of kv.watch({ prefix: "key-" }))
+      if (seen.push(key) === keys.length) break;
+    kv.close();
+    return streamCount;
+  })();
+  await lab.sleep(500);
+  const { store, watches } = must(
+    [...processOf(cluster, id).replicas.running.values()][0],
+    "a shard runs",
+  );
+  assert.ok(watches.count > 0);
+  return { id, keys, seen, store, watches, watching };
+}
+
+for (const knowsOthers of [true, false]) {
+  test(`a watch ${knowsOthers ? "leaves a slow node" : "stays on a slow node that is its only endpoint"}`, () =>
+    tell(3, async (lab, cluster) => {
+      const { id, keys, seen, watches, watching } = await watchAtLeader(lab, cluster, knowsOthers);
+      sicknesses["syncs take 200 ms"](cluster.machine(id));
+      await writeUntil(lab, 9_000);
+      assert.is(watches.count === 0, knowsOthers);
+      for (const key of keys) await lab.kv.put(key, "");
+      assert.equal([await watching, seen], [knowsOthers ? 2 : 1, keys]);
+    }));
+}
+
+test("a node that falls silent after a long delay of its loop is called starved", () =>
   tell(3, async (lab, cluster) => {
     const { id } = lab.leader;
-    const ids = [id, ...lab.nodes.map((node) => node.id).filter((each) => each !== id)];
-    const fetch = simulatedFetch(cluster, new SeededRandom(1).stream("watcher"));
-    const kv = connect(ids.map(originOf), {
-      keyspace: cluster.name,
-      discover: false,
-      fetch,
-      warn: () => {},
-    });
-    const keys = Array.from({ length: 8 }, (_, at) => `key-${at}`);
-    const seen: string[] = [];
-    const watching = (async () => {
-      for await (const { key } of kv.watch({ prefix: "" }))
-        if (seen.push(key) === keys.length) break;
-    })();
-    await lab.sleep(500);
-    const { store, watches } = must(
-      [...processOf(cluster, id).replicas.running.values()][0],
-      "a shard runs",
-    );
-    assert.ok(watches.count > 0);
+    for (const ms of [800, 800, 5_000]) {
+      cluster.machine(id).pause(ms);
+      await lab.sleep(Math.min(3_000, ms + 20));
+    }
+    const { health } = await checkOn(cluster, lab.leader.id);
+    assert.ok(health.warnings.includes(`node ${id}: ${sicknessText("starved")}`));
+  }));
+
+test("a stalled node ends its watches and rejects new ones, and a client misses no change", () =>
+  tell(3, async (lab, cluster) => {
+    const { id, keys, seen, store, watches, watching } = await watchAtLeader(lab, cluster);
     sicknesses["syncs hang"](cluster.machine(id));
     for (const [at, key] of keys.entries()) {
       await lab.kv.put(key, "");
@@ -147,7 +180,6 @@ test("a stalled node ends its watches and rejects new ones, and a client misses 
       "falls behind",
     );
     await watching;
-    kv.close();
   }));
 
 for (const [name, isReplaced] of [

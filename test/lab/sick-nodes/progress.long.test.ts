@@ -11,4 +11,12 @@ for (const [at, { name }] of cells.entries()) {
   });
 }
 
+test("a leader that loses packets mostly keeps the usual bound of a pause", async () => {
+  const first = 1 + cells.findIndex(({ name }) => name === "leader, 20 % of peer packets lost");
+  let count = 0;
+  for (let run = 1; run <= 12; run++)
+    if ((await runCell(first + run * cells.length)).isPrompt) count++;
+  assert.ok(count > 6, `${count} of 12 runs`);
+});
+
 test.run();

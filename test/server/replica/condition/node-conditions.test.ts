@@ -74,6 +74,16 @@ test("a late loop counts only if neither work nor the disk explains it", () => {
   assert.equal([slowLoopMs(60, 0), slowLoopMs(350, 0), slowLoopMs(0, 350)], [350, 0, 0]);
 });
 
+test("a starved process is found although some of its pauses fall into a sync", () => {
+  const time = new VirtualTime();
+  const vitals = new Vitals(time.clock());
+  for (; time.nowMs < 4_000; time.nowMs += 400) {
+    if (time.nowMs % 1_200 === 0) vitals.blocked(380);
+    vitals.delayed(350, 60);
+  }
+  assert.is(vitals.figures.slowLoopMs, 350);
+});
+
 test("one long pause of many replicas is no slow disk", () => {
   const vitals = new Vitals(new VirtualTime().clock());
   for (let replica = 0; replica < 8; replica++) vitals.synced(3_000, 3_000, 1);
@@ -83,7 +93,7 @@ test("one long pause of many replicas is no slow disk", () => {
 test("a sync whose end a paused process notices late is no stall", () => {
   const vitals = new Vitals(new VirtualTime().clock());
   vitals.synced(3_000, 25, 1);
-  assert.is(vitals.figures.longestSyncMs, 25);
+  assert.is(vitals.figures.longestSyncMs, 0);
 });
 
 test.run();
