@@ -64,7 +64,7 @@ test("a wrong flag or file is one line that names it", () => {
     ...["0", "", "x", "1.5", "1000"].map((nodes) => [{ nodes }, /^--nodes: .* from 1 to/] as const),
     [{ voters: "4" }, /^--voters: "4" is not 3 or 5/],
     [{ voters: "5" }, /add --nodes 5/],
-    ...["", "A", "a,,b"].map((zones) => [{ zones }, /^--zones: .* not a zone/] as const),
+    ...["", "a b", "a,,b"].map((zones) => [{ zones }, /^--zones: .* not a zone/] as const),
     ...["0", "27"].map((zones) => [{ zones }, /^--zones: use a number/] as const),
     [{ zones: "a,b,a" }, /zone a is given twice/],
   ];
