@@ -25,11 +25,13 @@ export function isInLease(raft: Raft): boolean {
   );
 }
 
-/** Whether a follower whose election timeout has passed still waits for another voter to campaign. */
-export function isYielding({ options, role }: Raft): boolean {
+/** Whether a follower whose election timeout has passed still waits: for its leader, or for another voter to campaign. */
+export function keepsWaiting({ options, role }: Raft): boolean {
   if (role.kind !== "follower" || role.hasRejectedCandidate) return false;
-  const extraTicks = Math.min(role.electionTimeout, options.electionTicks);
-  if (role.electionElapsed >= role.electionTimeout + extraTicks) return false;
+  const graceTicks = role.leaderId === null ? 0 : (options.graceTicks?.() ?? 0);
+  const overdueTicks = role.electionElapsed - role.electionTimeout - graceTicks;
+  if (overdueTicks < 0) return true;
+  if (overdueTicks >= Math.min(role.electionTimeout, options.electionTicks)) return false;
   return options.yieldsCampaign?.() ?? false;
 }
 

@@ -128,15 +128,18 @@ function isIdle({ self, log }: Raft, leader: LeaderRole): boolean {
   return true;
 }
 
+const isOverdue = ({ options }: Raft, elapsed: number, ticks: number): boolean =>
+  elapsed >= ticks && elapsed >= ticks + (options.graceTicks?.() ?? 0);
+
 export function tick(raft: Raft, leader: LeaderRole): void {
   leader.catchUp.tick(raft.log.commitIndex, raft.log.lastIndex);
   leader.silenceElapsed = raft.voters.length > 1 ? leader.silenceElapsed + 1 : 0;
-  if (leader.silenceElapsed >= (raft.options.silenceTicksMax ?? Infinity)) {
+  if (isOverdue(raft, leader.silenceElapsed, raft.options.silenceTicksMax ?? Infinity)) {
     resign(raft, leader);
     return;
   }
   leader.quorumCheckElapsed++;
-  if (leader.quorumCheckElapsed >= raft.options.electionTicks) {
+  if (isOverdue(raft, leader.quorumCheckElapsed, raft.options.electionTicks)) {
     leader.quorumCheckElapsed = 0;
     if (!isQuorumActive(raft, leader)) {
       resign(raft, leader);

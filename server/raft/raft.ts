@@ -69,7 +69,7 @@
 import { assert } from "../base/assert.ts";
 import { ConfigurationHistory } from "./configuration-history.ts";
 import { memberOf, voters, type Configuration } from "./configuration.ts";
-import { campaign, isYielding } from "./election.ts";
+import { campaign, keepsWaiting } from "./election.ts";
 import { index, term, type LogEntry, type HardState, type Index } from "./entry.ts";
 import type { NodeId, Term } from "./entry.ts";
 import { lateAcknowledgement, mayLeave, needsSnapshot } from "./follower.ts";
@@ -125,6 +125,8 @@ export interface RaftOptions {
    * member for this time resigns, and names a successor. Default: neither applies.
    */
   readonly silenceTicksMax?: number;
+  /** How much longer than usual a connected leader, or the followers of this leader, may be silent now. Default: 0. */
+  readonly graceTicks?: () => number;
   /** Whether other voters should campaign first. Then a follower waits at most `electionTicks` longer. Default: false. */
   readonly yieldsCampaign?: () => boolean;
   /** Ticks between two heartbeats of a leader. */
@@ -285,7 +287,7 @@ export class Raft {
     this.recovery?.tick(this);
     role.electionElapsed++;
     leading.askSuccessor(this);
-    if (role.electionElapsed < role.electionTimeout || isYielding(this)) return;
+    if (role.electionElapsed < role.electionTimeout || keepsWaiting(this)) return;
     // A node that may not campaign must still drop a silent leader, or the leader's lease would never expire.
     if (this.mayCampaign()) campaign(this, "pre");
     else this.becomeFollower(this.#term, null);

@@ -160,7 +160,8 @@ export class NodeConditions {
   }
 
   #isSilent({ beats }: Peer): boolean {
-    return beats * beatMs >= this.#stallMs;
+    const overdueMs = beats * beatMs - this.#stallMs;
+    return overdueMs >= 0 && overdueMs >= this.vitals.graceMs;
   }
 
   #checkHeartbeat(carrier: Carrier, id: NodeId, nowMs: number): void {

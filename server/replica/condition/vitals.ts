@@ -19,6 +19,7 @@ const slowSyncMsMin = 100;
 const slowLoopMsMin = 150;
 /** Slowness counts after this time, and after this many slow samples in a row. */
 const [sustainedMs, sustainedCount] = [2_000, 3];
+const [graceFactor, graceMsMax] = [10, 2_000];
 /** An older sample says nothing about the present. */
 const recentMs = 5_000;
 /** If one sync covers this many bytes, the entries may delay other messages on a healthy network. */
@@ -144,6 +145,15 @@ export class Vitals {
   get lacksRoom(): boolean {
     for (const replica of this.replicas) if (replica.lacksRoom()) return true;
     return false;
+  }
+
+  /**
+   * How much longer than usual this node waits for a silent peer. A slow disk blocks its node now and then, for the time of
+   * several syncs. If the disk of this node is slow too, it would be no better leader.
+   */
+  get graceMs(): number {
+    const excessMs = (this.#syncs.usualMs(this.#clock.monotonicMs()) ?? 0) - slowSyncMsMin;
+    return Math.min(graceMsMax, Math.max(0, graceFactor * excessMs));
   }
 
   get hasBulk(): boolean {

@@ -7,7 +7,10 @@ import { committedRule, knownCommitIndex } from "../../raft/step.ts";
 import { CommitLost, savedCommitIndex } from "./lost-commit.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 
-export function createRaft(options: ReplicaOptions, yieldsCampaign: () => boolean): Raft {
+export function createRaft(
+  options: ReplicaOptions,
+  patience: Pick<RaftOptions, "graceTicks" | "yieldsCampaign">,
+): Raft {
   const { self, incarnation, limits, log, hardState, machine, random, repairs, warn } = options;
   const configuration = machine.applied.configuration ?? options.formed;
   const warnOfConflict = warnOfConflicts(warn);
@@ -21,7 +24,7 @@ export function createRaft(options: ReplicaOptions, yieldsCampaign: () => boolea
     reader: log,
     appliedIndex: machine.applied.appliedIndex,
     random: () => random.fraction(),
-    yieldsCampaign,
+    ...patience,
     ...raftLimits(limits),
     // These two limits change with the number of replicas on the node.
     get uncommittedBytesMax() {

@@ -125,7 +125,10 @@ export class Replica {
     const options: ReplicaOptions = { ...given, network: tracer };
     const { clock, limits, machine, random } = options;
     this.#tracer = tracer;
-    const raft = createRaft(options, () => this.#leaderChoice.yieldsCampaign);
+    const raft = createRaft(options, {
+      graceTicks: () => this.conditions.vitals.graceMs / limits.tickMs,
+      yieldsCampaign: () => this.#leaderChoice.yieldsCampaign,
+    });
     this.#options = options;
     this.#raft = raft;
     this.#leadership = leadershipOf(raft);

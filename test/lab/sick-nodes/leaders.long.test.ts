@@ -183,4 +183,31 @@ for (const name of ["syncs take 200 ms", "syncs take 700 ms", "runs 20 ms of eve
     }));
 }
 
+/** Makes all disks slow, and writes through the leader until `endMs`. */
+async function loadSlowDisks(lab: FullLab, cluster: KeyspaceCluster, endMs: number) {
+  for (const machine of cluster.machines) machine.slowSyncMs = 300;
+  await write(lab, cluster, { puts: [putAt(cluster, lab.leader.id)], everyMs: 0, endMs });
+}
+
+for (const who of ["the leader", "both followers"]) {
+  test(`if all disks are slow, no leader moves when they block ${who} for 2.5 s`, () =>
+    tell({ shards: 1 }, async (lab, cluster) => {
+      const before = leadersIn(cluster);
+      const load = loadSlowDisks(lab, cluster, 9_000);
+      await lab.sleep(3_000);
+      for (const machine of cluster.machines)
+        if ((machine.id === lab.leader.id) === (who === "the leader")) machine.pause(2_500);
+      await load;
+      assert.equal(leadersIn(cluster), before);
+    }));
+}
+
+test("if all disks are slow, a frozen leader is still replaced", () =>
+  tell({ shards: 1 }, async (lab, cluster) => {
+    await loadSlowDisks(lab, cluster, 3_000);
+    const { id } = lab.leader;
+    cluster.machine(id).pause(20_000);
+    assertBetween(await secondsUntil(lab, () => lab.leader.id !== id), 2, 10);
+  }));
+
 test.run();
