@@ -80,6 +80,7 @@ import {
   lacksMethod,
   relayedAnswerOf,
   relayedContentOf,
+  saysSick,
 } from "./relayed-forms.ts";
 import {
   ReplicaApi,
@@ -354,7 +355,7 @@ export class KeyspaceRequests {
     if (this.#shardIn(found, shard) === null) return null;
     const asked: ShardRequest = { access: "trusted", call, path, refuse: problemAnswer, resource };
     return Promise.resolve(this.#answerOn(found, shard, asked)).then((answer) =>
-      withoutDetail(answer, asksLead),
+      withoutDetail(answer, asksLead || saysSick(answer)),
     );
   }
 

@@ -98,6 +98,9 @@ export function attemptOf(
 export const hasCode = (answer: OperationAnswer, code: Failure["code"]): boolean =>
   hasText(answer, `"code":"${code}"`);
 
+/** Whether an answer to `/readyz` says that the node is sick. */
+export const saysSick = (answer: OperationAnswer): boolean => hasText(answer, '"sick":true');
+
 function hasText({ body }: OperationAnswer, part: string): boolean {
   const text = body instanceof Uint8Array ? new TextDecoder().decode(body) : body;
   return typeof text === "string" && text.includes(part);
