@@ -4,7 +4,7 @@
  *
  *   1. While a node holds a request or a stream of this client, it is asked for `/readyz` once a second.
  *   2. If it has given no good answer for three seconds, all these requests are ended. They go on with another node.
- *      An answer that says `sick` is good only if the client knows no other node.
+ *   3. If it keeps saying that it is sick, only its streams move. A waiting call stays, because it could lose its place.
  *
  * A long read asks for single probes (`long-read.ts`), and so does any other slow request (`leader-search.ts`).
  *
@@ -12,7 +12,6 @@
  */
 
 import type { Reply } from "./call.ts";
-import type { NodeChoice } from "./endpoints.ts";
 import { beginExchange, type Exchange, type Ways } from "./exchange.ts";
 import { jsonOf } from "./reply.ts";
 import type { RequestRoute } from "./route.ts";
@@ -24,21 +23,23 @@ const tickMs = 500;
 const probeTicks = 2;
 /** The ticks without a good answer after which the client leaves a node. */
 const silentTicks = 6;
+/** Behind a proxy, a single answer may come from another node than the stream. */
+const sickCountMin = 2;
 
 /** A node that holds requests. */
 interface Probed {
-  /** Each function ends one request. */
-  readonly held: Set<() => void>;
+  /** Each key ends one request. Its value tells whether the request also leaves a sick node. */
+  readonly held: Map<() => void, () => boolean>;
+  /** The answers in a row that have said `sick`. */
+  sickCount: number;
   /** The ticks since the last good answer. */
   ticks: number;
   probe: Exchange | null;
   cancelTimer: () => void;
 }
 
-type ProbeWays = Ways & { readonly endpoints: Pick<NodeChoice, "count"> };
-
 export class NodeProbes {
-  readonly #ways: ProbeWays;
+  readonly #ways: Ways;
   readonly #keyspace: RequestRoute | null;
   readonly #shard: number | undefined;
   readonly #nodes = new Map<string, Probed>();
@@ -46,16 +47,16 @@ export class NodeProbes {
   readonly #single = new Map<string, Promise<boolean>>();
 
   /** A keyspace may be ready although `default` is not, and one shard although another is not. */
-  constructor(ways: ProbeWays, keyspace: RequestRoute | null, shard?: number) {
+  constructor(ways: Ways, keyspace: RequestRoute | null, shard?: number) {
     this.#shard = shard;
     this.#keyspace = keyspace;
     this.#ways = ways;
   }
 
   /** Calls `leave` if the node at `url` goes silent. The returned function ends this. */
-  attend(url: string, leave: () => void): () => void {
+  attend(url: string, leave: () => void, leavesSick = () => false): () => void {
     const node = this.#nodes.get(url) ?? this.#begin(url);
-    node.held.add(leave);
+    node.held.set(leave, leavesSick);
     return () => void node.held.delete(leave);
   }
 
@@ -83,7 +84,13 @@ export class NodeProbes {
   }
 
   #begin(url: string): Probed {
-    const node: Probed = { held: new Set(), ticks: 0, probe: null, cancelTimer: () => {} };
+    const node: Probed = {
+      held: new Map(),
+      sickCount: 0,
+      ticks: 0,
+      probe: null,
+      cancelTimer: () => {},
+    };
     this.#nodes.set(url, node);
     node.cancelTimer = afterQuietly(tickMs, () => this.#tick(url, node));
     return node;
@@ -105,22 +112,25 @@ export class NodeProbes {
     node.probe = this.#send(url, Infinity);
     const ended = await node.probe.ended;
     node.probe = null;
-    if (isGood(ended, this.#ways.endpoints.count > 1)) node.ticks = 0;
+    if (isGood(ended)) node.ticks = 0;
+    const isSick = !("sent" in ended) && jsonOf(ended)["sick"] === true;
+    node.sickCount = isSick ? node.sickCount + 1 : 0;
+    if (node.sickCount < sickCountMin) return;
+    node.sickCount = 0;
+    for (const [leave, leavesSick] of node.held) if (leavesSick()) leave();
   }
 
   #end(url: string, { held, probe, cancelTimer }: Probed): void {
     this.#nodes.delete(url);
     cancelTimer();
     probe?.giveUp();
-    for (const leave of held) leave();
+    for (const leave of held.keys()) leave();
   }
 }
 
-function isGood(ended: Reply | Silence, hasOthers: boolean): boolean {
+function isGood(ended: Reply | Silence): boolean {
   // A browser may hide the answer, and a proxy may hide the path. Neither says anything against the node.
   if ("sent" in ended) return ended.sent;
-  const { code, sick } = jsonOf(ended);
-  if (sick === true) return !hasOthers;
   // A node that catches up has a leader, and makes progress.
-  return ended.status < 500 || code === "stale";
+  return ended.status < 500 || jsonOf(ended)["code"] === "stale";
 }

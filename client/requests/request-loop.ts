@@ -484,13 +484,14 @@ export class RequestLoop {
     return this.#verdicts.refused(url, call, refusal);
   }
 
-  /** Calls `giveUp` if the node goes silent before `signal` aborts. */
+  /** Calls `giveUp` if the node goes silent or sick before `signal` aborts. */
   #attendStream(url: string, signal: AbortSignal, giveUp: () => void): void {
     if (this.#probes === null || signal.aborted) return;
-    const stop = this.#probes.attend(url, () => {
+    const leave = (): void => {
       giveUp();
       this.#verdicts.lost(url);
-    });
+    };
+    const stop = this.#probes.attend(url, leave, () => this.#options.endpoints.count > 1);
     signal.addEventListener("abort", stop, { once: true });
   }
 
