@@ -86,7 +86,7 @@ scenario("bad input gets one line, and changes nothing, not even the features", 
 scenario(
   "each shard has its own leader, range of revisions and share of the quota",
   async (scope) => {
-    const { ask, features, serverOf, type } = await managedNodes(scope);
+    const { ask, features, lines, serverOf, type } = await managedNodes(scope);
     await type("keyspace create mail --replicas 1");
     assert.not.ok((await features()).includes("shards"));
     assert.is(
@@ -113,6 +113,7 @@ scenario(
       const { role } = (await ask(1, "GET /v1/status")).json();
       return role === "follower" && !leads().includes(true);
     });
+    assert.match(lines.join("\n"), /INFO +keyspace shop, shard \d: leader, term \d+/);
     assert.match(await type("keyspace set shop --max-bytes 2MB"), /at least 3MB/);
     assert.is(await type("keyspace delete shop --confirm shop"), "shop: deleted");
   },
