@@ -102,6 +102,11 @@ export class NodeConditions {
     return this.#sick.get(id) ?? null;
   }
 
+  /** Whether the peer sends pulses. */
+  isKnown(id: NodeId): boolean {
+    return this.#peers.has(id);
+  }
+
   /** A node whose disk has stalled counts as down. */
   hasStalled(id: NodeId): boolean {
     return this.#sick.get(id) === "disk_stalled";

@@ -177,7 +177,10 @@ export class LeaderChoice {
     const { atMs = -Infinity, pauseMs = limits.electionTimeoutMs } = this.#attempt ?? {};
     if (nowMs < atMs + pauseMs) return;
     const able = this.#connectedVoters.filter((id) => members().isCaughtUp(id));
-    const to = this.successor(able.filter((id) => this.#isBetter(id)));
+    const better = able.filter((id) => this.#isBetter(id));
+    // A leader of version 1.0.0 would return the leadership, and reject writes while any disk is full.
+    const to =
+      this.successor(better.filter((id) => conditions.isKnown(id))) ?? this.successor(better);
     if (to === null || !raft.transferLeadership(to)) return;
     const pauseMsMax = pauseTimeoutsMax * limits.electionTimeoutMs;
     this.#attempt = { atMs: nowMs, pauseMs: Math.min(2 * pauseMs, pauseMsMax) };
