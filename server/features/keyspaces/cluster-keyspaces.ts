@@ -110,6 +110,7 @@ export class ClusterKeyspaces implements KeyspacePort {
       clock: options.clock,
       survey: () => (options.cluster() === null ? null : this.#clusterSurvey()),
       ownWarnings: () => options.ownWarnings?.() ?? [],
+      isFailing: () => options.cluster()?.replica.info.isFailing === true,
       sickNodes: () => options.cluster()?.replica.conditions.reported ?? [],
       archives: options.archives,
       repairFindings: (survey) => this.selfRepair.findingsIn(survey),

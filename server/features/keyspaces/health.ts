@@ -32,6 +32,8 @@ export interface ClusterHealthOptions {
   readonly survey: () => Promise<ClusterSurvey> | null;
   /** Warnings about this node alone, such as the shards that a standby lacks. */
   readonly ownWarnings: () => readonly string[];
+  /** Whether a sickness keeps this node from following the catalog. Then it judges neither shards nor repairs. */
+  readonly isFailing?: () => boolean;
   /** Default: no node is sick. */
   readonly sickNodes?: () => Iterable<readonly [NodeId, Sickness]>;
   /** The lag of each archive, as a warning or a note. Default: there are no archives. */
@@ -76,15 +78,17 @@ export class ClusterHealth {
     // A node that is slow to report is no finding, because it counts as sick if it hangs. But no restart may rely on it,
     // unless the members are too old to be asked.
     const canAsk = survey !== null && isActive(survey.configuration, "node-reports");
+    const isFailing = this.#options.isFailing?.() === true;
     const { waits = [], notes: repairs = [] } =
-      (survey && this.#options.repairFindings(survey)) ?? {};
+      survey === null || isFailing ? {} : this.#options.repairFindings(survey);
     const archives = (survey && this.#options.archives?.()) ?? [];
     const ofArchives = (areWarnings: boolean): string[] =>
       archives.flatMap(({ isWarning, text }) => (isWarning === areWarnings ? [text] : []));
     const notes = [...repairs, ...ofArchives(false)];
+    const judged = surveysIn(survey, true).slice(0, isFailing ? 1 : undefined);
     const findings = [
       ...sicknessFindings(this.#options.sickNodes?.() ?? []),
-      ...surveysIn(survey, true).flatMap((each) => findingsIn(each, self)),
+      ...judged.flatMap((each) => findingsIn(each, self)),
       ...waits,
     ];
     const reported = surveysIn(survey, !canAsk);

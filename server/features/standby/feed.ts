@@ -24,6 +24,8 @@ export interface FeedSource {
   readonly machine: Pick<StateMachine, "applied" | "entryChainMark" | "stateMark">;
   /** Gets the errors of the log. They concern the whole node. */
   readonly failed?: ((error: unknown) => void) | undefined;
+  /** Whether this node is sick, and gets new entries late or never. Default: false. */
+  readonly isFailing?: () => boolean;
   /** Calls `run` when the entry is applied. Call the result to stop waiting. */
   readonly whenApplied: (entry: Index, run: () => void) => () => void;
 }
@@ -142,7 +144,7 @@ export class Feed {
 
   /** Null if there is nothing to send now. */
   #take(): Fed | null {
-    const { machine, log } = this.#options.source;
+    const { machine, log, isFailing } = this.#options.source;
     const { appliedIndex } = machine.applied;
     const nowMs = this.#options.clock.monotonicMs();
     if (this.#marks === null && nowMs - this.#marksMs >= marksMs && appliedIndex >= this.#sent) {
@@ -161,6 +163,7 @@ export class Feed {
     const marks = this.#marks;
     this.#marks = null;
     if (marks !== null) return marksMessage(marks);
+    if (isFailing?.()) return { type: "end", detail: "the source is sick, and falls behind" };
     return nowMs - this.#positionMs >= positionMs ? this.#append([], appliedIndex) : null;
   }
 

@@ -72,7 +72,9 @@ export class Offer extends Followers implements SourcePort {
         if (offered === null) return null;
         const { replica, watches, log, copies } = offered;
         const whenApplied = watches.whenApplied.bind(watches);
-        return { machine: replica.machine, log, copies, whenApplied, failed: options.failed };
+        const isFailing = (): boolean => replica.info.isFailing;
+        const { failed } = options;
+        return { machine: replica.machine, log, copies, whenApplied, isFailing, failed };
       },
     });
     this.#options = options;

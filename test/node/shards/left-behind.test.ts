@@ -18,6 +18,10 @@ scenario("a leader without room is left behind, serves its clients, and returns"
   const endpoint = `http://127.0.0.1:${portOf(3)}`;
   const client = connect([endpoint], { discover: false });
   scope.onEnd(() => client.close());
+  const feed = await fetch(`${endpoint}/v1/log?after=0&term=0&name=standby`);
+  assert.is(feed.status, 200);
+  let hasFeedEnded = false;
+  feed.arrayBuffer().catch(() => (hasFeedEnded = true));
   fillDisks(scope, (path) => path.includes("node-3"));
   await until("health names the node", settleMs, async () =>
     /default, mail: the disk of node 3 is almost full, so writes/.test(
@@ -51,6 +55,7 @@ scenario("a leader without room is left behind, serves its clients, and returns"
     assert.not(lock.signal.aborted);
     await lock.release();
   }
+  await until("a standby is sent away", settleMs, () => hasFeedEnded);
   const deno = await openKv(library, client);
   await deno.set(["a"], 1);
   assert.is((await deno.get(["a"])).value, 1);
@@ -60,6 +65,9 @@ scenario("a leader without room is left behind, serves its clients, and returns"
   await until("the node is drained", settleMs, async () =>
     (await type("member drain 3")).includes("node 3 has no replicas"),
   );
+  const { text } = await ask(3, "GET /v1/health");
+  assert.match(text, "default: the disk of node 3");
+  assert.not.match(text, "mail", "the node does not know where that keyspace is now");
   fillDisks(scope, () => false);
   await until("the node has caught up", settleMs, async () => {
     return replicas.count === 0 && (await ask(3, "GET /safez")).status === 200;
