@@ -103,7 +103,7 @@ test("the manual knows every field of the status", () => {
   const { properties } = describeOperations(declared.operations).schemas["Status"] as {
     properties: object;
   };
-  assert.equal(unknownIn(pageOf("operate/monitoring"), Object.keys(properties)), []);
+  assert.equal(unknownIn(pageOf("reference/metrics"), Object.keys(properties)), []);
 });
 
 test.run();

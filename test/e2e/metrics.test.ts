@@ -108,7 +108,7 @@ let collected: Promise<string[]> | undefined;
 scenario("the manual knows every metric", async (scope) => {
   const samples = await (collected ??= allSamples(scope));
   const names = samples.map((sample) => sample.replace(/(?:_(?:bucket|sum|count))?(?:\{.*)?$/, ""));
-  const page = manualPages().find(({ path }) => path === "docs/operate/monitoring.md")?.text ?? "";
+  const page = manualPages().find(({ path }) => path === "docs/reference/metrics.md")?.text ?? "";
   const known = new Set(page.match(/\b(?:kv|process)_[a-z_]+/g));
   assert.ok(known.size > 30, `${known.size} names`);
   assert.equal(
