@@ -96,7 +96,7 @@ test("the manual knows every function of the client library", () => {
   const methods = Object.getOwnPropertyNames(client.connect("localhost:1").constructor.prototype);
   const names = [...Object.keys(client), ...methods.filter((name) => name !== "constructor")];
   assert.ok(names.length > 20, `${names.length} names`);
-  assert.equal(unknownIn(pageOf("use/client"), names), []);
+  assert.equal(unknownIn(pageOf("use/client") + pageOf("reference/client-api"), names), []);
 });
 
 test("the manual knows every field of the status", () => {
