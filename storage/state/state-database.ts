@@ -5,6 +5,10 @@
  * This class decides when the database is written to: flushes, checkpoints and views of a snapshot must
  * not disturb each other. A flush is one SQLite transaction that is written in parts, because a long
  * transaction would block the event loop. Entries are applied and rows are read between the parts.
+ *
+ * Applied writes are flushed after 4 MiB, after 1,000 changed pages, after 40,000 changes or after 15 seconds. Small rows
+ * wait for three times as many bytes and pages, because more of them then share a page. A key that is written many times in
+ * between costs one row. Each node uses slightly different thresholds, so that the disks are not busy at the same moment.
  */
 
 import type { CommandResult } from "../../server/state/commands/command.ts";

@@ -1,6 +1,17 @@
 /**
  * A cluster of real nodes in a world that a seed decides: load and faults for a while, everything
  * checked after every event; then the world is mended, and a majority has to converge and serve.
+ *
+ * A seed decides the cluster, its limits and the faults: crashes at any disk operation, power losses that keep any part of
+ * what was not synced, disks that fail, fill up, become slow, flip bits or write to the wrong place, partitions, lost and
+ * repeated messages, pauses, and wrong clocks. In a third of the runs the nodes are upgraded one after the other, and some
+ * go back to the older version. In a fifth, clients read with `level=lease`, clocks drift by at most 10 %, and leaders are
+ * isolated during pauses, restarts, transfers and broken connections. In two thirds, logs are synced in the background, and
+ * processes end while a sync is pending.
+ *
+ * After every event the simulator checks the properties of Raft, and that nothing is said before it is on disk. At the end
+ * the history of all clients has to be linearizable, and the nodes have to agree. What watchers and readers are told is
+ * compared with what the entries did, by code that shares nothing with the product.
  */
 
 import { must } from "../../server/base/assert.ts";

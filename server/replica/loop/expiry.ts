@@ -8,6 +8,9 @@
  * with a tick, which gives slow followers time to catch up.
  *
  * The command also deletes stored requests whose life has ended (`server/state/keys/once.ts`).
+ *
+ * An entry deletes about 400 keys, or a lease with all of its keys. A few entries are sent every 25 ms, and fewer if they
+ * take longer than 40 ms together.
  */
 
 import type { NodeId } from "../../raft/entry.ts";

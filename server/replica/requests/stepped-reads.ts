@@ -12,6 +12,11 @@
  * rows keep what their steps have read (`kept-rows.ts`). All other reads hold no rows while they wait.
  *
  * The steps of all replicas share `ResponseBudget.scanTime`.
+ *
+ * An attempt is interrupted after 4 ms of waiting, or after about 30 ms in all. The clock decides only when a read responds,
+ * so pages have the same size on every disk. A count reads only the index of keys and its twin. Two listings at a time keep
+ * the rows of their steps, and repeat only the keys that have changed. Other scans, such as those at a revision, repeat up
+ * to 10,000 cached rows in one step.
  */
 
 import type { Query } from "../../state/commands/command.ts";

@@ -11,6 +11,18 @@
  *   3. The faults end. Every program has to return, and closed clients must leave no connection open.
  *
  * At all times, a call fails only for a reason, and a wait goes on in time (`scene.ts`). No rejection is unhandled.
+ *
+ * Programs use keys, waits, locks, mirrors, watches, workers, series and objects. Nodes freeze, die and are isolated,
+ * connections stall or die silently, and a new cluster takes the addresses of the old one. The promises are:
+ *
+ *   - Values are stored as they were at the call, at most once. Calls on one key keep their order.
+ *   - No job is lost, and only a fault uses up a try that no handler has seen.
+ *   - A mirror equals one cluster at its revision. A watch yields each change once, or ends with `compacted`.
+ *   - A lock has one holder, and a call fails only because of a fault.
+ *   - Every wait goes on within 5 s after a new leader stands, and within 20 s after its connection has died.
+ *
+ * TLS, tokens, nodes of older versions and the connection pool of `fetch` are not simulated. The simulator runs on Bun. On
+ * another runtime a seed is another run, because promises of streams settle in another order.
  */
 
 // Has to be the first import.

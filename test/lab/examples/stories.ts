@@ -1,6 +1,9 @@
 /**
  * The examples `seats.ts` and `transfers.ts` under faults, with and without shards. The stories in this folder use only what a
  * user has: `kv/testing`, and the kinds of the examples.
+ *
+ * Faults begin while alarms and messages are under way. No money may appear or vanish, every hold has to end, never before
+ * its time, and no seat is sold twice. The program prints how many faults, alarms and deliveries each story saw.
  */
 
 import type { Lab, SimulateOptions } from "kv/testing";

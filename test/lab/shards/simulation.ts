@@ -6,6 +6,12 @@
  *      the simulator of keyspaces, and broken connections. Most of them meet the answer to a write on its way.
  *   3. The faults end. Every move must end, every client must read all keys, and every watcher must catch up.
  *   4. The history of each key must be linearizable.
+ *
+ * The keyspace has two to four shards, and a quarter of the runs have stale maps. Further checks:
+ *
+ *   - A merged list counts as a read of every key in its range, so it may leave out none.
+ *   - No write is executed twice, and no key is stored on a wrong shard.
+ *   - A watch of all shards yields each change after its listing once, in the order of its shard, or ends with `compacted`.
  */
 
 // Has to be the first import.

@@ -1,4 +1,13 @@
-/** The check of progress. A *cell* is one sickness of a node in one role. The seeds take the cells in turn. */
+/**
+ * The check of progress. A *cell* is one sickness of a node in one role. The seeds take the cells in turn.
+ *
+ * Each seed makes one node sick, as a follower, as the leader, or as the leader of a shard: its disk is slow, hung or full,
+ * its network loses packets, or its process starves. From 5 s after the onset, the node must not lead, and writers at the
+ * other nodes must reach 0.9 of the offered writes. No writer may pause for more than 2 s. A leader that loses packets often
+ * misses these times, so its bounds are 12 s and 7 s. With `--aim client`, the client library writes, and begins at the sick
+ * node. `test/lab/sick-nodes/leaders.long.test.ts` has the control, in which all nodes are equally slow.
+ * `KV_CONTROL_MINUTES` sets its length.
+ */
 
 import { claim, Coverage } from "../../../lab/world/trace.ts";
 import { must } from "../../../server/base/assert.ts";

@@ -1,6 +1,13 @@
 /**
  * A cluster with keyspaces in simulated time. An operator moves replicas, clients ask any node, and faults strike. Then
  * the faults end, and the cluster must reach what the catalog wants. The history of each keyspace must be linearizable.
+ *
+ * The cluster comes from `lab/groups`: each process also has a catalog, shards and a relay. The operator also creates,
+ * resizes and deletes keyspaces. Besides crashes, power losses during syncs and partitions, nodes lose the directory of a
+ * replica, or act on an old catalog. The members of group 0 do not change.
+ *
+ * Group 0 and each shard have the same checks of Raft after every event. Each acknowledged write must be durable, and no
+ * replica may be deleted that its shard still needs.
  */
 
 import { SeededRandom } from "../../../lab/world/random.ts";

@@ -2,6 +2,7 @@
  * A standby of a simulated cluster with keyspaces. Its machine shares the checks of the cluster, so each entry that it applies
  * must lead to the state that the source had there: it always has a prefix of every log. In the end it must have all entries,
  * and no directory of a deleted shard. A promotion is not simulated, because it needs real databases.
+ * The standby has faults of its own.
  */
 
 import type { GroupCluster, GroupNode } from "../../../lab/groups/group-cluster.ts";

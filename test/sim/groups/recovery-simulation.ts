@@ -9,6 +9,9 @@
  *
  * A restore waits ten minutes for removed nodes. To save time, the clocks of all machines leap between two attempts.
  * `recovery-clients.ts` has the checks.
+ *
+ * The lost nodes are learners of group 0. Two groups must never serve one shard, and a restore without `--accept-loss` must
+ * keep every write that a remaining voter has applied.
  */
 
 import type { GroupNode } from "../../../lab/groups/group-cluster.ts";

@@ -6,6 +6,9 @@
  *   - Then the cluster must rest, and the history of each keyspace must be linearizable.
  *
  * In some runs, the only fault is one node that comes and goes. It may lose its replicas once, and only if it is down long enough.
+ *
+ * In the other runs, nodes are also lost, zones fail, the network splits, and disks fill up. The operator drains,
+ * rebalances, cancels and sets maintenance.
  */
 
 import type { GroupNode } from "../../../lab/groups/group-cluster.ts";

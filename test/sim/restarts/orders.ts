@@ -1,4 +1,9 @@
-/** Every order in which a user can stop three nodes, delete their data and start them, and the check of one such order. */
+/**
+ * Every order in which a user can stop three nodes, delete their data and start them, and the check of one such order.
+ *
+ * The real handshakes and formation run over simulated sockets. Each order must end with a cluster that serves, or with
+ * advice that works.
+ */
 
 import * as assert from "uvu/assert";
 import { startOverAdvice } from "../../../server/replica/members/formation.ts";
