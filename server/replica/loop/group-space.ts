@@ -78,7 +78,11 @@ export class GroupSpace {
   readonly #reports = new Map<NodeId, Report>();
   /** On the leader: ticks since the last response of each member. */
   readonly #silentTicks = new Map<NodeId, number>();
-  #reported: Pick<Report, "room" | "hasLeft"> = { room: "ok", hasLeft: false };
+  #reported: Pick<Report, "room" | "hasLeft"> & { readonly leaderId: NodeId | null } = {
+    room: "ok",
+    hasLeft: false,
+    leaderId: null,
+  };
   /** The last notice that this replica is suspended. Null when it has caught up since. */
   #notice: { readonly atMs: number; checksLeft: number } | null = null;
 
@@ -131,8 +135,10 @@ export class GroupSpace {
 
   /** Reports a change of the own room at once, because heavy writes could fill the disks before the next check. */
   reportChange(): void {
-    const { room, hasLeft } = this.#reported;
-    if (this.#options.disk.own !== room || this.#hasLeft !== hasLeft) this.#report();
+    const { disk, raft } = this.#options;
+    const { room, hasLeft, leaderId } = this.#reported;
+    const hasNewLeader = room !== "ok" && raft.leaderId !== leaderId;
+    if (disk.own !== room || this.#hasLeft !== hasLeft || hasNewLeader) this.#report();
   }
 
   /** Called when a member responds to this leader. */
@@ -175,8 +181,10 @@ export class GroupSpace {
     const { disk, network, raft, self } = this.#options;
     const { own: room, allowance } = disk;
     const hasLeft = this.#hasLeft;
-    this.#reported = { room, hasLeft };
-    for (const id of raft.voters) {
+    const { leaderId } = raft;
+    this.#reported = { room, hasLeft, leaderId };
+    // The leader may have become a voter after this replica was left behind.
+    for (const id of new Set([...raft.voters, leaderId ?? self])) {
       if (id === self) continue;
       if (room !== "ok") this.#send(id, { kind: "allowance", room, allowance, hasLeft });
       network.send(id, { type: "diskReport", room });

@@ -106,7 +106,10 @@ export class Dispatcher {
         if (raft.isMember(from, incarnation) && historyExchange?.receive(from, message.body)) break;
         if (raft.isMember(from, incarnation) && tracer.asked(from, message)) break;
         if (raft.isMember(from, incarnation) && comparison.receive(from, message.body)) break;
-        if (raft.isMember(from, incarnation) && groupSpace.receive(from, message.body)) break;
+        // A replica that is left behind may not know that its leader is a member.
+        if (raft.isMember(from, incarnation) || from === raft.leaderId) {
+          if (groupSpace.receive(from, message.body)) break;
+        }
         if (!barriers.receive(from, message)) clusterRequests.receive(from, message);
         break;
       case "answer":

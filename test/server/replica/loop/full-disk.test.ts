@@ -4,7 +4,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { defaultLimits, type Limits } from "../../../../server/limits.ts";
 import type { WriteAnswer } from "../../../../server/replica/loop/pending-writes.ts";
-import { nodeId, type NodeId } from "../../../../server/raft/entry.ts";
+import { encodeJson } from "../../../../server/protocol/peer-json.ts";
+import { index, nodeId, term, type NodeId } from "../../../../server/raft/entry.ts";
 import { isPulse } from "../../../../server/replica/condition/pulse.ts";
 import { encodeCommand } from "../../../../server/state/commands/command-codec.ts";
 import { MemoryMachine } from "../../memory-machine.ts";
@@ -175,6 +176,23 @@ for (const role of ["follower", "leader"]) {
     assertAlive(nodes);
   });
 }
+
+test("a suspended voter reports to a leader that has joined without its knowledge, and obeys it", () => {
+  const { nodes, poor } = outgrown(30);
+  const [replica, newcomer] = [nodes.replica(poor), nodeId(4)];
+  const sent = new Set<string>();
+  nodes.onMessage = (_, to, { type }) => (to === newcomer && sent.add(type), "lost");
+  const ofLeader = { term: term(replica.leadership.term + 1), commitIndex: index(0) };
+  const body = encodeJson({ kind: "leave", term: ofLeader.term, isSuspended: true });
+  for (let beat = 0; beat < 20; beat++) {
+    sent.delete("readIndex");
+    replica.receive(newcomer, { type: "heartbeat", ...ofLeader, readRound: 0 }, "new");
+    replica.receive(newcomer, { type: "ask", requestId: 0, body }, "new");
+    nodes.time.run(500);
+  }
+  assert.ok(sent.has("diskReport"));
+  assert.not(sent.has("readIndex"), "it is still suspended");
+});
 
 test("a voter that can still write ends its pending writes before it is suspended", () => {
   const { nodes, leader } = started({ diskFreeBytesMin: 500_000 });
