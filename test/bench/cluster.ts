@@ -166,7 +166,8 @@ export class BenchCluster {
   }
 
   #spawn(id: number): ChildProcess {
-    const words = ["--nodeid", String(id), "--no-repl", "--log-level", "warn"];
+    const level = this.#flags.includes("--log-level") ? [] : ["--log-level", "warn"];
+    const words = ["--nodeid", String(id), "--no-repl", ...level];
     const where = [
       "--data-dir",
       this.#dataDirectories[id - 1] ?? this.directory,

@@ -5,6 +5,7 @@
 
 import type { NodeId } from "../../raft/entry.ts";
 import type { Pulse } from "./pulse.ts";
+import { graceMsOf } from "./vitals.ts";
 
 /** Findings and metrics carry these names, so a name never changes. */
 export type Sickness =
@@ -49,13 +50,20 @@ export function sicknessIn(evidence: Evidence, id: NodeId): Sickness | null {
 const standsOut = (ms: number, ofPeers: readonly number[]): boolean =>
   ms > 0 && holdsForMost(ofPeers, (peerMs) => factor * peerMs <= ms);
 
-const loopDelaysOf = (peers: readonly Pulse[]): number[] =>
-  peers.flatMap((peer) => peer.usualLoopMs ?? []);
+/** Whether a delay of the loop is far longer than on most peers, and longer than disks like theirs explain. */
+const isStarved = (delayMs: number, peers: readonly Pulse[]): boolean =>
+  standsOut(
+    delayMs,
+    peers.flatMap((peer) => peer.usualLoopMs ?? []),
+  ) && exceedsGrace(delayMs, peers);
+
+const exceedsGrace = (ms: number, peers: readonly Pulse[]): boolean =>
+  holdsForMost(peers, (peer) => ms >= graceMsOf(peer.usualSyncMs));
 
 /** A disk or a lack of processor time may block the whole process. Then only its last pulse can tell why. */
 function causeOfSilence(last: Pulse, peers: readonly Pulse[], stallMs: number): Sickness {
   if (Math.max(last.longestSyncMs, 2 * last.pendingMs) >= stallMs) return "disk_stalled";
-  const wasStarved = standsOut(last.longestLoopMs, loopDelaysOf(peers));
+  const wasStarved = isStarved(last.longestLoopMs, peers);
   return slownessOf(last, peers, stallMs) ?? (wasStarved ? "starved" : "unresponsive");
 }
 
@@ -69,11 +77,12 @@ function slownessOf(own: Pulse, peers: readonly Pulse[], stallMs: number): Sickn
     );
     // Earlier versions send no pulses, but their commits show that their disks work.
     const isOvertaken = peers.length === 0 && 2 * own.overtakenMs >= stallMs;
-    if (isOvertaken || standsOut(own.pendingMs, longest)) return "disk_stalled";
+    const isOverdue = exceedsGrace(own.pendingMs - stallMs, witnesses);
+    if (isOvertaken || (isOverdue && standsOut(own.pendingMs, longest))) return "disk_stalled";
   }
   const syncs = writing.map((peer) => Math.max(peer.pendingMs, peer.usualSyncMs ?? 0));
   if (standsOut(own.slowSyncMs, syncs)) return "disk_slow";
-  return standsOut(own.slowLoopMs, loopDelaysOf(peers)) ? "starved" : null;
+  return isStarved(own.slowLoopMs, peers) ? "starved" : null;
 }
 
 /** Whether the links to most peers are far worse than the links among those peers. A single link has no end to blame. */

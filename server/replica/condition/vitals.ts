@@ -25,11 +25,16 @@ const recentMs = 5_000;
 /** If one sync covers this many bytes, the entries may delay other messages on a healthy network. */
 const bulkBytes = 256 << 10;
 
+/** A slow disk blocks even a healthy node now and then, for at most about this time. 0 for a fast or idle disk. */
+export const graceMsOf = (usualSyncMs: number | null): number =>
+  Math.min(graceMsMax, Math.max(0, graceFactor * ((usualSyncMs ?? 0) - slowSyncMsMin)));
+
 /** The recent durations of one kind of work. */
 class Durations {
   readonly #slowMsMin: number;
-  /** The slow samples since the last fast one. */
-  #streak: { readonly sinceMs: number; readonly last: readonly number[] } | null = null;
+  /** The slow samples since the last fast one. `last` reaches back for `sustainedMs`, and for `sustainedCount` samples. */
+  #streak: { readonly sinceMs: number; readonly last: { atMs: number; ms: number }[] } | null =
+    null;
   /** The longest sample of each recent second, oldest first. */
   #peaks: { readonly atMs: number; ms: number; ownMs: number }[] = [];
   #addedMs = -Infinity;
@@ -45,8 +50,11 @@ class Durations {
     const ownMs = knownMs ?? 0;
     if (ownMs >= this.#slowMsMin) {
       // A single pause delays the work of all replicas at once, so it counts only in part.
-      const { sinceMs = nowMs - Math.min(ms, sustainedMs / 2), last = [] } = this.#streak ?? {};
-      this.#streak = { sinceMs, last: [...last, ms].slice(-sustainedCount) };
+      this.#streak ??= { sinceMs: nowMs - Math.min(ms, sustainedMs / 2), last: [] };
+      const { last } = this.#streak;
+      last.push({ atMs: nowMs, ms });
+      while (last.length > sustainedCount && nowMs - (last[1]?.atMs ?? nowMs) >= sustainedMs)
+        last.shift();
     }
     this.#addedMs = nowMs;
     const peak = this.#peaks.at(-1);
@@ -68,8 +76,8 @@ class Durations {
   slowMs(nowMs: number): number {
     if (this.#streak === null || !this.isSlow(nowMs)) return 0;
     const { sinceMs, last } = this.#streak;
-    const isSustained = last.length === sustainedCount && this.#addedMs - sinceMs >= sustainedMs;
-    return isSustained ? Math.round(Math.min(...last)) : 0;
+    const isSustained = last.length >= sustainedCount && this.#addedMs - sinceMs >= sustainedMs;
+    return isSustained ? Math.round(Math.min(...last.map(({ ms }) => ms))) : 0;
   }
 
   longestMs(nowMs: number): number {
@@ -147,13 +155,9 @@ export class Vitals {
     return false;
   }
 
-  /**
-   * How much longer than usual this node waits for a silent peer. A slow disk blocks its node now and then, for the time of
-   * several syncs. If the disk of this node is slow too, it would be no better leader.
-   */
+  /** How much longer than usual this node waits for a silent peer. With a slow disk, it would be no better leader. */
   get graceMs(): number {
-    const excessMs = (this.#syncs.usualMs(this.#clock.monotonicMs()) ?? 0) - slowSyncMsMin;
-    return Math.min(graceMsMax, Math.max(0, graceFactor * excessMs));
+    return graceMsOf(this.#syncs.usualMs(this.#clock.monotonicMs()));
   }
 
   get hasBulk(): boolean {

@@ -58,7 +58,8 @@ function beginLoad({ nodes }: BenchCluster, signal: AbortSignal) {
 /** Resolves to whether puts have succeeded, no leader has moved, and no repair has begun. */
 export async function runControl(minutes: number, writeMs: number): Promise<boolean> {
   const disks = await Promise.all(Array.from({ length: 4 }, () => SlowDisk.mount()));
-  const cluster = await BenchCluster.start(3, [], kvExecutable, () =>
+  // The log tells why a leader has moved.
+  const cluster = await BenchCluster.start(3, ["--log-level", "info"], kvExecutable, () =>
     disks.map(({ directory }) => directory),
   );
   process.prependOnceListener("exit", () => cluster.end());

@@ -90,6 +90,15 @@ test("one long pause of many replicas is no slow disk", () => {
   assert.is(vitals.figures.slowSyncMs, 0);
 });
 
+test("one long pause of many replicas does not make a slow disk slower", () => {
+  const time = new VirtualTime();
+  const vitals = new Vitals(time.clock());
+  for (; time.nowMs < 6_000; time.nowMs += 150) vitals.synced(150, 150, 1);
+  time.nowMs += 3_000;
+  for (let replica = 0; replica < 8; replica++) vitals.synced(3_000, 3_000, 1);
+  assert.is(vitals.figures.slowSyncMs, 150);
+});
+
 test("a sync whose end a paused process notices late is no stall", () => {
   const vitals = new Vitals(new VirtualTime().clock());
   vitals.synced(3_000, 25, 1);
