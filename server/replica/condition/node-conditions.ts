@@ -183,7 +183,8 @@ export class NodeConditions {
     const before = this.#peers.get(from);
     if (before === undefined) this.#told.delete(from);
     const delayMs = (before?.beats ?? 0) * beatMs - (pulse.afterMs ?? Infinity);
-    const isLate = delayMs >= lateMsMin && !this.vitals.hasBulk;
+    // Rounded, because the delay is counted in whole beats.
+    const isLate = delayMs >= lateMsMin - beatMs / 2 && !this.vitals.hasBulk;
     const lateMs = recent(before?.lateMs ?? [], nowMs);
     if (isLate) lateMs.push(nowMs);
     this.#peers.set(from, { pulse, lateMs, beats: 0, isLost: false });

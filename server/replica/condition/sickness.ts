@@ -27,7 +27,7 @@ export interface Evidence {
 
 /** A sick node is at least this many times worse than its peers. */
 const factor = 4;
-/** A link is faulty if this many of its recent pulses were late. */
+/** A single hiccup delays one pulse in each direction of a link. So one link must have more late pulses than that. */
 const latePulsesMin = 3;
 
 const holdsForMost = <T>(all: readonly T[], holds: (each: T) => boolean): boolean =>
@@ -93,9 +93,10 @@ function hasFaultyLinks(pulses: Evidence["pulses"], id: NodeId): boolean {
   };
   const faultsOf = (a: NodeId, b: NodeId): number => missed(a, b) + missed(b, a);
   const peers = [...pulses.keys()].filter((each) => each !== id);
+  if (!peers.some((peer) => faultsOf(id, peer) >= latePulsesMin)) return false;
   return holdsForMost(peers, (peer) => {
     const faults = faultsOf(id, peer);
-    if (faults < latePulsesMin) return false;
+    if (faults < latePulsesMin - 1) return false;
     return peers.some((other) => other !== peer && factor * faultsOf(peer, other) <= faults);
   });
 }

@@ -1,4 +1,4 @@
-/** The same figures make a node sick beside fast disks, and not beside slow ones. */
+/** Which figures make a node sick, beside fast disks and beside slow ones. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -32,5 +32,17 @@ const cases = [
 
 for (const [name, own, ...expected] of cases)
   test(name, () => assert.equal([verdictOn(own, 5), verdictOn(own, 300)], expected));
+
+test("a network is faulty after more than one hiccup, on more than one link", () => {
+  const lates = [
+    [2, 2, 3, 3],
+    [2, 2, 2, 2, 2, 3],
+    [2, 2, 2, 3, 3],
+  ];
+  assert.equal(
+    lates.map((late) => verdictOn({ late: late.map(nodeId) }, 5)),
+    [null, null, "network_faulty"],
+  );
+});
 
 test.run();
