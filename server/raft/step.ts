@@ -132,6 +132,7 @@ function followSender(raft: Raft, from: NodeId): void {
   if (role.kind === "follower") {
     assert(role.leaderId === null || role.leaderId === from, "a term has one leader");
     role.leaderId = from;
+    role.hasRejectedCandidate = false;
     role.electionElapsed = 0;
   } else {
     raft.becomeFollower(raft.term, from);

@@ -22,6 +22,7 @@ export interface ClusterLimits {
   readonly restHeartbeatTicks: number;
   readonly catchUpTickBytes: number;
   readonly silenceTicksMax?: number;
+  readonly graceTicks?: number;
 }
 
 export const electionTicks = 10;
@@ -168,6 +169,7 @@ export class RaftCluster {
       heartbeatTicks,
       commitWaitTicks: this.limits.commitWaitTicks,
       restHeartbeatTicks: this.limits.restHeartbeatTicks,
+      graceTicks: () => this.limits.graceTicks ?? 0,
       ...(this.limits.silenceTicksMax && { silenceTicksMax: this.limits.silenceTicksMax }),
       appendBytesMax,
       catchUpTickBytes,

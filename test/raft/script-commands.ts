@@ -71,6 +71,7 @@ function newCluster(words: readonly string[]): RaftCluster {
       ...limit("uncommitted-bytes", "uncommittedBytesMax"),
       ...limit("commit-wait", "commitWaitTicks"),
       ...limit("rest-heartbeat", "restHeartbeatTicks"),
+      ...limit("grace", "graceTicks"),
       ...limit("silence", "silenceTicksMax"),
       ...limit("catch-up-bytes", "catchUpTickBytes"),
     },
