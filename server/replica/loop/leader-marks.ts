@@ -28,7 +28,7 @@ export class LeaderMarks {
     return mark !== undefined && nowMs < mark.faultMs + mark.quietMs;
   }
 
-  /** Returns the quiet time. A first disconnection has none, because one crash says little about the next process. */
+  /** Returns the quiet time. It is 0 after a first disconnection, because one crash says little about the next process. */
   add(id: NodeId, cause: "fault" | "disconnection", nowMs: number): number {
     const { leaderQuietMs, leaderQuietMsMax } = this.#limits;
     const last = this.#marks.get(id);

@@ -35,7 +35,7 @@ export function placeIn(found: FoundKeyspace, shard: number): ShardPlace {
   return { shards, depth, keyspace: found.keyspace.name, shard };
 }
 
-/** What the catalog says about the leader of one group. The results follow its changes. */
+/** The plan of the catalog for the leader of one group. The results follow its changes. */
 export interface LeaderPlan {
   /** Null for `default`. */
   planned(): NodeId | null;

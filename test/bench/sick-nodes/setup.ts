@@ -1,4 +1,4 @@
-/** What the table and the control ask of their clusters. */
+/** Prepares and queries the clusters of the table and of the control. */
 
 import { execFileSync } from "node:child_process";
 import { kvExecutable, type BenchCluster, type Running } from "../cluster.ts";

@@ -1,4 +1,4 @@
-/** What health, the probes, watches and self-repair make of a sick node. */
+/** Health, the probes, watches and self-repair beside a sick node. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
