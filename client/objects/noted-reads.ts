@@ -18,12 +18,18 @@ export class NotedReads {
   /** In the order of the reads, and each key once. */
   readonly conditions: KeyRevision[] = [];
   readonly #data: ObjectData;
-  #needsRow: boolean;
+  readonly #lacksState: boolean;
+  #hasReadRow = false;
 
   /** `revision` is that of the state. */
   constructor(data: ObjectData, revision: number) {
     this.#data = data;
-    this.#needsRow = revision === 0;
+    this.#lacksState = revision === 0;
+  }
+
+  /** Whether a method has read a row of an object without a state. */
+  get hasStrayRow(): boolean {
+    return this.#lacksState && this.#hasReadRow;
   }
 
   get(key: string): StoredRow | null {
@@ -60,7 +66,7 @@ export class NotedReads {
   }
 
   #noteRow(row: StoredRow): void {
-    if (this.#needsRow) this.note(row);
-    this.#needsRow = false;
+    if (this.#lacksState && !this.#hasReadRow) this.note(row);
+    this.#hasReadRow = true;
   }
 }

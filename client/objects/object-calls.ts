@@ -18,6 +18,7 @@
 
 import { KvError } from "../values/error.ts";
 import { currentContext } from "../values/call-context.ts";
+import { warnOnce } from "../values/warning.ts";
 import { DeferredRun, wasPostponed, callError } from "./call-error.ts";
 import type { CallPlace, Fired } from "./call-rows.ts";
 import type { AnyKind } from "./kind.ts";
@@ -146,6 +147,7 @@ export class ObjectCalls {
         const revision = await this.#commit(batch, isNewest);
         if (revision === null) continue;
         this.#waiting.splice(0, count);
+        if (batch.run.reads.hasStrayRow) this.#warnOfStrayRows();
         if (batch.run.isDeleted) await this.#purgeSome();
         for (const settle of batch.settlings) settle(revision);
         this.#alone = Math.max(0, this.#alone - 1);
@@ -196,6 +198,14 @@ export class ObjectCalls {
   }
 
   // ------------------------------------------------------------------ deleted objects
+
+  /** The rows stay, because they may be the only copy of data that an import or `also` has written before the state. */
+  #warnOfStrayRows(): void {
+    const remedy =
+      "`kv.delete` removes only the state; delete an object with `objects(kind).delete(id)`";
+    const message = `${this.#label} has rows but no state, so a new object has these rows. ${remedy}`;
+    warnOnce(this.#host.warn, message, `stray rows of ${this.kind.name}`);
+  }
 
   async #purgeUntil(endMs: number): Promise<void> {
     const { kv, clock } = this.#host;

@@ -265,6 +265,23 @@ test("the rows that `kv.delete` of the state has left are removed too", () =>
     assert.equal(await lab.get(book, "a").keys({}), []);
   }));
 
+test("a method that finds rows without a state keeps them, and one warning names the remedy", () =>
+  simulate({ nodes: 1, seeds: 1 }, async (lab) => {
+    const { kv, warnings } = relayedClient(lab);
+    const [a, b] = [kv.object(book, "a"), kv.object(book, "b")];
+    await Promise.all([a.write(["x"]), b.write(["x"])]);
+    assert.equal(await a.sizes(), [1, 1]);
+    await kv.objects(book).delete("a");
+    assert.equal(await a.sizes(), [0, 0]);
+    assert.equal(warnings, []);
+
+    await kv.delete("book/b");
+    assert.equal(await b.sizes(), [0, 1]);
+    assert.equal(await b.sizes(), [0, 1]);
+    assert.is(warnings.length, 1);
+    assert.match(warnings.join(), /book\/b has rows but no state.*`objects\(kind\)\.delete\(id\)`/);
+  }));
+
 test("rows are those that a method lists, and there may be more than 10,000", () =>
   simulate({ nodes: 1, seeds: 1 }, async ({ kv }) => {
     const [one, books] = [kv.object(book, "one"), kv.objects(book)];
