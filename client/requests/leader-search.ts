@@ -2,9 +2,11 @@
  * Decides whether a slow request would fare better on another node. Time alone cannot tell: if the whole cluster is slow, a
  * retry only adds to its load. So the client asks the nodes:
  *
- *   1. While a request is slow, the nodes get rounds of `/readyz?leader=true`. All requests of a shard share these probes.
+ *   1. While a request is slow, the nodes get rounds of `/readyz?leader=true`. All requests of a shard share these probes,
+ *      one to six rounds a second.
  *   2. If a ready node says that it leads, later calls go there. Of two such nodes, the newer term counts.
- *   3. The slow request follows only if its own node is also *sick*: it says so, is not ready, is in an older term, or stays silent.
+ *   3. The slow request follows only if its own node is also *sick*: it says so, is not ready, is in an older term, or stays silent
+ *      for about a second.
  *
  * So a request never leaves a leader that is merely slow, or a healthy follower. If no node says that it leads, as in
  * version 1.0.0, the request keeps its share of the time (`request-loop.ts`).

@@ -10,7 +10,7 @@
  *   5. After a pause, the next round begins, until the time limit of the call.
  *
  * A connection that was kept from an earlier request may have died without a sign. So if the last node of a round is silent,
- * it gets the request again on another connection, and the first result counts.
+ * it gets the request again on another connection after each quarter of the `timeout`, and the first result counts.
  *
  * With `eachNodeOnce` there is one round. A silent node then keeps its request when its turn is over, the
  * next node is asked as well, and the first result counts. So a frozen node costs one turn, and a slow node

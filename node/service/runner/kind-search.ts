@@ -1,6 +1,7 @@
 /**
  * Finds the kinds that have pending calls on a replica. No list of kinds is stored, so a deploy that removes a kind leaves only
- * its keys. The search skips from one first part of the keys to the next, and reads one page in each step.
+ * its keys. The search skips from one first part of the keys to the next, and reads one page in each step: 100 keys a second.
+ * A kind in the `sendsTo` of a served kind is not reported.
  */
 
 import { indexPrefix } from "../../../client/objects/call-rows.ts";
