@@ -1,4 +1,9 @@
-/** A table that shows one page of a list of any length and follows its changes, and the buttons in its rows. */
+/**
+ * A table that shows one page of a list of any length and follows its changes, and the buttons in its rows.
+ *
+ * The page is read again every two seconds. If responses stay slow, the pause is twenty times as long as one took, and at
+ * most a minute.
+ */
 
 import { sleep } from "./api.ts";
 import { h, liveTable, replace, setText, stacked, type Child, type LiveRow } from "./dom.ts";
