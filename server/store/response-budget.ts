@@ -9,6 +9,9 @@
  *     collect   counts the parts of a response that is made of several reads
  *     reserve   waits for room for a response that is made of large responses of shards
  *
+ * The store runs each query with the allowance (`server/replica/requests/metered-reads.ts`). So an operation needs no code for
+ * the budget, unless it collects several reads. A large body is encoded as its client reads it (`server/api/http/pieces.ts`).
+ *
  * The allowance follows from the bytes that are held, as parts of `responseBytesMax`:
  *
  *     large responses hold less than 3/8    any size. One response can exceed the limit, because its size is not known before

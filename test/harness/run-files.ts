@@ -1,4 +1,10 @@
-/** Finds test files, runs them, and prints a line for each and every failure in full. */
+/**
+ * Finds test files, runs them, and prints a line for each and every failure in full.
+ *
+ * A file that only ran out of time is marked `LATE`, and is repeated once at the end, while no other file runs. Its second
+ * result counts. This applies to the deadline of the file, and to those of `test/e2e/wait.ts` and Playwright. A file with a
+ * failed assertion is never repeated, and `npm run unit` repeats nothing.
+ */
 
 import { readdirSync } from "node:fs";
 import { join, relative, resolve } from "node:path";

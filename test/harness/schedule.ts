@@ -4,6 +4,10 @@
  *
  *   job 1        the computing tasks, then the waiting ones that are left
  *   other jobs   the waiting tasks, then the computing ones that are left
+ *
+ * The longest files begin first, by the times in `times.tsv`. Copy `test-times.tsv` over it after `.ci/run` if they have changed
+ * much. The package and the released executables are built once for a run. `npm test` and `test/recorded` turn off the
+ * optimizing compilers of Bun, which do not pay in a short process.
  */
 
 export type RunTask = () => Promise<void>;

@@ -1,4 +1,8 @@
-/** A simulated cluster whose disks can lose their cache, and a measure of what other clients notice then. */
+/**
+ * A simulated cluster whose disks can lose their cache, and a measure of what other clients notice then.
+ *
+ * Rows and files then cost time at their first read, unless they were prefetched.
+ */
 
 import type { FullLab } from "../../lab/lab.ts";
 import type { StoryCluster } from "../../lab/story-cluster.ts";

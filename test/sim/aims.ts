@@ -2,6 +2,9 @@
  * Aimed runs: `npm run sim -- nodes --aim NAME`. Some states need several rare events at once, so few plain seeds reach
  * them. An *aim* replaces some of the options that a seed has drawn, so that most seeds reach such a state. The cluster,
  * the faults and the checks are those of every other run.
+ *
+ * The tests run each aim without a bug, until it has reached its states. A planted bug may name the aim that finds it.
+ * `test/lab/client/aims.ts` has the aims for the client library.
  */
 
 import { defaultLimits } from "../../server/limits.ts";

@@ -4,6 +4,8 @@
  * Almost every change of the product changes the run of every seed. So a test cannot know which seed reaches a state.
  * It names the states, and the search runs from seed 1 until all are reached. Each seed on the way must pass. Then the
  * first seed runs again, and must give the same run.
+ *
+ * `required-states.ts` has the states of the nodes. A run with `--seeds A-B` prints how many seeds reach each state.
  */
 
 import * as assert from "uvu/assert";

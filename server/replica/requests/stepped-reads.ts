@@ -11,7 +11,9 @@
  * So each response is the result of one whole attempt, and writes cannot keep a read from ending. A few listings of the newest
  * rows keep what their steps have read (`kept-rows.ts`). All other reads hold no rows while they wait.
  *
- * The steps of all replicas share `ResponseBudget.scanTime`.
+ * The steps of all replicas share `ResponseBudget.scanTime`, which is half of the thread. The checks of rows and of the log, and
+ * the count for `kv_keys`, have steps of 1 ms and a tenth of the thread. A step can exceed its time by one statement, which
+ * reads at most 16 rows. Applying an entry and the reads of a method are never interrupted.
  *
  * An attempt is interrupted after 4 ms of waiting, or after about 30 ms in all. The clock decides only when a read responds,
  * so pages have the same size on every disk. A count reads only the index of keys and its twin. Two listings at a time keep

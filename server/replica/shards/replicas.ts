@@ -14,7 +14,8 @@
  *
  * Each step follows from the catalog and the disk alone, so it continues after a crash. The catalog of a node may be old.
  * That is safe, because steps 3 and 5 need a record with the incarnation, which is never used twice. A formed directory
- * that the catalog does not name is kept, and reported.
+ * that the catalog does not name is kept, and reported. Messages name the incarnations of both ends. A retired directory is
+ * deleted only while most voters of its shard are connected.
  *
  * Formed replicas start without the catalog, so shards elect and commit while group 0 has no majority.
  *

@@ -11,6 +11,18 @@
  *   2. `runner.ts` runs them with the client library, the command line and a node of one version.
  *   3. `record.ts` replaces what differs between two runs of one version, such as times and the numbers of revisions.
  *   4. `comparison.ts` prints the differences, and removes those of `../intended-differences.txt`.
+ *
+ * The comparison covers results, error codes, the order and equality of revisions, the groups that a watcher sees, exit codes,
+ * standard output and the stored data. A new field is no difference. A call that shared its revision may get its own, because
+ * sharing depends on timing. A difference is printed as `TEXT => ASPECT: OLDER => NEWER`. The intended differences have no
+ * patterns, so other seeds report further examples of an intended change.
+ *
+ * The programs use one node without keyspaces. They leave out objects, adapters, the flags of a node, and the commands that
+ * `offered-commands.ts` names.
+ *
+ *   npm run soak -- releases                                      500 new seeds, on the last release and on your build
+ *   npm run soak -- releases --older 2b670db5 --seeds 4-4 --all   one seed again, with the intended differences
+ *   npm run soak -- releases --newer 4ab1c1f5                     one version twice: any difference is a fault of the programs
  */
 
 import type { SeededRandom } from "../../../lab/world/random.ts";
