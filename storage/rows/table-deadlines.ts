@@ -5,10 +5,11 @@
  *   frozen     deadlines of the rows that the flush writes, unless they changed again
  *   near       one page of the index: the earliest deadlines in the table
  *
- * A start reads no index as a whole.
  * The next deadline is the earliest of the three. A row of the index counts only if its key is in neither buffer.
  * So it does not matter what an open transaction has written, or whether it is rolled back: a flush writes only
  * keys of the frozen buffer. After its commit these rows count, and the index is read from its start again.
+ *
+ * A page has the next 128 deadlines, so a start of the node does not read the whole index.
  */
 
 import type { Row } from "../../server/state/commands/row.ts";
