@@ -17,8 +17,13 @@ export interface MeasuredReplica {
 /** Shorter syncs and delays are never slow, however fast the peers are. */
 const slowSyncMsMin = 100;
 const slowLoopMsMin = 150;
-/** Slowness counts after this time, and after this many slow samples in a row. */
-const [sustainedMs, sustainedCount] = [2_000, 3];
+/**
+ * Slowness counts after this time. A leader with a slow disk still commits, by the disks of its followers. A starved leader
+ * may commit nothing while its heartbeats prevent an election, so it gets only about as long as a dead one.
+ */
+const [sustainedSyncMs, sustainedLoopMs] = [2_000, 1_000];
+/** Slowness also needs this many slow samples in a row. */
+const sustainedCount = 3;
 const [graceFactor, graceMsMax] = [10, 2_000];
 /** An older sample says nothing about the present. */
 const recentMs = 5_000;
@@ -32,15 +37,17 @@ export const graceMsOf = (usualSyncMs: number | null): number =>
 /** The recent durations of one kind of work. */
 class Durations {
   readonly #slowMsMin: number;
-  /** The slow samples since the last fast one. `last` reaches back for `sustainedMs`, and for `sustainedCount` samples. */
+  readonly #sustainedMs: number;
+  /** The slow samples since the last fast one. `last` reaches back for `#sustainedMs`, and for `sustainedCount` samples. */
   #streak: { readonly sinceMs: number; readonly last: { atMs: number; ms: number }[] } | null =
     null;
   /** The longest sample of each recent second, oldest first. */
   #peaks: { readonly atMs: number; ms: number; ownMs: number }[] = [];
   #addedMs = -Infinity;
 
-  constructor(slowMsMin: number) {
+  constructor(slowMsMin: number, sustainedMs: number) {
     this.#slowMsMin = slowMsMin;
+    this.#sustainedMs = sustainedMs;
   }
 
   /** Only `knownMs` of the duration can make this node slow. With null, the sample neither ends nor prolongs a streak. */
@@ -50,10 +57,10 @@ class Durations {
     const ownMs = knownMs ?? 0;
     if (ownMs >= this.#slowMsMin) {
       // A single pause delays the work of all replicas at once, so it counts only in part.
-      this.#streak ??= { sinceMs: nowMs - Math.min(ms, sustainedMs / 2), last: [] };
+      this.#streak ??= { sinceMs: nowMs - Math.min(ms, this.#sustainedMs / 2), last: [] };
       const { last } = this.#streak;
       last.push({ atMs: nowMs, ms });
-      while (last.length > sustainedCount && nowMs - (last[1]?.atMs ?? nowMs) >= sustainedMs)
+      while (last.length > sustainedCount && nowMs - (last[1]?.atMs ?? nowMs) >= this.#sustainedMs)
         last.shift();
     }
     this.#addedMs = nowMs;
@@ -76,7 +83,8 @@ class Durations {
   slowMs(nowMs: number): number {
     if (this.#streak === null || !this.isSlow(nowMs)) return 0;
     const { sinceMs, last } = this.#streak;
-    const isSustained = last.length >= sustainedCount && this.#addedMs - sinceMs >= sustainedMs;
+    const isSustained =
+      last.length >= sustainedCount && this.#addedMs - sinceMs >= this.#sustainedMs;
     return isSustained ? Math.round(Math.min(...last.map(({ ms }) => ms))) : 0;
   }
 
@@ -114,8 +122,8 @@ export class Vitals {
   readonly logSync = new Histogram();
   readonly replicas = new Set<MeasuredReplica>();
   readonly #clock: Pick<Clock, "monotonicMs">;
-  readonly #syncs = new Durations(slowSyncMsMin);
-  readonly #delays = new Durations(slowLoopMsMin);
+  readonly #syncs = new Durations(slowSyncMsMin, sustainedSyncMs);
+  readonly #delays = new Durations(slowLoopMsMin, sustainedLoopMs);
   /** The time for which the logs have blocked the loop since its last sample. */
   #blockedMs = 0;
   #bulkMs = -Infinity;

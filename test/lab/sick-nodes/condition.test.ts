@@ -7,23 +7,12 @@ import type { FullLab } from "../../../lab/lab.ts";
 import { originOf, simulatedFetch } from "../../../lab/simulated-fetch.ts";
 import type { StoryCluster } from "../../../lab/story-cluster.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
-import { KeyspaceCluster } from "../../../lab/keyspace-cluster.ts";
+import type { KeyspaceCluster } from "../../../lab/keyspace-cluster.ts";
 import { must } from "../../../server/base/assert.ts";
 import { sicknessText, type Sickness } from "../../../server/replica/condition/sickness.ts";
 import { pageAt } from "../../style/manual.ts";
-import { runScene } from "./scene.ts";
+import { leadersIn, tell } from "./scene.ts";
 import { sicknesses } from "./sicknesses.ts";
-
-async function tell(
-  nodeCount: number,
-  story: (lab: FullLab, cluster: KeyspaceCluster) => Promise<void>,
-): Promise<void> {
-  const { failure } = await runScene({ seed: 1, shards: 1, nodeCount }, async (lab, cluster) => {
-    assert.ok(cluster instanceof KeyspaceCluster);
-    await story(lab, cluster);
-  });
-  if (failure !== null) throw failure.error;
-}
 
 const processOf = (cluster: KeyspaceCluster, id: number) =>
   must(cluster.machine(id).process, "the node runs");
@@ -50,7 +39,7 @@ const causes: readonly (readonly [keyof typeof sicknesses, Sickness])[] = [
 
 for (const [name, cause] of causes) {
   test(`within 10 s, health on each node names the node and the cause: ${name}`, () =>
-    tell(3, async (lab, cluster) => {
+    tell({ shards: 1 }, async (lab, cluster) => {
       const { id } = lab.leader;
       const writers = writeUntil(lab, 9_000);
       sicknesses[name](cluster.machine(id), cluster);
@@ -78,7 +67,7 @@ for (const name of [
   "runs 20 ms of every 400",
 ] as const) {
   test(`no node is sick if all are alike: ${name}`, () =>
-    tell(3, async (lab, cluster) => {
+    tell({ shards: 1 }, async (lab, cluster) => {
       const writers = writeUntil(lab, 8_000);
       for (const machine of cluster.machines) {
         sicknesses[name](machine, cluster);
@@ -92,7 +81,7 @@ for (const name of [
 }
 
 test("a node with a stalled disk is not ready, no node may stop, and both end with the stall", () =>
-  tell(3, async (lab, cluster) => {
+  tell({ shards: 1 }, async (lab, cluster) => {
     const { id } = lab.leader;
     const checks = () => Promise.all(lab.nodes.map((node) => checkOn(cluster, node.id)));
     const { store } = processOf(cluster, id).cluster;
@@ -144,7 +133,7 @@ async function watchAtLeader(lab: FullLab, cluster: KeyspaceCluster, knowsOthers
 
 for (const knowsOthers of [true, false]) {
   test(`a watch ${knowsOthers ? "leaves a slow node" : "stays on a slow node that is its only endpoint"}`, () =>
-    tell(3, async (lab, cluster) => {
+    tell({ shards: 1 }, async (lab, cluster) => {
       const { id, keys, seen, watches, watching } = await watchAtLeader(lab, cluster, knowsOthers);
       sicknesses["syncs take 200 ms"](cluster.machine(id));
       await writeUntil(lab, 9_000);
@@ -154,8 +143,30 @@ for (const knowsOthers of [true, false]) {
     }));
 }
 
+test("a starved leader hands over within 2 s, because it may commit nothing until then", () =>
+  tell({ shards: 1 }, async (lab, cluster) => {
+    const { id } = lab.leader;
+    const writers = writeUntil(lab, lab.now + 3_000);
+    sicknesses["runs 20 ms of every 400"](cluster.machine(id), cluster);
+    await lab.sleep(2_000);
+    assert.is.not(lab.leader.id, id);
+    await writers;
+  }));
+
+test("pairs of long pauses move no leader", () =>
+  tell({ shards: 1 }, async (lab, cluster) => {
+    const before = leadersIn(cluster);
+    const writers = writeUntil(lab, lab.now + 6_000);
+    for (const gapMs of [10, 300, 10, 300, 10, 2_000]) {
+      cluster.machine(lab.leader.id).pause(600);
+      await lab.sleep(600 + gapMs);
+    }
+    await writers;
+    assert.equal(leadersIn(cluster), before);
+  }));
+
 test("a node that falls silent after a long delay of its loop is called starved", () =>
-  tell(3, async (lab, cluster) => {
+  tell({ shards: 1 }, async (lab, cluster) => {
     const { id } = lab.leader;
     for (const ms of [800, 800, 5_000]) {
       cluster.machine(id).pause(ms);
@@ -166,7 +177,7 @@ test("a node that falls silent after a long delay of its loop is called starved"
   }));
 
 test("a stalled node ends its watches and rejects new ones, and a client misses no change", () =>
-  tell(3, async (lab, cluster) => {
+  tell({ shards: 1 }, async (lab, cluster) => {
     const { id, keys, seen, store, watches, watching } = await watchAtLeader(lab, cluster);
     sicknesses["syncs hang"](cluster.machine(id));
     for (const [at, key] of keys.entries()) {
@@ -187,7 +198,7 @@ for (const [name, isReplaced] of [
   ["syncs take 700 ms", false],
 ] as const) {
   test(`self-repair ${isReplaced ? "replaces" : "keeps"} a node whose ${name}`, () =>
-    tell(4, async (lab, cluster) => {
+    tell({ shards: 1, nodeCount: 4 }, async (lab, cluster) => {
       await serverOf(cluster, 1).run(() => processOf(cluster, 1).keyspaces.setRepair(5_000));
       const { id } = lab.leader;
       sicknesses[name](cluster.machine(id));
@@ -200,7 +211,7 @@ for (const [name, isReplaced] of [
 }
 
 test("the sync times of a node include its shards", () =>
-  tell(3, async (lab, cluster) => {
+  tell({ shards: 1 }, async (lab, cluster) => {
     const { id } = lab.leader;
     const { vitals } = processOf(cluster, id).cluster.replica.conditions;
     const countOf = (): number => vitals.logSync.counts.reduce((sum, count) => sum + count);

@@ -2,24 +2,13 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { KeyspaceCluster } from "../../../lab/keyspace-cluster.ts";
+import type { KeyspaceCluster } from "../../../lab/keyspace-cluster.ts";
 import type { FullLab } from "../../../lab/lab.ts";
 import type { StoryCluster } from "../../../lab/story-cluster.ts";
 import { localOrigin } from "../../../node/http/local-fetch.ts";
 import { must } from "../../../server/base/assert.ts";
-import { leadersIn, putAt, runScene, write } from "./scene.ts";
+import { leadersIn, putAt, tell, write } from "./scene.ts";
 import { deafFor, sicknesses } from "./sicknesses.ts";
-
-async function tell(
-  options: { shards: number; nodeCount?: number },
-  story: (lab: FullLab, cluster: KeyspaceCluster) => Promise<void>,
-): Promise<void> {
-  const { failure } = await runScene({ seed: 1, ...options }, async (lab, cluster) => {
-    assert.ok(cluster instanceof KeyspaceCluster);
-    await story(lab, cluster);
-  });
-  if (failure !== null) throw failure.error;
-}
 
 /** Simulated seconds until the condition holds. */
 async function secondsUntil(lab: FullLab, holds: () => boolean): Promise<number> {

@@ -1,6 +1,7 @@
 /** Simulated nodes, and their writers. The checks of safety run after every event. */
 
 import { connect } from "../../../client/client.ts";
+import { KeyspaceCluster } from "../../../lab/keyspace-cluster.ts";
 import type { FullLab } from "../../../lab/lab.ts";
 import type { BackgroundSyncs } from "../../../lab/process/surroundings.ts";
 import { originOf, simulatedFetch } from "../../../lab/simulated-fetch.ts";
@@ -8,7 +9,7 @@ import type { StoryCluster } from "../../../lab/story-cluster.ts";
 import { runStory, type InnerStory, type StoryResult } from "../../../lab/story-run.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
 import { claim } from "../../../lab/world/trace.ts";
-import { must } from "../../../server/base/assert.ts";
+import { assert, must } from "../../../server/base/assert.ts";
 
 /** As on a real node without keyspaces, a sync blocks the process if the sync before was fast. */
 const backgroundSyncs: BackgroundSyncs = {
@@ -25,6 +26,18 @@ export function runScene(
 ): Promise<StoryResult> {
   const keyspace = shards === 0 ? undefined : { name: keyspaceName, shards };
   return runStory({ seed, nodeCount, kinds: [], keyspace, backgroundSyncs }, story);
+}
+
+/** Runs a story with seed 1 on a cluster with a keyspace, and throws its failure. */
+export async function tell(
+  options: { shards: number; nodeCount?: number },
+  story: (lab: FullLab, cluster: KeyspaceCluster) => Promise<void>,
+): Promise<void> {
+  const { failure } = await runScene({ seed: 1, ...options }, (lab, cluster) => {
+    assert(cluster instanceof KeyspaceCluster, "the scene has a keyspace");
+    return story(lab, cluster);
+  });
+  if (failure !== null) throw failure.error;
 }
 
 /** The leader of the newest term of each group, beginning with `default`. */
