@@ -3,9 +3,9 @@
  *
  * Each seed makes one node sick, as a follower, as the leader, or as the leader of a shard: its disk is slow, hung or full,
  * its network loses packets, or its process starves. From 5 s after the onset, the node must not lead, and writers at the
- * other nodes must reach 0.9 of the offered writes. No writer may pause for more than 2 s. A leader that loses packets often
- * misses these times, so its bounds are 12 s and 7 s. With `--aim client`, the client library writes, and begins at the sick
- * node. `test/lab/sick-nodes/leaders.long.test.ts` has the control, in which all nodes are equally slow.
+ * other nodes must reach 0.9 of the offered writes. No writer may pause for more than 2 s. With `--aim client`, the client
+ * library writes, and begins at the sick node. A leader that loses packets has wider bounds, except for the pause of the
+ * client library. `test/lab/sick-nodes/leaders.long.test.ts` has the control, in which all nodes are equally slow.
  * `KV_CONTROL_MINUTES` sets its length.
  */
 
@@ -22,7 +22,10 @@ const everyMs = 100;
 /** From `graceMs` after the onset and for `judgedMs`, the writers must reach `shareMin` of the offered rate. */
 const [judgedMs, shareMin] = [8_000, 0.9];
 const usualBounds = { graceMs: 5_000, pauseMsMax: 2_000 };
-/** A packet that is lost four times stops its connection for 3 s. So chance decides how soon such a leader hands over. */
+/**
+ * Chance decides how soon a leader that loses packets hands over. A packet that is lost four times stops its connection for 3 s,
+ * and with it the writers of one follower. The client library writes at the leader, which needs only one of its connections.
+ */
 const lossyLeaderBounds = { graceMs: 12_000, pauseMsMax: 7_000 };
 
 function progressOf(writers: readonly number[][], endMs: number) {
@@ -39,7 +42,8 @@ export async function runCell(seed: number, aim?: "client") {
   const { name, role, begin } = must(cells.at((seed - 1) % cells.length), "a seed has a cell");
   const shards = role === "leader of a shard" ? 1 : 0;
   const isLossy = role !== "follower" && begin === sicknesses["20 % of peer packets lost"];
-  const { graceMs, pauseMsMax } = isLossy ? lossyLeaderBounds : usualBounds;
+  const { graceMs } = isLossy ? lossyLeaderBounds : usualBounds;
+  const { pauseMsMax } = isLossy && aim !== "client" ? lossyLeaderBounds : usualBounds;
   let [figures, isPrompt] = ["", false];
   const { failure, storyMs } = await runScene({ seed, shards }, async (lab, cluster) => {
     const onsetMs = 200 + Math.floor(1_000 * lab.random());

@@ -19,4 +19,14 @@ test("a leader that loses packets mostly keeps the usual bound of a pause", asyn
   assert.ok(count > 6, `${count} of 12 runs`);
 });
 
+for (const [at, { name, role }] of cells.entries()) {
+  if (role === "follower" || !name.includes("packets lost")) continue;
+  test(`the client library keeps the usual bound of a pause: ${name}`, async () => {
+    for (let run = 0; run < 3; run++) {
+      const { failure, line } = await runCell(at + 1 + run * cells.length, "client");
+      assert.ok(failure === null, line);
+    }
+  });
+}
+
 test.run();
