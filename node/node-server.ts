@@ -62,8 +62,6 @@ const unsyncedNames =
 
 /** Time between two checks that the data directory still exists. */
 const directoryCheckMs = 1_000;
-/** A stop warns of a pending sync of this age. */
-const hungSyncMs = 2_000;
 
 export class NodeServer {
   readonly id: NodeId;
@@ -426,7 +424,7 @@ export class NodeServer {
     this.#isOver = true;
     this.#directoryCheck?.cancel();
     this.log.info("stopping");
-    if (this.#context.shared.conditions.vitals.figures.pendingMs >= hungSyncMs)
+    if (this.#context.shared.conditions.hasHungSync)
       this.log.warn(
         `the disk of ${absolute(this.directoryPath)} hangs, so the stop waits for it; SIGKILL loses no acknowledged write`,
       );

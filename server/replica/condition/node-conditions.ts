@@ -112,6 +112,11 @@ export class NodeConditions {
     return this.#sick.get(id) === "disk_stalled";
   }
 
+  /** Whether a sync of this node is pending for as long as a stall, however its peers are. */
+  get hasHungSync(): boolean {
+    return this.vitals.figures.pendingMs >= this.#stallMs;
+  }
+
   /** Call it on each tick of the carrier. */
   tick(carrier: Carrier, nowMs: number): void {
     this.#carrier = carrier;
