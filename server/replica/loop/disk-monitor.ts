@@ -51,6 +51,8 @@ const easedFactor = 1.25;
 const growthPart = 1 / 4;
 /** On a low disk, the data may grow by this part of what is free, or of the reserve if that is more. */
 const allowancePart = 1 / 4;
+/** All replicas of a node share the disk. Their data stops growing when only this part is left of what was free. */
+const keptPart = 1 / 2;
 /** Below this part of the watermark, no key with a day's life is stored. */
 const scarcePart = 1 / 2;
 /** The history leaves this many times the watermark free. */
@@ -62,6 +64,8 @@ const measureBytes = 256 << 10;
 export class DiskMonitor {
   readonly #options: DiskMonitorOptions;
   #allowance: Allowance = { dataBytes: Infinity, usableBytes: Infinity };
+  /** The allowance leaves this much of the usable space. It is fixed when the disk becomes low. */
+  #keptBytes = 0;
   #freeBytes = 0;
   #neededBytes = 0;
   /** Bytes written since the last measurement. */
@@ -166,7 +170,9 @@ export class DiskMonitor {
     this.#isScarce = lacks(watermark * scarcePart);
     const reserve = Math.min(limits.diskReserveBytes, totalBytes * reservePart);
     const usableBytes = Math.min(Number.MAX_SAFE_INTEGER, Math.max(left, reserve));
-    const dataBytes = machine.dataBytes + machine.reusableBytes + usableBytes * allowancePart;
+    if (!wasLow) this.#keptBytes = usableBytes * keptPart;
+    const growthBytes = Math.min(usableBytes * allowancePart, usableBytes - this.#keptBytes);
+    const dataBytes = machine.dataBytes + machine.reusableBytes + Math.max(0, growthBytes);
     this.#allowance = {
       // It must not rise with the data, or it would never be reached.
       dataBytes: wasLow ? Math.min(dataBytes, this.#allowance.dataBytes) : dataBytes,

@@ -96,6 +96,12 @@ export class ReplicaStatus {
     return this.#options.groupSpace.writesByMajority;
   }
 
+  /** Whether this replica leads, and no majority has room for even a small write. */
+  get rejectsAllWrites(): boolean {
+    const { groupSpace, raft } = this.#options;
+    return raft.role.kind === "leader" && groupSpace.shortage === "full";
+  }
+
   /** Whether the disk of this node has stalled, for this replica or for another one. */
   get hasStalled(): boolean {
     const { conditions, raft } = this.#options;

@@ -3,7 +3,7 @@
  *
  *   - every entry that the state on disk does not include yet (`syncedIndex`)
  *   - a tail for followers that were away for a moment: at most `logEntriesMax` entries, and at most half the size
- *     of the state or `logTailBytesMin`
+ *     of the state or `logTailBytesMin`. On a low disk, the tail is no larger than the free space that it leaves
  *   - for a follower that answers but lags: entries up to the size of the state, or `logBytesMax` if that is more.
  *     If the follower needs more than that, a snapshot is cheaper
  *   - while there is a snapshot: the entries after it. Their limit is higher by `logBytesMax`
@@ -28,6 +28,8 @@ export interface CompactionBounds {
   readonly returnIndex: Index | null;
   /** Free space that the disk can spare. Negative if it lacks space. */
   readonly spareBytes: number;
+  /** On a low disk: the size that the log should not exceed. Default: no limit. */
+  readonly roomBytes?: number;
   /** Size of the state, without the space of deleted rows. */
   readonly stateBytes: number;
   readonly limits: Pick<Limits, "logEntriesMax" | "logTailBytesMin" | "logBytesMax">;
@@ -35,11 +37,11 @@ export interface CompactionBounds {
 
 /** The last entry that should be dropped. The caller must not go beyond `syncedIndex`. */
 export function compactionTarget(log: LogStore, bounds: CompactionBounds): Index {
-  const { limits, matchIndex, pinnedIndex, stateBytes } = bounds;
+  const { limits, matchIndex, pinnedIndex, roomBytes = Infinity, stateBytes } = bounds;
   const tailBytesMax = Math.max(limits.logTailBytesMin, stateBytes / 2);
   const behindTail = Math.max(
     log.lastIndex - limits.logEntriesMax,
-    log.lastBeyond(Math.min(tailBytesMax, limits.logBytesMax)),
+    log.lastBeyond(Math.min(tailBytesMax, limits.logBytesMax, roomBytes)),
   );
   const fedBytes = fedBytesMax(bounds);
   const wanted = Math.max(Math.min(behindTail, matchIndex ?? Infinity), log.lastBeyond(fedBytes));

@@ -22,7 +22,7 @@ import {
   returnBytesMax,
   type CompactionBounds,
 } from "./compaction.ts";
-import type { SnapshotMessage, SnapshotOffer } from "../../protocol/peer-message.ts";
+import type { Room, SnapshotMessage, SnapshotOffer } from "../../protocol/peer-message.ts";
 import { unreachable } from "../../base/assert.ts";
 import { index, type Index, type NodeId } from "../../raft/entry.ts";
 import type { Snapshot } from "../../raft/message.ts";
@@ -51,7 +51,7 @@ export interface MaintenanceOptions extends Pick<
 > {
   readonly raft: Raft;
   /** The free space, and the free space below which the disk is low. */
-  readonly disk: { readonly freeBytes: number; readonly neededBytes: number };
+  readonly disk: { readonly freeBytes: number; readonly neededBytes: number; readonly own: Room };
   /** Default: no other replica sends or receives snapshots. */
   readonly shared?: Partial<Pick<SharedResources, "snapshotTurns">>;
   /** Monotonic time of the last answer of a member to this leader. Null if there was none. */
@@ -184,7 +184,7 @@ export class Maintenance {
   makeRoom(room: "low" | "full"): void {
     this.#sender.stopWaiting();
     // The limit of the log depends on the free space.
-    this.#compacted = { ...this.#compacted, returnIndex: null };
+    this.#compacted = { ...this.#compacted, lastIndex: index(0) };
     if (room === "low") return;
     this.#sender.abandon("the disk of this node is full; free space on it");
     this.#receiver.dropPart();
@@ -309,13 +309,14 @@ export class Maintenance {
   }
 
   #bounds(): CompactionBounds {
-    const { disk, limits, machine } = this.#options;
+    const { disk, limits, log, machine } = this.#options;
     return {
       syncedIndex: this.#syncedIndex,
       pinnedIndex: this.#sender.pinnedIndex,
       matchIndex: this.#neededAfter(),
       returnIndex: this.#returns.neededIndex,
       spareBytes: disk.freeBytes - 2 * disk.neededBytes,
+      roomBytes: disk.own === "ok" ? Infinity : (log.bytes + disk.freeBytes) / 2,
       stateBytes: machine.stateBytes - machine.reusableBytes,
       limits,
     };
@@ -327,7 +328,8 @@ export class Maintenance {
     const bounds = this.#bounds();
     const requested = this.#requestedIndex();
     const given = compactionTarget(log, bounds);
-    const isDue = given >= log.firstIndex && isCheckpointDue(given, bounds);
+    const needsRoom = given > this.#syncedIndex && log.bytes > (bounds.roomBytes ?? Infinity);
+    const isDue = given >= log.firstIndex && (needsRoom || isCheckpointDue(given, bounds));
     if (isDue || requested > this.#syncedIndex) this.#options.wantCheckpoint();
     const target = Math.max(given, Math.min(requested, neededFrom(bounds)));
     if (target >= log.firstIndex) log.compact(index(Math.min(target, this.#syncedIndex)));

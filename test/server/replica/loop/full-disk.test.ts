@@ -251,10 +251,74 @@ test("the restart of another voter does not fill the disk of a voter that is far
   nodes.crash(third);
   nodes.time.run(2_000);
   assert.equal(answered(nodes, remove(nodes, leader, "a")), refused);
+  assert.ok(nodes.replica(leader).info.rejectsAllWrites);
   assert.ok(nodes.replica(poor).info.disk.freeBytes > 25_000);
   nodes.start(third);
   nodes.time.run(reportMs);
   assert.ok(answered(nodes, nodes.put(leader, "c", "3"))?.ok);
+});
+
+test("eight growing replicas on one low disk leave a part of its space free", () => {
+  const { nodes, leader } = started({ diskFreeBytesMin: 500_000 });
+  const poor = other(nodes, leader);
+  const { disk, machine } = nodes.host(poor);
+  const freeBytes = (): number => Math.max(0, 400_000 - 8 * machine.dataBytes);
+  disk.space = () => ({ freeBytes: freeBytes(), totalBytes: 2 ** 40 });
+  nodes.time.run(reportMs);
+  add(nodes, leader, 100);
+  assert.ok(nodes.replica(poor).info.isLeftBehind);
+  assert.ok(freeBytes() > 100_000, `${freeBytes()} bytes are free`);
+});
+
+/** One disk is low, with 200 kB left for its log. */
+function withLowLog() {
+  const { nodes, leader } = started({
+    diskFreeBytesMin: 500_000,
+    appendBytesMax: 4_000,
+    inflightBytesMax: 32_000,
+  });
+  const poor = other(nodes, leader);
+  const { disk } = nodes.host(poor);
+  fill(nodes, poor, 200_000);
+  const space = disk.space.bind(disk);
+  disk.space = (...given) => ({ ...space(...given), totalBytes: 2 ** 40 });
+  nodes.time.run(reportMs);
+  assert.is(nodes.replica(poor).info.disk.room, "low");
+  return { nodes, leader, poor, third: other(nodes, leader, poor) };
+}
+
+test("overwrites do not fill a low disk with its log, so deletes go on when another voter ends", () => {
+  const { nodes, leader, third } = withLowLog();
+  for (let round = 0; round < 100; round++) add(nodes, leader, 5);
+  assert.not.match(nodes.warnings.join(), /the disk is full|falls behind/);
+  nodes.crash(third);
+  assert.ok(answered(nodes, remove(nodes, leader, "a"))?.ok);
+});
+
+test("a needed voter takes more missed entries than its disk holds, if the data fits", () => {
+  const { nodes, leader, poor, third } = withLowLog();
+  add(nodes, leader, 80);
+  assert.ok(nodes.replica(poor).info.isLeftBehind);
+  for (let round = 0; round < 100; round++) add(nodes, leader, 5);
+  nodes.crash(third);
+  nodes.time.run(4_000);
+  assert.ok(answered(nodes, remove(nodes, leader, "a"))?.ok);
+});
+
+test("a suspended voter writes nothing, and outlasts a restart on a disk that others have filled", () => {
+  const { nodes, leader, poor } = withLowLog();
+  add(nodes, leader, 80);
+  const { freeBytes } = nodes.host(poor).disk.space();
+  add(nodes, leader, 200);
+  assert.ok(nodes.host(poor).disk.space().freeBytes >= freeBytes);
+  fill(nodes, poor, 0);
+  nodes.crash(poor);
+  nodes.start(poor);
+  add(nodes, leader, 100);
+  empty(nodes, poor);
+  awaitReturn(nodes, poor);
+  assert.is(read(nodes, poor, "k199")?.length, 1_000);
+  assertAlive(nodes);
 });
 
 test("a suspended voter can start again with an empty directory", () => {
