@@ -285,6 +285,15 @@ scopedTest(
       await assertShardsCaughtUp(each, cluster);
       await each.stop();
     }
+    const refused = await cluster.node(1).ask("PUT", "/v1/members/2/maintenance?evictLeaders=true");
+    assert.is(refused.status, 409);
+    assert.match(refused.text, "upgrade node 2");
+    const { code, text } = await kvAt(
+      scope,
+      cluster.node(2),
+      ...["member", "maintenance", "3", "--evict-leaders"],
+    );
+    assert.is(code, 2, text);
     // The released node reads a maintenance that evicts leaders, and ends both.
     const path = "/v1/members/3/maintenance";
     assert.match(

@@ -221,8 +221,10 @@ function lowVotersOf({ survey, shard }: CheckedShard, low: readonly NodeId[]): F
   const silent = silentVoters(survey, shard);
   const writing = shard.voters.filter(({ node }) => !full.includes(node) && !silent.includes(node));
   const start = silent.length > 0 ? `, or start ${nodesPhrase(silent)}` : "";
+  // Only the leader knows whether the entries that a low disk has missed would fit on it.
+  const rejectsAll = nodesWith(survey, shard, "rejects_all_writes").length > 0;
   const text =
-    2 * writing.length > shard.voters.length
+    2 * writing.length > shard.voters.length && !rejectsAll
       ? `${rejected} ${disks}; free space there${start || ", or delete keys"}`
       : `all writes are rejected, because ${disks}; free space there${start}`;
   return problem("disk_low", low, text);
@@ -307,9 +309,12 @@ function lagsOf({ survey, shard, self }: CheckedShard): Fault[] {
     .filter((id) => up.includes(id) && !named.has(id) && !isServing(survey, shard, id))
     .map((id) => {
       const fault = id === self ? problem : warning;
+      const why = nodesWith(survey, shard, "left_behind").includes(id)
+        ? ": it fell behind, because its disk had no room"
+        : " yet";
       return replicaOn(survey, shard, id) === undefined
         ? fault("replica_stopped", [id], `the replica on node ${id} does not run`)
-        : fault("replica_behind", [id], `the replica on node ${id} has not caught up yet`);
+        : fault("replica_behind", [id], `the replica on node ${id} has not caught up${why}`);
     });
   return [...failures, ...lags];
 }

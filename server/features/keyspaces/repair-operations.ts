@@ -74,6 +74,7 @@ const beginMaintenance = operation({
   id: "beginMaintenance",
   summary: "Keeps self-repair from replacing a node, and from giving it replicas",
   route: "PUT /v1/members/{id}/maintenance",
+  errors: { 409: "The node is no member, or its version cannot keep leaders away." },
   query: {
     evictLeaders: optionalField(
       booleanField,

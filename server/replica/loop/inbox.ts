@@ -118,6 +118,9 @@ export class Dispatcher {
         clusterRequests.receive(from, message);
         break;
       case "askReport":
+        // A guest (`../members/roster.ts`) may ask too. A replica that is left behind learns of no new members.
+        reports.receive(from, message);
+        break;
       case "report":
         if (raft.isMember(from, incarnation)) reports.receive(from, message);
         break;

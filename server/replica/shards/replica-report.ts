@@ -58,6 +58,8 @@ const replicasShape = v.object({
   unreachable: v.optional(v.array(count)),
   /** The free space above the watermark. 0 if the disk is low. An earlier version leaves it out. */
   spareBytes: v.optional(count),
+  /** The node obeys an eviction of its leaders. Versions up to 1.0.0 do not, and leave it out. */
+  obeysEviction: v.optional(v.boolean()),
   problems: v.array(v.string()),
   kept: v.optional(v.array(keptShape)),
   /** See `RemovalAge`. */
@@ -91,6 +93,7 @@ export function reportOfReplicas(
     unreachable: members
       .map(({ id }) => id)
       .filter((id) => !reaches(id) || defaultReplica?.conditions.hasStalled(id)),
+    obeysEviction: true,
     problems: problems.slice(0, problemsMax).map((text) => text.slice(0, problemLengthMax)),
     ...(kept.length > 0 && { kept: kept.slice(0, keptMax) }),
     ...(removal !== null && { removal }),
@@ -153,6 +156,8 @@ const checks = {
   /** The watermark grows with the replica, so the replicas on one disk can differ in this. */
   disk_low: ({ disk }) => disk.room !== "ok",
   disk_full: ({ disk }) => disk.room === "full",
+  left_behind: ({ isLeftBehind }) => isLeftBehind,
+  rejects_all_writes: ({ rejectsAllWrites }) => rejectsAllWrites,
   over_quota: ({ isOverQuota }) => isOverQuota,
   no_room_for_snapshot: ({ lacksRoomForSnapshot }) => lacksRoomForSnapshot,
   repairing: ({ repairs }) => repairs !== null,

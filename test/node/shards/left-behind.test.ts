@@ -61,7 +61,13 @@ scenario("a leader without room is left behind, serves its clients, and returns"
   assert.is((await deno.get(["a"])).value, 1);
   deno.close();
 
-  await join("add", 4);
+  const newcomer = await join("add", 4);
+  const seen = await until("a later member gets the report of node 3", settleMs, async () => {
+    const health = JSON.stringify(await newcomer.server.shards.keyspaces.health());
+    return health.includes("default, mail: the disk of node 3 is almost full") && health;
+  });
+  assert.match(seen, "node 3 has not caught up: it fell behind, because its disk had no room");
+  assert.not.match(seen, "is down");
   await until("the node is drained", settleMs, async () =>
     (await type("member drain 3")).includes("node 3 has no replicas"),
   );

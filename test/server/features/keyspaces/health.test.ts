@@ -140,6 +140,18 @@ const cases: readonly (readonly [name: string, scene: Scene, asked: number, find
     /^warning.*disk of node 2 is full, so writes depend.*kv member drain/,
   ],
   [
+    "a voter is left behind",
+    { replicas: { 2: { ...lagging, ...having("left_behind") } } },
+    4,
+    /^warning.*node 2 has not caught up: it fell behind, because its disk had no room$/,
+  ],
+  [
+    "a voter is down, and the missed entries do not fit on a low disk",
+    { down: [3], replicas: { 1: having("rejects_all_writes"), 2: having("disk_low") } },
+    4,
+    /^problem.*all writes are rejected.*node 2 is almost full; free space there, or start node 3/,
+  ],
+  [
     "most voters cannot write",
     { replicas: { 1: having("disk_low", "disk_full"), 2: having("disk_low", "disk_full") } },
     4,
