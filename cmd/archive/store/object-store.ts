@@ -25,9 +25,22 @@ export class StoreError extends StartError {
   override name = "StoreError";
 }
 
-/** The store has rejected the credentials, or their rights. */
+/** A setting is wrong, and no retry mends it: for example, the credentials lack a right. */
 export class StoreRefusal extends StoreError {
   override name = "StoreRefusal";
+}
+
+/** The object exists, but its storage class does not allow a read. */
+export class ColdObject extends StoreError {
+  override name = "ColdObject";
+
+  /** `address` is the location of the store, followed by the name of the object. */
+  constructor(address: string, storageClass: string) {
+    super(
+      `${address} is in the storage class ${storageClass}, and cannot be read; ` +
+        "get it back with aws s3api restore-object, wait until that has ended, and try again",
+    );
+  }
 }
 
 /** Large objects are written and read in parts of this size. */
