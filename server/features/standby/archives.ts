@@ -1,6 +1,7 @@
 /** The part of a node in an archive: the state that an archiver asks for, and the lags that archivers have reported. */
 
 import { decodeJson } from "../../base/json.ts";
+import type { Clock } from "../../ports.ts";
 import { shaped } from "../../protocol/peer-json.ts";
 import type { Replica } from "../../replica/loop/replica.ts";
 import { keyspaceNames } from "../../state/catalog/catalog.ts";
@@ -23,7 +24,7 @@ type ReadReplica = Pick<Replica, "machine" | "logTime">;
 export function sourceStateOf(
   { machine, logTime }: ReadReplica,
   catalog: CatalogTable | null,
-  clusterId: string | null,
+  { clusterId, clock }: { readonly clusterId: string | null; readonly clock: Clock },
 ): SourceState {
   const found =
     catalog === null
@@ -41,6 +42,7 @@ export function sourceStateOf(
     term: machine.applied.appliedTerm,
     hashes: hashesText(machine.digest()),
     logMs: logTime.ms,
+    wallMs: Math.max(0, Math.round(clock.wallMs())),
     keyspaces,
   };
 }
@@ -79,7 +81,11 @@ export function archiveLagsOf(
   return [...lags.values()];
 }
 
-function lagOf({ location, lagMs: reportedMs, problem }: ArchiveReport, ageMs: number): ArchiveLag {
+/** `ageMs` is the time since the report. */
+export function lagOf(
+  { location, lagMs: reportedMs, problem }: ArchiveReport,
+  ageMs: number,
+): ArchiveLag {
   const isSilent = ageMs > silentMs;
   const lagMs = reportedMs + (isSilent ? ageMs : 0);
   // Whole minutes, so that all nodes say the same.

@@ -133,7 +133,10 @@ export class Offer extends Followers implements SourcePort {
     const members = memberInfos(replica.configurations.committed);
     const source = { ...common, revision: replica.appliedIndex, members };
     if (!withState) return { ok: true, source };
-    const state = sourceStateOf(replica, this.#options.catalog?.() ?? null, common.clusterId);
+    const state = sourceStateOf(replica, this.#options.catalog?.() ?? null, {
+      clusterId: common.clusterId,
+      clock: this.#options.clock,
+    });
     return {
       ok: true,
       source: { ...source, isLeader: replica.leadership.role === "leader", state },
