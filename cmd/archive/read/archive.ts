@@ -1,7 +1,7 @@
 /**
  * # The archive: a continuous backup
  *
- *   cluster ──feeds──► record/ ──► store/ ──► read/ ──► restore/ ──► a backup file ──► kv restore, kv keyspace restore
+ *   cluster ──feeds──► record/ ──► store/ ──► read/ ──► restore/ ──► state databases ──► kv restore, kv keyspace restore
  *
  * - A *base* is the backup of one group. The archiver makes one from time to time.
  * - A *segment* has the log entries of all groups that have arrived since the segment before it. Segments are numbered
@@ -42,6 +42,14 @@ export function asDamageResult(error: unknown): ArchiveDamaged {
 
 /** Segments that are requested ahead, because most are small and a store may be far away. */
 const readAhead = 8;
+/** Of a larger segment, only this part is requested that early, so that the memory does not depend on the sizes. */
+const aheadBytesMax = 1 << 20;
+
+/** The failure of a read is no error if the caller ends before it needs the result. */
+function mayStayUnused<T>(read: Promise<T>): Promise<T> {
+  read.catch(() => {});
+  return read;
+}
 
 export class Archive {
   readonly store: ObjectStore;
@@ -131,15 +139,21 @@ export class Archive {
     first: number,
     last: number,
   ): AsyncGenerator<[sequence: number, ArchiveSegment | ArchiveDamaged]> {
-    const reads: Promise<Uint8Array | null>[] = [];
-    for (let sequence = first; sequence <= last; sequence++) {
-      while (reads.length < readAhead && sequence + reads.length <= last) {
-        const read = this.store.read(nameOfSegment(sequence + reads.length));
-        // The caller may not need this segment.
-        read.catch(() => {});
-        reads.push(read);
+    const starts: Promise<Uint8Array | null>[] = [];
+    const readWhole = async (sequence: number): Promise<Uint8Array | null> => {
+      while (starts.length < readAhead && sequence + starts.length <= last) {
+        const name = nameOfSegment(sequence + starts.length);
+        starts.push(mayStayUnused(this.store.readPart(name, 0, aheadBytesMax)));
       }
-      yield [sequence, this.#decoded(sequence, (await reads.shift()) ?? null)];
+      const start = (await starts.shift()) ?? null;
+      if (start === null || start.length < aheadBytesMax) return start;
+      return this.store.read(nameOfSegment(sequence));
+    };
+    let next = readWhole(first);
+    for (let sequence = first; sequence <= last; sequence++) {
+      const bytes = await next;
+      next = mayStayUnused(readWhole(sequence + 1));
+      yield [sequence, this.#decoded(sequence, bytes)];
     }
   }
 
