@@ -38,7 +38,7 @@ const bench: Record<string, Program> = {
   },
   archive: {
     summary:
-      "lag, memory and idle objects of an archiver, and restores of 100 MB to 1 GB; needs weed",
+      "lag, memory and idle objects of an archiver, and restores of up to 1 GB beside 1.0.0; needs weed",
     command: ["node", "test/bench/archive.ts"],
   },
   "console-folder": {

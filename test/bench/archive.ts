@@ -1,11 +1,18 @@
 /**
- * `npm run bench -- archive`: one node, its archiver and an S3 server. The data grows in steps while the archiver runs, and each
- * step is restored. Fails above the goals: a lag of 2 s, an object a minute while idle, 200 MB, and linear growth with a margin of a half.
+ * `npm run bench -- archive`: one node, its archiver and an S3 server. The data grows in steps while the archiver runs, and
+ * 1.0.0 and this build restore each step. Fails above the goals. The archiver: a lag of 2 s, an object a minute while idle, and
+ * 200 MB. A restore: a third of the time of 1.0.0, 300 MB, one copy of the data for each node and one more, and linear growth
+ * with a margin of a half.
+ *
+ *   --megabytes 100,300   the steps
+ *   --nodes N             the nodes that a restore makes
+ *   --restore-only        measures neither the lag nor the idle archiver
+ *   --directory DIR       the archive is this directory, and stays; if it exists, it is only restored
  */
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Archive } from "../../cmd/archive/read/archive.ts";
@@ -13,6 +20,8 @@ import { openStore } from "../../cmd/archive/store/open-store.ts";
 import { must } from "../../server/base/assert.ts";
 import { startS3 } from "../e2e/archive/s3-server.ts";
 import { Scope } from "../e2e/scope.ts";
+import { buildReleased } from "../released/history.ts";
+import { comparedRelease, compareRestores, costText, type RestoreCost } from "./archive-restore.ts";
 import { bulkFill } from "./bulk-fill.ts";
 import { BenchCluster, kvExecutable } from "./cluster.ts";
 
@@ -20,13 +29,17 @@ const { values: flags } = parseArgs({
   options: {
     megabytes: { type: "string", default: "100,300,1000" },
     "idle-minutes": { type: "string", default: "2" },
+    nodes: { type: "string", default: "1" },
+    "restore-only": { type: "boolean", default: false },
+    directory: { type: "string" },
   },
 });
-const [location, valueBytes] = ["s3://bucket/bench", 1_000];
+const [location, valueBytes] = [flags.directory ?? "s3://bucket/bench", 1_000];
+/** The write-ahead log also gets pages that a flush changes again. */
+const copiesMax = 1.05 * (Number(flags.nodes) + 1);
 const scope = new Scope();
-const cluster = await BenchCluster.start(1);
-const node = await cluster.leader();
-Object.assign(process.env, await startS3(scope), { KV_ENDPOINTS: `127.0.0.1:${node.httpPort}` });
+if (flags.directory === undefined)
+  Object.assign(process.env, await startS3(scope), { AWS_EC2_METADATA_DISABLED: "true" });
 const archive = new Archive(openStore(location));
 
 const start = (line: string): ChildProcess =>
@@ -71,42 +84,68 @@ async function measureIdle(minutes: number): Promise<void> {
   show(`idle: ${objects} objects in ${minutes} min`, objects <= minutes);
 }
 
-async function measureRestore() {
-  const { appliedIndex } = await cluster.status(node);
-  await cluster.until(
-    async () => Number((await newestPoint()).shards[0]?.revision) >= appliedIndex || null,
-    300_000,
+async function measureRestore(): Promise<RestoreCost> {
+  const { released, own } = await compareRestores(location, Number(flags.nodes));
+  const baseMb = Number((await newestPoint()).shards[0]?.base.bytes) / 1e6;
+  console.log(`restore from a base of ${baseMb.toFixed(0)} MB and the log after it`);
+  console.log(`  1.0.0: ${costText(released)}`);
+  show(
+    `  this build: ${costText(own)}`,
+    own.memoryMb <= 300 && own.writtenMb <= copiesMax * own.nodeMb,
   );
-  const [directory, startMs] = [`${cluster.directory}/restored`, performance.now()];
-  const restore = start(
-    `restore ${location} --data-dir ${directory} --cluster 1=127.0.0.1:1/127.0.0.1:2`,
-  );
-  let mb = 0;
-  for (; restore.exitCode === null && restore.signalCode === null; await pause(50))
-    mb = Math.max(mb, peakMb(restore));
-  if (restore.exitCode !== 0) throw new Error("the restore has failed");
-  const seconds = (performance.now() - startMs) / 1_000;
-  rmSync(directory, { recursive: true });
-  return { seconds, mb };
+  const ratio = own.seconds / released.seconds;
+  show(`  ${ratio.toFixed(2)} of the time of 1.0.0`, ratio <= 1 / 3);
+  return own;
 }
 
-const archiver = start(`archive run ${location}`);
-try {
-  await cluster.until(newestPoint, 60_000);
-  await measureLag();
-  await measureIdle(Number(flags["idle-minutes"]));
-  let first: { size: number; seconds: number; mb: number } | undefined;
+async function measureSteps(cluster: BenchCluster): Promise<void> {
+  const node = await cluster.leader();
+  process.env["KV_ENDPOINTS"] = `127.0.0.1:${node.httpPort}`;
+  let archiverMb = 0;
+  /** No archiver runs during the restores, so that both builds find the same archive. */
+  const archiving = async (work: () => Promise<void>): Promise<void> => {
+    const [archiver, startMs] = [start(`archive run ${location}`), Date.now()];
+    try {
+      await cluster.until(async () => (await newestPoint()).startMs > startMs || null, 60_000);
+      await work();
+      const { appliedIndex } = await cluster.status(node);
+      await cluster.until(
+        async () => Number((await newestPoint()).shards[0]?.revision) >= appliedIndex || null,
+        300_000,
+      );
+      archiverMb = Math.max(archiverMb, peakMb(archiver));
+    } finally {
+      if (archiver.kill()) await once(archiver, "exit");
+    }
+  };
+  if (!flags["restore-only"]) {
+    await archiving(async () => {
+      await measureLag();
+      await measureIdle(Number(flags["idle-minutes"]));
+    });
+  }
+  let first: { size: number; seconds: number } | undefined;
   let keys = 0;
   for (const size of flags.megabytes.split(",").map(Number)) {
-    await bulkFill(node, { first: keys, end: (keys = (size * 1e6) / valueBytes), valueBytes });
-    const { seconds, mb } = await measureRestore();
-    first ??= { size, seconds, mb };
-    const growth = Math.max(seconds / first.seconds, mb / first.mb) / (size / first.size);
-    show(`restore of ${size} MB: ${seconds.toFixed(1)} s, ${mb.toFixed(0)} MB`, growth <= 1.5);
+    const end = (size * 1e6) / valueBytes;
+    await archiving(() => bulkFill(node, { first: keys, end, valueBytes }));
+    keys = end;
+    const { seconds } = await measureRestore();
+    first ??= { size, seconds };
+    const growth = seconds / first.seconds / (size / first.size);
+    show(`  ${size} MB: ${growth.toFixed(2)} of the first step's time for each MB`, growth <= 1.5);
   }
-  show(`archiver: at most ${peakMb(archiver).toFixed(0)} MB`, peakMb(archiver) < 200);
+  show(`archiver: at most ${archiverMb.toFixed(0)} MB`, archiverMb < 200);
+}
+
+try {
+  buildReleased(scope, comparedRelease);
+  if (flags.directory !== undefined && existsSync(flags.directory)) {
+    await measureRestore();
+  } else {
+    const cluster = await BenchCluster.start(1);
+    await measureSteps(cluster).finally(() => cluster.end());
+  }
 } finally {
-  if (archiver.kill()) await once(archiver, "exit");
-  cluster.end();
   await scope.end();
 }
