@@ -2,7 +2,7 @@
 
 import { counted } from "../../server/store/format/counted.ts";
 import { createWriteStream } from "node:fs";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { TokenTable, tokenQueue } from "../../server/api/access/token-table.ts";
 import { transactionOf, type TransactionCommand } from "../../server/state/commands/transaction.ts";
@@ -13,14 +13,15 @@ import { configuration, type Member } from "../../server/raft/configuration.ts";
 import { index, term } from "../../server/raft/entry.ts";
 import { defaultKeyspace, emptyCatalog, type Catalog } from "../../server/state/catalog/catalog.ts";
 import { featuresForMembers } from "../../server/state/keys/known-features.ts";
-import { shardOfBackup, type BackupReader } from "../../storage/snapshots/backup-file.ts";
+import { isBackupOfShard, shardOfBackup } from "../../storage/snapshots/backup-file.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { restoreGroup, type GroupSource } from "../../storage/directory/group-making.ts";
 import { writeIdentity, type Identity } from "../../storage/directory/identity.ts";
 import { StateHash } from "../../storage/tables/state-hash.ts";
 import { isOnNetwork } from "../../node/config/node-config.ts";
 import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
-import { restoringFrom, type BackupParts } from "./backup-parts.ts";
+import { restoringFrom } from "./backup-parts.ts";
+import { sourceOfBackup, type RestoredGroup, type RestoreSource } from "./restore-source.ts";
 import { makeReplicas, plannedCatalog, type NewCluster } from "./restored-keyspaces.ts";
 import {
   createDirectory,
@@ -28,7 +29,7 @@ import {
   inDirectory,
 } from "../../node/directory/node-directory.ts";
 import { groupIn, type DiskPlace } from "../../node/directory/group-directory.ts";
-import { pausesForSignals, cleanOnSignal } from "../process/interruption.ts";
+import { cleanOnSignal } from "../process/interruption.ts";
 import { withTemporaryFile } from "../process/temporary-file.ts";
 import { systemClock } from "../../node/process/system.ts";
 
@@ -47,29 +48,46 @@ export const requireEmptyNodes = ({ dataDir, plan }: RestoreOptions): Promise<vo
 
 export async function restore(options: RestoreOptions): Promise<Report> {
   await requireEmptyNodes(options);
-  return inDirectory(options.dataDir, async (place) => {
-    const lines = await restoringFrom({ ...place, path: resolve(options.file) }, (file) => {
+  return inDirectory(options.dataDir, (place) =>
+    restoringFrom({ ...place, path: resolve(options.file) }, (file) => {
       file.warnOfCuts();
-      const part = file.parts.find(({ keyspace }) => keyspace === defaultKeyspace);
-      const given = { ...options, ...place, file };
-      if (part === undefined) return makeCluster(given, null);
-      return file.read(part, (backup, rowCount) => makeCluster(given, { backup, rowCount }));
-    });
+      return restoreFrom(options, (_, make) => make(sourceOfBackup(file)));
+    }),
+  );
+}
+
+/**
+ * `provide` calls `make` with the data, and returns the lines for the user. It may put files below `directory`, which is on
+ * the file system of the new nodes, and is removed afterwards.
+ */
+export function restoreFrom(
+  options: RestoreOptions,
+  provide: (
+    directory: string,
+    make: (source: RestoreSource) => Promise<string[]>,
+  ) => Promise<string[]>,
+): Promise<Report> {
+  return inDirectory(options.dataDir, async (place) => {
+    const lines = await staged({ ...place, plan: options.plan }, (temporary) =>
+      provide(temporary, (source) => {
+        const restoring = { ...options, ...place, temporary, source };
+        if (!source.hasDefault) return makeCluster(restoring, null);
+        return source.read(defaultKeyspace, 0, (first) => makeCluster(restoring, first));
+      }),
+    );
     return { lines, code: exitCodes.done };
   });
 }
 
 interface Restoring extends DiskPlace, Pick<RestoreOptions, "plan" | "keepsTokens"> {
-  readonly file: BackupParts;
+  /** The directories of the nodes are made here, and moved to `path` at the end. */
+  readonly temporary: string;
+  readonly source: RestoreSource;
 }
 
-/** `first` is the backup of group 0, or null if the archive lacks it. Returns the lines for the user. */
-async function makeCluster(
-  restoring: Restoring,
-  first: { readonly backup: BackupReader; readonly rowCount: number } | null,
-): Promise<string[]> {
-  const { file, keepsTokens, path, plan } = restoring;
-  const backup = first?.backup;
+/** `backup` is the state of group 0, or null if the source lacks it. Returns the lines for the user. */
+async function makeCluster(restoring: Restoring, backup: RestoredGroup | null): Promise<string[]> {
+  const { source, keepsTokens, path, plan } = restoring;
   if (backup?.head.layout !== undefined) {
     throw new StartError(
       `the backup has only shard ${shardOfBackup(backup.head)} of ${backup.head.layout.shards}; ` +
@@ -82,27 +100,23 @@ async function makeCluster(
     return { id, role: "voter", raft, http, incarnation: drawIncarnation() };
   });
   const cluster = { members, clusterId: clusterIdOf(members), wallMs: systemClock.wallMs() };
-  const archived = file.archive?.contents.keyspaces ?? [];
-  const planned = plannedCatalog(backup?.catalog() ?? emptyCatalog, archived, cluster);
+  const planned = plannedCatalog(backup?.catalog() ?? emptyCatalog, source.keyspaces, cluster);
   const tokens = new RestoredTokens(keepsTokens);
   // The backup of a shard has no tokens, whether or not its cluster had some.
-  const wasOnNetwork = backup?.isOfShard === false && isOnNetwork(before?.members ?? []);
+  const wasOnNetwork =
+    backup !== null && !isBackupOfShard(backup.head) && isOnNetwork(before?.members ?? []);
   const asksForTokens = (): boolean => isOnNetwork(plan) && !(tokens.wasOpen && wasOnNetwork);
-  const ofKeyspaces = await staged({ ...restoring, members }, async (temporary, pause) => {
-    const place = { ...restoring, ...cluster, path: temporary, pause };
-    const { catalog, lines, ...needed } = await makeReplicas(place, planned);
-    const features = [
-      ...(before?.features ?? []),
-      ...needed.features,
-      ...featuresForMembers(plan.length),
-    ];
-    const source = backup ?? noData;
-    const making = { ...place, source, catalog, features, tokens, asksForTokens };
-    for (const member of members) await makeNode(making, member);
-    return lines;
-  });
-  const data = first
-    ? `with ${counted(first.rowCount, "row", "rows")} as of entry ${first.backup.head.applied.appliedIndex}`
+  const place = { ...restoring, ...cluster, path: restoring.temporary };
+  const { catalog, lines: ofKeyspaces, ...needed } = await makeReplicas(place, planned);
+  const features = [
+    ...(before?.features ?? []),
+    ...needed.features,
+    ...featuresForMembers(plan.length),
+  ];
+  const making = { ...place, backup, catalog, features, tokens, asksForTokens };
+  for (const member of members) await makeNode(making, member);
+  const data = backup
+    ? `with ${counted(backup.rowCount, "row", "rows")} as of entry ${backup.head.applied.appliedIndex}`
     : "without tokens and with an empty keyspace default, which the backup lacks";
   const places = members.map(({ id }) => `${path}/node-${id}`);
   return [
@@ -129,7 +143,8 @@ const noData: GroupSource = {
 
 /** `path` is the directory that has the directories of the nodes. */
 interface Making extends DiskPlace, NewCluster {
-  readonly source: GroupSource;
+  readonly source: RestoreSource;
+  readonly backup: RestoredGroup | null;
   readonly catalog: Catalog;
   readonly features: readonly string[];
   readonly tokens: RestoredTokens;
@@ -138,7 +153,6 @@ interface Making extends DiskPlace, NewCluster {
    * was open on a network before stays so. Known when the state of a node is there.
    */
   readonly asksForTokens: () => boolean;
-  readonly pause: () => Promise<void>;
 }
 
 /** Removes the tokens from the new state, or says that it has some. */
@@ -180,22 +194,26 @@ class RestoredTokens {
 
 /** Creates all directories under a temporary name, so that a failure or a signal leaves nothing behind. */
 async function staged<T>(
-  { disk, path, members }: DiskPlace & Pick<NewCluster, "members">,
-  make: (temporary: string, pause: () => Promise<void>) => Promise<T>,
+  { disk, path, plan }: DiskPlace & Pick<RestoreOptions, "plan">,
+  make: (temporary: string) => Promise<T>,
 ): Promise<T> {
   // If a process was killed, the next restore removes this directory.
   const temporary = `${path}/.restoring`;
-  const isNew = !disk.exists(path);
+  const missing: string[] = [];
+  for (let above = path; !disk.exists(above); above = dirname(above)) missing.push(above);
   const clean = (): void => {
     if (disk.exists(temporary)) disk.remove(temporary);
-    if (isNew && disk.exists(path) && disk.list(path).length === 0) disk.remove(path);
+    for (const each of missing)
+      if (disk.exists(each) && disk.list(each).length === 0) disk.remove(each);
   };
   if (disk.exists(temporary)) disk.remove(temporary);
   const keep = cleanOnSignal(clean);
   try {
     createDirectory(disk, temporary);
-    const made = await make(temporary, pausesForSignals());
-    for (const { id } of members) disk.rename(`${temporary}/node-${id}`, `${path}/node-${id}`);
+    const made = await make(temporary);
+    // A node may have been started meanwhile.
+    for (const { id } of plan) requireEmpty(disk, `${path}/node-${id}`);
+    for (const { id } of plan) disk.rename(`${temporary}/node-${id}`, `${path}/node-${id}`);
     disk.remove(temporary);
     disk.syncDirectory(path);
     return made;
@@ -210,7 +228,7 @@ async function staged<T>(
 async function makeNode(making: Making, { id, incarnation }: Member): Promise<void> {
   const path = `${making.path}/node-${id}`;
   const { disk, source, members, clusterId, wallMs, catalog, features } = making;
-  const { tokens, asksForTokens, pause } = making;
+  const { backup, tokens, asksForTokens } = making;
   const identity: Identity = { nodeId: id, incarnation, clusterId, members };
   disk.makeDirectory(path);
   const work = restoreGroup(
@@ -221,9 +239,9 @@ async function makeNode(making: Making, { id, incarnation }: Member): Promise<vo
       catalog,
       changes: (machine) => tokens.changes(machine),
     },
-    source,
+    backup?.sourceFor({ isLast: id === members.at(-1)?.id }) ?? noData,
   );
-  for (const _ of work) await pause();
+  for (const _ of work) await source.progress(`creating group-0 of node-${id}`);
   disk.syncDirectory(path);
   const access = asksForTokens() ? ({ asksForTokens: true } as const) : {};
   writeIdentity(disk, path, { ...identity, ...access });

@@ -29,8 +29,7 @@ import { counted } from "../../server/store/format/counted.ts";
 import { seedGroup, shardIndexAfterLoss } from "../../storage/directory/group-making.ts";
 import { writeIdentity } from "../../storage/directory/identity.ts";
 import type { ArchivedKeyspace } from "../../storage/snapshots/backup-archive.ts";
-import type { BackupReader } from "../../storage/snapshots/backup-file.ts";
-import type { BackupParts } from "./backup-parts.ts";
+import type { RestoredGroup, RestoreSource } from "./restore-source.ts";
 
 export interface NewCluster {
   readonly members: readonly Member[];
@@ -41,8 +40,7 @@ export interface NewCluster {
 
 /** `path` is the directory that has the directories of the nodes. */
 interface KeyspaceMaking extends DiskPlace, NewCluster {
-  readonly file: BackupParts;
-  readonly pause: () => Promise<void>;
+  readonly source: RestoreSource;
 }
 
 /**
@@ -107,7 +105,7 @@ function fitted(keyspace: Keyspace, nodes: readonly PlacementNode[], count: numb
 
 /** Creates the replicas that `planned` wants. Returns the catalog that records them, and what to tell the user. */
 export async function makeReplicas(making: KeyspaceMaking, planned: Catalog) {
-  const { file, clusterId } = making;
+  const { source, clusterId } = making;
   const made = new Map<number, Shard>();
   const lines: string[] = [];
   const features = new Set<string>();
@@ -120,14 +118,11 @@ export async function makeReplicas(making: KeyspaceMaking, planned: Catalog) {
     }
     let rows = 0;
     for (const shard of shards) {
-      const part = file.parts.find(
-        (each) => each.keyspace === keyspace.name && each.shard === shard.number,
-      );
-      await file.read(must(part, "the archive has each shard"), async (backup, rowCount) => {
-        const founded = await makeShard(making, shard, backup);
+      await source.read(keyspace.name, shard.number, async (restored) => {
+        const founded = await makeShard(making, shard, restored);
         made.set(shard.group, founded);
         for (const name of founded.start.features) features.add(name);
-        rows += rowCount;
+        rows += restored.rowCount;
       });
     }
     lines.push(restoredLine(keyspace, shards, rows));
@@ -141,11 +136,11 @@ export async function makeReplicas(making: KeyspaceMaking, planned: Catalog) {
 }
 
 async function makeShard(
-  { disk, driver, path, clusterId, wallMs, pause }: KeyspaceMaking,
+  { disk, driver, path, clusterId, wallMs, source }: KeyspaceMaking,
   shard: Shard,
-  backup: BackupReader,
+  restored: RestoredGroup,
 ): Promise<Shard> {
-  const { appliedIndex, appliedTimeMs, configuration: last } = backup.head.applied;
+  const { appliedIndex, appliedTimeMs, configuration: last } = restored.head.applied;
   const before = must(last, "a backup has members");
   refuseNewerFeatures(before);
   const index = shardIndexAfterLoss([{ index: appliedIndex, timeMs: appliedTimeMs }], wallMs);
@@ -154,7 +149,9 @@ async function makeShard(
   for (const { node: nodeId, incarnation } of founders) {
     const identity = { nodeId, incarnation, clusterId, members: members.members };
     const group = groupIn({ disk, driver, path: `${path}/node-${nodeId}` }, identity, shard.group);
-    for (const _ of seedGroup({ ...group, members, index }, backup)) await pause();
+    const data = restored.sourceFor({ isLast: nodeId === shard.wanted.at(-1) });
+    const text = `creating group-${shard.group} of node-${nodeId}`;
+    for (const _ of seedGroup({ ...group, members, index }, data)) await source.progress(text);
     writeIdentity(disk, group.directory, identity);
   }
   const start = { index, timeMs: wallMs, features: before.features ?? [] };

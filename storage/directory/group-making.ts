@@ -69,6 +69,12 @@ export interface GroupSource {
   batches(): Iterable<RowBatch>;
 }
 
+/** The data that a new group begins with, as a whole state database. */
+export interface StateFileSource extends Pick<GroupSource, "head"> {
+  /** Puts the synced file at `path`. */
+  readonly place: (path: string) => Iterable<"more">;
+}
+
 /** "wait": the disk is behind, so a node that serves should pause before the next step. */
 export type MakingSteps = Generator<"wait" | "more", void>;
 
@@ -128,14 +134,17 @@ type Files = GroupFiles<KeyValueStore>;
  * because its content counts as committed. Throws `StateDamaged` if the rows do not have the hashes of the
  * backup. Yields between two steps of the work.
  */
-export function* restoreGroup(options: RestoreGroupOptions, backup: GroupSource): MakingSteps {
+export function* restoreGroup(
+  options: RestoreGroupOptions,
+  backup: GroupSource | StateFileSource,
+): MakingSteps {
   const applied: AppliedState = {
     ...backup.head.applied,
     appliedIndex: indexAfterLoss(backup.head.applied.appliedIndex, options.wallMs),
     configuration: options.members,
   };
   yield* making(options, function* ({ machine, log, hardState }) {
-    yield* fillState(machine, { ...options, applied }, backup);
+    yield* fillStore(machine, { ...options, applied }, backup);
     for (const change of options.changes?.(machine) ?? [])
       machine.apply(nextEntry(machine, encodeCommand(change), machineNumbers.keys));
     if (options.catalog) replaceCatalog(machine, options.catalog);
@@ -158,19 +167,28 @@ export interface SeedGroupOptions extends Omit<NewClusterOptions, "wallMs"> {
  * Creates the files of a founder of a shard that begins with data. They are equal on all founders. Throws `StateDamaged` if
  * the rows do not have the hashes of the source.
  */
-export function* seedGroup(options: SeedGroupOptions, source: GroupSource): MakingSteps {
-  yield* making(options, (files) => fillSeed(files, options, source));
+export function* seedGroup(
+  options: SeedGroupOptions,
+  source: GroupSource | StateFileSource,
+): MakingSteps {
+  yield* making(options, function* (files) {
+    yield* fillStore(files.machine, { ...options, applied: source.head.applied }, source);
+    yield* beginSeed(files, options);
+  });
 }
 
+type SeedFiles = Parameters<typeof beginLogAfter>[0];
+type SeedPlace = Pick<SeedGroupOptions, "directory" | "members" | "index" | "log">;
+
 /** The part of `seedGroup` that works with any state machine. `files` are open and empty. */
-export function* fillSeed(
-  files: Parameters<typeof beginLogAfter>[0],
-  options: Pick<SeedGroupOptions, "directory" | "members" | "index" | "log">,
-  source: GroupSource,
-): MakingSteps {
+export function* fillSeed(files: SeedFiles, options: SeedPlace, source: GroupSource): MakingSteps {
+  yield* fillState(files.machine, { ...options, applied: source.head.applied }, source);
+  yield* beginSeed(files, options);
+}
+
+function* beginSeed(files: SeedFiles, options: SeedPlace): MakingSteps {
   const { machine, hardState } = files;
   const { log } = options;
-  yield* fillState(machine, { ...options, applied: source.head.applied }, source);
   if (log) yield* applyRest(options, { machine, log });
   const { appliedTerm, appliedTimeMs: timeMs, configuration: last } = machine.applied;
   hardState.save({ term: appliedTerm, vote: null });
@@ -191,6 +209,16 @@ function* making(options: Opening, work: (files: Files) => MakingSteps): MakingS
     if (!isDone) abandonFiles(files);
   }
   close(files);
+}
+
+function fillStore(
+  machine: KeyValueStore,
+  target: Parameters<typeof fillState>[1],
+  source: GroupSource | StateFileSource,
+): MakingSteps {
+  return "place" in source
+    ? machine.adopt(target.applied, source.head.digest, source.place)
+    : fillState(machine, target, source);
 }
 
 /** The caller deletes the files after a failure, so the log may follow the state. */

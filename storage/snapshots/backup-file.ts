@@ -61,6 +61,10 @@ export interface BackupHead {
 export const shardOfBackup = ({ applied, layout }: BackupHead): number =>
   layout === undefined ? 0 : Math.floor(applied.appliedIndex / indexesOfShard);
 
+/** The members of a shard have no addresses. */
+export const isBackupOfShard = ({ applied }: BackupHead): boolean =>
+  applied.configuration?.members.every(({ raft }) => raft === "") === true;
+
 /**
  * Writes a backup from a view of the state, in small steps. Nothing is synced. If the node crashes, the
  * next start deletes the incomplete file.
@@ -205,9 +209,8 @@ export class BackupReader {
     }
   }
 
-  /** Whether it is the backup of a shard. The members of a shard have no addresses. */
   get isOfShard(): boolean {
-    return this.head.applied.configuration?.members.every(({ raft }) => raft === "") === true;
+    return isBackupOfShard(this.head);
   }
 
   /** The catalog in a backup of group 0. Call `verify` first. */

@@ -53,6 +53,7 @@ import { StateDamaged } from "../tables/state-damaged.ts";
 import { StateHash } from "../tables/state-hash.ts";
 import { configure } from "../tables/statements.ts";
 import { systemSyncs, type FileSyncs } from "./checkpoint.ts";
+import { ClosedState } from "./closed-state.ts";
 import { StateDatabase } from "./state-database.ts";
 import { openStateFile, type Found, type StateFile } from "./state-file.ts";
 import type { ReplacementProgress } from "./replacement-progress.ts";
@@ -174,6 +175,11 @@ export class KeyValueStore implements StateMachine {
   /** Raises the applied index to `at` without entries. A recovered cluster skips indexes, so that none is used twice. */
   skipTo(at: Index): void {
     this.#state.current.skipTo(at);
+  }
+
+  /** The file keeps its state from now on: `close` discards all later entries. Call no method that syncs. */
+  beginTrial(): void {
+    this.#state.beginTrial();
   }
 
   watch(sink: ChangeSink): void {
@@ -337,16 +343,7 @@ export class KeyValueStore implements StateMachine {
     resumed: ReplacementProgress | null,
   ): StateRecovery {
     assert(this.#recovery === null, "only one state is received at a time");
-    const meta: StateMeta = {
-      ...applied,
-      configuration: encodeConfiguration(must(applied.configuration, "a snapshot has members")),
-      entryChain: Number.parseInt(digest.entryChainHash, 16),
-      rowsHash: StateHash.parse(digest.stateHash),
-      requestsHash: StateHash.parse(digest.bookHash),
-      needsFeatures:
-        this.#state.current.needsFeatures || applied.configuration?.features !== undefined,
-      isTwinned: isActive(applied.configuration, "twin-indexes"),
-    };
+    const meta = this.#metaOf(applied, digest);
     this.#recovery = new SqliteStateRecovery({
       driver: this.#engine.driver,
       path: this.#state.path,
@@ -360,6 +357,36 @@ export class KeyValueStore implements StateMachine {
       },
     });
     return this.#recovery;
+  }
+
+  #metaOf(applied: AppliedState, digest: StateDigest): StateMeta {
+    return {
+      ...applied,
+      configuration: encodeConfiguration(must(applied.configuration, "a snapshot has members")),
+      entryChain: Number.parseInt(digest.entryChainHash, 16),
+      rowsHash: StateHash.parse(digest.stateHash),
+      requestsHash: StateHash.parse(digest.bookHash),
+      needsFeatures:
+        this.#state.current.needsFeatures || applied.configuration?.features !== undefined,
+      isTwinned: isActive(applied.configuration, "twin-indexes"),
+    };
+  }
+
+  /**
+   * Replaces the state by a whole database, which `place` puts at the given path. The result is that of a recovery with
+   * the rows of that database. Throws `StateDamaged` if it has other hashes.
+   */
+  *adopt<Step>(
+    applied: AppliedState,
+    digest: StateDigest,
+    place: (path: string) => Iterable<Step>,
+  ): Generator<Step, void> {
+    assert(this.#recovery === null, "only one state is received at a time");
+    const { driver, owner } = this.#engine;
+    const path = incomingPath(this.#state.path);
+    yield* place(path);
+    this.#replace(new ClosedState(driver, path).relabel(this.#metaOf(applied, digest), owner));
+    this.#migrateAtStart();
   }
 
   /**

@@ -56,6 +56,8 @@ export class StateDatabase {
   /** Content of the table `meta` after the current flush. Null if no flush is under way. */
   #flushing: StateMeta | null = null;
   #isInTransaction = false;
+  /** All flushes are one transaction, which is never committed. */
+  #isTrial = false;
   /** Bytes of the entries that the current flush writes. */
   #flushingBytes = 0;
   /** Applied bytes at the time when the disk was full. */
@@ -197,14 +199,15 @@ export class StateDatabase {
       if (!this.#isInTransaction) this.#begin();
       if (this.current.writeSome(rowsMax, bytesMax) === "more") return "more";
       saveMeta(this.#statements.saveMeta, flushing);
-      this.#statements.commit.run();
+      if (!this.#isTrial) this.#statements.commit.run();
     } catch (error) {
       this.#endTransaction();
-      if (isFullDatabase(error)) return "full";
+      // A trial cannot retry, because its earlier flushes are rolled back too.
+      if (isFullDatabase(error) && !this.#isTrial) return "full";
       this.#rollBack();
       throw asDamage(this.path, error);
     }
-    this.#isInTransaction = false;
+    this.#isInTransaction = this.#isTrial;
     this.#flushed = flushing;
     this.#flushing = null;
     this.#flushingBytes = 0;
@@ -212,6 +215,11 @@ export class StateDatabase {
     this.#usedPages = this.#shrinking.usedPages;
     this.#measureWal();
     return "done";
+  }
+
+  beginTrial(): void {
+    assert(this.#flushing === null && !this.#hasChanges, "a trial begins with a flushed state");
+    this.#isTrial = true;
   }
 
   /** Entries were applied that neither the database nor the current flush contains. */
@@ -272,7 +280,7 @@ export class StateDatabase {
    */
   addTwins(bytesMax: number): MigrationObstacle | null {
     const { twins } = this.#statements;
-    if (!this.current.lacksTwins) return null;
+    if (!this.current.lacksTwins || this.#isTrial) return null;
     if (this.#stateBytes + this.#walBytes > bytesMax) return "large";
     try {
       const format = { needsFeatures: true, isTwinned: true };
@@ -319,6 +327,7 @@ export class StateDatabase {
   // ------------------------------------------------------------------ checkpoint
 
   sync(): Index {
+    assert(!this.#isTrial, "a trial is never synced");
     const { appliedIndex } = this.current.applied;
     if (this.flush() === "full") return this.#checkpointIndex ?? index(0);
     if (this.#checkpointIndex === appliedIndex && this.#walBytes === 0) return appliedIndex;
@@ -446,7 +455,7 @@ export class StateDatabase {
     this.#view?.close();
     try {
       // The Raft log has the entries that are not flushed.
-      if (this.#checkpoint.hasReportedFailure) return;
+      if (this.#checkpoint.hasReportedFailure || this.#isTrial) return;
       this.flush();
       // SQLite deletes the write-ahead log when it closes, so the copied pages must be synced before.
       this.#checkpoint.settle();

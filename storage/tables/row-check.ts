@@ -156,14 +156,24 @@ export function verifyRows(
   const [first] = database.prepare("PRAGMA integrity_check(1)").all();
   const verdict = String(first?.["integrity_check"] ?? "the integrity check has no result");
   if (verdict !== "ok") throw new StateDamaged(database.path, verdict.replaceAll(/\s+/g, " "));
+  let count = 0;
+  for (count of verifyingRows(database, digest));
+  return count;
+}
+
+/** Verifies all rows and their hashes in steps. Yields the number of rows of `kv` so far. Throws `StateDamaged`. */
+export function* verifyingRows(
+  database: SqliteDatabase,
+  digest: Pick<StateDigest, "stateHash" | "bookHash">,
+): Generator<number, void> {
   const tally = new StateTally();
   for (const { table, rows } of rowBatches(database)) {
     for (const row of rows) {
       const detail = tally.add(table, row);
       if (detail !== null) throw new StateDamaged(database.path, detail);
     }
+    yield tally.rowCount;
   }
   const detail = tally.contradiction(digest);
-  if (detail === null) return tally.rowCount;
-  throw new StateDamaged(database.path, detail);
+  if (detail !== null) throw new StateDamaged(database.path, detail);
 }

@@ -8,7 +8,7 @@ import {
   restoreFromFile,
   type KeyspaceUpload,
 } from "../../directory/keyspace-upload.ts";
-import { requireEmptyNodes, restore, type RestoreOptions } from "../../directory/restore.ts";
+import { requireEmptyNodes, restoreFrom, type RestoreOptions } from "../../directory/restore.ts";
 import { Archive, ArchiveDamaged } from "../read/archive.ts";
 import { isoTime } from "../read/heads.ts";
 import { openStore } from "../store/open-store.ts";
@@ -30,8 +30,8 @@ async function planned(location: string, wish: Omit<RestoreWish, "warn">) {
       `${archive.store.location}: that time has become older than --keep during the restore; choose a later one, or stop the archiver first`,
     );
   };
-  const rebuilt = <T>(use: (state: RebuiltState) => Promise<T>): Promise<T> =>
-    withRebuiltState({ archive, warn }, plans, use).catch(explain);
+  const rebuilt = <T>(use: (state: RebuiltState) => Promise<T>, below?: string): Promise<T> =>
+    withRebuiltState({ archive, warn, below }, plans, use).catch(explain);
   return { plans, clusterId: newest.clusterId, rebuilt };
 }
 
@@ -41,17 +41,14 @@ export async function restoreFromArchive(
   target: RestoreTarget,
 ): Promise<Report> {
   await requireEmptyNodes(options);
-  const { clusterId, rebuilt } = await planned(options.file, {
+  const { rebuilt } = await planned(options.file, {
     target,
     keyspace: defaultKeyspace,
     withOthers: true,
   });
-  return rebuilt(async ({ lines, toFile }) => {
-    const file = await toFile(clusterId);
-    printStderr("creating the data directories");
-    const made = await restore({ ...options, file });
-    return { ...made, lines: [...lines, ...made.lines] };
-  });
+  return restoreFrom(options, (directory, make) =>
+    rebuilt(async ({ lines, source }) => [...lines, ...(await make(source))], directory),
+  );
 }
 
 /** `upload.file` is the location of the archive. */

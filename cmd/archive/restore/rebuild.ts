@@ -1,4 +1,7 @@
-/** Turns a time of an archive into a temporary backup file, which the commands restore like any other backup. */
+/**
+ * Turns a time of an archive into a temporary state database for each shard. `kv restore` makes them the databases of its
+ * nodes. `kv keyspace restore` turns them into a backup file, which it uploads like any other backup.
+ */
 
 import { createReadStream, createWriteStream, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
@@ -6,32 +9,43 @@ import { pipeline } from "node:stream/promises";
 import { StartError } from "../../../node/process/exit.ts";
 import { must } from "../../../server/base/assert.ts";
 import { NewerEntry } from "../../../server/state/keys/newer-entry.ts";
+import { defaultKeyspace } from "../../../server/state/catalog/catalog.ts";
+import { closeQuietly } from "../../../storage/disk/closing-on-error.ts";
 import { archiveLayout } from "../../../storage/snapshots/backup-archive.ts";
 import { loadSqlite } from "../../../storage/sqlite/open.ts";
 import { isFullDatabase } from "../../../storage/sqlite/port.ts";
+import { StateDamaged } from "../../../storage/tables/state-damaged.ts";
+import type { RestoreSource } from "../../directory/restore-source.ts";
 import { withTemporaryFile } from "../../process/temporary-file.ts";
 import { isoTime, recordedName } from "../read/heads.ts";
 import { ArchiveProgress } from "../read/progress.ts";
 import type { KeyspacePlan } from "./plan.ts";
 import { replayPlans } from "./replay.ts";
-import { noTemporaryRoom, type ReplayPlace, type ShardReplay } from "./shard-replay.ts";
+import type { ReplayPlace, ShardReplay } from "./shard-replay.ts";
 
 export interface RebuiltState {
   /** Says for each keyspace which time and revisions it has reached. */
   readonly lines: readonly string[];
-  /** Writes the backup, and returns its path. Call it at most once. */
+  /** Writes the backup, and returns its path. Call it at most once, and only if `source` is not read. */
   readonly toFile: (clusterId: string) => Promise<string>;
+  /** The databases, for new nodes on the same file system. */
+  readonly source: RestoreSource;
+}
+
+interface RebuildOptions extends Pick<ReplayPlace, "archive" | "warn"> {
+  /** A directory in `--data-dir` for the files. Default: `TMPDIR`. */
+  readonly below?: string | undefined;
 }
 
 /** The files exist while `use` runs. */
 export function withRebuiltState<T>(
-  { archive, warn }: Pick<ReplayPlace, "archive" | "warn">,
+  { archive, warn, below }: RebuildOptions,
   plans: readonly KeyspacePlan[],
   use: (state: RebuiltState) => Promise<T>,
 ): Promise<T> {
   const shown = new ArchiveProgress();
   const finished = <Result>(work: Promise<Result>) =>
-    work.catch(explain).finally(() => shown.end());
+    work.catch((error: unknown) => explain(error, below)).finally(() => shown.end());
   return withTemporaryFile(async (path) => {
     const shardCount = plans.flatMap(({ shards }) => shards).length;
     const place = {
@@ -47,11 +61,18 @@ export function withRebuiltState<T>(
       ...plan,
       replays: must(replays[at], "each plan has replays"),
     }));
-    return use({
-      lines: keyspaces.map(reachedLine),
-      toFile: (clusterId) => finished(writeBackup(keyspaces, clusterId, path)),
-    });
-  });
+    try {
+      return await finished(
+        use({
+          lines: keyspaces.map(reachedLine),
+          toFile: (clusterId) => finished(writeBackup(keyspaces, clusterId, path)),
+          source: sourceOf(keyspaces, shown.show),
+        }),
+      );
+    } finally {
+      closeQuietly(replays.flat());
+    }
+  }, below);
 }
 
 type RebuiltKeyspace = KeyspacePlan & { readonly replays: readonly ShardReplay[] };
@@ -63,6 +84,25 @@ function reachedLine(keyspace: RebuiltKeyspace): string {
       ? `revision ${revisions[0]}`
       : `a consistent cut of ${revisions.length} shards`;
   return `keyspace ${recordedName(keyspace)} reached ${isoTime(keyspace.reachedMs)}, ${place}; hashes verified`;
+}
+
+function sourceOf(
+  rebuilt: readonly RebuiltKeyspace[],
+  progress: RestoreSource["progress"],
+): RestoreSource {
+  return {
+    hasDefault: rebuilt.some(({ settings }) => settings === null),
+    keyspaces: rebuilt.flatMap(({ settings, replays }) =>
+      settings === null
+        ? []
+        : [{ ...settings, shardBytes: replays.map(({ machine }) => machine.dataBytes) }],
+    ),
+    async read(name, shard, use) {
+      const keyspace = rebuilt.find(({ settings }) => (settings?.name ?? defaultKeyspace) === name);
+      return use(await must(keyspace?.replays[shard], "each shard is rebuilt").toGroup());
+    },
+    progress,
+  };
 }
 
 async function writeBackup(
@@ -95,11 +135,20 @@ async function writeBackup(
   return path;
 }
 
-function explain(error: unknown): never {
+function explain(error: unknown, below: string | undefined): never {
   if (error instanceof NewerEntry)
     throw new StartError("the archive has entries of a later version; upgrade kv");
+  const [where, setting] =
+    below === undefined ? ["the temporary directory", "TMPDIR"] : [dirname(below), "--data-dir"];
+  if (error instanceof StateDamaged)
+    throw new StartError(
+      `the rebuilt state is damaged: ${error.detail}; set ${setting} to another disk, or choose another time`,
+    );
   const isFull =
     isFullDatabase(error) ||
     /^(?:ENOSPC|EDQUOT)$/.test((error as NodeJS.ErrnoException).code ?? "");
-  throw isFull ? noTemporaryRoom() : error;
+  if (!isFull) throw error;
+  throw new StartError(
+    `${where} has no room for the restore; set ${setting} to a directory with more space`,
+  );
 }

@@ -1,22 +1,26 @@
 /** The state of one shard during a restore: a temporary database that begins with a base, and applies archived entries. */
 
-import { constants, copyFileSync, createWriteStream, rmSync } from "node:fs";
+import { createWriteStream, rmSync } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { StartError } from "../../../node/process/exit.ts";
 import { must } from "../../../server/base/assert.ts";
 import type { LogEntry } from "../../../server/raft/entry.ts";
 import { refuseNewerFeatures } from "../../../server/replica/members/features.ts";
+import { CatalogTable } from "../../../server/state/catalog/catalog-table.ts";
 import { hashesText } from "../../../server/store/archive.ts";
 import { byteSizeText } from "../../../server/store/format/byte-size.ts";
+import { counted } from "../../../server/store/format/counted.ts";
 import { fillState } from "../../../storage/directory/group-making.ts";
+import { DiskError } from "../../../storage/disk/disk.ts";
 import {
   BackupReader,
   BackupWriter,
   type BackupHead,
 } from "../../../storage/snapshots/backup-file.ts";
 import type { SqliteDriver } from "../../../storage/sqlite/port.ts";
-import { KeyValueStore } from "../../../storage/state/key-value-store.ts";
+import { ClosedState } from "../../../storage/state/closed-state.ts";
+import { KeyValueStore, StateDamaged } from "../../../storage/state/key-value-store.ts";
+import type { RestoredGroup } from "../../directory/restore-source.ts";
 import { ArchiveDamaged, asDamageResult, type Archive } from "../read/archive.ts";
 import type { ArchiveBase, ShardPoint } from "../read/format.ts";
 import type { ShardPlan } from "./plan.ts";
@@ -35,14 +39,8 @@ export interface ReplayPlace {
 const unsyncedBytesMax = 64 << 20;
 const stepBytes = 1 << 20;
 
-export const noTemporaryRoom = (): StartError =>
-  new StartError(
-    "the temporary directory has no room for the restore; set TMPDIR to a directory with more space",
-  );
-
 export class ShardReplay {
   readonly plan: ShardPlan;
-  readonly machine: KeyValueStore;
   /** The first segment that may have the next entry. */
   sequence: number;
   /** The last applied entry that belongs to the target. */
@@ -50,25 +48,32 @@ export class ShardReplay {
   readonly #place: ReplayPlace;
   readonly #path: string;
   readonly #base: BackupHead;
+  #machine: KeyValueStore;
+  #isOpen = true;
+  /** The replay whose file this copy uses. */
+  #original: ShardReplay | null = null;
 
   private constructor(
     place: ReplayPlace,
     plan: ShardPlan,
     { path, base }: { path: string; base: BackupHead },
   ) {
-    const opened = KeyValueStore.open({ driver: place.driver, path });
-    if (!opened.ok)
-      throw new StartError(
-        `${path} is damaged: ${opened.damage.detail}; set TMPDIR to another disk`,
-      );
     this.plan = plan;
-    this.machine = opened.store;
-    this.machine.resize(1 / place.shardCount);
     this.sequence = plan.point.base.logFrom;
     this.lastWanted = base.applied.appliedIndex;
     this.#place = place;
     this.#path = path;
     this.#base = base;
+    this.#machine = this.#open();
+  }
+
+  #open(): KeyValueStore {
+    const { driver, shardCount } = this.#place;
+    const opened = KeyValueStore.open({ driver, path: this.#path });
+    if (!opened.ok) throw new StateDamaged(this.#path, opened.damage.detail);
+    opened.store.resize(1 / shardCount);
+    this.#isOpen = true;
+    return opened.store;
   }
 
   static async ofBase(place: ReplayPlace, wanted: ShardPlan): Promise<ShardReplay> {
@@ -83,12 +88,19 @@ export class ShardReplay {
         path: `${directory}/${group}.sqlite`,
         base: backup.head,
       });
-      for (const _ of fillState(
-        replay.machine,
-        { directory, applied: backup.head.applied },
-        backup,
-      ))
-        await progress(`verifying the rows of ${base.name}`);
+      let rowCount = 0;
+      const source = {
+        head: backup.head,
+        *batches() {
+          for (const batch of backup.batches()) {
+            rowCount += batch.rows.length;
+            yield batch;
+          }
+        },
+      };
+      const target = { directory, applied: backup.head.applied };
+      for (const _ of fillState(replay.machine, target, source))
+        await progress(`copying ${base.name}: ${counted(rowCount, "row", "rows")}`);
       replay.#checkFeatures();
       replay.#checkHashes();
       return replay;
@@ -96,6 +108,10 @@ export class ShardReplay {
       backup.close();
       rmSync(file);
     }
+  }
+
+  get machine(): KeyValueStore {
+    return this.#machine;
   }
 
   get revision(): number {
@@ -117,7 +133,7 @@ export class ShardReplay {
     this.machine.apply(entry);
     if (entry.kind === "configuration") this.#checkFeatures();
     this.#checkHashes();
-    if (this.machine.unsyncedBytes > unsyncedBytesMax) this.#sync();
+    if (this.#original === null && this.machine.unsyncedBytes > unsyncedBytesMax) this.#sync();
   }
 
   /** The error if the next entry is in no segment. */
@@ -140,18 +156,53 @@ export class ShardReplay {
   }
 
   #sync(): void {
-    if (this.machine.sync() < this.revision) throw noTemporaryRoom();
+    if (this.machine.sync() < this.revision) throw this.#noRoom();
   }
 
-  /** A second replay at the same place, which can look ahead. */
+  #noRoom(): DiskError {
+    return new DiskError(this.#path, "write", "ENOSPC", "no space for the restore");
+  }
+
+  /**
+   * A second replay at the same place, which can look ahead. It uses the same file, and commits nothing. So this replay
+   * cannot be used until the copy is removed.
+   */
   copy(): ShardReplay {
-    const path = `${this.#path}.ahead`;
     this.#sync();
-    copyFileSync(this.#path, path, constants.COPYFILE_FICLONE);
-    const copy = new ShardReplay(this.#place, this.plan, { path, base: this.#base });
+    this.close();
+    const copy = new ShardReplay(this.#place, this.plan, { path: this.#path, base: this.#base });
+    copy.machine.beginTrial();
+    copy.#original = this;
     copy.sequence = this.sequence;
     copy.lastWanted = this.lastWanted;
     return copy;
+  }
+
+  get #head(): BackupHead {
+    return { ...this.#base, applied: this.machine.applied, digest: this.machine.digest() };
+  }
+
+  /** Closes the database, and reads it back, because it is to become the database of a node. */
+  async toGroup(): Promise<RestoredGroup> {
+    const { driver, progress } = this.#place;
+    const head = this.#head;
+    const table = new CatalogTable();
+    if (this.plan.point.group === 0) table.load(this.machine);
+    this.#sync();
+    this.close();
+    const state = new ClosedState(driver, this.#path);
+    let rowCount = 0;
+    for (rowCount of state.verify())
+      await progress(`verifying the state: ${counted(rowCount, "row", "rows")}`);
+    return {
+      head,
+      rowCount,
+      catalog: () => table.current,
+      sourceFor: ({ isLast }) => ({
+        head,
+        place: (path) => (isLast ? state.moveTo(path) : state.copyTo(path)),
+      }),
+    };
   }
 
   /** Replaces the database by a backup, and returns its path. */
@@ -159,20 +210,26 @@ export class ShardReplay {
     const { driver, progress } = this.#place;
     const path = `${this.#path}.backup`;
     const view = this.machine.prepareSnapshot();
-    if (typeof view === "string") throw noTemporaryRoom();
-    const head = { ...this.#base, applied: this.machine.applied, digest: this.machine.digest() };
-    const writer = new BackupWriter({ driver, path, view, head });
+    if (typeof view === "string") throw this.#noRoom();
+    const writer = new BackupWriter({ driver, path, view, head: this.#head });
     for (let step = writer.step(stepBytes); step !== "done"; step = writer.step(stepBytes)) {
-      if (step !== "more") throw noTemporaryRoom();
+      if (step !== "more") throw this.#noRoom();
       await Promise.all([progress(`saving the state at revision ${this.revision}`), nextTurn()]);
     }
     this.remove();
     return path;
   }
 
-  remove(): void {
+  close(): void {
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
     this.machine.close();
-    rmSync(this.#path);
+  }
+
+  remove(): void {
+    this.close();
+    if (this.#original === null) rmSync(this.#path);
+    else this.#original.#machine = this.#original.#open();
   }
 }
 

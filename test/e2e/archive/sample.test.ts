@@ -1,7 +1,7 @@
 /** An archive of format 1 stays readable. The sample has `default`, and a keyspace with two shards. */
 
 import { execFileSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -47,6 +47,18 @@ scenario(
   },
 );
 
+scenario("three nodes get the sample, without a file in TMPDIR", async (scope) => {
+  const scene = await unpackedSample(scope);
+  const cluster = await Cluster.prepare(scope, { size: 3 });
+  const line = `restore @ --data-dir ${cluster.dataDirectory} --cluster ${cluster.spec} --no-tokens`;
+  assert.match(await scene.run(line, { TMPDIR: "/none" }), /^0 [^]*shop with 4 rows in 2 shards/);
+  assert.equal(readdirSync(cluster.dataDirectory).sort(), ["node-1", "node-2", "node-3"]);
+  cluster.startAll();
+  await cluster.whole();
+  for (const node of cluster.nodes) assert.is((await node.get("new", "local")).text, "third");
+  assert.is((await clientOfCluster(scope, cluster, "shop").get("d"))?.text(), "third");
+});
+
 scenario(
   "a changed entry with a valid checksum is found by the hash of the state",
   async (scope) => {
@@ -65,6 +77,9 @@ scenario(
       await scene.run("archive verify @"),
       /^1 .*does not have the hash that the cluster had/,
     );
+    const parent = scope.temporaryDirectory();
+    assert.match(await scene.run(`restore @ --data-dir ${parent}/new/data`), /^1 .*the hash/);
+    assert.equal(readdirSync(parent), []);
   },
 );
 
