@@ -221,3 +221,21 @@ groups:
         annotations:
           summary: The archive {{ $labels.archive }} is behind its cluster
           description: The newest writes cannot be restored. `kv health` says what is wrong.
+
+      - alert: KvArchiveFails
+        expr: >
+          min by (job, archive) (kv_archive_problem_seconds) >= 15
+          unless min by (job, archive) (kv_archive_lag_seconds) > 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The archiver of {{ $labels.archive }} fails at some of its work
+          description: New bases or the deletion of old objects may be overdue. `kv health` has the reason.
+
+      # Nothing closes a gap, so the alert ends after an hour.
+      - alert: KvArchiveGap
+        expr: time() - max by (job, archive) (kv_archive_gap_end_time_seconds) < 3600
+        labels: { severity: warning }
+        annotations:
+          summary: The archive {{ $labels.archive }} has a new gap
+          description: The times in the gap cannot be restored. `kv archive list` shows them.

@@ -76,8 +76,9 @@ async function runHealth(
     ...warnings.map((text) => `warning: ${text}`),
     ...found.flatMap(({ notes = [] }) => notes.map((text) => `note: ${text}`)),
   ];
-  // Each node measures at its own moment, so their percentages may differ.
-  const distinct = new Map(findings.map((line) => [line.replaceAll(/\d+ %/g, ""), line]));
+  // Each node measures at its own moment, so their percentages and the lags of archives may differ.
+  const measured = /\d+ %|up to \d+ \w+ behind/g;
+  const distinct = new Map(findings.map((line) => [line.replaceAll(measured, ""), line]));
   if (mode !== "json") for (const line of distinct.values()) printStderr(renderLine(line));
   return found.every(({ ready }) => ready) ? exitCodes.done : exitCodes.refused;
 }

@@ -21,7 +21,7 @@ import type { RequestCounts } from "../../server/api/metrics/request-counts.ts";
 import type { PeerCounters } from "../../server/replica/peers/transport.ts";
 import type { CertificateFiles } from "../access/certificate-files.ts";
 import type { Listener } from "../../server/api/http/server.ts";
-import { archiveMetric, followerMetrics, standbyMetrics } from "../standby/standby-metrics.ts";
+import { archiveMetrics, followerMetrics, standbyMetrics } from "../standby/standby-metrics.ts";
 import type { ReplicaKeeper } from "../running/replica-keeper.ts";
 import {
   dayLife,
@@ -133,7 +133,7 @@ export function nodeMetrics(figures: NodeFigures): string {
     // A standby has no connections to members.
     ...(figures.standby === null ? peerMetrics(figures) : standbyMetrics(figures.standby)),
     ...followerMetrics(offer.list, offer.sentBytes),
-    archiveMetric(figures.standby === null ? offer.archiveLags : []),
+    ...archiveMetrics(figures.standby === null ? offer.archiveLags : []),
     ...figures.objects,
     ...figures.shards,
     findingMetric(figures.findings),

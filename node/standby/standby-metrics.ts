@@ -94,9 +94,25 @@ export const followerMetrics = (
   counter("kv_follower_sent_bytes_total", "Bytes sent to standbys.", sentBytes),
 ];
 
-export const archiveMetric = (lags: readonly ArchiveLag[]): Metric =>
+export const archiveMetrics = (lags: readonly ArchiveLag[]): Metric[] => [
   gauge(
     "kv_archive_lag_seconds",
     "Time for which an archive may lack writes.",
     lags.map(({ location, lagMs }) => ({ labels: { archive: location }, value: lagMs / 1_000 })),
-  );
+  ),
+  gauge(
+    "kv_archive_problem_seconds",
+    "Time for which an archiver has failed at some of its work.",
+    lags.map(({ location, problemMs }) => ({
+      labels: { archive: location },
+      value: problemMs / 1_000,
+    })),
+  ),
+  gauge(
+    "kv_archive_gap_end_time_seconds",
+    "End of the last gap of an archive, in seconds since 1970.",
+    lags.flatMap(({ location, gap }) =>
+      gap ? { labels: { archive: location }, value: gap.toMs / 1_000 } : [],
+    ),
+  ),
+];

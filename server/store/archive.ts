@@ -40,8 +40,11 @@ export const hashesText = ({ stateHash, bookHash, entryChainHash }: StateDigest)
 
 /** The beginning of the names of the elections with reports. */
 export const archiveElections = "kv-archive/";
-/** Time between two reports. */
+/** Maximum time between two reports. */
 export const archiveReportMs = 10_000;
+
+/** Any client can write a report, and a `Date` rejects a later time. */
+const wallTime = v.pipe(natural, v.maxValue(8e15));
 
 export const archiveReportJson = v.object({
   /** A restored cluster has the reports about the old one. */
@@ -57,6 +60,6 @@ export const archiveReportJson = v.object({
   /** The store has confirmed no restorable state of the cluster. `lagMs` is then very large, for nodes of 1.0.0. */
   isEmpty: v.exactOptional(v.boolean()),
   /** The last time within `--keep` that cannot be restored, in milliseconds since 1970. */
-  gap: v.exactOptional(v.object({ keyspace: v.string(), fromMs: natural, toMs: natural })),
+  gap: v.exactOptional(v.object({ keyspace: v.string(), fromMs: wallTime, toMs: wallTime })),
 });
 export type ArchiveReport = ValueOf<typeof archiveReportJson>;

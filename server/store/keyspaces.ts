@@ -108,7 +108,10 @@ export const keyspaceJson = namedObject("Keyspace", {
   zones: documented(v.nullable(sentences), "The zones that may have replicas. Null for all."),
   nodes: documented(nodeList, "The nodes that should have replicas, or that delay the deletion."),
   createdMs: natural,
-  warning: optionalField(v.string(), "After a deletion: removed nodes may still serve it."),
+  warning: optionalField(
+    v.string(),
+    "After a deletion: removed nodes may still serve it, or an archive may lack its last writes.",
+  ),
 });
 export type KeyspaceInfo = ValueOf<typeof keyspaceJson>;
 

@@ -97,7 +97,12 @@ async function allSamples(scope: Scope): Promise<string[]> {
     return status < 300 || status === 404;
   });
   // This cluster has no samples of them. `bad-states.release.test.ts` and `archive/archive.test.ts` see their samples.
-  const empty = ["kv_finding", "kv_archive_lag_seconds"];
+  const empty = [
+    "kv_finding",
+    "kv_archive_lag_seconds",
+    "kv_archive_problem_seconds",
+    "kv_archive_gap_end_time_seconds",
+  ];
   const { text } = await leader.ask("GET", "/metrics");
   for (const name of empty) assert.match(text, `\n# TYPE ${name} gauge\n`);
   return [...new Set([...empty, ...ofShards, ...(own ?? []), ...(others ?? [])])];

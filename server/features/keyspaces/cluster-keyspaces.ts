@@ -60,7 +60,7 @@ import {
 import type { ClusterSurvey } from "./default-survey.ts";
 import { findingLines } from "./finding-lines.ts";
 import { findingsIn } from "./findings.ts";
-import { ClusterHealth, type ClusterHealthOptions } from "./health.ts";
+import { ClusterHealth } from "./health.ts";
 import { nodesAre } from "./phrases.ts";
 import { withReplicasBalanced, type Topology } from "./placement.ts";
 import { SelfRepair } from "./self-repair.ts";
@@ -77,7 +77,12 @@ export interface ClusterKeyspacesOptions
   readonly ownReport: () => ReplicasReport;
   /** Warnings about this node alone, such as the shards that a standby lacks. Default: there are none. */
   readonly ownWarnings?: () => string[];
-  readonly archives?: ClusterHealthOptions["archives"];
+  /** Default: the cluster has no archives. */
+  readonly archives?: () => readonly {
+    readonly isWarning: boolean;
+    readonly text: string;
+    readonly lossText: string;
+  }[];
 }
 
 /** The longest wait for a new keyspace's leader, or for the end of a deleted one. Commands wait twice as long for an answer. */
@@ -190,14 +195,16 @@ export class ClusterKeyspaces implements KeyspacePort {
     const planned = await this.#plan((newest, topology) => withDeletion(newest, topology, name));
     if (!planned.ok) return planned;
     const keyspace = this.#named(planned.before, name);
+    // An archive gets no further entry of the keyspace, so its lag at this moment counts.
+    const losses = (this.#options.archives?.() ?? []).map(({ lossText }) => lossText);
     const info = await this.#after("deleting", { ...keyspace, isDeleted: true });
-    if (!info.ok || this.#cluster.replica.configurations.committed.retired.length === 0)
-      return info;
-    const warning = deletionWarning(
-      { ...(await this.survey()), catalog: planned.before },
-      keyspace,
-    );
-    return warning === null ? info : { ...info, warning };
+    if (!info.ok) return info;
+    const ofRemoved =
+      this.#cluster.replica.configurations.committed.retired.length === 0
+        ? null
+        : deletionWarning({ ...(await this.survey()), catalog: planned.before }, keyspace);
+    const warnings = [ofRemoved ?? [], losses].flat();
+    return warnings.length === 0 ? info : { ...info, warning: warnings.join("; ") };
   }
 
   async rebalance(isDryRun: boolean): Promise<Result<MovePlan>> {

@@ -94,6 +94,8 @@ function listQueues(kind: QueueKind, summary: string) {
   });
 }
 
+export const listElections = listQueues("election", "Lists the elections that have a leader");
+
 const released = namedObject("Released", { released: v.literal(true), revision: natural });
 
 const leaveQueue = (
@@ -281,7 +283,7 @@ export const queueDeclarations: readonly Declaration[] = [
       example: `kv ${campaigning} --wait 5m`,
     },
   }),
-  listQueues("election", "Lists the elections that have a leader"),
+  listElections,
   enterCommand("election"),
   showLeader,
   watchElection,

@@ -16,7 +16,6 @@ import {
   type ArchiveReport,
   type SourceState,
 } from "../../store/archive.ts";
-import { renderTime } from "../../store/format/time-text.ts";
 
 type ReadReplica = Pick<Replica, "machine" | "logTime">;
 
@@ -49,10 +48,16 @@ export function sourceStateOf(
 
 export interface ArchiveLag {
   readonly location: string;
+  /** The archive has every write that is older. */
   readonly lagMs: number;
+  /** For how long the archiver has failed at some of its work. */
+  readonly problemMs: number;
+  readonly gap: ArchiveReport["gap"] | null;
   readonly isWarning: boolean;
   /** A sentence for `kv health`. */
   readonly text: string;
+  /** A sentence for the deletion of a keyspace: the writes that no restore brings back. */
+  readonly lossText: string;
 }
 
 const archivesMax = 16;
@@ -60,39 +65,77 @@ const reportBytesMax = 8 << 10;
 /** An archiver whose report is older counts as stopped. */
 const silentMs = 2.5 * archiveReportMs;
 const warningMs = 60_000;
+/** A shorter problem may be one failed request. */
+const lastingMs = 15_000;
+/** The least lag of an archive that has no state of the cluster, so that every alert on the lag fires. */
+const emptyLagMs = 365 * 86_400_000;
 
 const reportRows = prefixRange(queuePrefix(`election/${archiveElections}`).slice(0, -1));
 
+/** A cluster without an archive gets the archives of the cluster from which it was restored, recovered or promoted. */
 export function archiveLagsOf(
   { machine, logTime }: ReadReplica,
   clusterId: string | null,
 ): ArchiveLag[] {
-  const lags = new Map<string, ArchiveLag>();
+  const own = new Map<string, ArchiveLag>();
+  const inherited = new Map<string, ArchiveLag>();
   machine.readRows((rows) => {
     let count = 0;
     for (const { value } of rows.scan(reportRows, { reverse: false, keysOnly: false })) {
-      if (++count > 4 * archivesMax || lags.size === archivesMax) break;
+      if (++count > 4 * archivesMax || own.size === archivesMax) break;
       const report =
         value.length > reportBytesMax ? null : shaped(archiveReportJson, decodeJson(value));
-      if (report?.clusterId === clusterId)
-        lags.set(report.location, lagOf(report, logTime.ms - report.logMs));
+      if (report === null || clusterId === null) continue;
+      if (report.clusterId === clusterId)
+        own.set(report.location, lagOf(report, logTime.ms - report.logMs));
+      else inherited.set(report.location, inheritedLagOf(report));
     }
   });
-  return [...lags.values()];
+  return [...(own.size > 0 ? own : inherited).values()].slice(0, archivesMax);
 }
 
-/** `ageMs` is the time since the report. */
-export function lagOf(
-  { location, lagMs: reportedMs, problem }: ArchiveReport,
-  ageMs: number,
-): ArchiveLag {
+/** `ageMs` is the time since the report. It adds to the lag, because the archiver may have stored nothing since then. */
+export function lagOf(report: ArchiveReport, ageMs: number): ArchiveLag {
+  const { location, problem, isEmpty = false, gap = null } = report;
   const isSilent = ageMs > silentMs;
-  const lagMs = reportedMs + (isSilent ? ageMs : 0);
-  // Whole minutes, so that all nodes say the same.
-  const lag = isSilent ? `up to ${Math.ceil(lagMs / 60_000)} min` : renderTime(lagMs);
+  const lagMs = Math.max(report.lagMs + Math.max(0, ageMs), isEmpty ? emptyLagMs : 0);
+  const problemMs = problem === null ? 0 : (report.problemMs ?? 0);
+  const state = `the archive ${location} ${isEmpty ? "has nothing to restore" : `is up to ${lagText(lagMs)} behind`}`;
   const cause = isSilent
-    ? "its archiver does not report; start kv archive run, or end this warning with kv archive forget"
-    : problem;
-  const text = `the archive ${location} is ${lag} behind${cause === null ? "" : `: ${cause}`}`;
-  return { location, lagMs, isWarning: isSilent || lagMs > warningMs, text };
+    ? silenceText(problem)
+    : (problem ?? (isEmpty ? "its first base is not stored yet" : null));
+  const text = `${state}${cause === null ? "" : `: ${cause}`}${gap === null ? "" : `; ${gapText(gap)}`}`;
+  const isWarning = isSilent || lagMs > warningMs || problemMs >= lastingMs;
+  const lossText = `${state}, so it ${isEmpty ? "lacks the keyspace" : "may lack the writes of that time"}`;
+  return { location, lagMs, problemMs, gap, isWarning, text, lossText };
+}
+
+function inheritedLagOf({ location }: ArchiveReport): ArchiveLag {
+  const state = `this cluster has no archive: ${location} belongs to the cluster that it was made from`;
+  return {
+    location,
+    lagMs: emptyLagMs,
+    problemMs: 0,
+    gap: null,
+    isWarning: true,
+    text: `${state}; start kv archive run with another location, or end this warning with kv archive forget`,
+    lossText: state,
+  };
+}
+
+/** Rounds up. */
+function lagText(ms: number): string {
+  const minutes = Math.ceil(ms / 60_000);
+  if (minutes <= 1) return `${Math.ceil(ms / 1_000)} s`;
+  return minutes <= 120 ? `${minutes} min` : `${Math.ceil(minutes / 60)} h`;
+}
+
+function silenceText(problem: string | null): string {
+  const last = problem === null ? "" : ` (its last problem: ${problem})`;
+  return `its archiver does not report${last}; start kv archive run, or end this warning with kv archive forget`;
+}
+
+function gapText({ keyspace, fromMs, toMs }: NonNullable<ArchiveReport["gap"]>): string {
+  const [from, to] = [fromMs, toMs].map((ms) => new Date(ms).toISOString());
+  return `its last gap is in keyspace ${keyspace}, from ${from} to ${to}`;
 }

@@ -3,7 +3,9 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { isHousekeeping } from "../../../cmd/archive/record/lag-report.ts";
-import { archiveLagsOf } from "../../../server/features/standby/archives.ts";
+import { archiveMetrics } from "../../../node/standby/standby-metrics.ts";
+import { metricsText } from "../../../server/api/metrics/metrics.ts";
+import { archiveLagsOf, lagOf } from "../../../server/features/standby/archives.ts";
 import { transactionOf } from "../../../server/state/commands/transaction.ts";
 import { utf8Bytes, withScene } from "../../storage/store-scene.ts";
 
@@ -42,10 +44,63 @@ test("a large lag and a silent archiver are warnings, and foreign reports are le
     assert.equal(
       lags.map(({ isWarning, lagMs, text }) => [isWarning, lagMs, text.split(";")[0]]),
       [
-        [false, 800, "the archive a is 0.8 s behind"],
-        [true, 61_000, "the archive b is 1 min 1 s behind: the store is full"],
+        [false, 5_800, "the archive a is up to 6 s behind"],
+        [true, 66_000, "the archive b is up to 2 min behind: the store is full"],
         [true, 100_800, "the archive c is up to 2 min behind: its archiver does not report"],
       ],
+    );
+  });
+});
+
+const report = { clusterId: "c", location: "a", logMs: 0, lagMs: 800, problem: null };
+
+test("the age of a report adds to its lag, and never reduces it", () => {
+  assert.equal(
+    [-500, 0, 1, 24_000].map((ageMs) => lagOf(report, ageMs).lagMs),
+    [800, 800, 801, 24_800],
+  );
+});
+
+test("an empty archive is never current, and keeps its reason when the archiver has ended", () => {
+  const empty = { ...report, isEmpty: true, problem: "AccessDenied" };
+  for (const ageMs of [0, 30_000]) {
+    const { isWarning, lagMs, text, lossText } = lagOf(empty, ageMs);
+    assert.ok(isWarning && lagMs > 86_400_000);
+    assert.match(text, /^the archive a has nothing to restore: .*AccessDenied/);
+    assert.match(lossText, "lacks the keyspace");
+  }
+});
+
+test("a problem becomes a warning when it has lasted", () => {
+  const after = (problemMs: number) => lagOf({ ...report, problem: "no base", problemMs }, 0);
+  assert.equal([after(14_999).isWarning, after(15_000).isWarning], [false, true]);
+  assert.is(after(15_000).text, "the archive a is up to 1 s behind: no base");
+});
+
+test("health and metrics name the last gap and the time of a problem", () => {
+  const gap = { keyspace: "shop", fromMs: 1_000, toMs: 9_000 };
+  const lag = lagOf({ ...report, gap, problem: "no base", problemMs: 3_000 }, 200);
+  assert.match(lag.text, /gap is in keyspace shop, from 1970-\S+01.000Z to 1970-\S+09.000Z$/);
+  assert.equal(metricsText(archiveMetrics([lag])).match(/^kv.*/gm), [
+    'kv_archive_lag_seconds{archive="a"} 1',
+    'kv_archive_problem_seconds{archive="a"} 3',
+    'kv_archive_gap_end_time_seconds{archive="a"} 9',
+  ]);
+});
+
+test("a restored cluster warns until it has an archive of its own", () => {
+  withScene((scene) => {
+    const lags = () =>
+      archiveLagsOf({ machine: scene.store, logTime: { ms: 0, isRecent: true } }, "c");
+    scene.do(reporting("old", { clusterId: "before" }));
+    scene.do(reporting("invalid", { gap: { keyspace: "k", fromMs: 0, toMs: 9e15 } }));
+    const [inherited] = lags();
+    assert.ok(inherited?.isWarning && inherited.lagMs > 86_400_000);
+    assert.match(inherited.text, /^this cluster has no archive: old .*kv archive forget$/);
+    scene.do(reporting("new", {}));
+    assert.equal(
+      lags().map(({ location, isWarning }) => [location, isWarning]),
+      [["new", false]],
     );
   });
 });

@@ -41,7 +41,10 @@ scenario(
       ({ shards }) => shards.length === 1 || shards.some((each) => each.revision === last.revision),
       2,
     );
-    assert.match(await scene.run("keyspace delete shop --confirm shop"), /^0 /);
+    assert.match(
+      await scene.run("keyspace delete shop --confirm shop"),
+      /^0 [^]*warning: the archive \S+ .*, so it (?:may lack|lacks) the /,
+    );
     await scene.head(() => true, 1);
     assert.match(await scene.run("archive list @"), /shop +deleted afterwards/);
     const restore = (more: string) =>
@@ -73,7 +76,7 @@ scenario(
     await node.stop();
     node.start();
     await cluster.whole();
-    assert.match(await scene.run("health"), /: the archive \S+ is .* behind/);
+    assert.match(await scene.run("health"), /: the archive \S+ (?:is .* behind|has nothing)/);
     assert.match(await scene.run("archive forget @"), /^0 /);
     assert.not.match(await scene.run("health"), "archive");
     assert.not.match(await metrics(), "kv_archive_lag_seconds{");

@@ -5,9 +5,19 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { nameOfSegment, type ArchivePoint } from "../../../cmd/archive/read/format.ts";
+import { LagReport } from "../../../cmd/archive/record/lag-report.ts";
+import { Cluster } from "../cluster.ts";
 import { scenario } from "../scope.ts";
+import { startStandby, urlOfNode } from "../standby-scene.ts";
 import { inTime, until } from "../wait.ts";
-import { archivedNode, contentOf, patienceMs, says } from "./scene.ts";
+import {
+  archivedNode,
+  ArchiveScene,
+  clientOfCluster,
+  contentOf,
+  patienceMs,
+  says,
+} from "./scene.ts";
 
 scenario("of two archivers one ends, and the archive stays whole", async (scope) => {
   const { scene, archiver, kv } = await archivedNode(scope);
@@ -39,6 +49,8 @@ scenario("another cluster gets no place in the archive, also at the old address"
     await scene.run("archive run @"),
     /^1 kv: \S+ has the archive of cluster .*another location\n$/,
   );
+  assert.match(await scene.run("health"), /^0 [^]*warning: this cluster has no archive: /);
+  assert.match(await scene.run("archive forget @"), /^0 /);
   assert.not.match(await scene.run("health"), "archive");
   assert.equal(await scene.content(), { a: "1" });
 });
@@ -205,6 +217,28 @@ scenario("old objects are deleted, and the oldest kept time is restored", async 
   assert.ok(Number((await scene.content(`--at ${first.timeMs}`))["time"]) <= first.timeMs);
   assert.match(await scene.run("archive verify @"), /^0 /);
   assert.match(await scene.run("archive list @"), /^0 /);
+});
+
+scenario("the source of a standby shows the lag of the standby's archive", async (scope) => {
+  const cluster = await Cluster.start(scope, { size: 1 });
+  const standby = await startStandby(scope, cluster.node(1));
+  const scene = new ArchiveScene(scope, cluster);
+  const atStandby = { KV_ENDPOINTS: urlOfNode(standby) };
+  const archiver = scene.start("archive run @", atStandby);
+  await scene.reached((await clientOfCluster(scope, cluster).put("a", "1")).revision);
+  await until("the source has the report", patienceMs, async () =>
+    (await cluster.node(1).ask("GET", "/v1/health")).text.includes(scene.location),
+  );
+  await scene.stop(archiver);
+  assert.not.match(archiver.stderr, /promote|the report/);
+  assert.match(await scene.run("archive forget @", atStandby), /^0 /);
+  assert.not.match(await scene.run("health"), "archive");
+
+  await cluster.killAll();
+  const { clusterId } = await scene.head(() => true);
+  const report = new LagReport([urlOfNode(standby)], { clusterId, location: scene.location });
+  const failure = await report.send({ logMs: 0, lagMs: 0, problem: null }).catch(String);
+  assert.match(failure ?? "", /name a standby, and its source \S+ does not respond; (?!.*promote)/);
 });
 
 test.run();
