@@ -181,13 +181,19 @@ export class StateCheckpoint {
     this.#throwIfFailed();
     this.files.verify();
     // SQLite regards copied pages as synced. It would truncate the WAL without a sync.
-    if (this.#step?.name === "database") this.#syncNow();
+    if (this.#step?.name === "database") this.syncNow();
     this.#cancel();
     expectAll(this.#database.path, this.#statements.truncateWal.get());
     if (this.files.verify().walBytes !== 0) throw incomplete(this.#database.path);
   }
 
-  #syncNow(): void {
+  /** Lets the system begin to write the database file, so that a later sync waits less. */
+  startWriting(bytes: number): void {
+    this.#syncs.start?.(this.#file, 0, bytes);
+  }
+
+  /** Syncs the database file, and waits. */
+  syncNow(): void {
     try {
       this.#syncs.now(this.#own);
     } catch (error) {

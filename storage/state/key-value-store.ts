@@ -177,6 +177,14 @@ export class KeyValueStore implements StateMachine {
     this.#state.current.skipTo(at);
   }
 
+  /**
+   * From now on, flushes write to the database file itself, so new rows are written once. A power loss before the next `sync`
+   * can damage the file, so this is for temporary files. Call it before the first entry, and use neither `syncSome` nor snapshots.
+   */
+  skipWal(): void {
+    this.#state.skipWal();
+  }
+
   /** The file keeps its state from now on: `close` discards all later entries. Call no method that syncs. */
   beginTrial(): void {
     this.#state.beginTrial();

@@ -18,7 +18,14 @@ import type { StateView } from "../../server/state/keys/port.ts";
 import { StatePrefetcher } from "../prefetch/state-prefetcher.ts";
 import { isFullDatabase, SqliteError, type SqliteDatabase } from "../sqlite/port.ts";
 import { damageInRow } from "../tables/row-check.ts";
-import { asDamage, pageBytes, saveMeta, stateTables, type StateMeta } from "../tables/schema.ts";
+import {
+  asDamage,
+  fileBytes,
+  pageBytes,
+  saveMeta,
+  stateTables,
+  type StateMeta,
+} from "../tables/schema.ts";
 import { StateDamaged } from "../tables/state-damaged.ts";
 import { prepareStatements, resizePageCache, type Statements } from "../tables/statements.ts";
 import { StateCheckpoint, type FileSyncs } from "./checkpoint.ts";
@@ -36,6 +43,9 @@ const appliedBytesMax = 8 << 20;
 const patientBytesMax = 2 << 20;
 /** With a larger write-ahead log, a flush waits for the checkpoint that is under way, and does not cancel it. */
 const walBytesMax = 64 << 20;
+
+/** Without a write-ahead log, the system is asked to write the file after this many flushed bytes. */
+const unwrittenBytesMax = 32 << 20;
 
 /** Maximum bytes of values in one part of a flush. */
 const partBytesMax = 256 << 10;
@@ -58,6 +68,8 @@ export class StateDatabase {
   #isInTransaction = false;
   /** All flushes are one transaction, which is never committed. */
   #isTrial = false;
+  /** Flushed bytes that the system was not asked to write yet. Null if the database has a write-ahead log. */
+  #unwrittenBytes: number | null = null;
   /** Bytes of the entries that the current flush writes. */
   #flushingBytes = 0;
   /** Applied bytes at the time when the disk was full. */
@@ -210,11 +222,26 @@ export class StateDatabase {
     this.#isInTransaction = this.#isTrial;
     this.#flushed = flushing;
     this.#flushing = null;
+    if (this.#unwrittenBytes !== null) this.#unwrittenBytes += this.#flushingBytes;
     this.#flushingBytes = 0;
     this.current.flushed();
     this.#usedPages = this.#shrinking.usedPages;
     this.#measureWal();
     return "done";
+  }
+
+  /** A rollback journal takes the place of the write-ahead log, because it needs no copy of new pages. */
+  skipWal(): void {
+    assert(this.#flushing === null && !this.#checkpoint.isUnderWay, "the database is at rest");
+    this.#database.prepare("PRAGMA main.journal_mode = TRUNCATE").get();
+    this.#walBytes = 0;
+    this.#unwrittenBytes = 0;
+    this.#resetSyncs();
+  }
+
+  #resetSyncs(): void {
+    const level = this.#unwrittenBytes === null ? "NORMAL" : "OFF";
+    this.#database.exec(`PRAGMA main.synchronous = ${level}`);
   }
 
   beginTrial(): void {
@@ -264,7 +291,14 @@ export class StateDatabase {
   }
 
   #measureWal(): void {
-    this.#walBytes = this.#checkpoint.files.verify().walBytes;
+    if (this.#unwrittenBytes === null) {
+      this.#walBytes = this.#checkpoint.files.verify().walBytes;
+      return;
+    }
+    this.#stateBytes = fileBytes(this.path);
+    if (this.#unwrittenBytes < unwrittenBytesMax) return;
+    this.#unwrittenBytes = 0;
+    this.#checkpoint.startWriting(this.#stateBytes);
   }
 
   // ------------------------------------------------------------------ format
@@ -314,7 +348,7 @@ export class StateDatabase {
       if (isFullDatabase(error)) return "full";
       throw asDamage(this.path, error);
     } finally {
-      this.#database.exec("PRAGMA main.synchronous = NORMAL");
+      this.#resetSyncs();
     }
     this.#isInTransaction = false;
     this.current.needsFeatures = true;
@@ -330,6 +364,10 @@ export class StateDatabase {
     assert(!this.#isTrial, "a trial is never synced");
     const { appliedIndex } = this.current.applied;
     if (this.flush() === "full") return this.#checkpointIndex ?? index(0);
+    if (this.#unwrittenBytes !== null) {
+      this.#checkpoint.syncNow();
+      return appliedIndex;
+    }
     if (this.#checkpointIndex === appliedIndex && this.#walBytes === 0) return appliedIndex;
     try {
       this.#checkpoint.run();

@@ -100,6 +100,21 @@ test("verify counts the rows, and finds a changed and a missing row", () =>
     assert.throws(() => [...state.verify()], /its rows do not match their hash/);
   }));
 
+test("without the write-ahead log, flushes survive a full disk, and a later start finds them", () =>
+  withScene((scene) => {
+    scene.store.skipWal();
+    scene.bringIntoForce(["twin-indexes"]);
+    for (let at = 0; at < 3; at++) scene.put(`k${at}`, megabyte);
+    failing.sql = "UPDATE meta";
+    assert.is(scene.store.flush(), "full");
+    failing.sql = null;
+    assert.is(scene.store.sync(), scene.store.applied.appliedIndex);
+    assert.not.ok(existsSync(`${scene.path}-wal`) || scene.store.lacksTwins);
+    assert.is([...closed(scene).verify()].at(-1), 3);
+    scene.reopen();
+    assert.equal(scene.keys({ keysOnly: true }), ["k0", "k1", "k2"]);
+  }));
+
 test("a trial reads its own flushes, and leaves the file as it was", () =>
   withScene((scene) => {
     scene.put("kept", "1");

@@ -174,7 +174,10 @@ export function decodeSegment(bytes: Uint8Array): ArchiveSegment | "damaged" | "
   if (checksum !== checksumOf(Number(found), packed)) return "damaged";
   if (Number(found) !== version) return "newer";
   try {
-    const content = gunzipSync(packed, { maxOutputLength: contentBytesMax });
+    // The last four bytes are the size of the content (RFC 1952). With one chunk, the content is not copied again.
+    const size = Buffer.from(packed.subarray(-4)).readUInt32LE();
+    const chunkSize = Math.min(size, contentBytesMax) + 64;
+    const content = gunzipSync(packed, { maxOutputLength: contentBytesMax, chunkSize });
     const end = content.indexOf("\n");
     // The state machine copies with `slice`, which would be a view of a `Buffer`.
     const rest = new Uint8Array(

@@ -36,7 +36,8 @@ export interface ReplayPlace {
   readonly warn: (text: string) => void;
 }
 
-const unsyncedBytesMax = 64 << 20;
+/** A store flushes far earlier, unless its disk is full. */
+const unflushedBytesMax = 32 << 20;
 const stepBytes = 1 << 20;
 
 export class ShardReplay {
@@ -101,6 +102,7 @@ export class ShardReplay {
       const target = { directory, applied: backup.head.applied };
       for (const _ of fillState(replay.machine, target, source))
         await progress(`copying ${base.name}: ${counted(rowCount, "row", "rows")}`);
+      replay.machine.skipWal();
       replay.#checkFeatures();
       replay.#checkHashes();
       return replay;
@@ -133,7 +135,7 @@ export class ShardReplay {
     this.machine.apply(entry);
     if (entry.kind === "configuration") this.#checkFeatures();
     this.#checkHashes();
-    if (this.#original === null && this.machine.unsyncedBytes > unsyncedBytesMax) this.#sync();
+    if (this.machine.unflushedBytes > unflushedBytesMax) this.#flush();
   }
 
   /** The error if the next entry is in no segment. */
@@ -153,6 +155,10 @@ export class ShardReplay {
         `the state at revision ${revision} does not have the hash that the cluster had`,
       );
     }
+  }
+
+  #flush(): void {
+    if (this.machine.flush() === "full") throw this.#noRoom();
   }
 
   #sync(): void {
@@ -209,6 +215,10 @@ export class ShardReplay {
   async toBackup(): Promise<string> {
     const { driver, progress } = this.#place;
     const path = `${this.#path}.backup`;
+    // A view needs the write-ahead log.
+    this.#flush();
+    this.close();
+    this.#machine = this.#open();
     const view = this.machine.prepareSnapshot();
     if (typeof view === "string") throw this.#noRoom();
     const writer = new BackupWriter({ driver, path, view, head: this.#head });
@@ -228,8 +238,10 @@ export class ShardReplay {
 
   remove(): void {
     this.close();
-    if (this.#original === null) rmSync(this.#path);
-    else this.#original.#machine = this.#original.#open();
+    const original = this.#original;
+    if (original === null) return rmSync(this.#path);
+    original.#machine = original.#open();
+    original.machine.skipWal();
   }
 }
 
