@@ -6,9 +6,8 @@
 import { closeSync, fdatasyncSync, openSync, readSync, renameSync, writeFileSync } from "node:fs";
 import { removeLarge, WriteBack } from "../disk/large-file.ts";
 import type { SqliteDatabase, SqliteDriver } from "../sqlite/port.ts";
-import { hashesOf, verifyingRows } from "../tables/row-check.ts";
+import { hashesOf } from "../tables/row-check.ts";
 import {
-  asDamage,
   openSchema,
   prepareSaveMeta,
   saveMeta,
@@ -28,19 +27,6 @@ export class ClosedState {
   constructor(driver: SqliteDriver, path: string) {
     this.#driver = driver;
     this.#path = path;
-  }
-
-  /** Reads all rows back, and compares them with the hashes. Yields the number of rows so far. Throws `StateDamaged`. */
-  *verify(): Generator<number, void> {
-    const database = this.#driver.open(this.#path);
-    try {
-      configure(database);
-      yield* verifyingRows(database, hashesOf(openSchema(database)));
-    } catch (error) {
-      throw asDamage(this.#path, error);
-    } finally {
-      database.close();
-    }
   }
 
   /** `target` is on the same file system. */

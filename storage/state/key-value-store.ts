@@ -52,6 +52,7 @@ import { asDamage, fileBytes, type StateMeta } from "../tables/schema.ts";
 import { StateDamaged } from "../tables/state-damaged.ts";
 import { StateHash } from "../tables/state-hash.ts";
 import { configure } from "../tables/statements.ts";
+import { copyBackup } from "./backup-copy.ts";
 import { systemSyncs, type FileSyncs } from "./checkpoint.ts";
 import { ClosedState } from "./closed-state.ts";
 import { StateDatabase } from "./state-database.ts";
@@ -315,6 +316,14 @@ export class KeyValueStore implements StateMachine {
     return this.#state.verify(bytesMax);
   }
 
+  /**
+   * Reads all rows of a flushed state, and compares them with the hashes. Yields the number of rows of `kv` so far. Throws
+   * `StateDamaged`.
+   */
+  verifyAll(): Generator<number, void> {
+    return this.#state.verifyAll();
+  }
+
   // ------------------------------------------------------------------ snapshots
 
   prepareSnapshot(): StateView | "full" | "busy" {
@@ -378,6 +387,21 @@ export class KeyValueStore implements StateMachine {
         this.#state.current.needsFeatures || applied.configuration?.features !== undefined,
       isTwinned: isActive(applied.configuration, "twin-indexes"),
     };
+  }
+
+  /**
+   * Replaces the state by the rows of the backup at the path `backup`, without verifying them. `verifyAll` finds a wrong or
+   * missing row, also after later entries, because those change the hashes and the rows alike. Yields the bytes so far.
+   */
+  *copyUnverified(
+    applied: AppliedState,
+    digest: StateDigest,
+    backup: string,
+  ): Generator<number, void> {
+    const { driver, owner } = this.#engine;
+    const meta = this.#metaOf(applied, digest);
+    yield* copyBackup({ driver, backup, path: incomingPath(this.#state.path), meta, owner });
+    this.#replace(meta);
   }
 
   /**

@@ -17,7 +17,7 @@ import { index, type LogEntry, type Index } from "../../server/raft/entry.ts";
 import type { StateView } from "../../server/state/keys/port.ts";
 import { StatePrefetcher } from "../prefetch/state-prefetcher.ts";
 import { isFullDatabase, SqliteError, type SqliteDatabase } from "../sqlite/port.ts";
-import { damageInRow } from "../tables/row-check.ts";
+import { damageInRow, hashesOf, verifyingRows } from "../tables/row-check.ts";
 import {
   asDamage,
   fileBytes,
@@ -432,6 +432,15 @@ export class StateDatabase {
     if (this.#isInTransaction) return { bytes: 0, isEnd: false };
     try {
       return this.current.rows.verify(bytesMax, this.#flushed.rowsHash);
+    } catch (error) {
+      throw asDamage(this.path, error);
+    }
+  }
+
+  *verifyAll(): Generator<number, void> {
+    assert(this.#flushing === null && !this.#hasChanges, "the tables have the whole state");
+    try {
+      yield* verifyingRows(this.#database, hashesOf(this.#flushed));
     } catch (error) {
       throw asDamage(this.path, error);
     }

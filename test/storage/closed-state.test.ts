@@ -10,7 +10,7 @@ import { openAlone, restoreGroup, seedGroup } from "../../storage/directory/grou
 import { NodeDisk } from "../../storage/disk/node-disk.ts";
 import { BackupReader, BackupWriter } from "../../storage/snapshots/backup-file.ts";
 import { ClosedState } from "../../storage/state/closed-state.ts";
-import { driver, failing, flip, members, roomy, withScene, type Scene } from "./store-scene.ts";
+import { driver, failing, members, roomy, withScene, type Scene } from "./store-scene.ts";
 
 const disk = new NodeDisk();
 const megabyte = "x".repeat(1e6);
@@ -88,16 +88,37 @@ test("a database with other hashes than its head is rejected", () =>
     assert.throws(() => [...restoreGroup(groupIn(scene, "new", []), source)], /expected hashes/);
   }));
 
-test("verify counts the rows, and finds a changed and a missing row", () =>
-  withScene((scene) => {
-    for (let at = 0; at < 40; at++) scene.put(`k${at}`, `value of ${at}.`);
-    const state = closed(scene);
-    assert.is([...state.verify()].at(-1), 40);
-    flip(scene, "value of 7.", false);
-    assert.throws(() => [...state.verify()], /"k7" does not match its checksum/);
-    scene.tampered("DELETE FROM kv WHERE key = 'k7'");
-    scene.store.close();
-    assert.throws(() => [...state.verify()], /its rows do not match their hash/);
+/** Fills `other` from a backup of `scene`, which `sql` has changed. */
+function copyChanged(scene: Scene, other: Scene, sql: string): void {
+  const backup = backupOf(scene);
+  backup.close();
+  const database = driver.open(`${scene.path}.backup`);
+  database.exec(sql);
+  database.close();
+  const { applied, digest } = backup.head;
+  for (const _ of other.store.copyUnverified(applied, digest, `${scene.path}.backup`));
+  other.goOnAt(applied.appliedIndex);
+}
+
+test("a copy of a backup has all rows, and its damage is found also after later entries", () =>
+  withScene((scene, other) => {
+    scene.bringIntoForce(["twin-indexes"]);
+    for (let at = 0; at < 600; at++) scene.put(`kü😀${at}`, `value of ${at}.`);
+    const countAfter = (sql: string) => {
+      copyChanged(scene, other, sql);
+      other.put("kü😀7", "later");
+      other.store.flush();
+      return [...other.store.verifyAll()].at(-1);
+    };
+    assert.is(countAfter("SELECT 1"), 600);
+    for (const [sql, damage] of [
+      ["UPDATE kv SET value = x'00' WHERE key = 'kü😀7'", /does not match its checksum/],
+      ["UPDATE kv SET value = x'00' WHERE key = 'kü😀8'", /does not match its checksum/],
+      ["DELETE FROM kv WHERE key = 'kü😀7'", /its rows do not match their hash/],
+      ["DELETE FROM kv WHERE key = 'kü😀8'", /its rows do not match their hash/],
+      ["INSERT INTO request VALUES (1, 'k', x'', x'', 0, 0, 0)", /request/],
+    ] as const)
+      assert.throws(() => countAfter(sql), damage, sql);
   }));
 
 test("without the write-ahead log, flushes survive a full disk, and a later start finds them", () =>
@@ -110,7 +131,7 @@ test("without the write-ahead log, flushes survive a full disk, and a later star
     failing.sql = null;
     assert.is(scene.store.sync(), scene.store.applied.appliedIndex);
     assert.not.ok(existsSync(`${scene.path}-wal`) || scene.store.lacksTwins);
-    assert.is([...closed(scene).verify()].at(-1), 3);
+    assert.is([...scene.store.verifyAll()].at(-1), 3);
     scene.reopen();
     assert.equal(scene.keys({ keysOnly: true }), ["k0", "k1", "k2"]);
   }));

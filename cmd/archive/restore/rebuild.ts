@@ -97,9 +97,9 @@ function sourceOf(
         ? []
         : [{ ...settings, shardBytes: replays.map(({ machine }) => machine.dataBytes) }],
     ),
-    async read(name, shard, use) {
+    read(name, shard, use) {
       const keyspace = rebuilt.find(({ settings }) => (settings?.name ?? defaultKeyspace) === name);
-      return use(await must(keyspace?.replays[shard], "each shard is rebuilt").toGroup());
+      return use(must(keyspace?.replays[shard], "each shard is rebuilt").toGroup());
     },
     progress,
   };

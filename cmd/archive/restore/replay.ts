@@ -4,7 +4,7 @@
  *   1. Each shard begins with its base, and applies the entries up to the window of its point. One pass over the segments serves all.
  *   2. In a keyspace with several shards, a copy of each shard applies the rest of the windows around the target, and notes the
  *      steps of deliveries. They give the last consistent cut up to the target (`client/objects/cut.ts`).
- *   3. Each shard applies the entries up to that cut, or up to the target.
+ *   3. Each shard applies the entries up to that cut, or up to the target. Then its rows are read, and compared with its hashes.
  *
  * So deliveries never pause for the archiver. The cut lacks no write that was committed before the time of the plan, because
  * the shards were consistent at that instant.
@@ -46,6 +46,7 @@ export async function replayPlans(
     );
   }
   await advance(place, goals);
+  for (const replay of keyspaces.flat()) await replay.verifyRows();
   return keyspaces;
 }
 

@@ -10,7 +10,6 @@ import { CatalogTable } from "../../../server/state/catalog/catalog-table.ts";
 import { hashesText } from "../../../server/store/archive.ts";
 import { byteSizeText } from "../../../server/store/format/byte-size.ts";
 import { counted } from "../../../server/store/format/counted.ts";
-import { fillState } from "../../../storage/directory/group-making.ts";
 import { DiskError } from "../../../storage/disk/disk.ts";
 import {
   BackupReader,
@@ -51,6 +50,8 @@ export class ShardReplay {
   readonly #base: BackupHead;
   #machine: KeyValueStore;
   #isOpen = true;
+  /** Null until `verifyRows` has counted them. */
+  #rowCount: number | null = null;
   /** The replay whose file this copy uses. */
   #original: ShardReplay | null = null;
 
@@ -84,30 +85,18 @@ export class ShardReplay {
     const base = await downloadWholeBase(place, wanted.point, file);
     const plan = { ...wanted, point: { ...wanted.point, base } };
     const backup = BackupReader.open(driver, file);
+    const { head } = backup;
+    backup.close();
     try {
-      const replay = new ShardReplay(place, plan, {
-        path: `${directory}/${group}.sqlite`,
-        base: backup.head,
-      });
-      let rowCount = 0;
-      const source = {
-        head: backup.head,
-        *batches() {
-          for (const batch of backup.batches()) {
-            rowCount += batch.rows.length;
-            yield batch;
-          }
-        },
-      };
-      const target = { directory, applied: backup.head.applied };
-      for (const _ of fillState(replay.machine, target, source))
-        await progress(`copying ${base.name}: ${counted(rowCount, "row", "rows")}`);
+      const path = `${directory}/${group}.sqlite`;
+      const replay = new ShardReplay(place, plan, { path, base: head });
+      for (const bytes of replay.machine.copyUnverified(head.applied, head.digest, file))
+        await progress(`copying the rows of ${base.name}: ${byteSizeText(bytes)}`);
       replay.machine.skipWal();
       replay.#checkFeatures();
       replay.#checkHashes();
       return replay;
     } finally {
-      backup.close();
       rmSync(file);
     }
   }
@@ -188,18 +177,23 @@ export class ShardReplay {
     return { ...this.#base, applied: this.machine.applied, digest: this.machine.digest() };
   }
 
-  /** Closes the database, and reads it back, because it is to become the database of a node. */
-  async toGroup(): Promise<RestoredGroup> {
-    const { driver, progress } = this.#place;
-    const head = this.#head;
+  /** Call it after the last entry. Until then, only the hashes are verified, and not that the rows have them. */
+  async verifyRows(): Promise<void> {
+    this.#flush();
+    let count = 0;
+    for (count of this.machine.verifyAll())
+      await this.#place.progress(`verifying the state: ${counted(count, "row", "rows")}`);
+    this.#rowCount = count;
+  }
+
+  /** Closes the database, so that it can become the database of a node. */
+  toGroup(): RestoredGroup {
+    const [head, rowCount] = [this.#head, must(this.#rowCount, "the rows are verified")];
     const table = new CatalogTable();
     if (this.plan.point.group === 0) table.load(this.machine);
     this.#sync();
     this.close();
-    const state = new ClosedState(driver, this.#path);
-    let rowCount = 0;
-    for (rowCount of state.verify())
-      await progress(`verifying the state: ${counted(rowCount, "row", "rows")}`);
+    const state = new ClosedState(this.#place.driver, this.#path);
     return {
       head,
       rowCount,

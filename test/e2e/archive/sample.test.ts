@@ -1,6 +1,7 @@
 /** An archive of format 1 stays readable. The sample has `default`, and a keyspace with two shards. */
 
 import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "uvu";
@@ -11,6 +12,7 @@ import {
   encodeSegment,
   nameOfSegment,
 } from "../../../cmd/archive/read/format.ts";
+import { loadSqlite } from "../../../storage/sqlite/open.ts";
 import { Cluster } from "../cluster.ts";
 import { root } from "../executable.ts";
 import { scenario, type Scope } from "../scope.ts";
@@ -82,5 +84,25 @@ scenario(
     assert.equal(readdirSync(parent), []);
   },
 );
+
+scenario("a base with a valid checksum and a wrong row is found by the rows", async (scope) => {
+  const scene = await unpackedSample(scope);
+  const base = (await scene.archive.newest(() => {})).keyspaces[0]?.point?.shards[0]?.base;
+  assert.ok(base);
+  const file = join(scene.location, base.name);
+  const database = (await loadSqlite()).open(file);
+  database.exec("INSERT INTO kv VALUES ('extra', x'', NULL, 1, 1, 0, NULL, NULL)");
+  database.close();
+  const sha256 = createHash("sha256").update(readFileSync(file)).digest("hex");
+  for await (const sequence of scene.archive.sequences(0)) {
+    const path = join(scene.location, nameOfSegment(sequence));
+    const segment = decodeSegment(readFileSync(path));
+    assert.ok(typeof segment === "object");
+    const head = JSON.parse(JSON.stringify(segment.head).replaceAll(base.sha256, sha256));
+    writeFileSync(path, encodeSegment(head, segment.runs.map(encodeEntryRun)));
+  }
+  for (const line of ["archive verify @", `restore @ --data-dir ${scope.temporaryDirectory()}`])
+    assert.match(await scene.run(line), /^1 [^]*"extra" does not match its checksum/);
+});
 
 test.run();
