@@ -173,6 +173,7 @@ export class NodeServer {
         clock: this.clock,
         clusterId: () => this.#directory?.identity.clusterId ?? null,
         origin: () => this.#following.origin,
+        suspensions: () => this.#directory?.suspensions ?? null,
         ofShards: () => this.shards.followers,
         catalog: () => this.shards.catalog.table,
         directories: () => [
@@ -352,6 +353,8 @@ export class NodeServer {
     const { nodeId, directory } = this.#config;
     this.log.info(`node ${nodeId} stores its data in ${absolute(directory)}`);
     for (const warning of this.#options.warnings) this.log.warn(warning);
+    const ofSuspensions = this.#directory?.suspensions.warning;
+    if (ofSuspensions) this.log.warn(ofSuspensions);
   }
 
   /** Releases the ports and the directory after a failed start. */

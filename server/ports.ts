@@ -12,6 +12,7 @@
  * | `LogStore` | `storage/log/`: the Raft log |
  * | `HardStateStore`, `RepairStore` | `storage/directory/`: small files of a node |
  * | `ReplicaDirectories` | `storage/directory/`: one directory for each replica of a shard |
+ * | `KeptCopies`, `SuspensionStore` | `storage/directory/`: what a standby and its source keep over a restart |
  * | `SnapshotStore`, `BackupStore` | `storage/snapshots/` |
  * | `DiskSpace` | `storage/disk/`: free space |
  *
@@ -298,6 +299,41 @@ export interface ReplicaDirectories {
   form(group: number, forming: ReplicaForming): "made" | "full";
   /** Its files must be closed. */
   remove(group: number): void;
+}
+
+/** The shard that a directory of a standby belongs to. */
+export interface ShardOrigin {
+  readonly keyspaceId: number;
+  readonly keyspace: string;
+  readonly shard: number;
+  /** A log that ends here has no data. */
+  readonly startIndex: number;
+  /** Set if the keyspace has several shards. */
+  readonly layout?: ShardLayout;
+}
+
+export interface KeptCopy {
+  readonly path: string;
+  /** Null if it was never noted, or cannot be read. */
+  readonly origin: ShardOrigin | null;
+}
+
+/** The directories that a standby has set aside (`features/standby/kept-copies.ts`). Each change is durable on return. */
+export interface KeptCopies {
+  originOf(group: number): ShardOrigin | null;
+  noteOrigin(group: number, origin: ShardOrigin): "made" | "full";
+  /** The end of the log of a group whose files are closed. Null if it cannot be read. */
+  lastIndexOf(group: number): number | null;
+  /** Sets the directory of the group aside. Its files must be closed. */
+  keep(group: number): KeptCopy;
+  list(): readonly KeptCopy[];
+}
+
+/** The names or full names of the standbys that get no entries from this node until an operator resumes them. */
+export interface SuspensionStore {
+  readonly names: readonly string[];
+  /** Durable on return. An empty list needs no space. */
+  save(names: readonly string[]): "made" | "full";
 }
 
 /** The options of a replica (`replica/loop/replica-options.ts`) that its parts in other folders take too. */

@@ -51,7 +51,9 @@ const presenceMs = 3_000;
 const idleMs = 30_000;
 
 export async function backup(options: BackupOptions): Promise<Report> {
-  return options.file === standardInputName ? toStandardOutput(options) : toFile(options);
+  return options.file === standardInputName
+    ? toStandardOutput(options)
+    : toBackupFile(options, (path) => downloadBackup(options, path));
 }
 
 /** Uses a temporary file, so that the backup is verified before its first byte is printed. */
@@ -74,12 +76,22 @@ async function toStandardOutput(options: BackupOptions): Promise<Report> {
   });
 }
 
-async function toFile(options: BackupOptions): Promise<Report> {
+interface BackupTarget extends Pick<BackupOptions, "file" | "keyspaces"> {
+  /** Whether an existing file may be replaced. Null: it may not, and the command has no flag for that. */
+  readonly replaces: boolean | null;
+}
+
+/** `fill` writes and syncs a temporary file, which gets its name after it is verified. */
+export async function toBackupFile(
+  options: BackupTarget,
+  fill: (temporary: string) => Promise<void>,
+): Promise<Report> {
   const { file, replaces } = options;
   const path = resolve(file);
   const there = statSync(path, { throwIfNoEntry: false });
   if (there !== undefined && !replaces) {
-    throw new StartError(`${path} already exists; use another name, or --force to replace it`);
+    const other = replaces === null ? "" : ", or --force to replace it";
+    throw new StartError(`${path} already exists; use another name${other}`);
   }
   if (there !== undefined && !there.isFile()) {
     throw new StartError(`${path} is not a regular file; use another name`);
@@ -91,7 +103,7 @@ async function toFile(options: BackupOptions): Promise<Report> {
   const keep = removeOnSignal(temporary);
   const pause = pausesForSignals();
   try {
-    await downloadBackup(options, temporary);
+    await fill(temporary);
     const [summary, ...more] = await verified(options, temporary);
     // Handles a signal that has arrived during the verification.
     await pause();
@@ -182,7 +194,7 @@ async function fetchFrom(
 }
 
 /** Verifies every page and row. Returns a summary of the content, with a line for each further group. */
-async function verified({ keyspaces }: BackupOptions, path: string): Promise<string[]> {
+async function verified({ keyspaces }: BackupTarget, path: string): Promise<string[]> {
   const place = { disk: new NodeDisk(), driver: await loadSqlite(), path };
   const file = new BackupParts({ ...place, unpackIn: dirname(path) });
   // Nodes of earlier versions ignore the selection.

@@ -15,6 +15,7 @@ import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import { partlyApplied, type Result } from "../../server/store/failure.ts";
 import {
   lackOfStandby,
+  messageWarningOf,
   type FollowerInfo,
   type Promoted,
   fullNameOf,
@@ -38,17 +39,22 @@ const standbyActions = {
   rate: "Limit the bytes per second, such as 10MB; 0: no limit",
   off: "End the following for good; the data stays readable, with tokens for ten minutes",
   promote: "Make the standby a cluster of its own",
+  save: "On the standby's machine: write a kept copy of a shard into a backup file",
 } as const;
 
 type Action = keyof typeof standbyActions;
 
 export const standbyCommand = subcommand({
-  usage: "standby [action] [argument]",
+  usage: "standby [action] [argument] [file]",
   help: "Show, change or promote a standby of another cluster",
   group: "cluster",
   flags: {
     force: {
       help: "Promote the standby even if its source still answers, or keyspaces are missing",
+      actions: ["promote"],
+    },
+    "accept-missing": {
+      help: "Promote the standby even if keyspaces are missing, but not if its source answers",
       actions: ["promote"],
     },
     ...clientFlags,
@@ -61,19 +67,23 @@ export const standbyCommand = subcommand({
     isAction(action) && rest.length <= wordsMaxOf(action),
   async run({ words, flags }) {
     const mode = parseMode(flags.output);
-    const { json, text } = await answerTo(
-      words,
-      endpointsOf(flags.endpoints),
-      flags.force === true,
-    );
+    const { json, text } = await answerTo(words, endpointsOf(flags.endpoints), {
+      isForced: flags.force === true,
+      acceptsMissing: flags["accept-missing"] === true,
+    });
     await write(process.stdout, `${mode === "json" ? jsonLine(json) : text}\n`);
   },
 });
 
+interface PromotionFlags {
+  readonly isForced: boolean;
+  readonly acceptsMissing: boolean;
+}
+
 async function answerTo(
   [action = "show", ...rest]: readonly string[],
   endpoints: readonly string[],
-  isForced: boolean,
+  flags: PromotionFlags,
 ): Promise<{ readonly json: unknown; readonly text: string }> {
   if (!isAction(action)) {
     const actions = Object.keys(standbyActions).join(", ");
@@ -82,35 +92,61 @@ async function answerTo(
   const { usage = "", least = 0 } = argumentOf[action] ?? {};
   if (rest.length < least || rest.length > wordsMaxOf(action))
     throw new UsageError(`usage: kv standby ${action}${usage}`);
-  const [word] = rest;
+  const [word, file = ""] = rest;
+  if (action === "save") {
+    const { saveKeptCopy } = await import("../directory/kept-copy.ts");
+    const summary = await saveKeptCopy(word ?? "", file);
+    return { json: { summary }, text: summary };
+  }
   if (action === "list") return shown(await followersOf(endpoints), followersText);
   if ((action === "suspend" || action === "resume") && word !== undefined)
     return shown(await changedFollowers(endpoints, word, action), followersText);
   if (action !== "promote")
     return shown(answerIn(await changed(nodesAt(endpoints), action, word)), standbyText);
+  return shown(await promote(endpoints, flags), promotedText);
+}
+
+/** It warns without a question, because scripts promote too. */
+async function promote(endpoints: readonly string[], flags: PromotionFlags): Promise<Promoted> {
+  const before = await sendOperation(nodesAt(endpoints, { timeoutMs: lookMs }), showStandby, {});
+  const early = before.ok ? messageWarningIn(before.answer) : undefined;
+  if (early !== undefined) printStderr(`warning: ${early}`);
   const nodes = nodesAt(endpoints, { timeoutMs: promotionMs });
-  const force = isForced ? "" : undefined;
-  const promoted = answerIn(await sendOperation(nodes, promoteStandby, { force }));
-  if (promoted.warning !== undefined) printStderr(`warning: ${promoted.warning}`);
-  return shown(promoted, promotedText);
+  const force = flags.isForced ? "" : undefined;
+  // `force` includes it, and nodes of earlier versions reject it.
+  const acceptMissing = flags.acceptsMissing && !flags.isForced ? "" : undefined;
+  const promoted = answerIn(await sendOperation(nodes, promoteStandby, { force, acceptMissing }));
+  const late = early === undefined ? promoted.messageWarning : undefined;
+  for (const text of [late, promoted.warning])
+    if (text !== undefined) printStderr(`warning: ${text}`);
+  return promoted;
+}
+
+/** Nodes of earlier versions do not send `messageWarning`. */
+function messageWarningIn({ messageWarning, shards = [] }: StandbyInfo): string | undefined {
+  const names = new Set(shards.filter(({ shard }) => shard > 0).map(({ keyspace }) => keyspace));
+  return messageWarning ?? (names.size > 0 ? messageWarningOf([...names]) : undefined);
 }
 
 const shown = <T>(json: T, text: (json: T) => string) => ({ json, text: text(json) });
 
 const argumentOf: {
-  readonly [Name in Action]?: { readonly usage: string; readonly least: 0 | 1 };
+  readonly [Name in Action]?: { readonly usage: string; readonly least: number };
 } = {
   rate: { usage: " BYTES", least: 1 },
   suspend: { usage: " [NAME]", least: 0 },
   resume: { usage: " [NAME]", least: 0 },
+  save: { usage: " DIRECTORY FILE", least: 2 },
 };
 
-const wordsMaxOf = (action: Action): number => (argumentOf[action] === undefined ? 0 : 1);
+const wordsMaxOf = (action: Action): number => argumentOf[action]?.usage.match(/ /g)?.length ?? 0;
 
 const isAction = (word: string): word is Action => Object.hasOwn(standbyActions, word);
 
 /** A promotion rewrites the files of each shard, and the node answers only after the last one. */
 const promotionMs = 120_000;
+/** If the standby does not tell its state within this time, the promotion is tried nevertheless. */
+const lookMs = 5_000;
 
 type Nodes = Pick<CommandStore, "send">;
 
@@ -124,7 +160,7 @@ function nodesAt(endpoints: readonly string[], more: RemoteOptions = {}): Nodes 
 const answerIn = <T>(sent: Result<{ readonly answer: T }>): T =>
   sent.ok ? sent.answer : refuse(sent, "text");
 
-function changed(nodes: Nodes, action: Exclude<Action, "list" | "promote">, word = "") {
+function changed(nodes: Nodes, action: Exclude<Action, "list" | "promote" | "save">, word = "") {
   if (action === "show") return sendOperation(nodes, showStandby, {});
   if (action !== "rate") return sendOperation(nodes, changeStandby, { action });
   const bytes = word === "0" ? null : parseRate({ text: word, from: "the rate" });

@@ -15,6 +15,8 @@ import {
   type Identity,
   type StandbySettings,
 } from "../../storage/directory/identity.ts";
+import { KeptCopyFiles } from "../../storage/directory/kept-copy-files.ts";
+import { SuspensionNote } from "../../storage/directory/suspension-note.ts";
 import { groupDirectory, ReplicaFiles } from "../../storage/directory/replica-directories.ts";
 import { ReservedSpace } from "../../storage/disk/reserved-space.ts";
 import { fileAt, type FileIdentity } from "../../storage/disk/held-files.ts";
@@ -40,6 +42,8 @@ export class NodeDirectory {
   readonly space: ReservedSpace;
   /** The directories of the other groups. */
   readonly replicas: ReplicaFiles;
+  readonly keptCopies: KeptCopyFiles;
+  readonly suspensions: SuspensionNote;
 
   private constructor(parts: Parts) {
     this.#parts = parts;
@@ -53,6 +57,8 @@ export class NodeDirectory {
       hasSource: () => this.#identity.standby !== undefined,
     });
     this.replicas = replicaFilesIn(parts, parts.identity.nodeId);
+    this.keptCopies = new KeptCopyFiles(parts);
+    this.suspensions = new SuspensionNote(parts.disk, parts.path);
   }
 
   /**

@@ -143,7 +143,7 @@ export class HttpService {
         changeFollower: (change) => offer.changeFollower(change),
         standby: () => following.standby(),
         changeStandby: (change) => following.changeStandby(change),
-        promote: (isForced) => following.promote(isForced),
+        promote: (...asked) => following.promote(...asked),
       },
     };
     const local = takeLocalToken();

@@ -14,6 +14,7 @@ import { must, unreachable } from "../../server/base/assert.ts";
 import { index } from "../../server/raft/entry.ts";
 import { replicasOnNodeMax } from "../../server/features/keyspaces/placement.ts";
 import { FollowedShards, keyspacesWithout } from "../../server/features/standby/followed-shards.ts";
+import { keptCopyWarning } from "../../server/features/standby/kept-copies.ts";
 import { lagWarning, progressOf, shardWarning } from "../../server/features/standby/progress.ts";
 import { SendRate } from "../../server/features/standby/send-rate.ts";
 import { Standby } from "../../server/features/standby/standby.ts";
@@ -142,8 +143,17 @@ export class Following implements StandbyPort {
     return this.#standby && (this.#options.directory()?.identity.clusterId ?? null);
   }
 
-  /** The findings of `kv health` about the followed keyspaces, `default` included. */
+  /** The findings of `kv health`. Kept copies stay after a promotion. */
   get warnings(): string[] {
+    const directory = this.#options.directory();
+    const { standby, promotedFrom } = directory?.identity ?? {};
+    const kept =
+      (standby ?? promotedFrom) === undefined ? [] : (directory?.keptCopies.list() ?? []);
+    return [...this.#streamWarnings, ...kept.map(keptCopyWarning)];
+  }
+
+  /** The findings about the followed keyspaces, `default` included. */
+  get #streamWarnings(): string[] {
     if (this.#standby === null || this.#shards === null) return [];
     const progress = progressOf(this.#standby.status, this.#options.keeper.offered?.replica);
     const ofDefault = shardWarning({ ...progress, keyspace: defaultKeyspace, shard: 0 });
@@ -258,6 +268,7 @@ export class Following implements StandbyPort {
       table: shards.catalog.table,
       replicas: shards.replicas,
       directories: directory.replicas,
+      keptCopies: directory.keptCopies,
       isCatalogCurrent: () => {
         const replica = keeper.offered?.replica;
         return replica?.info.repairs === null && replica.appliedIndex >= known;
@@ -355,7 +366,11 @@ export class Following implements StandbyPort {
   async standby(): Promise<Result<StandbyInfo>> {
     const [standby, settings] = [this.#standby, this.#settings];
     if (standby === null || settings === null) return notStandby;
-    const { infos: shards = [], missing: missingKeyspaces = [] } = this.#shards ?? {};
+    const {
+      infos: shards = [],
+      missing: missingKeyspaces = [],
+      messageWarning,
+    } = this.#shards ?? {};
     const progress = progressOf(standby.status, this.#options.keeper.offered?.replica);
     const { state, source, problem, receivedBytes, copies, ...lag } = progress;
     return {
@@ -370,6 +385,7 @@ export class Following implements StandbyPort {
       rateBytes: settings.rateBytes,
       ...(shards.length > 0 && { shards }),
       ...(missingKeyspaces.length > 0 && { missingKeyspaces }),
+      ...(messageWarning && { messageWarning }),
     };
   }
 
@@ -403,7 +419,7 @@ export class Following implements StandbyPort {
     return this.standby();
   }
 
-  async promote(isForced: boolean): Promise<Result<Promoted>> {
+  async promote(isForced: boolean, acceptsMissing = false): Promise<Result<Promoted>> {
     if (this.#standby === null) return notStandby;
     await untilTrue(() => this.#shards?.isSettled !== false, openingMs);
     const lack = await this.#lackOfSource();
@@ -413,9 +429,9 @@ export class Following implements StandbyPort {
     if (shards === null) return notStandby;
     const { replica, log } = this.#options.keeper.offered ?? {};
     if (!replica || !log || replica.appliedIndex === 0 || !shards.isSettled) return isIncomplete;
-    if (shards.missing.length > 0 && !isForced) {
+    if (shards.missing.length > 0 && !isForced && !acceptsMissing) {
       const detail =
-        `${lackOfStandby(shards.missing)}; promote with --force, and fill what is missing from a backup ` +
+        `${lackOfStandby(shards.missing)}; promote with --accept-missing (over HTTP: ?acceptMissing), and fill what is missing from a backup ` +
         "with kv keyspace restore";
       return conflict(detail);
     }
@@ -423,6 +439,8 @@ export class Following implements StandbyPort {
     const warning = lack?.mayLose
       ? `${lack.text}; stop the source, and keep its data directories`
       : lagWarning(shards.infos);
+    const { messageWarning } = shards;
+    if (messageWarning !== null) this.#options.log.warn(messageWarning);
     const promotion = { promotedAt: log.lastIndex, promotedGroups: shards.release() };
     this.close();
     const { nodeId, plan } = this.#options.config;
@@ -438,6 +456,7 @@ export class Following implements StandbyPort {
       clusterId,
       revision,
       ...(missingKeyspaces.length > 0 && { missingKeyspaces }),
+      ...(messageWarning !== null && { messageWarning }),
       ...(warning !== null && { warning }),
     };
   }

@@ -31,7 +31,7 @@ export interface SourcePort {
   /** Streams committed entries, or a copy of the whole state. The body must be read or canceled. */
   follow(asked: FollowRequest): Promise<Result<{ readonly body: ReadableStream<Uint8Array> }>>;
   followers(): Promise<FollowersAnswer>;
-  /** Suspends or resumes a standby at this node, until the node restarts. Returns all standbys of this node. */
+  /** Suspends or resumes a standby at this node, also beyond a restart. Returns all standbys of this node. */
   changeFollower(change: FollowerChange): Promise<FollowersAnswer>;
 }
 
@@ -127,8 +127,11 @@ export type FollowersAnswer = Result<{ readonly followers: readonly FollowerInfo
 export interface StandbyPort {
   standby(): Promise<Result<StandbyInfo>>;
   changeStandby(change: StandbyChange): Promise<Result<StandbyInfo>>;
-  /** Makes this node a cluster of its own. Fails with `conflict` if the source still answers or keyspaces are missing, unless forced. */
-  promote(isForced: boolean): Promise<Result<Promoted>>;
+  /**
+   * Makes this node a cluster of its own. Fails with `conflict` if the source still answers or keyspaces are missing, unless
+   * forced. `acceptsMissing` skips only the second check.
+   */
+  promote(isForced: boolean, acceptsMissing?: boolean): Promise<Result<Promoted>>;
 }
 
 export const notStandby: Failure = conflict("this node is not a standby; start one with --follow");
@@ -145,6 +148,17 @@ export type StandbyState = (typeof standbyStates)[number];
 /** Says that a standby does not have these keyspaces. */
 export const lackOfStandby = (names: readonly string[]): string =>
   `this standby lacks the keyspace${names.length > 1 ? "s" : ""} ${names.join(", ")}`;
+
+/** Says what a promotion can do to the messages in these keyspaces. `names` is empty if they are not known yet. */
+export const messageWarningOf = (names: readonly string[]): string =>
+  `the shards of ${names.join(", ") || "a keyspace"} may end at different instants on this standby; ` +
+  "after a promotion, a recent message or job between objects of two shards may be lost, count twice, or count without its sender's change; " +
+  "if the source was not idle and fully copied, check sums over objects, or restore a backup of the source";
+
+const messageWarning = optionalField(
+  v.string(),
+  "Set if a keyspace has several shards: a promotion can lose or double a message between them.",
+);
 
 const missingKeyspaces = optionalField(
   frozenList(v.string()),
@@ -177,6 +191,7 @@ export const standbyJson = openObject({
   rateBytes: documented(v.nullable(natural), "Maximum bytes in a second. Null: no limit."),
   shards: optionalField(frozenList(followedShardJson), "The followed shards, if there are any."),
   missingKeyspaces,
+  messageWarning,
 });
 export type StandbyInfo = ValueOf<typeof standbyJson>;
 
@@ -188,6 +203,7 @@ export const promotedJson = v.object({
   clusterId: v.string(),
   revision: documented(indexField, "The last entry of the source that the new cluster has."),
   missingKeyspaces,
+  messageWarning,
   warning: optionalField(
     v.string(),
     "With `force`: the source may have entries that the new cluster lacks.",

@@ -241,7 +241,7 @@ export function* fillState(
 }
 
 /** Applies the entries that the state lacks. */
-function* applyRest(
+export function* applyRest(
   place: Pick<GroupOptions, "directory">,
   { machine, log }: { readonly machine: StateMachine; readonly log: LogReader },
 ): MakingSteps {

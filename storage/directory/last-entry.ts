@@ -10,7 +10,7 @@ import { segmentFirstIndex } from "../log/segment.ts";
 import type { GroupCheckOptions } from "./group-check.ts";
 
 /** The group must not run. Null if its log is missing or damaged, or cannot be read. */
-export function readLastEntry(options: GroupCheckOptions): LastEntry | null {
+export function readLastEntry(options: Omit<GroupCheckOptions, "driver">): LastEntry | null {
   const [disk, directory] = [new ReadOnlyDisk(options.disk), `${options.directory}/log`];
   try {
     const firstIndexes = disk.list(directory).flatMap((name) => segmentFirstIndex(name) ?? []);

@@ -149,7 +149,10 @@ scenario("a promoted standby has a prefix of every shard's log", async (scope) =
   standby.start();
   await until("the standby answers", standbyCommandMs, () => standby.isReady());
   const promoted = await kvAt(scope, standby, "standby", "promote");
-  assert.match(promoted.text, /^this node is now cluster .* kv member add\n$/);
+  assert.match(
+    promoted.text,
+    /^this node is now cluster .* kv member add\nwarning: the shards of .*\n$/,
+  );
   const all = await assertPrefixes(standby, load, known);
   for (const each of interrupted) assert.equal(each, all);
   const count = all.reduce((sum, { size }) => sum + size, 0);

@@ -104,7 +104,7 @@ export function replacedShard(
   const old = { keyspace, shard };
   const subject = subjectOfShard(catalog, shard);
   const unforcedEmpty = restoreConflict(
-    `${subject} would lose all its data for good, also on a standby; add --force to start it empty`,
+    `${subject} would lose all its data for good; add --force to start it empty`,
   );
   if (shard.clusterId !== clusterId)
     return isEmpty && !isForced ? unforcedEmpty : { ok: true, old };

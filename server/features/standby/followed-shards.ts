@@ -4,20 +4,22 @@
  * Group 0 brings the catalog of the source. This file makes the standby's directories follow it:
  *
  *   shard is chosen and formed    a directory with the source's group, a replica on it, and a `Standby` that feeds it
- *   shard is deleted              the directory is deleted. A restored shard is another group, and is copied anew
+ *   keyspace is deleted           the directory is deleted
+ *   shard is restored             the directory is set aside (`kept-copies.ts`). The shard is another group, and is copied anew
  *   shard is not chosen           a directory of it is kept, and does not run
  *
  * The replicas never vote, and the catalog does not name them. Each has a prefix of its shard's log, and no stream waits for
  * another. So the shards of a standby are not of one instant.
  */
 
-import type { ReplicaDirectories, Timer } from "../../ports.ts";
+import type { KeptCopies, ReplicaDirectories, Timer } from "../../ports.ts";
 import { index } from "../../raft/entry.ts";
 import type { Replicas, KeptReplica, ReplicasOptions } from "../../replica/shards/replicas.ts";
 import { memberOfShard } from "../../replica/shards/steering.ts";
 import type { CatalogTable } from "../../state/catalog/catalog-table.ts";
 import { keyspaceNames, type Shard } from "../../state/catalog/catalog.ts";
-import { lackOfStandby, type FollowedShardInfo } from "../../store/standby.ts";
+import { lackOfStandby, messageWarningOf, type FollowedShardInfo } from "../../store/standby.ts";
+import { isReplaced, keptCopyWarning, obstacleOfKept, originIn } from "./kept-copies.ts";
 import type { OfferedReplica } from "./offer.ts";
 import { progressOf, shardWarning } from "./progress.ts";
 import type { StandbyOptions } from "./standby-options.ts";
@@ -42,6 +44,7 @@ export interface FollowedShardsOptions extends Pick<
     "abandon" | "at" | "delete" | "isStopped" | "open" | "problemOf"
   >;
   readonly directories: ReplicaDirectories;
+  readonly keptCopies: KeptCopies;
   /** The names of the keyspaces to follow. Null: all. */
   readonly chosen: readonly string[] | null;
   readonly shardsMax: number;
@@ -71,6 +74,8 @@ export class FollowedShards {
   readonly #links = new Map<number, Standby>();
   /** Groups whose replica could not be started: the reason, and when it is tried again by the monotonic clock. */
   readonly #failures = new Map<number, { readonly detail: string; readonly againMs: number }>();
+  /** The groups whose directories are known to have their origin. */
+  readonly #noted = new Set<number>();
   #chosen: readonly ChosenShard[] = [];
   /** Runs only if the source has keyspaces. */
   #retries: Timer | null = null;
@@ -144,6 +149,18 @@ export class FollowedShards {
     return keyspacesWithout(this.#options.table, (shard) => this.#isComplete(shard));
   }
 
+  /** What a promotion means for messages between shards. Null if no keyspace with several shards has a directory here. */
+  get messageWarning(): string | null {
+    const { directories, isCatalogCurrent, table } = this.#options;
+    const onDisk = directories.groups();
+    if (!isCatalogCurrent()) return onDisk.length > 1 ? messageWarningOf([]) : null;
+    const names = keyspaceNames(table.current).filter((name) => {
+      const shards = table.find(name)?.shards ?? [];
+      return shards.length > 1 && shards.some(({ group }) => onDisk.includes(group));
+    });
+    return names.length === 0 ? null : messageWarningOf(names);
+  }
+
   #isComplete({ group, start }: Shard): boolean {
     const { replica, log } = this.#options.replicas.at(group)?.offered ?? {};
     return replica?.info.repairs === null && (log?.lastIndex ?? 0) > start.index;
@@ -176,8 +193,10 @@ export class FollowedShards {
     const { nextGroup } = table.current.head;
     if (this.#isClosed || replicas.isStopped || nextGroup === 1) return;
     this.#retries ??= clock.every(retryMs, () => this.follow());
-    if (!isCatalogCurrent()) return;
     const onDisk = directories.groups();
+    // An origin never changes, so an old catalog can tell it too.
+    for (const group of onDisk) this.#noteOrigin(group);
+    if (!isCatalogCurrent()) return;
     this.#chosen = this.#choice(onDisk);
     for (const [group, link] of this.#links) {
       const isChosen = this.#chosen.some(({ shard }) => shard.group === group);
@@ -189,7 +208,7 @@ export class FollowedShards {
     }
     for (const group of onDisk) {
       // The catalog forgets a deleted shard, and never uses its number again.
-      if (table.shard(group)?.isDeleted ?? group < nextGroup) replicas.delete(group);
+      if (table.shard(group)?.isDeleted ?? group < nextGroup) this.#end(group);
     }
     for (const each of this.#chosen) {
       const { group } = each.shard;
@@ -200,6 +219,30 @@ export class FollowedShards {
       return this.follow();
     }
     this.#warnOfLack();
+  }
+
+  #noteOrigin(group: number): void {
+    const { directories, keptCopies, table } = this.#options;
+    const origin = this.#noted.has(group) ? null : originIn(table, group);
+    if (origin === null) return;
+    // A directory loses its other files when it is formed.
+    const found = directories.read(group);
+    if (found.kind === "damaged" || found.clusterId === null) return;
+    if (keptCopies.originOf(group) !== null || keptCopies.noteOrigin(group, origin) === "made")
+      this.#noted.add(group);
+  }
+
+  /** Deletes the directory of a group that the source has ended, unless it may have writes that a restore has lost. */
+  #end(group: number): void {
+    const { keptCopies, replicas, table, warn } = this.#options;
+    const origin = keptCopies.originOf(group);
+    replicas.abandon(group);
+    this.#noted.delete(group);
+    const isKept =
+      isReplaced(table, group, origin) &&
+      (keptCopies.lastIndexOf(group) ?? Infinity) > (origin?.startIndex ?? 0);
+    if (isKept) warn(keptCopyWarning(keptCopies.keep(group)));
+    else replicas.delete(group);
   }
 
   /** Whole keyspaces, as long as their shards fit. Keyspaces with a directory come first, so that none is displaced. */
@@ -218,12 +261,15 @@ export class FollowedShards {
   }
 
   #start({ keyspace, shard }: ChosenShard, exists: boolean): void {
-    const { clock, directories, replicas, rest, streamOf, table } = this.#options;
+    const { clock, directories, keptCopies, replicas, rest, streamOf, table } = this.#options;
     const { group } = shard;
+    const obstacle = exists ? null : obstacleOfKept(keptCopies.list(), keyspace, shard.number);
+    if (obstacle !== null) return this.#noteFailure(group, obstacle);
     if (!this.#hasFiles(shard, exists)) {
       const detail = `${directories.pathOf(group)} cannot be made: free space on its disk, or close other files`;
       return this.#noteFailure(group, detail);
     }
+    this.#noteOrigin(group);
     const link = new Standby({
       ...streamOf(keyspace, shard),
       clock,

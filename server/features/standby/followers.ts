@@ -3,9 +3,9 @@
  * (`copy-feed.ts`).
  */
 
-import type { Clock, SnapshotStore } from "../../ports.ts";
+import type { Clock, SnapshotStore, SuspensionStore } from "../../ports.ts";
 import { entryBytes, index, type Index, type Term } from "../../raft/entry.ts";
-import { staleFailure, type Failure, type Result } from "../../store/failure.ts";
+import { notApplied, staleFailure, type Failure, type Result } from "../../store/failure.ts";
 import {
   fullNameOf,
   type FollowerChange,
@@ -21,7 +21,9 @@ export interface FollowersOptions {
   readonly clock: Clock;
   /** Null before the cluster has formed. */
   readonly source: () => (FeedSource & { readonly copies: SnapshotStore }) | null;
-  /** For a replica of a shard: the standbys of its node. A standby that is suspended there gets no entries here either. */
+  /** All groups of a node have the same store. Null until the directory of the node is open. Default: null. */
+  readonly suspensions?: () => SuspensionStore | null;
+  /** For a replica of a shard: the standbys of its node, which count the sent bytes. */
   readonly ofNode?: Followers;
 }
 
@@ -59,6 +61,13 @@ const tooManySuspended: Failure = {
   outcome: "not_applied",
 };
 
+const noRoom: Failure = {
+  ok: false,
+  code: "no_space",
+  detail: "the disk of this node is full, so it cannot store the change; free space, and try again",
+  outcome: "not_applied",
+};
+
 interface Connected extends Pick<FollowerRequest, "name" | "directory" | "address"> {
   readonly feed: Feed | CopyFeed;
 }
@@ -67,14 +76,11 @@ export class Followers {
   readonly #options: FollowersOptions;
   readonly #copies: Copies;
   readonly #connected = new Set<Connected>();
-  /** Names or full names of the standbys that get no entries until an operator resumes them. */
-  readonly #suspended: Set<string>;
   readonly #sent: { bytes: number };
 
   constructor(options: FollowersOptions) {
     const { clock, source, ofNode } = options;
     this.#options = options;
-    this.#suspended = ofNode === undefined ? new Set() : ofNode.#suspended;
     this.#sent = ofNode === undefined ? { bytes: 0 } : ofNode.#sent;
     this.#copies = new Copies({
       clock,
@@ -116,26 +122,23 @@ export class Followers {
 
   /** The name need not be connected to this node, because the standby may connect to it later. */
   change({ name, kind }: FollowerChange): FollowersAnswer {
-    if (kind === "resume") this.#resume(name);
-    else if (this.#suspended.size >= suspendedMax && !this.#suspended.has(name))
-      return tooManySuspended;
-    else this.#suspended.add(name);
+    const store = this.#options.suspensions?.() ?? null;
+    if (store === null) return notApplied(notFormed);
+    // A short name also resumes the standbys that were suspended by their full names.
+    const isResumed = (each: string): boolean =>
+      each === name || each.replace(/\.[0-9a-f]{8}$/, "") === name;
+    const names =
+      kind === "resume"
+        ? store.names.filter((each) => !isResumed(each))
+        : [...new Set([...store.names, name])];
+    if (names.length > suspendedMax) return tooManySuspended;
+    if (names.length !== store.names.length && store.save(names) === "full") return noRoom;
     return { ok: true, followers: this.list };
   }
 
-  /** A short name also resumes the standbys that were suspended by their full names. */
-  #resume(name: string): void {
-    for (const each of this.#suspended) {
-      if (each === name || each.replace(/\.[0-9a-f]{8}$/, "") === name)
-        this.#suspended.delete(each);
-    }
-  }
-
   #isSuspended(standby: Pick<Connected, "name" | "directory">): boolean {
-    const suspended = this.#suspended;
-    return (
-      suspended.size > 0 && (suspended.has(standby.name) || suspended.has(fullNameOf(standby)))
-    );
+    const names = this.#options.suspensions?.()?.names ?? [];
+    return names.some((name) => name === standby.name || name === fullNameOf(standby));
   }
 
   get list(): readonly FollowerInfo[] {

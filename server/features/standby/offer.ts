@@ -34,7 +34,7 @@ export interface OfferedReplica {
   readonly copies: SnapshotStore;
 }
 
-export interface OfferOptions extends Pick<FollowersOptions, "ofNode"> {
+export interface OfferOptions extends Pick<FollowersOptions, "ofNode" | "suspensions"> {
   readonly clock: Clock;
   /** Null before the cluster has formed. */
   readonly running: () => OfferedReplica | null;

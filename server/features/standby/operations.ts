@@ -190,7 +190,7 @@ export const changeFollower = operation({
   ...aboutFollowers,
   ...plainChange,
   id: "changeFollower",
-  summary: "Suspends or resumes a standby at this node, until the node restarts",
+  summary: "Suspends or resumes a standby at this node",
   route: "POST /v1/followers/{standby}/{action}",
   path: {
     standby: withTraits(
@@ -263,9 +263,13 @@ export const promoteStandby = operation({
   id: "promoteStandby",
   summary: "On a standby: makes it a cluster of its own",
   route: "POST /v1/standby/promote",
-  query: { force: mark("Promote even if the source still answers, or keyspaces are missing.") },
+  query: {
+    force: mark("Promote even if the source still answers, or keyspaces are missing."),
+    acceptMissing: mark("Promote even if keyspaces are missing, but not if the source answers."),
+  },
   answer: plainKind("The new cluster.", promotedJson),
-  run: ({ operations }, { force }) => operations.promote(isSet(force)),
+  run: ({ operations }, { force, acceptMissing }) =>
+    operations.promote(isSet(force), isSet(acceptMissing)),
 });
 
 const otherPaths = (below: string, variables: string, advice: string): Declaration => ({

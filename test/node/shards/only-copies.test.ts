@@ -6,6 +6,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { shardOfKey, shardOfRevision } from "../../../client/values/shard-key.ts";
 import { backup } from "../../../cmd/directory/backup.ts";
+import { saveKeptCopy } from "../../../cmd/directory/kept-copy.ts";
 import { recover } from "../../../cmd/directory/recover.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { scenario, type Scope } from "../../e2e/scope.ts";
@@ -67,6 +68,38 @@ scenario("the backup of a standby restores a shard that its source has lost", as
     if (each === file) await lose();
   }
   assert.match((await restoredCluster(scope, whole, 1)).text, "shop with 12 rows in 3 shards");
+});
+
+scenario("a standby keeps its copy of a restored shard, at most twice", async (scope) => {
+  const { server, shop, lose, nodeOf } = await shopScene(scope);
+  const standby = await standbyOf(scope, { follow: endpointOf(server) });
+  const untilHealth = (pattern: RegExp) =>
+    until(`kv health matches ${pattern}`, settleMs, async () =>
+      pattern.exec((await standby.ask("GET /v1/health")).text),
+    );
+  const restoreEmpty = async () => {
+    await lose();
+    assert.match(await restoreAt(server, "shop", { empty: true, force: true }), /^shard 2 /);
+  };
+  await standby.untilValue("shop", lostKey, lostKey);
+  await restoreEmpty();
+  const [, kept = ""] = await untilHealth(/shop, shard 2 from before its restore.*? save (\S+) /);
+  await shop.put(lostKey, "second");
+  await standby.untilValue("shop", lostKey, "second");
+
+  await restoreEmpty();
+  await shop.put(lostKey, "third");
+  await untilHealth(/are kept copies of this shard, so it is not copied again/);
+  const file = join(scope.temporaryDirectory(), "kept");
+  assert.match(await refusalOf(saveKeptCopy(`${standby.path}/group-1`, file)), "not a kept");
+  await saveKeptCopy(kept, file);
+  assert.match(await restoreAt(server, "old", { file }), /is restored/);
+  assert.is((await nodeOf(1).kv.keyspace("old").get(lostKey))?.text(), lostKey);
+  rmSync(kept, { recursive: true });
+  await standby.untilValue("shop", lostKey, "third");
+
+  assert.is((await standby.ask("POST /v1/standby/promote?force")).status, 200);
+  await untilHealth(/kept-group-\d+ has keyspace shop, shard 2/);
 });
 
 scenario("only a lost shard starts empty, above its old revisions", async (scope) => {

@@ -188,13 +188,15 @@ scenario(
       /mail, shop, because --follow-keyspaces/.test(standby.lines.join()),
     );
     assert.match(await restoreAt(standby.server, "mail", { file }), /^wrong_host/);
+    const early = await operations.promote(false, true);
+    assert.match(early.ok ? "" : early.detail, /^the source still answers/);
     await scene.stopAll();
     const refused = await operations.promote(false);
     assert.match(
       refused.ok ? "" : refused.detail,
-      /^this standby lacks the keyspaces mail, shop; promote with --force/,
+      /^this standby lacks the keyspaces mail, shop; promote with --accept-missing/,
     );
-    const promoted = await operations.promote(true);
+    const promoted = await operations.promote(false, true);
     assert.equal(promoted.ok && promoted.missingKeyspaces, ["mail", "shop"]);
     await standby.kv.put("leader", "is elected");
     assert.is(await readStatusIn(standby.server, "mail"), 503);

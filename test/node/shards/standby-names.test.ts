@@ -1,5 +1,6 @@
 /** Two standbys with the same `--nodeid` follow one source. */
 
+import { writeFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { followersText } from "../../../cmd/requests/standby.ts";
@@ -44,6 +45,23 @@ scenario("each standby has a name of its own, and a sample in the metrics", asyn
   // The source still responds, so only a forced promotion would succeed.
   assert.is((await standby.ask("POST /v1/standby/promote?force=false")).status, 409);
   assert.is((await standby.ask("POST /v1/standby/off?dry_run=true")).status, 400);
+});
+
+scenario("a node of the source stores a pause, and starts without a damaged one", async (scope) => {
+  const [cluster = ""] = (await freeCluster()).split(",");
+  const options = { id: 1, cluster, dataDir: scope.temporaryDirectory() };
+  let source = await loneNode(scope, options);
+  const { port } = must(source.server.http.listener, "the port is open");
+  await askPort(port, "POST", "/v1/followers/standby-1/suspend");
+  await source.stop();
+  source = await loneNode(scope, options);
+  const { untilInfo } = await standbyOf(scope, { follow: `127.0.0.1:${port}` });
+  await untilInfo("it is suspended", ({ problem }) => problem?.includes("has suspended"));
+  await source.stop();
+  writeFileSync(`${options.dataDir}/node-1/suspended-standbys`, "[");
+  source = await loneNode(scope, options);
+  assert.match(source.lines.join(), "suspended-standbys is damaged");
+  await untilInfo("it follows", ({ revision }) => revision > 0);
 });
 
 test("standbys of an older version, which send no id, get different labels", () => {

@@ -32,6 +32,7 @@ scenario("a standby follows each shard, and serves them after its promotion", as
   const info = await untilInfo("all shards are current", areCurrent(4));
   assert.match(standbyText(info), /\nfar, shard 0 {3}following localhost:\d+ {3}0 entries behind/);
   assert.is(info.missingKeyspaces, undefined);
+  assert.match(info.messageWarning ?? "", /^the shards of shop may end at different instants/);
   for (const key of carts) await untilValue("shop", key, key);
   assert.is(
     (await ask("GET /keyspaces/shop/v1/kv?count&level=local")).json()["count"],
@@ -65,6 +66,7 @@ scenario("a standby follows each shard, and serves them after its promotion", as
   await standby.restart();
   const promoted = await ask("POST /v1/standby/promote");
   assert.equal([promoted.status, promoted.json()["missingKeyspaces"]], [200, undefined]);
+  assert.is(promoted.json()["messageWarning"], info.messageWarning);
   const { kv: own, server } = standby.node();
   const next = await own.keyspace("far").put("k", "4");
   assert.ok(next.revision > revision + 2 ** 32 && next.revision < 2 ** 53, `${next.revision}`);

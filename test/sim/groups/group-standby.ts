@@ -1,7 +1,7 @@
 /**
  * A standby of a simulated cluster with keyspaces. Its machine shares the checks of the cluster, so each entry that it applies
  * must lead to the state that the source had there: it always has a prefix of every log. In the end it must have all entries,
- * and no directory of a deleted shard. A promotion is not simulated, because it needs real databases.
+ * and no directory of a deleted keyspace. Of a restored shard, it must have kept every entry that it had stored. A promotion is not simulated, because it needs real databases.
  * The standby has faults of its own.
  */
 
@@ -10,18 +10,25 @@ import type { GroupProcess } from "../../../lab/groups/group-process.ts";
 import type { GroupWorld } from "../../../lab/groups/group-world.ts";
 import { FollowedShards } from "../../../server/features/standby/followed-shards.ts";
 import { Standby } from "../../../server/features/standby/standby.ts";
+import type { Shard } from "../../../server/state/catalog/catalog.ts";
 import { must } from "../../../server/base/assert.ts";
+import { nodePath } from "../../../lab/process/directories.ts";
+import { KeptCopyFiles } from "../../../storage/directory/kept-copy-files.ts";
 import { FollowedGroups } from "./group-source.ts";
 
 export class GroupStandby {
   readonly #cluster: GroupCluster;
   readonly #machine: GroupNode;
   readonly #source: FollowedGroups;
+  /** The nodes that the standby asks. */
+  readonly #asked: readonly GroupNode[];
+  /** By group: the id of its keyspace, and the last entry with data that the standby has synced. */
+  readonly #stored = new Map<number, { keyspace: number; index: number }>();
   /** The parts of the running process. */
   #first: Standby | null = null;
   #shards: FollowedShards | null = null;
 
-  constructor(cluster: GroupCluster) {
+  constructor(cluster: GroupCluster, asked = cluster.machines) {
     const { checks, time } = cluster;
     const random = cluster.random.stream("standby restarts");
     const world: GroupWorld = {
@@ -29,7 +36,7 @@ export class GroupStandby {
       changesOf: () => null,
       fail: (error) => cluster.fail(error),
       linkOf: (process, group) => {
-        if (group > 0) return must(this.#shards?.linkOf(group), "a followed shard has a link");
+        if (group > 0) return this.#observedLink(process, group);
         const running = () => process.cluster.offered;
         return (this.#first = new Standby({ ...this.#streamOf(process, 0), running }));
       },
@@ -39,6 +46,7 @@ export class GroupStandby {
       },
     };
     this.#cluster = cluster;
+    this.#asked = asked;
     this.#source = new FollowedGroups(cluster);
     this.#machine = cluster.newStandby(world, () => {
       this.#source.closeStreams();
@@ -47,8 +55,24 @@ export class GroupStandby {
     this.#machine.start();
   }
 
+  #observedLink({ catalog }: GroupProcess, group: number): Standby {
+    const link = must(this.#shards?.linkOf(group), "a followed shard has a link");
+    const { keyspace, start } = must(catalog.table.shard(group), "the catalog has the shard");
+    const send = link.send.bind(link);
+    link.send = (to, message) => {
+      if (message.type === "appendAccepted" && message.matchIndex > start.index)
+        this.#stored.set(group, { keyspace, index: message.matchIndex });
+      return send(to, message);
+    };
+    return link;
+  }
+
+  get #keptCopies(): KeptCopyFiles {
+    return new KeptCopyFiles({ disk: this.#machine.disk, path: nodePath });
+  }
+
   #streamOf({ clock, id, life }: GroupProcess, group: number) {
-    const { coverage, machines, time, trace } = this.#cluster;
+    const { coverage, time, trace } = this.#cluster;
     const note = (text: string): void => {
       if (group > 0 && text.startsWith("copied")) coverage.add("a standby has copied a shard");
       trace.note(time.nowMs, `follows group ${group}:`, id, text);
@@ -56,7 +80,7 @@ export class GroupStandby {
     return {
       clock,
       source: this.#source.of(group, life.enter),
-      addresses: () => machines.map((machine) => String(machine.id)),
+      addresses: () => this.#asked.map((machine) => String(machine.id)),
       differs: (detail: string) => this.#cluster.fail(new Error(detail)),
       log: { info: note, warn: note },
     };
@@ -68,9 +92,13 @@ export class GroupStandby {
     const shards = new FollowedShards({
       ...{ clock, directories, replicas, table: catalog.table, fatal: life.fatal },
       ...{ clusterId: this.#cluster.clusterId, chosen: null, shardsMax: 64, rest: () => null },
+      keptCopies: this.#keptCopies,
       isCatalogCurrent: () => cluster.replica.appliedIndex >= known,
       streamOf: (_, { group }) => this.#streamOf(process, group),
-      warn: (text) => this.#cluster.fail(new Error(text)),
+      warn: (text) => {
+        if (!text.includes("from before its restore")) return this.#cluster.fail(new Error(text));
+        this.#cluster.coverage.add("a standby keeps the copy of a restored shard");
+      },
     });
     this.#shards = shards;
     this.#first?.start();
@@ -113,6 +141,8 @@ export class GroupStandby {
     const groups = shards.filter(({ isDeleted }) => !isDeleted).map(({ group }) => group);
     const held = process.directories.groups().join();
     if (held !== groups.join()) return [`the standby has the groups ${held}`];
+    const ofKept = this.#lacksOfKept(shards.filter(({ isDeleted }) => !isDeleted));
+    if (ofKept.length > 0) return ofKept;
     return [0, ...groups].flatMap((group) => {
       const leader = machines.find(({ id }) => id === checks.leaderOf(group))?.process;
       const [own, newest] = [process, leader].map(
@@ -120,5 +150,19 @@ export class GroupStandby {
       );
       return own === newest ? [] : [`the standby has group ${group} up to ${own}, not ${newest}`];
     });
+  }
+
+  #lacksOfKept(present: readonly Shard[]): string[] {
+    const copies = this.#keptCopies;
+    const exists = (id?: number) => present.some(({ keyspace }) => keyspace === id);
+    const needless = copies.list().filter(({ origin }) => !exists(origin?.keyspaceId));
+    const lost = [...this.#stored].filter(([group, { keyspace, index }]) => {
+      if (!exists(keyspace) || present.some((shard) => shard.group === group)) return false;
+      return (copies.lastIndexOf(group, `${nodePath}/kept-group-${group}`) ?? 0) < index;
+    });
+    return [
+      ...needless.map(({ path }) => `the standby keeps ${path} of a deleted keyspace`),
+      ...lost.map(([group, { index }]) => `the standby has lost entry ${index} of group ${group}`),
+    ];
   }
 }

@@ -11,7 +11,7 @@
  * `recovery-clients.ts` has the checks.
  *
  * The lost nodes are learners of group 0. Two groups must never serve one shard, and a restore without `--accept-loss` must
- * keep every write that a remaining voter has applied.
+ * keep every write that a remaining voter has applied. With every fourth seed, a standby follows, and must keep its copy.
  */
 
 import type { GroupNode } from "../../../lab/groups/group-cluster.ts";
@@ -36,6 +36,7 @@ import { withSimKeyspace } from "./group-operator.ts";
 import { drawGroupOptions, type GroupRunOptions } from "./group-options.ts";
 import { SettlingCluster } from "./group-settling.ts";
 import type { GroupRun } from "./group-simulation.ts";
+import { GroupStandby } from "./group-standby.ts";
 import { RecoveryClients, recoveredName, shardAt } from "./recovery-clients.ts";
 import { backupOf, restorerOn, type RestoringWorld } from "./recovery-files.ts";
 
@@ -78,7 +79,7 @@ function drawRecoveryOptions(random: SeededRandom): RecoveryOptions {
 export async function simulateRecovery(seed: number): Promise<GroupRun> {
   const random = new SeededRandom(seed);
   const simulation = new RecoverySimulation(random, drawRecoveryOptions(random));
-  const failure = await simulation.run().catch((error: unknown) => error as Error);
+  const failure = await simulation.run(seed % 4 === 0).catch((error: unknown) => error as Error);
   const { time, coverage, trace } = simulation;
   return { seed, simulator: "recovery", simulatedMs: time.nowMs, coverage, trace, failure };
 }
@@ -99,6 +100,7 @@ class RecoverySimulation extends SettlingCluster implements RestoringWorld {
   readonly #stopped = new Set<NodeId>();
   /** The links between the lost nodes and the others. */
   #severed: ReturnType<SettlingCluster["network"]["link"]>[] = [];
+  #standby: GroupStandby | null = null;
   #acceptsLoss = false;
   #faultsUntilMs = 0;
   /** The group that has the shard, as far as any remaining node knows. 0 before its creation. */
@@ -106,6 +108,14 @@ class RecoverySimulation extends SettlingCluster implements RestoringWorld {
 
   protected override get remaining(): readonly GroupNode[] {
     return this.machines.filter(({ id }) => !this.options.lost.includes(id));
+  }
+
+  protected override heal(): void {
+    this.#standby?.heal();
+  }
+
+  protected override get lacks(): readonly string[] {
+    return this.#standby?.lacks ?? [];
   }
 
   override serve(process: GroupProcess): Relay {
@@ -154,12 +164,16 @@ class RecoverySimulation extends SettlingCluster implements RestoringWorld {
     });
   }
 
-  async run(): Promise<null> {
+  async run(hasStandby: boolean): Promise<null> {
     const { options, random, time } = this;
     const faults = new GroupFaults(this);
     for (const machine of this.machines) machine.start();
     await this.#pass(1_000);
     await this.#create();
+    if (hasStandby) {
+      this.#standby = new GroupStandby(this, this.remaining);
+      this.repeat("standby faults", options.faultEveryMs, () => this.#standby?.strike());
+    }
     this.repeat("calls", options.thinkMs / 8, () => {
       const { process } = random.stream("clients").pick(this.machines);
       if (process !== null) this.#clients.call(process);

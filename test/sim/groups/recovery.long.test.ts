@@ -12,6 +12,7 @@ const states = [
   "a restore fails: oldNodesStopped",
   "a removed node answers",
   "a call goes to the old group after the restore",
+  "a standby keeps the copy of a restored shard",
 ];
 
 test("the seeds pass, reach every state, and can be repeated", async () => {

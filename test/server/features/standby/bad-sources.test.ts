@@ -117,6 +117,51 @@ test("a standby that is suspended at the source says so, and continues from ther
   assert.is(far.standby.status.copies, 0);
 });
 
+test("a pause at the source, and its end, last over a crash of every node", () => {
+  const nodes = cluster(longLog);
+  writeKeys(nodes, 10);
+  const far = new SimulatedStandby(nodes);
+  const restartAll = () => {
+    for (const id of nodes.ids) {
+      far.source.ended(id);
+      nodes.crash(id);
+      nodes.start(id);
+      far.source.started(id);
+    }
+    nodes.awaitLeader();
+  };
+  far.awaitEqual();
+  const before = far.appliedIndex;
+  far.source.change("suspend");
+  restartAll();
+  writeKeys(nodes, 20);
+  nodes.time.run(15_000);
+  assert.is(far.appliedIndex, before);
+  assert.match(problemOf(far), /an operator of the source has suspended this standby/);
+  far.source.change("resume");
+  restartAll();
+  far.awaitEqual();
+});
+
+test("a full node rejects a pause that it cannot store, but ends one", () => {
+  const nodes = cluster(longLog);
+  writeKeys(nodes, 10);
+  const far = new SimulatedStandby(nodes);
+  const disks = nodes.ids.map((id) => nodes.host(id).disk);
+  const changeIfFull = (kind: "suspend" | "resume") => {
+    for (const disk of disks) disk.capacityBytes = disk.usedBytes;
+    const answers = new Set(far.source.change(kind));
+    for (const disk of disks) disk.capacityBytes = Infinity;
+    return [...answers];
+  };
+  assert.equal(changeIfFull("suspend"), ["no_space not_applied"]);
+  far.awaitEqual();
+  far.source.change("suspend");
+  assert.equal(changeIfFull("resume"), ["done"]);
+  writeKeys(nodes, 10, "more");
+  far.awaitEqual();
+});
+
 for (const [how, isRelayed, reason] of [
   ["", false, /has not known the newest entry .* for 30 s/],
   [", also if another one answers for it", true, /sends no entries, although there are more/],

@@ -14,6 +14,7 @@ import type {
 import type { Result } from "../../../../server/store/failure.ts";
 import type { FollowerChange, FollowerInfo } from "../../../../server/store/standby.ts";
 import { Watches } from "../../../../server/replica/watch/watches.ts";
+import { SuspensionNote } from "../../../../storage/directory/suspension-note.ts";
 import { SnapshotFiles } from "../../../../storage/snapshots/snapshot-files.ts";
 import type { SimulatedNodes } from "../../simulated-nodes.ts";
 
@@ -68,7 +69,10 @@ export class SimulatedSource implements Source {
     });
     const whenApplied = watches.whenApplied.bind(watches);
     const source = { machine, log, copies, whenApplied };
-    this.#offered.set(id, { watches, followers: new Followers({ clock, source: () => source }) });
+    disk.makeDirectory("node");
+    const note = new SuspensionNote(disk, "node");
+    const followers = new Followers({ clock, source: () => source, suspensions: () => note });
+    this.#offered.set(id, { watches, followers });
   }
 
   /** The process of a node has ended, and its connections with it. */
@@ -79,8 +83,11 @@ export class SimulatedSource implements Source {
   }
 
   /** An operator asks all running nodes to suspend the standby, or to resume it. */
-  change(kind: FollowerChange["kind"]): void {
-    for (const { followers } of this.#offered.values()) followers.change({ name, kind });
+  change(kind: FollowerChange["kind"]): string[] {
+    const answers = [...this.#offered.values()].map(({ followers }) =>
+      followers.change({ name, kind }),
+    );
+    return answers.map((answer) => (answer.ok ? "done" : `${answer.code} ${answer.outcome}`));
   }
 
   /** The standby as the nodes list it. */
