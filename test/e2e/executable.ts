@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { withoutAws } from "../harness/aws-environment.ts";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -45,6 +46,6 @@ export function commandLineOf(form: ProgramForm): [program: string, ...args: str
 
 /** The environment without what would configure the program behind a test's back. */
 export function cleanEnvironment(more: Record<string, string> = {}): NodeJS.ProcessEnv {
-  const own = Object.entries(process.env).filter(([name]) => !name.startsWith("KV_"));
+  const own = Object.entries(withoutAws(process.env)).filter(([name]) => !name.startsWith("KV_"));
   return { ...Object.fromEntries(own), TERM: "xterm", DENO_NO_UPDATE_CHECK: "1", ...more };
 }

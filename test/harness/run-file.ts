@@ -1,5 +1,6 @@
 /** Runs one test file on one runtime in a process group of its own, which ends with it. */
 
+import { withoutAws } from "./aws-environment.ts";
 import { spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -70,7 +71,7 @@ function launch(
     detached: true,
     stdio: ["ignore", "pipe", "pipe"],
     env: {
-      ...process.env,
+      ...withoutAws(process.env),
       // The worker reads what uvu prints, which colors would change.
       NO_COLOR: "1",
       DENO_NO_UPDATE_CHECK: "1",
