@@ -4,26 +4,11 @@
  */
 
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { bundledPackages } from "./build-inputs.js";
+import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { bundledFolders } from "./bundled.ts";
 import { commitGlobal, gitCommitOf } from "./git-commit.js";
 
-/** The folder of a package, and those of the packages that it depends on. */
-function withDependencies(home: string): string[] {
-  const { dependencies = {} } = JSON.parse(readFileSync(`${home}/package.json`, "utf8")) as {
-    readonly dependencies?: Readonly<Record<string, string>>;
-  };
-  const others = Object.keys(dependencies).map((name) => {
-    const nested = `${home}/node_modules/${name}`;
-    return existsSync(nested) ? nested : `node_modules/${name}`;
-  });
-  return [home, ...others.flatMap(withDependencies)];
-}
-
-const needed = new Set([
-  "node_modules/better-sqlite3",
-  ...bundledPackages.flatMap((name) => withDependencies(`node_modules/${name}`)),
-]);
+const needed = new Set(["node_modules/better-sqlite3", ...bundledFolders()]);
 
 /** What lies in `directory` by its whole path; nothing where there is no such directory. */
 function entries(directory: string): string[] {

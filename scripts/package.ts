@@ -16,6 +16,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } 
 import { statSync, writeFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
 import { installedBun } from "./build-inputs.js";
+import { bundledLicenses } from "./bundled.ts";
 import { commitFlag } from "./git-commit.js";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -177,6 +178,7 @@ function buildProgram(): void {
     "--splitting",
     ...["--outdir", "dist/program", "--entry-naming", "[name].[ext]", commitFlag()],
   ]);
+  writeFileSync("dist/program/LICENSES.txt", bundledLicenses());
 }
 
 /**
