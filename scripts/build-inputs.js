@@ -5,8 +5,11 @@ export const installedBun = "node_modules/bun/bin/bun.exe";
 
 /** The packages that become a part of the program. */
 export const bundledPackages = [
+  "@aws-sdk/core",
+  "@aws-sdk/credential-provider-node",
   "@bufbuild/protobuf",
   "@msgpack/msgpack",
+  "@smithy/core",
   "@valibot/to-json-schema",
   "aws4fetch",
   "cac",

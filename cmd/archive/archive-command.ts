@@ -48,7 +48,7 @@ export const archiveCommand = subcommand({
   actions,
   example: "kv archive run s3://bucket/prod --keep 7d",
   footer:
-    "S3 needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and takes AWS_REGION, AWS_ENDPOINT_URL and\nAWS_SESSION_TOKEN. kv restore and kv keyspace restore read an archive.",
+    "S3 takes AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else a profile (AWS_PROFILE) or the role of the\nmachine or pod. It also takes AWS_REGION, AWS_ENDPOINT_URL, AWS_CA_BUNDLE, and KV_S3_SSE for encryption.\nkv restore and kv keyspace restore read an archive.",
   run: ({ words: [action = "", location = ""], flags }) =>
     runAction(action, location, flags).then(report),
 });
@@ -72,7 +72,7 @@ async function runAction(
     import("./read/archive.ts"),
     import("./store/open-store.ts"),
   ]);
-  const archive = new Archive(openStore(location));
+  const archive = new Archive(openStore(location, { waitsThroughOutage: action === "verify" }));
   const isJson = parseMode(flags.output) === "json";
   if (action === "list") return (await import("./list.ts")).listArchive(archive, isJson);
   if (action === "verify") return (await import("./verify.ts")).verifyArchive(archive, isJson);

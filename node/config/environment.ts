@@ -34,6 +34,9 @@ const variables: readonly string[] = [
   "KV_METHOD_TIMEOUT",
   "KV_AFTER_METHOD_TIMEOUT",
   "KV_EXIT_IN_METHOD",
+  // The archiver reads these.
+  "KV_S3_SSE",
+  "KV_S3_SSE_KMS_KEY_ID",
   lifelineVariable,
   localTokenVariable,
   pipesVariable,

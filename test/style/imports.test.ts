@@ -92,10 +92,17 @@ const table: readonly Rule[] = [
     mayTypes: ["server/"],
   },
   {
+    from: "cmd/archive/store/",
+    may: [
+      ...["cmd/", "server/", "client/", "node/", "storage/", "node:"],
+      ...["aws4fetch", "@aws-sdk/", "@smithy/"],
+    ],
+  },
+  {
     from: "cmd/",
     may: [
       ...["cmd/", "server/", "storage/", "repl/", "client/", "node/"],
-      ...["@msgpack/msgpack", "aws4fetch", "cac", "csv-parse", "valibot", "node:", "package.json"],
+      ...["@msgpack/msgpack", "cac", "csv-parse", "valibot", "node:", "package.json"],
     ],
   },
   {
@@ -450,13 +457,14 @@ function loadedBy(path: string): string[] {
 
 test("the start of the program, and of a node, loads nothing slow that it may not need", () => {
   const optional =
-    /^(?:node:(?:http[s2]?|child_process|readline)$|@bufbuild|aws4fetch|csv-parse|string-w)/;
+    /^(?:node:(?:http[s2]?|child_process|readline)$|@bufbuild|aws4fetch|@aws-sdk|@smithy|csv-parse|string-w)/;
   const ofNodes = /^(?:node:(?:zlib|tls)|hono|@msgpack\/msgpack|repl\/repl\.ts)$/;
   const among = (path: string, slow: RegExp) => loadedBy(path).filter((name) => slow.test(name));
   assert.equal(among("cmd/program.ts", optional), []);
   assert.equal(among("cmd/program.ts", ofNodes), []);
   assert.equal(among("cmd/serve/run-node.ts", optional), []);
   assert.ok(among("cmd/serve/run-node.ts", ofNodes).includes("hono"));
+  assert.equal(among("cmd/archive/store/open-store.ts", /^@aws-sdk|^@smithy/), []);
 });
 
 test("relative imports carry their extension", () => {

@@ -19,7 +19,7 @@ import type { RestoreTarget } from "./target.ts";
 const warn = (text: string): void => printStderr(`kv: warning: ${text}`);
 
 async function planned(location: string, wish: Omit<RestoreWish, "warn">) {
-  const archive = new Archive(openStore(location));
+  const archive = new Archive(openStore(location, { waitsThroughOutage: true }));
   const newest = await archive.newest(warn);
   const plans = await new RestorePlanner(archive, newest).plan({ ...wish, warn });
   const explain = async (error: unknown): Promise<never> => {

@@ -6,8 +6,14 @@ import type { ObjectStore } from "./object-store.ts";
 import { s3SettingsOf } from "./s3-settings.ts";
 import { S3Store } from "./s3-store.ts";
 
-export function openStore(location: string): ObjectStore {
-  if (location.startsWith("s3://")) return new S3Store(s3SettingsOf(location, process.env));
+export interface StoreOptions {
+  /** For a command that reads for a long time: after its first success, it waits minutes for a store that is down, and says so. */
+  readonly waitsThroughOutage?: boolean;
+}
+
+export function openStore(location: string, options: StoreOptions = {}): ObjectStore {
+  if (location.startsWith("s3://"))
+    return new S3Store(s3SettingsOf(location, process.env), options);
   // The message does not repeat the location, because an address may contain a password.
   if (location === "" || /^(?:s3:|[\w+]+:\/\/)/i.test(location)) {
     throw new UsageError(

@@ -4,78 +4,122 @@ import { Buffer } from "node:buffer";
 import { open, stat } from "node:fs/promises";
 import { textOf } from "../../../client/values/bytes.ts";
 import { assert } from "../../../server/base/assert.ts";
-import { objectPartBytes, StoreError, type ObjectStore } from "./object-store.ts";
-import { S3Requests } from "./s3-requests.ts";
+import { ColdObject, objectPartBytes, StoreError, type ObjectStore } from "./object-store.ts";
+import { errorOfForeignResponse } from "./s3-failures.ts";
+import { S3Requests, type S3Options, type S3Request } from "./s3-requests.ts";
 import type { S3Settings } from "./s3-settings.ts";
 
 /** The limit of S3 for one upload. */
 const partsMax = 10_000;
 
+/** A server may first fetch an object from slow disks, and may send nothing while it joins the parts of an upload. */
+const [readSilenceMs, completionSilenceMs] = [60_000, 5 * 60_000];
+
+const ifAbsent = { "If-None-Match": "*" };
+
 export class S3Store implements ObjectStore {
   readonly location: string;
   readonly #prefix: string;
+  readonly #encryption: S3Settings["encryption"];
   readonly #requests: S3Requests;
 
-  constructor(settings: S3Settings) {
+  constructor(settings: S3Settings, options?: S3Options) {
     this.location = settings.location;
     this.#prefix = settings.prefix;
-    this.#requests = new S3Requests(settings);
+    this.#encryption = settings.encryption;
+    this.#requests = new S3Requests(settings, options);
   }
 
   async create(name: string, body: Uint8Array): Promise<boolean> {
-    const condition = { headers: { "If-None-Match": "*" }, expected: ["PreconditionFailed"] };
-    return (await this.#requests.send({ method: "PUT", name, body, ...condition })).code === null;
+    const headers = { ...ifAbsent, ...this.#encryption };
+    const expected = ["PreconditionFailed"];
+    const { code } = await this.#requests.send({ method: "PUT", name, body, headers, expected });
+    return code === null;
   }
 
-  async read(name: string): Promise<Uint8Array | null> {
+  read(name: string): Promise<Uint8Array | null> {
+    return this.#get(name, {});
+  }
+
+  readPart(name: string, offset: number, count: number): Promise<Uint8Array | null> {
+    return this.#get(name, { Range: `bytes=${offset}-${offset + count - 1}` });
+  }
+
+  async #get(name: string, headers: Record<string, string>): Promise<Uint8Array | null> {
     const { code, bytes } = await this.#requests.send({
       method: "GET",
       name,
-      expected: ["NoSuchKey"],
+      headers,
+      expected: ["NoSuchKey", "InvalidRange", "InvalidObjectState"],
+      silenceMs: readSilenceMs,
     });
-    return code === null ? bytes : null;
-  }
-
-  async readPart(name: string, offset: number, count: number): Promise<Uint8Array | null> {
-    const headers = { Range: `bytes=${offset}-${offset + count - 1}` };
-    const expected = ["NoSuchKey", "InvalidRange"];
-    const { code, bytes } = await this.#requests.send({ method: "GET", name, headers, expected });
+    if (code === "InvalidObjectState") {
+      const storageClass = /<StorageClass>(\w{1,64})</.exec(textOf(bytes))?.[1];
+      throw new ColdObject(`${this.location}/${name}`, storageClass ?? "GLACIER or a similar one");
+    }
     return code === null ? bytes : code === "InvalidRange" ? new Uint8Array() : null;
   }
 
+  /** An object that exists stays as it is. The name of a base has the hash of its content. */
   async upload(name: string, path: string): Promise<void> {
     const { size } = await stat(path);
-    if (size > objectPartBytes) return this.#uploadParts(name, partsOfFile(path, size));
-    for await (const body of partsOfFile(path, size))
-      await this.#requests.send({ method: "PUT", name, body });
+    if (size > objectPartBytes) return this.#uploadParts(name, path, size);
+    for await (const body of partsOfFile(path, size)) await this.create(name, body);
   }
 
-  async #uploadParts(name: string, parts: AsyncIterable<Uint8Array>): Promise<void> {
+  async #uploadParts(name: string, path: string, size: number): Promise<void> {
     const requests = this.#requests;
-    const begun = await requests.send({ method: "POST", name, query: { uploads: "" } });
+    const begun = await requests.send({
+      method: "POST",
+      name,
+      query: { uploads: "" },
+      headers: this.#encryption,
+      element: "UploadId",
+    });
     const [uploadId] = xmlTexts(textOf(begun.bytes), "UploadId");
-    if (uploadId === undefined) throw this.#foreign();
+    if (uploadId === undefined) throw errorOfForeignResponse(this.location);
+    let isCompleted = false;
     try {
       const sent: string[] = [];
-      for await (const body of parts) {
+      for await (const body of partsOfFile(path, size)) {
         const partNumber = String(sent.length + 1);
-        const { headers } = await requests.send({
-          method: "PUT",
-          name,
-          query: { partNumber, uploadId },
-          body,
-        });
+        const query = { partNumber, uploadId };
+        const { headers } = await requests.send({ method: "PUT", name, query, body });
         sent.push(
-          `<Part><PartNumber>${partNumber}</PartNumber><ETag>${headers.get("etag")}</ETag></Part>`,
+          `<Part><PartNumber>${partNumber}</PartNumber><ETag>${headers.etag}</ETag></Part>`,
         );
       }
       const body = `<CompleteMultipartUpload>${sent.join("")}</CompleteMultipartUpload>`;
-      await requests.send({ method: "POST", name, query: { uploadId }, body });
-    } catch (error) {
+      isCompleted = await this.#complete({ method: "POST", name, query: { uploadId }, body }).catch(
+        async (error: unknown) => {
+          // An attempt may have succeeded without a response. The next attempt then finds no upload.
+          if (error instanceof StoreError && (await this.#hasSize(name, size))) return false;
+          throw error;
+        },
+      );
+    } finally {
       // The parts of an open upload take space.
-      await requests.send({ method: "DELETE", name, query: { uploadId } }).catch(() => {});
-      throw error;
+      if (!isCompleted)
+        await requests.send({ method: "DELETE", name, query: { uploadId } }).catch(() => {});
     }
+  }
+
+  /** Resolves to false if the object exists already. */
+  async #complete(completion: S3Request): Promise<boolean> {
+    const request = {
+      ...completion,
+      element: "CompleteMultipartUploadResult",
+      silenceMs: completionSilenceMs,
+    };
+    const expected = ["PreconditionFailed", "NotImplemented"];
+    const { code } = await this.#requests.send({ ...request, headers: ifAbsent, expected });
+    // Some servers take the condition only in a PUT. A base needs it only for the policy of a bucket.
+    if (code === "NotImplemented") await this.#requests.send(request);
+    return code !== "PreconditionFailed";
+  }
+
+  async #hasSize(name: string, size: number): Promise<boolean> {
+    return (await this.readPart(name, size - 1, 2).catch(() => null))?.length === 1;
   }
 
   async list(folder: string): Promise<string[]> {
@@ -89,13 +133,13 @@ export class S3Store implements ObjectStore {
         delimiter: "/",
         ...(token && { "continuation-token": token }),
       };
-      const page = textOf((await this.#requests.send({ method: "GET", query })).bytes);
-      if (!page.includes("</ListBucketResult>")) throw this.#foreign();
+      const element = "ListBucketResult";
+      const page = textOf((await this.#requests.send({ method: "GET", query, element })).bytes);
       for (const key of [...xmlTexts(page, "Key"), ...xmlTexts(page, "Prefix")])
         names.add(key.slice(prefix.length).replace(/\/$/, ""));
       const hasMore = xmlTexts(page, "IsTruncated")[0] === "true";
       const [next] = hasMore ? xmlTexts(page, "NextContinuationToken") : [];
-      if (hasMore && (!next || next === token)) throw this.#foreign();
+      if (hasMore && (!next || next === token)) throw errorOfForeignResponse(this.location);
       token = next;
     } while (token !== undefined);
     names.delete("");
@@ -104,12 +148,6 @@ export class S3Store implements ObjectStore {
 
   async remove(name: string): Promise<void> {
     await this.#requests.send({ method: "DELETE", name, expected: ["NoSuchKey"] });
-  }
-
-  #foreign(): StoreError {
-    return new StoreError(
-      `${this.location}: the response is not one of S3; check AWS_ENDPOINT_URL`,
-    );
   }
 }
 

@@ -1,9 +1,6 @@
 /** Faults that a real S3 server does not have on demand: errors, lost responses and ignored conditions. */
 
-import { once } from "node:events";
 import { writeFileSync } from "node:fs";
-import { createServer, type IncomingMessage } from "node:http";
-import type { AddressInfo } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Spool } from "../../../cmd/archive/record/spool.ts";
@@ -12,28 +9,18 @@ import { s3SettingsOf } from "../../../cmd/archive/store/s3-settings.ts";
 import { S3Store } from "../../../cmd/archive/store/s3-store.ts";
 import { createLog } from "../../../node/process/log.ts";
 import { scenario, type Scope } from "../../e2e/scope.ts";
+import { error, instantClock, startMock, type Reply } from "./s3-mock.ts";
 
 const keys = {
   AWS_ACCESS_KEY_ID: "hidden-id\r",
   AWS_SECRET_ACCESS_KEY: "hidden-key",
   AWS_SESSION_TOKEN: "hidden-token",
 };
-const error = (status: number, code: string) =>
-  [status, `<Error><Code>${code}</Code><Message>hidden-token</Message></Error>`] as const;
 
-async function storeWith(scope: Scope, ...responses: (readonly [number, string])[]) {
-  const requests: IncomingMessage[] = [];
-  const server = createServer((request, response) => {
-    const [status, body] = responses[requests.push(request) - 1] ?? [200, ""];
-    request.resume().on("end", () => response.writeHead(status, { Connection: "close" }).end(body));
-  }).listen(0, "127.0.0.1");
-  await once(server, "listening");
-  scope.onEnd(() => void server.close());
-  const AWS_ENDPOINT_URL = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  return {
-    requests,
-    store: new S3Store(s3SettingsOf("s3://bucket/p", { ...keys, AWS_ENDPOINT_URL })),
-  };
+async function storeWith(scope: Scope, ...replies: Reply[]) {
+  const { requests, url } = await startMock(scope, () => replies.shift() ?? [200, ""]);
+  const settings = s3SettingsOf("s3://bucket/p", { ...keys, AWS_ENDPOINT_URL: url });
+  return { requests, store: new S3Store(settings, { clock: instantClock() }) };
 }
 
 /** Stores one segment, and returns the lines of the log and the error that ends the archiver. */
@@ -108,7 +95,10 @@ scenario("an upload whose completion fails after the status 200 is aborted", asy
   const path = `${scope.temporaryDirectory()}/file`;
   writeFileSync(path, Buffer.alloc(9e6));
   assert.match(String(await store.upload("a", path).catch(String)), "200 InvalidPart");
-  assert.is(`${requests[4]?.method} ${requests[4]?.url}`, "DELETE /bucket/p/a?uploadId=a%2Bb");
+  assert.is(
+    `${requests.at(-1)?.method} ${requests.at(-1)?.url}`,
+    "DELETE /bucket/p/a?uploadId=a%2Bb",
+  );
 });
 
 scenario("a web page is not taken for an empty listing", async (scope) => {
@@ -116,13 +106,9 @@ scenario("a web page is not taken for an empty listing", async (scope) => {
   assert.match(String(await store.list("log").catch(String)), "is not one of S3");
 });
 
-test("the address of a bucket follows from its name and region", () => {
-  const urlOf = (location: string) =>
-    s3SettingsOf(location, { ...keys, AWS_REGION: "eu-west-1" }).bucketUrl;
-  assert.is(urlOf("s3://abc/"), "https://abc.s3.eu-west-1.amazonaws.com");
-  assert.is(urlOf("s3://a.c/d"), "https://s3.eu-west-1.amazonaws.com/a.c");
+test("a wrong location is not repeated in its error", () => {
   for (const wrong of ["s3://", "s3://id:hidden@abc/d", "s3://abc/../d", "s3://abc/d?key=hidden"])
-    assert.throws(() => urlOf(wrong), /^(?!.*hidden).*is not s3:/);
+    assert.throws(() => s3SettingsOf(wrong, keys), /^(?!.*hidden).*is not s3:/);
 });
 
 test.run();

@@ -1,13 +1,18 @@
 /** The store on a real S3 server, and the archive on each runtime. */
 
+import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { s3SettingsOf } from "../../../cmd/archive/store/s3-settings.ts";
 import { S3Store } from "../../../cmd/archive/store/s3-store.ts";
+import { createCertificate } from "../../../server/socket/certificates/certificate.ts";
+import { assumedRole, emptyListing, signerOf, startMock } from "../../cmd/archive/s3-mock.ts";
 import { lacksProgram } from "../../harness/skipped.ts";
 import { Cluster } from "../cluster.ts";
+import { commandLineOf } from "../executable.ts";
+import { KvProcess } from "../process.ts";
 import { scenario, shared } from "../scope.ts";
 import { hasS3Server, startS3, whyNoS3Server } from "./s3-server.ts";
 import { ArchiveScene, clientOfCluster } from "./scene.ts";
@@ -64,6 +69,41 @@ for (const form of ["executable", "node", "deno"] as const) {
       await scene.run("archive run @", { AWS_ACCESS_KEY_ID: "reader" }),
       /^1 [^]*\nkv: \S+ the store responds with 403 AccessDenied; the credentials need .*\n$/,
     );
+  });
+
+  scenario(`a role is assumed, and a private CA is trusted: ${form}`, async (scope) => {
+    const directory = scope.temporaryDirectory();
+    const valid = { fromMs: Date.now() - 60_000, untilMs: Date.now() + 3_600_000 };
+    const ca = createCertificate({ ...valid, name: "ca", hosts: null, serial: randomBytes(16) });
+    const host = { name: "s3", hosts: ["127.0.0.1"], serial: randomBytes(16) };
+    const { requests, url } = await startMock(
+      scope,
+      ({ method }) =>
+        method === "POST" ? assumedRole("AssumeRoleWithWebIdentity", "role") : emptyListing,
+      createCertificate({ ...valid, ...host, ca }),
+    );
+    const [token, bundle] = [join(directory, "token"), join(directory, "ca.pem")];
+    writeFileSync(token, "token");
+    writeFileSync(bundle, ca.certificate);
+    const list = async (variables: Record<string, string>) => {
+      const child = new KvProcess(scope, {
+        name: "kv archive list",
+        command: [...commandLineOf(form), "archive", "list", "s3://bucket"],
+        environment: { AWS_ENDPOINT_URL: url, AWS_MAX_ATTEMPTS: "1", ...variables },
+      });
+      return `${(await child.endsWithin(30_000)).code} ${child.stderr}`;
+    };
+    const role = { AWS_WEB_IDENTITY_TOKEN_FILE: token, AWS_ROLE_ARN: "arn:aws:iam::1:role/r" };
+    assert.match(
+      await list({ ...role, AWS_CA_BUNDLE: bundle }),
+      /^1 kv: \S+ has no archive; .*\n$/,
+    );
+    assert.is(signerOf(requests.at(-1)), "role us-east-1");
+    assert.match(
+      await list({ AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "key" }),
+      /^3 .* is not trusted .* AWS_CA_BUNDLE\n$/,
+    );
+    assert.match(await list({}), /^2 kv: S3 needs credentials; /);
   });
 }
 

@@ -1,0 +1,145 @@
+/**
+ * Credentials from the providers of AWS: a profile, a command, a web identity, or the role of a container or machine.
+ * The providers read `process.env`, and renew credentials before they expire.
+ */
+
+import type { Agent } from "node:http";
+import { defaultProvider } from "@aws-sdk/credential-provider-node";
+import { getProfileName, parseKnownFiles } from "@smithy/core/config";
+import type { Environment } from "../../../node/config/flag.ts";
+import { UsageError } from "../../../node/process/exit.ts";
+import type { S3Credentials } from "./s3-access.ts";
+import { StoreOutage } from "./s3-failures.ts";
+import { noCredentialsAdvice, type S3Keys } from "./s3-settings.ts";
+
+export interface Profile {
+  readonly name: string;
+  /** Empty if the files have no default profile. */
+  readonly settings: Environment;
+}
+
+interface ProviderOptions {
+  readonly location: string;
+  readonly profile: Profile;
+  readonly region: string;
+  /** For the requests to STS and SSO. */
+  readonly httpsAgent: Agent;
+}
+
+/** The providers set no time limit for a `credential_process`. */
+const providerMsMax = 60_000;
+const silenceMs = 10_000;
+
+/** The lines of the providers can repeat the output of a command, and so a secret. */
+const logger = { debug() {}, info() {}, warn() {}, error() {} };
+
+export async function readProfile(): Promise<Profile> {
+  const name = getProfileName({});
+  const sections = await parseKnownFiles({ ignoreCache: true });
+  const own = Object.hasOwn(sections, name) ? sections[name] : undefined;
+  // The providers would go on to the role of the machine, which the user has not chosen.
+  if (own === undefined && name !== "default") {
+    throw new UsageError(
+      "AWS_PROFILE names no profile of ~/.aws/config or ~/.aws/credentials; correct it, or name the files in AWS_CONFIG_FILE and AWS_SHARED_CREDENTIALS_FILE",
+    );
+  }
+  return { name, settings: { ...own, ...sections[`services.${own?.["services"]}`] } };
+}
+
+/** The first source that the user has set up, in the order of the providers. Null if only the role of the machine is left. */
+function chosenSource({ name, settings }: Profile): string | null {
+  const credentialSetting = /^(?:aws_access_key_id|credential_|role_arn|sso_|login_session)/;
+  const isSet = (variable: string): boolean => Boolean(process.env[variable]);
+  if (Object.keys(settings).some((each) => credentialSetting.test(each)))
+    return `the profile ${name}`;
+  if (isSet("AWS_WEB_IDENTITY_TOKEN_FILE")) return "the web identity";
+  const ofContainer = ["FULL", "RELATIVE"].map((kind) => `AWS_CONTAINER_CREDENTIALS_${kind}_URI`);
+  return ofContainer.some(isSet) ? "the role of the container" : null;
+}
+
+export class ProvidedCredentials implements S3Credentials {
+  readonly source: string;
+  readonly #options: ProviderOptions;
+  #provider: () => Promise<S3Keys>;
+  #renewal: Promise<void> | null = null;
+  /** The user has set up a source, or the machine has shown that it has a role. */
+  #hasSource: boolean;
+
+  constructor(options: ProviderOptions) {
+    const chosen = chosenSource(options.profile);
+    this.source = chosen ?? "the role of this machine";
+    this.#hasSource = chosen !== null;
+    this.#options = options;
+    // The packages are a part of kv, so their notice about future versions of Node.js does not concern the user.
+    process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
+    this.#provider = this.#newProvider();
+  }
+
+  async current(): Promise<S3Keys> {
+    const provider = this.#provider;
+    try {
+      const keys = await keysFrom(provider);
+      this.#hasSource = true;
+      return keys;
+    } catch (error) {
+      // A provider remembers a failure, and waits for ever for a command that hangs.
+      if (provider === this.#provider) this.#provider = this.#newProvider();
+      if (!this.#hasSource) throw new UsageError(`S3 needs credentials; ${noCredentialsAdvice}`);
+      throw new StoreOutage(
+        `${this.#options.location}: ${this.source} gives no credentials${reasonOf(error)}; check it with aws sts get-caller-identity`,
+      );
+    }
+  }
+
+  async renew(rejected: S3Keys): Promise<boolean> {
+    const hasOthers = async () => !isSame(await this.current(), rejected);
+    if (await hasOthers()) return true;
+    await (this.#renewal ??= this.#replaceProvider().finally(() => (this.#renewal = null)));
+    return hasOthers();
+  }
+
+  async #replaceProvider(): Promise<void> {
+    const provider = this.#newProvider();
+    try {
+      await keysFrom(provider);
+      this.#provider = provider;
+    } catch {
+      // The old keys stay, because the store may reject them only for some requests.
+    }
+  }
+
+  #newProvider(): () => Promise<S3Keys> {
+    const { httpsAgent, region } = this.#options;
+    const requestHandler = { httpsAgent, connectionTimeout: silenceMs, socketTimeout: silenceMs };
+    return defaultProvider({
+      ignoreCache: true,
+      logger,
+      clientConfig: { requestHandler },
+      // The region is only a default here, because SSO has a region of its own.
+      parentClientConfig: { region },
+    });
+  }
+}
+
+async function keysFrom(provider: () => Promise<S3Keys>): Promise<S3Keys> {
+  const late = Promise.withResolvers<never>();
+  const timer = setTimeout(() => late.reject(new DOMException("", "TimeoutError")), providerMsMax);
+  const keys = await Promise.race([provider(), late.promise]).finally(() => clearTimeout(timer));
+  const { accessKeyId, secretAccessKey, sessionToken } = keys;
+  // The error of a header with another character would repeat its value.
+  if (!/^[ -~]+$/.test(accessKeyId + (sessionToken ?? "")))
+    throw new DOMException("", "InvalidCharacterError");
+  return { accessKeyId, secretAccessKey, sessionToken };
+}
+
+const isSame = (a: S3Keys, b: S3Keys): boolean =>
+  a.accessKeyId === b.accessKeyId &&
+  a.secretAccessKey === b.secretAccessKey &&
+  a.sessionToken === b.sessionToken;
+
+/** Only the code of the error, because its text can repeat a secret. */
+function reasonOf(error: unknown): string {
+  const { code, name } = error as { code?: unknown; name?: unknown };
+  const reason = typeof code === "string" ? code : String(name);
+  return /^(?!(?:CredentialsProvider)?Error$)[\w.]{1,64}$/.test(reason) ? ` (${reason})` : "";
+}
