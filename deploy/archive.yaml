@@ -1,5 +1,13 @@
 # The archiver in Kubernetes. The secret kv-archive has the variables
 #   KV_ENDPOINTS, KV_TOKEN, AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: { name: kv-archive }
+spec:
+  accessModes: [ReadWriteOnce]
+  # The largest shard, and the changes that wait while the store is down. These changes must outlast the pod.
+  resources: { requests: { storage: 10Gi } }
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata: { name: kv-archive }
@@ -12,11 +20,12 @@ spec:
     metadata: { labels: { app: kv-archive } }
     spec:
       enableServiceLinks: false
+      securityContext: { runAsUser: 10001, fsGroup: 10001 }
       containers:
         - name: archive
           image: kv
-          args: [archive, run, "s3://bucket/prod", --keep, 7d]
+          args: [archive, run, "s3://bucket/prod", --keep, 7d, --spool-dir, /data]
           envFrom: [{ secretRef: { name: kv-archive } }]
           resources: { requests: { memory: 256Mi } }
-          volumeMounts: [{ name: spool, mountPath: /tmp }]
-      volumes: [{ name: spool, emptyDir: {} }]
+          volumeMounts: [{ name: spool, mountPath: /data }]
+      volumes: [{ name: spool, persistentVolumeClaim: { claimName: kv-archive } }]

@@ -37,7 +37,7 @@ services:
   archive:
     <<: *node
     profiles: [archive]
-    command: [archive, run, "${ARCHIVE:-}", --keep, 7d]
+    command: [archive, run, "${ARCHIVE:-}", --keep, 7d, --spool-dir, /data]
     environment:
       - KV_ENDPOINTS=kv-1:8001,kv-2:8001,kv-3:8001
       - KV_TOKEN
@@ -46,8 +46,10 @@ services:
       - AWS_REGION
       - AWS_ENDPOINT_URL
     healthcheck: { disable: true }
+    volumes: ["spool:/data"]
 
 volumes:
   data-1:
   data-2:
   data-3:
+  spool:

@@ -299,6 +299,10 @@ const sim: Record<string, Program> = {
     summary: "the progress of writes beside one sick node: --seeds A-B, or --seed N",
     command: ["bun", "test/lab/sick-nodes/run.ts"],
   },
+  archive: {
+    summary: "archivers beside a faulty store and rollbacks: --minutes M, --seeds A-B, or --seed N",
+    command: ["bun", "test/cmd/archive/sim/run.ts"],
+  },
   examples: {
     summary: "seats and transfers under faults, with and without shards: --seeds A-B, or --seed N",
     command: ["bun", "test/lab/examples/run.ts"],

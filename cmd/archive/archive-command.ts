@@ -33,8 +33,13 @@ const archiveFlags = {
   "spool-bytes": {
     ...ofRun,
     value: "SIZE",
-    help: "run: Space in TMPDIR for changes while the store is down",
+    help: "run: Space for changes that wait for the store",
     default: "1GB",
+  },
+  "spool-dir": {
+    ...ofRun,
+    value: "DIR",
+    help: "run: Directory for those changes and for bases, which should outlast a restart (default: TMPDIR)",
   },
   ...clientFlags,
   output: { ...clientFlags.output, actions: ["list", "verify"] },
@@ -86,6 +91,7 @@ async function runAction(
     ),
     makesNewBases: flags["new-base"] === true,
     spoolBytes: spoolBytesOf(flags["spool-bytes"] ?? archiveFlags["spool-bytes"].default),
+    spoolParent: flags["spool-dir"],
   });
 }
 

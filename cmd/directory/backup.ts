@@ -184,7 +184,7 @@ async function fetchFrom(
     await pipeline(untilSilent(bytes, idleMs, given), sink);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    if (code === "ENOSPC" || code === "EACCES" || code === "EROFS") throw error;
+    if (["ENOSPC", "EACCES", "EROFS", "ENOENT"].includes(code ?? "")) throw error;
     const detail = `${host}: the connection was lost (${code ?? String(error)})`;
     throw new StartError(detail, exitCodes.unreachable);
   } finally {

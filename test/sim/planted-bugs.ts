@@ -10,6 +10,7 @@
 import { must } from "../../server/base/assert.ts";
 import type { ClientAim } from "../lab/client/aims.ts";
 import type { Aim } from "./aims.ts";
+import { plantedArchiveBugs } from "./planted-archive-bugs.ts";
 import { plantedCaseBugs } from "./planted-case-bugs.ts";
 import { plantedClientBugs } from "./planted-client-bugs.ts";
 import { plantedGuardBugs } from "./planted-guard-bugs.ts";
@@ -38,6 +39,7 @@ export interface PlantedBug extends SourceChange {
   readonly also?: SourceChange;
   /** The simulator that has to find it. Default: that of the nodes. */
   readonly simulator?:
+    | "archive"
     | "client"
     | "examples"
     | "guard"
@@ -455,6 +457,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...plantedExampleBugs,
   ...plantedGuardBugs,
   ...plantedLeaderBugs,
+  ...plantedArchiveBugs,
 ];
 
 export const plantedBug = (name: string): PlantedBug =>

@@ -35,6 +35,8 @@ export const sample = [
   "examples: an alarm is removed without its changes",
   "guard: another node runs a call that was ended",
   "sick nodes: a sick leader stays",
+  "archive: a feed continues another history of the same term",
+  "archive: the next process ignores the spool",
 ].map(plantedBug);
 
 /** The test file of each simulator. One file for all would come close to its deadline. */
@@ -48,6 +50,7 @@ const partOf = {
   shards: "clients",
   examples: "clients",
   guard: "clients",
+  archive: "clients",
   "sick-nodes": "groups",
 } as const;
 

@@ -57,6 +57,8 @@ const feedJson = v.object({
   /** The last entry in this segment or an earlier one, and its term. */
   through: natural,
   term: natural,
+  /** Identifies that entry, and lets a feed read it again (`../record/group-feed.ts`). Version 1.0.0 leaves it out. */
+  last: v.exactOptional(v.object({ checksum: natural, previousTerm: natural })),
   /** The newest base. Null after a gap, until the next one is stored. */
   base: v.nullable(baseJson),
   /** About the bytes of the writes since that base. */

@@ -4,161 +4,205 @@
  * Feeds add the entries of all groups to the open segment (`group-feed.ts`). A *turn* has these steps:
  *
  *   1. Each keyspace takes a point, and waits for its entries (`keyspace-recorder.ts`). A slow one joins a later turn.
- *   2. The recorders follow the keyspaces that the cluster has now.
- *   3. If a point has new writes, or a minute has passed, the segment is sealed, and waits for the store (`spool.ts`).
+ *      With the point of `default`, the recorders follow the keyspaces that the cluster has now.
+ *   2. If a point has new writes, or a minute has passed, the entries and the head are saved in the spool, which uploads
+ *      them (`spool.ts`).
  *
- * Beside the turns, bases are made (`base-maker.ts`), old objects are deleted (`retention.ts`), lost ones are noticed, and the cluster is told the
- * lag (`lag-report.ts`). The archiver keeps no state of its own: a new process continues from the newest head in the store.
+ * Beside the turns, bases are made (`base-maker.ts`), old objects are deleted (`retention.ts`), and lost ones are noticed.
+ * The cluster is told the age of the state that the store has confirmed (`stored-archive.ts`). All times come from
+ * `archive-clock.ts`, and all I/O passes `ports.ts`.
  */
 
-import { join } from "node:path";
-import { pause } from "../../../client/values/time.ts";
 import { StartError } from "../../../node/process/exit.ts";
-import type { Log } from "../../../node/process/log.ts";
 import { archiveReportMs, type SourceState } from "../../../server/store/archive.ts";
 import { counted } from "../../../server/store/format/counted.ts";
-import type { Archive } from "../read/archive.ts";
 import {
   encodeEntryRun,
-  encodeSegment,
   type EntryRun,
   type RecordedKeyspace,
   type SegmentHead,
 } from "../read/format.ts";
-import {
-  basesOf,
-  isoTime,
-  oldestNeededBy,
-  recordedId,
-  recordedName,
-  spansFrom,
-  spansOf,
-} from "../read/heads.ts";
+import { isoTime, recordedId, recordedName, spansFrom, spansOf } from "../read/heads.ts";
+import { StoreRefusal } from "../store/object-store.ts";
+import type { ArchiveClock } from "./archive-clock.ts";
 import { BaseMaker } from "./base-maker.ts";
-import { GroupSource } from "./group-source.ts";
 import { KeyspaceRecorder } from "./keyspace-recorder.ts";
-import { LagReport } from "./lag-report.ts";
-import type { Recording } from "./recording.ts";
+import type { ArchiverPorts, GroupState } from "./ports.ts";
+import { uploadLeftSpool } from "./left-spool.ts";
+import { idleSegmentMs, type Recording } from "./recording.ts";
 import { firstToKeep, removeBefore } from "./retention.ts";
-import { Spool } from "./spool.ts";
+import { Spool, SpoolUseless } from "./spool.ts";
+import { storedStart } from "./start.ts";
+import { StoredArchive } from "./stored-archive.ts";
 import { Troubles } from "./troubles.ts";
 
 const turnMs = 750;
-/** A little more than a minute, so that with its rare bases an idle archive gets at most one object a minute. */
-const idleMs = 61_000;
-const segmentBytes = 2 << 20;
+/** A killed archiver reads at most this much again. The log of a node keeps twice as much by default. */
+const partBytes = 2 << 20;
 const retentionMsMax = 600_000;
+/** The time between two reports while segments are stored. The nodes add the age of a report to its lag. */
+const busyReportMs = 2_000;
 /** A stop waits this long for the last points, and then twice as long for the store. */
 const stopMs = 3_000;
+const clockSubject = "the comparison of the clocks";
 
-export interface ArchiverOptions extends Pick<Recording, "keepMs" | "baseEveryMs"> {
+export interface ArchiverOptions
+  extends Omit<ArchiverPorts, "clock">, Pick<Recording, "keepMs" | "baseEveryMs" | "clock"> {
+  readonly clusterId: string;
   /** Whether all bases are replaced at the start. */
   readonly makesNewBases: boolean;
-  readonly archive: Archive;
-  readonly endpoints: readonly string[];
   readonly spoolBytes: number;
-  /** An empty temporary directory. */
-  readonly directory: string;
-  readonly log: Log;
-  /** The head before the first segment of this process. */
-  readonly start: SegmentHead;
-  readonly keyspaces: SourceState["keyspaces"];
+  /** Begins an orderly stop. */
+  readonly signal: AbortSignal;
 }
 
-export class Archiver {
+/** Resolves after an orderly stop, when the store has everything. Otherwise rejects. */
+export async function archiveUntilStopped(options: ArchiverOptions): Promise<void> {
+  await uploadLeftSpool(options, options.clusterId);
+  for (;;) {
+    try {
+      return await new Archiver(options).run();
+    } catch (error) {
+      if (!(error instanceof SpoolUseless) || options.signal.aborted) throw error;
+      options.log.warn(
+        `${error.message}, so the spool is deleted, and the archiver continues from the store`,
+      );
+    }
+  }
+}
+
+class Archiver {
   readonly #options: ArchiverOptions;
+  readonly #clock: ArchiveClock;
   readonly #recording: Recording;
   readonly #spool: Spool;
-  readonly #report: LagReport;
+  /** Ends the turns. The uploads go on until `#closed`. */
   readonly #ended = new AbortController();
+  readonly #closed = new AbortController();
   #failure: { readonly error: unknown } | null = null;
   /** The first one has `default`. */
   #recorders: KeyspaceRecorder[] = [];
-  #deleted: SegmentHead["deleted"];
-  #first: SegmentHead["first"];
-  #open: { readonly sequence: number; readonly runs: Uint8Array[]; bytes: number };
-  #sealed = { content: "", atMs: -Infinity };
-  /** The last segment that this process has stored, or 0. The store has all writes before `coveredMs`. */
-  #stored: { readonly sequence: number; readonly coveredMs: number };
-  #nowMs: number;
-  #basesSinceMs: number;
+  #deleted: SegmentHead["deleted"] = [];
+  #first: SegmentHead["first"] = { sequence: 1, timeMs: 0 };
+  /** The number of the open segment. */
+  #sequence = 0;
+  #unsaved: { readonly runs: Uint8Array[]; bytes: number } = { runs: [], bytes: 0 };
+  #saved = { content: "", atMs: -Infinity };
+  #basesFrom = 0;
+  readonly #stored: StoredArchive;
+  /** Whether this process has stored a segment, so that no other archiver owns the location. */
+  #hasStored = false;
+  #reported = { content: "", atMs: -Infinity };
 
   constructor(options: ArchiverOptions) {
-    const { archive, directory, endpoints, log, start } = options;
-    const [{ store }, { clusterId }] = [archive, start];
+    const { archive, clock, log } = options;
     this.#options = options;
-    this.#deleted = start.deleted;
-    this.#first = start.first;
-    this.#nowMs = start.timeMs;
-    this.#basesSinceMs = options.makesNewBases ? Date.now() : 0;
-    this.#open = { sequence: start.sequence + 1, runs: [], bytes: 0 };
+    this.#clock = clock;
+    this.#stored = new StoredArchive(archive);
     const shared = {
-      log,
-      troubles: new Troubles(log),
-      nowMs: () => (this.#nowMs = Math.max(this.#nowMs, Date.now())),
-      sequence: () => this.#open.sequence,
+      ...options,
+      troubles: new Troubles(log, clock),
+      sequence: () => this.#sequence,
       fatal: (error: unknown) => this.#fail(error),
     };
     this.#spool = new Spool({
       ...shared,
-      store,
-      directory,
       bytesMax: options.spoolBytes,
-      stored: (segment) => (this.#stored = segment),
+      signal: this.#closed.signal,
+      stored: (head) => this.#noteStored(head),
     });
-    this.#report = new LagReport(endpoints, { clusterId, location: store.location });
     this.#recording = {
-      ...options,
       ...shared,
-      basesSinceMs: () => this.#basesSinceMs,
-      cluster: GroupSource.ofCluster(endpoints, clusterId),
-      bases: new BaseMaker({ ...shared, store, clusterId, path: join(directory, "base.sqlite") }),
+      basesFrom: () => this.#basesFrom,
+      bases: new BaseMaker(shared),
+      clusterState: () => this.#clusterState(),
       add: (run) => this.#add(run),
-      seal: () => this.#seal(),
+      seal: () => this.#save(true),
       isFull: () => this.#spool.isFull,
     };
-    this.#follow(options.keyspaces, start.keyspaces);
-    this.#stored = { sequence: 0, coveredMs: this.#coveredMs };
-  }
-
-  stop(): void {
-    this.#ended.abort();
   }
 
   #fail(error: unknown): void {
     this.#failure ??= { error };
-    this.stop();
+    this.#ended.abort();
   }
 
-  /** Resolves after `stop`, when the store has everything. Otherwise rejects. */
   async run(): Promise<void> {
+    const { keepMs, signal: stopped } = this.#options;
     const { signal } = this.#ended;
-    const retentionMs = Math.max(turnMs, Math.min(retentionMsMax, this.#options.keepMs / 4));
+    const retentionMs = Math.max(turnMs, Math.min(retentionMsMax, keepMs / 4));
+    await this.#start();
+    if (stopped.aborted) this.#ended.abort();
+    stopped.addEventListener("abort", () => this.#ended.abort(), { signal });
     await this.#turn();
-    this.#repeat("the report to the cluster", archiveReportMs, () => this.#sendReport());
+    this.#repeat("the report to the cluster", turnMs / 3, () => this.#reportIfDue());
     this.#repeat("deleting old objects", retentionMs, () => this.#removeOld());
-    this.#repeat("looking for lost objects", retentionMs, () => this.#replaceLost());
-    while (!signal.aborted) await Promise.all([this.#turn(), pause(turnMs, signal)]);
+    this.#repeat("looking for lost objects", retentionMs, async () =>
+      this.#replaceLost(await this.#stored.countLost()),
+    );
+    this.#repeat("checking the newest objects", archiveReportMs, async () =>
+      this.#replaceLost(await this.#stored.probe()),
+    );
+    while (!signal.aborted) await Promise.all([this.#turn(), this.#clock.pause(turnMs, signal)]);
+    await this.#stop();
+  }
+
+  /** Continues from the spool of the last process, or else from the store. */
+  async #start(): Promise<void> {
+    const { archive, cluster, clusterId, directory, log } = this.#options;
+    const { keyspaces } = (await this.#clock.firstStateOf(cluster)).state;
+    const left = this.#spool.load();
+    const start = left?.newest ?? (await storedStart(this.#options));
+    log.info(`archiving cluster ${clusterId} to ${archive.store.location}`);
+    if (left === null) this.#spool.begin(start);
+    else log.info(`continuing from the spool in ${directory.path}`);
+    this.#stored.head = left?.stored ?? start;
+    this.#clock.continueAfter(start.timeMs);
+    this.#deleted = start.deleted;
+    this.#first = start.first;
+    this.#sequence = start.sequence + 1;
+    if (this.#options.makesNewBases) this.#basesFrom = this.#sequence;
+    this.#follow(keyspaces, start.keyspaces);
+    this.#spool.start();
+  }
+
+  async #stop(): Promise<void> {
+    const { directory, log } = this.#options;
     // A point in progress may have begun before the last writes.
     if (this.#failure === null)
-      await within(
+      await this.#clock.within(
         stopMs,
         this.#takePoints().then(() => this.#takePoints()),
       );
-    this.#seal();
+    this.#save(true);
     for (const recorder of this.#recorders) recorder.end();
-    await within(2 * stopMs, this.#spool.drained);
-    if (this.#failure !== null) throw this.#failure.error;
+    await this.#clock.within(2 * stopMs, this.#spool.drained);
+    this.#closed.abort();
+    const failure = this.#failure?.error;
+    const isRefused = failure instanceof StoreRefusal;
+    this.#spool.end(failure);
+    if (isRefused || this.#failure === null) {
+      const report = this.#report(isRefused ? failure.message : null);
+      // A cluster that is down must not change the result.
+      await this.#clock.within(
+        stopMs,
+        report.catch(() => {}),
+      );
+    }
+    // The next archiver of this process uses the same file.
+    if (failure instanceof SpoolUseless) await this.#recording.bases.idle;
+    if (this.#failure !== null) throw failure;
+    const { coveredMs } = this.#stored;
     const reached =
-      this.#lastStored === 0
-        ? "nothing is stored yet"
-        : `the archive reaches ${isoTime(this.#stored.coveredMs)}`;
+      coveredMs === null
+        ? "nothing can be restored yet"
+        : `the archive reaches ${isoTime(coveredMs)}`;
     if (!this.#spool.isEmpty)
       throw new StartError(
-        `the store lacks the last writes: ${reached}; start the archiver again soon`,
+        `the store lacks the last writes: ${reached}; they wait in ${directory.path}, so keep that directory, and start the archiver again on this machine`,
       );
     const isWhole = this.#recorded.every(({ point }) => point !== null);
-    this.#options.log.info(`stopped; ${isWhole ? reached : "some keyspaces have no base yet"}`);
+    log.info(`stopped; ${isWhole ? reached : "some keyspaces have no base yet"}`);
   }
 
   #repeat(subject: string, pauseMs: number, work: () => Promise<void>): void {
@@ -166,7 +210,7 @@ export class Archiver {
     const repeat = async (): Promise<void> => {
       while (!signal.aborted) {
         await this.#recording.troubles.retry(subject, signal, work);
-        await pause(pauseMs, signal);
+        await this.#clock.pause(pauseMs, signal);
       }
     };
     repeat().catch(this.#recording.fatal);
@@ -175,18 +219,26 @@ export class Archiver {
   // ------------------------------------------------------------------ turns
 
   async #turn(): Promise<void> {
-    await within(turnMs, this.#takePoints());
-    const keyspaces = this.#recorders[0]?.newest?.state.keyspaces;
-    if (keyspaces !== undefined) this.#follow(keyspaces, this.#recorded);
-    const isIdle = this.#content === this.#sealed.content;
+    await this.#clock.within(turnMs, this.#takePoints());
+    const isIdle = this.#content === this.#saved.content;
     if (isIdle && this.#spool.isEmpty)
-      this.#stored = { ...this.#stored, coveredMs: this.#coveredMs };
-    if (!this.#spool.isFull && (!isIdle || performance.now() - this.#sealed.atMs >= idleMs))
-      this.#seal();
+      this.#stored.head = { ...this.#stored.head, keyspaces: this.#recorded };
+    const isDue = !isIdle || this.#clock.monotonicMs - this.#saved.atMs >= idleSegmentMs;
+    if (isDue && !this.#spool.isFull) this.#save();
   }
 
   #takePoints(): Promise<unknown> {
     return Promise.all(this.#recorders.map((recorder) => recorder.takePoint()));
+  }
+
+  async #clusterState(): Promise<GroupState> {
+    const found = await this.#clock.stateOf(this.#options.cluster);
+    if (this.#closed.signal.aborted) return found;
+    const [{ troubles }, { problem }] = [this.#recording, this.#clock];
+    if (problem === null) troubles.succeeded(clockSubject);
+    else troubles.failed(clockSubject, new StartError(problem));
+    if (!this.#ended.signal.aborted) this.#follow(found.state.keyspaces, this.#recorded);
+    return found;
   }
 
   /** A keyspace with a restored shard gets a new recorder, which continues from its part of `before`. */
@@ -196,7 +248,7 @@ export class Archiver {
       (old) => !current.some((each) => recordedId(each) === recordedId(old)),
     );
     // The last point of a deleted keyspace may be in no segment yet.
-    if (gone.length > 0 && this.#recorders.length > 0) this.#seal();
+    if (gone.length > 0 && this.#recorders.length > 0) this.#save(true);
     for (const old of gone) {
       const [name, spans] = [recordedName(old), spansOf(old)];
       const last = spans.at(-1);
@@ -224,87 +276,88 @@ export class Archiver {
     return JSON.stringify(this.#recorders.map(({ content }) => content));
   }
 
-  get #coveredMs(): number {
-    return Math.min(...this.#recorders.map(({ coveredMs }) => coveredMs));
-  }
-
   // ------------------------------------------------------------------ segments
 
   #add(run: EntryRun): void {
     const bytes = encodeEntryRun(run);
-    this.#open.runs.push(bytes);
-    this.#open.bytes += bytes.length;
-    if (this.#open.bytes >= segmentBytes) this.#seal();
+    this.#unsaved.runs.push(bytes);
+    this.#unsaved.bytes += bytes.length;
+    if (this.#unsaved.bytes >= partBytes) this.#save();
   }
 
-  #seal(): void {
-    const [{ sequence, runs }, first] = [this.#open, this.#first];
+  /** The spool closes the open segment when it can upload it, or at once with `mustClose`. */
+  #save(mustClose = false): void {
+    if (this.#closed.signal.aborted) return;
+    const [{ runs }, first] = [this.#unsaved, this.#first];
     const kept = this.#deleted.map(({ name, spans }) => ({
       name,
       spans: spansFrom(spans, first.timeMs),
     }));
     this.#deleted = kept.filter(({ spans }) => spans.length > 0);
-    const { clusterId } = this.#options.start;
-    const timeMs = this.#recording.nowMs();
     const head = {
-      clusterId,
-      sequence,
-      timeMs,
+      clusterId: this.#options.clusterId,
+      sequence: this.#sequence,
+      timeMs: this.#clock.stampMs,
       first,
       keyspaces: this.#recorded,
       deleted: this.#deleted,
     };
-    this.#open = { sequence: sequence + 1, runs: [], bytes: 0 };
-    this.#sealed = { content: this.#content, atMs: performance.now() };
-    this.#spool.add({ sequence, coveredMs: this.#coveredMs }, encodeSegment(head, runs));
+    this.#unsaved = { runs: [], bytes: 0 };
+    this.#saved = { content: this.#content, atMs: this.#clock.monotonicMs };
+    if (this.#spool.add(head, runs, mustClose)) this.#sequence++;
+  }
+
+  #noteStored(head: SegmentHead): void {
+    this.#stored.head = head;
+    this.#hasStored = true;
+    if (!this.#spool.isUploading && !this.#spool.isEmpty) this.#save();
   }
 
   // ------------------------------------------------------------------ beside the turns
 
-  /** The last segment in the store, or 0. */
-  get #lastStored(): number {
-    return this.#stored.sequence || this.#options.start.sequence;
-  }
-
   async #removeOld(): Promise<void> {
     const { archive, keepMs } = this.#options;
-    const { isStuck } = this.#spool;
-    if ((isStuck ? this.#lastStored : this.#stored.sequence) === 0) return;
-    const newest = await archive.head(this.#lastStored);
-    const first = await firstToKeep(archive, newest, Date.now() - keepMs);
+    const [{ isStuck }, { sequence }] = [this.#spool, this.#stored.head];
+    if (sequence === 0 || !(isStuck || this.#hasStored)) return;
+    const newest = await archive.head(sequence);
+    const first = await firstToKeep(archive, newest, this.#clock.earliestMs - keepMs);
     if (first.sequence > this.#first.sequence) this.#first = first;
     // A full store takes no head that announces the deletion.
     await removeBefore(archive, (isStuck ? first : newest.first).sequence);
   }
 
   /** If the store has lost an object that the newest points need, no later time could be restored either. */
-  async #replaceLost(): Promise<void> {
-    const { archive, log } = this.#options;
-    const head = { keyspaces: this.#recorded, sequence: this.#lastStored };
-    const bases = basesOf(head);
-    if (bases.length === 0 || bases.some(({ madeMs }) => madeMs < this.#basesSinceMs)) return;
-    const first = Math.max(1, oldestNeededBy(head));
-    const count = await archive.missingCount(bases, first, head.sequence);
-    if (count === 0) return;
-    this.#basesSinceMs = this.#recording.nowMs();
-    log.warn(
+  #replaceLost(count: number): void {
+    if (count === 0 || this.#ended.signal.aborted) return;
+    this.#save(true);
+    this.#basesFrom = this.#sequence;
+    this.#stored.lostAt(this.#sequence);
+    this.#options.log.warn(
       `the store has lost ${counted(count, "object", "objects")} of the newest state, so new bases begin; kv archive verify shows the times that are lost`,
     );
   }
 
-  async #sendReport(): Promise<void> {
-    const { cluster, nowMs, troubles } = this.#recording;
-    const { logMs } = (await cluster.state()).state;
-    await this.#report.send({
+  async #reportIfDue(): Promise<void> {
+    const { head, coveredMs } = this.#stored;
+    const problem = this.#recording.troubles.oldest?.reason;
+    const content = JSON.stringify([head.sequence, coveredMs === null, problem]);
+    const atMs = this.#clock.monotonicMs;
+    const pauseMs = content === this.#reported.content ? archiveReportMs : busyReportMs;
+    if (atMs - this.#reported.atMs < pauseMs) return;
+    await this.#report(null);
+    this.#reported = { content, atMs };
+  }
+
+  /** `failure` is the reason why the archiver ends. */
+  async #report(failure: string | null): Promise<void> {
+    const { logMs } = (await this.#options.cluster.state()).state;
+    const trouble = this.#recording.troubles.oldest;
+    const problemMs = Math.round(this.#clock.monotonicMs - (trouble?.sinceMs ?? 0));
+    await this.#options.report({
       logMs,
-      lagMs: nowMs() - this.#stored.coveredMs,
-      problem: troubles.oldest,
+      ...this.#stored.figuresAt(this.#clock.wallMs),
+      problem: failure ?? trouble?.reason ?? null,
+      ...(trouble && { problemMs }),
     });
   }
-}
-
-/** Waits for `work`, for at most `ms`. */
-async function within(ms: number, work: Promise<unknown>): Promise<void> {
-  const done = new AbortController();
-  await Promise.race([work, pause(ms, done.signal)]).finally(() => done.abort());
 }

@@ -1,27 +1,19 @@
-/** Makes bases and stores them, one at a time, so that the nodes and the temporary directory need room for only one. */
+/** Makes bases and stores them, one at a time, so that the nodes and the spool's directory need room for only one. */
 
-import { createHash } from "node:crypto";
-import { createReadStream } from "node:fs";
-import { rm, stat } from "node:fs/promises";
-import { StartError } from "../../../node/process/exit.ts";
 import { byteSizeText } from "../../../server/store/format/byte-size.ts";
-import { BackupReader } from "../../../storage/snapshots/backup-file.ts";
-import { loadSqlite } from "../../../storage/sqlite/open.ts";
 import { nameOfBase, type ArchiveBase } from "../read/format.ts";
-import type { ObjectStore } from "../store/object-store.ts";
-import type { Log } from "../../../node/process/log.ts";
-import type { GroupSource } from "./group-source.ts";
-import type { Troubles } from "./troubles.ts";
+import type { ArchiverPorts, GroupSource } from "./ports.ts";
+import type { Recording } from "./recording.ts";
 
-export interface BaseMakerOptions {
-  readonly store: ObjectStore;
-  readonly clusterId: string;
-  /** The temporary file. */
-  readonly path: string;
-  readonly log: Log;
-  readonly troubles: Troubles;
-  readonly nowMs: () => number;
-  readonly sequence: () => number;
+export type BaseMakerOptions = Pick<ArchiverPorts, "archive" | "directory"> &
+  Pick<Recording, "clock" | "log" | "sequence" | "troubles">;
+
+export interface WantedBase {
+  readonly source: GroupSource;
+  readonly label: string;
+  readonly signal: AbortSignal;
+  /** Called just before each request for the backup. */
+  readonly begins: () => void;
 }
 
 export class BaseMaker {
@@ -32,51 +24,42 @@ export class BaseMaker {
     this.#options = options;
   }
 
+  /** Resolves when no base uses the file. */
+  get idle(): Promise<unknown> {
+    return this.#last;
+  }
+
   /** Resolves when the store has the base, or to null if `signal` aborts. A group that fails lets the others go first. */
-  make(source: GroupSource, label: string, signal: AbortSignal): Promise<ArchiveBase | null> {
+  make(wanted: WantedBase): Promise<ArchiveBase | null> {
+    const { label, signal } = wanted;
     return this.#options.troubles.retry(`the backup of ${label}`, signal, () => {
-      const making = this.#last.then(() =>
-        signal.aborted ? null : this.#makeNow(source, label, signal),
-      );
+      const making = this.#last.then(() => (signal.aborted ? null : this.#makeNow(wanted)));
       this.#last = making.catch(() => {});
       return making;
     });
   }
 
-  async #makeNow(
-    source: GroupSource,
-    label: string,
-    signal: AbortSignal,
-  ): Promise<ArchiveBase | null> {
-    const { log, path, store, troubles } = this.#options;
+  async #makeNow({ source, label, signal, begins }: WantedBase): Promise<ArchiveBase | null> {
+    const { archive, clock, directory, log, sequence, troubles } = this.#options;
+    const path = `${directory.path}/${baseFileName}`;
+    directory.make();
+    begins();
+    // The backup has every entry that has arrived so far.
+    const [logFrom, madeMs] = [sequence(), clock.stampMs];
     try {
-      const base = await this.#download(source).catch((error: Error) => {
-        throw error instanceof StartError
-          ? error
-          : new StartError(`${error.message}; check the space in TMPDIR`);
+      const file = await source.backUp(path);
+      const name = nameOfBase(logFrom, source.group, file.sha256);
+      await troubles.retry("the upload of a base", signal, async () => {
+        // Another program may have deleted the file. Then only a new backup helps.
+        if (directory.disk.exists(path)) await archive.store.upload(name, path);
       });
-      await troubles.retry("the upload of a base", signal, () => store.upload(base.name, path));
-      if (signal.aborted) return null;
-      log.info(`${label} has a new base: ${byteSizeText(base.bytes)}, revision ${base.revision}`);
-      return base;
+      if (signal.aborted || !directory.disk.exists(path)) return null;
+      log.info(`${label} has a new base: ${byteSizeText(file.bytes)}, revision ${file.revision}`);
+      return { name, ...file, madeMs, logFrom };
     } finally {
-      await rm(path, { force: true });
+      if (directory.disk.exists(path)) directory.disk.remove(path);
     }
   }
-
-  async #download(source: GroupSource): Promise<ArchiveBase> {
-    const { clusterId, nowMs, path, sequence } = this.#options;
-    // The backup has every entry that has arrived so far.
-    const [logFrom, madeMs] = [sequence(), nowMs()];
-    await source.backUp(path);
-    const backup = BackupReader.open(await loadSqlite(), path);
-    backup.close();
-    if (backup.head.clusterId !== clusterId)
-      throw new StartError("an endpoint belongs to another cluster; correct --endpoints");
-    const hash = createHash("sha256");
-    for await (const chunk of createReadStream(path)) hash.update(chunk as Uint8Array);
-    const sha256 = hash.digest("hex");
-    const [name, { size: bytes }] = [nameOfBase(logFrom, source.group, sha256), await stat(path)];
-    return { name, bytes, sha256, revision: backup.head.applied.appliedIndex, madeMs, logFrom };
-  }
 }
+
+export const baseFileName = "base.sqlite";

@@ -1,14 +1,21 @@
-/** Follows the log of one group without a gap, and keeps a base for it. After a gap, another feed takes its place. */
+/**
+ * Follows the log of one group without a gap, and keeps a base for it. After a gap, another feed takes its place.
+ *
+ * Index and term do not identify a history: a cluster whose machines are rolled back may use both again. So each connection
+ * begins one entry early, and compares that entry with the last one of the archive. Its time, and the random run id in a
+ * command, differ in any other history. If no such comparison is possible, the next point waits for a new base.
+ */
 
-import { after, pause } from "../../../client/values/time.ts";
+import { crc32 } from "node:zlib";
 import { StartError } from "../../../node/process/exit.ts";
 import type { Fed } from "../../../server/features/standby/feed.ts";
-import type { SourceStream } from "../../../server/features/standby/source.ts";
+import type { OpenedStream, SourceStream } from "../../../server/features/standby/source.ts";
 import { entryBytes, type LogEntry } from "../../../server/raft/entry.ts";
-import type { ArchiveBase, FeedState } from "../read/format.ts";
-import type { GroupSource } from "./group-source.ts";
+import { crc32After } from "../../../server/base/checksum.ts";
+import { placeOfBase, type ArchiveBase, type FeedState } from "../read/format.ts";
 import { isHousekeeping } from "./lag-report.ts";
-import type { Recording } from "./recording.ts";
+import type { GroupSource } from "./ports.ts";
+import { idleSegmentMs, type Recording } from "./recording.ts";
 
 /** The source sends a message in each second. */
 const silenceMs = 5_000;
@@ -18,8 +25,13 @@ const lookMs = 10;
 const reconnectMs = 200;
 /** A new base is due when the entries after the last one are larger than it, and larger than this. */
 const logBytesMin = 64 << 20;
-/** Housekeeping alone leads to a new base after this time, because a restore reads all segments since the base. */
+/** In an idle archive, housekeeping alone leads to a new base after this time, because a restore reads all segments since the base. */
 const idleBaseMs = 7 * 86_400_000;
+
+export const otherHistory = "the cluster has other entries than the archive";
+
+const checksumOf = ({ index, term, kind, timeMs, data }: LogEntry): number =>
+  crc32After(data, crc32(`${index} ${term} ${kind} ${timeMs}`));
 
 export interface GroupFeedOptions {
   readonly recording: Recording;
@@ -30,6 +42,9 @@ export interface GroupFeedOptions {
   readonly broken: (detail: string) => void;
 }
 
+/** A stream, and the entry and term after which it begins. */
+type Connection = OpenedStream & { readonly after: Pick<FeedState, "through" | "term"> };
+
 export class GroupFeed {
   state: FeedState;
   /** The last entry that is more than housekeeping. */
@@ -37,8 +52,14 @@ export class GroupFeed {
   readonly #options: GroupFeedOptions;
   readonly #ended = new AbortController();
   #stream: SourceStream | null = null;
+  /** Whether a connection has got as far as the archive. */
+  #isFollowing = false;
   /** The newest entry that the cluster is known to have. */
   #wanted = 0;
+  /** Counts the connections that have ended or failed. */
+  #interruptions = 0;
+  /** The entry at which the feed has first reconnected since the last base began. */
+  #reconnectedAt = Infinity;
   #isMakingBase = false;
 
   constructor(state: FeedState, options: GroupFeedOptions) {
@@ -57,57 +78,113 @@ export class GroupFeed {
     this.#stream?.close();
   }
 
-  /** Resolves when the entry has arrived, or the feed has ended. */
-  async reach(revision: number): Promise<void> {
-    this.#wanted = revision;
-    while (this.state.through < revision && !this.hasEnded) await pause(lookMs, this.#ended.signal);
+  /** Resolves to true when the entry has arrived. False if the feed ends or is interrupted first, because the entry may no longer exist then. */
+  async reach(revision: number): Promise<boolean> {
+    const interruptions = this.#interruptions;
+    while (!this.hasEnded && this.#interruptions === interruptions) {
+      this.#wanted = Math.max(this.#wanted, revision);
+      if (this.#isFollowing && this.state.through >= revision) return true;
+      await this.#options.recording.clock.pause(lookMs, this.#ended.signal);
+    }
+    return false;
   }
 
   async #follow(): Promise<void> {
-    const { recording, source, label, broken } = this.#options;
+    const { recording, source, label } = this.#options;
     const { signal } = this.#ended;
-    const open = async () => {
-      const opened = await source.entriesAfter(this.state);
+    const open = async (): Promise<Connection> => {
+      const opened = await this.#connect();
       if (opened.ok || opened.reason === "compacted") return opened;
+      this.#interrupt();
       return source.fail(new StartError(opened.detail));
     };
     while (!this.hasEnded) {
       const opened = await recording.troubles.retry(`reading the log of ${label}`, signal, open);
-      if (opened?.ok === true) await this.#read(opened.stream).finally(() => opened.stream.close());
-      else if (opened !== null && !signal.aborted) {
-        this.end();
-        broken(opened.detail);
-      }
-      await pause(reconnectMs, signal);
+      if (opened?.ok === true) {
+        await this.#read(opened.stream, opened.after).finally(() => opened.stream.close());
+        this.#interrupt();
+      } else if (opened !== null) this.#break(opened.detail);
+      await recording.clock.pause(reconnectMs, signal);
     }
   }
 
-  async #read(stream: SourceStream): Promise<void> {
+  #interrupt(): void {
+    this.#interruptions++;
+    this.#isFollowing = false;
+    this.#wanted = 0;
+  }
+
+  #break(detail: string): void {
+    if (this.hasEnded) return;
+    this.end();
+    this.#options.broken(detail);
+  }
+
+  /** Begins one entry early, if the log of a node still has that entry. */
+  async #connect(): Promise<Connection> {
+    const { source } = this.#options;
+    const { through, term, last } = this.state;
+    // Before its first entry, a feed has to guess the term of the entry before.
+    const terms = last === undefined ? [term, term - 1] : [last.previousTerm];
+    for (const previousTerm of through > 0 ? terms.filter((each) => each >= 0) : []) {
+      const after = { through: through - 1, term: previousTerm };
+      const opened = await source.entriesAfter(after);
+      if (opened.ok || opened.reason !== "compacted") return { ...opened, after };
+      if (opened.isDiverged !== true) break;
+      if (last !== undefined) return { ...opened, after };
+    }
+    return { ...(await source.entriesAfter(this.state)), after: this.state };
+  }
+
+  async #read(stream: SourceStream, after: Connection["after"]): Promise<void> {
+    const { clock, isFull } = this.#options.recording;
     const { signal } = this.#ended;
     this.#stream = stream;
-    for (let staleMessages = 0; staleMessages < staleMessagesMax;) {
-      while (this.#options.recording.isFull() && !signal.aborted) await pause(reconnectMs, signal);
-      const cancel = after(silenceMs, () => stream.close());
+    this.#reconnectedAt = Math.min(this.#reconnectedAt, this.state.through);
+    this.#isFollowing = after.through === this.state.through;
+    // Without a base, nothing depends on the history so far.
+    let isProven = this.state.base === null;
+    for (let staleMessages = 0, sent = after.through; staleMessages < staleMessagesMax;) {
+      while (isFull() && !signal.aborted) await clock.pause(reconnectMs, signal);
+      const cancel = clock.after(silenceMs, () => stream.close());
       const fed = await new Promise<Fed>((done) => stream.next(done)).finally(cancel);
       if (fed.type === "end" || signal.aborted) return;
       if (fed.type !== "append") continue;
-      if (fed.previousIndex !== this.state.through) return;
-      const isStale = fed.entries.length === 0 && this.state.through < this.#wanted;
+      if (fed.previousIndex !== sent) return;
+      let { entries } = fed;
+      const [first] = entries;
+      sent += entries.length;
+      const isStale = first === undefined && sent < Math.max(this.#wanted, this.state.through);
       staleMessages = isStale ? staleMessages + 1 : 0;
-      this.#add(fed.entries);
+      if (first !== undefined && !this.#isFollowing) {
+        const [checksum, { last }] = [checksumOf(first), this.state];
+        if (first.term !== this.state.term || (last !== undefined && last.checksum !== checksum))
+          return this.#break(otherHistory);
+        isProven ||= last !== undefined;
+        if (isProven) this.state = { ...this.state, last: { checksum, previousTerm: after.term } };
+        this.#isFollowing = true;
+        entries = entries.slice(1);
+      }
+      if (!isProven && entries.length > 0) this.state = { ...this.state, base: null };
+      isProven ||= entries.length > 0;
+      this.#add(entries);
     }
   }
 
   #add(entries: readonly LogEntry[]): void {
-    const last = entries.at(-1);
-    if (last === undefined) return;
+    const newest = entries.at(-1);
+    if (newest === undefined) return;
     if (entries.some(({ kind }) => kind === "newer"))
       throw new StartError("the cluster runs a later version; upgrade the archiver");
     const write = entries.findLast((entry) => !isHousekeeping(entry));
     let { logBytes } = this.state;
     if (write !== undefined) for (const entry of entries) logBytes += entryBytes(entry);
     this.lastWrite = write?.index ?? this.lastWrite;
-    this.state = { ...this.state, through: last.index, term: last.term, logBytes };
+    const last = {
+      checksum: checksumOf(newest),
+      previousTerm: (entries.at(-2) ?? this.state).term,
+    };
+    this.state = { ...this.state, through: newest.index, term: newest.term, last, logBytes };
     this.#options.recording.add({ group: this.state.group, entries });
   }
 
@@ -120,27 +197,37 @@ export class GroupFeed {
     // The base of an idle group must not keep the segments of the other groups.
     if (base !== null && through <= base.revision)
       this.state = { ...this.state, base: { ...base, logFrom: recording.sequence() } };
-    if (!this.#isMakingBase && this.#isBaseDue) this.#makeBase().catch(recording.fatal);
+    if (!this.#isMakingBase && this.#isBaseDue) {
+      this.#isMakingBase = true;
+      this.#makeBase()
+        .catch(recording.fatal)
+        .finally(() => (this.#isMakingBase = false));
+    }
     return this.state.base;
   }
 
   get #isBaseDue(): boolean {
-    const { baseEveryMs, keepMs, basesSinceMs, nowMs } = this.#options.recording;
+    const { baseEveryMs, basesFrom, clock, keepMs, sequence } = this.#options.recording;
     const { base, logBytes, through } = this.state;
-    if (base === null || base.madeMs < basesSinceMs()) return true;
+    if (base === null || (placeOfBase(base.name)?.sequence ?? 0) < basesFrom()) return true;
     if (through <= base.revision) return false;
-    const ageMsMax =
-      logBytes === 0 ? Math.max(Math.min(keepMs, idleBaseMs), baseEveryMs) : baseEveryMs;
-    return nowMs() - base.madeMs >= ageMsMax || logBytes > Math.max(logBytesMin, base.bytes);
+    const ageMs = clock.stampMs - base.madeMs;
+    // A restore of this group also reads the segments that other groups have caused.
+    const isIdle = logBytes === 0 && sequence() - base.logFrom <= 2 * (ageMs / idleSegmentMs + 2);
+    const ageMsMax = isIdle ? Math.max(Math.min(keepMs, idleBaseMs), baseEveryMs) : baseEveryMs;
+    return ageMs >= ageMsMax || logBytes > Math.max(logBytesMin, base.bytes);
   }
 
+  /** A base counts only if the connection that was open at its beginning has brought its entries. Otherwise it may be of another history. */
   async #makeBase(): Promise<void> {
     const { recording, source, label } = this.#options;
     const earlierBytes = this.state.logBytes;
-    this.#isMakingBase = true;
-    const made = await recording.bases.make(source, label, this.#ended.signal);
-    this.#isMakingBase = false;
+    if (!(await this.reach(0))) return;
+    const begins = (): void => void (this.#reconnectedAt = Infinity);
+    const made = await recording.bases.make({ source, label, signal: this.#ended.signal, begins });
     if (made === null) return;
+    const hasArrived = this.state.through >= made.revision || (await this.reach(made.revision));
+    if (!hasArrived || this.#reconnectedAt < made.revision) return;
     const base = { ...made, logFrom: Math.max(made.logFrom, this.state.base?.logFrom ?? 0) };
     this.state = { ...this.state, base, logBytes: this.state.logBytes - earlierBytes };
   }

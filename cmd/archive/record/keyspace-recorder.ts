@@ -3,8 +3,8 @@
 import { must } from "../../../server/base/assert.ts";
 import type { ArchivePoint, FeedState, RecordedKeyspace, TimeSpan } from "../read/format.ts";
 import { isoTime, recordedName, spansFrom, spansOf } from "../read/heads.ts";
-import { GroupFeed } from "./group-feed.ts";
-import { OtherCluster, type GroupSource, type GroupState } from "./group-source.ts";
+import { GroupFeed, otherHistory } from "./group-feed.ts";
+import { OtherCluster, type GroupSource, type GroupState } from "./ports.ts";
 import type { Recording } from "./recording.ts";
 
 /** A keyspace as the cluster has it now. */
@@ -22,13 +22,10 @@ interface Round {
 export class KeyspaceRecorder {
   settings: RecordedKeyspace["settings"];
   readonly groups: readonly number[];
-  /** The last state of shard 0. */
-  newest: GroupState | null = null;
   readonly #recording: Recording;
   readonly #sources: readonly GroupSource[];
   /** By shard. A shard has no feed until a round has found its position. */
   readonly #feeds: (GroupFeed | undefined)[];
-  readonly #createdMs: number;
   #point: ArchivePoint | null;
   #earlier: TimeSpan[];
   #hasGap: boolean;
@@ -45,7 +42,6 @@ export class KeyspaceRecorder {
     this.settings = settings;
     this.groups = groups;
     this.#recording = recording;
-    this.#createdMs = recording.nowMs();
     this.#point = stored?.point ?? null;
     this.#earlier = stored?.earlier ?? [];
     this.#hasGap = stored?.hasGap ?? true;
@@ -75,11 +71,6 @@ export class KeyspaceRecorder {
       return [base.name, Math.min(revision, lastWrite), Math.min(through, lastWrite)];
     });
     return [this.settings, this.#hasGap, shards];
-  }
-
-  /** The newest point has all writes before this time. */
-  get coveredMs(): number {
-    return this.#point?.startMs ?? this.#createdMs;
   }
 
   end(): void {
@@ -121,13 +112,14 @@ export class KeyspaceRecorder {
     const middle = isCut ? first : await this.#round();
     const last = isCut ? first : await this.#round();
     const stateIn = ({ states }: Round, at: number) => must(states[at], "a round has each shard");
-    await Promise.all(ready.map(({ feed }, at) => feed.reach(stateIn(last, at).revision)));
-    if (
-      ready.some(
-        ({ feed, base }, at) => feed.hasEnded || base.revision > stateIn(first, at).revision,
-      )
-    )
-      return;
+    const reached = await Promise.all(
+      ready.map(({ feed }, at) => feed.reach(stateIn(last, at).revision)),
+    );
+    const isUsable = ready.every(
+      ({ feed, base }, at) =>
+        !feed.hasEnded && feed.state.base !== null && base.revision <= stateIn(first, at).revision,
+    );
+    if (reached.includes(false) || !isUsable) return;
     const shards = ready.map(({ feed, base }, at) => {
       const { revision, isLeader: isOfLeader, state } = stateIn(middle, at);
       const [from, through] = [stateIn(first, at).revision, stateIn(last, at).revision];
@@ -157,20 +149,26 @@ export class KeyspaceRecorder {
   }
 
   async #round(): Promise<Round> {
-    const startMs = Math.min(Date.now(), this.#recording.nowMs());
-    const states = await Promise.all(this.#sources.map((source) => source.state()));
-    return { startMs, endMs: this.#recording.nowMs(), states };
+    const { clock, clusterState } = this.#recording;
+    const askedMs = clock.wallMs;
+    const states = await Promise.all(
+      this.#sources.map((source) => (source.group === 0 ? clusterState() : source.state())),
+    );
+    // The clock may have been set back meanwhile.
+    return { startMs: Math.min(askedMs, clock.wallMs), endMs: clock.stampMs, states };
   }
 
   /** Also starts the missing feeds, and notices a cluster whose directories were replaced by older copies. */
   async #firstRound(): Promise<Round> {
     const known = this.#feeds.map((feed) => feed?.state.through ?? 0);
     const round = await this.#round();
-    this.newest = round.states[0] ?? null;
     if (this.#hasEnded) return round;
     for (const [shard, { revision, state }] of round.states.entries()) {
+      const last = this.#hasGap ? undefined : this.#point?.shards[shard];
       if (revision < (known[shard] ?? 0))
         this.#break(shard, `the cluster is back at revision ${revision}`);
+      else if (revision === last?.revision && state.hashes !== last.hashes)
+        this.#break(shard, otherHistory);
       const group = must(this.groups[shard], "each shard has a group");
       this.#feeds[shard] ??= this.#feedOf(shard, {
         group,

@@ -1,8 +1,8 @@
 /** Logs each failure once while it lasts, and retries work that has failed. */
 
-import { pause } from "../../../client/values/time.ts";
 import { StartError } from "../../../node/process/exit.ts";
 import type { Log } from "../../../node/process/log.ts";
+import type { ArchiveClock } from "./archive-clock.ts";
 
 const [retryMsFirst, retryMsMax] = [250, 10_000];
 
@@ -11,19 +11,28 @@ export class KeyspaceGone extends StartError {
   override name = "KeyspaceGone";
 }
 
+interface Trouble {
+  /** The newest reason. */
+  readonly reason: string;
+  /** By the monotonic clock. */
+  readonly sinceMs: number;
+}
+
 export class Troubles {
   readonly #log: Log;
-  /** The newest reason of each subject that fails, such as "the upload". */
-  readonly #open = new Map<string, string>();
+  readonly #clock: ArchiveClock;
+  /** By the subject that fails, such as "the upload". */
+  readonly #open = new Map<string, Trouble>();
 
-  constructor(log: Log) {
+  constructor(log: Log, clock: ArchiveClock) {
     this.#log = log;
+    this.#clock = clock;
   }
 
   /** Null if nothing fails. */
-  get oldest(): string | null {
-    const [reason = null] = this.#open.values();
-    return reason;
+  get oldest(): Trouble | null {
+    const [trouble = null] = this.#open.values();
+    return trouble;
   }
 
   has(subject: string): boolean {
@@ -34,9 +43,10 @@ export class Troubles {
   failed(subject: string, error: unknown): void {
     if (!(error instanceof StartError)) throw error;
     if (error instanceof KeyspaceGone) return;
-    if (!this.#open.has(subject))
-      this.#log.warn(`${subject} fails, and is retried: ${error.message}`);
-    this.#open.set(subject, error.message);
+    const known = this.#open.get(subject);
+    if (known === undefined) this.#log.warn(`${subject} fails, and is retried: ${error.message}`);
+    const sinceMs = known?.sinceMs ?? this.#clock.monotonicMs;
+    this.#open.set(subject, { reason: error.message, sinceMs });
   }
 
   succeeded(subject: string): void {
@@ -58,7 +68,7 @@ export class Troubles {
       } catch (error) {
         this.failed(subject, error);
       }
-      await pause(ms, signal);
+      await this.#clock.pause(ms, signal);
     }
     this.forget(subject);
     return null;

@@ -23,7 +23,7 @@ async function sceneOf(scope: Scope) {
     const action = new URLSearchParams(body.toString()).get("Action");
     if (action !== null)
       return state.id === ""
-        ? [403, `<ErrorResponse>${error(403, "AccessDenied")[1]}</ErrorResponse>`]
+        ? [403, `<ErrorResponse>${String(error(403, "AccessDenied")[1])}</ErrorResponse>`]
         : assumedRole(action, state.id);
     if (/\/(?:token|security-credentials\/)$/.test(url)) return [200, "name"];
     const Expiration = new Date(Date.now() + state.lifeMs).toISOString();

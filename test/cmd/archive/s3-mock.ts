@@ -7,7 +7,7 @@ import type { AddressInfo } from "node:net";
 import type { KeyPair } from "../../../server/socket/socket.ts";
 import type { Scope } from "../../e2e/scope.ts";
 
-export type Reply = readonly [status: number, body: string];
+export type Reply = readonly [status: number, body: string | Uint8Array];
 export type Received = IncomingMessage & { body: Buffer };
 /** Without a reply, the function itself responds, or nothing does. */
 export type Responder = (request: Received, response: ServerResponse) => Reply | undefined;

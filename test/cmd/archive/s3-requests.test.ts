@@ -3,11 +3,16 @@
 import { writeFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { Archive } from "../../../cmd/archive/read/archive.ts";
+import { encodeSegment } from "../../../cmd/archive/read/format.ts";
+import { ArchiveClock } from "../../../cmd/archive/record/archive-clock.ts";
 import { Spool } from "../../../cmd/archive/record/spool.ts";
 import { Troubles } from "../../../cmd/archive/record/troubles.ts";
 import { s3SettingsOf } from "../../../cmd/archive/store/s3-settings.ts";
 import { S3Store } from "../../../cmd/archive/store/s3-store.ts";
 import { createLog } from "../../../node/process/log.ts";
+import { systemClock } from "../../../node/process/system.ts";
+import { NodeDisk } from "../../../storage/disk/node-disk.ts";
 import { scenario, type Scope } from "../../e2e/scope.ts";
 import { error, instantClock, startMock, type Reply } from "./s3-mock.ts";
 
@@ -23,21 +28,31 @@ async function storeWith(scope: Scope, ...replies: Reply[]) {
   return { requests, store: new S3Store(settings, { clock: instantClock() }) };
 }
 
+const head = {
+  clusterId: "c".repeat(32),
+  sequence: 1,
+  timeMs: 0,
+  first: { sequence: 1, timeMs: 0 },
+  keyspaces: [],
+  deleted: [],
+};
+
 /** Stores one segment, and returns the lines of the log and the error that ends the archiver. */
 async function spooled(scope: Scope, store: S3Store): Promise<string[]> {
   const lines: string[] = [];
   const write = (line: unknown): void => void lines.push(String(line).replace(/^1970\S+ /, ""));
   const log = createLog({ level: "info", format: "text", wallMs: () => 0, write });
   const spool = new Spool({
-    store,
+    archive: new Archive(store),
     log,
-    troubles: new Troubles(log),
-    directory: scope.temporaryDirectory(),
+    troubles: new Troubles(log, new ArchiveClock(systemClock)),
+    directory: { disk: new NodeDisk(), path: scope.temporaryDirectory(), make() {} },
     bytesMax: 1,
+    signal: new AbortController().signal,
     stored() {},
     fatal: write,
   });
-  spool.add({ sequence: 1, coveredMs: 0 }, Buffer.from("own"));
+  spool.add(head, [], true);
   assert.ok(spool.isFull);
   await spool.drained;
   return lines;
@@ -72,7 +87,7 @@ scenario("a full store gets one line without secrets, and the segment later", as
 scenario("a write whose response was lost is no sign of another archiver", async (scope) => {
   const { store } = await storeWith(scope, [504, ""], error(412, "PreconditionFailed"), [
     200,
-    "own",
+    encodeSegment(head, []),
   ]);
   assert.equal(await spooled(scope, store), []);
 });

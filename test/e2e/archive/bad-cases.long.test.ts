@@ -1,6 +1,6 @@
 /** Each bad case of an archive gets one line, and loses nothing. */
 
-import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -21,7 +21,8 @@ import {
 
 scenario("of two archivers one ends, and the archive stays whole", async (scope) => {
   const { scene, archiver, kv } = await archivedNode(scope);
-  const both = [archiver, scene.start("archive run @")];
+  assert.match(await scene.run("archive run @"), /^1 kv: \S+ has another archiver/);
+  const both = [archiver, scene.start(`archive run @ --spool-dir ${scope.temporaryDirectory()}`)];
   let count = 0;
   const loser = await until("one ends", patienceMs, async () => {
     await kv.put("count", `${++count}`);
@@ -86,9 +87,9 @@ scenario(
 );
 
 scenario(
-  "while the store is down, the changes wait, although the cluster deletes its log",
+  "while the store is down, the changes wait across restarts, although the cluster deletes its log",
   async (scope) => {
-    const { scene, archiver, kv } = await archivedNode(scope);
+    const { cluster, scene, archiver, kv } = await archivedNode(scope);
     const incoming = join(scene.location, ".incoming");
     await until("no object can be written", patienceMs, () => {
       rmSync(incoming, { recursive: true, force: true });
@@ -103,13 +104,47 @@ scenario(
       /archive .* 0 entries behind/.test(await scene.run("standby list")),
     );
     assert.match(await scene.run("compact"), /^0 /);
+    archiver.signal("SIGTERM");
+    assert.is((await archiver.endsWithin(patienceMs)).code, 1);
+    assert.match(archiver.stderr, /\nkv: the store lacks the last writes: .* keep that directory/);
+    const killed = scene.start("archive run @");
+    await says(killed, /continuing from the spool[^]*the upload fails/);
+    await killed.kill();
+    // The spool needs no cluster.
+    await cluster.killAll();
     rmSync(incoming);
+    assert.match(await scene.run("archive run @"), /^3 [^]*the store now has the changes/);
     await scene.reached(last.revision);
     assert.equal(await scene.content(`--revision ${revision}`), { a: "1" });
-    assert.not.match(archiver.stderr, "gap");
+    assert.not.match(archiver.stderr + killed.stderr, "gap");
     assert.is(archiver.stderr.match(/the upload fails/g)?.length, 1);
   },
 );
+
+scenario("a node that is rolled back to a copy of its disk begins a gap", async (scope) => {
+  const { cluster, scene, archiver, kv } = await archivedNode(scope);
+  const [node, copy] = [cluster.node(1), scope.temporaryDirectory()];
+  const restart = async (between: () => unknown): Promise<void> => {
+    await node.stop();
+    between();
+    node.start();
+    await cluster.whole();
+  };
+  await restart(() => cpSync(cluster.dataDirectory, copy, { recursive: true }));
+  const oldMs = await scene.reached((await kv.put("old", "1")).revision);
+  await scene.stop(archiver);
+  await restart(() => {
+    rmSync(cluster.dataDirectory, { recursive: true });
+    cpSync(copy, cluster.dataDirectory, { recursive: true });
+  });
+  const { through = 0 } = (await scene.head(() => true)).keyspaces[0]?.feeds[0] ?? {};
+  let revision = 0;
+  while (revision <= through) ({ revision } = await kv.put("new", "1"));
+  await says(scene.start("archive run @"), /has a gap .* other entries than the archive/);
+  await scene.reached(revision);
+  assert.equal(await scene.content(`--at ${oldMs}`), { old: "1" });
+  assert.equal(await scene.content(), { new: "1" });
+});
 
 scenario(
   "a damaged or missing object is named, and the advice repairs the archive",

@@ -1,11 +1,13 @@
-/** Asks the nodes for one group: its newest state, its entries and its backup. All methods reject with a `StartError`. */
+/** Asks the nodes for one group over HTTP: its newest state, its entries and its backup. */
 
+import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { dirname } from "node:path";
 import { accessToken } from "../../../node/outbound/access-token.ts";
 import { withTokenAdvice } from "../../../node/outbound/answers.ts";
 import { exitCodes, StartError } from "../../../node/process/exit.ts";
 import {
   HttpSource,
-  type FormedSource,
   type NamedShard,
   type SourceProblem,
 } from "../../../node/standby/http-source.ts";
@@ -13,40 +15,39 @@ import { must } from "../../../server/base/assert.ts";
 import type { OpenedStream } from "../../../server/features/standby/source.ts";
 import { index, term } from "../../../server/raft/entry.ts";
 import { defaultKeyspace } from "../../../server/state/catalog/catalog.ts";
-import type { SourceState } from "../../../server/store/archive.ts";
+import { BackupReader } from "../../../storage/snapshots/backup-file.ts";
+import { loadSqlite } from "../../../storage/sqlite/open.ts";
 import { downloadBackup } from "../../directory/backup.ts";
 import type { FeedState } from "../read/format.ts";
+import { otherHistory } from "./group-feed.ts";
+import { OtherCluster, otherClusterAdvice, type GroupSource, type GroupState } from "./ports.ts";
 import { KeyspaceGone } from "./troubles.ts";
 
-export type GroupState = FormedSource & { readonly state: SourceState };
-
-/** The endpoints belong to another cluster than the archive. */
-export class OtherCluster extends StartError {
-  override name = "OtherCluster";
-}
-
-export const otherClusterAdvice =
-  "a restored, recovered or promoted cluster is a new one, so give it another location";
 const noState =
   "does not let this process archive; it needs kv 1.0.0, and with tokens one with --admin";
 /** A node that has no leader says so within this time. */
 const stateMs = 3_000;
 
-export class GroupSource {
-  readonly #endpoints: readonly string[];
+interface NamedCluster {
+  readonly endpoints: readonly string[];
+  readonly id: string | null;
+}
+
+export class HttpGroupSource implements GroupSource {
+  readonly #cluster: NamedCluster;
   readonly #http: HttpSource;
   readonly #shard: NamedShard | null;
   /** The positions of the endpoints that are asked next. */
   readonly #turns = { state: 0, entries: 0 };
 
-  private constructor(endpoints: readonly string[], http: HttpSource, shard: NamedShard | null) {
-    this.#endpoints = endpoints;
+  private constructor(cluster: NamedCluster, http: HttpSource, shard: NamedShard | null) {
+    this.#cluster = cluster;
     this.#http = http;
     this.#shard = shard;
   }
 
   /** The source of group 0. With a `clusterId`, nodes of other clusters reject its requests. */
-  static ofCluster(endpoints: readonly string[], clusterId: string | null): GroupSource {
+  static ofCluster(endpoints: readonly string[], clusterId: string | null): HttpGroupSource {
     const http = new HttpSource({
       name: "archive",
       clusterId: () => clusterId,
@@ -57,19 +58,18 @@ export class GroupSource {
       toldHttps: () => {},
       refused: () => {},
     });
-    return new GroupSource(endpoints, http, null);
+    return new HttpGroupSource({ endpoints, id: clusterId }, http, null);
   }
 
   ofShard(shard: NamedShard): GroupSource {
-    return new GroupSource(this.#endpoints, this.#http.ofShard(shard), shard);
+    return new HttpGroupSource(this.#cluster, this.#http.ofShard(shard), shard);
   }
 
   get group(): number {
     return this.#shard?.group ?? 0;
   }
 
-  /** A state that has every write that was acknowledged before the call. */
-  async state(): Promise<GroupState> {
+  async state(): Promise<GroupState & { readonly clusterId: string }> {
     const problems: SourceProblem[] = [];
     for (const _ of this.#endpoints) {
       const address = this.#addressAt(this.#turns.state);
@@ -97,7 +97,14 @@ export class GroupSource {
     );
   }
 
-  /** Asks each node once. The result is `compacted` only if no node offers the entries. Never rejects. */
+  async wallTimesMs(): Promise<number[]> {
+    const infos = await Promise.all(
+      this.#endpoints.map((address) => this.#http.info(address, "?state", stateMs)),
+    );
+    return infos.flatMap((info) => ("detail" in info ? [] : (info.state?.wallMs ?? [])));
+  }
+
+  /** Asks each node once. */
   async entriesAfter(position: Pick<FeedState, "through" | "term">): Promise<OpenedStream> {
     const after = { index: index(position.through), term: term(position.term) };
     let result: OpenedStream | null = null;
@@ -109,27 +116,44 @@ export class GroupSource {
       if (opened.ok) return opened;
       if (opened.reason === "compacted") result = opened;
       if (opened.isDiverged === true)
-        result = {
-          ok: false,
-          reason: "compacted",
-          detail: "the cluster has other entries than the archive",
-        };
+        result = { ...opened, reason: "compacted", detail: otherHistory };
       result ??= opened;
     }
     return must(result, "there is an endpoint");
   }
 
-  /** The leader is asked last, because it has the most work. */
-  backUp(path: string): Promise<void> {
-    const endpoints = this.#endpoints.map((_, at) => this.#addressAt(this.#turns.state + 1 + at));
-    const asked = { endpoints, keyspaces: [defaultKeyspace], shard: this.#shard };
-    return downloadBackup(asked, path).catch((error: unknown) => this.fail(error));
+  backUp(path: string): ReturnType<GroupSource["backUp"]> {
+    return this.#download(path).catch((error: Error) => {
+      if (error instanceof StartError) throw error;
+      throw new StartError(`${error.message}; check the space and the rights in ${dirname(path)}`);
+    });
   }
 
-  /** Rejects with `reason`, or with `KeyspaceGone` if that is the cause. */
+  /** The leader is asked last, because it has the most work. */
+  async #download(path: string): ReturnType<GroupSource["backUp"]> {
+    const endpoints = this.#endpoints.map((_, at) => this.#addressAt(this.#turns.state + 1 + at));
+    const asked = { endpoints, keyspaces: [defaultKeyspace], shard: this.#shard };
+    await downloadBackup(asked, path).catch((error: unknown) => this.fail(error));
+    const backup = BackupReader.open(await loadSqlite(), path);
+    backup.close();
+    if (backup.head.clusterId !== this.#cluster.id)
+      throw new StartError("an endpoint belongs to another cluster; correct --endpoints");
+    const hash = createHash("sha256");
+    let bytes = 0;
+    for await (const chunk of createReadStream(path) as AsyncIterable<Uint8Array>) {
+      hash.update(chunk);
+      bytes += chunk.length;
+    }
+    return { bytes, sha256: hash.digest("hex"), revision: backup.head.applied.appliedIndex };
+  }
+
   async fail(reason: unknown): Promise<never> {
     const cause = this.#shard && (await this.state().catch((found: unknown) => found));
     throw cause instanceof KeyspaceGone ? cause : reason;
+  }
+
+  get #endpoints(): readonly string[] {
+    return this.#cluster.endpoints;
   }
 
   #addressAt(turn: number): string {

@@ -1,0 +1,110 @@
+/**
+ * The files of a spool. They outlive the process, because the cluster may have deleted their entries:
+ *
+ *   NUMBER.stored   the *anchor*. Its head is that of the last segment in the store
+ *   NUMBER.kva      a *part* of a segment that waits. It has the form of a segment, with the head of its moment
+ *
+ * The numbers count the files without holes. A process can continue from any part, so it uses the files up to the first
+ * one that is missing or damaged.
+ */
+
+import { StartError } from "../../../node/process/exit.ts";
+import { DiskError, readSmallFile, replaceFile } from "../../../storage/disk/disk.ts";
+import { decodeSegment, type ArchiveSegment, type SegmentHead } from "../read/format.ts";
+import type { SpoolDirectory } from "./ports.ts";
+
+type FileKind = "stored" | "kva";
+
+const nameForm = /^(\d{1,15})\.(stored|kva)(?:-new)?$/;
+
+export interface FoundFile {
+  readonly number: number;
+  readonly bytes: number;
+  readonly segment: ArchiveSegment;
+}
+
+export class SpoolFiles {
+  readonly #directory: SpoolDirectory;
+
+  constructor(directory: SpoolDirectory) {
+    this.#directory = directory;
+  }
+
+  /** The head of the anchor. Null if the directory has no spool. */
+  get anchor(): SegmentHead | null {
+    const [first] = this.load();
+    return first?.segment.head ?? null;
+  }
+
+  /** Yields the anchor, and then the parts. Deletes all other files at the end. */
+  *load(): Generator<FoundFile> {
+    const anchors = this.#names().filter((name) => name.endsWith(".stored"));
+    const first = Math.max(0, ...anchors.map((name) => Number.parseInt(name)));
+    const kept = new Set<string>();
+    for (let number = first; ; number++) {
+      const kind = number === first ? "stored" : "kva";
+      const bytes = this.read(number, kind);
+      const segment = bytes && decodeSegment(bytes);
+      if (segment === "newer")
+        throw new StartError(`${this.#directory.path} was written by a later version; upgrade kv`);
+      if (bytes === null || segment === null || segment === "damaged") break;
+      kept.add(`${number}.${kind}`);
+      yield { number, bytes: bytes.length, segment };
+    }
+    for (const name of this.#names()) if (!kept.has(name)) this.#remove(name);
+  }
+
+  /** Returns false if the disk does not take the file. */
+  write(number: number, kind: FileKind, bytes: Uint8Array): boolean {
+    const { disk, path } = this.#directory;
+    return this.#tried(() => {
+      this.#directory.make();
+      replaceFile(disk, { path: `${path}/${number}.${kind}` }, bytes);
+      disk.syncDirectory(path);
+    });
+  }
+
+  /** Null if the file cannot be read. */
+  read(number: number, kind: FileKind): Uint8Array | null {
+    const { disk, path } = this.#directory;
+    let bytes: Uint8Array | null = null;
+    this.#tried(() => (bytes = readSmallFile(disk, `${path}/${number}.${kind}`, Infinity)));
+    return bytes;
+  }
+
+  /** The store has the parts from `first` to `last`, so the last one becomes the anchor. */
+  markStored(first: number, last: number): void {
+    const { disk, path } = this.#directory;
+    this.#tried(() => {
+      if (!disk.exists(`${path}/${last}.kva`)) return;
+      disk.rename(`${path}/${last}.kva`, `${path}/${last}.stored`);
+      disk.syncDirectory(path);
+    });
+    this.#remove(`${first - 1}.stored`);
+    for (let number = first; number < last; number++) this.#remove(`${number}.kva`);
+  }
+
+  clear(): void {
+    for (const name of this.#names()) this.#remove(name);
+  }
+
+  #names(): string[] {
+    const { disk, path } = this.#directory;
+    return disk.exists(path) ? disk.list(path).filter((name) => nameForm.test(name)) : [];
+  }
+
+  #remove(name: string): void {
+    const { disk, path } = this.#directory;
+    this.#tried(() => disk.exists(`${path}/${name}`) && disk.remove(`${path}/${name}`));
+  }
+
+  #tried(work: () => unknown): boolean {
+    try {
+      work();
+      return true;
+    } catch (error) {
+      if (error instanceof DiskError || error instanceof StartError) return false;
+      throw error;
+    }
+  }
+}

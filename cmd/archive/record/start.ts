@@ -1,0 +1,42 @@
+/** Finds the head from which an archiver without a spool continues. */
+
+import { StartError } from "../../../node/process/exit.ts";
+import type { SegmentHead } from "../read/format.ts";
+import { isoTime } from "../read/heads.ts";
+import type { ArchiveClock } from "./archive-clock.ts";
+import { otherClusterAdvice, type ArchiverPorts } from "./ports.ts";
+
+/** Clocks of two machines may differ by this much. */
+const skewMsMax = 60_000;
+
+interface StartOptions extends Pick<ArchiverPorts, "archive" | "log"> {
+  readonly clusterId: string;
+  readonly clock: ArchiveClock;
+}
+
+/** Rejects with a `StartError` if this archiver cannot continue the archive. */
+export async function storedStart(options: StartOptions): Promise<SegmentHead> {
+  const { archive, clock, clusterId, log } = options;
+  const { location } = archive.store;
+  const { head, last } = await archive.end((text) => log.warn(text));
+  if (head === null) {
+    if (last > 0)
+      throw new StartError(`${location} has only damaged segments; use another location`);
+    const first = { sequence: 1, timeMs: 0 };
+    return { clusterId, sequence: 0, timeMs: 0, first, keyspaces: [], deleted: [] };
+  }
+  if (head.clusterId !== clusterId) {
+    throw new StartError(
+      `${location} has the archive of cluster ${head.clusterId}, and the endpoints belong to ${clusterId}; ${otherClusterAdvice}`,
+    );
+  }
+  if (!clock.isCompared && head.timeMs > clock.wallMs + skewMsMax) {
+    throw new StartError(
+      `${location} reaches ${isoTime(head.timeMs)}, which is in the future; correct the clock, or use another location`,
+    );
+  }
+  if (head.sequence === last) return head;
+  // No restore can pass the damaged segments, so every group needs a new base.
+  const keyspaces = head.keyspaces.map((each) => ({ ...each, feeds: [] }));
+  return { ...head, sequence: last, keyspaces };
+}

@@ -1,0 +1,87 @@
+/** What the store has confirmed, as opposed to what the archiver has read. Only this counts in a report. */
+
+import type { ArchiveReport } from "../../../server/store/archive.ts";
+import type { Archive } from "../read/archive.ts";
+import { nameOfSegment, placeOfBase, type SegmentHead } from "../read/format.ts";
+import { basesOf, oldestNeededBy, restorableTimes } from "../read/heads.ts";
+import { ColdObject } from "../store/object-store.ts";
+import { clockToleranceMs } from "./archive-clock.ts";
+
+type StoredHead = Omit<SegmentHead, "clusterId" | "timeMs">;
+
+export class StoredArchive {
+  /** The head of the last segment in the store. While the cluster is idle, its points are newer than the stored ones. */
+  head: StoredHead = { sequence: 0, first: { sequence: 1, timeMs: 0 }, keyspaces: [], deleted: [] };
+  readonly #archive: Archive;
+  /** The store has lost objects while this segment was open, so only later bases count. */
+  #lostAt = 0;
+  #probes = 0;
+
+  constructor(archive: Archive) {
+    this.#archive = archive;
+  }
+
+  /** A restore has every write that was acknowledged before this time. Null if the store has no state to restore. */
+  get coveredMs(): number | null {
+    const { keyspaces } = this.head;
+    const timesMs = keyspaces.map(({ point, settings }) => point?.startMs ?? settings?.createdMs);
+    if (keyspaces.length === 0 || this.#needsLost || timesMs.includes(undefined)) return null;
+    return Math.min(...timesMs.map((ms) => ms ?? 0));
+  }
+
+  get #needsLost(): boolean {
+    return basesOf(this.head).some(({ name }) => (placeOfBase(name)?.sequence ?? 0) < this.#lostAt);
+  }
+
+  figuresAt(nowMs: number): Pick<ArchiveReport, "gap" | "isEmpty" | "lagMs"> {
+    const { coveredMs } = this;
+    // Nodes of version 1.0.0 know only the lag. A point in the future, from a wrong clock, has no known age.
+    if (coveredMs === null || coveredMs > nowMs + clockToleranceMs)
+      return { isEmpty: true, lagMs: nowMs };
+    const gaps = restorableTimes(this.head).flatMap(({ name: keyspace, spans }) => {
+      const [before, after] = [spans.at(-2), spans.at(-1)];
+      return before && after ? [{ keyspace, fromMs: before.toMs, toMs: after.fromMs }] : [];
+    });
+    const gap = gaps.sort((a, b) => a.toMs - b.toMs).at(-1);
+    return { lagMs: Math.max(0, nowMs - coveredMs), ...(gap && { gap }) };
+  }
+
+  /** Reads one byte of the oldest and the newest segment that are needed, and of one base in turn. Resolves to the number of lost ones. */
+  async probe(): Promise<number> {
+    const { head } = this;
+    const bases = basesOf(head);
+    const base = bases[this.#probes++ % bases.length];
+    if (base === undefined || this.#needsLost) return 0;
+    const sequences = [...new Set([Math.max(1, oldestNeededBy(head)), head.sequence])];
+    const [isBaseLost, ...areLost] = await Promise.all(
+      [base.name, ...sequences.map(nameOfSegment)].map((name) => this.#isLost(name)),
+    );
+    // Meanwhile, new bases may have let the archiver delete an object.
+    const lost = sequences.filter((each, at) => areLost[at] && each >= oldestNeededBy(this.head));
+    const isNeeded = basesOf(this.head).some(({ name }) => name === base.name);
+    return lost.length + Number(isBaseLost && isNeeded);
+  }
+
+  /** An object in a cold storage class cannot be restored at once either. */
+  async #isLost(name: string): Promise<boolean> {
+    try {
+      return (await this.#archive.store.readPart(name, 0, 1)) === null;
+    } catch (error) {
+      if (error instanceof ColdObject) return true;
+      throw error;
+    }
+  }
+
+  /** Lists all objects that the newest points need. Resolves to the number of lost ones. */
+  async countLost(): Promise<number> {
+    const { head } = this;
+    const bases = basesOf(head);
+    if (bases.length === 0 || this.#needsLost) return 0;
+    return this.#archive.missingCount(bases, Math.max(1, oldestNeededBy(head)), head.sequence);
+  }
+
+  /** From now on, only bases that begin in this segment or a later one count. */
+  lostAt(sequence: number): void {
+    this.#lostAt = sequence;
+  }
+}

@@ -1,0 +1,186 @@
+/**
+ * The simulation of the archive. Real archivers run on simulated clocks, disks, feeds and a simulated store, while a cluster
+ * takes writes. A seed has a theme of faults (`faults.ts`). Then all faults end, and the archive has to catch up.
+ *
+ * Twice a second, the lag that the nodes would show is compared with the true lag. At the end, the newest state and
+ * random times of each keyspace are restored, and compared with the states that the cluster had (`checks.ts`).
+ */
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { Archive } from "../../../../cmd/archive/read/archive.ts";
+import { restorableTimes } from "../../../../cmd/archive/read/heads.ts";
+import { SeededRandom } from "../../../../lab/world/random.ts";
+import { SimTime } from "../../../../lab/world/time.ts";
+import { claim, Coverage, Trace } from "../../../../lab/world/trace.ts";
+import { must } from "../../../../server/base/assert.ts";
+import { ArchiveChecks } from "./checks.ts";
+import { SimCluster } from "./cluster.ts";
+import { faults, themes, type Fault, type Stage, type Theme } from "./faults.ts";
+import { ArchiverMachine, type World } from "./machine.ts";
+import { refusalText, SimStore } from "./store.ts";
+
+/** The faults begin and end at the first two times, and the writes end at the third one. */
+const [troubledMs, healedMs, quietMs, endMs] = [8_000, 70_000, 100_000, 135_000];
+/** The cluster keeps the entries of this time. */
+const logTailMs = 20_000;
+/** An archiver notices lost objects within this time. */
+const noticeMs = 15_000;
+
+/** The lines of the log that show a state which the seeds must reach. */
+export const reachedLines = {
+  "another history was found": /other entries than the archive/,
+  "the cluster went back": /the cluster is back at revision/,
+  "a spool was continued": /continuing from the spool/,
+  "a spool was outdated": /has changed since the last archiver/,
+  "a spool was full": /has no room for more changes/,
+  "an archiver gave way": /has another archiver/,
+  "clocks differed": /the clock of the archiver is/,
+  "lost objects were noticed": /the store has lost/,
+};
+
+class ArchiveSimulation {
+  readonly coverage = new Coverage();
+  readonly trace = new Trace();
+  readonly theme: Theme;
+  readonly #stage: Stage;
+  readonly #checks: ArchiveChecks;
+  #failure: { error: unknown } | null = null;
+  #lostMs = -Infinity;
+
+  constructor(seed: number, directory: string) {
+    const [random, time] = [new SeededRandom(seed), new SimTime()];
+    const names = Object.keys(themes) as Theme[];
+    this.theme = must(names.at((seed - 1) % names.length), "a seed has a theme");
+    const world: World = {
+      time,
+      cluster: new SimCluster(time, directory),
+      store: new SimStore(random.stream("store")),
+      keepMs: random.pick([40_000, Infinity]),
+      baseEveryMs: random.pick([15_000, 3_600_000]),
+      spoolBytes: this.theme === "small spool" ? 30_000 : 1e9,
+      note: (text) => this.#note(text),
+      fail: (error) => void (this.#failure ??= { error }),
+    };
+    const machineOf = (name: string) => new ArchiverMachine(name, world, random.stream(name));
+    this.#stage = {
+      ...world,
+      random: random.stream("faults"),
+      first: machineOf("first"),
+      second: Object.assign(machineOf("second"), { isSupervised: false }),
+      lost: () => (this.#lostMs = time.nowMs),
+    };
+    this.#checks = new ArchiveChecks(world);
+    this.#write(random.stream("writes"));
+  }
+
+  #note(text: string): void {
+    this.trace.note(this.#stage.time.nowMs, text.replace(/[0-9a-f]{16}/, ""), 0);
+    for (const [name, line] of Object.entries(reachedLines))
+      if (line.test(text)) this.coverage.add(name);
+  }
+
+  #write(random: SeededRandom): void {
+    const { cluster, time } = this.#stage;
+    if (time.nowMs >= quietMs) return;
+    if (cluster.isUp) {
+      if (cluster.groups.length === 1 && random.below(60) === 0) cluster.addGroup();
+      random.pick(cluster.groups).put(`key-${random.below(20)}`, `${time.nowMs}`);
+      for (const group of cluster.groups) group.compact(cluster.logMs - logTailMs);
+    }
+    time.after(1 + random.below(random.below(40) === 0 ? 3_000 : 300), () => this.#write(random));
+  }
+
+  async run(): Promise<void> {
+    const { first, random, store, time } = this.#stage;
+    const { theme } = this;
+    if (theme === "wrong rights") store.refuses = "writes";
+    if (theme === "slow store") store.writeMs = 2_000;
+    if (theme === "wrong clock") faults["clock jump"](this.#stage);
+    first.start();
+    await this.#runUntil(troubledMs);
+    if (theme === "outage") store.refuses = random.pick(["writes", "everything"] as const);
+    const chosen: readonly Fault[] = themes[theme];
+    while (time.nowMs < healedMs) {
+      await this.#runUntil(time.nowMs + 4_000 + random.below(16_000));
+      if (chosen.length === 0 || time.nowMs >= healedMs) continue;
+      const fault = random.pick(chosen);
+      this.#note(`fault: ${fault}`);
+      faults[fault](this.#stage);
+    }
+    if (theme === "outage" || theme === "wrong rights") this.#checkWarning();
+    Object.assign(store, { refuses: "nothing", lostResponses: 0 });
+    if (theme !== "slow store") store.writeMs = 20;
+    await this.#runUntil(endMs);
+    await this.#checkRestores();
+  }
+
+  async #runUntil(untilMs: number): Promise<void> {
+    const { cluster, time } = this.#stage;
+    while (time.nowMs < untilMs) {
+      const stepEndMs = Math.min(untilMs, time.nowMs + 500);
+      do await nextTurn();
+      while (time.step(stepEndMs));
+      if (this.#failure !== null) throw this.#failure.error;
+      if (cluster.isUp && time.nowMs > this.#lostMs + noticeMs) this.#checks.checkLag();
+      const lagMs = this.#checks.shown?.lagMs ?? Infinity;
+      const isSteady = this.theme === "slow store" && time.nowMs > 60_000 && time.nowMs < quietMs;
+      claim(!isSteady || lagMs < 10_000, () => `a slow store has caused a lag of ${lagMs} ms`);
+    }
+  }
+
+  #checkWarning(): void {
+    const { isWarning = false, text = "" } = this.#checks.shown ?? {};
+    claim(isWarning && text.includes(refusalText), () => `health hides the refusal: ${text}`);
+  }
+
+  async #checkRestores(): Promise<void> {
+    const { cluster, random, store } = this.#stage;
+    const { trueLagMs } = this.#checks;
+    claim(trueLagMs === 0, () => `the archive stays ${trueLagMs} ms behind`);
+    const newest = await new Archive(store.direct).newest(() => {});
+    if (newest.first.sequence > 1) this.coverage.add("old objects were deleted");
+    for (const [group, { name, spans }] of restorableTimes(newest).entries()) {
+      const mayHaveGap = ["rollbacks", "lost files", "small spool", "mixed"].includes(this.theme);
+      claim(mayHaveGap || spans.length === 1, () => `keyspace ${name} has a gap`);
+      const state = await this.#checks.checkRestore(name, { kind: "newest" });
+      const lastWrite = cluster.group(group).history.findLast(({ isWrite }) => isWrite);
+      claim(
+        state.entry.index >= (lastWrite?.entry.index ?? 0),
+        () => `the newest state of ${name} lacks a write`,
+      );
+      if (this.#lostMs > 0) continue;
+      for (const { fromMs, toMs } of [...spans, ...spans].slice(0, 3)) {
+        const ms = fromMs + random.below(toMs - fromMs);
+        await this.#checks.checkRestore(name, { kind: "time", ms });
+      }
+    }
+  }
+
+  close(): void {
+    for (const group of this.#stage.cluster.groups) group.close();
+  }
+}
+
+export async function simulateArchive(seed: number) {
+  const directory = mkdtempSync(join(tmpdir(), "kv-archive-sim-"));
+  const simulation = new ArchiveSimulation(seed, directory);
+  const failure = await simulation.run().then(
+    () => null,
+    (error: Error) => error,
+  );
+  simulation.close();
+  rmSync(directory, { recursive: true });
+  const { coverage, theme, trace } = simulation;
+  return { seed, theme, failure, coverage, trace, simulatedMs: endMs };
+}
+
+export function describeArchiveRun(
+  { seed, theme, failure, trace }: Awaited<ReturnType<typeof simulateArchive>>,
+  eventCount: number,
+): string {
+  const verdict = failure === null ? "passes" : `fails: ${String(failure)}`;
+  return [`seed ${seed} ${verdict} (${theme})`, ...trace.lastEvents.slice(-eventCount)].join("\n");
+}
