@@ -8,7 +8,7 @@ import { nameOfSegment, type ArchivePoint } from "../../../cmd/archive/read/form
 import { LagReport } from "../../../cmd/archive/record/lag-report.ts";
 import { Cluster } from "../cluster.ts";
 import { scenario } from "../scope.ts";
-import { startStandby, urlOfNode } from "../standby-scene.ts";
+import { startStandby, untilFollowing, urlOfNode } from "../standby-scene.ts";
 import { inTime, until } from "../wait.ts";
 import {
   archivedNode,
@@ -257,6 +257,7 @@ scenario("old objects are deleted, and the oldest kept time is restored", async 
 scenario("the source of a standby shows the lag of the standby's archive", async (scope) => {
   const cluster = await Cluster.start(scope, { size: 1 });
   const standby = await startStandby(scope, cluster.node(1));
+  await untilFollowing(standby);
   const scene = new ArchiveScene(scope, cluster);
   const atStandby = { KV_ENDPOINTS: urlOfNode(standby) };
   const archiver = scene.start("archive run @", atStandby);
