@@ -58,6 +58,7 @@ const restoreCommand = subcommand({
     cluster: nodeFlags.cluster,
     "no-tokens": { help: "Leave out the access tokens of the backup" },
     ...targetFlags,
+    "skip-damaged": { help: "Leave out the keyspaces of an archive that need a damaged object" },
   },
   example: "kv restore monday.sqlite --data-dir new-data",
   async run({ words, flags }) {
@@ -68,13 +69,14 @@ const restoreCommand = subcommand({
       keepsTokens: flags["no-tokens"] !== true,
     };
     const target = restoreTargetOf(flags, Date.now());
+    const skipsDamaged = flags["skip-damaged"] === true;
     if (isArchiveLocation(options.file)) {
       const { restoreFromArchive } = await import("./archive/restore/commands.ts");
-      return restoreFromArchive(options, target).then(report);
+      return restoreFromArchive({ ...options, skipsDamaged }, target).then(report);
     }
-    if (target.kind !== "newest")
+    if (target.kind !== "newest" || skipsDamaged)
       throw new UsageError(
-        `${options.file} is no archive; --at and --revision need the location of kv archive run`,
+        `${options.file} is no archive; ${skipsDamaged ? "--skip-damaged needs" : "--at and --revision need"} the location of kv archive run`,
       );
     const { restore, restoreInput } = await import("./directory/restore.ts");
     return (options.file === standardInputName ? restoreInput : restore)(options).then(report);

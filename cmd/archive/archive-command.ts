@@ -12,7 +12,7 @@ import { subcommand } from "../command-line/subcommand.ts";
 const actions = {
   run: { help: "Write every change of the cluster to the archive, until a signal" },
   list: { help: "Show the times that can be restored, and any gap" },
-  verify: { help: "Read all objects, and rebuild the newest state" },
+  verify: { help: "Read all objects, and check the states of all kept times" },
   forget: { help: "Let the cluster stop warning of an archive that is no longer written" },
 } as const;
 
@@ -40,6 +40,10 @@ const archiveFlags = {
     ...ofRun,
     value: "DIR",
     help: "run: Directory for those changes and for bases, which should outlast a restart (default: TMPDIR)",
+  },
+  quick: {
+    actions: ["verify"],
+    help: "verify: Rebuild only the newest state, and not the earlier times",
   },
   ...clientFlags,
   output: { ...clientFlags.output, actions: ["list", "verify"] },
@@ -80,7 +84,11 @@ async function runAction(
   const archive = new Archive(openStore(location, { waitsThroughOutage: action === "verify" }));
   const isJson = parseMode(flags.output) === "json";
   if (action === "list") return (await import("./list.ts")).listArchive(archive, isJson);
-  if (action === "verify") return (await import("./verify.ts")).verifyArchive(archive, isJson);
+  if (action === "verify")
+    return (await import("./verify.ts")).verifyArchive(archive, {
+      isJson,
+      isQuick: flags.quick === true,
+    });
   return (await import("./record/run.ts")).runArchiver({
     archive,
     endpoints: endpointsOf(flags.endpoints),

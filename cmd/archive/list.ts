@@ -3,7 +3,7 @@
 import { exitCodes, type Report } from "../../node/process/exit.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import { jsonLine, renderLine } from "../../server/store/format/terminal-text.ts";
-import type { Archive } from "./read/archive.ts";
+import { asColdResult, type Archive } from "./read/archive.ts";
 import type { SegmentHead } from "./read/format.ts";
 import {
   basesOf,
@@ -13,6 +13,7 @@ import {
   spanText,
   type RestorableTimes,
 } from "./read/heads.ts";
+import { ColdObject } from "./store/object-store.ts";
 
 export async function listArchive(archive: Archive, isJson: boolean): Promise<Report> {
   const problems: string[] = [];
@@ -24,6 +25,10 @@ export async function listArchive(archive: Archive, isJson: boolean): Promise<Re
     );
   const { clusterId } = newest;
   const times = restorableTimes(newest);
+  if (times.every(({ spans }) => spans.length === 0))
+    problems.push(
+      "nothing can be restored, because no base is stored; the log of the archiver says why",
+    );
   const keyspaces = times.map(({ name, state, spans }) => {
     return {
       name,
@@ -32,8 +37,10 @@ export async function listArchive(archive: Archive, isJson: boolean): Promise<Re
     };
   });
   const width = Math.max(...times.map(({ name }) => name.length));
-  const rows = times.flatMap((each) =>
-    rowsOf(each).map((row) => renderLine(`${each.name.padEnd(width)}  ${row}`)),
+  const rows = [...new Set(times.map(({ name }) => name))].flatMap((name) =>
+    rowsOfName(times.filter((each) => each.name === name)).map((row) =>
+      renderLine(`${name.padEnd(width)}  ${row}`),
+    ),
   );
   const lines = isJson
     ? [jsonLine({ clusterId, keyspaces, problems })]
@@ -41,7 +48,14 @@ export async function listArchive(archive: Archive, isJson: boolean): Promise<Re
   return { lines, code: problems.length === 0 ? exitCodes.done : exitCodes.refused };
 }
 
-function rowsOf({ spans, state }: RestorableTimes): string[] {
+/** A name can belong to one keyspace after the other. Deleted keyspaces are listed in the order of their deletion. */
+function rowsOfName(times: readonly RestorableTimes[]): string[] {
+  const present = times.filter(({ state }) => state !== "deleted");
+  const ordered = [...times.filter(({ state }) => state === "deleted"), ...present];
+  return ordered.flatMap((each, at) => rowsOf(each, at === ordered.length - 1));
+}
+
+function rowsOf({ spans, state }: RestorableTimes, isLast: boolean): string[] {
   const rows = spans.flatMap((span, at) => {
     const before = spans[at - 1];
     return before
@@ -49,11 +63,13 @@ function rowsOf({ spans, state }: RestorableTimes): string[] {
       : [spanText(span)];
   });
   if (state === "recorded") return rows;
-  return [...rows, state === "deleted" ? "deleted afterwards" : "gap: no base yet"];
+  if (state === "awaits_base") return [...rows, "gap: no base yet"];
+  return [...rows, isLast ? "deleted afterwards" : "deleted, and created again"];
 }
 
 async function missingCount(archive: Archive, newest: SegmentHead): Promise<number> {
-  const first = (await archive.headFrom(newest.first.sequence, newest.sequence)) ?? newest;
+  const found = await archive.headFrom(newest.first.sequence, newest.sequence).catch(asColdResult);
+  const first = found === null || found instanceof ColdObject ? newest : found;
   const oldest = Math.min(newest.first.sequence, oldestNeededBy(first));
   const count = await archive.missingCount(
     [first, newest].flatMap(basesOf),

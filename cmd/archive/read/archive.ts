@@ -18,7 +18,7 @@ import { createHash } from "node:crypto";
 import { StartError } from "../../../node/process/exit.ts";
 import { decodeSegment, folderOfSegment, nameOfSegment } from "./format.ts";
 import type { ArchiveBase, ArchiveSegment, SegmentHead, ShardPoint } from "./format.ts";
-import { objectPartBytes, type ObjectStore } from "../store/object-store.ts";
+import { ColdObject, objectPartBytes, type ObjectStore } from "../store/object-store.ts";
 
 /** An object is missing, or has other content than the archiver wrote. */
 export class ArchiveDamaged extends StartError {
@@ -27,9 +27,7 @@ export class ArchiveDamaged extends StartError {
   readonly detail: string;
 
   constructor({ location }: ObjectStore, detail: string) {
-    super(
-      `${location}: ${detail}; choose a time that does not need it, as kv archive verify shows`,
-    );
+    super(`${location}: ${detail}; ${damagedAdvice}`);
     this.detail = detail;
   }
 }
@@ -39,6 +37,17 @@ export function asDamageResult(error: unknown): ArchiveDamaged {
   if (error instanceof ArchiveDamaged) return error;
   throw error;
 }
+
+/** Makes an object in a cold storage class a result. */
+export function asColdResult(error: unknown): ColdObject {
+  if (error instanceof ColdObject) return error;
+  throw error;
+}
+
+export const damagedAdvice = "choose a time that does not need it, as kv archive verify shows";
+
+/** A search ends after this many cold heads, because most of an archive may be cold. */
+const coldReadsMax = 64;
 
 /** Segments that are requested ahead, because most are small and a store may be far away. */
 const readAhead = 8;
@@ -120,18 +129,36 @@ export class Archive {
     return null;
   }
 
-  /** Finds the neighbours between which `isAfter` becomes true, among the whole heads that `newest` keeps. */
+  /**
+   * Finds the neighbours between which `isAfter` becomes true, among the whole heads that `newest` keeps. It passes heads in a
+   * cold storage class, and rejects with a `ColdObject` only if such a head may be one of the neighbours.
+   */
   async search(newest: SegmentHead, isAfter: (head: SegmentHead) => boolean) {
     if (!isAfter(newest)) return { before: newest, after: null };
-    let before: SegmentHead | null = null;
-    let after = newest;
-    for (let [low, high] = [newest.first.sequence, newest.sequence - 1]; low <= high;) {
-      const middle = Math.floor((low + high) / 2);
-      const head = await this.headFrom(middle, high);
-      if (head === null || isAfter(head)) [after, high] = [head ?? after, middle - 1];
-      else [before, low] = [head, head.sequence + 1];
-    }
-    return { before, after };
+    const found: { before: SegmentHead | null; after: SegmentHead } = {
+      before: null,
+      after: newest,
+    };
+    const cold = new Map<number, ColdObject>();
+    const narrow = async (first: number, last: number): Promise<void> => {
+      const low = Math.max(first, (found.before?.sequence ?? 0) + 1);
+      if (low > last || cold.size === coldReadsMax) return;
+      const middle = Math.floor((low + last) / 2);
+      const head = await this.headFrom(middle, last).catch(asColdResult);
+      if (head instanceof ColdObject) {
+        // Objects become cold with age, but small ones may stay. So the later half comes first.
+        cold.set(middle, head);
+        await narrow(middle + 1, last);
+      } else if (head !== null && !isAfter(head)) {
+        found.before = head;
+        return narrow(head.sequence + 1, last);
+      } else found.after = head ?? found.after;
+      return narrow(low, middle - 1);
+    };
+    await narrow(newest.first.sequence, newest.sequence - 1);
+    for (const [sequence, error] of [...cold].toReversed())
+      if (sequence > (found.before?.sequence ?? 0) && sequence < found.after.sequence) throw error;
+    return found;
   }
 
   /** Yields one result for each number from `first` to `last`. */

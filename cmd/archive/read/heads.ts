@@ -48,6 +48,21 @@ export function restorableTimes({
   return [...present, ...deleted.map((each) => ({ ...each, state: "deleted" as const }))];
 }
 
+export interface ArchiveGap extends TimeSpan {
+  readonly keyspace: string;
+}
+
+/** The kept times that cannot be restored although the keyspace existed, in the order of their ends. */
+export function gapsOf(head: SegmentHead): ArchiveGap[] {
+  const gaps = restorableTimes(head).flatMap(({ name: keyspace, spans, state }) =>
+    spans.flatMap(({ toMs: fromMs }, at) => {
+      const toMs = spans[at + 1]?.fromMs ?? (state === "awaits_base" ? head.timeMs : null);
+      return toMs === null ? [] : { keyspace, fromMs, toMs };
+    }),
+  );
+  return gaps.sort((a, b) => a.toMs - b.toMs);
+}
+
 export const basesOf = ({ keyspaces }: Pick<SegmentHead, "keyspaces">): ArchiveBase[] =>
   keyspaces.flatMap(({ feeds, point }) =>
     [...feeds, ...(point?.shards ?? [])].flatMap(({ base }) => base ?? []),

@@ -16,13 +16,6 @@ import {
 } from "../../../server/features/leases/queue-operations.ts";
 import { showStandby } from "../../../server/features/standby/operations.ts";
 import { objectOf, shaped } from "../../../server/protocol/peer-json.ts";
-import type { LogEntry } from "../../../server/raft/entry.ts";
-import { decodeCommand } from "../../../server/state/commands/command-codec.ts";
-import {
-  commandHeaderBytes,
-  machineIn,
-  machineNumbers,
-} from "../../../server/state/commands/command-header.ts";
 import {
   archiveElections,
   archiveReportJson,
@@ -34,7 +27,6 @@ import { RemoteStore } from "../../remote/remote-store.ts";
 const dayMs = 86_400_000;
 /** The cluster warns of a stopped archiver for this time. A running archiver takes a new lease each day. */
 const leaseMs = 90 * dayMs;
-const housekeepingBytesMax = 8 << 10;
 const statusMs = 3_000;
 
 const listedJson = v.object({
@@ -163,19 +155,4 @@ function answerIn<T>(sent: Result<{ readonly answer: T }>): T {
   throw new StartError(sent.detail, exitCodeOf(sent));
 }
 
-/**
- * Whether an idle cluster has such entries too: time stamps, the expiry of keys, renewed leases, and the reports of archivers.
- * They are archived, but are no reason for a segment.
- */
-export function isHousekeeping({ kind, data }: LogEntry): boolean {
-  if (kind !== "command") return kind === "noop";
-  if (data.length > housekeepingBytesMax || machineIn(data) !== machineNumbers.keys) return false;
-  const command = decodeCommand(data, commandHeaderBytes);
-  if (command.op !== "transaction") return command.op === "expire";
-  return [...command.then, ...command.otherwise].every(
-    (each) =>
-      each.op === "leaseRenew" ||
-      ((each.op === "join" || each.op === "leave" || each.op === "setValue") &&
-        each.key.startsWith(`election/${archiveElections}`)),
-  );
-}
+export { isHousekeeping } from "../read/housekeeping.ts";

@@ -12,6 +12,7 @@ import { requireEmptyNodes, restoreFrom, type RestoreOptions } from "../../direc
 import { Archive, ArchiveDamaged } from "../read/archive.ts";
 import { isoTime } from "../read/heads.ts";
 import { openStore } from "../store/open-store.ts";
+import { KeyspaceLost } from "./keyspace-lost.ts";
 import { RestorePlanner, type RestoreWish } from "./plan.ts";
 import { withRebuiltState, type RebuiltState } from "./rebuild.ts";
 import type { RestoreTarget } from "./target.ts";
@@ -37,18 +38,33 @@ async function planned(location: string, wish: Omit<RestoreWish, "warn">) {
 
 /** `options.file` is the location of the archive. */
 export async function restoreFromArchive(
-  options: RestoreOptions,
+  options: RestoreOptions & { readonly skipsDamaged?: boolean },
   target: RestoreTarget,
 ): Promise<Report> {
   await requireEmptyNodes(options);
-  const { rebuilt } = await planned(options.file, {
+  const losses: KeyspaceLost[] = [];
+  const ifLost = (loss: KeyspaceLost): void => {
+    if (losses.push(loss) === plans.length) throw loss;
+    warn(`keyspace ${loss.keyspace} is left out, because ${loss.detail}`);
+  };
+  const { plans, rebuilt } = await planned(options.file, {
     target,
     keyspace: defaultKeyspace,
     withOthers: true,
+    ifLost: options.skipsDamaged === true ? ifLost : undefined,
   });
   return restoreFrom(options, (directory, make) =>
     rebuilt(async ({ lines, source }) => [...lines, ...(await make(source))], directory),
-  );
+  ).catch((error: unknown) => {
+    if (!(error instanceof KeyspaceLost) || plans.length === 1 || losses.length > 0) throw error;
+    const result =
+      error.keyspace === defaultKeyspace
+        ? ", with an empty keyspace default and without tokens"
+        : "";
+    throw new StartError(
+      `${error.message}; to restore the other keyspaces${result}, add --skip-damaged`,
+    );
+  });
 }
 
 /** `upload.file` is the location of the archive. */

@@ -17,6 +17,7 @@ import type {
   TimeSpan,
 } from "../read/format.ts";
 import { isoTime, recordedId, recordedName, restorableTimes, spanText } from "../read/heads.ts";
+import type { KeyspaceLost } from "./keyspace-lost.ts";
 import type { RestoreTarget } from "./target.ts";
 
 export interface ShardPlan {
@@ -27,6 +28,8 @@ export interface ShardPlan {
   /** The target ends at this revision, or before the first entry after `point` that is not older than `logMs`. */
   readonly revision: number;
   readonly logMs: number;
+  /** An entry with a later log time is certainly after the target. Between `logMs` and this time, the archive cannot tell. */
+  readonly doubtLogMs: number;
   /** The segments up to this one have the entries of `next`. */
   readonly lastSequence: number;
 }
@@ -36,9 +39,13 @@ export interface KeyspacePlan extends Pick<RecordedKeyspace, "settings"> {
   readonly shards: readonly ShardPlan[];
   /** The result has every write that was acknowledged before this time. */
   readonly reachedMs: number;
+  /** The time from `reachedMs` to the wanted time. */
+  readonly shortfallMs: number;
+  /** Called if the keyspace cannot be rebuilt, while the others go on. Default: the restore fails. */
+  readonly ifLost?: ((loss: KeyspaceLost) => void) | undefined;
 }
 
-export interface RestoreWish {
+export interface RestoreWish extends Pick<KeyspacePlan, "ifLost"> {
   readonly target: RestoreTarget;
   /** The target must be among the times of this keyspace. */
   readonly keyspace: string;
@@ -58,7 +65,7 @@ interface Neighbours {
 /** Times are whole milliseconds, on both clocks. */
 const roundingMs = 2;
 /** The points of two keyspaces in one segment are usually closer than this. */
-const usualDistanceMs = 2_000;
+export const usualDistanceMs = 2_000;
 
 export class RestorePlanner {
   readonly #archive: Archive;
@@ -70,7 +77,8 @@ export class RestorePlanner {
   }
 
   /** The first plan is for `wish.keyspace`. Rejects with a `StartError` if the archive lacks the target. */
-  async plan({ target, keyspace: name, withOthers, warn }: RestoreWish): Promise<KeyspacePlan[]> {
+  async plan(wish: RestoreWish): Promise<KeyspacePlan[]> {
+    const { target, keyspace: name, withOthers, warn, ifLost } = wish;
     const found = await this.#find(name, target);
     if (found === null) throw await this.#outside(name, target);
     const isDeleted = !this.#newest.keyspaces.some(
@@ -101,7 +109,7 @@ export class RestorePlanner {
           `${lacks} from ${isoTime(around.point.endMs)} to that time, so it is restored to an earlier time`,
         );
     }
-    return plans;
+    return plans.map((plan) => ({ ...plan, ifLost }));
   }
 
   async #find(name: string, target: RestoreTarget): Promise<Neighbours | null> {
@@ -110,7 +118,12 @@ export class RestorePlanner {
       return found?.next === null && found.point.endMs < target.ms ? null : found;
     }
     const spans = this.#spansOf(name);
-    if (target.kind === "newest") return this.#aroundTime(name, spans.at(-1)?.toMs ?? Infinity);
+    if (target.kind === "newest") {
+      // The newest state needs no older head, which may be in a cold storage class.
+      const present = this.#newest.keyspaces.find((each) => recordedName(each) === name);
+      if (present?.point) return this.#around(this.#newest, present, () => false);
+      return this.#aroundTime(name, spans.at(-1)?.toMs ?? Infinity);
+    }
     const { revision } = target;
     // The spans may belong to several keyspaces of this name.
     for (const { toMs } of spans.toReversed()) {
@@ -208,15 +221,16 @@ const revisionAt = (point: ArchivePoint, near: number): number =>
 function planOfRevision({ keyspace, point, next }: Neighbours, revision: number): KeyspacePlan {
   const shardIn = (each: ArchivePoint) =>
     must(each.shards[shardOf(point, revision)], "the revision was found");
-  const last = next ?? point;
+  const last = next === null || shardIn(point).revision === revision ? point : next;
   const shard = {
     point: shardIn(point),
     next: shardIn(last),
     revision,
     logMs: Infinity,
+    doubtLogMs: Infinity,
     lastSequence: last.sequence,
   };
-  return { settings: keyspace.settings, shards: [shard], reachedMs: point.startMs };
+  return { settings: keyspace.settings, shards: [shard], reachedMs: point.startMs, shortfallMs: 0 };
 }
 
 export function planOfTime(
@@ -233,6 +247,7 @@ export function planOfTime(
       next: later,
       revision: later.revision,
       logMs,
+      doubtLogMs: shard.isOfLeader ? shard.logMs + (ms - point.startMs) + roundingMs : Infinity,
       lastSequence: last.sequence,
     };
   });
@@ -241,5 +256,5 @@ export function planOfTime(
     each.point.isOfLeader ? point.startMs + each.logMs - each.point.logMs - roundingMs : 0,
   );
   const reachedMs = Math.max(point.startMs, Math.min(ms, last.startMs, ...reached));
-  return { settings: keyspace.settings, shards, reachedMs };
+  return { settings: keyspace.settings, shards, reachedMs, shortfallMs: ms - reachedMs };
 }

@@ -37,42 +37,55 @@ interface RebuildOptions extends Pick<ReplayPlace, "archive" | "warn"> {
   readonly below?: string | undefined;
 }
 
-/** The files exist while `use` runs. */
-export function withRebuiltState<T>(
+/** Gives `work` a temporary directory and a display of its progress. `path` is a free name in that directory. */
+export function withReplayPlace<T>(
   { archive, warn, below }: RebuildOptions,
-  plans: readonly KeyspacePlan[],
-  use: (state: RebuiltState) => Promise<T>,
+  shardCount: number,
+  work: (
+    place: ReplayPlace,
+    more: { readonly path: string; readonly endProgress: () => void },
+  ) => Promise<T>,
 ): Promise<T> {
   const shown = new ArchiveProgress();
-  const finished = <Result>(work: Promise<Result>) =>
-    work.catch((error: unknown) => explain(error, below)).finally(() => shown.end());
+  const endProgress = (): void => shown.end();
   return withTemporaryFile(async (path) => {
-    const shardCount = plans.flatMap(({ shards }) => shards).length;
+    const driver = await loadSqlite();
     const place = {
       archive,
-      driver: await loadSqlite(),
+      driver,
       directory: dirname(path),
       shardCount,
       progress: shown.show,
       warn,
     };
-    const replays = await finished(replayPlans(place, plans));
-    const keyspaces = plans.map((plan, at) => ({
-      ...plan,
-      replays: must(replays[at], "each plan has replays"),
-    }));
+    return work(place, { path, endProgress })
+      .catch((error: unknown) => explain(error, below))
+      .finally(endProgress);
+  }, below);
+}
+
+/** The files exist while `use` runs. */
+export function withRebuiltState<T>(
+  options: RebuildOptions,
+  plans: readonly KeyspacePlan[],
+  use: (state: RebuiltState) => Promise<T>,
+): Promise<T> {
+  const shardCount = plans.flatMap(({ shards }) => shards).length;
+  return withReplayPlace(options, shardCount, async (place, { path, endProgress }) => {
+    const replays = await replayPlans(place, plans).finally(endProgress);
+    const keyspaces = plans
+      .map((plan, at) => ({ ...plan, replays: must(replays[at], "each plan has replays") }))
+      .filter((each) => each.replays.length > 0);
     try {
-      return await finished(
-        use({
-          lines: keyspaces.map(reachedLine),
-          toFile: (clusterId) => finished(writeBackup(keyspaces, clusterId, path)),
-          source: sourceOf(keyspaces, shown.show),
-        }),
-      );
+      return await use({
+        lines: keyspaces.map(reachedLine),
+        toFile: (clusterId) => writeBackup(keyspaces, clusterId, path).finally(endProgress),
+        source: sourceOf(keyspaces, place.progress),
+      });
     } finally {
       closeQuietly(replays.flat());
     }
-  }, below);
+  });
 }
 
 type RebuiltKeyspace = KeyspacePlan & { readonly replays: readonly ShardReplay[] };

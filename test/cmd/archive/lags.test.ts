@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { isHousekeeping } from "../../../cmd/archive/record/lag-report.ts";
+import { isHousekeeping } from "../../../cmd/archive/read/housekeeping.ts";
 import { archiveMetrics } from "../../../node/standby/standby-metrics.ts";
 import { metricsText } from "../../../server/api/metrics/metrics.ts";
 import { archiveLagsOf, lagOf } from "../../../server/features/standby/archives.ts";

@@ -105,4 +105,29 @@ scenario("a base with a valid checksum and a wrong row is found by the rows", as
     assert.match(await scene.run(line), /^1 [^]*"extra" does not match its checksum/);
 });
 
+scenario("with one keyspace damaged, the advice restores the others", async (scope) => {
+  const withoutBase = async (isOfDefault: boolean) => {
+    const scene = await unpackedSample(scope);
+    for (const name of await scene.archive.store.list("base"))
+      if (name.includes("-0-") === isOfDefault)
+        writeFileSync(join(scene.location, "base", name), "0");
+    const cluster = await Cluster.prepare(scope, { size: 1 });
+    const restore = `restore @ --data-dir ${cluster.dataDirectory} --cluster ${cluster.spec}`;
+    const name = isOfDefault ? "default" : "shop";
+    assert.match(
+      await scene.run(restore),
+      new RegExp(`^1 kv: .*keyspace ${name} cannot .*add --skip-damaged`),
+    );
+    assert.match(
+      await scene.run(`${restore} --skip-damaged`),
+      new RegExp(`^0 [^]*warning: keyspace ${name} is left out`),
+    );
+    cluster.startAll();
+    await cluster.whole();
+    return contentOf(clientOfCluster(scope, cluster, isOfDefault ? "shop" : "default"));
+  };
+  assert.equal(await withoutBase(false), { old: "first", new: "third" });
+  assert.equal(await withoutBase(true), { a: "third", b: "third", c: "third", d: "third" });
+});
+
 test.run();

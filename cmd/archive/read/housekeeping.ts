@@ -1,0 +1,29 @@
+/** Tells the writes of users from the entries that a cluster makes by itself. */
+
+import type { LogEntry } from "../../../server/raft/entry.ts";
+import { decodeCommand } from "../../../server/state/commands/command-codec.ts";
+import {
+  commandHeaderBytes,
+  machineIn,
+  machineNumbers,
+} from "../../../server/state/commands/command-header.ts";
+import { archiveElections } from "../../../server/store/archive.ts";
+
+const housekeepingBytesMax = 8 << 10;
+
+/**
+ * Whether an idle cluster has such entries too: time stamps, the expiry of keys, renewed leases, and the reports of archivers.
+ * They are archived, but are no reason for a segment.
+ */
+export function isHousekeeping({ kind, data }: LogEntry): boolean {
+  if (kind !== "command") return kind === "noop";
+  if (data.length > housekeepingBytesMax || machineIn(data) !== machineNumbers.keys) return false;
+  const command = decodeCommand(data, commandHeaderBytes);
+  if (command.op !== "transaction") return command.op === "expire";
+  return [...command.then, ...command.otherwise].every(
+    (each) =>
+      each.op === "leaseRenew" ||
+      ((each.op === "join" || each.op === "leave" || each.op === "setValue") &&
+        each.key.startsWith(`election/${archiveElections}`)),
+  );
+}
