@@ -61,6 +61,9 @@ const historyFactor = 1.5;
 /** The free space is measured again after this many written bytes. */
 const measureBytes = 256 << 10;
 
+/** A small disk may be low before each checkpoint. If a shortage returns within this time, the log names its end only after this time. */
+const calmMs = 60_000;
+
 export class DiskMonitor {
   readonly #options: DiskMonitorOptions;
   #allowance: Allowance = { dataBytes: Infinity, usableBytes: Infinity };
@@ -76,10 +79,15 @@ export class DiskMonitor {
   /** The kinds that found the disk full and have not been written since. */
   readonly #full = new Set<DiskUse>();
   #checkedMs = -Infinity;
+  /** The state that the log of the node has named last. */
+  #logged: Room;
+  /** Until this time, the end of a shortage is not logged. */
+  #calmAtMs = -Infinity;
 
   constructor(options: DiskMonitorOptions) {
     this.#options = options;
     this.#measure();
+    this.#logged = this.own;
   }
 
   get freeBytes(): number {
@@ -101,9 +109,8 @@ export class DiskMonitor {
   tick(nowMs: number): boolean {
     if (nowMs - this.#checkedMs < this.#options.limits.diskCheckMs) return false;
     this.#checkedMs = nowMs;
-    const before = this.own;
     this.#measure();
-    this.#logChange(before);
+    this.#logChange();
     return true;
   }
 
@@ -111,26 +118,23 @@ export class DiskMonitor {
   wrote(bytes: number): void {
     this.#wroteBytes += bytes;
     if (this.#wroteBytes < measureBytes) return;
-    const before = this.own;
     this.#measure();
-    this.#logChange(before);
+    this.#logChange();
   }
 
   /** Called when a write found the disk full. Returns true if space was released: retry at once. */
   foundFull(use: DiskUse): boolean {
     const { space } = this.#options;
     if (this.#fitHistory(-Infinity, Infinity) > 0 || space.release()) return true;
-    const before = this.own;
     this.#full.add(use);
     this.#measure();
-    this.#logChange(before);
+    this.#logChange();
     return false;
   }
 
   /** Called after a successful write. */
   foundRoom(use: DiskUse): void {
-    const before = this.own;
-    if (this.#full.delete(use)) this.#logChange(before);
+    if (this.#full.delete(use)) this.#logChange();
   }
 
   get allowance(): Allowance {
@@ -190,18 +194,24 @@ export class DiskMonitor {
     return Math.max(0, bytes - history.bytes);
   }
 
-  #logChange(before: Room): void {
+  #logChange(): void {
     const { own } = this;
-    if (own === before) return;
+    const nowMs = this.#checkedMs;
+    if (own !== "ok" && nowMs < this.#calmAtMs) this.#calmAtMs = nowMs + calmMs;
+    if (own === this.#logged || (own === "ok" && nowMs < this.#calmAtMs)) return;
+    if (own === "ok") this.#calmAtMs = nowMs + calmMs;
+    this.#logged = own;
+    const { machine, warn } = this.#options;
     const free = `${Math.floor(this.#freeBytes / 1024)} KiB free`;
-    const { warn } = this.#options;
+    const unsyncedKiB = Math.floor(machine.unsyncedBytes / 1024);
+    const needs = unsyncedKiB > 0 ? `, of which the next checkpoint needs ${unsyncedKiB} KiB` : "";
     switch (own) {
       case "ok":
         warn(`the disk has space again (${free}): the node accepts writes`);
         break;
       case "low":
         warn(
-          `the disk is nearly full (${free}): writes that add data need a majority of other nodes with room; free space`,
+          `the disk is nearly full (${free}${needs}): writes that add data need a majority of other nodes with room; free space`,
         );
         break;
       case "full":

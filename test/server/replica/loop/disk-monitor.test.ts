@@ -69,4 +69,30 @@ test("before keys can state a short life, every delete is accepted on a low disk
   assert.not.ok(ruleAt(0.1, ["result-codes"])(forDay(remove)));
 });
 
+test("a disk that is low again and again is logged twice, with the space that a checkpoint needs", () => {
+  const lines: string[] = [];
+  const machine = { dataBytes: 0, stateBytes: 0, reusableBytes: 0, unsyncedBytes: 0 };
+  const monitor = new DiskMonitor({
+    limits: defaultLimits,
+    machine,
+    space: {
+      measure: () => ({ freeBytes: 10 << 20, totalBytes: 48 << 20 }),
+      reserve: () => "reserved",
+      release: () => false,
+    },
+    warn: (line) => void lines.push(line),
+  });
+  const states = () => lines.map((line) => (line.includes("space again") ? "ok" : "low"));
+  let nowMs = 0;
+  for (let turn = 1; turn <= 20; turn++) {
+    machine.unsyncedBytes = (turn % 2) * (5 << 20);
+    monitor.tick((nowMs += defaultLimits.diskCheckMs));
+    assert.is(monitor.own, turn % 2 === 1 ? "low" : "ok");
+  }
+  assert.equal(states(), ["low", "ok", "low"]);
+  assert.match(lines[0] ?? "", "(10240 KiB free, of which the next checkpoint needs 5120 KiB)");
+  monitor.tick(nowMs + 60_000);
+  assert.equal(states(), ["low", "ok", "low", "ok"]);
+});
+
 test.run();
