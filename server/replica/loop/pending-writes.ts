@@ -33,6 +33,7 @@ export type WriteAnswer =
         | "noLeader"
         | "timeout"
         | "overloaded"
+        | "notAccepted"
         | LackOfRoom
         | "stopping"
         | "doubted"
@@ -271,11 +272,11 @@ export class PendingWrites {
     nowMs: number;
     leaderlessMs: number;
     deadlineMs: number;
-    /** Whether a leader is known. If so, writes wait because the leader is overloaded. */
+    /** Whether a leader is known. If so, writes wait because it is overloaded, hands over, or is not connected. */
     hasLeader: boolean;
   }): void {
     const { nowMs, leaderlessMs, deadlineMs, hasLeader } = options;
-    const error = hasLeader ? "overloaded" : "noLeader";
+    const error = hasLeader ? "notAccepted" : "noLeader";
     for (const write of this.#waiting) {
       // An earlier attempt may still be applied and answered, so such a write waits until the deadline.
       if (nowMs - write.startMs < leaderlessMs || mayBeApplied(write)) continue;

@@ -87,6 +87,11 @@ export function writeFailure(answer: WriteAnswer & { ok: false }, replica: Repli
         "too many writes are pending on this node; nothing was written, try again later";
       return { ok: false, code: "overloaded", detail, outcome, retryAfterSeconds: 1 };
     }
+    case "notAccepted": {
+      const detail =
+        "the leader has not accepted the write in time, because it is slow, changing or not reachable; nothing was written, try again later";
+      return { ok: false, code: "overloaded", detail, outcome, retryAfterSeconds: 1 };
+    }
     case "noSpace": {
       const detail =
         `${someDisk} is nearly full, so nothing was written: free space there, start nodes that are down, ` +

@@ -346,7 +346,7 @@ test("what the leader refuses is not sent again before the next tick", () => {
   };
   const call = nodes.put(follower(nodes, leader), "k", "v");
   nodes.time.until(() => call.answer !== null, 3_000);
-  assert.equal(call.answer, { ok: false, error: "overloaded", outcome: "not_applied" });
+  assert.equal(call.answer, { ok: false, error: "notAccepted", outcome: "not_applied" });
   assert.ok(forwards <= 2_000 / 25 + 1, `${forwards} forwards in two seconds`);
 });
 
