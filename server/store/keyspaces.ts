@@ -124,6 +124,7 @@ const replicaJson = namedObject("Replica", {
   ),
   isWanted: documented(v.boolean(), "False for a replica that is about to be deleted."),
   lag: documented(v.nullable(natural), "Committed entries that it lacks. Null without a leader."),
+  isBehind: optionalField(v.boolean(), "True if it lacks entries, and has not caught up lately."),
   bytes: documented(v.nullable(natural), "The size that the quota counts."),
   lastIndex: optionalField(natural, "If the shard has no leader: the last entry of its log."),
   lastTerm: optionalField(natural, "The term of that entry. The newest replica has the highest."),

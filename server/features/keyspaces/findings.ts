@@ -211,7 +211,7 @@ function lowVotersOf({ survey, shard }: CheckedShard, low: readonly NodeId[]): F
   const disks = `the disk of ${nodesPhrase(low)} is ${isFull ? "full" : "almost full"}`;
   if (writesByMajority(survey, shard)) {
     const advice =
-      "free space there, or replace the node: add another one, and use kv member drain and kv member remove";
+      "free space there, or replace the node: add another one, give it the vote with kv member promote, and use kv member drain and kv member remove";
     return warning(
       "voter_disk_low",
       low,

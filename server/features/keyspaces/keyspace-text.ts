@@ -90,10 +90,11 @@ function lastEntryOf({ lastIndex: index, lastTerm: term = 0 }: ReplicaInfo): str
 }
 
 function replicaLine(replica: ReplicaInfo): string {
-  const { node, zone, role, isWanted, lag, bytes } = replica;
+  const { node, zone, role, isWanted, isBehind, lag, bytes } = replica;
   const parts = [
     role,
     ...(isWanted ? [] : ["leaving"]),
+    ...(isBehind ? ["not caught up"] : []),
     ...(zone === null ? [] : [`zone ${zone}`]),
     ...(bytes === null ? [] : [byteSizeText(bytes)]),
     ...(lag === null || role === "leader" ? [] : [`lag ${lag}`]),
@@ -124,8 +125,9 @@ function oneOfShards(info: ShardInfo, quota: number | null): string {
   const led = leader === null ? noLeaderText(replicas) : `${figures.join(", ")}, leader ${leader}`;
   const nodes = nodesPhrase(replicas.map(({ node }) => node));
   const odd = replicas.filter(
-    ({ role, isWanted, lag, lastIndex }) =>
+    ({ role, isWanted, isBehind = false, lag, lastIndex }) =>
       !isWanted ||
+      isBehind ||
       lastIndex !== undefined ||
       !["leader", "follower"].includes(role) ||
       (lag ?? 0) > usualLagMax,

@@ -143,12 +143,14 @@ export function shardInfo(survey: ShardSurvey, shard: Shard): ShardInfo {
   const replicas = ids.map((id): ReplicaInfo => {
     const { role = survey.reports.has(id) ? "absent" : "down", bytes } = reports.get(id) ?? {};
     const last = isServed ? undefined : lastEntryOn(survey, shard, id);
+    const lag = lagOf(id);
     return {
       node: id,
       zone: nodeIn(survey.topology, id)?.zone ?? null,
       role: role === "leader" && id !== leader ? "follower" : role,
       isWanted: wanted.includes(id),
-      lag: lagOf(id),
+      lag,
+      ...((lag ?? 0) > 0 && reports.get(id)?.isCaughtUp === false && { isBehind: true }),
       bytes: bytes ?? null,
       ...(last && { lastIndex: last.index, lastTerm: last.term }),
     };

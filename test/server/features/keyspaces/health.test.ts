@@ -425,4 +425,27 @@ test("a leader that only the asked node cannot reach is not shown as missing", (
   assert.match(detailsReply(details).text(null) ?? "", "leader not reachable from here");
 });
 
+test("one of several shards names a replica that has fallen behind, however small its lag", () => {
+  const textOf = (replica: Partial<ReplicaReport>): string => {
+    const survey = surveyOf({ replicas: { 1: { matches: [[2, 40]] }, 2: replica } });
+    const keyspace = must(survey.catalog.keyspaces[0], "it has a keyspace");
+    const shards = survey.catalog.shards.map((shard) => {
+      return { ...shard, start: { ...shard.start, index: 0 } };
+    });
+    const details = keyspaceDetails(
+      { ...survey, catalog: { ...survey.catalog, shards } },
+      keyspace,
+    );
+    return detailsReply({ ...details, shardCount: 2 }).text(null) ?? "";
+  };
+  assert.not.match(textOf({}), "node 2:");
+  assert.match(textOf(lagging), /node 2: follower, not caught up, .*lag 10/);
+});
+
+test("the advice to replace a full node keeps the number of voters", () => {
+  const survey = surveyOf({ replicas: { 1: { writesByMajority: true }, 2: having("disk_low") } });
+  const { warnings } = findingLines(findingsIn(survey, nodeId(1)));
+  assert.match(warnings.join(), /kv member promote.*kv member drain.*kv member remove/);
+});
+
 test.run();
