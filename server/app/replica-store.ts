@@ -42,6 +42,7 @@ import { barrierMs } from "../replica/members/barriers.ts";
 import type { ClusterAnswer, ClusterRequest } from "../replica/members/membership.ts";
 import { FetchQueue } from "../replica/loop/fetch-queue.ts";
 import { needsOfCommand, needsOfQuery } from "../state/needs.ts";
+import { sicknessText } from "../replica/condition/sickness.ts";
 import type { Replica } from "../replica/loop/replica.ts";
 import type { Random, Clock } from "../ports.ts";
 import { assert } from "../base/assert.ts";
@@ -431,9 +432,15 @@ export class ReplicaStore implements Store, DenoBase {
     }
   }
 
-  async transferLeadership(to: NodeId): Promise<Result<{ readonly leader: NodeId }>> {
+  async transferLeadership(
+    to: NodeId,
+  ): Promise<Result<{ readonly leader: NodeId; readonly warning?: string }>> {
     const answer = await this.#askLeader({ kind: "transfer", to });
-    return answer.ok ? { ok: true, leader: to } : answer;
+    if (!answer.ok) return answer;
+    const sickness = (await this.#replica())?.conditions.sicknessOf(to) ?? null;
+    if (sickness === null) return { ok: true, leader: to };
+    const warning = `node ${to} hands the leadership over again if a healthy voter can take it, because ${sicknessText(sickness)}`;
+    return { ok: true, leader: to, warning };
   }
 
   async compact(revision?: number): Promise<CompactAnswer> {

@@ -23,8 +23,10 @@ export interface ClusterPort {
    * current members.
    */
   changeMembers(change: MemberChange, revision?: number): Promise<MembersAnswer>;
-  /** Transfers leadership to a voter, and resolves when it is the leader. */
-  transferLeadership(to: NodeId): Promise<Result<{ readonly leader: NodeId }>>;
+  /** Transfers leadership to a voter, and resolves when it is the leader. `warning` says that it is too sick to stay the leader. */
+  transferLeadership(
+    to: NodeId,
+  ): Promise<Result<{ readonly leader: NodeId; readonly warning?: string }>>;
   /**
    * Deletes the log and the change history of this node up to `revision`, or up to the last applied one. The
    * node keeps what it still needs itself. Other members are not affected: if one of them lacks deleted

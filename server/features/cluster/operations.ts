@@ -21,6 +21,7 @@ import {
 } from "../../store/field.ts";
 import { queryOf } from "../../store/format/key-path.ts";
 import { reply } from "../../store/format/reply-forms.ts";
+import { renderLine } from "../../store/format/terminal-text.ts";
 import { shortBody, writeRevisionField } from "./fields.ts";
 import { memberDeclarations } from "./member-operations.ts";
 import { statusDeclarations } from "./status-operations.ts";
@@ -41,12 +42,26 @@ const transfer = operation({
   route: "POST /v1/transfer",
   body: shortBody("Transfer", { to: newLeader }),
   isExclusive: true,
-  answer: plainKind("The node is the leader.", namedObject("Transferred", { leader: nodeIdField })),
+  answer: plainKind(
+    "The node is the leader.",
+    namedObject("Transferred", {
+      leader: nodeIdField,
+      warning: optionalField(
+        v.string(),
+        "The node is sick or full, so it does not stay the leader.",
+      ),
+    }),
+  ),
   run: ({ store }, { to }) => store.transferLeadership(to),
   command: {
     name: "transfer",
     words: ["to"],
-    reply: ({ leader }) => reply(`node ${leader} leads`, { leader }),
+    reply: ({ leader, warning }) =>
+      reply(
+        `node ${leader} leads`,
+        { leader, ...(warning && { warning }) },
+        { remark: warning === undefined ? null : renderLine(`warning: ${warning}`) },
+      ),
   },
 });
 

@@ -116,6 +116,7 @@ export class ClusterKeyspaces implements KeyspacePort {
       survey: () => (options.cluster() === null ? null : this.#clusterSurvey()),
       ownWarnings: () => options.ownWarnings?.() ?? [],
       isFailing: () => options.cluster()?.replica.info.isFailing === true,
+      isWaking: () => options.cluster()?.replica.conditions.isWaking === true,
       sickNodes: () => options.cluster()?.replica.conditions.reported ?? [],
       archives: options.archives,
       repairFindings: (survey) => this.selfRepair.findingsIn(survey),

@@ -7,6 +7,7 @@ import type { ReplicaReport, ReplicasReport } from "../../replica/shards/replica
 import {
   defaultKeyspace,
   emptyCatalog,
+  recordOn,
   type Keyspace,
   type Shard,
 } from "../../state/catalog/catalog.ts";
@@ -27,7 +28,7 @@ export interface ClusterSurvey extends Omit<DefaultSources, "trustsSilence"> {
   readonly shards: ShardSurvey;
 }
 
-/** Stands for the report of an earlier version, which says nothing about group 0. */
+/** Stands for a late report, and for the report of an earlier version, which says nothing about group 0. */
 const assumed: ReplicaReport = {
   group: 0,
   role: "follower",
@@ -36,6 +37,17 @@ const assumed: ReplicaReport = {
   bytes: 0,
   commitIndex: 0,
 };
+
+/** Adds a report of working replicas for each connected node that has not reported in time. */
+export function withAssumedReports(survey: ShardSurvey): ShardSurvey {
+  const reports = new Map(survey.reports);
+  for (const { id, isUp } of survey.topology.nodes) {
+    if (!isUp || reports.has(id)) continue;
+    const own = survey.catalog.shards.filter((shard) => recordOn(shard, id) !== undefined);
+    reports.set(id, { replicas: own.map(({ group }) => ({ ...assumed, group })), problems: [] });
+  }
+  return { ...survey, reports };
+}
 
 export function defaultSurvey(survey: ShardSurvey, sources: DefaultSources): ShardSurvey {
   const { topology } = survey;

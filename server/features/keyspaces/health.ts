@@ -17,7 +17,7 @@ import type { NodeId } from "../../raft/entry.ts";
 import type { Sickness } from "../../replica/condition/sickness.ts";
 import { isActive } from "../../state/keys/known-features.ts";
 import type { KeyspaceHealth } from "../../store/keyspaces.ts";
-import { defaultSurvey, type ClusterSurvey } from "./default-survey.ts";
+import { defaultSurvey, withAssumedReports, type ClusterSurvey } from "./default-survey.ts";
 import { findingLines } from "./finding-lines.ts";
 import { findingsIn, sicknessFindings, type Finding } from "./findings.ts";
 import { laggingNodes, MemberReadiness } from "./member-readiness.ts";
@@ -34,6 +34,8 @@ export interface ClusterHealthOptions {
   readonly ownWarnings: () => readonly string[];
   /** Whether a sickness keeps this node from following the catalog. Then it judges neither shards nor repairs. */
   readonly isFailing?: () => boolean;
+  /** Whether this node has just been paused. Then it cannot tell which nodes are down. */
+  readonly isWaking?: () => boolean;
   /** Default: no node is sick. */
   readonly sickNodes?: () => Iterable<readonly [NodeId, Sickness]>;
   /** The lag of each archive, as a warning or a note. Default: there are no archives. */
@@ -79,19 +81,24 @@ export class ClusterHealth {
     // unless the members are too old to be asked.
     const canAsk = survey !== null && isActive(survey.configuration, "node-reports");
     const isFailing = this.#options.isFailing?.() === true;
+    const isBlind = this.#options.isWaking?.() === true && survey !== null && missesNodes(survey);
     const { waits = [], notes: repairs = [] } =
-      survey === null || isFailing ? {} : this.#options.repairFindings(survey);
+      survey === null || isFailing || isBlind ? {} : this.#options.repairFindings(survey);
     const archives = (survey && this.#options.archives?.()) ?? [];
     const ofArchives = (areWarnings: boolean): string[] =>
       archives.flatMap(({ isWarning, text }) => (isWarning === areWarnings ? [text] : []));
     const notes = [...repairs, ...ofArchives(false)];
-    const judged = surveysIn(survey, true).slice(0, isFailing ? 1 : undefined);
+    const judged =
+      survey === null || isBlind ? [] : trustingSurveys(survey).slice(0, isFailing ? 1 : undefined);
     const findings = [
       ...sicknessFindings(this.#options.sickNodes?.() ?? []),
       ...judged.flatMap((each) => findingsIn(each, self)),
       ...waits,
     ];
-    const reported = surveysIn(survey, !canAsk);
+    const reported =
+      survey === null
+        ? []
+        : [defaultSurvey(survey.shards, { ...survey, trustsSilence: !canAsk }), survey.shards];
     const fragile = reported.flatMap((each) => fragileShards(each, self));
     const { problems, warnings } = findingLines(findings);
     this.#recent = { atMs: clock.monotonicMs(), findings };
@@ -100,7 +107,12 @@ export class ClusterHealth {
       health: {
         ok: true,
         problems,
-        warnings: [...warnings, ...ownWarnings(), ...ofArchives(true)],
+        warnings: [
+          ...warnings,
+          ...(isBlind ? [wakingText(self)] : []),
+          ...ownWarnings(),
+          ...ofArchives(true),
+        ],
         ...(notes.length > 0 && { notes }),
       },
       fragileShardCount: fragile.length,
@@ -119,8 +131,14 @@ export class ClusterHealth {
   }
 }
 
-/** The survey of `default`, and the survey of all other keyspaces. */
-const surveysIn = (survey: ClusterSurvey | null, trustsSilence: boolean): ShardSurvey[] =>
-  survey === null
-    ? []
-    : [defaultSurvey(survey.shards, { ...survey, trustsSilence }), survey.shards];
+const missesNodes = ({ shards }: ClusterSurvey): boolean =>
+  shards.topology.nodes.some(({ id }) => !shards.reports.has(id));
+
+const wakingText = (self: NodeId): string =>
+  `node ${self}: it was paused, so it cannot judge the other nodes yet; ask again, or ask another node`;
+
+/** The survey of `default`, and the survey of all other keyspaces. A connected node counts as working. */
+const trustingSurveys = (survey: ClusterSurvey): ShardSurvey[] => [
+  defaultSurvey(survey.shards, { ...survey, trustsSilence: true }),
+  withAssumedReports(survey.shards),
+];

@@ -20,7 +20,7 @@ import type { PeerMessage } from "../../protocol/peer-message.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { isPulse, pulseIn, pulseMessage, type Pulse } from "./pulse.ts";
 import { sicknessIn, sicknessText, type Sickness } from "./sickness.ts";
-import { Vitals } from "./vitals.ts";
+import { hasFastDisk, Vitals } from "./vitals.ts";
 
 /** The replica of group 0, whose connections carry the pulses. */
 export interface Carrier extends Pick<
@@ -46,6 +46,8 @@ interface Episode {
   readonly seenMs: number;
   /** It began within `relapseMs` after the one before. */
   readonly isRelapse: boolean;
+  /** The disk was found slow, and has not been fast since. */
+  hasSlowDisk: boolean;
 }
 
 const relapseMs = 10_000;
@@ -56,6 +58,8 @@ const alertMs = 8_000;
 /** A heartbeat or a pulse is late after this delay. TCP needs longer to replace a lost packet. */
 const lateMsMin = 150;
 const stallMsMin = 2_000;
+/** After a pause, a node needs at most about this time to connect to its peers again. */
+const wakingMs = 3_000;
 /** A process that gets a third of a processor is busy, and not starved. */
 const busyFactor = 3;
 
@@ -72,6 +76,8 @@ export class NodeConditions {
   readonly #told = new Set<NodeId>();
   readonly #episodes = new Map<NodeId, Episode>();
   #calmSinceMs = -Infinity;
+  #tickedMs = Infinity;
+  #wokeMs = -Infinity;
   #lackedRoom = false;
   #carrier: Carrier | null = null;
   #alert: { readonly timer: Timer; endMs: number; pulsedMs: number | null } | null = null;
@@ -117,9 +123,16 @@ export class NodeConditions {
     return this.vitals.figures.pendingMs >= this.#stallMs;
   }
 
+  /** Whether this process has just been paused for as long as a stall. Its peers may have closed their connections meanwhile. */
+  get isWaking(): boolean {
+    return (this.#carrier?.clock.monotonicMs() ?? Infinity) - this.#wokeMs < wakingMs;
+  }
+
   /** Call it on each tick of the carrier. */
   tick(carrier: Carrier, nowMs: number): void {
     this.#carrier = carrier;
+    if (nowMs - this.#tickedMs >= this.#stallMs) this.#wokeMs = nowMs;
+    this.#tickedMs = nowMs;
     for (const id of this.#heartbeatMs.keys()) this.#checkHeartbeat(carrier, id, nowMs);
     const { lacksRoom } = this.vitals;
     if (lacksRoom !== this.#lackedRoom || this.vitals.isSuspect(nowMs))
@@ -138,6 +151,7 @@ export class NodeConditions {
     this.#alert?.timer.cancel();
     this.#alert = null;
     this.#carrier = null;
+    this.#tickedMs = Infinity;
     this.#peers.clear();
     this.#sick = new Map();
   }
@@ -273,23 +287,30 @@ export class NodeConditions {
       if (2 * peer.beats * beatMs < this.#stallMs) current.push(id);
     }
     const sick = new Map<NodeId, Sickness>();
-    for (const id of pulses.keys()) {
+    for (const [id, pulse] of pulses) {
+      const last = this.#episodes.get(id);
+      if (last !== undefined && hasFastDisk(pulse)) last.hasSlowDisk = false;
       const sickness = sicknessIn({ pulses, current, stallMs: this.#stallMs }, id);
-      if (sickness !== null) sick.set(id, sickness);
+      if (sickness !== null) sick.set(id, this.#note(carrier, id, sickness));
     }
-    for (const [id, sickness] of sick) this.#note(carrier, id, sickness);
     this.#sick = sick;
   }
 
-  #note({ clock, inform }: Carrier, id: NodeId, sickness: Sickness): void {
+  /** Records a sickness, and returns the cause to name. */
+  #note({ clock, inform }: Carrier, id: NodeId, found: Sickness): Sickness {
     const seenMs = clock.monotonicMs();
     const last = this.#episodes.get(id);
     const isNew = last === undefined || seenMs - last.seenMs > relapseMs;
+    const hasSlowDisk = found === "disk_slow" || (!isNew && last.hasSlowDisk);
+    // Only the logs measure the disk. Other work on a slow disk blocks the loop, which delays timers and pulses.
+    const isSymptom = found === "starved" || found === "network_faulty";
+    const sickness = hasSlowDisk && isSymptom ? "disk_slow" : found;
     if (isNew) inform?.(`node ${id} is sick: ${sicknessText(sickness)}`);
     // The witnesses see a recovery at different moments, so a short break is no recovery.
     const isRelapse =
       !isNew &&
       (last.isRelapse || (!this.#sick.has(id) && seenMs - last.seenMs > 2 * alertPulseMs));
-    this.#episodes.set(id, { sickness, seenMs, isRelapse });
+    this.#episodes.set(id, { sickness, seenMs, isRelapse, hasSlowDisk });
+    return sickness;
   }
 }

@@ -34,6 +34,10 @@ const bulkBytes = 256 << 10;
 export const graceMsOf = (usualSyncMs: number | null): number =>
   Math.min(graceMsMax, Math.max(0, graceFactor * ((usualSyncMs ?? 0) - slowSyncMsMin)));
 
+/** False for an idle disk, because its speed is unknown. */
+export const hasFastDisk = ({ usualSyncMs, pendingMs }: VitalFigures): boolean =>
+  usualSyncMs !== null && Math.max(usualSyncMs, pendingMs) < slowSyncMsMin;
+
 /** The recent durations of one kind of work. */
 class Durations {
   readonly #slowMsMin: number;

@@ -676,6 +676,7 @@ export class Replica {
     this.measures.noteLeader(now);
     this.#options.leadershipChanged(now);
     this.#leaderChoice.leadershipChanged();
+    this.#clusterRequests.leadershipChanged();
     // Reads and writes that waited for a leader are sent in the next turn.
     if (now.leaderId !== null) this.#schedule();
   }

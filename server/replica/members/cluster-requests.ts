@@ -44,6 +44,8 @@ interface Asked {
   term: Term | null;
   /** The leader has started the transfer. The request is done when this node sees the new leader. */
   isAgreed: boolean;
+  /** This node has seen the new leader since the request. */
+  hasLed: boolean;
 }
 
 /** A request that this node handles as the leader. */
@@ -89,7 +91,15 @@ export class ClusterRequests {
       return;
     }
     const startMs = this.#nowMs();
-    this.#asked.push({ request, startMs, done, requestId: 0, term: null, isAgreed: false });
+    this.#asked.push({
+      request,
+      startMs,
+      done,
+      requestId: 0,
+      term: null,
+      isAgreed: false,
+      hasLed: false,
+    });
   }
 
   /** Call once a tick. Sends and retries requests, and times out late ones. */
@@ -102,6 +112,14 @@ export class ClusterRequests {
       this.#finish(asked, asked.requestId === 0 ? noLeader : unknown);
     }
     this.#taken = this.#taken.filter(({ startMs }) => startMs > lateMs);
+  }
+
+  /** Call it when the leader has changed. A sick node may hand the leadership over again before the next tick. */
+  leadershipChanged(): void {
+    for (const asked of this.#asked) {
+      const { request } = asked;
+      asked.hasLed ||= request.kind === "transfer" && request.to === this.#options.raft.leaderId;
+    }
   }
 
   /** Answers the requests whose entry is committed, or was replaced by another leader. */
@@ -152,7 +170,7 @@ export class ClusterRequests {
     const { leaderId, configuration, term } = raft;
     const { request } = asked;
     if (asked.isAgreed) {
-      if (request.kind === "transfer" && leaderId === request.to) {
+      if (request.kind === "transfer" && (asked.hasLed || leaderId === request.to)) {
         this.#finish(asked, { ok: true, configuration });
       }
       return;

@@ -5,25 +5,13 @@ import * as assert from "uvu/assert";
 import { connect } from "../../../client/client.ts";
 import type { FullLab } from "../../../lab/lab.ts";
 import { originOf, simulatedFetch } from "../../../lab/simulated-fetch.ts";
-import type { StoryCluster } from "../../../lab/story-cluster.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
 import type { KeyspaceCluster } from "../../../lab/keyspace-cluster.ts";
 import { must } from "../../../server/base/assert.ts";
 import { sicknessText, type Sickness } from "../../../server/replica/condition/sickness.ts";
 import { pageAt } from "../../style/manual.ts";
-import { leadersIn, tell } from "./scene.ts";
+import { checkOn, leadersIn, processOf, serverOf, tell, writeUntil } from "./scene.ts";
 import { sicknesses } from "./sicknesses.ts";
-
-const processOf = (cluster: KeyspaceCluster, id: number) =>
-  must(cluster.machine(id).process, "the node runs");
-const serverOf = (cluster: StoryCluster, id: number) => must(cluster.serverOf(id), "the node runs");
-const checkOn = (cluster: KeyspaceCluster, id: number) =>
-  serverOf(cluster, id).run(() => processOf(cluster, id).keyspaces.checks.check());
-
-/** Keeps the disks in use. A put may fail. */
-async function writeUntil(lab: FullLab, endMs: number): Promise<void> {
-  for (; lab.now < endMs; await lab.sleep(250)) await lab.kv.put("key", "").catch(() => {});
-}
 
 const causes: readonly (readonly [keyof typeof sicknesses, Sickness])[] = [
   ["syncs take 200 ms", "disk_slow"],

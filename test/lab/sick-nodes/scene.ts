@@ -40,6 +40,18 @@ export async function tell(
   if (failure !== null) throw failure.error;
 }
 
+export const processOf = (cluster: KeyspaceCluster, id: number) =>
+  must(cluster.machine(id).process, "the node runs");
+export const serverOf = (cluster: StoryCluster, id: number) =>
+  must(cluster.serverOf(id), "the node runs");
+export const checkOn = (cluster: KeyspaceCluster, id: number) =>
+  serverOf(cluster, id).run(() => processOf(cluster, id).keyspaces.checks.check());
+
+/** Keeps the disks in use. A put may fail. */
+export async function writeUntil(lab: FullLab, endMs: number): Promise<void> {
+  for (; lab.now < endMs; await lab.sleep(250)) await lab.kv.put("key", "").catch(() => {});
+}
+
 /** The leader of the newest term of each group, beginning with `default`. */
 export function leadersIn({ machines }: StoryCluster): { id: number; term: number }[] {
   const leaders: { id: number; term: number }[] = [];
