@@ -16,6 +16,7 @@ import { exitCodes, type ExitCode } from "../../node/process/exit.ts";
 import { printStderr, write } from "../../node/process/output.ts";
 import { subcommand } from "../command-line/subcommand.ts";
 import { aboutRequests } from "./client-commands.ts";
+import { findingsText, nodeText, type Health } from "./health-text.ts";
 
 export const healthCommand = subcommand({
   usage: "health",
@@ -41,19 +42,6 @@ const timeoutMs = 3_000;
 const restartAdvice =
   "to wait for a restarted node, ask its /safez, or use kv health --ignore-keyspaces";
 
-interface Health {
-  readonly endpoint: string;
-  readonly ready: boolean;
-  readonly tookMs: number;
-  /** The reason why the node is not ready. */
-  readonly detail?: string;
-  /** Present if there are findings about keyspaces or idempotency keys. A problem makes the node count as not ready. */
-  readonly problems?: readonly string[];
-  readonly warnings?: readonly string[];
-  /** Present if self-repair or an archive has something to say, and the token may see it. */
-  readonly notes?: readonly string[];
-}
-
 /** Asks all nodes in parallel, and prints one line for each, and each finding about keyspaces once. The exit code is 1 if one is not ready. */
 async function runHealth(
   endpoints: readonly string[],
@@ -62,24 +50,12 @@ async function runHealth(
 ): Promise<ExitCode> {
   const found = await Promise.all(endpoints.map((endpoint) => healthOf(endpoint, path)));
   for (const health of found) {
-    const line = mode === "json" ? jsonLine(health) : textOf(health);
+    const { serves: _, ...json } = health;
+    const line = mode === "json" ? jsonLine(json) : nodeText(health);
     if (health.ready || mode === "json") await write(process.stdout, `${line}\n`);
     else printStderr(line);
   }
-  const problems = found.flatMap((health) => health.problems ?? []);
-  // A replica that lags is a problem for its own node, and a warning for the others.
-  const warnings = found
-    .flatMap((health) => health.warnings ?? [])
-    .filter((text) => !problems.includes(text));
-  const findings = [
-    ...problems.map((text) => `problem: ${text}`),
-    ...warnings.map((text) => `warning: ${text}`),
-    ...found.flatMap(({ notes = [] }) => notes.map((text) => `note: ${text}`)),
-  ];
-  // Each node measures at its own moment, so their percentages and the lags of archives may differ.
-  const measured = /\d+ %|up to \d+ \w+ behind/g;
-  const distinct = new Map(findings.map((line) => [line.replaceAll(measured, ""), line]));
-  if (mode !== "json") for (const line of distinct.values()) printStderr(renderLine(line));
+  if (mode !== "json") for (const line of findingsText(found)) printStderr(renderLine(line));
   return found.every(({ ready }) => ready) ? exitCodes.done : exitCodes.refused;
 }
 
@@ -90,7 +66,7 @@ async function healthOf(endpoint: string, path: string): Promise<Health> {
   const kv = directClient([endpoint], { timeout: timeoutMs });
   const answer = await answered(() => kv.request({ method: "GET", path }));
   const tookMs = Math.round(10 * (performance.now() - startMs)) / 10;
-  const health = { endpoint: url.host, ready: answer.ok, tookMs };
+  const health = { endpoint: url.host, ready: answer.ok, serves: answer.ok, tookMs };
   if (!answer.ok) {
     const detail = answer.detail.replace(`${url.host}: `, "");
     const isRunning = answer.code === "no_leader" || answer.code === "stale";
@@ -132,6 +108,3 @@ async function findingsOf(
   const hidden = (count: number) => Array.from({ length: count }, () => `not shown; ${why}`);
   return { problems: hidden(counts.problems), warnings: hidden(counts.warnings) };
 }
-
-const textOf = ({ endpoint, ready, tookMs, detail = "" }: Health): string =>
-  ready ? `${endpoint} is ready (${tookMs} ms)` : `${endpoint} is not ready: ${renderLine(detail)}`;

@@ -84,7 +84,7 @@ scenario("a keyspace whose node is down fails the check, and holds up its moves"
   const failed = await says("health");
   assert.is(failed.code, 1);
   assert.match(failed.error, "problem: keyspace three: no majority, because node 3 is down\n");
-  assert.match(failed.error, /is not ready: .*\/safez.*--ignore-keyspaces/);
+  assert.match(failed.error, /serves, but reports .*\/safez.*--ignore-keyspaces/);
   await kv("health --ignore-keyspaces");
   assert.match((await says("rebalance")).error, "node 3 is down; shards with a replica there stay");
 

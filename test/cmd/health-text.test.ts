@@ -1,0 +1,37 @@
+/** How `kv health` merges what the nodes say. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { findingsText, nodeText, type Health } from "../../cmd/requests/health-text.ts";
+
+const node = (id: number, more: Partial<Health> = {}): Health => {
+  return { endpoint: `n${id}`, ready: true, serves: true, tookMs: 1, ...more };
+};
+const unready = { ready: false, serves: false };
+const outage = { problems: ["keyspace q: no majority, because nodes 1, 3 are down"] };
+const loss = { warnings: ["keyspace q: fewer copies, because node 2 is down"] };
+const doubt =
+  "warning: n2 cannot reach nodes 1, 3, but most ready nodes do not report that; check n2 and its network first";
+
+test("a node that most others contradict is not believed on which nodes are down", () => {
+  for (const own of [unready, { ready: false }])
+    assert.equal(findingsText([node(1, loss), node(2, { ...own, ...outage }), node(3, loss)]), [
+      `warning: ${loss.warnings[0]}`,
+      doubt,
+    ]);
+  assert.equal(findingsText([node(1), node(2, { ...unready, ...outage })]), [doubt]);
+});
+
+test("nodes are down if no ready node says otherwise, or if half of the ready nodes say so", () => {
+  const alone = [node(1, unready), node(2, { ...unready, ...outage }), node(3, unready)];
+  assert.equal(findingsText(alone), [`problem: ${outage.problems[0]}`]);
+  assert.equal(findingsText([node(1, loss), node(3)]), [`warning: ${loss.warnings[0]}`]);
+});
+
+test("a node whose /readyz is 200 is not called not ready", () => {
+  const detail = "3 problems with keyspaces";
+  assert.is(nodeText(node(1, { ready: false, detail })), `n1 serves, but reports ${detail}`);
+  assert.is(nodeText(node(1, { ...unready, detail: "no leader" })), "n1 is not ready: no leader");
+});
+
+test.run();
