@@ -37,6 +37,8 @@ interface ClusterNode {
   readonly residentBytes?: number;
   readonly version?: string;
   readonly repairing?: boolean;
+  readonly leftBehind?: boolean;
+  readonly sickness?: string;
   readonly requests?: Totals["requests"];
   readonly latency?: Totals["latency"];
 }
@@ -170,7 +172,7 @@ export function summaryOf(
   const ofNodes = problems.length + warnings.length === 0 ? warningsAbout : absenceOf;
   const own = [...nodes.flatMap(ofNodes), ...warningsOf(nodes, access)];
   const notes = [...own, ...warnings];
-  const up = nodes.filter(({ reachable }) => reachable).length;
+  const up = nodes.filter((node) => stateOf(node)[0] !== "bad").length;
   if (leaderId === null) return { tone: "bad", text: "No leader: writes are refused", notes };
   const leads = `, node ${leaderId} leads`;
   const tone = problems.length > 0 ? "bad" : "warn";
@@ -262,20 +264,44 @@ const roleText = ({ role, reachable, ageMs = 0 }: ClusterNode): string =>
 const isEmpty = ({ appliedIndex, behind = 0 }: ClusterNode): boolean =>
   appliedIndex === 0 && behind > behindMax;
 
+/** `behind` counts only the changes of `default`, which may be none while a shard is left behind. */
+function behindText(node: ClusterNode): string | false {
+  if (isEmpty(node)) return "all";
+  return node.leftBehind === true && node.behind === 0 ? "some" : ifKnown(node.behind, countText);
+}
+
+const sicknessWords: Readonly<Record<string, string>> = {
+  disk_slow: "slow disk",
+  starved: "starved",
+  network_faulty: "faulty network",
+  unresponsive: "not responding",
+};
+
+/** The tone is `bad` if the node counts as down. */
+export function stateOf(node: ClusterNode): readonly [tone: Summary["tone"], text: string] {
+  const { reachable, sickness, leftBehind, disk } = node;
+  if (!reachable) return ["bad", "not reachable"];
+  if (sickness === "disk_stalled") return ["bad", "disk stalled"];
+  if (leftBehind === true) return ["warn", "left behind"];
+  if (disk?.state === "low" || sickness === "disk_low") return ["warn", "disk almost full"];
+  return sickness === undefined ? ["good", "up"] : ["warn", sicknessWords[sickness] ?? "sick"];
+}
+
 function cellsOf(
   node: ClusterNode,
   { nodeId, leaderId }: Nodes,
   { rate, lead }: { readonly rate: Rate | null | undefined; readonly lead: (id: number) => void },
 ): Child[] {
   const { id, http, role, reachable } = node;
+  const [tone, state] = stateOf(node);
   const label = `Let it lead: node ${id}`;
   return [
     id === nodeId
       ? h("span", `Node ${id}`, h("span.quiet", " (this one)"))
       : h("a", { href: `//${http}/` }, `Node ${id}`),
     roleText(node),
-    h("span", icon(reachable ? "good" : "bad"), reachable ? "up" : "not reachable"),
-    isEmpty(node) ? "all" : ifKnown(node.behind, countText),
+    h("span", icon(tone), state),
+    behindText(node),
     ifKnown(rate && Math.round(rate.perSecond), countText),
     ifKnown(rate && quantileMs([rate], 0.99), durationText),
     ifKnown(node.disk?.freeBytes, bytesText),
@@ -295,6 +321,13 @@ async function letLead(id: number, said: Element, signal: AbortSignal): Promise<
     action: "Let it lead",
   });
   if (!isMeant) return;
-  await askNode("/v1/transfer", { method: "POST", body: { to: id }, signal });
-  replace(said, note("good", `Node ${id} leads.`));
+  const { warning } = await askNode<{ readonly warning?: string }>("/v1/transfer", {
+    method: "POST",
+    body: { to: id },
+    signal,
+  });
+  replace(
+    said,
+    warning === undefined ? note("good", `Node ${id} leads.`) : note("warn", sentence(warning)),
+  );
 }

@@ -49,6 +49,7 @@ import {
   ownReport,
   reportIn,
 } from "../../server/replica/members/node-report.ts";
+import { hasLeftBehind, replicasReportIn } from "../../server/replica/shards/replica-report.ts";
 import type { RequestBugs } from "./request-bugs.ts";
 import type { NodeObjects } from "../running/server-options.ts";
 import { servedFetch } from "./served-fetch.ts";
@@ -348,12 +349,14 @@ export class HttpService {
     const status = await this.#status();
     const own = ownReport(status, this.#requests.data);
     const { nodeId, commitIndex } = status;
-    const reports = new Map([[nodeId, { report: own, ageMs: 0, commitIndex }]]);
+    const isLeftBehind = hasLeftBehind(this.#options.shards.report);
+    const reports = new Map([[nodeId, { report: own, isLeftBehind, ageMs: 0, commitIndex }]]);
     for (const [id, { body, ...about }] of others ?? []) {
       const report = reportIn(body);
-      if (report !== null) reports.set(id, { report, ...about });
+      if (report === null) continue;
+      reports.set(id, { report, isLeftBehind: hasLeftBehind(replicasReportIn(body)), ...about });
     }
-    return nodesAnswer(status, reports);
+    return nodesAnswer(status, reports, this.#options.keeper.replica?.conditions.reported);
   }
 
   async #status(): Promise<Status> {

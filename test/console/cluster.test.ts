@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { type Access, certificateMsIn, summaryOf } from "../../console/cluster.ts";
+import { type Access, certificateMsIn, stateOf, summaryOf } from "../../console/cluster.ts";
 
 const dayMs = 86_400_000;
 const closed: Access = { isOpen: false, tokenMs: 90 * dayMs, certificateMs: 90 * dayMs };
@@ -76,6 +76,28 @@ test("the first line is not green while kv health has a finding", () => {
     notes: ["skew"],
   });
   assert.is(summaryOf(cluster, undefined, { problems: [], warnings: ["skew"] }).tone, "warn");
+});
+
+test("a node with a stalled disk counts as down, as in the findings", () => {
+  const nodes = network.nodes.map((node) =>
+    node.id === 3 ? { ...node, sickness: "disk_stalled" } : node,
+  );
+  assert.is(summaryOf({ ...network, nodes }, closed).text, "2 of 3 nodes are up, node 1 leads");
+});
+
+test("only a node without a fault is green", () => {
+  const node = { id: 1, http: "", role: "follower", reachable: true };
+  const low = { disk: { freeBytes: 1, state: "low" } } as const;
+  const states = [
+    [{}, "good", "up"],
+    [{ reachable: false, sickness: "unresponsive" }, "bad", "not reachable"],
+    [{ sickness: "disk_stalled" }, "bad", "disk stalled"],
+    [{ sickness: "disk_slow" }, "warn", "slow disk"],
+    [{ sickness: "of a later version" }, "warn", "sick"],
+    [low, "warn", "disk almost full"],
+    [{ ...low, sickness: "disk_low", leftBehind: true }, "warn", "left behind"],
+  ] as const;
+  for (const [figures, ...state] of states) assert.equal(stateOf({ ...node, ...figures }), state);
 });
 
 test.run();

@@ -65,6 +65,8 @@ const reportedFigures = v.partial(
     behind: documented(natural, "Committed changes that the node lacks."),
     ageMs: documented(natural, "The age of the figures of this node."),
     repairing: documented(v.boolean(), "Whether the node repairs damaged data."),
+    leftBehind: documented(v.boolean(), "True if a replica is left behind for lack of space."),
+    sickness: documented(v.string(), "The cause, if the node is sick, such as `disk_slow`."),
     residentBytes: natural,
     requests: v.object({ read: natural, write: natural, failed: natural }),
     latency: v.object({

@@ -4,6 +4,7 @@ import * as v from "valibot";
 import type { DataRequests } from "../../base/histogram.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { MemberStatus, Status } from "../../store/store.ts";
+import type { Sickness } from "../condition/sickness.ts";
 import type { ReceivedReport } from "./node-reports.ts";
 import { decodeJson } from "../../base/json.ts";
 import { shaped, encodeJson } from "../../protocol/peer-json.ts";
@@ -52,17 +53,21 @@ export const reportIn = (bytes: Uint8Array): NodeReport | null =>
 /** A report that this node has. */
 export interface KnownReport extends Pick<ReceivedReport, "ageMs" | "commitIndex"> {
   readonly report: NodeReport;
+  /** Whether a replica of the node is left behind, because its disk has no room. */
+  readonly isLeftBehind?: boolean;
 }
 
 /** The answer to `/v1/nodes`. */
 export function nodesAnswer(
   { nodeId, leaderId, commitIndex, members }: Status,
   reports: ReadonlyMap<NodeId, KnownReport>,
+  sick: ReadonlyMap<NodeId, Sickness> = new Map(),
 ): object {
   const nodes = members.map((member) => {
     const { id, http, match } = member;
     const known = reports.get(id);
-    const applied = known?.report.appliedIndex ?? match;
+    // A new leader has 0 for each member that has not responded yet.
+    const applied = known?.report.appliedIndex ?? (match === 0 ? undefined : match);
     return {
       id,
       http,
@@ -74,6 +79,8 @@ export function nodesAnswer(
         ? {}
         : { behind: Math.max(0, (known?.commitIndex ?? commitIndex) - applied) }),
       ...(known === undefined ? {} : { ageMs: Math.round(known.ageMs) }),
+      ...(known?.isLeftBehind === true && { leftBehind: true }),
+      ...(sick.has(id) && { sickness: sick.get(id) }),
     };
   });
   return { nodeId, leaderId, commitIndex, nodes };

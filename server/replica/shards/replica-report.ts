@@ -148,6 +148,10 @@ const carrierShape = v.object({ shards: v.optional(replicasShape) });
 export const replicasReportIn = (bytes: Uint8Array): ReplicasReport =>
   shaped(carrierShape, decodeJson(bytes))?.shards ?? { replicas: [], problems: [] };
 
+/** Whether any replica of the node is left behind. */
+export const hasLeftBehind = ({ replicas, ofDefault }: ReplicasReport): boolean =>
+  [ofDefault, ...replicas].some((each) => each?.conditions?.includes("left_behind") === true);
+
 /**
  * The faults of a replica that only its own node can find. The report of a replica lists the conditions that hold, and
  * `server/features/keyspaces/findings.ts` turns them into findings. Reports carry these names, so a name never changes.

@@ -151,4 +151,18 @@ test("a report with a wrong field is none", () => {
   assert.is(reportIn(body("{")), null);
 });
 
+test("a member that has not responded to a new leader is not behind by the whole log", () => {
+  const members = [0, 590].map((match, at) => ({ id: at + 2, match }));
+  const status = { nodeId: 1, leaderId: 1, commitIndex: 598, members } as unknown as Status;
+  const sick = new Map([[nodeId(2), "disk_slow"]] as const);
+  const { nodes } = nodesAnswer(status, new Map(), sick) as { nodes: Record<string, unknown>[] };
+  assert.equal(
+    nodes.map(({ behind, sickness }) => [behind, sickness]),
+    [
+      [undefined, "disk_slow"],
+      [8, undefined],
+    ],
+  );
+});
+
 test.run();
