@@ -35,11 +35,7 @@ export interface RestorableTimes {
   readonly state: "recorded" | "awaits_base" | "deleted";
 }
 
-export function restorableTimes({
-  keyspaces,
-  deleted,
-  first,
-}: Pick<SegmentHead, "deleted" | "first" | "keyspaces">): RestorableTimes[] {
+export function restorableTimes({ keyspaces, deleted, first }: SegmentHead): RestorableTimes[] {
   const present = keyspaces.map((each): RestorableTimes => {
     // The newest point stays, however old it is.
     const spans = spansFrom(spansOf(each), Math.min(first.timeMs, each.point?.endMs ?? 0));

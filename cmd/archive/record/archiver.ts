@@ -32,7 +32,7 @@ import { uploadLeftSpool } from "./left-spool.ts";
 import { idleSegmentMs, type Recording } from "./recording.ts";
 import { firstToKeep, removeBefore } from "./retention.ts";
 import { Spool, SpoolUseless } from "./spool.ts";
-import { storedStart } from "./start.ts";
+import { emptyHead, storedStart } from "./start.ts";
 import { StoredArchive } from "./stored-archive.ts";
 import { Troubles } from "./troubles.ts";
 
@@ -98,7 +98,7 @@ class Archiver {
     const { archive, clock, log } = options;
     this.#options = options;
     this.#clock = clock;
-    this.#stored = new StoredArchive(archive);
+    this.#stored = new StoredArchive(archive, emptyHead(options.clusterId));
     const shared = {
       ...options,
       troubles: new Troubles(log, clock),

@@ -13,7 +13,7 @@ import type { OpenedStream, SourceStream } from "../../../server/features/standb
 import { entryBytes, type LogEntry } from "../../../server/raft/entry.ts";
 import { crc32After } from "../../../server/base/checksum.ts";
 import { placeOfBase, type ArchiveBase, type FeedState } from "../read/format.ts";
-import { isHousekeeping } from "./lag-report.ts";
+import { isHousekeeping } from "../read/housekeeping.ts";
 import type { GroupSource } from "./ports.ts";
 import { idleSegmentMs, type Recording } from "./recording.ts";
 

@@ -154,5 +154,3 @@ function answerIn<T>(sent: Result<{ readonly answer: T }>): T {
   if (sent.ok) return sent.answer;
   throw new StartError(sent.detail, exitCodeOf(sent));
 }
-
-export { isHousekeeping } from "../read/housekeeping.ts";

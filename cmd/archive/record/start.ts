@@ -14,6 +14,12 @@ interface StartOptions extends Pick<ArchiverPorts, "archive" | "log"> {
   readonly clock: ArchiveClock;
 }
 
+/** The head before the first segment. */
+export function emptyHead(clusterId: string): SegmentHead {
+  const first = { sequence: 1, timeMs: 0 };
+  return { clusterId, sequence: 0, timeMs: 0, first, keyspaces: [], deleted: [] };
+}
+
 /** Rejects with a `StartError` if this archiver cannot continue the archive. */
 export async function storedStart(options: StartOptions): Promise<SegmentHead> {
   const { archive, clock, clusterId, log } = options;
@@ -22,8 +28,7 @@ export async function storedStart(options: StartOptions): Promise<SegmentHead> {
   if (head === null) {
     if (last > 0)
       throw new StartError(`${location} has only damaged segments; use another location`);
-    const first = { sequence: 1, timeMs: 0 };
-    return { clusterId, sequence: 0, timeMs: 0, first, keyspaces: [], deleted: [] };
+    return emptyHead(clusterId);
   }
   if (head.clusterId !== clusterId) {
     throw new StartError(

@@ -3,21 +3,20 @@
 import type { ArchiveReport } from "../../../server/store/archive.ts";
 import type { Archive } from "../read/archive.ts";
 import { nameOfSegment, placeOfBase, type SegmentHead } from "../read/format.ts";
-import { basesOf, oldestNeededBy, restorableTimes } from "../read/heads.ts";
+import { basesOf, gapsOf, oldestNeededBy } from "../read/heads.ts";
 import { ColdObject } from "../store/object-store.ts";
 import { clockToleranceMs } from "./archive-clock.ts";
 
-type StoredHead = Omit<SegmentHead, "clusterId" | "timeMs">;
-
 export class StoredArchive {
   /** The head of the last segment in the store. While the cluster is idle, its points are newer than the stored ones. */
-  head: StoredHead = { sequence: 0, first: { sequence: 1, timeMs: 0 }, keyspaces: [], deleted: [] };
+  head: SegmentHead;
   readonly #archive: Archive;
   /** The store has lost objects while this segment was open, so only later bases count. */
   #lostAt = 0;
   #probes = 0;
 
-  constructor(archive: Archive) {
+  constructor(archive: Archive, head: SegmentHead) {
+    this.head = head;
     this.#archive = archive;
   }
 
@@ -38,11 +37,7 @@ export class StoredArchive {
     // Nodes of version 1.0.0 know only the lag. A point in the future, from a wrong clock, has no known age.
     if (coveredMs === null || coveredMs > nowMs + clockToleranceMs)
       return { isEmpty: true, lagMs: nowMs };
-    const gaps = restorableTimes(this.head).flatMap(({ name: keyspace, spans }) => {
-      const [before, after] = [spans.at(-2), spans.at(-1)];
-      return before && after ? [{ keyspace, fromMs: before.toMs, toMs: after.fromMs }] : [];
-    });
-    const gap = gaps.sort((a, b) => a.toMs - b.toMs).at(-1);
+    const gap = gapsOf(this.head).at(-1);
     return { lagMs: Math.max(0, nowMs - coveredMs), ...(gap && { gap }) };
   }
 

@@ -7,6 +7,7 @@ import { Archive } from "../../../cmd/archive/read/archive.ts";
 import { encodeSegment } from "../../../cmd/archive/read/format.ts";
 import { ArchiveClock } from "../../../cmd/archive/record/archive-clock.ts";
 import { Spool } from "../../../cmd/archive/record/spool.ts";
+import { emptyHead } from "../../../cmd/archive/record/start.ts";
 import { Troubles } from "../../../cmd/archive/record/troubles.ts";
 import { s3SettingsOf } from "../../../cmd/archive/store/s3-settings.ts";
 import { S3Store } from "../../../cmd/archive/store/s3-store.ts";
@@ -28,14 +29,7 @@ async function storeWith(scope: Scope, ...replies: Reply[]) {
   return { requests, store: new S3Store(settings, { clock: instantClock() }) };
 }
 
-const head = {
-  clusterId: "c".repeat(32),
-  sequence: 1,
-  timeMs: 0,
-  first: { sequence: 1, timeMs: 0 },
-  keyspaces: [],
-  deleted: [],
-};
+const head = { ...emptyHead("c".repeat(32)), sequence: 1 };
 
 /** Stores one segment, and returns the lines of the log and the error that ends the archiver. */
 async function spooled(scope: Scope, store: S3Store): Promise<string[]> {
