@@ -177,10 +177,8 @@ class Archiver {
     this.#save(true);
     for (const recorder of this.#recorders) recorder.end();
     await this.#clock.within(2 * stopMs, this.#spool.drained);
-    this.#closed.abort();
     const failure = this.#failure?.error;
     const isRefused = failure instanceof StoreRefusal;
-    this.#spool.end(failure);
     if (isRefused || this.#failure === null) {
       const report = this.#report(isRefused ? failure.message : null);
       // A cluster that is down must not change the result.
@@ -189,6 +187,8 @@ class Archiver {
         report.catch(() => {}),
       );
     }
+    this.#closed.abort();
+    this.#spool.end(failure);
     // The next archiver of this process uses the same file.
     if (failure instanceof SpoolUseless) await this.#recording.bases.idle;
     if (this.#failure !== null) throw failure;

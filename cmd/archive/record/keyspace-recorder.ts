@@ -138,14 +138,17 @@ export class KeyspaceRecorder {
   }
 
   #keep({ startMs, endMs }: Round, shards: ArchivePoint["shards"]): void {
-    const { log, sequence } = this.#recording;
-    if (this.#hasGap) {
+    const { log, seal, sequence } = this.#recording;
+    const isFirst = this.#hasGap;
+    if (isFirst) {
       this.#earlier = spansOf({ earlier: this.#earlier, point: this.#point });
       log.info(`keyspace ${recordedName(this)} is recorded from ${isoTime(endMs)} on`);
     }
-    const sinceMs = this.#hasGap ? endMs : (this.#point?.sinceMs ?? endMs);
+    const sinceMs = isFirst ? endMs : (this.#point?.sinceMs ?? endMs);
     this.#point = { startMs, endMs, sinceMs, sequence: sequence(), shards };
     this.#hasGap = false;
+    // A segment keeps only its last points, and the times of a span begin with this one.
+    if (isFirst) seal();
   }
 
   async #round(): Promise<Round> {

@@ -2,8 +2,8 @@
  * The simulation of the archive. Real archivers run on simulated clocks, disks, feeds and a simulated store, while a cluster
  * takes writes. A seed has a theme of faults (`faults.ts`). Then all faults end, and the archive has to catch up.
  *
- * Twice a second, the lag that the nodes would show is compared with the true lag. At the end, the newest state and
- * random times of each keyspace are restored, and compared with the states that the cluster had (`checks.ts`).
+ * Twice a second, the lag that the nodes would show is compared with the true lag. At the end, the newest state, and the first
+ * and random times of each keyspace are restored, and compared with the states that the cluster had (`checks.ts`).
  */
 
 import { mkdtempSync, rmSync } from "node:fs";
@@ -110,6 +110,11 @@ class ArchiveSimulation {
       this.#note(`fault: ${fault}`);
       faults[fault](this.#stage);
     }
+    if (theme === "outage") {
+      // The last report of a stopping archiver has to name the reason too.
+      first.stop();
+      await this.#runUntil(time.nowMs + 8_000);
+    }
     if (theme === "outage" || theme === "wrong rights") this.#checkWarning();
     Object.assign(store, { refuses: "nothing", lostResponses: 0 });
     if (theme !== "slow store") store.writeMs = 20;
@@ -152,9 +157,9 @@ class ArchiveSimulation {
         () => `the newest state of ${name} lacks a write`,
       );
       if (this.#lostMs > 0) continue;
-      for (const { fromMs, toMs } of [...spans, ...spans].slice(0, 3)) {
-        const ms = fromMs + random.below(toMs - fromMs);
-        await this.#checks.checkRestore(name, { kind: "time", ms });
+      for (const { fromMs, toMs } of spans.slice(-2)) {
+        for (const ms of [fromMs, fromMs + random.below(toMs - fromMs)])
+          await this.#checks.checkRestore(name, { kind: "time", ms });
       }
     }
   }
