@@ -76,6 +76,7 @@ async function runAction(
     const known = location.startsWith("s3://") ? location.replace(/\/+$/, "") : resolve(location);
     return (await import("./record/run.ts")).forgetArchive(known, endpointsOf(flags.endpoints));
   }
+  if (flags["spool-dir"] === "") throw new UsageError("--spool-dir is empty; name a directory");
   if (action === "run") (await import("../serve/heap.ts")).useSmallHeap();
   const [{ Archive }, { openStore }] = await Promise.all([
     import("./read/archive.ts"),

@@ -44,7 +44,7 @@ export function asColdResult(error: unknown): ColdObject {
   throw error;
 }
 
-export const damagedAdvice = "choose a time that does not need it, as kv archive verify shows";
+export const damagedAdvice = "kv archive verify shows whether another time can be restored";
 
 /** A search ends after this many cold heads, because most of an archive may be cold. */
 const coldReadsMax = 64;

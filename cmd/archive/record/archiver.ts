@@ -31,7 +31,7 @@ import type { ArchiverPorts, GroupState } from "./ports.ts";
 import { uploadLeftSpool } from "./left-spool.ts";
 import { idleSegmentMs, type Recording } from "./recording.ts";
 import { firstToKeep, removeBefore } from "./retention.ts";
-import { Spool, SpoolUseless } from "./spool.ts";
+import { Spool, SpoolOutdated, SpoolUseless } from "./spool.ts";
 import { emptyHead, storedStart } from "./start.ts";
 import { StoredArchive } from "./stored-archive.ts";
 import { Troubles } from "./troubles.ts";
@@ -64,9 +64,8 @@ export async function archiveUntilStopped(options: ArchiverOptions): Promise<voi
       return await new Archiver(options).run();
     } catch (error) {
       if (!(error instanceof SpoolUseless) || options.signal.aborted) throw error;
-      options.log.warn(
-        `${error.message}, so the spool is deleted, and the archiver continues from the store`,
-      );
+      const step = error instanceof SpoolOutdated ? "deletes its spool, and begins" : "begins";
+      options.log.warn(`${error.message}, so the archiver ${step} again`);
     }
   }
 }
@@ -136,7 +135,8 @@ class Archiver {
     stopped.addEventListener("abort", () => this.#ended.abort(), { signal });
     await this.#turn();
     this.#repeat("the report to the cluster", turnMs / 3, () => this.#reportIfDue());
-    this.#repeat("deleting old objects", retentionMs, () => this.#removeOld());
+    if (keepMs < Infinity)
+      this.#repeat("deleting old objects", retentionMs, () => this.#removeOld());
     this.#repeat("looking for lost objects", retentionMs, async () =>
       this.#replaceLost(await this.#stored.countLost()),
     );
@@ -201,7 +201,7 @@ class Archiver {
       throw new StartError(
         `the store lacks the last writes: ${reached}; they wait in ${directory.path}, so keep that directory, and start the archiver again on this machine`,
       );
-    const isWhole = this.#recorded.every(({ point }) => point !== null);
+    const isWhole = this.#recorded.every(({ hasGap }) => !hasGap);
     log.info(`stopped; ${isWhole ? reached : "some keyspaces have no base yet"}`);
   }
 
@@ -332,9 +332,8 @@ class Archiver {
     this.#save(true);
     this.#basesFrom = this.#sequence;
     this.#stored.lostAt(this.#sequence);
-    this.#options.log.warn(
-      `the store has lost ${counted(count, "object", "objects")} of the newest state, so new bases begin; kv archive verify shows the times that are lost`,
-    );
+    const reason = `the store has lost ${counted(count, "object", "objects")} of the newest state, so new bases begin; kv archive verify shows the times that are lost`;
+    this.#recording.troubles.happened(reason);
   }
 
   async #reportIfDue(): Promise<void> {

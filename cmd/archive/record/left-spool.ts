@@ -1,6 +1,7 @@
 /** Uploads the spool of a cluster that is gone. After a lost site, it has the only copy of the last writes. */
 
 import { StartError } from "../../../node/process/exit.ts";
+import { isoTime } from "../read/heads.ts";
 import type { ArchiveClock } from "./archive-clock.ts";
 import type { ArchiverPorts } from "./ports.ts";
 import { SpoolFiles } from "./spool-files.ts";
@@ -22,7 +23,7 @@ export async function uploadLeftSpool(
   clusterId: string | null,
 ): Promise<void> {
   const { clock, directory, log } = options;
-  const files = new SpoolFiles(directory);
+  const files = new SpoolFiles(options);
   const { anchor } = files;
   if (anchor === null || anchor.clusterId === clusterId) return;
   const ended = new AbortController();
@@ -34,7 +35,7 @@ export async function uploadLeftSpool(
     stored: () => {},
     fatal: (error) => ended.abort(error),
   });
-  spool.load();
+  const newestMs = spool.load()?.newest.timeMs ?? 0;
   const hadChanges = spool.isUploading;
   spool.start();
   while (spool.isUploading && !spool.isStuck && !ended.signal.aborted)
@@ -50,6 +51,7 @@ export async function uploadLeftSpool(
       `${directory.path} has writes of cluster ${anchor.clusterId} that the store lacks: ${advice}`,
     );
   }
-  if (hadChanges) log.info(`the store now has the changes that waited in ${directory.path}`);
+  if (hadChanges)
+    log.info(`the store now has the changes of ${directory.path} up to ${isoTime(newestMs)}`);
   if (clusterId !== null) files.clear();
 }

@@ -52,7 +52,7 @@ function makePrivate(path: string, setting: string): void {
     const { code } = error as NodeJS.ErrnoException;
     if (code !== "EEXIST")
       throw new StartError(
-        `${path} cannot be made (${code}); set ${setting} to a writable directory`,
+        `${path} cannot be made (${code}); set ${setting} to a writable directory that exists`,
       );
     const found = lstatSync(path);
     if (!found.isDirectory() || found.uid !== (process.getuid?.() ?? found.uid))

@@ -5,13 +5,14 @@
  *   NUMBER.kva      a *part* of a segment that waits. It has the form of a segment, with the head of its moment
  *
  * The numbers count the files without holes. A process can continue from any part, so it uses the files up to the first
- * one that is missing or damaged.
+ * one that is missing or damaged. No restore can pass that hole. The later files get the ending `.unused`, and kv never deletes them.
  */
 
 import { StartError } from "../../../node/process/exit.ts";
 import { DiskError, readSmallFile, replaceFile } from "../../../storage/disk/disk.ts";
 import { decodeSegment, type ArchiveSegment, type SegmentHead } from "../read/format.ts";
-import type { SpoolDirectory } from "./ports.ts";
+import { isoTime } from "../read/heads.ts";
+import type { ArchiverPorts, SpoolDirectory } from "./ports.ts";
 
 type FileKind = "stored" | "kva";
 
@@ -25,9 +26,11 @@ export interface FoundFile {
 
 export class SpoolFiles {
   readonly #directory: SpoolDirectory;
+  readonly #log: ArchiverPorts["log"];
 
-  constructor(directory: SpoolDirectory) {
+  constructor({ directory, log }: Pick<ArchiverPorts, "directory" | "log">) {
     this.#directory = directory;
+    this.#log = log;
   }
 
   /** The head of the anchor. Null if the directory has no spool. */
@@ -36,11 +39,12 @@ export class SpoolFiles {
     return first?.segment.head ?? null;
   }
 
-  /** Yields the anchor, and then the parts. Deletes all other files at the end. */
+  /** Yields the anchor, and then the parts. Clears all other files away at the end. */
   *load(): Generator<FoundFile> {
     const anchors = this.#names().filter((name) => name.endsWith(".stored"));
     const first = Math.max(0, ...anchors.map((name) => Number.parseInt(name)));
     const kept = new Set<string>();
+    let last: SegmentHead | null = null;
     for (let number = first; ; number++) {
       const kind = number === first ? "stored" : "kva";
       const bytes = this.read(number, kind);
@@ -49,9 +53,29 @@ export class SpoolFiles {
         throw new StartError(`${this.#directory.path} was written by a later version; upgrade kv`);
       if (bytes === null || segment === null || segment === "damaged") break;
       kept.add(`${number}.${kind}`);
+      last = segment.head;
       yield { number, bytes: bytes.length, segment };
     }
-    for (const name of this.#names()) if (!kept.has(name)) this.#remove(name);
+    const others = this.#names().filter((name) => !kept.has(name));
+    const later = others.filter((name) => name.endsWith(".kva") && Number.parseInt(name) > first);
+    if (later.length > 0) this.#setAside(later, { number: first + kept.size, last });
+    for (const name of others) this.#remove(name);
+  }
+
+  #setAside(names: readonly string[], hole: { number: number; last: SegmentHead | null }): void {
+    const { disk, path } = this.#directory;
+    for (const name of names) {
+      let kept = `${path}/${name}.unused`;
+      while (disk.exists(kept)) kept += ".unused";
+      this.#tried(() => disk.rename(`${path}/${name}`, kept));
+    }
+    const [file, lost] =
+      hole.last === null
+        ? ["its first file", "all its changes"]
+        : [`${hole.number}.kva`, `its changes after ${isoTime(hole.last.timeMs)}`];
+    this.#log.warn(
+      `the spool ${path} is not whole, because ${file} is damaged or missing; ${lost} reach the archive only if the log of the cluster still has them; delete the files that end in .unused when you no longer need them`,
+    );
   }
 
   /** Returns false if the disk does not take the file. */

@@ -24,10 +24,13 @@ import type { ArchiverPorts } from "./ports.ts";
 import { SpoolFiles } from "./spool-files.ts";
 import type { Troubles } from "./troubles.ts";
 
-/** The spool does not continue the archive in the store. The archiver has to begin again, from the store. */
+/** The spool cannot be uploaded as it is. The archiver has to begin again, from the rest of the spool or from the store. */
 export class SpoolUseless extends StartError {
   override name = "SpoolUseless";
 }
+
+/** The spool does not continue the archive in the store. */
+export class SpoolOutdated extends SpoolUseless {}
 
 /** The archiver must end, because another one has written the next segment. */
 export class OtherArchiver extends StartError {
@@ -80,7 +83,7 @@ export class Spool {
 
   constructor(options: SpoolOptions) {
     this.#options = options;
-    this.#files = new SpoolFiles(options.directory);
+    this.#files = new SpoolFiles(options);
   }
 
   /** The heads of the last stored segment and of the newest part. Null if the last process has left nothing. */
@@ -115,7 +118,7 @@ export class Spool {
   /** Deletes the files, unless they have changes that only a later process can store. */
   end(failure: unknown): void {
     const isWrongSetting = failure instanceof StoreRefusal && this.#isNew;
-    const isUseless = failure instanceof SpoolUseless || failure instanceof OtherArchiver;
+    const isUseless = failure instanceof SpoolOutdated || failure instanceof OtherArchiver;
     if (this.isEmpty || isWrongSetting || isUseless) this.#files.clear();
   }
 
@@ -220,7 +223,9 @@ export class Spool {
   async #store(head: SegmentHead, bytes: Uint8Array): Promise<StartError | null> {
     const { store } = this.#options.archive;
     const [name, anchor] = [nameOfSegment(head.sequence), this.#anchor];
-    const outdated = new SpoolUseless(`${store.location} has changed since the last archiver here`);
+    const outdated = new SpoolOutdated(
+      `${store.location} has changed since the last archiver here`,
+    );
     if (anchor !== null && !(await this.#endsAt(anchor))) return outdated;
     if (await store.create(name, bytes)) {
       this.#isProven ||= !(await store.create(name, bytes));

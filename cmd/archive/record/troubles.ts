@@ -5,6 +5,7 @@ import type { Log } from "../../../node/process/log.ts";
 import type { ArchiveClock } from "./archive-clock.ts";
 
 const [retryMsFirst, retryMsMax] = [250, 10_000];
+const eventMs = 3_600_000;
 
 /** The keyspace was deleted. That is no trouble: its recorder ends as soon as the archiver has the new list of keyspaces. */
 export class KeyspaceGone extends StartError {
@@ -23,6 +24,7 @@ export class Troubles {
   readonly #clock: ArchiveClock;
   /** By the subject that fails, such as "the upload". */
   readonly #open = new Map<string, Trouble>();
+  #event: Trouble | null = null;
 
   constructor(log: Log, clock: ArchiveClock) {
     this.#log = log;
@@ -31,8 +33,15 @@ export class Troubles {
 
   /** Null if nothing fails. */
   get oldest(): Trouble | null {
-    const [trouble = null] = this.#open.values();
-    return trouble;
+    const [trouble] = this.#open.values();
+    const isRecent = this.#clock.monotonicMs - (this.#event?.sinceMs ?? -Infinity) < eventMs;
+    return trouble ?? (isRecent ? this.#event : null);
+  }
+
+  /** A loss that no retry undoes. It counts as a trouble for an hour, so that an operator sees it. */
+  happened(reason: string): void {
+    this.#log.warn(reason);
+    this.#event = { reason, sinceMs: this.#clock.monotonicMs };
   }
 
   has(subject: string): boolean {

@@ -8,7 +8,7 @@
 import { StartError } from "../../../node/process/exit.ts";
 import { must } from "../../../server/base/assert.ts";
 import { indexesOfShard } from "../../../server/state/catalog/catalog.ts";
-import type { Archive } from "../read/archive.ts";
+import { damagedAdvice, type Archive } from "../read/archive.ts";
 import type {
   ArchivePoint,
   RecordedKeyspace,
@@ -185,6 +185,11 @@ export class RestorePlanner {
     if (spans.length === 0 || target.kind === "newest")
       return new StartError(
         `${location} has no base of keyspace ${name}; kv archive list shows what it has`,
+      );
+    const ms = target.kind === "time" ? target.ms : NaN;
+    if (this.#spansOf(name).some(({ fromMs, toMs }) => fromMs <= ms && ms <= toMs))
+      return new StartError(
+        `${location} has lost the segments of keyspace ${name} at ${isoTime(ms)}; ${damagedAdvice}`,
       );
     const [wanted, flag, present] =
       target.kind === "time"

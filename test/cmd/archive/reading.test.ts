@@ -38,6 +38,15 @@ check("a time between two joined histories is not restored", async (written) => 
   );
 });
 
+check("a listed time whose segments are lost is called lost", async (written) => {
+  for (const ms of [1_000, 2_000, 3_000]) await written.point(ms);
+  for (const sequence of [1, 2]) await written.archive.store.remove(nameOfSegment(sequence));
+  assert.match(
+    await written.restore(1_500),
+    /^error: .* has lost the segments of keyspace default/,
+  );
+});
+
 check("verify names the times of joined histories, also after a new base", async (written) => {
   await joinHistories(written);
   assert.match(brief(await written.verify()), /^1 [^]*to times after 02s\n[^]*--new-base/);

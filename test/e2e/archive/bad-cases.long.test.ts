@@ -215,6 +215,7 @@ scenario("a running archiver makes a deleted archive restorable again", async (s
   await kv.put("b", "2");
   await scene.stop(archiver);
   assert.equal(await scene.content(), { a: "1", b: "2" });
+  assert.match(await scene.run("health"), "the store has lost");
 });
 
 scenario("old objects are deleted while the store takes no new ones", async (scope) => {

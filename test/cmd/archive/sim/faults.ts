@@ -58,6 +58,10 @@ export const faults = {
     time.after(2_900, () => second.stop());
   },
   "deleted spool": ({ first }) => first.disk.remove(spoolPath),
+  "damaged spool"({ first: { disk }, random }) {
+    const parts = disk.list(spoolPath).filter((name) => name.endsWith(".kva"));
+    if (parts.length > 0) disk.rot(`${spoolPath}/${random.pick(parts)}`, 100, 0);
+  },
   "deleted objects"({ lost, store }) {
     for (const name of [...store.objects.keys()]) store.remove(name);
     lost();
@@ -79,7 +83,7 @@ export const themes = {
   "wrong clock": ["clock jump", "clock jump", "kill"],
   "lost files": ["deleted objects", "deleted spool"],
   "two archivers": ["second archiver", "other machine"],
-  "small spool": ["refusal", "refusal", "kill"],
+  "small spool": ["refusal", "refusal", "kill", "damaged spool"],
   mixed: all.filter((name) => name !== "deleted objects"),
 } satisfies Record<string, Fault[]>;
 
