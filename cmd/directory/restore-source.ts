@@ -1,4 +1,4 @@
-/** What `kv restore` makes a cluster from: the parts of a backup file, or the states that it has rebuilt from an archive. */
+/** The data of the cluster that `kv restore` makes: the parts of a backup file, or the states that it has rebuilt from an archive. */
 
 import { defaultKeyspace, type Catalog } from "../../server/state/catalog/catalog.ts";
 import type { GroupSource, StateFileSource } from "../../storage/directory/group-making.ts";

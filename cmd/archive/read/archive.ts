@@ -51,7 +51,7 @@ const coldReadsMax = 64;
 
 /** Segments that are requested ahead, because most are small and a store may be far away. */
 const readAhead = 8;
-/** Of a larger segment, only this part is requested that early, so that the memory does not depend on the sizes. */
+/** Only this part of a larger segment is requested ahead, so that the memory does not depend on the sizes. */
 const aheadBytesMax = 1 << 20;
 
 /** The failure of a read is no error if the caller ends before it needs the result. */

@@ -1,7 +1,7 @@
 /**
  * The files of a spool. They outlive the process, because the cluster may have deleted their entries:
  *
- *   NUMBER.stored   the *anchor*. Its head is that of the last segment in the store
+ *   NUMBER.stored   the *anchor*. It has the head of the last segment in the store
  *   NUMBER.kva      a *part* of a segment that waits. It has the form of a segment, with the head of its moment
  *
  * The numbers count the files without holes. A process can continue from any part, so it uses the files up to the first

@@ -1,4 +1,4 @@
-/** What the store has confirmed, as opposed to what the archiver has read. Only this counts in a report. */
+/** The state of the archive that the store has confirmed. A report counts only this state, and no change that waits. */
 
 import type { ArchiveReport } from "../../../server/store/archive.ts";
 import type { Archive } from "../read/archive.ts";

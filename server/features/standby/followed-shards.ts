@@ -149,7 +149,7 @@ export class FollowedShards {
     return keyspacesWithout(this.#options.table, (shard) => this.#isComplete(shard));
   }
 
-  /** What a promotion means for messages between shards. Null if no keyspace with several shards has a directory here. */
+  /** The warning that a promotion can lose or double messages between shards. Null if no keyspace with several shards has a directory here. */
   get messageWarning(): string | null {
     const { directories, isCatalogCurrent, table } = this.#options;
     const onDisk = directories.groups();
