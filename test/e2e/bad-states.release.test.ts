@@ -217,7 +217,11 @@ badScenario("one low disk is a warning, and a second one stops the writes", asyn
   assert.match((await poor.ask("GET", "/v1/status")).text, /"state":"low"/);
   await cluster.node(1).mustPut("k", "default still takes writes");
 
-  for (const each of [disk, second]) each.fill(1 << 20);
+  // A node on a low disk deletes its old log, so the other program has to take that space too.
+  const fillBoth = (): void => [disk, second].forEach((each) => each.fill(1 << 20));
+  const filling = setInterval(fillBoth, 200);
+  scope.onEnd(() => clearInterval(filling));
+  fillBoth();
   await assertShown(scope, cluster, {
     cause: "disk_low",
     keyspaces: ["default", "mail"],
@@ -234,6 +238,7 @@ badScenario("one low disk is a warning, and a second one stops the writes", asyn
       );
     }
   }
+  clearInterval(filling);
   await remedy.byHand("disk_low", "free space", () => second.empty());
   await remedy.byHand("voter_disk_low", "free space", () => disk.empty());
   await remedy.assertEnded("disk_low", "voter_disk_low");
