@@ -1,8 +1,10 @@
 /** Many quick writes, and the first changes of a watch, for tests of the history on real nodes. */
 
-import { get, type Agent } from "node:http";
+import { once } from "node:events";
+import { get, type Agent, type IncomingMessage } from "node:http";
 import { createInterface } from "node:readline";
-import type { ClusterNode } from "./cluster.ts";
+import { type ClusterNode, formationMs } from "./cluster.ts";
+import { until } from "./wait.ts";
 
 export const putsPerTransaction = 125;
 
@@ -20,29 +22,84 @@ export async function putOthers(
   return answer.json()["revision"] as number;
 }
 
-/** Calls `found` with each change until the watch has caught up. Returns the status. `base` is the path of a keyspace. */
-export function watchUntilCurrent(
+interface WatchLine {
+  readonly type: string;
+  readonly revision: number;
+  readonly key: string;
+  readonly value?: string;
+  readonly prev?: { readonly value: string };
+  readonly last?: boolean;
+}
+
+interface WatchTarget {
+  /** The path of a keyspace. */
+  readonly base?: string;
+  readonly headers?: Record<string, string>;
+}
+
+/** Reads a watch until `isEnough` returns true. Returns the status, or null if the node sends the watcher away. */
+async function readWatch(
   { httpPort: port }: ClusterNode,
-  query: string,
-  found: (change: { key: string; value?: string; prev?: { value: string } }) => void,
-  { base = "", headers: more = {} }: { base?: string; headers?: Record<string, string> } = {},
-): Promise<number> {
-  const headers = { Accept: "application/x-ndjson", ...more };
-  return new Promise((resolve, reject) => {
-    const request = get({ host: "127.0.0.1", port, path: `${base}/v1/watch?${query}`, headers });
-    request.on("error", reject).on("response", (answer) => {
-      const end = (): void => {
-        resolve(answer.statusCode ?? 0);
-        request.destroy();
-      };
-      if (answer.statusCode !== 200) return end();
-      const lines = createInterface({ input: answer });
-      lines.on("error", reject).on("close", () => reject(new Error("the watch has ended")));
-      lines.on("line", (line) => {
-        const event = JSON.parse(line) as Parameters<typeof found>[0] & { type: string };
-        if (event.type === "progress") end();
-        else found(event);
-      });
-    });
+  { base = "", headers, query }: WatchTarget & { readonly query: URLSearchParams },
+  isEnough: (line: WatchLine) => boolean,
+): Promise<number | null> {
+  const request = get({
+    host: "127.0.0.1",
+    port,
+    path: `${base}/v1/watch?${query.toString()}`,
+    headers: { Accept: "application/x-ndjson", ...headers },
   });
+  try {
+    const [answer] = (await once(request, "response")) as [IncomingMessage];
+    const { statusCode: status = 0 } = answer;
+    if (status !== 200) return status === 503 ? null : status;
+    // `destroy` causes an error after the loop has ended.
+    const lines = createInterface({ input: answer }).on("error", () => {});
+    for await (const line of lines) if (isEnough(JSON.parse(line) as WatchLine)) return status;
+    return null;
+  } finally {
+    request.destroy();
+  }
+}
+
+/**
+ * Calls `found` with each change up to the newest revision, and returns the status. The first `progress` event is not the end,
+ * because it may come in the middle of a search. If the node is sick or has no leader for a moment, the watch continues.
+ */
+export async function watchUntilCurrent(
+  node: ClusterNode,
+  parameters: string,
+  found: (change: WatchLine) => void,
+  target: WatchTarget = {},
+): Promise<number> {
+  const [query, fromNow] = [new URLSearchParams(parameters), new URLSearchParams(parameters)];
+  fromNow.delete("since");
+  let newest = 0;
+  const findNewest = () =>
+    readWatch(node, { ...target, query: fromNow }, ({ revision }) => {
+      newest = revision;
+      return true;
+    });
+  const catchUp = () => {
+    const changes: WatchLine[] = [];
+    return readWatch(node, { ...target, query }, (line) => {
+      const isProgress = line.type === "progress";
+      if (!isProgress) changes.push(line);
+      if (!isProgress && line.last !== true) return false;
+      for (const change of changes.splice(0)) found(change);
+      query.set("since", String(line.revision));
+      return isProgress && line.revision >= newest;
+    });
+  };
+  const status = await untilServed(findNewest);
+  return status === 200 ? untilServed(catchUp) : status;
+}
+
+/** Repeats a watch that the node has sent away. An error, such as a broken connection, is a failure at once. */
+async function untilServed(read: () => Promise<number | null>): Promise<number> {
+  const ending = await until("the node serves the watch", formationMs, () =>
+    read().catch((error: Error) => error),
+  );
+  if (typeof ending !== "number") throw ending;
+  return ending;
 }
