@@ -174,7 +174,8 @@ export class RemoteStore implements CommandStore {
     return answeredOn(key, async () => {
       const request = sentRequestOf(getOperation, { key, ...recencyValuesOf(options) });
       const reply = await this.#request({ ...request, also: [404] }, options);
-      return { ...recencyOf(reply), row: reply.status === 404 ? null : rowOf(key, reply) };
+      if (reply.status !== 404) return { ...recencyOf(reply), row: rowOf(key, reply) };
+      return { ...recencyOf(reply), row: null, ...definedIn({ revision: revisionIn(reply) }) };
     });
   }
 

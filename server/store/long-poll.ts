@@ -102,12 +102,12 @@ function mayHaveChanged(row: Row | null, after: number, compacted: Failure | nul
  */
 async function whatWasMissed(
   poll: Poll,
-  { after, answer }: { readonly after: number; readonly answer: GetAnswer },
+  { after, answer }: { readonly after: number; readonly answer: GetAnswer & { readonly ok: true } },
 ): Promise<WaitedAnswer | null> {
   const { store, key, signal } = poll;
   const watch = await store.watch({ key, signal, since: after });
   if (!watch.ok) return now(watch.code === "compacted" ? answer : named(watch));
-  const missed = await firstChange(watch.batches, { orNothing: true });
+  const missed = await firstChange(watch.batches, answer.revision ?? after);
   return missed === null ? null : whatCame(poll, missed);
 }
 
@@ -118,18 +118,18 @@ async function whatCame(poll: Poll, came: Index | Failure): Promise<WaitedAnswer
 }
 
 /**
- * The revision of the first change. Null if the watch ends without one or, with `orNothing`, if the history has
- * none.
+ * The revision of the first change. Null if the watch ends without one, or if there is none up to the revision `until`.
+ * A `progress` event may come in the middle of a search of the history, so only its revision tells how far the search is.
  */
 async function firstChange(
   batches: WatchBatches,
-  { orNothing = false }: { readonly orNothing?: boolean } = {},
+  until = Infinity,
 ): Promise<Index | Failure | null> {
   for await (const batch of batches) {
     for (const event of batch) {
       if (event.type === "over") return event.failure;
       if (event.type !== "progress") return event.revision;
-      if (orNothing) return null;
+      if (event.revision >= until) return null;
     }
   }
   return null;

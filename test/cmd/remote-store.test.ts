@@ -6,6 +6,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { systemClock } from "../../node/process/system.ts";
 import { patientStore } from "../../cmd/transfer/patient-store.ts";
+import { index } from "../../server/raft/entry.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { sendEntering } from "../../server/features/leases/entering.ts";
 import { RemoteStore } from "../../cmd/remote/remote-store.ts";
@@ -146,12 +147,22 @@ test("every key and byte makes the round trip", async () => {
   await listener.close(0);
 });
 
+test("a missing row has the revision of the read, up to which a wait searches the history", async () => {
+  const { port, listener, store } = await serveRows();
+  const missing = { ok: true, level: "linearizable", row: null, revision: index(7) } as const;
+  store.get = async () => missing;
+  const client = new RemoteStore([url(port)]);
+  assert.equal(await client.get("k"), missing);
+  client.close();
+  await listener.close(0);
+});
+
 test("a missing row is null, with the level it was read at", async () => {
   const { port, listener } = await serveRows();
   const client = new RemoteStore([url(port)]);
-  assert.equal(await client.get("k"), { ok: true, level: "linearizable", row: null });
+  assert.equal(await client.get("k"), { ok: true, level: "linearizable", row: null, revision: 0 });
   const local = await client.get("k", { level: "local" });
-  assert.equal(local, { ok: true, level: "local", ageMs: 12, row: null });
+  assert.equal(local, { ok: true, level: "local", ageMs: 12, row: null, revision: 0 });
   client.close();
   await listener.close(0);
 });

@@ -16,6 +16,7 @@ import { index, lostEntriesMax } from "../../../../server/raft/entry.ts";
 import type { RowChanged } from "../../../../server/state/keys/changes.ts";
 import { openWatch } from "../../../../server/replica/requests/watching.ts";
 import { Watches } from "../../../../server/replica/watch/watches.ts";
+import type { WatchBatches } from "../../../../server/store/watching.ts";
 import { VirtualTime } from "../../simulated-nodes.ts";
 
 /** A key that had a row at revision 10, which has gone by revision 11. */
@@ -119,6 +120,29 @@ test("of a key that was not there and is not, nothing is told", async () => {
   await pass(2_000);
   await answer();
   assert.equal(absent.found, { kind: "unchanged", answer: nothing });
+});
+
+test("a `progress` from the middle of the history does not hide a deletion", async () => {
+  const deleted = {
+    type: "delete",
+    key: "k",
+    row: null,
+    revision: index(11),
+    isLast: true,
+  } as const;
+  async function* search(): WatchBatches {
+    yield [{ type: "progress", revision: index(10) }];
+    yield [{ ...deleted, before: null, revisionsBefore: null }];
+  }
+  async function* timedOut(): WatchBatches {}
+  const store: PolledStore = {
+    get: async () => nothing,
+    watch: async ({ forMs }) => ({
+      ok: true,
+      batches: forMs === undefined ? search() : timedOut(),
+    }),
+  };
+  assert.equal(await getChanged(store, "k", { wait: { ms: 1, after: 10 }, options: {} }), told);
 });
 
 const row = {
