@@ -3,6 +3,9 @@
  * row is written to the database. After a crash, the changes are applied again from the Raft log.
  *
  * A scan needs the order of the keys that are added or deleted. It finds a replaced row in the table, so these keys are not sorted.
+ *
+ * A row that is added and deleted between two flushes is *void*: it changes nothing in the table. Most rows of a busy queue
+ * end so. The buffer drops void rows, because every sort, scan and flush would have to pass them.
  */
 
 import { firstWhere } from "../../server/state/commands/first-where.ts";
@@ -30,9 +33,13 @@ export interface WaitingRow {
 
 /** New keys are collected up to this number and then sorted together. */
 const recentMax = 1_024;
+/** Up to this number of void rows stay, so that a key that comes and goes needs no query each time. */
+const voidKeptMax = 1_024;
+
+const isVoid = ({ stored, row }: WaitingRow): boolean => stored === null && row === null;
 
 interface KeyOrder {
-  /** All ordered keys except the newest ones, in sorted runs. Each run is at least twice as long as the next one. */
+  /** All ordered keys except the newest ones, in sorted runs. A new run is at most half as long as the one before it. */
   readonly runs: readonly string[][];
   readonly recent: string[];
 }
@@ -42,6 +49,7 @@ export class RowBuffer {
   /** It is replaced in one step, because the runtime may end a method at any point of its read. */
   #keys: KeyOrder = { runs: [], recent: [] };
   #orderedCount = 0;
+  #voidCount = 0;
   #replacing = 0;
   #addedBytes = 0;
 
@@ -89,8 +97,29 @@ export class RowBuffer {
   replace(waiting: WaitingRow, row: Row | null, checksum: number): void {
     if (waiting.stored === null) this.#addedBytes += bytesOf(row) - bytesOf(waiting.row);
     if (row === null && waiting.row !== null) this.order(waiting.row.key, waiting);
+    if (isVoid(waiting)) this.#voidCount--;
     waiting.row = row;
     waiting.checksum = checksum;
+    if (isVoid(waiting) && ++this.#voidCount > Math.max(voidKeptMax, this.#orderedCount / 2))
+      this.#dropVoid();
+  }
+
+  /** Reads all ordered keys, so call it only if most of them are void. */
+  #dropVoid(): void {
+    const stays = (key: string): boolean => {
+      if (!isVoid(this.#rowOf(key))) return true;
+      this.#rows.delete(key);
+      this.#orderedCount--;
+      return false;
+    };
+    const { runs, recent } = this.#keys;
+    const left = runs.map((run) => run.filter(stays)).filter((run) => run.length > 0);
+    this.#keys = { runs: left, recent: recent.filter(stays) };
+    this.#voidCount = 0;
+  }
+
+  #rowOf(key: string): WaitingRow {
+    return must(this.#rows.get(key), "a key in order has a row");
   }
 
   /** All rows, in any order. */
@@ -98,7 +127,7 @@ export class RowBuffer {
     return this.#rows.values();
   }
 
-  /** The ordered keys of a range and their rows, in the order of a scan. Add no rows during the iteration. */
+  /** The ordered keys of a range and their rows, in the order of a scan. Change no rows during the iteration. */
   *within({ start, end }: KeyRange, reverse: boolean): Generator<[string, WaitingRow]> {
     this.#sortRecent();
     const left: Cursor[] = [];
@@ -108,7 +137,7 @@ export class RowBuffer {
     }
     while (left.length > 0) {
       const key = takeNext(left, reverse);
-      yield [key, must(this.#rows.get(key), "a key in order has a row")];
+      yield [key, this.#rowOf(key)];
     }
   }
 

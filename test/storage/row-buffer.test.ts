@@ -2,6 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { must } from "../../server/base/assert.ts";
+import { index } from "../../server/raft/entry.ts";
 import { afterEveryKey, compareKeys } from "../../server/state/commands/key-range.ts";
 import { RowBuffer } from "../../storage/rows/row-buffer.ts";
 import { Random } from "../raft/random.ts";
@@ -29,6 +31,38 @@ test("keys come in the order of a scan, of any range, in both directions, at any
     assert.equal(found(true), ordered.toReversed());
   }
   assert.is(buffer.size, keys.length);
+});
+
+test("rows that are added and deleted again are dropped, and all other changes stay", () => {
+  const random = new Random(4);
+  const buffer = new RowBuffer();
+  const revisions = { revision: index(1), createRevision: index(1) };
+  const rowWith = (key: string) => ({
+    key,
+    value: new Uint8Array(1),
+    contentType: null,
+    ...revisions,
+  });
+  const stored = { ...revisions, checksum: 0, rowid: 1, hasDeadline: false, lease: undefined };
+  buffer.add("deleted", { stored, rowid: 1, row: null, checksum: 0, isOrdered: false });
+  const live: string[] = [];
+  for (let i = 0; i < 20_000; i++) {
+    const key = `${random.pick(odd)}${random.below(5_000)}`;
+    const [waiting, row] = [buffer.get(key), rowWith(key)];
+    if (waiting?.row) continue;
+    if (waiting) buffer.replace(waiting, row, 0);
+    else buffer.add(key, { stored: null, rowid: 0, row, checksum: 0, isOrdered: false });
+    if (live.push(key) > 100) {
+      const [gone = ""] = live.splice(random.below(live.length), 1);
+      buffer.replace(must(buffer.get(gone), "a live row stays"), null, 0);
+    }
+    if (random.below(300) !== 0) continue;
+    const found = [...buffer.within({ start: "", end: afterEveryKey }, false)];
+    const changes = found.filter(([, each]) => each.row ?? each.stored).map(([k]) => k);
+    assert.equal(changes, ["deleted", ...live].sort(compareKeys));
+    assert.equal([buffer.size, buffer.hasUnordered], [found.length, false]);
+    assert.ok(buffer.size < 1_200, `the buffer has ${buffer.size} rows`);
+  }
 });
 
 test.run();
