@@ -4,7 +4,7 @@
  * | answer | proof |
  * |---|---|
  * | a row | its checksum, which covers the key that was asked for |
- * | no row | the twin of the index has no such key either (`storage/tables/twin-indexes.ts`) |
+ * | no row | the twin of the index has no such key either (`storage/tables/twin-indexes.ts`), or has the same gap (`key-gaps.ts`) |
  * | the rows of a range | the twin has the same keys, and each row has its own proof |
  * | the keys of a range | the twin has the same keys; without twins, the rows are read |
  * | a row without its value | its checksum; if the value is large, the copy of its other columns in `kv_large` |
@@ -15,12 +15,13 @@ import { index } from "../../server/raft/entry.ts";
 import type { KeyRange } from "../../server/state/commands/key-range.ts";
 import { noBytes, type Row } from "../../server/state/commands/row.ts";
 import type { ScanOptions } from "../../server/state/keys/rows.ts";
-import type { SqliteRow } from "../sqlite/port.ts";
+import type { SqliteRow, SqliteStatement } from "../sqlite/port.ts";
 import { readRow, rowDamage } from "../tables/row-check.ts";
 import { keyIndex } from "../tables/schema.ts";
 import { StateDamaged } from "../tables/state-damaged.ts";
 import type { Statements } from "../tables/statements.ts";
 import { hasColumns } from "../tables/twin-indexes.ts";
+import { KeyGaps } from "./key-gaps.ts";
 import { usableRowid, type StoredVersion } from "./row-versions.ts";
 
 /** Rows that a scan reads at a time. Each may wait for the disk, and nothing interrupts a statement. */
@@ -50,15 +51,17 @@ export class StoredRows {
   #lastHead: { readonly key: string; readonly found: SqliteRow } | null = null;
   /** The ends of ranges without rows, by their starts. Each call of an object scans the queue of a lock, which is usually empty. */
   readonly #emptyRanges = new Map<string, string>();
+  readonly #gaps: KeyGaps;
 
   constructor(path: string, statements: Statements) {
     this.#path = path;
     this.#statements = statements;
+    this.#gaps = new KeyGaps(statements);
   }
 
   get(key: string): Row | null {
     if (this.#lastHead?.key === key) return readRow(key, this.#lastHead.found);
-    const found = this.#confirmed(key, this.#statements.get.get(key));
+    const found = this.#find(key, this.#statements.get);
     if (found !== null) this.#verify(key, found);
     this.#last = { key, found };
     return found && readRow(key, found);
@@ -68,6 +71,7 @@ export class StoredRows {
   changed(): void {
     this.#last = this.#lastHead = null;
     if (this.#emptyRanges.size > 0) this.#emptyRanges.clear();
+    this.#gaps.clear();
   }
 
   version(key: string): StoredVersion | null {
@@ -81,7 +85,7 @@ export class StoredRows {
   }
 
   #head(key: string): SqliteRow | null {
-    const found = this.#confirmed(key, this.#statements.getVersion.get(key));
+    const found = this.#find(key, this.#statements.getVersion);
     if (found === null) return null;
     this.#verifyHead(key, found);
     if (found["value"] !== null) this.#lastHead = { key, found };
@@ -140,6 +144,13 @@ export class StoredRows {
 
   damaged(key: string, how: string): StateDamaged {
     return new StateDamaged(this.#path, `the row of key ${JSON.stringify(key)} ${how}`);
+  }
+
+  #find(key: string, statement: SqliteStatement): SqliteRow | null {
+    if (this.#gaps.has(key)) return null;
+    const found = this.#confirmed(key, statement.get(key));
+    if (found === null) this.#gaps.missed(key);
+    return found;
   }
 
   /**
