@@ -5,7 +5,8 @@
  * clients. `--size` is that of the values in bytes (100). With `--calls N`, the load is one
  * JavaScript program with N calls under way, as in `npm run bench -- program`, and `--case NAME` selects one
  * of its cases, with the default client; with `--series N`, it adds values to N
- * series, as in `npm run bench -- series`.
+ * series, as in `npm run bench -- series`. With `--jobs N`, it adds and does jobs with N in flight, as in
+ * `npm run bench -- jobs`, and `--shared-revisions` gives its client that option.
  */
 
 import { execFile, spawnSync } from "node:child_process";
@@ -20,8 +21,10 @@ import { measure } from "./h2load.ts";
 import { isInstalled } from "./peers.ts";
 import { HttpWords } from "./http-words.ts";
 import { JitDump } from "./jit-dump.ts";
+import type { JobFigures, JobLoad } from "./jobs/load.ts";
 import type { CaseName } from "./program/cases.ts";
 import type { Figures, LoadArguments } from "./program/load.ts";
+import { outputOfLoad } from "./program/processes.ts";
 import { addValues } from "./series-load.ts";
 import { OwnCluster, profiledLoad, type ProfiledLoad } from "./own.ts";
 import type { AskedRole } from "./subject.ts";
@@ -32,6 +35,8 @@ const { values: flags } = parseArgs({
     calls: { type: "string" },
     case: { type: "string" },
     series: { type: "string" },
+    jobs: { type: "string" },
+    "shared-revisions": { type: "boolean", default: false },
     get: { type: "boolean", default: false },
     clients: { type: "string", default: String(profiledLoad.clients) },
     "warm-up": { type: "string", default: "25" },
@@ -42,6 +47,8 @@ const { values: flags } = parseArgs({
 });
 const valueBytes = Number(flags.size);
 const kind = flags.get ? "get" : "put";
+/** The unit of a load that needs no keys. */
+const ownUnit = (flags.series && "value") ?? (flags.jobs && "job");
 const profiled: ProfiledLoad = {
   ...profiledLoad,
   clients: Number(flags.clients),
@@ -172,12 +179,21 @@ async function countCalls(processId: number): Promise<Map<string, number> | null
   return counts;
 }
 
-/** Sends requests, or values of series, for so long. Returns how many were done in a second. */
+/** Sends requests, jobs or values of series for so long. Returns how many were done in a second. */
 async function loadFor(loadSeconds: number): Promise<number> {
   if (flags.series !== undefined) {
     const port = await cluster.port("leader");
     const series = Number(flags.series);
     return (await addValues({ port, series, clients: 4, seconds: loadSeconds })).perSecond;
+  }
+  if (flags.jobs !== undefined) {
+    const words: JobLoad = {
+      ...{ store: "kv", ports: [await cluster.port("leader")], processIds: [], packages: "" },
+      ...{ concurrency: Number(flags.jobs), seconds: loadSeconds },
+      sharesRevisions: flags["shared-revisions"],
+    };
+    const output = await outputOfLoad("node", new URL("jobs/load.ts", import.meta.url), words);
+    return (JSON.parse(output) as JobFigures).perSecond;
   }
   if (flags.calls === undefined) {
     return (await measure(generators, { scratch, seconds: loadSeconds })).perSecond;
@@ -202,7 +218,7 @@ async function showNode(place: AskedRole, load: Promise<number>): Promise<void> 
   await run("perf", ["record", ...sampled, ...which, "sleep", `${seconds}`]);
   const calls = await countCalls(processId);
   const count = Math.round(seconds * (await load));
-  const what = flags.series === undefined ? (flags.case ?? kind) : "value";
+  const what = ownUnit ?? flags.case ?? kind;
   console.log(`a ${what} on the ${place} (${count} in ${seconds} s)`);
   // The executable starts itself once more in the same process, and writes another dump then: the last one counts.
   const dumps = readdirSync(scratch).filter((name) => name.endsWith(`-${processId}.dump`));
@@ -227,7 +243,7 @@ if (problem !== null) throw new Error(problem);
 process.env["BUN_JSC_useJITDump"] = "1";
 process.env["BUN_JSC_jitDumpDirectory"] = scratch;
 const cluster = await OwnCluster.start(new HttpWords(scratch), executable);
-if (flags.series === undefined) await cluster.fill(profiled.keyCount, valueBytes);
+if (ownUnit === undefined) await cluster.fill(profiled.keyCount, valueBytes);
 const generators = await cluster.generators(kind, profiled);
 await loadFor(Number(flags["warm-up"]));
 // A little longer than it is looked at.

@@ -4,11 +4,16 @@
  *
  *     mkdir /tmp/clients && npm install --prefix /tmp/clients bullmq ioredis
  *     npm run bench -- jobs --packages /tmp/clients --redis /opt/redis/redis-server
+ *
+ * With `--sync-ms 2`, each node and redis has a disk of its own, on which a write takes that long. `disks/slow-disk.c` says
+ * what this needs. `--other EXECUTABLE` measures another build of kv in the same rounds.
  */
 
 import { cpus } from "node:os";
+import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
-import { BenchCluster } from "../cluster.ts";
+import { BenchCluster, kvExecutable } from "../cluster.ts";
+import { fullSpeed, SlowDisk } from "../disks/slow-disk.ts";
 import { versionOf } from "../peers.ts";
 import { printColumns } from "../program/columns.ts";
 import { directoryOfOthers, outputOfLoad, spawnRedis } from "../program/processes.ts";
@@ -23,6 +28,12 @@ const { values: flags } = parseArgs({
     redis: { type: "string", default: "redis-server" },
     /** The numbers of calls of `add` that are under way, and of jobs that the worker does at a time. */
     concurrency: { type: "string", default: "1,64" },
+    /** The options of the client of kv. */
+    clients: { type: "string", default: "sharedRevisions,default" },
+    "sync-ms": { type: "string", default: "0" },
+    other: { type: "string" },
+    /** The `client/client.ts` for the nodes of `--other`. Default: that of this version. */
+    "other-client": { type: "string" },
     rounds: { type: "string", default: "3" },
     /** The time for which jobs are added in a round. */
     seconds: { type: "string", default: "2" },
@@ -31,7 +42,13 @@ const { values: flags } = parseArgs({
   },
 });
 
-type Servers = Pick<JobLoad, "store" | "ports" | "processIds">;
+const syncMs = Number(flags["sync-ms"]);
+if (!(syncMs >= 0)) throw new Error("--sync-ms is a number of milliseconds, such as 2");
+const clients = flags.clients.split(",");
+if (clients.some((kind) => kind !== "sharedRevisions" && kind !== "default"))
+  throw new Error("--clients is sharedRevisions, default, or both with a comma between them");
+
+type Subject = Omit<JobLoad, "packages" | "concurrency" | "seconds"> & { readonly name: string };
 
 function versionOfBullMq(): string {
   try {
@@ -41,36 +58,51 @@ function versionOfBullMq(): string {
   }
 }
 
-async function startKv(): Promise<Servers> {
-  const cluster = await BenchCluster.start(3);
-  process.once("exit", () => cluster.end());
-  await cluster.leader();
-  return {
-    store: "kv",
-    ports: cluster.nodes.map(({ httpPort }) => httpPort),
-    processIds: cluster.nodes.map(({ process: { pid = 0 } }) => pid),
-  };
+/** The disks of `--sync-ms`. They have their full speed until the warm-up is over. */
+const disks: SlowDisk[] = [];
+
+async function newDisk(): Promise<string> {
+  const disk = await SlowDisk.mount();
+  disks.push(disk);
+  return disk.directory;
 }
 
-async function roundOf(servers: Servers, concurrency: number, seconds: string) {
-  const { packages } = flags;
-  const words: JobLoad = { ...servers, packages, concurrency, seconds: Number(seconds) };
+/** Starts three nodes, and warms them up. Returns a subject for each kind of client. */
+async function startKv(name: string, executable: string, client?: string): Promise<Subject[]> {
+  const directories = syncMs > 0 ? [await newDisk(), await newDisk(), await newDisk()] : [];
+  const cluster = await BenchCluster.start(3, [], executable, () => directories);
+  process.once("exit", () => cluster.end());
+  await cluster.leader();
+  const subjects = clients.map((kind): Subject => ({
+    name: `${name}, ${kind}`,
+    store: "kv",
+    sharesRevisions: kind === "sharedRevisions",
+    clientUrl: client === undefined ? undefined : pathToFileURL(client).href,
+    ports: cluster.nodes.map(({ httpPort }) => httpPort),
+    processIds: cluster.nodes.map(({ process: { pid = 0 } }) => pid),
+  }));
+  for (const each of subjects) await roundOf(each, 4, Number(flags["warm-up"]) / subjects.length);
+  return subjects;
+}
+
+async function roundOf(subject: Subject, concurrency: number, seconds: number) {
+  const words: JobLoad = { ...subject, packages: flags.packages, concurrency, seconds };
   const output = await outputOfLoad("node", new URL("load.ts", import.meta.url), words);
   return JSON.parse(output) as JobFigures;
 }
 
-/** Returns the figures of each round, for kv and for BullMQ. */
-async function measure(concurrency: number, all: readonly Servers[]): Promise<JobFigures[][]> {
-  const subjects = all.map((servers) => ({ servers, rounds: [] as JobFigures[] }));
+/** Returns the figures of each round, for each subject. */
+async function measure(concurrency: number, all: readonly Subject[]): Promise<JobFigures[][]> {
+  const results = all.map((subject) => ({ subject, rounds: [] as JobFigures[] }));
   for (let round = 1; round <= Number(flags.rounds); round++) {
-    for (const { servers, rounds } of round % 2 === 1 ? subjects : subjects.toReversed()) {
-      const figures = await roundOf(servers, concurrency, flags.seconds);
+    for (const { subject, rounds } of round % 2 === 1 ? results : results.toReversed()) {
+      const figures = await roundOf(subject, concurrency, Number(flags.seconds));
       rounds.push(figures);
       const rate = figures.perSecond.toFixed(0);
-      console.error(`${concurrency} at a time, round ${round}: ${servers.store} ${rate}/s`);
+      console.error(`${concurrency} at a time, round ${round}: ${subject.name} ${rate}/s`);
     }
   }
-  return subjects.map(({ rounds }) => rounds);
+  return results.map(({ rounds }) => rounds);
 }
 
 const summaryOf = (rounds: readonly JobFigures[], figure: keyof JobFigures) =>
@@ -81,28 +113,32 @@ const whole = (value: number): string => Math.round(value).toLocaleString("en-US
 const redisVersion = versionOf(flags.redis);
 if (redisVersion === null) throw new Error(`${flags.redis} cannot be run; see --redis`);
 const versions = `${redisVersion}\nBullMQ ${versionOfBullMq()}`;
-const redis = await spawnRedis(flags.redis, directoryOfOthers());
-const kv = await startKv();
-const all: readonly Servers[] = [kv, { store: "BullMQ", ...redis }];
-await roundOf(kv, 4, flags["warm-up"]);
+const redis = await spawnRedis(flags.redis, syncMs > 0 ? await newDisk() : directoryOfOthers());
+const all: readonly Subject[] = [
+  ...(await startKv("kv", kvExecutable)),
+  ...(flags.other === undefined ? [] : await startKv("other", flags.other, flags["other-client"])),
+  { name: "BullMQ", store: "BullMQ", ...redis },
+];
+for (const disk of disks) await disk.setSpeed({ ...fullSpeed, writeUs: 1_000 * syncMs });
 
-const rows = [["concurrency", "store", "jobs/s", "kv ÷ it", "client µs", "servers µs"]];
+const rows = [["concurrency", "store", "jobs/s", "÷ BullMQ", "client µs", "servers µs"]];
 for (const concurrency of flags.concurrency.split(",")) {
   const results = await measure(Number(concurrency), all);
-  const kvRate = summaryOf(results[0] ?? [], "perSecond").median;
+  const bullRate = summaryOf(results.at(-1) ?? [], "perSecond").median;
   for (const [at, rounds] of results.entries()) {
     const { median, least, most } = summaryOf(rounds, "perSecond");
     rows.push([
       concurrency,
-      all[at]?.store ?? "",
+      all[at]?.name ?? "",
       `${whole(median)} (${whole(least)}-${whole(most)})`,
-      (kvRate / median).toFixed(2),
+      (median / bullRate).toFixed(2),
       whole(summaryOf(rounds, "clientUs").median),
       whole(summaryOf(rounds, "serversUs").median),
     ]);
   }
 }
 console.log(`\n${cpus().length} × ${cpus()[0]?.model ?? "unknown"}\n${versions}`);
+if (syncMs > 0) console.log(`disks on which a write takes ${syncMs} ms`);
 console.log(`${flags.rounds} rounds that add for ${flags.seconds} s, medians (least-most)\n`);
 printColumns(rows);
 process.exit(0);

@@ -3,7 +3,7 @@
  * does them. The time ends when the last job is finished. Prints a `JobFigures` as JSON.
  */
 
-import { connect } from "../../../client/client.ts";
+import type * as Client from "../../../client/client.ts";
 import { cpuUs } from "../processor-time.ts";
 import { load } from "../program/stores.ts";
 
@@ -12,6 +12,10 @@ export interface JobLoad {
   readonly ports: readonly number[];
   /** The directory whose `node_modules` has `bullmq`. */
   readonly packages: string;
+  /** The client of kv has the option `sharedRevisions`. Otherwise it has its default options. */
+  readonly sharesRevisions?: boolean;
+  /** The URL of `client/client.ts` of another version. */
+  readonly clientUrl?: string | undefined;
   /** The number of loops that add, and the concurrency of the worker. */
   readonly concurrency: number;
   /** The time for which jobs are added. */
@@ -58,10 +62,12 @@ const data = { text: "x".repeat(100) };
 const given = JSON.parse(process.argv[2] ?? "") as JobLoad;
 const { concurrency, ports } = given;
 
-function kvQueue(): MeasuredQueue {
+async function kvQueue(): Promise<MeasuredQueue> {
+  const { connect } = (await import(
+    given.clientUrl ?? "../../../client/client.ts"
+  )) as typeof Client;
   const hosts = ports.map((port) => `127.0.0.1:${port}`);
-  // The published figures are those of adds that share revisions.
-  const jobs = connect(hosts, { sharedRevisions: true }).jobs(name);
+  const jobs = connect(hosts, given.sharesRevisions ? { sharedRevisions: true } : {}).jobs(name);
   return {
     add: (each) => jobs.add(JSON.stringify(each)),
     work(handler) {
@@ -91,7 +97,7 @@ function bullQueue(): MeasuredQueue {
   };
 }
 
-const queue = given.store === "kv" ? kvQueue() : bullQueue();
+const queue = given.store === "kv" ? await kvQueue() : bullQueue();
 let [added, done] = [0, 0];
 let onDone = (): void => {};
 const stopWorker = queue.work(() => {
