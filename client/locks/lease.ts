@@ -37,11 +37,12 @@ export class Lease {
   readonly id: number;
   readonly ttlMs: number;
   readonly #lost = new AbortController();
-  readonly #ended = new AbortController();
   readonly #options: LeaseOptions;
   /** The latest moment at which the lease certainly had its full time to live. */
   #from: Moment;
-  #isRenewing = false;
+  #isEnded = false;
+  /** Null unless a renewal is in flight. Most leases of jobs and locks end before their first one, and an abort is slow. */
+  #renewal: AbortController | null = null;
   #cancel: () => void = () => {};
 
   constructor(options: LeaseOptions) {
@@ -89,11 +90,11 @@ export class Lease {
   #check(): void {
     this.#cancel();
     this.#loseIfOver();
-    if (this.#ended.signal.aborted) return;
+    if (this.#isEnded) return;
     const renewalMs = this.ttlMs / renewalsPerTtl;
     const passedMs = elapsedMs(this.#from);
-    if (passedMs >= renewalMs && !this.#isRenewing) void this.#renew();
-    const nextMs = (this.#isRenewing ? this.ttlMs : renewalMs) - passedMs;
+    if (passedMs >= renewalMs && this.#renewal === null) void this.#renew();
+    const nextMs = (this.#renewal === null ? renewalMs : this.ttlMs) - passedMs;
     this.#cancel = afterQuietly(Math.min(checkMs, Math.max(0, nextMs)), () => this.#check());
   }
 
@@ -102,34 +103,35 @@ export class Lease {
   }
 
   async #renew(): Promise<void> {
-    this.#isRenewing = true;
+    const { signal } = (this.#renewal = new AbortController());
     const { renew } = this.#options;
-    while (!this.#ended.signal.aborted) {
+    while (!signal.aborted) {
       const began = thisMoment();
       try {
-        await renew(this.#ended.signal);
+        await renew(signal);
         this.#from = began;
         break;
       } catch (error) {
         if (KvError.is(error, "not_found")) this.#lose("it has expired or was revoked");
         if (KvError.is(error, "no_keyspace")) this.#lose("its keyspace was deleted", error.code);
         // A program that has nothing else to do can end here.
-        await quietPause(againMs, this.#ended.signal);
+        await quietPause(againMs, signal);
       }
     }
-    this.#isRenewing = false;
+    this.#renewal = null;
     this.#check();
   }
 
   #lose(why: string, code: "not_found" | "no_keyspace" = "not_found"): void {
-    if (this.#ended.signal.aborted) return;
+    if (this.#isEnded) return;
     this.#stop();
     const { title = `the lease ${this.id}` } = this.#options;
     this.#lost.abort(new KvError(code, `${title} is lost: ${why}`));
   }
 
   #stop(): void {
-    this.#ended.abort(ended);
+    this.#isEnded = true;
+    this.#renewal?.abort(ended);
     this.#cancel();
     this.#options.closing.removeEventListener("abort", this.#close);
   }
