@@ -84,11 +84,18 @@ export function withTraits<Schema extends Field>(
 export const ownTraits = (schema: object): Traits<unknown> =>
   (schema as { readonly traits?: Traits<unknown> }).traits ?? {};
 
+/** Each request asks for the traits of all its fields. */
+const knownTraits = new WeakMap<Field, Traits<unknown>>();
+
 /** The traits of a field, also if it is optional. */
-export const traitsOf = (field: Field): Traits<unknown> =>
-  "wrapped" in field
-    ? { ...traitsOf(field.wrapped as Field), ...ownTraits(field) }
-    : ownTraits(field);
+export function traitsOf(field: Field): Traits<unknown> {
+  let traits = knownTraits.get(field);
+  if (traits === undefined) {
+    traits = { ...("wrapped" in field && traitsOf(field.wrapped as Field)), ...ownTraits(field) };
+    knownTraits.set(field, traits);
+  }
+  return traits;
+}
 
 export const isOptional = (field: Field): boolean =>
   field.type === "optional" || field.type === "nullish";
