@@ -405,8 +405,8 @@ export class KeyValueStore implements StateMachine {
   }
 
   /**
-   * Replaces the state by a whole database, which `place` puts at the given path. The result is that of a recovery with
-   * the rows of that database. Throws `StateDamaged` if it has other hashes.
+   * Replaces the state by a whole database, which `place` puts at the given path. The new state is the same as if
+   * `beginRecovery` had received the rows of that database. Throws `StateDamaged` if the hashes of the database differ from `digest`.
    */
   *adopt<Step>(
     applied: AppliedState,

@@ -2,6 +2,7 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { configuration } from "../../server/raft/configuration.ts";
@@ -72,7 +73,7 @@ for (const make of [restoreGroup, seedGroup]) {
           return contentOf(group);
         });
         backup.close();
-        assert.ok(others.every((each) => JSON.stringify(each) === JSON.stringify(ofRows)));
+        assert.ok(others.every((each) => isDeepStrictEqual(each, ofRows)));
         assert.not.ok(existsSync(scene.path));
       }));
   }
