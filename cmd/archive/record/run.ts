@@ -32,7 +32,8 @@ export async function runArchiver(settings: RunSettings): Promise<Report> {
   const { location } = archive.store;
   const log = createLog({ level: "info", format: "text", wallMs: Date.now, write: printStderr });
   const clock = new ArchiveClock(machineClock);
-  await withSpoolDirectory({ location, parent }, async (directory) => {
+  const server = process.env["AWS_ENDPOINT_URL_S3"] ?? process.env["AWS_ENDPOINT_URL"] ?? "";
+  await withSpoolDirectory({ location, parent, server }, async (directory) => {
     const parts = { ...settings, clock, directory, log };
     const { clusterId } = await HttpGroupSource.ofCluster(endpoints, null)
       .state()
