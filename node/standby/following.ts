@@ -83,6 +83,13 @@ function currentToken(): string | null {
   }
 }
 
+/** The entries that a source has, and its standby lacks. */
+interface SourceLead {
+  readonly text: string;
+  /** Whether a promotion may lose writes. */
+  readonly mayLose: boolean;
+}
+
 export class Following implements StandbyPort {
   readonly #options: FollowingOptions;
   readonly #source: HttpSource;
@@ -423,7 +430,7 @@ export class Following implements StandbyPort {
     if (this.#standby === null) return notStandby;
     await untilTrue(() => this.#shards?.isSettled !== false, openingMs);
     const lack = await this.#lackOfSource();
-    if (lack !== null && !isForced) return this.#stillAnswering(lack.text);
+    if (lack !== null && !isForced) return this.#stillAnswering(lack);
     // While the source was asked, another request may have promoted this node, or its files may be replaced.
     const shards = this.#shards;
     if (shards === null) return notStandby;
@@ -462,7 +469,7 @@ export class Following implements StandbyPort {
   }
 
   /** Compares this node with its source. Null if no node of the source answers. */
-  async #lackOfSource(): Promise<{ readonly text: string; readonly mayLose: boolean } | null> {
+  async #lackOfSource(): Promise<SourceLead | null> {
     const answers: (FormedSource | SourceProblem)[] = [];
     const asked = this.#addresses.map(async (address) => {
       answers.push(await this.#source.info(address));
@@ -493,10 +500,13 @@ export class Following implements StandbyPort {
     return { text: `the source still answers, and ${has}`, mayLose };
   }
 
-  #stillAnswering(lack: string): Failure {
+  #stillAnswering({ text, mayLose }: SourceLead): Failure {
     const names = this.#shards?.missing ?? [];
     const detail =
-      `${lack}; ` +
+      `${text}; ` +
+      (mayLose
+        ? "to lose no write, stop the writers, and wait until kv standby shows 0 entries behind; "
+        : "") +
       (names.length > 0 ? `${lackOfStandby(names)}; ` : "") +
       "both would accept writes: stop the source first, or promote with --force";
     return conflict(detail);

@@ -48,7 +48,7 @@ scenario("a standby names a keyspace that does not fit, and an unknown lag", asy
   await kv.keyspace("mail").put("k", "second");
   assert.match(
     (await ask("POST /v1/standby/promote")).text,
-    /has at least \d+ entr.* lacks; the lag of mail is unknown;/,
+    /has at least \d+ entr.* lacks; the lag of mail is unknown; to lose no write, /,
   );
   const { warning } = (await ask("POST /v1/standby/promote?force")).json();
   assert.match(String(warning), /has at least \d+ entr.* lacks; .* keep its data directories/);
