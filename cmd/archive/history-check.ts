@@ -46,6 +46,10 @@ class GroupHistory {
     return this.#replay?.sequence ?? Infinity;
   }
 
+  get revision(): number {
+    return this.#replay?.revision ?? Infinity;
+  }
+
   async open(place: ReplayPlace): Promise<void> {
     // The replay itself compares no hashes, because it never has this revision.
     const point = { ...this.start.point, revision: -1 };
@@ -62,6 +66,7 @@ class GroupHistory {
     this.#replay = replay;
     this.#marked = replay.revision;
     this.#mark(replay);
+    await replay.verifyRows().catch((error: unknown) => this.fail(asDamageResult(error).detail));
   }
 
   apply(entries: readonly LogEntry[]): void {
@@ -167,9 +172,9 @@ export class HistoryCheck {
       for (const history of histories) {
         const { point, lastSequence } = history.start;
         if (sequence < history.sequence || sequence > lastSequence) continue;
-        if (segment instanceof ArchiveDamaged) history.fail(segment.detail);
-        else
+        if (!(segment instanceof ArchiveDamaged)) {
           for (const run of segment.runs) if (run.group === point.group) history.apply(run.entries);
+        } else if (history.revision < point.through) history.fail(segment.detail);
       }
     }
   }

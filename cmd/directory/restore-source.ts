@@ -22,6 +22,8 @@ export interface RestoreSource {
   readonly hasDefault: boolean;
   /** The other keyspaces. */
   readonly keyspaces: readonly ArchivedKeyspace[];
+  /** The line for a keyspace of the catalog that the source lacks. It says how to fill the keyspace. */
+  missingText(keyspace: string): string;
   /** Call it once for each shard. The group can be used while `use` runs. */
   read<T>(keyspace: string, shard: number, use: (group: RestoredGroup) => Promise<T>): Promise<T>;
   /** Long work awaits it regularly, so that the process handles signals. It may show the text. */
@@ -31,6 +33,8 @@ export interface RestoreSource {
 export const sourceOfBackup = (file: BackupParts): RestoreSource => ({
   hasDefault: file.parts.some(({ keyspace }) => keyspace === defaultKeyspace),
   keyspaces: file.archive?.contents.keyspaces ?? [],
+  missingText: (name) =>
+    `keyspace ${name} is not in the backup, and is missing until kv keyspace restore ${name} --file BACKUP`,
   read(keyspace, shard, use) {
     const part = file.parts.find((each) => each.keyspace === keyspace && each.shard === shard);
     return file.read(must(part, "the backup has each shard"), (backup, rowCount) =>

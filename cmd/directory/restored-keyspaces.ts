@@ -112,8 +112,7 @@ export async function makeReplicas(making: KeyspaceMaking, planned: Catalog) {
   for (const keyspace of planned.keyspaces) {
     const shards = shardsOf(planned, keyspace);
     if (shards.some((shard) => shard.clusterId !== clusterId)) {
-      const fill = `kv keyspace restore ${keyspace.name} --file BACKUP`;
-      lines.push(`keyspace ${keyspace.name} is not in the backup, and is missing until ${fill}`);
+      lines.push(source.missingText(keyspace.name));
       continue;
     }
     let rows = 0;

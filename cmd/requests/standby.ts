@@ -260,5 +260,8 @@ const promotedText = ({ clusterId, revision, missingKeyspaces = [] }: Promoted):
   `this node is now cluster ${clusterId}, as of entry ${revision} of its source; ` +
   "add members with kv member add" +
   missingKeyspaces
-    .map((name) => `\nkeyspace ${name} is missing until kv keyspace restore ${name} --file BACKUP`)
+    .map(
+      (name) =>
+        `\nkeyspace ${name} is missing until kv keyspace restore ${name} --file BACKUP, or --archive LOCATION`,
+    )
     .join("");

@@ -59,7 +59,14 @@ export const archiveReportJson = v.object({
   problemMs: v.exactOptional(natural),
   /** The store has confirmed no restorable state of the cluster. `lagMs` is then very large, for nodes of 1.0.0. */
   isEmpty: v.exactOptional(v.boolean()),
-  /** The last time within `--keep` that cannot be restored, in milliseconds since 1970. */
-  gap: v.exactOptional(v.object({ keyspace: v.string(), fromMs: wallTime, toMs: wallTime })),
+  /** The last time within `--keep` that cannot be restored, in milliseconds since 1970. An open gap has not ended at `toMs`. */
+  gap: v.exactOptional(
+    v.object({
+      keyspace: v.string(),
+      fromMs: wallTime,
+      toMs: wallTime,
+      isOpen: v.exactOptional(v.boolean()),
+    }),
+  ),
 });
 export type ArchiveReport = ValueOf<typeof archiveReportJson>;

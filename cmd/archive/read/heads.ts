@@ -46,6 +46,8 @@ export function restorableTimes({ keyspaces, deleted, first }: SegmentHead): Res
 
 export interface ArchiveGap extends TimeSpan {
   readonly keyspace: string;
+  /** No base has ended the gap yet, so `toMs` is only the time of the head. */
+  readonly isOpen: boolean;
 }
 
 /** The kept times that cannot be restored although the keyspace existed, in the order of their ends. */
@@ -53,7 +55,7 @@ export function gapsOf(head: SegmentHead): ArchiveGap[] {
   const gaps = restorableTimes(head).flatMap(({ name: keyspace, spans, state }) =>
     spans.flatMap(({ toMs: fromMs }, at) => {
       const toMs = spans[at + 1]?.fromMs ?? (state === "awaits_base" ? head.timeMs : null);
-      return toMs === null ? [] : { keyspace, fromMs, toMs };
+      return toMs === null ? [] : { keyspace, fromMs, toMs, isOpen: at === spans.length - 1 };
     }),
   );
   return gaps.sort((a, b) => a.toMs - b.toMs);

@@ -77,7 +77,10 @@ export class LagReport {
     this.#place = { token, sinceMs: performance.now() };
   }
 
-  /** Removes the reports about the location, also those that a restored cluster has inherited. Resolves to false if there is none. */
+  /**
+   * Removes the reports about the location, including the reports that a restored cluster has inherited.
+   * Resolves to whether it has removed a report.
+   */
   async remove(): Promise<boolean> {
     const listed = answerIn(
       await this.#ask((store) => sendOperation(store, listElections, { prefix: archiveElections })),

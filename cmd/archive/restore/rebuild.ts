@@ -80,7 +80,7 @@ export function withRebuiltState<T>(
       return await use({
         lines: keyspaces.map(reachedLine),
         toFile: (clusterId) => writeBackup(keyspaces, clusterId, path).finally(endProgress),
-        source: sourceOf(keyspaces, place.progress),
+        source: sourceOf(keyspaces, place),
       });
     } finally {
       closeQuietly(replays.flat());
@@ -101,7 +101,7 @@ function reachedLine(keyspace: RebuiltKeyspace): string {
 
 function sourceOf(
   rebuilt: readonly RebuiltKeyspace[],
-  progress: RestoreSource["progress"],
+  { archive, progress }: ReplayPlace,
 ): RestoreSource {
   return {
     hasDefault: rebuilt.some(({ settings }) => settings === null),
@@ -110,6 +110,8 @@ function sourceOf(
         ? []
         : [{ ...settings, shardBytes: replays.map(({ machine }) => machine.dataBytes) }],
     ),
+    missingText: (name) =>
+      `keyspace ${name} is missing until kv keyspace restore ${name} --archive ${archive.store.location} --at TIME; kv archive verify shows the times that are lost`,
     read(name, shard, use) {
       const keyspace = rebuilt.find(({ settings }) => (settings?.name ?? defaultKeyspace) === name);
       return use(must(keyspace?.replays[shard], "each shard is rebuilt").toGroup());

@@ -73,9 +73,15 @@ export async function replayPlans(
     place,
     views.flatMap((view) => view.end(place.warn)),
   );
+  for (const keyspace of left()) {
+    try {
+      for (const replay of keyspace.replays) await replay.verifyRows();
+    } catch (error) {
+      lose(place, keyspace, error);
+    }
+  }
   for (const { replays, isLost } of keyspaces)
     if (isLost) for (const replay of replays.splice(0)) replay.remove();
-  for (const replay of keyspaces.flatMap(({ replays }) => replays)) await replay.verifyRows();
   return keyspaces.map(({ replays }) => replays);
 }
 

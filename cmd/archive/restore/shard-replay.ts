@@ -84,18 +84,21 @@ export class ShardReplay {
     const file = `${directory}/base.sqlite`;
     const base = await downloadWholeBase(place, wanted.point, file);
     const plan = { ...wanted, point: { ...wanted.point, base } };
-    const backup = BackupReader.open(driver, file);
-    const { head } = backup;
-    backup.close();
+    let replay: ShardReplay | null = null;
     try {
-      const path = `${directory}/${group}.sqlite`;
-      const replay = new ShardReplay(place, plan, { path, base: head });
+      const backup = BackupReader.open(driver, file);
+      const { head } = backup;
+      backup.close();
+      replay = new ShardReplay(place, plan, { path: `${directory}/${group}.sqlite`, base: head });
       for (const bytes of replay.machine.copyUnverified(head.applied, head.digest, file))
         await progress(`copying the rows of ${base.name}: ${byteSizeText(bytes)}`);
       replay.machine.skipWal();
       replay.#checkFeatures();
       replay.#checkHashes();
       return replay;
+    } catch (error) {
+      replay?.remove();
+      throw asDamageOfBase(place, base, error);
     } finally {
       rmSync(file);
     }
@@ -121,7 +124,11 @@ export class ShardReplay {
 
   apply(entry: LogEntry): void {
     if (this.wants(entry)) this.lastWanted = entry.index;
-    this.machine.apply(entry);
+    try {
+      this.machine.apply(entry);
+    } catch (error) {
+      throw asDamageOfBase(this.#place, this.plan.point.base, error);
+    }
     if (entry.kind === "configuration") this.#checkFeatures();
     this.#checkHashes();
     if (this.machine.unflushedBytes > unflushedBytesMax) this.#flush();
@@ -177,12 +184,16 @@ export class ShardReplay {
     return { ...this.#base, applied: this.machine.applied, digest: this.machine.digest() };
   }
 
-  /** Call it after the last entry. Until then, only the hashes are verified, and not that the rows have them. */
+  /** Compares the rows with the hashes. All other checks compare only the hashes, so a restore calls it after the last entry. */
   async verifyRows(): Promise<void> {
     this.#flush();
     let count = 0;
-    for (count of this.machine.verifyAll())
-      await this.#place.progress(`verifying the state: ${counted(count, "row", "rows")}`);
+    try {
+      for (count of this.machine.verifyAll())
+        await this.#place.progress(`verifying the state: ${counted(count, "row", "rows")}`);
+    } catch (error) {
+      throw asDamageOfBase(this.#place, this.plan.point.base, error);
+    }
     this.#rowCount = count;
   }
 
@@ -237,6 +248,15 @@ export class ShardReplay {
     original.#machine = original.#open();
     original.machine.skipWal();
   }
+}
+
+/** The checksum of a base shows only that it has the bytes which the archiver stored. Its rows can still be wrong. */
+function asDamageOfBase({ archive }: ReplayPlace, { name }: ArchiveBase, error: unknown): unknown {
+  if (!(error instanceof StateDamaged && error.isRepairable)) return error;
+  return new ArchiveDamaged(
+    archive.store,
+    `${name} or its copy on this machine has wrong rows: ${error.detail}`,
+  );
 }
 
 /** Takes an earlier base if that of the point is damaged, because the log leads from there to the same state. */

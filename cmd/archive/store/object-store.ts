@@ -38,7 +38,8 @@ export class ColdObject extends StoreError {
   constructor(address: string, storageClass: string) {
     super(
       `${address} is in the storage class ${storageClass}, and cannot be read; ` +
-        "get it back with aws s3api restore-object, wait until that has ended, and try again",
+        "get it back with aws s3api restore-object, and also the other cold objects of the archive, because a restore may need many; " +
+        "wait until that has ended, and try again",
     );
   }
 }

@@ -169,7 +169,7 @@ function missingOf(survey: ShardSurvey, shard: Shard): Fault {
     return problem(
       "missing",
       [],
-      `${missing} with --file, or add a former node that has a copy; or lose the data with --empty or kv keyspace delete`,
+      `${missing} with --archive or --file, whichever has the newer data, or add a former node that has a copy; or lose the data with --empty or kv keyspace delete`,
     );
   const { node } = newest;
   const text = `${missing} with --from-node ${node}, because node ${node} has the newest copy`;
@@ -196,7 +196,7 @@ function restoreAdvice({ survey, shard, keyspace }: CheckedShard): string {
     return "see kv keyspace restore";
   if (newest === undefined) {
     const restore = `kv keyspace restore ${keyspace.name}`;
-    return `no node that answers has a copy: run ${restore} --file BACKUP --force, or lose the data with ${restore} --empty --force`;
+    return `no node that answers has a copy: run ${restore} --file BACKUP --force (with an archive, --archive LOCATION instead of --file), or lose the data with ${restore} --empty --force`;
   }
   const command = `${restoreCommandOf(survey.catalog, shard, newest.node)} --force`;
   return `of the nodes that answer, node ${newest.node} has the newest copy: keep its group-${shard.group}, and run ${command}`;

@@ -135,7 +135,8 @@ function silenceText(problem: string | null): string {
   return `its archiver does not report${last}; start kv archive run, or end this warning with kv archive forget`;
 }
 
-function gapText({ keyspace, fromMs, toMs }: NonNullable<ArchiveReport["gap"]>): string {
+function gapText({ keyspace, fromMs, toMs, isOpen }: NonNullable<ArchiveReport["gap"]>): string {
   const [from, to] = [fromMs, toMs].map((ms) => new Date(ms).toISOString());
+  if (isOpen === true) return `keyspace ${keyspace} has a gap since ${from}`;
   return `its last gap is in keyspace ${keyspace}, from ${from} to ${to}`;
 }

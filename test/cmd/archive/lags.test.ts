@@ -77,6 +77,11 @@ test("a problem becomes a warning when it has lasted", () => {
   assert.is(after(15_000).text, "the archive a is up to 1 s behind: no base");
 });
 
+test("health gives an open gap no end", () => {
+  const gap = { keyspace: "shop", fromMs: 1_000, toMs: 9_000, isOpen: true };
+  assert.match(lagOf({ ...report, gap }, 200).text, /keyspace shop has a gap since \S+01.000Z$/);
+});
+
 test("health and metrics name the last gap and the time of a problem", () => {
   const gap = { keyspace: "shop", fromMs: 1_000, toMs: 9_000 };
   const lag = lagOf({ ...report, gap, problem: "no base", problemMs: 3_000 }, 200);

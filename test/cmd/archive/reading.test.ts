@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { nameOfSegment } from "../../../cmd/archive/read/format.ts";
+import { verifyArchive } from "../../../cmd/archive/verify.ts";
 import { withWrittenArchive, type WrittenArchive } from "./written-archive.ts";
 
 const check = (name: string, run: (written: WrittenArchive) => Promise<void>) =>
@@ -171,7 +172,12 @@ check("list and verify name a gap, also one that has not ended", async (written)
   main.put("lost", 2_500);
   main.beginGap();
   await written.seal(4_000);
-  assert.match(brief(await written.verify()), /^0 [^]*default has a gap from 02s to 04s\n/);
+  assert.match(
+    brief(await written.verify()),
+    /^1 [^]*problem: keyspace default has a gap since 02s, [^]*not whole/,
+  );
+  const { lines } = await verifyArchive(written.archive, { isJson: true, isQuick: true });
+  assert.match(brief(lines.join()), '"gaps":[{"keyspace":"default","from":"02s","to":null}]');
   await written.point(5_000);
   assert.match(
     brief(await written.verify()),
@@ -179,6 +185,94 @@ check("list and verify name a gap, also one that has not ended", async (written)
   );
   assert.match(brief(await written.list()), /^0 [^]*gap: 02s to 05s\n/);
 });
+
+/** Both keyspaces have a point in each second from 1 to 8. `default` gets a new base at 4 s, and `shop` after a gap at 6 s. */
+async function writeEightSeconds(written: WrittenArchive): Promise<void> {
+  const [{ main }, shop] = [written, written.create("shop")];
+  for (let second = 1; second <= 8; second++) {
+    for (const each of written.keyspaces) each.put("a", second * 1_000 - 500);
+    if (second === 4) main.base = null;
+    if (second === 6) shop.beginGap();
+    if (second === 7) shop.base = null;
+    await written.point(second * 1_000);
+  }
+}
+
+for (const [lost, ofDefault, ofShop] of [
+  ["segment 1", "04s to 08s", "06s to 08s"],
+  ["segment 3", "01s to 02s, 04s to 08s", "01s to 02s, 06s to 08s"],
+  ["segment 5", "01s to 04s", "01s to 04s, 06s to 08s"],
+  ["base 1-0", "04s to 08s", "01s to 05s, 06s to 08s"],
+  ["base 6-1", "01s to 08s", "01s to 05s, 07s to 08s"],
+] as const)
+  check(`without ${lost}, list shows the times that can be restored`, async (written) => {
+    await writeEightSeconds(written);
+    const [kind, number] = lost.split(" ");
+    const base = (await written.store.list("base")).find((name) => name.includes(`0${number}-`));
+    await written.store.remove(kind === "base" ? `base/${base}` : nameOfSegment(Number(number)));
+    const said = brief(await written.list());
+    assert.match(said, /^1 [^]*problem: 1 object is missing/);
+    for (const [keyspace, wanted] of Object.entries({ default: ofDefault, shop: ofShop })) {
+      const spans = [...said.matchAll(new RegExp(`^${keyspace} +((\\d+)s to (\\d+)s)$`, "gm"))];
+      assert.is(spans.map(([, text]) => text).join(", "), wanted);
+      for (const [, , from, to] of spans)
+        for (const ms of [Number(from) * 1_000, Number(to) * 1_000 - 300, Number(to) * 1_000])
+          assert.match(await written.restore(ms, { keyspace, withOthers: false }), /verified$/);
+    }
+  });
+
+check("list and verify name lost times at the beginning and at the end", async (written) => {
+  await writeEightSeconds(written);
+  for (const sequence of [1, 2, 3, 6]) await written.store.remove(nameOfSegment(sequence));
+  assert.match(
+    brief(await written.list()),
+    "default  lost: 01s to 04s\ndefault  04s to 05s\ndefault  lost: 05s to 08s\n",
+  );
+  assert.match(brief(await written.verify()), /default .* times before 04s\n.* times after 05s\n/);
+});
+
+check("list keeps an idle keyspace, and passes cold segments after a loss", async (written) => {
+  const idle = written.create("idle");
+  for (const ms of [1_000, 2_000, 3_000, 4_000, 5_000]) {
+    if (ms === 2_000) idle.put("a", ms - 500);
+    written.main.put("a", ms - 500);
+    await written.point(ms);
+  }
+  await written.store.remove(nameOfSegment(4));
+  assert.equal((await written.verify()).match(/\w+(?= cannot be restored to)/g), ["default"]);
+  written.store.cold.add(nameOfSegment(3));
+  assert.match(brief(await written.list()), /^1 .*\ndefault +01s to 02s\n.*\nidle +01s to 05s\n/);
+  assert.match(
+    await written.restore(undefined, { keyspace: "idle", withOthers: false }),
+    /verified$/,
+  );
+});
+
+for (const sql of [
+  "UPDATE kv SET value = x'00' WHERE key = 'changed'",
+  "UPDATE kv SET value = x'00' WHERE key = 'kept'",
+  "DELETE FROM kv WHERE key = 'kept'",
+  "DROP TABLE kv",
+])
+  check(`a base with a valid checksum costs only its keyspace after ${sql}`, async (written) => {
+    const shop = written.create("shop");
+    await written.point(1_000);
+    for (const key of ["changed", "kept"]) shop.put(key, 1_500);
+    [shop.base, shop.damagingSql] = [null, sql];
+    await written.point(2_000);
+    shop.put("changed", 2_500);
+    await written.point(3_000);
+    assert.match(await written.restore(), /^error: .*keyspace shop cannot be restored, .* base\//);
+    const lost: string[] = [];
+    const said = await written.restore(undefined, {
+      ifLost: ({ keyspace }) => void lost.push(keyspace),
+    });
+    assert.equal([lost, said.match(/(?<=keyspace )\w+/g)], [["shop"], ["default"]]);
+    [shop.base, shop.damagingSql] = [null, null];
+    await written.point(4_000);
+    assert.match(brief(await written.verify()), /^1 [^]*shop .* times after 01s and before 04s\n/);
+    for (const ms of [1_000, 4_000]) assert.match(await written.restore(ms), /shop .*verified$/);
+  });
 
 check("an archive without a base is a problem", async (written) => {
   await written.seal(1_000);

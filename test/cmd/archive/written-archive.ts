@@ -63,6 +63,8 @@ export class WrittenKeyspace {
   point: ArchivePoint | null = null;
   earlier: TimeSpan[] = [];
   hasGap = true;
+  /** Changes the rows of each new base, before its checksum is made. */
+  damagingSql: string | null = null;
 
   constructor(name: string, group: number, scene: Scene) {
     this.name = name;
@@ -159,13 +161,18 @@ export class WrittenArchive {
   }
 
   async #baseOf(
-    { group, scene: { store } }: WrittenKeyspace,
+    { group, scene: { store }, damagingSql }: WrittenKeyspace,
     madeMs: number,
   ): Promise<ArchiveBase> {
     const path = join(this.#directory, "base.sqlite");
     const head = { clusterId, applied: store.applied, digest: store.digest() };
     const writer = new BackupWriter({ driver, path, view: roomy(store.prepareSnapshot()), head });
     while (writer.step(1 << 20) === "more") await nextTurn();
+    if (damagingSql !== null) {
+      const database = driver.open(path);
+      database.exec(damagingSql);
+      database.close();
+    }
     const content = readFileSync(path);
     const sha256 = createHash("sha256").update(content).digest("hex");
     const logFrom = this.sequence + 1;

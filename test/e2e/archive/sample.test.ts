@@ -118,10 +118,9 @@ scenario("with one keyspace damaged, the advice restores the others", async (sco
       await scene.run(restore),
       new RegExp(`^1 kv: .*keyspace ${name} cannot .*add --skip-damaged`),
     );
-    assert.match(
-      await scene.run(`${restore} --skip-damaged`),
-      new RegExp(`^0 [^]*warning: keyspace ${name} is left out`),
-    );
+    const said = await scene.run(`${restore} --skip-damaged`);
+    assert.match(said, new RegExp(`^0 [^]*warning: keyspace ${name} is left out`));
+    if (!isOfDefault) assert.match(said, `restore shop --archive ${scene.location} --at TIME`);
     cluster.startAll();
     await cluster.whole();
     return contentOf(clientOfCluster(scope, cluster, isOfDefault ? "shop" : "default"));
