@@ -53,9 +53,14 @@ scenario("the archive has no dependency, and is small", async () => {
     [],
   );
   const sizes = files.map((name) => statSync(join(project, "node_modules/kv", name)).size);
-  const megabytes = Math.round(sizes.reduce((sum, size) => sum + size) / 1e6);
+  const megabytes = sizes.reduce((sum, size) => sum + size) / 1e6;
   const manual = readFileSync(join(root, "docs/start/install.md"), "utf8");
-  assert.match(manual, `The package has ${megabytes} MB`);
+  const stated = Number(/The package has about (\d+) MB/.exec(manual)?.[1]);
+  // A figure that was rounded correctly holds for at least half a megabyte in each direction.
+  assert.ok(
+    Math.abs(stated - megabytes) < 1,
+    `the package has ${megabytes.toFixed(2)} MB: write ${Math.round(megabytes)} in docs/start/install.md`,
+  );
 });
 
 scenario(
