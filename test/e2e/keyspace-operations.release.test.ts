@@ -81,9 +81,15 @@ scenario("a keyspace whose node is down fails the check, and holds up its moves"
   for (const name of ["one", "two", "three"]) await fill(name, " --replicas 1");
   const down = cluster.node(3);
   await down.stop();
-  const failed = await says("health");
-  assert.is(failed.code, 1);
-  assert.match(failed.error, "problem: keyspace three: no majority, because node 3 is down\n");
+  // A node that a busy machine has paused judges no keyspace for a moment.
+  const failing = (text: RegExp) =>
+    until(`health says ${text}`, joinMs, async () => {
+      const said = await says("health");
+      assert.match(said.error, text);
+      assert.is(said.code, 1);
+      return said;
+    });
+  const failed = await failing(/problem: keyspace three: no majority, because node 3 is down\n/);
   assert.match(failed.error, /serves, but reports .*\/safez.*--ignore-keyspaces/);
   await kv("health --ignore-keyspaces");
   assert.match((await says("rebalance")).error, "node 3 is down; shards with a replica there stay");
@@ -106,15 +112,16 @@ scenario("a keyspace whose node is down fails the check, and holds up its moves"
   mkdirSync(join(down.directory, "group-77"));
   down.start();
   await assertCopyOn(cluster.node(1), "three");
-  const warned = await says("health");
-  assert.match(warned.error, /^warning: node 3: \S*group-77/);
-  assert.is(warned.code, 0);
+  await until("health names the directory", joinMs, async () => {
+    const warned = await says("health");
+    assert.match(warned.error, /^warning: node 3: \S*group-77/);
+    assert.is(warned.code, 0);
+    return true;
+  });
   await kv("keyspace delete one --confirm one");
   await kv("token create root --admin");
   await cluster.node(2).stop();
-  const hidden = await says("health");
-  assert.match(hidden.error, /problem: not shown; .*KV_TOKEN/);
-  assert.is(hidden.code, 1);
+  await failing(/problem: not shown; .*KV_TOKEN/);
 });
 
 scenario("a name stays taken while a deleted keyspace may still commit", async (scope) => {
