@@ -33,6 +33,7 @@ interface LayoutReplica {
   readonly node: number;
   readonly role: string;
   readonly isWanted: boolean;
+  readonly isLate?: boolean | undefined;
   readonly lag: number | null;
   readonly bytes: number | null;
 }
@@ -157,6 +158,7 @@ function conditionOf(
   if (state === "missing" && (shards.length < 2 || replicas.length === 0)) return ["bad", state];
   if (state === "deleting" || state === "forming") return ["warn", state];
   if (!hasMajority) return ["bad", "no majority"];
+  if (leader === null && replicas.some(({ isLate }) => isLate)) return ["warn", "leader unknown"];
   if (leader === null) return ["bad", found.down > 0 ? "leader not reachable" : "no leader"];
   if (found.isFull) return ["warn", "full"];
   if (found.down > 0) return ["warn", `${found.down} down`];
@@ -164,11 +166,11 @@ function conditionOf(
 }
 
 function markOf(replica: LayoutReplica, to: readonly number[] = []): ReplicaMark {
-  const { node, role, lag, bytes } = replica;
+  const { node, role, isLate, lag, bytes } = replica;
   const kind = kindOfReplica(replica, to.includes(node));
   const isLeavingLeader = kind === "leaving" && role === "leader";
   const parts = [
-    kind === "down" && role === "absent" ? "does not run" : kind,
+    isLate ? "reports late" : kind === "down" && role === "absent" ? "does not run" : kind,
     isLeavingLeader && role,
     bytes !== null && bytesText(bytes),
     lag !== null && lag > 0 && `lag ${countText(lag)}`,
@@ -177,12 +179,15 @@ function markOf(replica: LayoutReplica, to: readonly number[] = []): ReplicaMark
   return { kind, sign, text: `node ${node}: ${parts.filter(Boolean).join(", ")}` };
 }
 
-function kindOfReplica({ role, isWanted }: LayoutReplica, isNew: boolean): ReplicaMark["kind"] {
+function kindOfReplica(
+  { role, isWanted, isLate }: LayoutReplica,
+  isNew: boolean,
+): ReplicaMark["kind"] {
   if (role === "down") return "down";
   if (!isWanted) return "leaving";
   if (role === "leader") return "leader";
   if (isNew || role === "learner") return "joining";
-  return role === "absent" ? "down" : "follower";
+  return role === "absent" && !isLate ? "down" : "follower";
 }
 
 /** At most `max` rows. If some are left out, those with a fault come first. */

@@ -3,6 +3,11 @@
 import { nodesPhrase } from "../../server/features/keyspaces/phrases.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
 
+interface DownLine {
+  readonly line: string;
+  readonly nodes: readonly number[];
+}
+
 export interface Health {
   readonly endpoint: string;
   readonly ready: boolean;
@@ -16,6 +21,8 @@ export interface Health {
   readonly warnings?: readonly string[];
   /** Present if self-repair or an archive has something to say, and the token may see it. */
   readonly notes?: readonly string[];
+  /** The findings that call nodes down. Absent for a node of 1.0.0 or earlier. */
+  readonly down?: readonly DownLine[];
 }
 
 export function nodeText({ endpoint, ready, serves, tookMs, detail = "" }: Health): string {
@@ -41,14 +48,19 @@ export function findingsText(all: readonly Health[]): string[] {
   return [...new Map(findings.map((line) => [line.replaceAll(measured, ""), line])).values()];
 }
 
-/** The nodes that a finding calls down. Nodes of all versions send findings only as sentences. */
-const downIn = (text: string): number[] =>
-  [...text.matchAll(/nodes? (\d+(?:, \d+)*)(?: and \d+ more)? (?:is|are) down/g)].flatMap(
-    ([, ids = ""]) => ids.split(", ").map(Number),
+/** Nodes of 1.0.0 and earlier send findings only as sentences, in these words. */
+const releasedWords = /nodes? (\d+(?:, \d+)*)(?: and \d+ more)? (?:is|are) down/g;
+
+const downLinesOf = ({ down, problems = [], warnings = [] }: Health): readonly DownLine[] =>
+  down ??
+  [...problems, ...warnings].flatMap((line) =>
+    [...line.matchAll(releasedWords)].map(([, ids = ""]) => ({
+      line,
+      nodes: ids.split(", ").map(Number),
+    })),
   );
 
-const downFor = ({ problems = [], warnings = [] }: Health): number[] =>
-  [...problems, ...warnings].flatMap(downIn);
+const downFor = (health: Health): number[] => downLinesOf(health).flatMap(({ nodes }) => nodes);
 
 /** A disconnected node takes the other nodes for down. An operator who believes it would restart the nodes that work. */
 function withoutContradicted(health: Health, witnesses: readonly Health[]): Health {
@@ -57,7 +69,10 @@ function withoutContradicted(health: Health, witnesses: readonly Health[]): Heal
   );
   if (contradicted.length === 0) return health;
   const { endpoint, problems = [], warnings = [] } = health;
-  const holds = (text: string): boolean => !downIn(text).some((id) => contradicted.includes(id));
+  const doubted = downLinesOf(health).filter(({ nodes }) =>
+    nodes.some((id) => contradicted.includes(id)),
+  );
+  const holds = (text: string): boolean => doubted.every(({ line }) => line !== text);
   const doubt = `${endpoint} cannot reach ${nodesPhrase(contradicted)}, but most ready nodes do not report that; check ${endpoint} and its network first`;
   return {
     ...health,

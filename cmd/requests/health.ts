@@ -50,7 +50,7 @@ async function runHealth(
 ): Promise<ExitCode> {
   const found = await Promise.all(endpoints.map((endpoint) => healthOf(endpoint, path)));
   for (const health of found) {
-    const { serves: _, ...json } = health;
+    const { serves: _, down: __, ...json } = health;
     const line = mode === "json" ? jsonLine(json) : nodeText(health);
     if (health.ready || mode === "json") await write(process.stdout, `${line}\n`);
     else printStderr(line);
@@ -81,7 +81,8 @@ async function healthOf(endpoint: string, path: string): Promise<Health> {
   return { ...health, ready: false, detail, ...nonEmpty(found) };
 }
 
-const nonEmpty = ({ problems, warnings, notes }: KeyspaceHealth): Partial<Health> => ({
+const nonEmpty = ({ problems, warnings, notes, down }: KeyspaceHealth): Partial<Health> => ({
+  ...(down && { down }),
   ...(problems.length + warnings.length > 0 && { problems, warnings }),
   ...(notes && { notes }),
 });
@@ -89,7 +90,7 @@ const nonEmpty = ({ problems, warnings, notes }: KeyspaceHealth): Partial<Health
 /** A probe has no token, and gets only the numbers. An older node ignores the parameter. */
 const withFindingsPath = "/readyz?findings=count";
 
-type FindingCounts = Readonly<Record<keyof KeyspaceHealth, number>>;
+type FindingCounts = Readonly<Record<"problems" | "warnings" | "notes", number>>;
 
 async function askForFindings(endpoint: string): Promise<Result<KeyspaceHealth>> {
   const store = new RemoteStore([endpoint], { timeoutMs });

@@ -125,6 +125,10 @@ const replicaJson = namedObject("Replica", {
   isWanted: documented(v.boolean(), "False for a replica that is about to be deleted."),
   lag: documented(v.nullable(natural), "Committed entries that it lacks. Null without a leader."),
   isBehind: optionalField(v.boolean(), "True if it lacks entries, and has not caught up lately."),
+  isLate: optionalField(
+    v.boolean(),
+    "True if its node has not reported in time, but does not count as down. `role` is only assumed then.",
+  ),
   bytes: documented(v.nullable(natural), "The size that the quota counts."),
   lastIndex: optionalField(natural, "If the shard has no leader: the last entry of its log."),
   lastTerm: optionalField(natural, "The term of that entry. The newest replica has the highest."),
@@ -206,6 +210,10 @@ export const keyspaceHealthJson = namedObject("KeyspaceHealth", {
   notes: optionalField(
     sentences,
     "Recent decisions of self-repair, and advice. They are no faults.",
+  ),
+  down: optionalField(
+    frozenList(namedObject("DownNodes", { line: v.string(), nodes: nodeList })),
+    "Each problem or warning that calls nodes down, with these nodes. Absent in 1.0.0 and earlier.",
   ),
 });
 export type KeyspaceHealth = ValueOf<typeof keyspaceHealthJson>;

@@ -28,6 +28,18 @@ test("nodes are down if no ready node says otherwise, or if half of the ready no
   assert.equal(findingsText([node(1, loss), node(3)]), [`warning: ${loss.warnings[0]}`]);
 });
 
+test("the field `down` counts, whatever the sentences say, also beside a node of 1.0.0", () => {
+  const line = "keyspace q: most voters are unreachable";
+  const worded = { ...unready, problems: [line], down: [{ line, nodes: [1, 3] }] };
+  assert.equal(findingsText([node(1, loss), node(2, worded), node(3, loss)]), [
+    `warning: ${loss.warnings[0]}`,
+    doubt,
+  ]);
+  const path = "node 2: /data/node 1 is down/group-7 belongs to no shard";
+  const misleading = node(2, { warnings: [path], down: [] });
+  assert.equal(findingsText([node(1), misleading, node(3)]), [`warning: ${path}`]);
+});
+
 test("a node whose /readyz is 200 is not called not ready", () => {
   const detail = "3 problems with keyspaces";
   assert.is(nodeText(node(1, { ready: false, detail })), `n1 serves, but reports ${detail}`);

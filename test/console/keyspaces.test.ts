@@ -89,6 +89,17 @@ test("a row says the worst thing about its shard", () => {
   }
 });
 
+test("a node that reports late is not down, and may be the leader", () => {
+  const withLateNode = (layout: ReplicaLayout): ReplicaLayout => {
+    Object.assign(layout.keyspaces[0]?.shards[0]?.replicas[2] ?? {}, { isLate: true, bytes: null });
+    return layout;
+  };
+  const led = withLateNode(mail(["leader", "follower", "absent"]));
+  assert.equal([firstRow(led).state, marksOf(led)[2]?.text], ["ready", "node 3: reports late"]);
+  const { tone, state } = firstRow(withLateNode(mail(["follower", "follower", "follower"])));
+  assert.equal([tone, state], ["warn", "leader unknown"]);
+});
+
 test("a replica that does not run yet joins only if a move brings it", () => {
   const layout = mail(["leader", "absent", "down"]);
   assert.equal(

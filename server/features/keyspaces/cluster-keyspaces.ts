@@ -60,7 +60,7 @@ import {
 import type { ClusterSurvey } from "./default-survey.ts";
 import { findingLines } from "./finding-lines.ts";
 import { findingsIn } from "./findings.ts";
-import { ClusterHealth } from "./health.ts";
+import { ClusterHealth, wakingText } from "./health.ts";
 import { nodesAre } from "./phrases.ts";
 import { withReplicasBalanced, type Topology } from "./placement.ts";
 import { SelfRepair } from "./self-repair.ts";
@@ -149,7 +149,7 @@ export class ClusterKeyspaces implements KeyspacePort {
   async show(name: string): Promise<Result<KeyspaceDetails>> {
     const failure = await this.#refresh();
     if (failure !== null) return failure;
-    const survey = await this.survey();
+    const survey = this.checks.shown(await this.survey());
     const keyspace = keyspaceNamed(survey.catalog, survey.topology, name);
     if (keyspace === undefined) return unknownKeyspace(name);
     return { ok: true, ...keyspaceDetails(survey, keyspace) };
@@ -163,13 +163,17 @@ export class ClusterKeyspaces implements KeyspacePort {
       ? await this.survey()
       : { catalog: this.#catalog, topology: this.topology(), reports: new Map() };
     const { catalog, topology } = survey;
+    const { self } = this.#options;
+    const shown = this.checks.shown(survey);
     const { waits, notes } = this.selfRepair.findingsIn(this.#withDefault(survey));
     return {
       ok: true,
-      keyspaces: listed(catalog.keyspaces.map((each) => keyspaceDetails(survey, each))),
+      keyspaces: listed(catalog.keyspaces.map((each) => keyspaceDetails(shown, each))),
       nodes: topology.nodes.map(({ id, zone, isUp, isDrained }) => ({ id, zone, isUp, isDrained })),
-      moves: pendingMoves(survey),
-      ...findingLines([...findingsIn(survey, this.#options.self), ...waits]),
+      moves: pendingMoves(shown),
+      ...(this.#hasFeature && this.checks.isBlind(survey)
+        ? { problems: [], warnings: [wakingText(self)] }
+        : findingLines([...findingsIn(shown, self), ...waits])),
       ...(notes.length > 0 && { notes }),
     };
   }
@@ -257,7 +261,11 @@ export class ClusterKeyspaces implements KeyspacePort {
     const failure = await this.#refresh();
     if (failure !== null) return failure;
     const survey = await this.survey();
-    return { ok: true, moves: pendingMoves(survey), leaders: pendingLeaders(survey) };
+    return {
+      ok: true,
+      moves: pendingMoves(this.checks.shown(survey)),
+      leaders: pendingLeaders(survey),
+    };
   }
 
   async cancelMoves(selection: MoveSelection): Promise<Result<MovePlan>> {

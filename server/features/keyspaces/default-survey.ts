@@ -38,15 +38,17 @@ const assumed: ReplicaReport = {
   commitIndex: 0,
 };
 
-/** Adds a report of working replicas for each connected node that has not reported in time. */
-export function withAssumedReports(survey: ShardSurvey): ShardSurvey {
+/** Adds a report of working replicas for each connected node that has not reported in time. `trustsAll` includes the other nodes. */
+export function withAssumedReports(survey: ShardSurvey, { trustsAll = false } = {}): ShardSurvey {
   const reports = new Map(survey.reports);
+  const late: NodeId[] = [];
   for (const { id, isUp } of survey.topology.nodes) {
-    if (!isUp || reports.has(id)) continue;
+    if (!(isUp || trustsAll) || reports.has(id)) continue;
+    late.push(id);
     const own = survey.catalog.shards.filter((shard) => recordOn(shard, id) !== undefined);
     reports.set(id, { replicas: own.map(({ group }) => ({ ...assumed, group })), problems: [] });
   }
-  return { ...survey, reports };
+  return { ...survey, reports, late };
 }
 
 export function defaultSurvey(survey: ShardSurvey, sources: DefaultSources): ShardSurvey {

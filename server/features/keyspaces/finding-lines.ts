@@ -10,6 +10,13 @@ export const findingLines = (findings: readonly Finding[]): KeyspaceHealth => ({
   warnings: linesOf(findings.filter(({ isProblem }) => !isProblem)),
 });
 
+/** The lines that call nodes down. */
+export const downLines = (findings: readonly Finding[]): NonNullable<KeyspaceHealth["down"]> =>
+  [...groupedBy(findings, ({ text }) => text).values()].flatMap((same) => {
+    const nodes = [...new Set(same.flatMap(({ down = [] }) => down))];
+    return nodes.length === 0 ? [] : linesOf(same).map((line) => ({ line, nodes }));
+  });
+
 function linesOf(findings: readonly Finding[]): string[] {
   return [...groupedBy(findings, ({ text }) => text)].flatMap(([text, same]) => {
     const places = same.flatMap(({ place }) => place ?? []);

@@ -65,6 +65,8 @@ interface Fault {
   readonly isProblem: boolean;
   /** The nodes at fault. If no node is at fault: the nodes with the replicas that the finding concerns. */
   readonly nodes: readonly NodeId[];
+  /** The nodes that `text` calls down. Default: none. */
+  readonly down?: readonly NodeId[];
   /** The cause and the remedy, without the name of the keyspace. */
   readonly text: string;
 }
@@ -148,7 +150,10 @@ function outageOf(checked: CheckedShard): Fault | null {
   const down = silent.filter((id) => nodeIn(survey.topology, id) && !survey.reports.has(id));
   const lost = silent.filter((id) => !down.includes(id));
   if (2 * lost.length < shard.voters.length)
-    return problem("no_majority", down, `no majority, because ${nodesAre(down, "down")}`);
+    return {
+      ...problem("no_majority", down, `no majority, because ${nodesAre(down, "down")}`),
+      down,
+    };
   const kept = lost.filter((id) => !votesOn(shard, id) && keptOn(survey, shard, id));
   const state = kept.length > 0 ? "no longer belong to it" : "are lost or damaged";
   // Group 0 has the catalog, which a restore needs.
@@ -158,7 +163,7 @@ function outageOf(checked: CheckedShard): Fault | null {
       ? `${nodesAre(down, "down")}, and may have a newer copy: start ${down.length > 1 ? "them" : "it"} first; `
       : "";
   const text = `no majority, because the replicas of ${nodesPhrase(lost)} ${state}; ${first}${remedy}`;
-  return problem("lost", lost, text);
+  return { ...problem("lost", lost, text), down };
 }
 
 /** The ids in the catalog belong to another cluster, so only a node that keeps a copy can be named. */
@@ -180,7 +185,7 @@ function missingOf(survey: ShardSurvey, shard: Shard): Fault {
 function formingOf({ reports }: ShardSurvey, shard: Shard): Fault {
   const down = shard.wanted.filter((id) => !reports.has(id));
   if (down.length > 0)
-    return problem("forming", down, `cannot form, because ${nodesAre(down, "down")}`);
+    return { ...problem("forming", down, `cannot form, because ${nodesAre(down, "down")}`), down };
   const late = shard.wanted.filter((id) => recordOn(shard, id) === undefined);
   const waiting = late.length === 0 ? "" : `; waiting for ${nodesPhrase(late)}`;
   return problem("forming", late, `still forming${waiting}`);
@@ -333,7 +338,7 @@ function lossesOf({ survey, shard, keyspace: { replicas } }: CheckedShard): Faul
   const down = wanted.filter((id) => !survey.reports.has(id));
   const separated = separatedVoters(survey, shard);
   return ofSomeNode(
-    warning("node_down", down, `fewer copies, because ${nodesAre(down, "down")}`),
+    { ...warning("node_down", down, `fewer copies, because ${nodesAre(down, "down")}`), down },
     warning(
       "link_down",
       separated,

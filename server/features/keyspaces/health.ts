@@ -18,7 +18,7 @@ import type { Sickness } from "../../replica/condition/sickness.ts";
 import { isActive } from "../../state/keys/known-features.ts";
 import type { KeyspaceHealth } from "../../store/keyspaces.ts";
 import { defaultSurvey, withAssumedReports, type ClusterSurvey } from "./default-survey.ts";
-import { findingLines } from "./finding-lines.ts";
+import { downLines, findingLines } from "./finding-lines.ts";
 import { findingsIn, sicknessFindings, type Finding } from "./findings.ts";
 import { laggingNodes, MemberReadiness } from "./member-readiness.ts";
 import type { RepairFindings } from "./repair-findings.ts";
@@ -81,7 +81,7 @@ export class ClusterHealth {
     // unless the members are too old to be asked.
     const canAsk = survey !== null && isActive(survey.configuration, "node-reports");
     const isFailing = this.#options.isFailing?.() === true;
-    const isBlind = this.#options.isWaking?.() === true && survey !== null && missesNodes(survey);
+    const isBlind = survey !== null && this.isBlind(survey.shards);
     const { waits = [], notes: repairs = [] } =
       survey === null || isFailing || isBlind ? {} : this.#options.repairFindings(survey);
     const archives = (survey && this.#options.archives?.()) ?? [];
@@ -114,10 +114,21 @@ export class ClusterHealth {
           ...ofArchives(true),
         ],
         ...(notes.length > 0 && { notes }),
+        down: downLines(findings),
       },
       fragileShardCount: fragile.length,
       lagging: reported.flatMap(laggingNodes),
     };
+  }
+
+  /** Whether this node has just been paused, and misses a node. Then it calls no node down. */
+  isBlind({ topology, reports }: ShardSurvey): boolean {
+    return this.#options.isWaking?.() === true && topology.nodes.some(({ id }) => !reports.has(id));
+  }
+
+  /** The survey as operators see it: a node is down in it only if a check would say so. */
+  shown(survey: ShardSurvey): ShardSurvey {
+    return withAssumedReports(survey, { trustsAll: this.isBlind(survey) });
   }
 
   /** The nodes whose disks stop the writes of a group. Empty if no node reports that. */
@@ -131,10 +142,7 @@ export class ClusterHealth {
   }
 }
 
-const missesNodes = ({ shards }: ClusterSurvey): boolean =>
-  shards.topology.nodes.some(({ id }) => !shards.reports.has(id));
-
-const wakingText = (self: NodeId): string =>
+export const wakingText = (self: NodeId): string =>
   `node ${self}: it was paused, so it cannot judge the other nodes yet; ask again, or ask another node`;
 
 /** The survey of `default`, and the survey of all other keyspaces. A connected node counts as working. */

@@ -90,9 +90,9 @@ function lastEntryOf({ lastIndex: index, lastTerm: term = 0 }: ReplicaInfo): str
 }
 
 function replicaLine(replica: ReplicaInfo): string {
-  const { node, zone, role, isWanted, isBehind, lag, bytes } = replica;
+  const { node, zone, role, isWanted, isBehind, isLate, lag, bytes } = replica;
   const parts = [
-    role,
+    isLate ? "reports late" : role,
     ...(isWanted ? [] : ["leaving"]),
     ...(isBehind ? ["not caught up"] : []),
     ...(zone === null ? [] : [`zone ${zone}`]),
@@ -104,8 +104,12 @@ function replicaLine(replica: ReplicaInfo): string {
 }
 
 /** For a shard that has a majority. Its leader may be a node that only the asked node cannot reach. */
-const noLeaderText = (replicas: ShardInfo["replicas"]): string =>
-  replicas.some(({ role }) => role === "down") ? "leader not reachable from here" : "no leader";
+function noLeaderText(replicas: ShardInfo["replicas"]): string {
+  if (replicas.some(({ isLate }) => isLate)) return "leader unknown";
+  return replicas.some(({ role }) => role === "down")
+    ? "leader not reachable from here"
+    : "no leader";
+}
 
 function shardLines({ shard, group, leader, hasMajority, replicas }: ShardInfo): string[] {
   const led = leader === null ? noLeaderText(replicas) : `leader ${leader}`;
@@ -125,8 +129,9 @@ function oneOfShards(info: ShardInfo, quota: number | null): string {
   const led = leader === null ? noLeaderText(replicas) : `${figures.join(", ")}, leader ${leader}`;
   const nodes = nodesPhrase(replicas.map(({ node }) => node));
   const odd = replicas.filter(
-    ({ role, isWanted, isBehind = false, lag, lastIndex }) =>
+    ({ role, isWanted, isBehind = false, isLate = false, lag, lastIndex }) =>
       !isWanted ||
+      isLate ||
       isBehind ||
       lastIndex !== undefined ||
       !["leader", "follower"].includes(role) ||

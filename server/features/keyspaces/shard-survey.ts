@@ -41,6 +41,8 @@ export interface ShardSurvey {
   readonly topology: Topology;
   /** A node without a report counts as down. */
   readonly reports: ReadonlyMap<NodeId, ReplicasReport>;
+  /** The nodes whose reports are only assumed. Default: none. */
+  readonly late?: readonly NodeId[];
   /** The directory of a node that the cluster has removed last, if there is one. */
   readonly lastRemoved?: string | undefined;
 }
@@ -144,6 +146,7 @@ export function shardInfo(survey: ShardSurvey, shard: Shard): ShardInfo {
     const { role = survey.reports.has(id) ? "absent" : "down", bytes } = reports.get(id) ?? {};
     const last = isServed ? undefined : lastEntryOn(survey, shard, id);
     const lag = lagOf(id);
+    const isLate = survey.late?.includes(id) === true;
     return {
       node: id,
       zone: nodeIn(survey.topology, id)?.zone ?? null,
@@ -151,7 +154,8 @@ export function shardInfo(survey: ShardSurvey, shard: Shard): ShardInfo {
       isWanted: wanted.includes(id),
       lag,
       ...((lag ?? 0) > 0 && reports.get(id)?.isCaughtUp === false && { isBehind: true }),
-      bytes: bytes ?? null,
+      ...(isLate && { isLate }),
+      bytes: isLate ? null : (bytes ?? null),
       ...(last && { lastIndex: last.index, lastTerm: last.term }),
     };
   });
