@@ -244,8 +244,8 @@ export class LabServer {
       lead: () => store.lead,
       notReady: () => store.notReady,
       jobs: {
-        time: () => store.logTime,
-        hasSteps: () => store.hasJobSteps,
+        replica: store,
+        wallMs: () => clock.wallMs(),
         random: { bytes: this.#randomBytes },
       },
     };

@@ -13,6 +13,7 @@ export const bundledPackages = [
   "@valibot/to-json-schema",
   "aws4fetch",
   "cac",
+  "croner",
   "csv-parse",
   "hono",
   "string-width",

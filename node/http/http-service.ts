@@ -305,7 +305,7 @@ export class HttpService {
       version,
       usesHttps,
       wallMs: () => this.#options.clock.wallMs(),
-      jobs: { time: () => store.logTime, hasSteps: () => store.hasJobSteps, random: systemRandom },
+      jobs: { replica: store, wallMs: () => this.#options.clock.wallMs(), random: systemRandom },
       responses: store.responses,
       page: loadConsole,
       leaderId: () => (store.isStandby ? null : (keeper.replica?.leadership.leaderId ?? null)),

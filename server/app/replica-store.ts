@@ -477,6 +477,17 @@ export class ReplicaStore implements Store, DenoBase {
     return this.#isActive("job-steps");
   }
 
+  get hasJobOptions(): boolean {
+    return this.#isActive("job-options");
+  }
+
+  async jobOptionsObstacle(): Promise<Failure | null> {
+    if (this.hasJobOptions) return null;
+    const failure =
+      (await this.refresh()) ?? this.#obstacleOf("job-options", "know this option of jobs");
+    return failure && notApplied(failure);
+  }
+
   // ------------------------------------------------------------------ databases of Deno KV: `DenoBase`
 
   denoObstacle(): Failure | null {

@@ -87,6 +87,7 @@ const keys: Machine = {
       keepsKeys,
       hasExactLeases,
       joinsResults: isActive(configuration, "joined-results"),
+      hasJobOptions: isActive(configuration, "job-options"),
     });
   },
   isNewer: isNewerCommand,

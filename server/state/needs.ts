@@ -6,7 +6,7 @@ import { decodeCommand } from "./commands/command-codec.ts";
 import { machineIn, machineNumbers, type MachineNumber } from "./commands/command-header.ts";
 import type { Query } from "./commands/command.ts";
 import { denoPrefix, type DenoWriteCommand } from "./commands/deno-write.ts";
-import { dueKey, duePrefix, valueKeyOfJob } from "./commands/job-rows.ts";
+import { dueKey, duePrefix, jobOfKey, partsOfToken, valueKeyOfJob } from "./commands/job-rows.ts";
 import { prefixRange } from "./commands/key-range.ts";
 import {
   rangeRowsMax,
@@ -15,6 +15,8 @@ import {
   type TransactionOperation,
 } from "./commands/transaction.ts";
 import { leaseKey, placeKey, queuePrefix } from "./keys/hidden-rows.ts";
+import { indexKeysOf } from "./keys/job-index.ts";
+import { keysOfId } from "./keys/single-jobs.ts";
 import { decodedCommandOf } from "./keys/newer-entry.ts";
 import type { KeyNeed, Need, PlannedRow, RangeNeed } from "./keys/prefetch.ts";
 import { seriesKey } from "./series/series-rows.ts";
@@ -158,16 +160,26 @@ class NeedList {
         );
       case "nextJobs": {
         const { queue, finish, take } = operation;
-        for (const token of finish) {
-          this.#key(dueKey(queue, token), "delete");
-          this.#key(valueKeyOfJob(queue, token), "delete");
-        }
+        for (const token of finish) this.#finishedJob(queue, token);
         if (take > 0) this.needs.push(rangeNeed(prefixRange(duePrefix(queue)), take, "delete"));
         return;
       }
+      case "putJob": {
+        const { queue, token, state, value } = operation;
+        for (const key of keysOfId(queue, partsOfToken(token)?.id ?? "")) this.#key(key, "read");
+        this.#key(valueKeyOfJob(queue, token), this.#row(value.byteLength));
+        return this.#key(dueKey(queue, token), this.#row(state.byteLength));
+      }
+      case "finishJob":
+        return this.#finishedJob(operation.queue, operation.token);
       default:
         return unreachable(operation);
     }
+  }
+
+  #finishedJob(queue: string, token: string): void {
+    this.#key(dueKey(queue, token), "delete");
+    this.#key(valueKeyOfJob(queue, token), "delete");
   }
 
   #deno({ database, checks, mutations }: DenoWriteCommand): void {
@@ -187,6 +199,10 @@ class NeedList {
 
   #key(key: string, use: KeyNeed["use"]): void {
     this.needs.push({ kind: "key", key, use });
+    const job = use === "read" ? null : jobOfKey(key);
+    if (job === null) return;
+    for (const each of indexKeysOf(job.queue, job.id))
+      this.needs.push({ kind: "key", key: each, use: use === "delete" ? use : smallRow });
   }
 
   #lease(lease: number, use: "count" | "delete"): void {

@@ -3,7 +3,7 @@
 import * as v from "valibot";
 import type { Row } from "../state/commands/row.ts";
 import type { Index } from "../raft/entry.ts";
-import type { Result } from "./failure.ts";
+import type { Failure, Result } from "./failure.ts";
 import { documented, natural, optionalField, type ValueOf } from "./field.ts";
 import type { WriteOptions } from "./options.ts";
 
@@ -14,12 +14,46 @@ export interface NewJob {
   /** Pauses before the further tries. */
   readonly retryMs: readonly number[];
   readonly keysIfFailed: readonly string[];
+  /** Missing if the job has none of these options. They need the feature `job-options`. */
+  readonly options?: JobOptions;
 }
+
+export interface JobOptions {
+  /** Without it, the node makes one. */
+  readonly id?: string | undefined;
+  readonly priority?: number | undefined;
+  /** The wall time at which the job is due, in place of `delayMs`. */
+  readonly atMs?: number | undefined;
+  readonly keepIdMs?: number | undefined;
+  readonly keepResultMs?: number | undefined;
+  readonly schedule?: JobSchedule | undefined;
+}
+
+/** The schedule that has added a job, and the wall time of the occurrence. */
+export interface JobSchedule {
+  readonly name: string;
+  readonly atMs: number;
+}
+
+export const lostJob: Failure = {
+  ok: false,
+  code: "conflict",
+  detail:
+    "no job has this token now: it was finished, its lease has ended and another client has it, or it was renewed",
+  field: "token",
+  outcome: "not_applied",
+};
 
 export interface TakenJob {
   readonly token: string;
   /** 1 for the first taker. */
   readonly attempt: number;
+  /** Missing in the responses of older nodes. */
+  readonly id?: string | undefined;
+  /** The number of further tries. Missing if there is no limit. */
+  readonly attemptsLeft?: number | undefined;
+  readonly wantsResult?: true | undefined;
+  readonly schedule?: JobSchedule | undefined;
   /** The job may have killed its earlier takers. */
   readonly isSuspect?: true;
   readonly value: Pick<Row, "value" | "contentType">;
@@ -39,7 +73,13 @@ export type JobWrite = Pick<WriteOptions, "idempotencyKey" | "fingerprint">;
 /** `token` is null if the job has failed for good. */
 export type MovedAnswer = Result<{ readonly token: string | null; readonly revision: Index }>;
 
-export type AddedAnswer = Result<{ readonly tokens: string[]; readonly revision: Index }>;
+/** `token` is null if the id was taken. */
+export interface AddedJob {
+  readonly token: string | null;
+  readonly id: string;
+}
+
+export type AddedAnswer = Result<{ readonly jobs: AddedJob[]; readonly revision: Index }>;
 
 export const jobCounts = v.object({
   due: documented(natural, "Jobs that can be taken now."),

@@ -1,11 +1,19 @@
 /** The id, the time and the rows of a new job. Both the routes of jobs and transactions add jobs. */
 
 import { Buffer } from "node:buffer";
-import { rowsOfJob } from "../state/commands/job-rows.ts";
-import type { TransactionOperation } from "../state/commands/transaction.ts";
-import { notApplied, shownValue, type Failure } from "./failure.ts";
+import { createHash } from "node:crypto";
+import {
+  jobStateBytes,
+  jobToken,
+  logLane,
+  partsOfToken,
+  rowsOfJob,
+  wallLane,
+  type JobState,
+} from "../state/commands/job-rows.ts";
+import type { PutJobOperation, TransactionOperation } from "../state/commands/transaction.ts";
+import { shownValue } from "./failure.ts";
 import type { NewJob } from "./jobs.ts";
-import type { Store } from "./store.ts";
 
 /** The detail of an error. `segments` says how many the name needs, such as "2 segments". */
 export const queueWithoutShardKey = (queue: string, segments: string): string =>
@@ -42,28 +50,52 @@ export function jobIdsOf(node: { readonly random: RandomBytes }): JobIds {
   return ids;
 }
 
-/**
- * The time of the log, or why it is unknown. After a start or a pause, this node may be behind the others. Then it writes
- * an entry without operations, because the leader stamps every entry with the time.
- */
-export async function recentLogTime(
-  store: Pick<Store, "transact">,
-  node: { readonly time: () => { readonly ms: number; readonly isRecent: boolean } },
-): Promise<number | Failure> {
-  if (!node.time().isRecent) {
-    const nothing = { conditions: [], then: [], otherwise: [] };
-    const answer = await store.transact({ op: "transaction", ...nothing });
-    if (!answer.ok) return notApplied(answer);
-  }
-  return node.time().ms;
+/** A text of any length and alphabet as a part of a key and of a token. It begins with `_`, which no plain id does. */
+export const hashedId = (text: string): string =>
+  `_${createHash("sha256").update(text).digest("base64url")}`;
+
+/** The id in the keys of the job that a program calls `id`. */
+export const idInKeys = (id: string): string =>
+  /^[A-Za-z0-9][\w-]{0,63}$/.test(id) ? id : hashedId(`job ${id}`);
+
+/** The token of a new job. */
+export function firstTokenOf(job: NewJob, nowMs: number, ids: Pick<JobIds, "next">): string {
+  const { id, priority = 0, atMs } = job.options ?? {};
+  const own = id === undefined ? ids.next() : idInKeys(id);
+  if (atMs !== undefined) return jobToken(atMs, own, wallLane(priority));
+  return jobToken(nowMs + job.delayMs, own, logLane(priority));
 }
 
-/** The two operations that add a job. */
-export function putsOfJob(queue: string, token: string, job: NewJob): TransactionOperation[] {
-  const { value, contentType, retryMs, keysIfFailed } = job;
+export function firstStateOf({ retryMs, keysIfFailed, options }: NewJob): JobState {
   const state = { attempt: 0, retryMs, ...(keysIfFailed.length === 0 ? {} : { keysIfFailed }) };
-  return rowsOfJob(queue, token, { state, value, contentType }).map((row) => ({
+  if (options === undefined) return state;
+  const { id, keepIdMs, keepResultMs, schedule } = options;
+  return {
+    ...state,
+    id: id === undefined || idInKeys(id) === id ? undefined : id,
+    keepIdMs: keepIdMs || undefined,
+    keepResultMs,
+    schedule: schedule?.name,
+    scheduledMs: schedule?.atMs,
+  };
+}
+
+/** The two operations that add a job without `options`. Nodes of all versions know them. */
+export function putsOfJob(queue: string, token: string, job: NewJob): TransactionOperation[] {
+  const { value, contentType } = job;
+  return rowsOfJob(queue, token, { state: firstStateOf(job), value, contentType }).map((row) => ({
     op: "put",
     ...row,
   }));
 }
+
+/** The operation that adds any job, unless its id is taken. */
+export function putJobOf(queue: string, token: string, job: NewJob): PutJobOperation {
+  const { value, contentType } = job;
+  const state = jobStateBytes(firstStateOf(job));
+  return { op: "putJob", queue, token, state, value, contentType };
+}
+
+/** The id by which programs know a job. */
+export const idOfJob = (token: string, { id }: Pick<JobState, "id"> = {}): string =>
+  id ?? partsOfToken(token)?.id ?? "";

@@ -25,7 +25,7 @@ export function namedIn({ conditions, then, otherwise }: TransactionCommand): Na
   for (const { kind, key } of conditions) add(key, kind === "holder");
   for (const each of [...then, ...otherwise]) {
     if ("key" in each) add(each.key, each.op === "join" || "token" in each);
-    if (each.op === "nextJobs") keys.push(duePrefix(each.queue));
+    if ("queue" in each) keys.push(duePrefix(each.queue));
     if ("range" in each) ranges.push(each.range);
     if ("lease" in each && typeof each.lease === "number") leases.push(each.lease);
   }

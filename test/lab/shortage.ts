@@ -31,7 +31,9 @@ function operationsOf({ command, machineNumber }: OfferedWrite): readonly Transa
 function mustGoOn(operations: readonly TransactionOperation[]): boolean {
   const isOnLease = ({ op }: TransactionOperation) => /^(lease|join|leave|setValue)/.test(op);
   const movesJob = (each: TransactionOperation) =>
-    each.op === "nextJobs" || (each.op === "delete" && /\/due\//.test(each.key));
+    each.op === "nextJobs" ||
+    each.op === "finishJob" ||
+    (each.op === "delete" && /\/due\//.test(each.key));
   const deletesObject = (each: TransactionOperation) =>
     each.op === "put" && new TextDecoder().decode(each.value) === tombstone;
   const onlyDeletes = operations.length > 0 && operations.every(({ op }) => op.includes("del"));

@@ -81,8 +81,8 @@ export class MemoryStore extends RowsClient implements CommandStore {
     port: { store: this },
     node: {
       jobs: {
-        time: () => ({ ms: this.timeMs, isRecent: true }),
-        hasSteps: () => true,
+        replica: this,
+        wallMs: () => this.timeMs,
         random: zeros,
       },
     },

@@ -3,6 +3,7 @@
 import type { Store, Status } from "../../server/store/store.ts";
 import type { Result } from "../../server/store/failure.ts";
 import type { CompactAnswer, MembersAnswer, MemberChange } from "../../server/store/cluster.ts";
+import type { JobReplica } from "../../server/store/job-surroundings.ts";
 import { index, nodeId, type NodeId } from "../../server/raft/entry.ts";
 import type { TraceAnswer } from "../../server/store/trace.ts";
 import { exampleTrace } from "./example-trace.ts";
@@ -10,8 +11,20 @@ import { RowsClient } from "./rows-client.ts";
 
 export class MapStore extends RowsClient implements Store {
   readonly changes: { change: MemberChange; revision: number | undefined }[] = [];
-  /** Whether the feature `job-steps` is in force. */
-  hasJobSteps = true;
+
+  /** The store as a node sees it that has its own idea of the log's time. */
+  withLogTime(time: () => JobReplica["logTime"]): JobReplica {
+    return {
+      get logTime() {
+        return time();
+      },
+      hasJobSteps: this.hasJobSteps,
+      hasJobOptions: this.hasJobOptions,
+      jobOptionsObstacle: () => this.jobOptionsObstacle(),
+      get: (key, options) => this.get(key, options),
+      list: (options) => this.list(options),
+    };
+  }
 
   async status(): Promise<Result<{ readonly status: Status }>> {
     if (this.failure !== null) return this.failure;

@@ -100,8 +100,8 @@ export function optionsOf(store: MapStore, options: Partial<HttpOptions> = {}): 
     version: "1.2.3",
     wallMs: () => store.timeMs,
     jobs: {
-      time: () => ({ ms: store.timeMs, isRecent: true }),
-      hasSteps: () => store.hasJobSteps,
+      replica: store,
+      wallMs: () => store.timeMs,
       random: systemRandom,
     },
     responses: new ResponseBudget(defaultLimits, systemClock),

@@ -86,6 +86,9 @@ export class RowsClient implements DenoBase {
   readonly #reader = new MapRows(this.rows);
   #watches: Watches | null = null;
   timeMs = 0;
+  /** Whether the feature `job-steps` is in force. Without it, `job-options` is not either. */
+  hasJobSteps = true;
+  knowsJobOptions = true;
   #revision = 0;
   readonly #history = memoryHistory(this.#reader, () => ({
     revision: this.#revision,
@@ -284,6 +287,21 @@ export class RowsClient implements DenoBase {
     return this.watched(options);
   }
 
+  get logTime(): { readonly ms: number; readonly isRecent: boolean } {
+    return { ms: this.timeMs, isRecent: true };
+  }
+
+  get hasJobOptions(): boolean {
+    return this.hasJobSteps && this.knowsJobOptions;
+  }
+
+  async jobOptionsObstacle(): Promise<Failure | null> {
+    const detail = "these nodes are too old";
+    return this.hasJobOptions
+      ? null
+      : { ok: false, code: "conflict", detail, outcome: "not_applied" };
+  }
+
   denoObstacle(): null {
     return null;
   }
@@ -352,6 +370,7 @@ export class RowsClient implements DenoBase {
       remembersCodes: true,
       keepsKeys: true,
       joinsResults: true,
+      hasJobOptions: this.hasJobOptions,
     });
     this.#history.recorder.applied(entry.index);
     this.#watches?.applied(entry.index);

@@ -236,6 +236,8 @@ class Trial {
         return { op, revision };
       }
       case "nextJobs":
+      case "putJob":
+      case "finishJob":
         throw new Error("no case has jobs");
       default:
         return unreachable(op);

@@ -57,7 +57,7 @@ const table: readonly Rule[] = [
     from: "server/",
     may: [
       ...["server/", "hono", "@msgpack/msgpack", "@bufbuild/protobuf", "node:"],
-      ...["valibot", "@valibot/to-json-schema", "string-width"],
+      ...["valibot", "@valibot/to-json-schema", "string-width", "croner"],
       // Nodes and clients must agree on the shard of each key.
       "client/values/shard-key.ts",
     ],

@@ -220,6 +220,9 @@ function needOfCondition({ kind, key }: TransactionCondition): Need {
   return onKey("read")(kind === "holder" ? key.slice(key.indexOf("/") + 1) : key);
 }
 
+const onJobs = ({ queue }: { readonly queue: string }): Need[] =>
+  [duePrefix(queue), jobValueKey(queue, "")].map((prefix) => onRange("write")({ prefix }));
+
 const operationNeeds: {
   readonly [Name in TransactionOperation["op"]]: (
     operation: Extract<TransactionOperation, { readonly op: Name }>,
@@ -241,6 +244,8 @@ const operationNeeds: {
     onRange("write")({ prefix: duePrefix(queue) }),
     onRange(finish.length === 0 ? "read" : "write")({ prefix: jobValueKey(queue, "") }),
   ],
+  putJob: onJobs,
+  finishJob: onJobs,
   // Requests cannot contain these. `SessionPort` makes them, and has needs of its own.
   leaseGrant: one("admin"),
   leaseRenew: one("admin"),

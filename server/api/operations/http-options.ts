@@ -1,8 +1,8 @@
 /** The options that a node passes to its HTTP interface. Each request gets its port from the gate. */
 
-import type { Random } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Failure } from "../../store/failure.ts";
+import type { JobSurroundings } from "../../store/job-surroundings.ts";
 import type { KeyspacePort } from "../../store/keyspaces.ts";
 import type { ResponseBudget } from "../../store/response-budget.ts";
 import type { ClusterGuardOptions } from "../access/cluster-guard.ts";
@@ -21,17 +21,8 @@ export interface NodeFacts extends ClusterGuardOptions {
   usesHttps?(): boolean;
   /** Milliseconds since 1970. */
   wallMs(): number;
-  /** The time by which jobs are due, and random numbers for their ids. */
   readonly jobs: JobSurroundings;
   readonly responses: ResponseBudget;
-}
-
-export interface JobSurroundings {
-  /** The time of the log. If it is not `isRecent`, this node may be behind. */
-  readonly time: () => { readonly ms: number; readonly isRecent: boolean };
-  /** Whether the feature `job-steps` is in force. */
-  readonly hasSteps: () => boolean;
-  readonly random: Pick<Random, "bytes">;
 }
 
 export interface HttpOptions extends NodeFacts, WebGuardOptions {

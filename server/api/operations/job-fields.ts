@@ -1,14 +1,28 @@
 /** The fields of a new job in a request. Both the routes of jobs and transactions have them. */
 
+import { Buffer } from "node:buffer";
 import * as v from "valibot";
-import { isOfQueue, retriesMax, retryMsDefault } from "../../state/commands/job-rows.ts";
+import {
+  isOfQueue,
+  priorityMax,
+  retriesMax,
+  retryMsDefault,
+} from "../../state/commands/job-rows.ts";
 import { valueBytesMax } from "../../state/commands/row.ts";
-import { invalidValue, type Failure } from "../../store/failure.ts";
-import { withTraits, type ValuesOf } from "../../store/field.ts";
+import { badRequest, invalidValue, type Failure } from "../../store/failure.ts";
+import {
+  countField,
+  optionalField,
+  parsedBy,
+  withTraits,
+  type ValuesOf,
+} from "../../store/field.ts";
 import { parsePause, pauseForm } from "../../store/format/duration.ts";
+import { parseTimePoint } from "../../store/format/time-point.ts";
 import type { NewJob } from "../../store/jobs.ts";
 import {
   contentTypeField,
+  durationField,
   isKeyText,
   listField,
   pauseField,
@@ -29,24 +43,98 @@ const pauses = withTraits(
 /** Maximum number of keys that get the value of a failed job. */
 const failedKeysMax = 16;
 
-export const newJobFields = {
+/** Maximum length of the id of a job in UTF-8. */
+export const jobIdBytesMax = 256;
+/** The id that a program has chosen stays taken for this time after the end of its job. */
+const keepIdMsDefault = 86_400_000;
+const atMsMax = Date.UTC(5_000, 0);
+
+/** An id, or the name of a schedule. */
+export const jobNameField = (bytesMax: number, label: string) =>
+  withTraits(
+    v.message(
+      v.pipe(
+        v.string(),
+        v.check(
+          (text) =>
+            text.isWellFormed() && Buffer.byteLength(text) <= bytesMax && /^\P{Cc}+$/u.test(text),
+        ),
+      ),
+      `a text of 1 to ${bytesMax} bytes without control characters`,
+    ),
+    { label, jsonSchema: { type: "string", minLength: 1, maxLength: bytesMax } },
+  );
+
+export const jobIdField = jobNameField(jobIdBytesMax, "ID");
+
+const priorityField = withTraits(countField(-priorityMax, priorityMax), {
+  label: "N",
+  fromText: (text) => (/^-?\d{1,16}$/.test(text) ? Number(text) : text),
+});
+
+/** A number that is too small for milliseconds of this century is rejected, because its job would be due at once. */
+function wallTimeOf(input: string | number): number | null {
+  const text = String(input);
+  const ms = parseTimePoint(text) ?? 0;
+  return ms >= (/^\d+$/.test(text) ? 1e11 : 1) && ms <= atMsMax ? ms : null;
+}
+
+const wallTimeField = withTraits(
+  parsedBy(
+    v.union([v.string(), v.number()]),
+    wallTimeOf,
+    "a date with its zone, such as 2027-01-31T12:00Z, or whole milliseconds since 1970",
+  ),
+  {
+    label: "DATE",
+    jsonSchema: { oneOf: [{ type: "string", format: "date-time" }, { type: "integer" }] },
+  },
+);
+
+/** The fields that a schedule has too. */
+export const jobContentFields = {
   value: valueField,
   contentType: v.optional(contentTypeField),
-  delay: v.optional(pauseField),
   retry: v.nullish(pauses),
   keysIfFailed: v.nullish(
     withTraits(listField(v.unknown(), failedKeysMax), {
       jsonSchema: { type: "array", items: { type: "string" } },
     }),
   ),
+  priority: optionalField(
+    priorityField,
+    "Due jobs with a higher priority are taken first. Default: 0.",
+  ),
+  keepResult: optionalField(durationField, "The result of the job is kept for this time."),
+};
+
+export const newJobFields = {
+  value: jobContentFields.value,
+  contentType: jobContentFields.contentType,
+  delay: v.optional(pauseField),
+  retry: jobContentFields.retry,
+  keysIfFailed: jobContentFields.keysIfFailed,
+  id: optionalField(jobIdField, "If the id is taken, no job is added."),
+  priority: jobContentFields.priority,
+  at: optionalField(wallTimeField, "The wall time at which the job is due, in place of `delay`."),
+  keepId: optionalField(
+    pauseField,
+    "The id stays taken for this time after the job has ended. Default with `id`: 1d.",
+  ),
+  keepResult: jobContentFields.keepResult,
 };
 
 /** Checks the fields of a job against each other. `prefix` leads to them within the body, such as `jobs[2].`. */
 export function newJobOf(
   queue: string,
-  { value, contentType, delay = 0, retry, keysIfFailed }: ValuesOf<typeof newJobFields>,
+  fields: ValuesOf<typeof jobContentFields> & Partial<ValuesOf<typeof newJobFields>>,
   prefix = "",
 ): NewJob | Failure {
+  const { value, contentType, delay, retry, keysIfFailed, at } = fields;
+  if (at !== undefined && delay !== undefined) {
+    const detail = `\`${prefix}at\` and \`${prefix}delay\` are both given; give one of them`;
+    return badRequest(detail, `${prefix}at`);
+  }
   const field = `${prefix}keysIfFailed`;
   const keys = keysIfFailed ?? [];
   const isOwn = (key: unknown): key is string =>
@@ -59,5 +147,12 @@ export function newJobOf(
     return { ok: false, code: "too_large", detail, field };
   }
   const retryMs = retry === undefined ? retryMsDefault : (retry ?? []);
-  return { value, contentType: contentType ?? null, delayMs: delay, retryMs, keysIfFailed: keys };
+  const delayMs = delay ?? 0;
+  const job = { value, contentType: contentType ?? null, delayMs, retryMs, keysIfFailed: keys };
+  const { id, priority, keepResult, keepId = id === undefined ? id : keepIdMsDefault } = fields;
+  if ((id ?? at ?? keepId ?? keepResult) === undefined && !priority) return job;
+  return {
+    ...job,
+    options: { id, priority, atMs: at, keepIdMs: keepId, keepResultMs: keepResult },
+  };
 }

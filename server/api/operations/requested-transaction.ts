@@ -1,13 +1,14 @@
 /**
  * A transaction as `POST /v1/txn` and the command `txn` take it. It may have the operation `addJob`, which no log entry has:
- * the node that gets the request turns it into the two puts of a job. So rights, shards, watches and nodes of older versions
- * see ordinary keys. A repeated request makes other keys, but its idempotency key is bound to the body, so it adds no job.
+ * the node that gets the request turns it into the two puts of a job, which nodes of older versions know, or into `putJob` if
+ * the job has options. A repeated request makes other keys, but its idempotency key is bound to the body, so it adds no job.
  */
 
 import * as v from "valibot";
-import { jobToken } from "../../state/commands/job-rows.ts";
+import { partsOfToken } from "../../state/commands/job-rows.ts";
 import {
   operationsMax,
+  type FinishJobOperation,
   type TransactionCommand,
   type TransactionOperation,
 } from "../../state/commands/transaction.ts";
@@ -20,7 +21,7 @@ import {
   type TransactionWith,
 } from "../../store/format/transaction-json.ts";
 import type { NewJob } from "../../store/jobs.ts";
-import { putsOfJob, type JobIds } from "../../store/new-jobs.ts";
+import { firstTokenOf, putJobOf, putsOfJob, type JobIds } from "../../store/new-jobs.ts";
 import { objectValues } from "./input.ts";
 import { newJobFields, newJobOf } from "./job-fields.ts";
 
@@ -43,22 +44,33 @@ export const requestedTransactionOf = (
     return transaction;
   });
 
-const isJob = (json: unknown): json is Pick<JobAddition, "op"> =>
-  (json as { readonly op?: unknown } | null)?.op === "addJob";
-
 const additionFields = { op: v.unknown(), queue: v.unknown(), ...newJobFields };
 
 function readRequested(json: unknown, path: string): RequestedOperation {
-  if (!isJob(json)) return readTransactionOperation(json, path);
+  const op = (json as { readonly op?: unknown } | null)?.op;
+  if (op !== "addJob" && op !== "finishJob") return readTransactionOperation(json, path);
   const fields = new Fields(json, path);
+  fields.get("op");
   const queue = fields.text("queue");
   const problem = queueNameProblem(queue);
   if (problem !== null) fields.fail("queue", problem);
   // No URL could name such a queue, so no program could take the job.
   if (queue === "." || queue === "..") fields.wrong("queue", "another name than . and ..");
+  if (op === "finishJob") return readFinish(fields, queue);
   const read = objectValues(additionFields, json, path);
   const job = read.ok ? newJobOf(queue, read.values, `${path}.`) : read;
-  return "ok" in job ? endReading(job) : { op: "addJob", queue, ...job };
+  return "ok" in job ? endReading(job) : { op, queue, ...job };
+}
+
+function readFinish(fields: Fields, queue: string): FinishJobOperation {
+  const token = fields.text("token");
+  if (partsOfToken(token) === null)
+    fields.wrong("token", "the `token` of the job, from the last answer about it");
+  const result = fields.hasInAnyForm("result")
+    ? { value: fields.value("result"), contentType: fields.contentType() }
+    : null;
+  fields.end();
+  return { op: "finishJob", queue, token, result };
 }
 
 function checkLength(fields: Fields, name: string, side: readonly RequestedOperation[]): void {
@@ -68,8 +80,16 @@ function checkLength(fields: Fields, name: string, side: readonly RequestedOpera
   fields.fail(name, detail, "too_large");
 }
 
-export const addsNoJob = (transaction: RequestedTransaction): transaction is TransactionCommand =>
-  !transaction.then.some(isJob) && !transaction.otherwise.some(isJob);
+const isOfJob = ({ op }: RequestedOperation): boolean => op === "addJob" || op === "finishJob";
+
+export const concernsNoJob = (
+  transaction: RequestedTransaction,
+): transaction is TransactionCommand =>
+  !transaction.then.some(isOfJob) && !transaction.otherwise.some(isOfJob);
+
+/** Whether the operation needs the feature `job-options`. */
+export const needsJobOptions = (each: RequestedOperation): boolean =>
+  each.op === "finishJob" || (each.op === "addJob" && each.options !== undefined);
 
 /** The transaction for the log. The delays of its jobs begin at `nowMs`. */
 export function withPutsOfJobs(
@@ -78,14 +98,14 @@ export function withPutsOfJobs(
   ids: Pick<JobIds, "next">,
 ): TransactionCommand {
   const side = (operations: readonly RequestedOperation[]): TransactionOperation[] =>
-    operations.flatMap((each) =>
-      each.op === "addJob"
-        ? putsOfJob(each.queue, jobToken(nowMs + each.delayMs, ids.next()), each)
-        : each,
-    );
+    operations.flatMap((each) => {
+      if (each.op !== "addJob") return each;
+      const put = needsJobOptions(each) ? putJobOf : putsOfJob;
+      return put(each.queue, firstTokenOf(each, nowMs, ids), each);
+    });
   return { ...transaction, then: side(transaction.then), otherwise: side(transaction.otherwise) };
 }
 
 /** For each operation of a side in the log, its position in the request. */
 export const requestedPositions = (side: readonly RequestedOperation[]): number[] =>
-  side.flatMap(({ op }, at) => (op === "addJob" ? [at, at] : at));
+  side.flatMap((each, at) => (each.op === "addJob" && !needsJobOptions(each) ? [at, at] : at));

@@ -99,7 +99,7 @@ export class ReplicaApi {
     this.#dispatcher = new HttpDispatcher({
       ...node,
       gate: this.#gate,
-      jobs: { ...node.jobs, time: () => store.logTime, hasSteps: () => store.hasJobSteps },
+      jobs: { ...node.jobs, replica: store },
       lead: () => store.lead,
       notReady: () => store.notReady,
       onBug: (error) => void (replica.repairs(error) || node.onBug?.(error)),

@@ -43,8 +43,8 @@ const addJobs = operation({
     },
   },
   answer: writtenKind(
-    "The jobs are added. Each has a token, in the order of the request.",
-    namedObject("AddedJobs", { tokens: v.array(v.string()), revision: natural }),
+    "The jobs are added. Each has a token, in the order of the request. It is `null` if the id was taken.",
+    namedObject("AddedJobs", { tokens: v.array(v.nullable(v.string())), revision: natural }),
     201,
   ),
   errors: { 413: `There are more than ${jobBatchMax} jobs, or their values are too large.` },
@@ -57,7 +57,8 @@ const addJobs = operation({
       if ("ok" in job) return job;
       jobs.push(job);
     }
-    return jobsOf(call).addAll(queue, jobs, call.once);
+    const added = await jobsOf(call).add(queue, jobs, call.once);
+    return added.ok ? { ...added, tokens: added.jobs.map((each) => each.token) } : added;
   },
 });
 

@@ -2,8 +2,8 @@
 
 import * as v from "valibot";
 import { durationField, nameSegment, valueProperties } from "../../api/operations/common-fields.ts";
-import { jobLeaseMsDefault } from "../../state/commands/job-rows.ts";
-import { documented, natural, needsWord, withTraits } from "../../store/field.ts";
+import { jobLeaseMsDefault, partsOfToken } from "../../state/commands/job-rows.ts";
+import { documented, natural, needsWord, optionalField, withTraits } from "../../store/field.ts";
 import { valueJson } from "../../store/format/json-row.ts";
 import { queueNameProblem } from "../../store/format/transaction-json.ts";
 import type { TakenJob } from "../../store/jobs.ts";
@@ -22,7 +22,36 @@ const queueName = withTraits(
 
 export const ofQueue = { queue: queueName };
 
+/** The help of the flags that jobs and schedules have. */
+export const contentFlags = {
+  retry: "the pauses between the tries, such as 1s,10s,1m",
+  priority: "due jobs with a higher priority are taken first (-100 to 100, default: 0)",
+  keepResult: "keep the result for this time",
+};
+
+/** The place at which a listing continues. */
+export const cursorField = optionalField(
+  v.message(
+    v.pipe(
+      v.string(),
+      v.check((text) => partsOfToken(text) !== null),
+    ),
+    "`next` of the page before",
+  ),
+  "`next` of the page before.",
+);
+
+export const nextCursor = documented(
+  v.nullable(v.string()),
+  "`after` of the next page. `null` after the last page.",
+);
+
 export const jobLease = v.optional(durationField, `${jobLeaseMsDefault / 1_000}s`);
+
+export const jobSchedule = documented(
+  v.object({ name: v.string(), atMs: natural }),
+  "The schedule that has added the job, and the wall time of the occurrence.",
+);
 
 export const takenJob = v.object({
   token: v.string(),
@@ -33,6 +62,16 @@ export const takenJob = v.object({
   ),
   ...valueProperties,
   contentType: v.optional(v.string()),
+  id: v.optional(v.string()),
+  attemptsLeft: optionalField(
+    natural,
+    "The number of further tries. Missing if there is no limit.",
+  ),
+  wantsResult: optionalField(
+    v.boolean(),
+    "If true, `finishJob` in a transaction stores the result.",
+  ),
+  schedule: v.optional(jobSchedule),
 });
 
 export const takenJobJson = ({
@@ -40,10 +79,18 @@ export const takenJobJson = ({
   attempt,
   isSuspect,
   value: { value, contentType },
+  id,
+  attemptsLeft,
+  wantsResult,
+  schedule,
 }: TakenJob) => ({
   token,
   attempt,
   ...(isSuspect && { suspect: true }),
   ...valueJson(value),
   contentType: contentType ?? undefined,
+  id,
+  attemptsLeft,
+  wantsResult,
+  schedule,
 });

@@ -4,7 +4,7 @@
  *   1. The operation `nextJobs` finishes the jobs and chooses the next ones (`server/state/keys/next-jobs.ts`).
  *   2. The node reads the taken jobs from its own data. A repeated request gets the stored result, and leaves out the jobs
  *      that have moved since.
- *   3. The node ends the due jobs that have no try left.
+ *   3. The node ends the due jobs that have no try left, and adds the occurrences of due schedules.
  *
  * Until the feature `job-steps` is in force, step 1 is a transaction with conditions (`listed-claims.ts`). If a condition
  * fails, another *round* follows, without the jobs to finish that are lost. Each round has an idempotency key that follows
@@ -13,19 +13,26 @@
  */
 
 import { scopedTo } from "../../api/access/key-scope.ts";
-import { dueKey, valueKeyOfJob } from "../../state/commands/job-rows.ts";
+import {
+  dueKey,
+  partsOfToken,
+  valueKeyOfJob,
+  type JobState,
+} from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
-import { jobStateIn } from "../../state/keys/job-state.ts";
+import { jobStateIn, scheduleIn } from "../../state/keys/job-state.ts";
 import type { Failure, Result } from "../../store/failure.ts";
+import { clocksOf } from "../../store/job-surroundings.ts";
 import type { JobWrite, TakenJob } from "../../store/jobs.ts";
+import { idOfJob } from "../../store/new-jobs.ts";
 import {
   ListedClaims,
-  local,
   type AskedJobs,
   type JobExchangePort,
   type JobRound,
 } from "./listed-claims.ts";
+import { local } from "./queue-lanes.ts";
 
 /** `finished` has an element for each token to finish: false if the job is lost. */
 type Exchanged = Result<{ readonly finished: boolean[]; readonly jobs: TakenJob[] }>;
@@ -44,11 +51,15 @@ export class JobExchange {
 
   async run(asked: AskedJobs, once: JobWrite): Promise<Exchanged> {
     let { finish } = asked;
+    // Older members cannot read an entry with the token of another lane.
+    const hasLanes = finish.some((token) => partsOfToken(token)?.lane !== "");
+    const obstacle = hasLanes ? await this.#port.node.replica.jobOptionsObstacle() : null;
+    if (obstacle !== null) return obstacle;
     let wasSlower = false;
     for (let number = 0; ; number++) {
       const left = { ...asked, finish, count: number < takingRoundsMax ? asked.count : 0 };
       const key = number === 0 ? once : scopedTo(`round ${number}`, once);
-      const round: JobRound = this.#port.hasSteps()
+      const round: JobRound = this.#port.node.replica.hasJobSteps
         ? await this.#step(left, key)
         : await this.#listed.listAndClaim(left, wasSlower, key);
       const { answer } = round;
@@ -71,7 +82,7 @@ export class JobExchange {
     { row, nowMs }: { readonly row: Row; readonly nowMs: number },
   ): Promise<Exchanged> {
     const asked = { ...taking, finish: [], count: 1 };
-    const round = this.#port.hasSteps()
+    const round = this.#port.node.replica.hasJobSteps
       ? await this.#step(asked, {})
       : await this.#listed.claim(asked, { rows: [row], nowMs }, {});
     return this.#outcomeOf(asked, round);
@@ -82,8 +93,10 @@ export class JobExchange {
     once: JobWrite,
   ): Promise<JobRound> {
     const take = gone.aborted ? 0 : count;
-    const step = transactionOf([], { op: "nextJobs", queue, finish, take, leaseMs });
-    return { answer: await this.#port.store.transact(step, once), chosen: [] };
+    const { store, node } = this.#port;
+    const wall = node.replica.hasJobOptions && { wallMs: clocksOf(node).wallMs };
+    const step = transactionOf([], { op: "nextJobs", queue, finish, take, leaseMs, ...wall });
+    return { answer: await store.transact(step, once), chosen: [] };
   }
 
   async #outcomeOf({ queue, finish }: AskedJobs, { answer, chosen }: JobRound): Promise<Exchanged> {
@@ -94,7 +107,7 @@ export class JobExchange {
     const jobs = "ok" in tokens ? tokens : await this.#jobsWith(queue, tokens, step?.suspects);
     if ("ok" in jobs) return { ...jobs, outcome: "unknown" };
     const finished = finish.map((_, at) => step?.finished[at] ?? answer.succeeded);
-    const failure = step?.usedUp.length ? await this.#endAll(queue, step.usedUp) : null;
+    const failure = step?.usedUp.length ? await this.#settleAll(queue, step.usedUp) : null;
     // The client must learn what was done. A later request meets the jobs without a try again.
     const hasMoved = jobs.length > 0 || finished.includes(true);
     return failure === null || hasMoved ? { ok: true, finished, jobs } : failure;
@@ -114,24 +127,33 @@ export class JobExchange {
       if (state.row === null) continue;
       const value = await store.get(valueKeyOfJob(queue, token), local);
       if (!value.ok) return value;
-      const { attempt } = jobStateIn(state.row.value);
       if (value.row === null) continue;
-      const job = { token, attempt, value: value.row };
+      const job = takenJobOf(token, jobStateIn(state.row.value), value.row);
       jobs.push(suspects.includes(token) ? { ...job, isSuspect: true } : job);
     }
     return jobs;
   }
 
-  /** Ends jobs that have no try left. Another node may end them first. */
-  async #endAll(queue: string, tokens: readonly string[]): Promise<Failure | null> {
-    const { store, fail } = this.#port;
+  /** Step 3. Another node may be faster. */
+  async #settleAll(queue: string, tokens: readonly string[]): Promise<Failure | null> {
+    const { store, settle } = this.#port;
     const end = async (token: string): Promise<Result<object>> => {
       const found = await store.get(dueKey(queue, token), local);
       return found.ok && found.row !== null
-        ? fail(queue, token, jobStateIn(found.row.value))
+        ? settle(queue, token, jobStateIn(found.row.value))
         : found;
     };
     const ended = await Promise.all(tokens.map(end));
     return ended.find((each): each is Failure => !each.ok && each.code !== "conflict") ?? null;
   }
 }
+
+const takenJobOf = (token: string, state: JobState, value: Row): TakenJob => ({
+  token,
+  attempt: state.attempt,
+  id: idOfJob(token, state),
+  attemptsLeft: state.retryMs && Math.max(0, state.retryMs.length + 1 - state.attempt),
+  wantsResult: state.keepResultMs ? true : undefined,
+  schedule: scheduleIn(state),
+  value,
+});

@@ -7,34 +7,43 @@ import {
   dueKey,
   failedQueue,
   isOfQueue,
+  jobDoneKey,
   jobStateBytes,
   jobToken,
   jobValueKey,
+  logLane,
   partsOfToken,
+  priorityOf,
+  retryMsDefault,
   tokenOfDueKey,
   valueKeyOfJob,
+  type JobClocks,
   type JobState,
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
-import type {
-  TransactionCommand,
-  TransactionCondition,
-  TransactionOperation,
-  TransactionOperationResult,
+import {
+  transactionOf,
+  type TransactionCommand,
+  type TransactionCondition,
+  type TransactionOperation,
+  type TransactionOperationResult,
 } from "../../state/commands/transaction.ts";
+import { keptMsOf } from "../../state/keys/job-state.ts";
 import type { NewJob } from "../../store/jobs.ts";
 import { putsOfJob } from "../../store/new-jobs.ts";
 
-const remove = (key: string): TransactionOperation => ({ op: "delete", key });
+type Put = Extract<TransactionOperation, { readonly op: "put" }>;
 
-const stateRow = (queue: string, token: string, state: JobState): TransactionOperation => ({
+export const remove = (key: string): TransactionOperation => ({ op: "delete", key });
+
+export const stateRow = (queue: string, token: string, state: JobState): Put => ({
   op: "put",
   key: dueKey(queue, token),
   value: jobStateBytes(state),
   contentType: "application/json",
 });
 
-const hasToken = (queue: string, token: string): TransactionCondition => ({
+export const hasToken = (queue: string, token: string): TransactionCondition => ({
   kind: "exists",
   key: dueKey(queue, token),
   not: false,
@@ -60,6 +69,10 @@ export interface JobMove {
 /** The result ends with the row of the new token. If the request is repeated, its answer has the first token again. */
 export const moveOf = (queue: string, { from, to, state }: JobMove): TransactionCommand =>
   asHolder(queue, from, [stateRow(queue, to, state), { op: "get", key: dueKey(queue, to) }]);
+
+/** With the feature `job-options`. The job may be remembered after its end. */
+export const lastingFinishOf = (queue: string, token: string): TransactionCommand =>
+  transactionOf([hasToken(queue, token)], { op: "finishJob", queue, token, result: null });
 
 export const finishOf = (queue: string, token: string): TransactionCommand =>
   asHolder(queue, token, [remove(valueKeyOfJob(queue, token))]);
@@ -117,25 +130,60 @@ export function tokenInResults(
   return last?.op === "get" && last.row !== null ? tokenOfDueKey(queue, last.row.key) : null;
 }
 
-/** Ends a job that has failed for good. `found` is its value. Jobs in the queue of failed jobs never fail for good. */
+interface MovedJob {
+  readonly token: string;
+  readonly state: JobState;
+  /** The row with its value. */
+  readonly found: Row | null;
+  readonly clocks: JobClocks;
+}
+
+/** Ends a job that has failed for good. Jobs in the queue of failed jobs have no limit of tries. */
 export function lastMoveOf(
   queue: string,
-  {
-    token,
-    state,
-    found,
-    nowMs,
-  }: { token: string; state: JobState; found: Row | null; nowMs: number },
+  { token, state, found, clocks }: MovedJob,
 ): TransactionCommand {
-  const { id } = partsOfToken(token) ?? { id: "" };
+  const { id = "", lane = "" } = partsOfToken(token) ?? {};
   const done = remove(jobValueKey(queue, id));
   if (found === null) return asHolder(queue, token, [done]);
   const { value, contentType } = found;
-  // The row of the job is an ordinary one, so it may name any key.
-  const keys = state.keysIfFailed?.filter((key) => isOfQueue(queue, key)) ?? [];
   const put = (key: string): TransactionOperation => ({ op: "put", key, value, contentType });
-  if (keys.length > 0) return asHolder(queue, token, [done, ...keys.map(put)]);
-  const target = failedQueue(queue);
-  const failed = stateRow(target, jobToken(nowMs, id), { attempt: 0 });
-  return asHolder(queue, token, [done, put(jobValueKey(target, id)), failed]);
+  const { attempt: attempts, isTaken, retryMs, keysIfFailed = [], ...kept } = state;
+  const hasLeaseEnded = isTaken === true;
+  const failure = {
+    attempts,
+    atMs: clocks.wallMs,
+    hasLeaseEnded,
+    priority: priorityOf(lane),
+    retryMs,
+  };
+  const failed = { attempt: 0, ...kept, failure };
+  // The row of the job is an ordinary one, so it may name any key.
+  const keys = keysIfFailed.filter((key) => isOfQueue(queue, key));
+  if (keys.length === 0) {
+    const target = failedQueue(queue);
+    const row = stateRow(target, jobToken(clocks.logMs, id), failed);
+    return asHolder(queue, token, [done, put(jobValueKey(target, id)), row]);
+  }
+  const ttlMs = keptMsOf(state);
+  const record = { ...stateRow(queue, token, failed), key: jobDoneKey(queue, id), ttlMs };
+  return asHolder(queue, token, [done, ...keys.map(put), ...(ttlMs === 0 ? [] : [record])]);
+}
+
+/** Moves a job from the queue of failed jobs back to `queue`, with all its tries. `token` is its token there. */
+export function retryOf(
+  queue: string,
+  { token, state, found, clocks }: MovedJob & { readonly found: Row },
+): TransactionCommand {
+  const { id = "" } = partsOfToken(token) ?? {};
+  const { priority = 0, retryMs = retryMsDefault } = state.failure ?? {};
+  const again = { ...state, attempt: 0, isTaken: undefined, retryMs, failure: undefined };
+  const key = jobValueKey(queue, id);
+  const { conditions, then } = asHolder(failedQueue(queue), token, [
+    remove(found.key),
+    { op: "put", key, value: found.value, contentType: found.contentType },
+    stateRow(queue, jobToken(clocks.logMs, id, logLane(priority)), again),
+  ]);
+  const isFree = { kind: "exists", key, not: true } as const;
+  return { op: "transaction", conditions: [...conditions, isFree], then, otherwise: [] };
 }

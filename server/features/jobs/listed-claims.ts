@@ -21,28 +21,23 @@ import {
   type JobState,
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
-import { dueMsOf, freeJobs, isUsedUp, jobStateIn, takenState } from "../../state/keys/job-state.ts";
+import { isUsedUp, jobStateIn, takenState } from "../../state/keys/job-state.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
-import type { JobWrite, MovedAnswer, Taking } from "../../store/jobs.ts";
-import type { ReadOptions } from "../../store/options.ts";
+import { recentClocks, type JobSurroundings } from "../../store/job-surroundings.ts";
+import type { JobWrite, Taking } from "../../store/jobs.ts";
 import type { Store, TransactionAnswer } from "../../store/store.ts";
 import { exchangeOf, removalOf, tokenInResults, type JobMove } from "./job-moves.ts";
+import { dueMsOf, randomBelow, seenMax } from "./job-search.ts";
+import { local } from "./queue-lanes.ts";
 
 /** The parts of `JobQueues` that finishing and taking jobs needs. */
 export interface JobExchangePort {
   readonly store: Store;
   /** The keys of jobs that this node is claiming for a taker. */
   readonly claiming: Set<string>;
-  /** The time of the log, or why it is unknown. */
-  readonly now: () => Promise<number | Failure>;
-  /** Whether the feature `job-steps` is in force. */
-  readonly hasSteps: () => boolean;
-  /** Ends a job that has no try left. */
-  readonly fail: (queue: string, token: string, state: JobState) => Promise<MovedAnswer>;
-  /** A random whole number from 0 to before `count`. */
-  readonly below: (count: number) => number;
-  /** A taker that was slower than another one skips fewer jobs than this. */
-  readonly seenMax: number;
+  readonly node: JobSurroundings;
+  /** Ends a job that has no try left, or adds the occurrence of a schedule. */
+  readonly settle: (queue: string, token: string, state: JobState) => Promise<Result<object>>;
 }
 
 export interface AskedJobs extends Pick<Taking, "leaseMs" | "gone"> {
@@ -59,9 +54,6 @@ export interface JobRound {
   /** The new tokens of the jobs that this node has chosen, in the order in which they were due. */
   readonly chosen: readonly string[];
 }
-
-/** A read that follows a linearizable one, or a write, on the same node. */
-export const local: ReadOptions = { level: "local" };
 
 export class ListedClaims {
   readonly #port: JobExchangePort;
@@ -108,9 +100,9 @@ export class ListedClaims {
     { queue, finish, count }: AskedJobs,
     wasSlower: boolean,
   ): Promise<Result<{ readonly rows: readonly Row[]; readonly nowMs: number }>> {
-    const { store, claiming, now, below, seenMax } = this.#port;
+    const { store, claiming, node } = this.#port;
     // Takers on other nodes begin with the oldest job too.
-    const wanted = count + (wasSlower ? below(seenMax) : 0);
+    const wanted = count + (wasSlower ? randomBelow(node, seenMax) : 0);
     // A job to finish is due if its lease has ended.
     const own = new Set(finish.map((token) => dueKey(queue, token)));
     const { listRowsMax } = defaultLimits;
@@ -118,11 +110,12 @@ export class ListedClaims {
       const limit = Math.min(rowsMax, listRowsMax);
       const listed = await store.list({ prefix: duePrefix(queue), limit, ...read });
       if (!listed.ok) return listed;
-      const nowMs = await now();
-      if (typeof nowMs !== "number") return nowMs;
-      const times = listed.rows.map(({ key }) => dueMsOf(queue, key));
-      const free = freeJobs(queue, listed.rows, { nowMs, claiming }).filter(
-        ({ key }) => !own.has(key),
+      const clocks = await recentClocks(store, node);
+      if ("ok" in clocks) return clocks;
+      const nowMs = clocks.logMs;
+      const times = listed.rows.map(({ key }) => dueMsOf(queue, key, clocks));
+      const free = listed.rows.filter(
+        ({ key }, at) => (times[at] ?? Infinity) <= nowMs && !claiming.has(key) && !own.has(key),
       );
       const hasAll = times.length < limit || times.some((ms) => ms > nowMs && ms !== Infinity);
       if (free.length < wanted && !hasAll && limit < listRowsMax) continue;
@@ -138,7 +131,7 @@ export class ListedClaims {
     rows: readonly Row[],
     endMs: number,
   ): Promise<JobMove[] | Failure> {
-    const { store, fail } = this.#port;
+    const { store, settle } = this.#port;
     const claims: JobMove[] = [];
     const endings: Promise<Result<object>>[] = [];
     let bytes = 0;
@@ -150,7 +143,7 @@ export class ListedClaims {
       bytes += value.row?.value.byteLength ?? 0;
       if (bytes > defaultLimits.jobBatchBytesMax) break;
       if (value.row === null) endings.push(store.transact(removalOf(queue, from)));
-      else if (isUsedUp(state)) endings.push(fail(queue, from, state));
+      else if (isUsedUp(state)) endings.push(settle(queue, from, state));
       else claims.push({ from, to: tokenAt(from, endMs), state: takenState(state) });
     }
     const ended = await Promise.all(endings);

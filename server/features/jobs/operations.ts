@@ -30,8 +30,13 @@ import { renderKey, renderValue } from "../../store/format/terminal-text.ts";
 import { jobCounts } from "../../store/jobs.ts";
 import { queueWithoutShardKey } from "../../store/new-jobs.ts";
 import { jobBatchOperations } from "./batch-operations.ts";
-import { jobLease, ofQueue, takenJob, takenJobJson } from "./fields.ts";
+import { controlOperations } from "./control-operations.ts";
+import { contentFlags, jobLease, ofQueue, takenJob, takenJobJson } from "./fields.ts";
 import { jobsOf } from "./job-queues.ts";
+import { lookupOperations } from "./lookup-operations.ts";
+import { accessTo } from "./queue-access.ts";
+import { countsOf } from "./queue-survey.ts";
+import { scheduleOperations } from "./schedule-operations.ts";
 
 const tokenOfJob = withTraits(
   v.pipe(
@@ -50,11 +55,20 @@ const tokenOfJob = withTraits(
 
 const ofJob = { ...ofQueue, token: tokenOfJob };
 
+const errorBytesMax = 1_024;
+
 const ttlHelp = `the job returns after this time (default: ${jobLease.default})`;
 const delayHelp = "the job can be taken after this time";
 
 /** `token` is null if the job has failed for good. */
 const movedJob = namedObject("MovedJob", { token: v.nullable(v.string()), revision: natural });
+const addedJob = namedObject("AddedJob", {
+  token: documented(v.nullable(v.string()), "`null` if the id is taken."),
+  revision: natural,
+  // Older versions leave out both.
+  id: v.optional(v.string()),
+  added: optionalField(v.boolean(), "False if the id is taken."),
+});
 const lost = { 409: "The job has another token now, or is finished." };
 
 const addJob = operation({
@@ -66,19 +80,33 @@ const addJob = operation({
   route: "POST /v1/jobs/{queue}",
   path: ofQueue,
   body: { component: "NewJob", fields: newJobFields },
-  answer: writtenKind("The job is added.", movedJob, 201),
+  answer: writtenKind("The job is added, unless its id is taken.", addedJob, 201),
   errors: { 413: "The value is too large." },
   async run(_, { queue, ...fields }, call) {
     const job = newJobOf(queue, fields);
-    return "ok" in job ? job : jobsOf(call).add(queue, job, call.once);
+    const done = "ok" in job ? job : await jobsOf(call).add(queue, [job], call.once);
+    if (!done.ok) return done;
+    const { token = null, id } = done.jobs[0] ?? {};
+    return { ok: true, token, revision: done.revision, id, added: token !== null };
   },
   command: {
     name: "job add",
     help: "Add a job",
     example: "job add mail 'to Ada'",
     words: ["queue", "value"],
-    flags: { delay: delayHelp, retry: "the pauses between the tries, such as 1s,10s,1m" },
-    reply: (added) => reply(`added, revision ${added.revision}`, added),
+    flags: {
+      delay: delayHelp,
+      retry: contentFlags.retry,
+      id: "add no job if this id is taken",
+      priority: contentFlags.priority,
+      at: "the job can be taken from this date, such as 2027-01-31T12:00Z",
+      keepId: "the id stays taken for this time after the job has ended (default: 1d)",
+      keepResult: contentFlags.keepResult,
+    },
+    reply: (added) =>
+      added.added === false
+        ? reply("not added: the id is taken", added)
+        : reply(`added, revision ${added.revision}`, added),
   },
 });
 
@@ -181,6 +209,18 @@ const renewJob = operation({
   },
 });
 
+/** A longer error is cut, because a rejection would keep the job from being given back. */
+const errorField = withTraits(
+  v.pipe(
+    v.string("a string"),
+    v.transform((text) => {
+      const { read } = new TextEncoder().encodeInto(text, new Uint8Array(errorBytesMax));
+      return text.slice(0, read).toWellFormed();
+    }),
+  ),
+  { label: "TEXT", jsonSchema: { type: "string" } },
+);
+
 const giveJobBack = operation({
   id: "giveJobBack",
   summary: "Gives a job back, for another try after `delay`",
@@ -198,22 +238,35 @@ const giveJobBack = operation({
         v.nullish(booleanField),
         "If true, the next taker gets the job as if its lease had run out, so a suspect stays one.",
       ),
+      error: optionalField(
+        errorField,
+        `Why the try has failed. The first ${errorBytesMax} bytes are kept.`,
+      ),
+      retry: documented(v.nullish(booleanField), "If false, the job fails for good now."),
     },
     isOptional: true,
   },
   answer: writtenKind("The new token, or `null` if the job has failed.", movedJob),
   errors: lost,
-  run: (_, { queue, token, delay, tried, suspect }, call) =>
-    jobsOf(call).giveBack(queue, token, {
+  async run(_, { queue, token, delay, tried, suspect, error, retry }, call) {
+    if (retry === false && (delay !== undefined || tried === false))
+      return badRequest(
+        "`retry` is false, so the job is not tried again; leave out `delay` and `tried`",
+        "retry",
+      );
+    return jobsOf(call).giveBack(queue, token, {
       delayMs: delay,
       wasTried: tried ?? true,
       isSuspect: suspect === true,
+      isFinal: retry === false,
+      error,
       once: call.once,
-    }),
+    });
+  },
   command: {
     name: "job back",
     help: "Give a job back, so that it is done later",
-    flags: { delay: delayHelp },
+    flags: { delay: delayHelp, error: "why the try has failed" },
     reply: (moved) =>
       reply(moved.token === null ? "failed: it has no try left" : "given back", moved),
   },
@@ -228,7 +281,7 @@ export const countJobs = operation({
     "The numbers.",
     namedObject("JobCounts", { queue: v.string(), ...jobCounts.entries }),
   ),
-  run: async (_, { queue }, call) => ({ ...(await jobsOf(call).count(queue)), queue }),
+  run: async (_, { queue }, call) => ({ ...(await countsOf(accessTo(queue, call))), queue }),
   command: {
     name: "job show",
     help: "Show how many jobs there are",
@@ -251,7 +304,7 @@ const otherPaths = (action: string): PathPrefix => ({
     ok: false,
     code: "not_found",
     detail:
-      "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/add, QUEUE/next, QUEUE/back, QUEUE/TOKEN, QUEUE/TOKEN/renew or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
+      "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/add, QUEUE/next, QUEUE/back, QUEUE/job, QUEUE/list, QUEUE/status, QUEUE/retry, QUEUE/pause, QUEUE/resume, QUEUE/limit, QUEUE/schedule, QUEUE/schedules, QUEUE/TOKEN, QUEUE/TOKEN/renew or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
   },
 });
 
@@ -286,6 +339,7 @@ export const jobDeclarations: readonly Declaration[] = [
   addJobOperation,
   ...[awaitJob, takeJob].map(onShardOfQueue),
   jobTakeCommand,
+  ...[...lookupOperations, ...controlOperations, ...scheduleOperations].map(onShardOfQueue),
   ...[finishJob, renewJob, giveJobBack, countJobs, ...jobBatchOperations].map(onShardOfQueue),
   { ...otherPaths("due"), pattern: "/v1/jobs/:queue{[^/]*}/due/*" },
   { ...otherPaths("take"), pattern: "/v1/jobs/:queue{[^/]*}/take/*" },

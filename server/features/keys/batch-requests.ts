@@ -16,7 +16,7 @@ import type { HttpAnswer, RequestHead } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { runOperation, targetValues } from "../../api/operations/input.ts";
 import type { Admitted, Arrived, HttpOperation } from "../../api/operations/operation.ts";
-import { addsNoJob } from "../../api/operations/requested-transaction.ts";
+import { concernsNoJob } from "../../api/operations/requested-transaction.ts";
 import type { ShardConcern } from "../../api/operations/shard-concern.ts";
 import { undeclaredPart } from "../../api/operations/undeclared-parts.ts";
 import { assert } from "../../base/assert.ts";
@@ -118,7 +118,7 @@ function operationOf(method: string, target: string): HttpOperation | null {
 function isSmallTransaction({ head, body }: BatchedRequest): boolean {
   const read = transactionIn(head, body);
   if (!read.ok) return true;
-  if (!addsNoJob(read.value)) return false;
+  if (!concernsNoJob(read.value)) return false;
   const { then, otherwise } = read.value;
   return (
     fitsInBatch(read.value) && [...then, ...otherwise].every(({ op }) => withoutValues.has(op))

@@ -3,7 +3,7 @@
 import * as v from "valibot";
 import { onceField, onceFlag } from "../../api/operations/common-fields.ts";
 import {
-  addsNoJob,
+  concernsNoJob,
   type RequestedOperation,
   type RequestedTransaction,
 } from "../../api/operations/requested-transaction.ts";
@@ -41,7 +41,7 @@ export const txnCommand = keyCommand({
     const options = {
       idempotencyKey,
       signal,
-      readsOnly: addsNoJob(transaction) && readsOnly(transaction),
+      readsOnly: concernsNoJob(transaction) && readsOnly(transaction),
     };
     const sent = await sendTransaction(store, json, options);
     if (!sent.ok) return sent;
@@ -66,7 +66,8 @@ const typed = (operations: readonly RequestedOperation[]): RequestedOperation[] 
 function renderResult(op: string, result: Readonly<Record<string, unknown>> | null): string {
   if (result === null) return "not found";
   if (op === "put") return "put";
-  if (op === "addJob") return "added";
+  if (op === "addJob") return result["added"] === false ? "not added: the id is taken" : "added";
+  if (op === "finishJob") return "finished";
   if (op === "delete" || op === "deleteRange") return `deleted ${String(result["deleted"])}`;
   if (op === "incr" || op === "max" || op === "min") return String(result["value"]);
   if (op !== "range") return renderValue(valueOfJson(result));

@@ -1,38 +1,57 @@
-/** Executes a transaction that adds jobs. Its results and failures name the operations of the request, not those of the log. */
+/** Executes a transaction that adds or finishes jobs. Its results and failures name the operations of the request, not those of the log. */
 
-import type { JobSurroundings } from "../../api/operations/http-options.ts";
 import {
-  addsNoJob,
+  concernsNoJob,
+  needsJobOptions,
   requestedPositions,
   withPutsOfJobs,
   type RequestedTransaction,
 } from "../../api/operations/requested-transaction.ts";
 import { jobValueKey } from "../../state/commands/job-rows.ts";
-import type { Failure } from "../../store/failure.ts";
-import { jobIdsOf, queueWithoutShardKey, recentLogTime } from "../../store/new-jobs.ts";
+import type { Failure, Result } from "../../store/failure.ts";
+import { resultJson } from "../../store/format/transaction-json.ts";
+import { recentClocks, type JobSurroundings } from "../../store/job-surroundings.ts";
+import { idOfJob, jobIdsOf, queueWithoutShardKey } from "../../store/new-jobs.ts";
 import type { OnceOptions } from "../../store/options.ts";
-import type { Store, TransactionAnswer } from "../../store/store.ts";
+import type { Store } from "../../store/store.ts";
 import { firstKeyOf } from "../../store/transaction-keys.ts";
 import { failedOperationIn, ofOperation } from "../../store/failure-reason.ts";
 
 /** The id and the time of a job are no part of its shard key. */
 export const firstKeyWithJobs = (sent: RequestedTransaction): string | undefined =>
-  firstKeyOf(addsNoJob(sent) ? sent : withPutsOfJobs(sent, 0, { next: () => "0" }));
+  firstKeyOf(concernsNoJob(sent) ? sent : withPutsOfJobs(sent, 0, { next: () => "0" }));
 
-/** The answer has one result for each operation of the request. A job has that of a put. */
+type JsonAnswer = Result<{
+  readonly succeeded: boolean;
+  readonly results: readonly unknown[];
+  readonly revision: number;
+}>;
+
+/** The answer has one result for each operation of the request, as JSON. */
 export async function transactWithJobs(
   sent: RequestedTransaction,
   { store, once, jobs }: { store: Store; once: OnceOptions; jobs: JobSurroundings },
-): Promise<TransactionAnswer> {
-  const nowMs = await recentLogTime(store, jobs);
-  if (typeof nowMs !== "number") return nowMs;
-  const done = await store.transact(withPutsOfJobs(sent, nowMs, jobIdsOf(jobs)), once);
+): Promise<JsonAnswer> {
+  const needsOptions = [...sent.then, ...sent.otherwise].some(needsJobOptions);
+  const obstacle = needsOptions ? await jobs.replica.jobOptionsObstacle() : null;
+  const clocks = obstacle ?? (await recentClocks(store, jobs));
+  if ("ok" in clocks) return clocks;
+  const done = await store.transact(withPutsOfJobs(sent, clocks.logMs, jobIdsOf(jobs)), once);
   if (!done.ok) {
     const detail = splitQueueIn(done, sent);
     return detail === undefined ? renumbered(done, sent) : { ...done, detail };
   }
-  const positions = requestedPositions(done.succeeded ? sent.then : sent.otherwise);
-  return { ...done, results: done.results.filter((_, at) => positions[at] !== positions[at - 1]) };
+  const side = done.succeeded ? sent.then : sent.otherwise;
+  const positions = requestedPositions(side);
+  const results = done.results
+    .filter((_, at) => positions[at] !== positions[at - 1])
+    .map((result, at) => {
+      const asked = side[at];
+      if (result.op !== "putJob" || asked?.op !== "addJob") return resultJson(result);
+      const id = idOfJob(result.token, asked.options);
+      return { revision: done.revision, id, added: result.isAdded };
+    });
+  return { ...done, results };
 }
 
 /** The detail if the two keys of one job have different shard keys, because the request has named neither. */

@@ -45,6 +45,9 @@ function conditionJson(condition: TransactionCondition): object {
 const ttlJson = ({ ttlMs }: { readonly ttlMs?: number }): { ttl?: string } =>
   ttlMs === undefined ? {} : { ttl: `${ttlMs}ms` };
 
+const msText = (ms: number | undefined): string | undefined =>
+  ms === undefined ? undefined : `${ms}ms`;
+
 export function operationJson(operation: RequestedOperation): object {
   const { op } = operation;
   switch (op) {
@@ -59,7 +62,16 @@ export function operationJson(operation: RequestedOperation): object {
       const { queue, value, contentType, delayMs, retryMs, keysIfFailed } = operation;
       const job = { valueBase64: inBase64(value), contentType: contentType ?? undefined };
       const times = { delay: `${delayMs}ms`, retry: retryMs.map((ms) => `${ms}ms`) };
-      return { op, queue, ...job, ...times, keysIfFailed };
+      const { id, priority, atMs, keepIdMs, keepResultMs } = operation.options ?? {};
+      const at = atMs === undefined ? {} : { delay: undefined, at: new Date(atMs).toISOString() };
+      const kept = { keepId: msText(keepIdMs), keepResult: msText(keepResultMs) };
+      return { op, queue, ...job, ...times, keysIfFailed, id, priority, ...at, ...kept };
+    }
+    case "finishJob": {
+      const { queue, token, result } = operation;
+      if (result === null) return { op, queue, token };
+      const contentType = result.contentType ?? undefined;
+      return { op, queue, token, resultBase64: inBase64(result.value), contentType };
     }
     case "append":
       return { op, key: operation.key, valueBase64: inBase64(operation.value) };

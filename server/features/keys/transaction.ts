@@ -13,7 +13,7 @@ import {
 import { jsonOfBody } from "../../api/operations/input.ts";
 import { newJobFields } from "../../api/operations/job-fields.ts";
 import {
-  addsNoJob,
+  concernsNoJob,
   requestedTransactionOf,
   type RequestedTransaction,
 } from "../../api/operations/requested-transaction.ts";
@@ -25,6 +25,7 @@ import type { CommandStore, SendOptions, SentRequest } from "../../store/command
 import type { Failure } from "../../store/failure.ts";
 import { component, countField, documented, namedObject, natural } from "../../store/field.ts";
 import { resultJson } from "../../store/format/transaction-json.ts";
+import type { TransactionAnswer } from "../../store/store.ts";
 import { integerField as integer, keyLeaseField } from "./fields.ts";
 import { firstKeyWithJobs, transactWithJobs } from "./transaction-jobs.ts";
 import { failedOperationIn } from "../../store/failure-reason.ts";
@@ -62,6 +63,12 @@ const stepsByOp = {
     queue: documented(v.string(), "The name of the queue. A job counts as two operations."),
     ...newJobFields,
     ...valueProperties,
+  },
+  finishJob: {
+    queue: v.string(),
+    token: documented(v.string(), "If no job has this token, the whole transaction fails."),
+    ...textOrBase64("result"),
+    contentType: contentTypeField,
   },
 };
 
@@ -114,6 +121,9 @@ export function transactionIn(head: RequestHead, body: Uint8Array) {
   return json.ok ? requestedTransactionOf(json.value) : json;
 }
 
+const withJsonResults = (done: TransactionAnswer) =>
+  done.ok ? { ...done, results: done.results.map(resultJson) } : done;
+
 export const transactOperation = operation({
   id: "transact",
   summary: "Executes a transaction: checks all conditions, and executes one side as a whole",
@@ -138,11 +148,11 @@ export const transactOperation = operation({
     const read = transactionIn(head, body);
     if (!read.ok) return read;
     const sent = read.value;
-    const done = await (addsNoJob(sent)
-      ? store.transact(sent, once)
+    const done = await (concernsNoJob(sent)
+      ? store.transact(sent, once).then(withJsonResults)
       : transactWithJobs(sent, { store, once, jobs: node.jobs }));
     if (!done.ok) return problemAnswer(done, { write: true, fields: pathIn(done, sent) });
-    return { ...done, results: done.results.map(resultJson) as (Record<string, unknown> | null)[] };
+    return { ...done, results: done.results as (Record<string, unknown> | null)[] };
   },
 });
 

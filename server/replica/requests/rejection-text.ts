@@ -2,6 +2,7 @@
  * Turns the reason why an operation was rejected into a sentence for the client, and names the field with the problem.
  */
 
+import { lostJob } from "../../store/jobs.ts";
 import type { Rejection } from "../../state/commands/rejection.ts";
 import type { FailedResult } from "../../state/commands/transaction.ts";
 import { unreachable } from "../../base/assert.ts";
@@ -56,6 +57,8 @@ function ownText({ reason, key, numbers: [a, b] }: Rejection): RejectionText {
     }
     case "resultsTooLarge":
       return { detail: `the results have more than ${a} bytes or ${b} rows; ask for less` };
+    case "jobLost":
+      return { detail: lostJob.detail, field: "token" };
     default:
       return unreachable(reason);
   }

@@ -41,7 +41,7 @@ function seriesIn(command: SeriesCommand): string[] {
 }
 
 function keysOf(operation: TransactionOperation): string[] {
-  if (operation.op === "nextJobs") return [duePrefix(operation.queue)];
+  if ("queue" in operation) return [duePrefix(operation.queue)];
   return "key" in operation ? [operation.key] : [];
 }
 

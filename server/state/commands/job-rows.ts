@@ -5,12 +5,25 @@
  * |---|---|
  * | `QUEUE/due/TIME-ID` | what has happened to the job so far (`JobState`), as JSON |
  * | `QUEUE/job/ID` | the value of the job |
+ * | `QUEUE/job/ID.done` | the last state of a job that has ended. It has a time to live, and keeps the id taken |
+ * | `QUEUE/job/ID.result` | the result of a job, with a time to live |
+ * | `QUEUE/due/~paused`, `~limit`, `~used` | the pause and the rate limit of the queue (`keys/job-gate.ts`) |
  *
  * TIME is the log time from which a program may take the job. The first row is due first. A job that is taken moves to
  * the end of its lease, so it is due again if its taker dies. `TIME-ID` is the *token* of the job: it changes whenever
  * the job moves, so only the last taker can finish it.
+ *
+ * With the feature `job-options`, a token may begin with a *lane*. Each lane is sorted by time, and the lanes by priority:
+ *
+ * | lane | jobs | TIME is on the |
+ * |---|---|---|
+ * | empty | priority 0 | clock of the log |
+ * | `~rRANK.` | another priority. RANK is 000 for the highest one | clock of the log |
+ * | `~rRANKw.` | not taken yet, and due at a date | wall clock |
+ * | `~s.` | schedules. They have the rows of a job, but are never taken | wall clock |
  */
 
+import type { KeyRange } from "./key-range.ts";
 import type { Row } from "./row.ts";
 
 export interface JobState {
@@ -28,6 +41,30 @@ export interface JobState {
    * taker writes them, with its own rights, so `isOfQueue` must hold.
    */
   readonly keysIfFailed?: readonly string[];
+  /** The id that the program has chosen, if the keys have its hash. */
+  readonly id?: string | undefined;
+  /** The last error that a taker has reported. */
+  readonly error?: string | undefined;
+  /** The id stays taken for this time after the end of the job. */
+  readonly keepIdMs?: number | undefined;
+  /** The result is kept for this time. */
+  readonly keepResultMs?: number | undefined;
+  /** The name of the schedule that has added the job, and the wall time of the occurrence. */
+  readonly schedule?: string | undefined;
+  readonly scheduledMs?: number | undefined;
+  /** Set if the job has failed for good. In the queue of failed jobs, `attempt` begins again, and `retryMs` is missing. */
+  readonly failure?: JobFailure | undefined;
+}
+
+/** How a job has failed, and the options that it gets back if it is retried. */
+export interface JobFailure {
+  readonly attempts: number;
+  /** On the wall clock. */
+  readonly atMs: number;
+  /** The last taker has neither finished the job nor given it back. */
+  readonly hasLeaseEnded: boolean;
+  readonly priority: number;
+  readonly retryMs?: readonly number[] | undefined;
 }
 
 /** The pauses between the tries of a job that names none. */
@@ -39,22 +76,68 @@ export const retriesMax = 64;
 
 /** Enough digits for every log time. With a fixed length, the keys are in the order of the times. */
 const timeDigits = 14;
-const tokenForm = /^(\d{14})-([\w-]{1,64})$/;
+const tokenForm = /^(~s\.|~r(?:[01]\d\d|200)w?\.)?(\d{14})-([\w-]{1,64})$/;
 
-export const jobToken = (dueMs: number, id: string): string =>
-  `${String(dueMs).padStart(timeDigits, "0")}-${id}`;
+/** Priorities are whole numbers from its negative to it. One step may look at the first job of each. */
+export const priorityMax = 100;
 
-/** Null if `token` is not one of a job. */
-export function partsOfToken(
-  token: string,
-): { readonly dueMs: number; readonly id: string } | null {
-  const [, time = "", id = ""] = tokenForm.exec(token) ?? [];
-  return id === "" ? null : { dueMs: Number(time), id };
+export const scheduleLane = "~s.";
+
+/** Both lanes of a priority begin with it, except for the empty lane. */
+export const rankOf = (priority: number): string =>
+  `~r${String(priorityMax - priority).padStart(3, "0")}`;
+
+export const logLane = (priority: number): string => (priority === 0 ? "" : `${rankOf(priority)}.`);
+
+export const wallLane = (priority: number): string => `${rankOf(priority)}w.`;
+
+export const isWallLane = (lane: string): boolean => lane === scheduleLane || lane.endsWith("w.");
+
+export const priorityOf = (lane: string): number =>
+  lane.startsWith("~r") ? priorityMax - Number(lane.slice(2, 5)) : 0;
+
+export const jobToken = (dueMs: number, id: string, lane = ""): string =>
+  `${lane}${String(dueMs).padStart(timeDigits, "0")}-${id}`;
+
+export interface TokenParts {
+  readonly lane: string;
+  /** On the clock of the lane. */
+  readonly dueMs: number;
+  /** The id in the keys of the job. */
+  readonly id: string;
 }
 
-/** The token of the same job, due at another time. */
-export const tokenAt = (token: string, dueMs: number): string =>
-  jobToken(Math.max(0, dueMs), partsOfToken(token)?.id ?? "");
+/** Null if `token` is not one of a job. */
+export function partsOfToken(token: string): TokenParts | null {
+  const [, lane = "", time = "", id = ""] = tokenForm.exec(token) ?? [];
+  return id === "" ? null : { lane, dueMs: Number(time), id };
+}
+
+/** The queue and the token in the key of a job's state. Null for all other keys. */
+export function jobOfKey(key: string): (TokenParts & { readonly queue: string }) | null {
+  const at = key.lastIndexOf("/due/");
+  const parts = at > 0 ? partsOfToken(key.slice(at + "/due/".length)) : null;
+  return parts && { queue: key.slice(0, at), lane: parts.lane, dueMs: parts.dueMs, id: parts.id };
+}
+
+/** The token of the same job with the same priority, due at a time of the log. */
+export function tokenAt(token: string, dueMs: number): string {
+  const { lane = "", id = "" } = partsOfToken(token) ?? {};
+  return jobToken(Math.max(0, dueMs), id, logLane(priorityOf(lane)));
+}
+
+/** The two clocks by which jobs are due. */
+export interface JobClocks {
+  readonly logMs: number;
+  readonly wallMs: number;
+}
+
+export const nowInLane = (lane: string, { logMs, wallMs }: JobClocks): number =>
+  isWallLane(lane) ? wallMs : logMs;
+
+/** Negative if the job has been due for some time. */
+export const dueInMsOf = ({ lane, dueMs }: TokenParts, clocks: JobClocks): number =>
+  dueMs - nowInLane(lane, clocks);
 
 /** The rights on a queue are those on all keys below its name, so every program with them may write this key. */
 export const isOfQueue = (queue: string, key: string): boolean => key.startsWith(`${queue}/`);
@@ -68,6 +151,23 @@ export const tokenOfDueKey = (queue: string, key: string): string =>
   key.slice(duePrefix(queue).length);
 
 export const jobValueKey = (queue: string, id: string): string => `${queue}/job/${id}`;
+
+export const jobDoneKey = (queue: string, id: string): string => `${jobValueKey(queue, id)}.done`;
+
+export const jobResultKey = (queue: string, id: string): string =>
+  `${jobValueKey(queue, id)}.result`;
+
+/** The keys of the jobs in a lane that are due, and of the later ones. */
+export function rangesOfLane(
+  queue: string,
+  lane: string,
+  clocks: JobClocks,
+): { readonly due: KeyRange; readonly later: KeyRange } {
+  const start = dueKey(queue, lane);
+  const now = dueKey(queue, jobToken(nowInLane(lane, clocks) + 1, "", lane));
+  // The colon follows the digits.
+  return { due: { start, end: now }, later: { start: now, end: `${start}:` } };
+}
 
 /** The key of the value of the job with this token. */
 export const valueKeyOfJob = (queue: string, token: string): string =>

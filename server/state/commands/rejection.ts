@@ -18,6 +18,7 @@ export const rejectionReasons = [
   "aboveMaximum",
   "valueTooLong",
   "resultsTooLarge",
+  "jobLost",
 ] as const;
 
 export type RejectionReason = (typeof rejectionReasons)[number];

@@ -25,7 +25,12 @@ import {
   leaseKeysMax,
   stepJobsMax,
 } from "./transaction.ts";
-import { jobTokensBytes, readJobTokens, writeJobTokens } from "./transaction-codec.ts";
+import {
+  jobTokensBytes,
+  readJobToken,
+  readJobTokens,
+  writeJobTokens,
+} from "./transaction-codec.ts";
 
 /** The position of a name is its code. Position 0 is not used. */
 const resultCodes = [
@@ -62,6 +67,8 @@ const operationCodes = [
   "leave",
   "setValue",
   "nextJobs",
+  "putJob",
+  "finishJob",
 ] as const;
 const failureCodes = ["conflict", "too_large", "not_found"] as const;
 
@@ -167,6 +174,7 @@ function resultBytes(result: CommandResult): number {
     if (one.op === "append") bytes += one.value.byteLength;
     if (one.op === "nextJobs")
       bytes += one.finished.length + jobTokensBytes(one.taken) + jobTokensBytes(one.usedUp);
+    if (one.op === "putJob") bytes += jobTokensBytes([one.token]);
     if (one.op === "range") for (const row of one.rows) bytes += rowBytes(row);
     if (one.op === "get" || one.op === "getdel" || one.op === "touch")
       bytes += one.row === null ? 0 : rowBytes(one.row);
@@ -232,6 +240,11 @@ function writeResult(writer: Writer, result: TransactionOperationResult): void {
       for (const isFinished of result.finished) writer.boolean(isFinished);
       writeJobTokens(writer, result.taken);
       writeJobTokens(writer, result.usedUp);
+      return;
+    case "putJob":
+      writer.text(result.token).boolean(result.isAdded);
+      return;
+    case "finishJob":
       return;
     default:
       unreachable(op);
@@ -373,6 +386,10 @@ function readResult(reader: Reader): TransactionOperationResult | null {
       const finished = reader.list(stepJobsMax, () => reader.boolean());
       return { op, finished, taken: readJobTokens(reader), usedUp: readJobTokens(reader) };
     }
+    case "putJob":
+      return { op, token: readJobToken(reader), isAdded: reader.boolean() };
+    case "finishJob":
+      return { op };
     default:
       return unreachable(op);
   }

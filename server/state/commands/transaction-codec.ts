@@ -8,7 +8,7 @@
 
 import { unreachable } from "../../base/assert.ts";
 import { ttlMsMax } from "./command.ts";
-import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "./row.ts";
+import { contentTypeBytesMax, keyBytesMax, valueBytesMax, type Row } from "./row.ts";
 import { partsOfToken } from "./job-rows.ts";
 import { bytesPerUnit, fieldBytes, isKey, Writer, type Reader } from "./msgpack.ts";
 import type { KeyRange } from "./key-range.ts";
@@ -58,6 +58,9 @@ const operationCodes = [
   "leave",
   "setValue",
   "nextJobs",
+  "nextJobsAt",
+  "putJob",
+  "finishJob",
 ] as const;
 
 // ------------------------------------------------------------------ writing
@@ -98,14 +101,21 @@ function operationBytes(operation: TransactionOperation): number {
   if ("range" in operation) {
     bytes += (operation.range.start.length + operation.range.end.length) * bytesPerUnit;
   }
-  if (operation.op === "nextJobs") {
-    bytes += operation.queue.length * bytesPerUnit + jobTokensBytes(operation.finish);
-  }
-  if (operation.op === "put") bytes += (operation.contentType?.length ?? 0) * bytesPerUnit;
+  if ("queue" in operation) bytes += jobOperationBytes(operation);
+  if ("contentType" in operation) bytes += (operation.contentType?.length ?? 0) * bytesPerUnit;
   if ("value" in operation && operation.value instanceof Uint8Array) {
     bytes += operation.value.byteLength;
   }
   return bytes;
+}
+
+function jobOperationBytes(operation: Extract<TransactionOperation, { queue: string }>): number {
+  const bytes = operation.queue.length * bytesPerUnit;
+  if (operation.op === "nextJobs") return bytes + jobTokensBytes(operation.finish);
+  const named = bytes + jobTokensBytes([operation.token]);
+  if (operation.op === "putJob") return named + operation.state.byteLength;
+  const { value, contentType } = operation.result ?? {};
+  return named + (value?.byteLength ?? 0) + (contentType?.length ?? 0) * bytesPerUnit;
 }
 
 /** Maximum bytes of the encoded tokens. */
@@ -206,7 +216,20 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
     case "nextJobs":
       writeJobTokens(writer.text(operation.queue), operation.finish);
       writer.count(operation.take).count(operation.leaseMs);
+      if (operation.wallMs !== undefined) writer.count(operation.wallMs);
       return;
+    case "putJob": {
+      const { queue, token, state, value, contentType } = operation;
+      writer.text(queue).text(token).bytes(state).bytes(value).textOrNil(contentType);
+      return;
+    }
+    case "finishJob": {
+      const { queue, token, result } = operation;
+      writer.text(queue).text(token);
+      writer.boolean(result !== null);
+      if (result !== null) writer.bytes(result.value).textOrNil(result.contentType);
+      return;
+    }
     default:
       unreachable(op);
   }
@@ -214,12 +237,13 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
 
 /**
  * Puts and increments with a time to live or a lease have codes of their own, because they were added
- * later.
+ * later. So has `nextJobs` with a wall time.
  */
 function codeNameOf(operation: TransactionOperation): (typeof operationCodes)[number] {
   const { op } = operation;
   if (op === "put" && operation.lease !== undefined) return "putWithLease";
   if ((op === "put" || op === "incr") && operation.ttlMs !== undefined) return `${op}WithTtl`;
+  if (op === "nextJobs" && operation.wallMs !== undefined) return "nextJobsAt";
   return op;
 }
 
@@ -265,11 +289,19 @@ function readRange(reader: Reader): KeyRange {
   return { start, end };
 }
 
-export const readJobTokens = (reader: Reader): string[] =>
-  reader.list(stepJobsMax, () => {
-    const token = reader.text(keyBytesMax);
-    return token !== null && partsOfToken(token) !== null ? token : null;
-  });
+/** Fails the reader if there is no valid token. */
+export function readJobToken(reader: Reader): string {
+  const token = reader.text(keyBytesMax) ?? "";
+  if (partsOfToken(token) === null) reader.fail();
+  return token;
+}
+
+export const readJobTokens = (reader: Reader): string[] => reader.list(stepJobsMax, readJobToken);
+
+const readContent = (reader: Reader): Pick<Row, "value" | "contentType"> => ({
+  value: readValue(reader),
+  contentType: reader.textOrNil(contentTypeBytesMax),
+});
 
 function readCondition(reader: Reader): TransactionCondition | null {
   const kind = reader.oneOf(conditionCodes);
@@ -348,10 +380,21 @@ function readOperation(reader: Reader): TransactionOperation | null {
       return { op, key: readKey(reader), token: reader.count() };
     case "setValue":
       return { op, key: readKey(reader), token: reader.count(), value: readValue(reader) };
-    case "nextJobs": {
+    case "nextJobs":
+    case "nextJobsAt": {
       const queue = readKey(reader);
       const finish = readJobTokens(reader);
-      return { op, queue, finish, take: reader.count(stepJobsMax), leaseMs: readTtl(reader) };
+      const take = reader.count(stepJobsMax);
+      const step = { op: "nextJobs", queue, finish, take, leaseMs: readTtl(reader) } as const;
+      return op === "nextJobs" ? step : { ...step, wallMs: reader.count() };
+    }
+    case "putJob": {
+      const [queue, token, state] = [readKey(reader), readJobToken(reader), readValue(reader)];
+      return { op, queue, token, state, ...readContent(reader) };
+    }
+    case "finishJob": {
+      const [queue, token] = [readKey(reader), readJobToken(reader)];
+      return { op, queue, token, result: reader.boolean() ? readContent(reader) : null };
     }
     default:
       return unreachable(op);

@@ -65,6 +65,28 @@ export interface NextJobsOperation {
   readonly take: number;
   /** The taken jobs are due again this long after the entry's log time. */
   readonly leaseMs: number;
+  /** The wall clock of the node that has got the request. Without it, no job of a wall lane is due. It needs the feature `job-options`. */
+  readonly wallMs?: number;
+}
+
+/** Stores both rows of a new job, unless its id is taken. It needs the feature `job-options`. */
+export interface PutJobOperation {
+  readonly op: "putJob";
+  readonly queue: string;
+  readonly token: string;
+  /** A `JobState` as JSON. */
+  readonly state: Uint8Array;
+  readonly value: Uint8Array;
+  readonly contentType: string | null;
+}
+
+/** Finishes a job, and fails if no job has the token. It needs the feature `job-options`. */
+export interface FinishJobOperation {
+  readonly op: "finishJob";
+  readonly queue: string;
+  readonly token: string;
+  /** It is stored only if the job keeps its result. */
+  readonly result: Pick<Row, "value" | "contentType"> | null;
 }
 
 export interface NextJobsResult {
@@ -73,7 +95,7 @@ export interface NextJobsResult {
   readonly finished: readonly boolean[];
   /** The new tokens of the taken jobs, in the order in which they were due. */
   readonly taken: readonly string[];
-  /** The tokens of due jobs that cannot be tried again. Their rows are unchanged. */
+  /** The tokens of due jobs that cannot be tried again, and of due schedules. Their rows are unchanged. */
   readonly usedUp: readonly string[];
   /** The tokens in `taken` whose jobs should run alone. It is not encoded, so it is no part of the state, and a retry lacks it. */
   readonly suspects?: readonly string[];
@@ -136,7 +158,9 @@ export type TransactionOperation =
       readonly token: number;
       readonly value: Uint8Array;
     }
-  | NextJobsOperation;
+  | NextJobsOperation
+  | PutJobOperation
+  | FinishJobOperation;
 
 export interface TransactionCommand {
   readonly op: "transaction";
@@ -196,7 +220,10 @@ export type TransactionOperationResult =
     }
   | { readonly op: "leave"; readonly left: boolean }
   | { readonly op: "setValue"; readonly revision: Index }
-  | NextJobsResult;
+  | NextJobsResult
+  /** A repeated request makes another token, so the result has the token of the first try. */
+  | { readonly op: "putJob"; readonly token: string; readonly isAdded: boolean }
+  | { readonly op: "finishJob" };
 
 export interface TransactionCommandResult {
   readonly op: "transaction";

@@ -14,6 +14,7 @@ import type {
 import { writeDeno } from "./deno-execution.ts";
 import { expiredPerEntry } from "./deadlines.ts";
 import { leaseOfKey } from "./hidden-rows.ts";
+import { IndexedJobs } from "./job-index.ts";
 import { findRequest } from "./joined-results.ts";
 import { rejectionCode } from "../commands/rejection.ts";
 import { decodeResult } from "../commands/result-codec.ts";
@@ -36,10 +37,12 @@ export interface Execution {
   readonly hasExactLeases?: boolean;
   /** The feature `joined-results` is in force. Default: false. */
   readonly joinsResults?: boolean;
+  /** The feature `job-options` is in force. Default: false. */
+  readonly hasJobOptions?: boolean;
 }
 
 export function execute(
-  rows: Rows,
+  stored: Rows,
   requests: RequestStore,
   {
     command,
@@ -48,20 +51,22 @@ export function execute(
     keepsKeys = false,
     hasExactLeases = false,
     joinsResults = false,
+    hasJobOptions = false,
   }: Execution,
 ): CommandResult {
   const { index: revision, timeMs } = entry;
+  const rows = hasJobOptions ? new IndexedJobs(stored) : stored;
   rows.timeMs = timeMs;
   if (command.op === "expire") {
     const swept = keepsKeys ? sweepRequests(requests, timeMs) : 0;
     return swept === 0 ? expire(rows) : { ...expire(rows), requests: swept };
   }
   if (command.op !== "once")
-    return executePlain(rows, command, { revision, isOnce: false, hasExactLeases });
+    return executePlain(rows, command, { revision, isOnce: false, hasExactLeases, hasJobOptions });
   const run = (plain: PlainCommand): CommandResult => {
     const result =
       failedAfterLarge(requests, plain, timeMs) ??
-      executePlain(rows, plain, { revision, isOnce: true, hasExactLeases });
+      executePlain(rows, plain, { revision, isOnce: true, hasExactLeases, hasJobOptions });
     return remembersCodes ? result : withSentence(result);
   };
   const after = linkOf(command.command)?.after ?? null;
@@ -135,12 +140,13 @@ interface PlainExecution {
   readonly revision: Index;
   readonly isOnce: boolean;
   readonly hasExactLeases: boolean;
+  readonly hasJobOptions: boolean;
 }
 
 export function executePlain(
   rows: Rows,
   command: PlainCommand,
-  { revision, isOnce, hasExactLeases }: PlainExecution,
+  { revision, isOnce, hasExactLeases, hasJobOptions }: PlainExecution,
 ): CommandResult {
   switch (command.op) {
     case "put":
@@ -154,6 +160,7 @@ export function executePlain(
         resultBytesMax: isOnce ? onceResultBytesMax : resultBytesMax,
         countsKeys: isOnce,
         hasExactLeases,
+        hasJobOptions,
       });
     case "batch": {
       const options = {
@@ -161,6 +168,7 @@ export function executePlain(
         resultBytesMax: batchResultBytesMax,
         countsKeys: true,
         hasExactLeases,
+        hasJobOptions,
       };
       const results = command.transactions.map((each) => transact(rows, each, options));
       return { op: "batch", results };

@@ -1,12 +1,12 @@
 /**
  * Reads and changes the state of a job. Its row is an ordinary key, so a program may have written anything there.
  *
- * The state machine uses `jobStateIn`, `takenState` and `isUsedUp` (`next-jobs.ts`). So another result of one of them needs
- * a new feature.
+ * The state machine uses both readers, `takenState`, `isUsedUp` and `keptMsOf` (`next-jobs.ts`). So another result of one of
+ * them needs a new feature.
  */
 
-import { partsOfToken, tokenOfDueKey, type JobState } from "../commands/job-rows.ts";
-import type { Row } from "../commands/row.ts";
+import { ttlMsMax } from "../commands/command.ts";
+import { priorityMax, type JobFailure, type JobState } from "../commands/job-rows.ts";
 import { decodeJson, isCount } from "../../base/json.ts";
 
 const isKey = (value: unknown): value is string =>
@@ -17,11 +17,18 @@ const listOf = <T>(
   isItem: (item: unknown) => item is T,
 ): readonly T[] | undefined => (Array.isArray(value) && value.every(isItem) ? value : undefined);
 
-/** Fields that are missing or invalid are left out. */
-export function jobStateIn(bytes: Uint8Array): JobState {
-  const json = decodeJson(bytes);
-  if (typeof json !== "object" || json === null) return { attempt: 0 };
-  const fields = json as Readonly<Record<string, unknown>>;
+type JsonFields = Readonly<Record<string, unknown>>;
+
+const fieldsOf = (json: unknown): JsonFields =>
+  typeof json === "object" && json !== null ? (json as JsonFields) : {};
+
+const textOf = (value: unknown): string | undefined =>
+  typeof value === "string" ? value : undefined;
+
+const countOf = (value: unknown, max = Infinity): number | undefined =>
+  isCount(value) && value <= max ? value : undefined;
+
+function firstFields(fields: JsonFields): JobState {
   const retryMs = listOf(fields["retryMs"], isCount);
   const keysIfFailed = listOf(fields["keysIfFailed"], isKey);
   return {
@@ -31,6 +38,45 @@ export function jobStateIn(bytes: Uint8Array): JobState {
     ...(keysIfFailed === undefined ? {} : { keysIfFailed }),
   };
 }
+
+/** The fields that a step keeps until the feature `job-options` is in force. */
+export const releasedStateIn = (bytes: Uint8Array): JobState =>
+  firstFields(fieldsOf(decodeJson(bytes)));
+
+/** Fields that are missing or invalid are left out. */
+export function jobStateIn(bytes: Uint8Array): JobState {
+  const fields = fieldsOf(decodeJson(bytes));
+  const state = firstFields(fields);
+  // Most jobs have no further fields.
+  if (!laterFields.some((name) => name in fields)) return state;
+  return {
+    ...state,
+    id: textOf(fields["id"]),
+    error: textOf(fields["error"]),
+    keepIdMs: countOf(fields["keepIdMs"], ttlMsMax),
+    keepResultMs: countOf(fields["keepResultMs"], ttlMsMax),
+    schedule: textOf(fields["schedule"]),
+    scheduledMs: countOf(fields["scheduledMs"]),
+    failure: "failure" in fields ? failureOf(fieldsOf(fields["failure"])) : undefined,
+  };
+}
+
+const laterFields = ["id", "error", "keepIdMs", "keepResultMs", "schedule", "failure"] as const;
+
+function failureOf({ attempts, atMs, hasLeaseEnded, priority, retryMs }: JsonFields): JobFailure {
+  const isPriority = typeof priority === "number" && isCount(Math.abs(priority));
+  return {
+    attempts: countOf(attempts) ?? 0,
+    atMs: countOf(atMs) ?? 0,
+    hasLeaseEnded: hasLeaseEnded === true,
+    priority: isPriority && Math.abs(priority) <= priorityMax ? priority : 0,
+    retryMs: listOf(retryMs, isCount),
+  };
+}
+
+/** The time for which a job is remembered after its end. */
+export const keptMsOf = ({ keepIdMs = 0, keepResultMs = 0 }: JobState): number =>
+  Math.max(keepIdMs, keepResultMs);
 
 /** The state of a job that a taker gets. */
 export const takenState = (state: JobState): JobState => ({
@@ -59,13 +105,6 @@ export const isUsedUp = ({ attempt, retryMs }: JobState): boolean =>
 export const isSuspect = (state: JobState): boolean =>
   state.isTaken === true && (state.attempt > 1 || isUsedUp(takenState(state)));
 
-/** Infinity for keys that are not those of jobs. */
-export const dueMsOf = (queue: string, key: string): number =>
-  partsOfToken(tokenOfDueKey(queue, key))?.dueMs ?? Infinity;
-
-/** The listed jobs that a taker may choose: they are due, and no other taker of this node is claiming them. */
-export const freeJobs = (
-  queue: string,
-  rows: readonly Row[],
-  { nowMs, claiming }: { readonly nowMs: number; readonly claiming: ReadonlySet<string> },
-): Row[] => rows.filter(({ key }) => !claiming.has(key) && dueMsOf(queue, key) <= nowMs);
+/** Undefined unless the job is an occurrence of a schedule. */
+export const scheduleIn = ({ schedule, scheduledMs = 0 }: JobState) =>
+  schedule === undefined ? undefined : { name: schedule, atMs: scheduledMs };

@@ -36,6 +36,8 @@ export const knownFeatures = [
   "joined-results",
   /** A transaction may have the operation `nextJobs`, which finishes jobs and takes the next ones. */
   "job-steps",
+  /** Jobs have lanes, an index by id, a pause and a rate limit. A transaction may have `putJob` and `finishJob`. */
+  "job-options",
   /** The log may have commands of the catalog, the cluster more than 16 members, and the peer port frames of shards. */
   "keyspaces",
   /** A keyspace may have several shards. An earlier version would take the first one for the whole keyspace. */

@@ -2,8 +2,8 @@
  * Executes the operation `nextJobs`, which finishes jobs and takes the next ones (`commands/job-rows.ts`). It changes the
  * rows as the transactions in `server/features/jobs/job-moves.ts` do, so both can work on one queue.
  *
- * The operation cannot fail, and writes a row only in place of another one. So it goes on when space is short. A job without
- * a try left may need space and further rights, so the operation only reports that job.
+ * The operation cannot fail, and stores little besides the rows that it replaces. So it goes on when space is short. A job
+ * without a try left may need space and further rights, and a schedule needs a calendar. So the operation only reports these.
  *
  * The result has no values, because it is stored with the idempotency key of the request.
  */
@@ -11,38 +11,52 @@
 import type { Index } from "../../raft/entry.ts";
 import {
   dueKey,
-  duePrefix,
   jobStateBytes,
   jobToken,
   jobValueKey,
-  partsOfToken,
+  logLane,
+  priorityOf,
+  scheduleLane,
   tokenOfDueKey,
   valueKeyOfJob,
 } from "../commands/job-rows.ts";
-import { valueBytesMax, type Row } from "../commands/row.ts";
-import type { NextJobsOperation, NextJobsResult } from "../commands/transaction.ts";
-import { isSuspect, isUsedUp, jobStateIn, takenState } from "./job-state.ts";
-import { ScanEffort, type Rows } from "./rows.ts";
+import { valueBytesMax } from "../commands/row.ts";
+import {
+  stepJobsMax,
+  type NextJobsOperation,
+  type NextJobsResult,
+} from "../commands/transaction.ts";
+import { DueJobs, type DueJob } from "./due-jobs.ts";
+import { JobGate } from "./job-gate.ts";
+import { isSuspect, isUsedUp, jobStateIn, releasedStateIn, takenState } from "./job-state.ts";
+import type { Rows } from "./rows.ts";
+import { finishJob } from "./single-jobs.ts";
 
-/** Maximum number of rows that one operation looks at. A program may have put other keys among the jobs. */
-const scannedRowsMax = 1_000;
+/** Maximum number of due schedules that one operation reports. */
+const schedulesMax = 16;
 
-export function nextJobs(
-  rows: Rows,
-  { queue, finish, take, leaseMs }: NextJobsOperation,
-  revision: Index,
-): NextJobsResult {
+interface Step {
+  readonly revision: Index;
+  /** The feature `job-options` is in force. */
+  readonly hasJobOptions: boolean;
+}
+
+export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): NextJobsResult {
+  const { queue, finish, leaseMs } = operation;
+  const { revision, hasJobOptions } = step;
   const finished = finish.map((token) => {
+    if (hasJobOptions) return finishJob(rows, { queue, token, result: null }, revision);
     const isHeld = rows.remove(dueKey(queue, token)) !== null;
     if (isHeld) rows.remove(valueKeyOfJob(queue, token));
     return isHeld;
   });
+  const { jobs, schedules, gate } = choose(rows, operation, step);
   const taken: string[] = [];
-  const usedUp: string[] = [];
+  const usedUp = schedules.map(({ row }) => tokenOfDueKey(queue, row.key));
   const suspects: string[] = [];
   let valueBytes = 0;
-  for (const { row, id } of dueJobs(rows, queue, take)) {
-    const value = rows.get(jobValueKey(queue, id))?.value;
+  for (const { row, parts } of jobs) {
+    const value = rows.get(jobValueKey(queue, parts.id))?.value;
     if (value === undefined) {
       // A program has deleted the value.
       rows.remove(row.key);
@@ -50,13 +64,13 @@ export function nextJobs(
     }
     valueBytes += value.byteLength;
     if (valueBytes > valueBytesMax) break;
-    const before = jobStateIn(row.value);
+    const before = hasJobOptions ? jobStateIn(row.value) : releasedStateIn(row.value);
     const state = jobStateBytes(takenState(before));
     if (isUsedUp(before) || state.byteLength > valueBytesMax) {
       usedUp.push(tokenOfDueKey(queue, row.key));
       continue;
     }
-    const token = jobToken(rows.timeMs + leaseMs, id);
+    const token = jobToken(rows.timeMs + leaseMs, parts.id, logLane(priorityOf(parts.lane)));
     rows.remove(row.key);
     rows.put(
       { key: dueKey(queue, token), value: state, contentType: "application/json" },
@@ -65,30 +79,30 @@ export function nextJobs(
     taken.push(token);
     if (isSuspect(before)) suspects.push(token);
   }
+  const used = gate?.rowAfter(taken.length);
+  if (used) rows.put(used, revision);
   const result = { op: "nextJobs", finished, taken, usedUp } as const;
   return suspects.length === 0 ? result : { ...result, suspects };
 }
 
-interface DueJob {
-  /** The row with the state of the job. */
-  readonly row: Row;
-  readonly id: string;
+interface Chosen {
+  readonly jobs: readonly DueJob[];
+  readonly schedules: readonly DueJob[];
+  readonly gate: JobGate | null;
 }
 
-/** At most `count` jobs that are due at the time of the entry, in their order. */
-function dueJobs(rows: Rows, queue: string, count: number): DueJob[] {
-  const jobs: DueJob[] = [];
-  if (count === 0) return jobs;
-  const range = { start: duePrefix(queue), end: dueKey(queue, jobToken(rows.timeMs + 1, "")) };
-  // With an effort, the table remembers where the deleted rows are. It has no limit, because their number differs between nodes.
-  const effort = new ScanEffort(Infinity);
-  let [scannedRows, scannedBytes] = [0, 0];
-  for (const row of rows.scan(range, { reverse: false, keysOnly: false, effort })) {
-    const parts = partsOfToken(tokenOfDueKey(queue, row.key));
-    if (parts !== null) jobs.push({ row, id: parts.id });
-    scannedBytes += parts === null ? 0 : row.value.byteLength;
-    if (jobs.length === count || ++scannedRows === scannedRowsMax) break;
-    if (scannedBytes > valueBytesMax) break;
-  }
-  return jobs;
+/** The jobs and the schedules that are due at the time of the entry. */
+function choose(
+  rows: Rows,
+  { queue, take, wallMs = -1 }: NextJobsOperation,
+  { hasJobOptions }: Step,
+): Chosen {
+  const due = new DueJobs(rows, queue, { logMs: rows.timeMs, wallMs });
+  if (take === 0 || !hasJobOptions || !due.hasMoreThanPlainJobs)
+    return { jobs: due.inLane("", take), schedules: [], gate: null };
+  const gate = new JobGate(queue, (key) => rows.get(key), rows.timeMs);
+  if (gate.room === 0) return { jobs: [], schedules: [], gate };
+  const schedules = due.inLane(scheduleLane, schedulesMax);
+  const count = Math.min(take, gate.room, stepJobsMax - schedules.length);
+  return { jobs: due.first(count), schedules, gate };
 }

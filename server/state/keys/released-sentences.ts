@@ -34,6 +34,9 @@ export function releasedSentence({ reason, key, numbers: [a, b] }: Rejection): s
       return `the value of ${keyText} would be ${a} bytes long, the most is ${b}`;
     case "resultsTooLarge":
       return `the results are more than ${a} bytes or ${b} rows; ask for less`;
+    case "jobLost":
+      // No node of that version applies an entry with this reason.
+      return "";
     default:
       return unreachable(reason);
   }

@@ -4,6 +4,7 @@
  */
 
 import { Buffer } from "node:buffer";
+import { jobOfKey } from "../commands/job-rows.ts";
 import { areEqualBytes, type Row } from "../commands/row.ts";
 import { leaseOfKey, queueOfPlace } from "./hidden-rows.ts";
 
@@ -24,7 +25,6 @@ export function rowSize(row: Pick<Row, "key" | "value" | "contentType">): number
 
 // ------------------------------------------------------------------ jobs: `commands/job-rows.ts`
 
-const dueKeyForm = /\/due\/\d{14}-[\w-]{1,64}$/;
 /** The fields that change when a job is taken or given back. */
 const triesForm = /^\{"attempt":\d{1,16}/;
 const takenField = ',"isTaken":true';
@@ -33,14 +33,14 @@ const triesBytes = 42;
 /** A job with a limited number of tries may move to the queue of failed jobs, where both of its keys are longer. */
 const failedKeysBytes = 2 * "/failed".length;
 
-/** The state of a job counts with the size that it can reach. So no step of a job makes the data larger. */
+/** The state of a job counts with the size that it can reach. So only an error makes the data of a job larger. */
 function jobStateSize(value: Uint8Array): number {
   const json = Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("latin1");
   const fixed = json.replace(triesForm, "").replace(takenField, "");
   return triesBytes + fixed.length + (fixed.includes('"retryMs":') ? failedKeysBytes : 0);
 }
 
-export const isJobState = (key: string): boolean => dueKeyForm.test(key);
+export const isJobState = (key: string): boolean => jobOfKey(key) !== null;
 
 // ------------------------------------------------------------------ leases, locks and elections
 

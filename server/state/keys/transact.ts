@@ -25,6 +25,7 @@ import {
 } from "./lease-operations.ts";
 import { nextJobs } from "./next-jobs.ts";
 import { Overlay, type RowReader, type Rows } from "./rows.ts";
+import { finishJob, putJob } from "./single-jobs.ts";
 import {
   isReadOperation,
   rangeRowsMax,
@@ -65,6 +66,8 @@ const failingEarly: ReadonlySet<TransactionOperation["op"]> = new Set([
   "put",
   "incr",
   "nextJobs",
+  "putJob",
+  "finishJob",
   "deleteRange",
   "leaseRevoke",
 ]);
@@ -149,6 +152,8 @@ interface RunOptions {
   readonly countsKeys: boolean;
   /** The feature `exact-lease-counts` is in force. Default: false. */
   readonly hasExactLeases?: boolean;
+  /** The feature `job-options` is in force. Default: false. */
+  readonly hasJobOptions?: boolean;
 }
 
 /** Runs the operations of one transaction, and counts what is left of its limits. */
@@ -159,16 +164,19 @@ class Run {
   #bytesLeft: number;
   readonly #countsKeys: boolean;
   readonly #leaseProblem: typeof putProblem;
+  readonly #hasJobOptions: boolean;
   #deletesLeft = rangeRowsMax;
   #readsLeft = rangeRowsMax;
 
-  constructor(rows: Rows, { revision, resultBytesMax, countsKeys, hasExactLeases }: RunOptions) {
+  constructor(rows: Rows, options: RunOptions) {
+    const { revision, resultBytesMax, countsKeys, hasExactLeases, hasJobOptions = false } = options;
     this.#rows = rows;
     this.#revision = revision;
     this.#bytesMax = resultBytesMax;
     this.#bytesLeft = resultBytesMax;
     this.#countsKeys = countsKeys;
     this.#leaseProblem = hasExactLeases ? putProblem : attachProblem;
+    this.#hasJobOptions = hasJobOptions;
   }
 
   do(operation: TransactionOperation): TransactionOperationResult | Failed {
@@ -217,7 +225,16 @@ class Run {
       case "setValue":
         return runOnLeases(this.#rows, operation, this.#revision);
       case "nextJobs":
-        return nextJobs(this.#rows, operation, this.#revision);
+        return nextJobs(this.#rows, operation, {
+          revision: this.#revision,
+          hasJobOptions: this.#hasJobOptions,
+        });
+      case "putJob":
+        return putJob(this.#rows, operation, this.#revision);
+      case "finishJob":
+        return finishJob(this.#rows, operation, this.#revision)
+          ? { op }
+          : rejected("jobLost", null);
       default:
         return unreachable(op);
     }

@@ -10,6 +10,7 @@ import type { Index } from "../../raft/entry.ts";
 import { decodeCommand } from "../commands/command-codec.ts";
 import type { CommandResult, OnceCommand, PlainCommand } from "../commands/command.ts";
 import { denoPrefix } from "../commands/deno-write.ts";
+import { dueKey } from "../commands/job-rows.ts";
 import { encodeResult } from "../commands/result-codec.ts";
 import type { Row } from "../commands/row.ts";
 import {
@@ -18,6 +19,7 @@ import {
   type TransactionOperation,
 } from "../commands/transaction.ts";
 import { executePlain } from "./execute.ts";
+import { isGateKey } from "./job-gate.ts";
 import { findRequest } from "./joined-results.ts";
 import { isActive } from "./known-features.ts";
 import type { StateMachine } from "./port.ts";
@@ -131,8 +133,13 @@ class Trial {
     const plain = isOnce ? command.command : command;
     if (isOnce && !this.#isExecuted(command)) return this.#note(plain, null);
     const revision = ++this.#revision as Index;
-    const hasExactLeases = isActive(this.#state.applied.configuration, "exact-lease-counts");
-    const result = executePlain(this.#overlay, plain, { revision, isOnce, hasExactLeases });
+    const { configuration } = this.#state.applied;
+    const result = executePlain(this.#overlay, plain, {
+      revision,
+      isOnce,
+      hasExactLeases: isActive(configuration, "exact-lease-counts"),
+      hasJobOptions: isActive(configuration, "job-options"),
+    });
     this.#note(plain, result);
     if (!isOnce) return;
     this.#requestKeys.push(command.requestKey);
@@ -192,10 +199,10 @@ class Trial {
     const changes = new SizeChanges(this.#rows, this.#overlay, this.#state.applied.appliedIndex);
     const keptBytes = this.#requestBytes + changes.resultBytes;
     const rowGrowth = changes.growthDownTo(-keptBytes - 1);
-    // `nextJobs` chooses its rows when it is applied, and writes a row only in place of another one.
+    // `nextJobs` chooses its rows when it is applied, and stores little besides the rows that it replaces.
     const isJobStep = this.#done.length === 1 && this.#done[0]?.op === "nextJobs";
     return {
-      purpose: this.#purpose(changes, rowGrowth, keptBytes),
+      purpose: isJobStep && rowGrowth > 0 ? "upkeep" : this.#purpose(changes, rowGrowth, keptBytes),
       growthBytes: Math.max(0, rowGrowth + keptBytes),
       writtenBytes: (isJobStep ? Math.max(0, rowGrowth) : changes.writtenBytes) + keptBytes,
       skippedBytes: this.#skippedBytes,
@@ -234,12 +241,15 @@ class Trial {
 function purposeOfGrowth(changes: SizeChanges, rowGrowth: number): WritePurpose {
   const { written, removedKeys, createdKeys } = changes;
   if (written.every((row) => isLeaseOrPlace(row.key) || isMethodLock(row))) return "neutral";
-  // A job that fails for good may leave its value in several keys.
+  if (written.every(({ key }) => isGateKey(key))) return "neutral";
+  // A job that ends may leave its value in several keys, its result, or the effects of its work.
   const endsJob = removedKeys.some(isJobState) && !written.some(({ key }) => isJobState(key));
   if (endsJob) return "neutral";
   // The record of a deleted field may be larger than that field.
   if (rowGrowth < changes.growthOf(isOfDeletedFields)) return "upkeep";
   if (rowGrowth > upkeepBytesMax) return "adds";
+  // A job that is given back, or has failed, gets its error.
+  if (removedKeys.some(isJobState) && createdKeys.length <= removedKeys.length) return "upkeep";
   const tombstone = written.find(isTombstone);
   if (tombstone !== undefined)
     return createdKeys.includes(tombstone.key) ? "neutral" : "deletesObject";
@@ -333,6 +343,14 @@ function mostBytesOf(operation: TransactionOperation): number {
     case "max":
     case "min":
       return rowOverheadBytes + keySize(operation.key);
+    case "putJob": {
+      const { queue, token, state, value } = operation;
+      return 3 * keySize(dueKey(queue, token)) + state.byteLength + value.byteLength;
+    }
+    case "finishJob": {
+      const { queue, token, result } = operation;
+      return keySize(dueKey(queue, token)) + (result?.value.byteLength ?? 0);
+    }
     case "leaseGrant":
       return 2 * rowOverheadBytes;
     default:

@@ -117,7 +117,7 @@ function readComparison(
 }
 
 const operationNames =
-  "put, get, delete, deleteRange, range, incr, max, min, append, touch, addJob";
+  "put, get, delete, deleteRange, range, incr, max, min, append, touch, addJob, finishJob";
 
 export function readTransactionOperation(json: unknown, path: string): TransactionOperation {
   const fields = new Fields(json, path);
@@ -160,6 +160,8 @@ function operationIn(fields: Fields): TransactionOperation {
       return { op, key: fields.key(), value: fields.value() };
     case "addJob":
       return fields.fail("op", "adds a job; send this transaction to /v1/txn");
+    case "finishJob":
+      return fields.fail("op", "finishes a job; send this transaction to /v1/txn");
     default:
       return fields.wrong("op", `one of ${operationNames}`);
   }
@@ -248,6 +250,10 @@ export function resultJson(result: TransactionOperationResult): unknown {
     case "leave":
     case "nextJobs":
       return { ...result, op: undefined };
+    case "putJob":
+      return { added: result.isAdded };
+    case "finishJob":
+      return { finished: true };
     default:
       return unreachable(op);
   }

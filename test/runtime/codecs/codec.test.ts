@@ -291,6 +291,29 @@ const transaction: TransactionCommand = {
     { op: "leave", key: "lock/a", token: 9 },
     { op: "setValue", key: "election/ä", token: 9, value: utf8("you") },
     { op: "nextJobs", queue: "mail/ä", finish: ["00000000000001-a"], take: 128, leaseMs: 1 },
+    {
+      op: "nextJobs",
+      queue: "q",
+      finish: ["~r099.00000000000001-a"],
+      take: 1,
+      leaseMs: 1,
+      wallMs: 2 ** 41,
+    },
+    {
+      op: "putJob",
+      queue: "q",
+      token: "~r100w.00000000000001-a",
+      state: utf8("{}"),
+      value: none,
+      contentType: "a/b",
+    },
+    { op: "finishJob", queue: "q", token: "00000000000001-a", result: null },
+    {
+      op: "finishJob",
+      queue: "q",
+      token: "00000000000001-a",
+      result: { value: utf8("7"), contentType: null },
+    },
   ],
 };
 
@@ -305,6 +328,8 @@ test("the results of all operations on leases and queues come back as they were"
     { op: "leave", left: false },
     { op: "setValue", revision: index(2 ** 40) },
     { op: "nextJobs", finished: [false, true], taken: ["00000000000001-a"], usedUp: [] },
+    { op: "putJob", token: "~r000.00000000000001-a", isAdded: false },
+    { op: "finishJob" },
     { op: "get", row: rowOf(leased, { revision: index(9), createRevision: index(8) }) },
   ];
   const transacted = { op: "transaction", succeeded: true, results, revision: index(9) } as const;

@@ -1,8 +1,9 @@
 /** Requests that wait for something give up a hundred times earlier than usual. */
 
 import { systemClock, systemRandom } from "../../../../node/process/system.ts";
-import type { JobSurroundings } from "../../../../server/api/operations/http-options.ts";
 import type { Clock } from "../../../../server/ports.ts";
+import type { JobSurroundings } from "../../../../server/store/job-surroundings.ts";
+import type { MapStore } from "../../map-store.ts";
 
 export const fastClock: Clock = {
   ...systemClock,
@@ -14,8 +15,8 @@ export const fastClock: Clock = {
   },
 };
 
-export const fastJobs: JobSurroundings = {
-  time: () => ({ ms: Math.floor(fastClock.monotonicMs()), isRecent: true }),
-  hasSteps: () => true,
-  random: systemRandom,
-};
+export function fastJobs(store: MapStore): JobSurroundings {
+  const wallMs = (): number => Math.floor(fastClock.monotonicMs());
+  const replica = store.withLogTime(() => ({ ms: wallMs(), isRecent: true }));
+  return { replica, wallMs, random: systemRandom };
+}

@@ -89,7 +89,7 @@ async function serve() {
   const bugs: unknown[] = [];
   const http = {
     gate: gateOf(store),
-    jobs: fastJobs,
+    jobs: fastJobs(store),
     onBug: (error: unknown) => void bugs.push(error),
   };
   const listener = await listen(listenOptions(store, { http }));

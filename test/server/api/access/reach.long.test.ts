@@ -36,7 +36,10 @@ async function scene(rights: Rights) {
   const store = new MapStore();
   store.beginWatches(fastClock);
   store.timeMs = systemClock.wallMs();
-  const app = appOf(store, { jobs: fastJobs, onBug: (error) => assert.unreachable(String(error)) });
+  const app = appOf(store, {
+    jobs: fastJobs(store),
+    onBug: (error) => assert.unreachable(String(error)),
+  });
   const value = new TextEncoder().encode(hidden);
   const open = (method: string, path: string, body: object) =>
     app.request(`http://localhost${path}`, {

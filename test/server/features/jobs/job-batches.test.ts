@@ -5,6 +5,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { defaultLimits } from "../../../../server/limits.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
+import { isHidden } from "../../../../server/state/keys/hidden-rows.ts";
 import { JobScene, testBothWays, type JobJson } from "./job-scene.ts";
 
 const { jobBatchMax } = defaultLimits;
@@ -139,7 +140,7 @@ test("a wrong batch changes nothing, and its error says what would be right", as
     ["add", { jobs: [good, {}] }, 400, "jobs[1].value", "give a string"],
     ["add", { jobs: [good, { ...good, delay: "soon" }] }, 400, "jobs[1].delay", "3650d"],
     ["add", { jobs: [{ ...good, keysIfFailed: ["a"] }] }, 400, "jobs[0].keysIfFailed", "mail/"],
-    ["add", { jobs: [{ ...good, id: 1 }] }, 400, "jobs[0].id", "the fields are"],
+    ["add", { jobs: [{ ...good, weight: 1 }] }, 400, "jobs[0].weight", "the fields are"],
     ["next", {}, 400, "take", "give `finish` or `take`"],
     ["next", { take: 61 }, 400, "take", "from 0 to 60"],
     ["next", { take: 60, finish: [token] }, 413, "take", "at most 60"],
@@ -195,7 +196,7 @@ test("a step leaves the same rows and the same response as a listing and a trans
       await scene.store.put(`mail/job/${9 - at}`, Buffer.from([at]));
     }
     const answer = await next(scene, { finish: ["00000000000002-7"], take: 3 });
-    return [answer, [...scene.store.rows.values()]];
+    return [answer, [...scene.store.rows.values()].filter(({ key }) => !isHidden(key))];
   };
   assert.equal(await after(true), await after(false));
 });

@@ -6,7 +6,6 @@ import * as assert from "uvu/assert";
 import { valueBytesMax } from "../../../../server/state/commands/row.ts";
 import { JobQueues } from "../../../../server/features/jobs/job-queues.ts";
 import { bodyBytesMax } from "../../../../server/app/app.ts";
-import { JobIds } from "../../../../server/store/new-jobs.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
 import { MapStore } from "../../map-store.ts";
 import { appOf } from "../../raw-http.ts";
@@ -254,14 +253,10 @@ testBothWays(
   "a client that disconnects while it gets a job does not delay it",
   async ({ store }) => {
     const gone = new AbortController();
-    const options = {
-      time: () => ({ ms: store.timeMs, isRecent: true }),
-      hasSteps: () => store.hasJobSteps,
-      random: { bytes: (n: number) => new Uint8Array(n) },
-    };
-    const queues = new JobQueues(store, new JobIds(options.random), options);
+    const random = { bytes: (n: number) => new Uint8Array(n) };
+    const queues = new JobQueues(store, { replica: store, wallMs: () => 0, random });
     const job = { value: new Uint8Array(1), contentType: null, delayMs: 0 };
-    await queues.add("mail", { ...job, retryMs: [], keysIfFailed: [] }, {});
+    await queues.add("mail", [{ ...job, retryMs: [], keysIfFailed: [] }], {});
     const transact = store.transact.bind(store);
     store.transact = async (transaction, more) => {
       gone.abort();
@@ -282,19 +277,30 @@ test("a node that is behind learns the time before it says when a job is due", a
   const random = { bytes: (n: number) => new Uint8Array(n) };
   const isRecent = (): boolean => store.writes > 0;
   const time = () => ({ ms: store.timeMs - (isRecent() ? 0 : behindMs), isRecent: isRecent() });
-  const queues = new JobQueues(store, new JobIds(random), { time, hasSteps: () => true, random });
+  const queues = new JobQueues(store, {
+    replica: store.withLogTime(time),
+    wallMs: () => 0,
+    random,
+  });
   const job = { value: new Uint8Array(1), contentType: null, retryMs: [], keysIfFailed: [] };
-  const added = await queues.add("mail", { ...job, delayMs: 60_000 }, {});
-  assert.is(added.ok && added.token?.slice(0, 14), String(store.timeMs + 60_000).padStart(14, "0"));
+  const added = await queues.add("mail", [{ ...job, delayMs: 60_000 }], {});
+  assert.is(
+    added.ok && added.jobs[0]?.token?.slice(0, 14),
+    String(store.timeMs + 60_000).padStart(14, "0"),
+  );
 });
 
 test("a node whose time is ahead of the log does not try to take a job again and again", async () => {
   const { store } = new JobScene();
   const random = { bytes: (n: number) => new Uint8Array(n) };
   const time = () => ({ ms: store.timeMs + 5_000, isRecent: true });
-  const queues = new JobQueues(store, new JobIds(random), { time, hasSteps: () => true, random });
+  const queues = new JobQueues(store, {
+    replica: store.withLogTime(time),
+    wallMs: () => 0,
+    random,
+  });
   const job = { value: new Uint8Array(1), contentType: null, retryMs: [], keysIfFailed: [] };
-  await queues.add("mail", { ...job, delayMs: 0 }, {});
+  await queues.add("mail", [{ ...job, delayMs: 0 }], {});
   const asked = { leaseMs: 1_000, waitMs: 0, gone: new AbortController().signal };
   assert.equal([await queues.take("mail", asked), store.writes], [{ ok: true, job: null }, 2]);
 });
@@ -323,7 +329,7 @@ test("wrong requests are rejected, and say what would be right", async () => {
       413,
       "keysIfFailed",
     ],
-    ["POST", "mail", { value: "a", priority: 1 }, 400, "priority"],
+    ["POST", "mail", { value: "a", weight: 1 }, 400, "weight"],
     ["POST", "mail/take", { wait: "2h" }, 400, "wait"],
     ["DELETE", "mail/7", undefined, 400, "token"],
     ["POST", "mail/7/keepalive", undefined, 404, "undefined"],

@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { systemRandom } from "../../../../node/process/system.ts";
 import { MapStore } from "../../map-store.ts";
 import { appOf } from "../../raw-http.ts";
 import { VirtualTime } from "../../simulated-nodes.ts";
@@ -18,12 +19,48 @@ export function testBothWays(name: string, run: (scene: JobScene) => Promise<voi
 export class JobScene {
   readonly store = new MapStore();
   readonly #time = new VirtualTime();
-  readonly #app = appOf(this.store);
+  /** The wall clock is this much ahead of the log, as after an outage. */
+  wallAheadMs = 0;
+  readonly #app = appOf(this.store, {
+    wallMs: () => this.wallMs,
+    jobs: { replica: this.store, wallMs: () => this.wallMs, random: systemRandom },
+  });
 
   constructor(hasJobSteps = true) {
     this.store.hasJobSteps = hasJobSteps;
     this.store.timeMs = 1_000_000;
     this.store.beginWatches(this.#time.clock());
+  }
+
+  get wallMs(): number {
+    return this.store.timeMs + this.wallAheadMs;
+  }
+
+  /** Sets the wall clock, and leaves the clock of the log. */
+  setWall(date: string): void {
+    this.wallAheadMs = Date.parse(date) - this.store.timeMs;
+  }
+
+  /** The JSON of a request that must succeed. */
+  async ok(method: string, path: string, body?: object, more: JobJson = {}): Promise<JobJson> {
+    const { status, json } = await this.ask(method, path, body, more);
+    assert.ok(status < 300, JSON.stringify(json));
+    return json;
+  }
+
+  async job(queue: string, id: string): Promise<JobJson | null> {
+    const { job } = await this.ok("GET", `${queue}/job?id=${encodeURIComponent(id)}`);
+    return job as JobJson | null;
+  }
+
+  /** Takes and finishes jobs until none is due. */
+  async drain(queue: string): Promise<JobJson[]> {
+    const jobs: JobJson[] = [];
+    for (let job = await this.take(queue); job !== null; job = await this.take(queue)) {
+      jobs.push(job);
+      await this.ok("DELETE", `${queue}/${String(job["token"])}`);
+    }
+    return jobs;
   }
 
   /** A `path` without a leading slash is below `/v1/jobs/`. */

@@ -280,7 +280,7 @@ test("when renewals have used their part of the reserve, jobs are still worked o
     const token = jobToken(2, id);
     return at % 2 === 0
       ? forDay(finishOf("mail", token))
-      : lastMoveOf("mail", { token, state: taken, found, nowMs: 3 });
+      : lastMoveOf("mail", { token, state: taken, found, clocks: { logMs: 3, wallMs: 3 } });
   });
   assert.ok(writeAll(ends).every(succeeded));
   const key = dueKey("mail", jobToken(2, "job-1"));

@@ -1,0 +1,51 @@
+/** The times of a schedule. croner has the calendar, and the runtime the time zones. Only a node calls this, never `apply`. */
+
+import { Cron } from "croner";
+import { invalidValue, shownValue, badRequest, type Failure } from "../../store/failure.ts";
+
+export type Timing =
+  | { readonly cron: string; readonly timeZone: string }
+  /** The occurrences are the multiples of this time since 1970, so they do not depend on the moment of the declaration. */
+  | { readonly everyMs: number };
+
+const cronForm =
+  'five fields, such as "30 2 * * *" for 02:30 each day, or six with the seconds first';
+
+/** As in Vixie cron, a list of hours is a list of fixed times, of which a change of summer time skips and repeats none. */
+const calendarOf = (cron: string, timeZone: string): Cron =>
+  new Cron(cron, { timezone: timeZone, mode: "5-or-6-parts", fixedTimeRule: "no-wildcard" });
+
+/** The first occurrence after a wall time. Null if the timing never occurs again. Throws if the timing is invalid. */
+export function occurrenceAfter(timing: Timing, afterMs: number): number | null {
+  if ("everyMs" in timing) return afterMs - (afterMs % timing.everyMs) + timing.everyMs;
+  const nextMs = calendarOf(timing.cron, timing.timeZone).nextRun(new Date(afterMs))?.getTime();
+  return nextMs !== undefined && nextMs > afterMs ? nextMs : null;
+}
+
+/** The failure names the field that is wrong. */
+export function checkCron(cron: string, timeZone: string, nowMs: number): Failure | null {
+  try {
+    new Intl.DateTimeFormat("en", { timeZone }).format(nowMs);
+  } catch {
+    return invalidValue(
+      "timeZone",
+      timeZone,
+      "the name of a time zone, such as Europe/Berlin or UTC",
+    );
+  }
+  // croner reads a text with a colon as one date.
+  if (cron.includes(":")) return invalidValue("cron", cron, cronForm);
+  try {
+    if (occurrenceAfter({ cron, timeZone }, nowMs) !== null) return null;
+    return badRequest(
+      `\`cron\` is ${shownValue(cron)}, which never occurs; use a day that exists`,
+      "cron",
+    );
+  } catch (error) {
+    const reason = (error instanceof Error ? error.message : "").replace(/^Cron\w+: |\.$/g, "");
+    return badRequest(
+      `\`cron\` is ${shownValue(cron)}, which is invalid (${reason}); use ${cronForm}`,
+      "cron",
+    );
+  }
+}

@@ -1,0 +1,184 @@
+/** What an operator or an adder does with a queue: cancel a job, retry failed jobs, pause the queue, and limit its rate. */
+
+import {
+  dueInMsOf,
+  failedQueue,
+  partsOfToken,
+  rangesOfLane,
+  tokenOfDueKey,
+  valueKeyOfJob,
+  type JobClocks,
+} from "../../state/commands/job-rows.ts";
+import { valueBytesMax } from "../../state/commands/row.ts";
+import {
+  operationsMax,
+  type TransactionCommand,
+  type TransactionOperation,
+} from "../../state/commands/transaction.ts";
+import { limitKey, pausedKey, usedKey, type RateLimit } from "../../state/keys/job-gate.ts";
+import { jobStateIn } from "../../state/keys/job-state.ts";
+import { notApplied, type Failure, type Result } from "../../store/failure.ts";
+import { recentClocks } from "../../store/job-surroundings.ts";
+import type { JobWrite } from "../../store/jobs.ts";
+import { stateInQueue } from "./job-info.ts";
+import { findJob, type StoredJob } from "./job-lookup.ts";
+import { finishOf, remove, retryOf } from "./job-moves.ts";
+import type { QueueAccess } from "./queue-access.ts";
+import { local } from "./queue-lanes.ts";
+
+type Written<More = object> = Promise<Result<More & { readonly revision: number }>>;
+
+const together = (parts: readonly TransactionCommand[]): TransactionCommand => ({
+  op: "transaction",
+  conditions: parts.flatMap(({ conditions }) => conditions),
+  then: parts.flatMap(({ then }) => then),
+  otherwise: [],
+});
+
+/**
+ * Executes all parts or none, and counts the operations that have run. Without parts it writes too, because the idempotency
+ * key may have the result of an earlier try. No job has the empty token, so that write changes nothing.
+ */
+async function runAll(
+  { store, queue }: QueueAccess,
+  parts: readonly TransactionCommand[],
+  once: JobWrite,
+): Written<{ readonly operations: number }> {
+  const nothing = finishOf(queue, "");
+  const done = await store.transact(together(parts.length > 0 ? parts : [nothing]), once);
+  return done.ok ? { ok: true, operations: done.results.length, revision: done.revision } : done;
+}
+
+/** Null if the job has ended, or if a taker has it. */
+function unheld(
+  job: StoredJob | null,
+  clocks: JobClocks,
+): Exclude<StoredJob, { place: "done" }> | null {
+  const parts = job === null || job.place === "done" ? null : partsOfToken(job.token);
+  if (job === null || job.place === "done" || parts === null) return null;
+  return stateInQueue(jobStateIn(job.state.value), dueInMsOf(parts, clocks)) === "taken"
+    ? null
+    : job;
+}
+
+/** `id` is the id in the keys. A job that moves meanwhile was taken, so it is not cancelled. */
+export async function cancelJob(
+  access: QueueAccess,
+  id: string,
+  once: JobWrite,
+): Written<{ readonly cancelled: boolean }> {
+  const found = await findJob(access, id);
+  if (!found.ok) return notApplied(found);
+  const clocks = await recentClocks(access.store, access.node);
+  if ("ok" in clocks) return clocks;
+  const job = unheld(found.job, clocks);
+  const queue = job?.place === "failed" ? failedQueue(access.queue) : access.queue;
+  const done = await runAll(access, job === null ? [] : [finishOf(queue, job.token)], once);
+  return done.ok ? { ...done, cancelled: done.operations > 0 } : done;
+}
+
+// ------------------------------------------------------------------ failed jobs
+
+/** The transaction of `retryOf` has this number of operations. */
+const operationsPerRetry = 4;
+const retriesMax = operationsMax / operationsPerRetry;
+
+interface Retrying {
+  /** The id in the keys. Without it, the oldest failed jobs are retried. */
+  readonly id: string | undefined;
+  /** Only jobs that have failed until this log time are retried, so that a job that fails again is not. Default: now. */
+  readonly beforeMs: number | undefined;
+}
+
+/** Retries as many jobs as fit into one transaction. If `more` is true, another call may find further jobs. */
+export async function retryJobs(
+  access: QueueAccess,
+  { id, beforeMs }: Retrying,
+  once: JobWrite,
+): Written<{ readonly retried: number; readonly more: boolean; readonly before: number }> {
+  const clocks = await recentClocks(access.store, access.node);
+  if ("ok" in clocks) return clocks;
+  const moves =
+    id === undefined
+      ? await oldestRetries(access, clocks, beforeMs)
+      : await retryById(access, id, clocks);
+  if ("ok" in moves) return notApplied(moves);
+  const done = await runAll(access, moves.parts, once);
+  if (!done.ok) return done;
+  const retried = done.operations / operationsPerRetry;
+  const more = id === undefined && moves.parts.length > 0;
+  return { ...done, retried, more, before: moves.beforeMs };
+}
+
+type Retries = { readonly parts: TransactionCommand[]; readonly beforeMs: number } | Failure;
+
+async function retryById(access: QueueAccess, id: string, clocks: JobClocks): Promise<Retries> {
+  const found = await findJob(access, id);
+  if (!found.ok) return found;
+  const job = unheld(found.job, clocks);
+  if (job?.place !== "failed") return { parts: [], beforeMs: clocks.logMs };
+  const moved = { token: job.token, state: jobStateIn(job.state.value), found: job.value, clocks };
+  return { parts: [retryOf(access.queue, moved)], beforeMs: clocks.logMs };
+}
+
+async function oldestRetries(
+  { store, node, queue }: QueueAccess,
+  clocks: JobClocks,
+  givenMs: number | undefined,
+): Promise<Retries> {
+  const failed = failedQueue(queue);
+  // After this read, the time of this node is not before any failure that a client has seen.
+  const current = await store.get(pausedKey(failed));
+  if (!current.ok) return current;
+  const beforeMs = Math.min(givenMs ?? Infinity, node.replica.logTime.ms);
+  const { due } = rangesOfLane(failed, "", { ...clocks, logMs: beforeMs });
+  const parts: TransactionCommand[] = [];
+  let bytes = 0;
+  for (let after: string | null = null, more = true; more;) {
+    const listed = await store.list({ ...due, after, limit: retriesMax, ...local });
+    if (!listed.ok) return listed;
+    for (const row of listed.rows) {
+      const token = tokenOfDueKey(failed, row.key);
+      const value = await store.get(valueKeyOfJob(failed, token), local);
+      if (!value.ok) return value;
+      const twin = await store.get(valueKeyOfJob(queue, token), local);
+      if (!twin.ok) return twin;
+      // A program may have deleted the value, or added the job to the queue of failed jobs with an id that is in use.
+      if (value.row === null || twin.row !== null) continue;
+      bytes += value.row.value.byteLength + row.value.byteLength;
+      if (parts.length > 0 && bytes > valueBytesMax) return { parts, beforeMs };
+      parts.push(retryOf(queue, { token, state: jobStateIn(row.value), found: value.row, clocks }));
+      if (parts.length === retriesMax) return { parts, beforeMs };
+    }
+    ({ last: after, more } = listed);
+  }
+  return { parts, beforeMs };
+}
+
+// ------------------------------------------------------------------ the gate: `state/keys/job-gate.ts`
+
+const encoder = new TextEncoder();
+
+async function changeGate(
+  { store, node }: QueueAccess,
+  then: readonly TransactionOperation[],
+  once: JobWrite,
+): Written {
+  const obstacle = await node.replica.jobOptionsObstacle();
+  return (
+    obstacle ?? store.transact({ op: "transaction", conditions: [], then, otherwise: [] }, once)
+  );
+}
+
+export function setPause(access: QueueAccess, isPaused: boolean, once: JobWrite): Written {
+  const key = pausedKey(access.queue);
+  const put = { op: "put", key, value: new Uint8Array(), contentType: null } as const;
+  return changeGate(access, [isPaused ? put : remove(key)], once);
+}
+
+export function setLimit(access: QueueAccess, limit: RateLimit | null, once: JobWrite): Written {
+  const key = limitKey(access.queue);
+  if (limit === null) return changeGate(access, [key, usedKey(access.queue)].map(remove), once);
+  const value = encoder.encode(JSON.stringify(limit));
+  return changeGate(access, [{ op: "put", key, value, contentType: "application/json" }], once);
+}

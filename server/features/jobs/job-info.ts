@@ -1,0 +1,92 @@
+/** A job as `GET QUEUE/job` and `GET QUEUE/list` show it. */
+
+import * as v from "valibot";
+import { valueProperties } from "../../api/operations/common-fields.ts";
+import {
+  dueInMsOf,
+  partsOfToken,
+  priorityOf,
+  type JobClocks,
+  type JobState,
+} from "../../state/commands/job-rows.ts";
+import type { Row } from "../../state/commands/row.ts";
+import { jobStateIn, scheduleIn } from "../../state/keys/job-state.ts";
+import {
+  documented,
+  namedObject,
+  natural,
+  optionalField,
+  type ValueOf,
+} from "../../store/field.ts";
+import { valueJson } from "../../store/format/json-row.ts";
+import { jobSchedule } from "./fields.ts";
+import type { StoredJob } from "./job-lookup.ts";
+
+/** The states of the jobs that a queue has. */
+export const listedStates = ["due", "delayed", "taken", "failed"] as const;
+export type ListedState = (typeof listedStates)[number];
+
+export const contentProperties = { ...valueProperties, contentType: v.optional(v.string()) };
+
+export const jobInfo = namedObject("JobInfo", {
+  id: v.string(),
+  state: v.picklist([...listedStates, "finished"]),
+  attempts: documented(natural, "The number of times that the job was taken."),
+  priority: v.number(),
+  dueInMs: optionalField(
+    v.number(),
+    "The time until the job is due, or until its lease ends. Negative if it has been due for some time.",
+  ),
+  error: optionalField(v.string(), "The last error."),
+  endedAtMs: optionalField(natural, "The wall time at which the job has failed."),
+  schedule: v.optional(jobSchedule),
+  ...contentProperties,
+  keepsResult: v.optional(v.boolean()),
+  result: v.optional(v.object(contentProperties)),
+});
+
+export type JobInfo = ValueOf<typeof jobInfo>;
+
+const leaseEnded = "the lease has ended, because the worker has died, hung or lost its connection";
+
+export const contentJson = ({ value, contentType }: Pick<Row, "value" | "contentType">) => ({
+  ...valueJson(value),
+  contentType: contentType ?? undefined,
+});
+
+export const stateInQueue = ({ isTaken }: JobState, dueInMs: number): ListedState =>
+  dueInMs <= 0 ? "due" : isTaken ? "taken" : "delayed";
+
+/** `idInKeys` is the id of the job, unless its state has another one. */
+export function infoOf(job: StoredJob, idInKeys: string, clocks: JobClocks): JobInfo {
+  const state = jobStateIn(job.state.value);
+  const { failure, error } = state;
+  const common = {
+    id: state.id ?? idInKeys,
+    state: "finished",
+    attempts: state.attempt,
+    priority: 0,
+    error,
+    schedule: scheduleIn(state),
+    keepsResult: state.keepResultMs ? true : undefined,
+    ...(job.place === "done"
+      ? { result: job.result ? contentJson(job.result) : undefined }
+      : contentJson(job.value)),
+  } as const;
+  const parts = job.place === "queue" ? partsOfToken(job.token) : null;
+  if (parts !== null) {
+    const dueInMs = dueInMsOf(parts, clocks);
+    const hasLeaseEnded = dueInMs <= 0 && state.isTaken === true;
+    const priority = priorityOf(parts.lane);
+    const shown = {
+      state: stateInQueue(state, dueInMs),
+      error: hasLeaseEnded ? leaseEnded : error,
+    };
+    return { ...common, ...shown, priority, dueInMs };
+  }
+  // Older versions have stored nothing about a failure.
+  if (failure === undefined) return job.place === "done" ? common : { ...common, state: "failed" };
+  const { attempts, priority, atMs, hasLeaseEnded } = failure;
+  const ending = { error: hasLeaseEnded ? leaseEnded : error, endedAtMs: atMs };
+  return { ...common, state: "failed", attempts, priority, ...ending };
+}

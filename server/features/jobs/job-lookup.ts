@@ -1,0 +1,155 @@
+/**
+ * Finds a job by its id.
+ *
+ *   1. The index of this node tells the token of the job, in its queue and in the queue of failed jobs.
+ *   2. One linearizable read gets all rows that the job may have. If it has a value but no state, the hint was old or missing.
+ *   3. Then 1 follows again. If the hint stays the same, the job is from before the index, and a scan finds its token.
+ */
+
+import {
+  dueKey,
+  duePrefix,
+  failedQueue,
+  jobDoneKey,
+  jobResultKey,
+  jobValueKey,
+  partsOfToken,
+  tokenOfDueKey,
+} from "../../state/commands/job-rows.ts";
+import type { Row } from "../../state/commands/row.ts";
+import { indexKeysOf, tokenInIndex } from "../../state/keys/job-index.ts";
+import type { Failure, Result } from "../../store/failure.ts";
+import type { Waiting } from "./job-search.ts";
+import type { QueueAccess } from "./queue-access.ts";
+import { local } from "./queue-lanes.ts";
+
+/** The rows of a job at one revision. */
+export type StoredJob =
+  | {
+      readonly place: "queue" | "failed";
+      readonly token: string;
+      readonly state: Row;
+      readonly value: Row;
+    }
+  | { readonly place: "done"; readonly state: Row; readonly result: Row | null };
+
+export type FoundJob = Result<{ readonly job: StoredJob | null; readonly revision: number }>;
+
+/** The token of a job in its queue, and in the queue of failed jobs. Empty if it is unknown. */
+type Hints = readonly [string, string];
+
+const scanPageRows = 10_000;
+
+/** `id` is the id in the keys. */
+export async function findJob(access: QueueAccess, id: string): Promise<FoundJob> {
+  /** The hints of the last round, as text. */
+  let tried: string | null = null;
+  for (;;) {
+    const hints = await eachQueue(access, (queue) => hintFor(access, queue, id));
+    if ("ok" in hints) return hints;
+    const needsScan = hints.join() === tried;
+    const tokens = needsScan
+      ? await eachQueue(access, (queue) => scanFor(access, queue, id))
+      : hints;
+    if ("ok" in tokens) return tokens;
+    const found = await readJob(access, id, tokens);
+    if (!found.ok || !found.lacksState) return found;
+    // A value without a state is no job. But if the job has moved behind the scan, its hint has changed too.
+    if (needsScan && tokens.join("") === "") {
+      const later = await eachQueue(access, (queue) => hintFor(access, queue, id));
+      if ("ok" in later) return later;
+      if (later.join() === tried) return found;
+    }
+    tried = hints.join();
+  }
+}
+
+async function eachQueue(
+  { queue }: QueueAccess,
+  find: (queue: string) => Promise<string | Failure>,
+): Promise<Hints | Failure> {
+  const [own, failed] = await Promise.all([find(queue), find(failedQueue(queue))]);
+  if (typeof own !== "string") return own;
+  return typeof failed === "string" ? [own, failed] : failed;
+}
+
+async function hintFor(
+  { node }: QueueAccess,
+  queue: string,
+  id: string,
+): Promise<string | Failure> {
+  for (const key of indexKeysOf(queue, id)) {
+    const found = await node.replica.get(key, local);
+    if (!found.ok) return found;
+    if (found.row !== null) return tokenInIndex(found.row);
+  }
+  return "";
+}
+
+async function scanFor(
+  { store }: QueueAccess,
+  queue: string,
+  id: string,
+): Promise<string | Failure> {
+  const value = await store.get(jobValueKey(queue, id), local);
+  if (!value.ok) return value;
+  const page = { prefix: duePrefix(queue), limit: scanPageRows, keysOnly: true, ...local };
+  for (let after: string | null = null, more = value.row !== null; more;) {
+    const listed = await store.list({ ...page, after });
+    if (!listed.ok) return listed;
+    const tokens = listed.rows.map(({ key }) => tokenOfDueKey(queue, key));
+    const token = tokens.find((each) => each.endsWith(id) && partsOfToken(each)?.id === id);
+    if (token !== undefined) return token;
+    ({ last: after, more } = listed);
+  }
+  return "";
+}
+
+async function readJob(
+  { store, queue }: QueueAccess,
+  id: string,
+  [token, failedToken]: Hints,
+): Promise<FoundJob & { readonly lacksState?: boolean }> {
+  const failed = failedQueue(queue);
+  const keys = [
+    ...[dueKey(queue, token), jobValueKey(queue, id)],
+    ...[dueKey(failed, failedToken), jobValueKey(failed, id)],
+    ...[jobDoneKey(queue, id), jobResultKey(queue, id)],
+  ];
+  const then = keys.map((key) => ({ op: "get", key }) as const);
+  const read = await store.transact({ op: "transaction", conditions: [], then, otherwise: [] });
+  if (!read.ok) return read;
+  const rows = read.results.map((result) => (result.op === "get" ? result.row : null));
+  const [state, value, failedState, failedValue, done, result = null] = rows;
+  const found = (job: StoredJob | null, lacksState = false) =>
+    ({ ok: true, job, lacksState, revision: read.revision }) as const;
+  if (value) return state ? found({ place: "queue", token, state, value }) : found(null, true);
+  if (!failedValue) return found(done ? { place: "done", state: done, result } : null);
+  if (!failedState) return found(null, true);
+  return found({ place: "failed", token: failedToken, state: failedState, value: failedValue });
+}
+
+/** Finds the job when it has left its queue, or when the wait ends. */
+export async function awaitJobEnd(
+  access: QueueAccess,
+  id: string,
+  { waitMs, gone }: Waiting,
+): Promise<FoundJob> {
+  const found = await findJob(access, id);
+  if (!found.ok || found.job?.place !== "queue" || waitMs === 0) return found;
+  const { key } = found.job.value;
+  const watch = await access.store.watch({
+    key,
+    since: found.revision,
+    forMs: waitMs,
+    signal: gone,
+  });
+  // Without the history, the client has to ask again.
+  if (!watch.ok) return watch.code === "compacted" ? found : watch;
+  for await (const batch of watch.batches) {
+    const over = batch.find((event) => event.type === "over");
+    if (over?.failure) return over.failure;
+    if (batch.some(({ type }) => type === "delete")) break;
+  }
+  return findJob(access, id);
+}

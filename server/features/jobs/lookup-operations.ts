@@ -1,0 +1,87 @@
+/** Requests that read the jobs of a queue, and take none. */
+
+import * as v from "valibot";
+import { jsonKind } from "../../api/operations/answer-kinds.ts";
+import { operation } from "../../api/operations/command.ts";
+import { heldAtMost, lengthField, timeParameter } from "../../api/operations/common-fields.ts";
+import { jobIdField } from "../../api/operations/job-fields.ts";
+import type { HttpOperation } from "../../api/operations/operation.ts";
+import { documented, namedObject, natural, optionalField } from "../../store/field.ts";
+import { clocksOf } from "../../store/job-surroundings.ts";
+import { idInKeys } from "../../store/new-jobs.ts";
+import { cursorField, nextCursor, ofQueue } from "./fields.ts";
+import { infoOf, jobInfo, listedStates } from "./job-info.ts";
+import { awaitJobEnd } from "./job-lookup.ts";
+import { accessTo } from "./queue-access.ts";
+import { listJobs, statusOf } from "./queue-survey.ts";
+
+const listedJobsMax = 1_000;
+
+export const getJob = operation({
+  id: "getJob",
+  summary: "Reads a job by its id, or waits for its end",
+  route: "GET /v1/jobs/{queue}/job",
+  path: ofQueue,
+  query: {
+    id: jobIdField,
+    wait: optionalField(
+      heldAtMost(timeParameter),
+      "Maximum time to wait until the job has finished or failed. Default: not at all.",
+    ),
+  },
+  answer: jsonKind(
+    "The job. It is `null` if the id is unknown, or if the job has ended and is not kept.",
+    namedObject("FoundJob", { job: v.nullable(jobInfo) }),
+  ),
+  async run(_, { queue, id, wait = 0 }, call) {
+    const waiting = { waitMs: wait, gone: call.requester.disconnectSignal() };
+    const found = await awaitJobEnd(accessTo(queue, call), idInKeys(id), waiting);
+    if (!found.ok) return found;
+    return { ok: true, job: found.job && infoOf(found.job, id, clocksOf(call.node.jobs)) };
+  },
+});
+
+export const listJobsOperation = operation({
+  id: "listJobs",
+  summary: "Lists the jobs of a queue that are in one state",
+  description:
+    "The highest priority comes first. A page may be short or empty although another one follows.",
+  route: "GET /v1/jobs/{queue}/list",
+  path: ofQueue,
+  query: {
+    state: v.picklist(listedStates, `one of ${listedStates.join(", ")}`),
+    limit: documented(v.optional(lengthField(listedJobsMax), 100), "Maximum number of jobs."),
+    after: cursorField,
+  },
+  answer: jsonKind(
+    "One page.",
+    namedObject("ListedJobs", { jobs: v.array(jobInfo), next: nextCursor }),
+  ),
+  run: (_, { queue, ...page }, call) => listJobs(accessTo(queue, call), page),
+});
+
+export const queueStatus = operation({
+  id: "queueStatus",
+  summary: "Counts the jobs of a queue by state, and shows its pause and its rate limit",
+  route: "GET /v1/jobs/{queue}/status",
+  path: ofQueue,
+  answer: jsonKind(
+    "The status.",
+    namedObject("QueueStatus", {
+      queue: v.string(),
+      due: natural,
+      delayed: natural,
+      taken: natural,
+      failed: natural,
+      oldestDueMs: documented(
+        natural,
+        "The time for which the oldest due job or schedule has been due.",
+      ),
+      paused: v.boolean(),
+      limit: v.nullable(v.object({ max: natural, perMs: natural })),
+    }),
+  ),
+  run: async (_, { queue }, call) => ({ ...(await statusOf(accessTo(queue, call))), queue }),
+});
+
+export const lookupOperations: readonly HttpOperation[] = [getJob, listJobsOperation, queueStatus];

@@ -1,0 +1,49 @@
+/** Reads which lanes a queue has, and its pause and rate limit (`state/commands/job-rows.ts`). */
+
+import {
+  dueKey,
+  jobToken,
+  partsOfToken,
+  priorityOf,
+  scheduleLane,
+  tokenOfDueKey,
+} from "../../state/commands/job-rows.ts";
+import type { Row } from "../../state/commands/row.ts";
+import { JobGate } from "../../state/keys/job-gate.ts";
+import type { Result } from "../../store/failure.ts";
+import type { ReadOptions } from "../../store/options.ts";
+import type { Store } from "../../store/store.ts";
+
+/** A read that follows a linearizable one, or a write, on the same node. */
+export const local: ReadOptions = { level: "local" };
+
+export interface QueueLanes {
+  /** The lanes of jobs, the highest priority first. The empty lane is always among them. */
+  readonly lanes: readonly string[];
+  readonly hasSchedules: boolean;
+  readonly gate: JobGate;
+}
+
+/** `rows` has the rows of the gate that exist. */
+export const gateIn = (queue: string, rows: readonly Row[], logMs: number): JobGate =>
+  new JobGate(queue, (wanted) => rows.find(({ key }) => key === wanted) ?? null, logMs);
+
+export async function lanesOf(
+  store: Pick<Store, "list">,
+  queue: string,
+  { logMs, ...read }: ReadOptions & { readonly logMs: number },
+): Promise<Result<QueueLanes>> {
+  // Each lane is one group, because it ends with the delimiter.
+  const listed = await store.list({ prefix: dueKey(queue, "~"), delimiter: ".", ...read });
+  if (!listed.ok) return listed;
+  const found = listed.prefixes
+    .map((prefix) => tokenOfDueKey(queue, prefix))
+    .filter((lane) => partsOfToken(jobToken(0, "0", lane)) !== null);
+  const lanes = ["", ...found.filter((lane) => lane !== scheduleLane)];
+  return {
+    ok: true,
+    lanes: lanes.sort((a, b) => priorityOf(b) - priorityOf(a)),
+    hasSchedules: found.includes(scheduleLane),
+    gate: gateIn(queue, listed.rows, logMs),
+  };
+}

@@ -1,0 +1,199 @@
+/** Counts and lists the jobs of a queue. The reads of one call are not of one instant, so a job that moves meanwhile may be missed or counted twice. */
+
+import { index } from "../../raft/entry.ts";
+import {
+  dueInMsOf,
+  dueKey,
+  duePrefix,
+  failedQueue,
+  isWallLane,
+  partsOfToken,
+  priorityOf,
+  rangesOfLane,
+  scheduleLane,
+  tokenOfDueKey,
+  valueKeyOfJob,
+  type JobClocks,
+} from "../../state/commands/job-rows.ts";
+import { valueBytesMax, type Row } from "../../state/commands/row.ts";
+import type { RateLimit } from "../../state/keys/job-gate.ts";
+import { takenIndexPrefix, tokenInIndex } from "../../state/keys/job-index.ts";
+import { jobStateIn } from "../../state/keys/job-state.ts";
+import type { Failure, Result } from "../../store/failure.ts";
+import { clocksOf } from "../../store/job-surroundings.ts";
+import type { JobCountAnswer } from "../../store/jobs.ts";
+import type { ListRowsOptions } from "../../store/options.ts";
+import type { Store } from "../../store/store.ts";
+import { infoOf, stateInQueue, type JobInfo, type ListedState } from "./job-info.ts";
+import type { QueueAccess } from "./queue-access.ts";
+import { lanesOf, local, type QueueLanes } from "./queue-lanes.ts";
+
+export interface QueueStatus extends Readonly<Record<ListedState, number>> {
+  /** The time for which the oldest due job or schedule has been due. */
+  readonly oldestDueMs: number;
+  readonly paused: boolean;
+  readonly limit: RateLimit | null;
+}
+
+interface Survey extends QueueLanes {
+  readonly clocks: JobClocks;
+}
+
+/** The first read of a call. It is linearizable, so the others may be local. */
+async function surveyOf({ store, node, queue }: QueueAccess): Promise<Result<Survey>> {
+  const found = await lanesOf(store, queue, { logMs: node.replica.logTime.ms });
+  return found.ok ? { ...found, clocks: clocksOf(node) } : found;
+}
+
+/** How many jobs may be taken now, and how many are taken or wait for their time. */
+export async function countsOf(access: QueueAccess): Promise<JobCountAnswer> {
+  const survey = await surveyOf(access);
+  return survey.ok ? countsIn(access, survey) : survey;
+}
+
+async function countsIn(
+  { store, queue }: QueueAccess,
+  { lanes, clocks }: Survey,
+): Promise<JobCountAnswer> {
+  const counts = { due: 0, later: 0, revision: index(0) };
+  for (const lane of lanes) {
+    const ranges = rangesOfLane(queue, lane, clocks);
+    for (const part of ["due", "later"] as const) {
+      const counted = await store.count({ prefix: duePrefix(queue), ...ranges[part], ...local });
+      if (!counted.ok) return counted;
+      counts[part] += counted.count;
+      counts.revision = counted.revision;
+    }
+  }
+  return { ok: true, ...counts, timeMs: clocks.logMs };
+}
+
+export async function statusOf(access: QueueAccess): Promise<Result<QueueStatus>> {
+  const survey = await surveyOf(access);
+  if (!survey.ok) return survey;
+  const counts = await countsIn(access, survey);
+  if (!counts.ok) return counts;
+  const taken = await countTaken(access, survey);
+  if (typeof taken !== "number") return taken;
+  const oldestDueMs = await oldestDueMsOf(access, survey);
+  if (typeof oldestDueMs !== "number") return oldestDueMs;
+  const failed = await countsOf({ ...access, queue: failedQueue(access.queue) });
+  if (!failed.ok) return failed;
+  return {
+    ok: true,
+    due: counts.due,
+    delayed: Math.max(0, counts.later - taken),
+    taken,
+    failed: failed.due + failed.later,
+    oldestDueMs,
+    paused: survey.gate.isPaused,
+    limit: survey.gate.limit,
+  };
+}
+
+/** With the index, it reads no delayed job. */
+function countTaken(
+  { store, node, queue }: QueueAccess,
+  { clocks }: Survey,
+): Promise<number | Failure> {
+  if (!node.replica.hasJobOptions) {
+    const { later } = rangesOfLane(queue, "", clocks);
+    return countRows(store, later, ({ value }) => jobStateIn(value).isTaken === true);
+  }
+  const isHeld = (row: Row): boolean =>
+    (partsOfToken(tokenInIndex(row))?.dueMs ?? 0) > clocks.logMs;
+  return countRows(node.replica, { prefix: takenIndexPrefix(queue) }, isHeld);
+}
+
+async function countRows(
+  store: Pick<Store, "list">,
+  selection: ListRowsOptions,
+  counts: (row: Row) => boolean,
+): Promise<number | Failure> {
+  let count = 0;
+  for (let after: string | null = null, more = true; more;) {
+    const listed = await store.list({ ...selection, after, ...local });
+    if (!listed.ok) return listed;
+    count += listed.rows.filter(counts).length;
+    ({ last: after, more } = listed);
+  }
+  return count;
+}
+
+async function oldestDueMsOf(
+  { store, queue }: QueueAccess,
+  { lanes, hasSchedules, clocks }: Survey,
+): Promise<number | Failure> {
+  let oldestMs = 0;
+  for (const lane of hasSchedules ? [...lanes, scheduleLane] : lanes) {
+    const { due } = rangesOfLane(queue, lane, clocks);
+    const listed = await store.list({ ...due, limit: 1, ...local });
+    if (!listed.ok) return listed;
+    const [row] = listed.rows;
+    const parts = row && partsOfToken(tokenOfDueKey(queue, row.key));
+    if (!row || !parts) continue;
+    oldestMs = Math.max(oldestMs, -dueInMsOf(parts, clocks));
+  }
+  return oldestMs;
+}
+
+// ------------------------------------------------------------------ listing
+
+interface ListedJobs {
+  readonly state: ListedState;
+  /** The token of the last row that the page before has looked at. */
+  readonly after: string | undefined;
+  readonly limit: number;
+}
+
+/** A page looks at this number of rows of a lane. Delayed and taken jobs lie among each other. */
+const pageRowsMax = 1_000;
+
+/** The order of `QueueLanes.lanes`. */
+const compareLanes = (a: string, b: string): number =>
+  priorityOf(b) - priorityOf(a) || Number(isWallLane(a)) - Number(isWallLane(b));
+
+/** One page, the highest priority first. `next` is null after the last page. */
+export async function listJobs(
+  access: QueueAccess,
+  { state, after, limit }: ListedJobs,
+): Promise<Result<{ readonly jobs: JobInfo[]; readonly next: string | null }>> {
+  const { store } = access;
+  const queue = state === "failed" ? failedQueue(access.queue) : access.queue;
+  const survey = await surveyOf({ ...access, queue });
+  if (!survey.ok) return survey;
+  const { clocks } = survey;
+  const from = partsOfToken(after ?? "")?.lane;
+  const lanes = survey.lanes.filter((lane) => from === undefined || compareLanes(lane, from) >= 0);
+  const jobs: JobInfo[] = [];
+  let bytes = 0;
+  for (const lane of lanes) {
+    const { due, later } = rangesOfLane(queue, lane, clocks);
+    const listed = await store.list({
+      start: state === "due" || state === "failed" ? due.start : later.start,
+      end: state === "due" ? due.end : later.end,
+      after: after !== undefined && lane === from ? dueKey(queue, after) : null,
+      limit: pageRowsMax,
+      ...local,
+    });
+    if (!listed.ok) return listed;
+    let next: string | null = null;
+    for (const row of listed.rows) {
+      const token = tokenOfDueKey(queue, row.key);
+      const parts = partsOfToken(token);
+      if (parts === null) continue;
+      next = token;
+      const own = stateInQueue(jobStateIn(row.value), dueInMsOf(parts, clocks));
+      if (state !== "failed" && own !== state) continue;
+      const value = await store.get(valueKeyOfJob(queue, token), local);
+      if (!value.ok) return value;
+      if (value.row === null) continue;
+      const place = state === "failed" ? state : "queue";
+      jobs.push(infoOf({ place, token, state: row, value: value.row }, parts.id, clocks));
+      bytes += value.row.value.byteLength;
+      if (jobs.length === limit || bytes >= valueBytesMax) return { ok: true, jobs, next };
+    }
+    if (listed.more && next !== null) return { ok: true, jobs, next };
+  }
+  return { ok: true, jobs, next: null };
+}

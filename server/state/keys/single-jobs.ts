@@ -1,0 +1,67 @@
+/**
+ * Executes the operations `putJob` and `finishJob`. An id is taken while its job is in the queue or in the queue of failed jobs,
+ * and while the job is remembered after its end (`commands/job-rows.ts`).
+ */
+
+import type { Index } from "../../raft/entry.ts";
+import {
+  dueKey,
+  failedQueue,
+  jobDoneKey,
+  jobResultKey,
+  jobValueKey,
+  partsOfToken,
+} from "../commands/job-rows.ts";
+import type {
+  FinishJobOperation,
+  PutJobOperation,
+  TransactionOperationResult,
+} from "../commands/transaction.ts";
+import { jobStateIn, keptMsOf } from "./job-state.ts";
+import type { Rows } from "./rows.ts";
+
+const json = "application/json";
+
+/** The id is taken if one of these keys exists. */
+export const keysOfId = (queue: string, id: string): string[] => [
+  jobValueKey(queue, id),
+  jobValueKey(failedQueue(queue), id),
+  jobDoneKey(queue, id),
+];
+
+export function putJob(
+  rows: Rows,
+  { queue, token, state, value, contentType }: PutJobOperation,
+  revision: Index,
+): TransactionOperationResult {
+  const id = partsOfToken(token)?.id ?? "";
+  const isAdded = keysOfId(queue, id).every((key) => rows.revisions(key) === null);
+  if (isAdded) {
+    rows.put({ key: jobValueKey(queue, id), value, contentType }, revision);
+    rows.put({ key: dueKey(queue, token), value: state, contentType: json }, revision);
+  }
+  return { op: "putJob", token, isAdded };
+}
+
+/** Returns false if no job has the token. A job that no taker has is cancelled, and leaves nothing. */
+export function finishJob(
+  rows: Rows,
+  { queue, token, result }: Omit<FinishJobOperation, "op">,
+  revision: Index,
+): boolean {
+  const row = rows.get(dueKey(queue, token));
+  if (row === null) return false;
+  const id = partsOfToken(token)?.id ?? "";
+  rows.remove(row.key);
+  rows.remove(jobValueKey(queue, id));
+  const state = jobStateIn(row.value);
+  const keptMs = keptMsOf(state);
+  if (keptMs === 0 || state.isTaken !== true) return true;
+  const done = { key: jobDoneKey(queue, id), value: row.value, contentType: json };
+  rows.put({ ...done, expiresMs: rows.timeMs + keptMs }, revision);
+  const { keepResultMs = 0 } = state;
+  if (result === null || keepResultMs === 0) return true;
+  const expiresMs = rows.timeMs + keepResultMs;
+  rows.put({ key: jobResultKey(queue, id), ...result, expiresMs }, revision);
+  return true;
+}

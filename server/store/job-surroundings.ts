@@ -1,0 +1,46 @@
+/** What requests about jobs need of their node, besides the store that checks their rights. */
+
+import type { JobClocks } from "../state/commands/job-rows.ts";
+import { notApplied, type Failure } from "./failure.ts";
+import type { Store } from "./store.ts";
+
+/** The replica with the queues. Its reads check no rights, so they serve only to read `state/keys/job-index.ts`. */
+export interface JobReplica extends Pick<Store, "get" | "list"> {
+  /** If the time is not `isRecent`, this node may be behind. */
+  readonly logTime: { readonly ms: number; readonly isRecent: boolean };
+  /** Whether the feature `job-steps` is in force. */
+  readonly hasJobSteps: boolean;
+  /** Whether the feature `job-options` is in force. */
+  readonly hasJobOptions: boolean;
+  /** Why the cluster does not have the feature `job-options` now. Null if it has. */
+  jobOptionsObstacle(): Promise<Failure | null>;
+}
+
+export interface JobSurroundings {
+  readonly replica: JobReplica;
+  /** Milliseconds since 1970. */
+  readonly wallMs: () => number;
+  /** For the ids of jobs. */
+  readonly random: { bytes(count: number): Uint8Array };
+}
+
+export const clocksOf = ({ replica, wallMs }: JobSurroundings): JobClocks => ({
+  logMs: replica.logTime.ms,
+  wallMs: Math.floor(wallMs()),
+});
+
+/**
+ * The clocks, or why the time of the log is unknown. After a start or a pause, this node may be behind the others. Then it
+ * writes an entry without operations, because the leader stamps every entry with the time.
+ */
+export async function recentClocks(
+  store: Pick<Store, "transact">,
+  node: JobSurroundings,
+): Promise<JobClocks | Failure> {
+  if (!node.replica.logTime.isRecent) {
+    const nothing = { conditions: [], then: [], otherwise: [] };
+    const answer = await store.transact({ op: "transaction", ...nothing });
+    if (!answer.ok) return notApplied(answer);
+  }
+  return clocksOf(node);
+}
