@@ -45,7 +45,8 @@ export function endReading(failure: Failure): never {
 }
 
 const contentTypeForm = /^[ -~]+$/;
-const base64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
+/** It has no repeated group, because that would overflow the stack for a text of several megabytes. */
+const base64 = /^[A-Za-z0-9+/]*={0,2}$/;
 /** Drops a byte order mark, which some editors put before the JSON (RFC 8259 §8.1). */
 const bodyDecoder = new TextDecoder("utf-8", { fatal: true });
 
@@ -203,7 +204,7 @@ export class Fields {
     }
     if (this.has(name)) this.fail(inBase64, `and \`${name}\` are both given; give one of them`);
     const text = this.text(inBase64);
-    if (base64.test(text)) return Buffer.from(text, "base64");
+    if (text.length % 4 === 0 && base64.test(text)) return Buffer.from(text, "base64");
     return this.fail(inBase64, "is not base64 with padding, such as `AAEC`");
   }
 

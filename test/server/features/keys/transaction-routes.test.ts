@@ -152,6 +152,8 @@ test("mistakes are told with the path to them, and nothing is done", async () =>
     [{ then: [{ op: "put", key: "k", value: 5 }] }, "then[0].value"],
     [{ then: [{ ...put, valueBase64: "dg==" }] }, "then[0].valueBase64"],
     [{ then: [{ op: "put", key: "k", valueBase64: "dg" }] }, "then[0].valueBase64"],
+    [{ then: [{ op: "put", key: "k", valueBase64: "d===" }] }, "then[0].valueBase64"],
+    [{ then: [{ op: "put", key: "k", valueBase64: "A".repeat(9e6) }] }, "then[0].value", 413],
     [{ then: [{ ...put, contentType: "a\nb" }] }, "then[0].contentType"],
     [{ then: [{ ...put, ttl: "-5s" }] }, "then[0].ttl", 400],
     [{ then: [{ op: "incr", key: "k", by: 1.5 }] }, "then[0].by"],
