@@ -66,7 +66,10 @@ const stepsByOp = {
   },
   finishJob: {
     queue: v.string(),
-    token: documented(v.string(), "If no job has this token, the whole transaction fails."),
+    token: documented(
+      v.string(),
+      "If no job has this token, the whole transaction fails. In `then`, this also holds if a condition is not met.",
+    ),
     ...textOrBase64("result"),
     contentType: contentTypeField,
   },

@@ -15,6 +15,7 @@ import {
 import type {
   FinishJobOperation,
   PutJobOperation,
+  TransactionOperation,
   TransactionOperationResult,
 } from "../commands/transaction.ts";
 import { jobStateIn, keptMsOf } from "./job-state.ts";
@@ -42,6 +43,9 @@ export function putJob(
   }
   return { op: "putJob", token, isAdded };
 }
+
+export const finishesLostJob = (rows: Rows, operation: TransactionOperation): boolean =>
+  operation.op === "finishJob" && rows.revisions(dueKey(operation.queue, operation.token)) === null;
 
 /** Returns false if no job has the token. A job that no taker has is cancelled, and leaves nothing. */
 export function finishJob(

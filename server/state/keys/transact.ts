@@ -25,7 +25,7 @@ import {
 } from "./lease-operations.ts";
 import { nextJobs } from "./next-jobs.ts";
 import { Overlay, type RowReader, type Rows } from "./rows.ts";
-import { finishJob, putJob } from "./single-jobs.ts";
+import { finishesLostJob, finishJob, putJob } from "./single-jobs.ts";
 import {
   isReadOperation,
   rangeRowsMax,
@@ -43,6 +43,9 @@ export function transact(
   options: RunOptions,
 ): TransactionCommandResult | FailedResult {
   const succeeded = conditions.every((condition) => holds(rows, condition));
+  // A worker that has lost its job must write nothing, so the other side does not run either.
+  const lostAt = succeeded ? -1 : then.findIndex((each) => finishesLostJob(rows, each));
+  if (lostAt >= 0) return { ...rejected("jobLost", null), position: lostAt };
   const operations = succeeded ? then : otherwise;
   const { revision } = options;
   if (areInfallible(operations)) {
