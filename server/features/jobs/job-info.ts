@@ -10,7 +10,7 @@ import {
   type JobState,
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
-import { jobStateIn, scheduleIn } from "../../state/keys/job-state.ts";
+import { jobStateIn, keptMsOf, scheduleIn } from "../../state/keys/job-state.ts";
 import {
   documented,
   namedObject,
@@ -41,7 +41,10 @@ export const jobInfo = namedObject("JobInfo", {
   endedAtMs: optionalField(natural, "The wall time at which the job has failed."),
   schedule: v.optional(jobSchedule),
   ...contentProperties,
-  keepsResult: v.optional(v.boolean()),
+  keepsResult: optionalField(
+    v.boolean(),
+    "Set if the job has `keepResult`. False if that time is over.",
+  ),
   result: v.optional(v.object(contentProperties)),
 });
 
@@ -57,6 +60,13 @@ export const contentJson = ({ value, contentType }: Pick<Row, "value" | "content
 export const stateInQueue = ({ isTaken }: JobState, dueInMs: number): ListedState =>
   dueInMs <= 0 ? "due" : isTaken ? "taken" : "delayed";
 
+/** A finished job may be remembered for longer than its result. It must not look like a job that has returned nothing then. */
+function keepsResult(job: StoredJob, state: JobState): boolean | undefined {
+  if (!state.keepResultMs) return undefined;
+  if (job.place !== "done" || job.result !== null) return true;
+  return keptMsOf(state) - (job.state.ttlMs ?? 0) < state.keepResultMs;
+}
+
 /** `idInKeys` is the id of the job, unless its state has another one. */
 export function infoOf(job: StoredJob, idInKeys: string, clocks: JobClocks): JobInfo {
   const state = jobStateIn(job.state.value);
@@ -68,7 +78,7 @@ export function infoOf(job: StoredJob, idInKeys: string, clocks: JobClocks): Job
     priority: 0,
     error,
     schedule: scheduleIn(state),
-    keepsResult: state.keepResultMs ? true : undefined,
+    keepsResult: keepsResult(job, state),
     ...(job.place === "done"
       ? { result: job.result ? contentJson(job.result) : undefined }
       : contentJson(job.value)),
