@@ -53,7 +53,8 @@ import { type Entry, entryOfJson } from "./values/entry.ts";
 import { errorWith, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
 import { JobBatches, type JobBatchPort } from "./jobs/job-batches.ts";
-import { Jobs } from "./jobs/jobs.ts";
+import { JobCodecs } from "./jobs/job-codecs.ts";
+import { Jobs, type TypedJobs } from "./jobs/jobs.ts";
 import type { Lease } from "./locks/lease.ts";
 import { leaderIn, Leadership, Lock, lockPath } from "./locks/lock.ts";
 import type { Leader, LockOptions, LockPort } from "./locks/lock.ts";
@@ -78,7 +79,13 @@ import type {
   WaitOptions,
   WriteCallOptions,
 } from "./requests/options.ts";
-import { checkChange, checkCodec, checkKeys, checkSelection } from "./known-options.ts";
+import {
+  checkChange,
+  checkCodec,
+  checkKeys,
+  checkSelection,
+  codecsOfQueue,
+} from "./known-options.ts";
 import { follow, type LineReader } from "./watch/line-stream.ts";
 import { listingOf, type FullListing } from "./keys/listing.ts";
 import { jsonOf } from "./requests/reply.ts";
@@ -123,9 +130,14 @@ export { Entry } from "./values/entry.ts";
 export { KvError } from "./values/error.ts";
 export type { KvErrorCode, Outcome, ShardPart } from "./values/error.ts";
 export type { Integer } from "./values/integer.ts";
-export type { Job } from "./jobs/job.ts";
-export type { AddOptions } from "./requests/new-job.ts";
-export type { Jobs, TakeOptions, WorkOptions } from "./jobs/jobs.ts";
+export type { FinishOptions, GiveBackOptions, Job } from "./jobs/job.ts";
+export type { JobInfo, JobListOptions, JobResultOptions } from "./jobs/job-info.ts";
+export type { JobState, ListedJobState } from "./jobs/job-info.ts";
+export type { JobOccurrence } from "./jobs/job-port.ts";
+export type { AddOptions, JobId } from "./requests/new-job.ts";
+export type { AddedJob, Jobs, TakeOptions, TypedJobs, WorkOptions } from "./jobs/jobs.ts";
+export type { QueueRate, QueueStatus, RetryFailedOptions } from "./jobs/queue-control.ts";
+export type { JobSchedule, ScheduleOptions, ScheduleTimes } from "./jobs/schedules.ts";
 export type { PendingCall } from "./objects/call-rows.ts";
 export type { KindObjects, ListedObject, ObjectListOptions } from "./objects/kind-objects.ts";
 export type { Lease } from "./locks/lease.ts";
@@ -583,9 +595,13 @@ export class Client {
     };
   }
 
+  /** A queue whose values have one type. Without `results`, a result is a string, a `Uint8Array` or JSON. */
+  jobs<T, R = unknown>(name: string, codec: Codec<T>, results?: Codec<R>): TypedJobs<T, R>;
   /** A queue of jobs. Its jobs are keys that begin with `name` and a slash. */
-  jobs(name: string): Jobs {
-    return new Jobs(this.#jobPort, this.#jobBatches, name);
+  jobs(name: string): Jobs;
+  jobs(name: string, codec?: Codec<unknown>, results?: Codec<unknown>): unknown {
+    const codecs = new JobCodecs(codecsOfQueue(codec, results, this.#warn), this.#warn);
+    return new Jobs(name, { port: this.#jobPort, batches: this.#jobBatches, codecs });
   }
 
   #newJobPort(sharesRequests: () => boolean): JobBatchPort {
@@ -607,6 +623,8 @@ export class Client {
       // With `eachNodeOnce` there is no second round, so the claim goes to a node that has just answered.
       claim: (call, signal) =>
         this.#locks.repeat({ ...call, signal, isUncut: true, isExclusive: this.#eachNodeOnce }),
+      request: this.#port.request,
+      txn: () => this.txn(),
       read: (path) => this.request({ method: "GET", path }),
       wait: (call, signal) => this.#sender.read({ ...call, isWaiting: true }, { signal }),
       warn: this.#warn,

@@ -2,6 +2,8 @@
 
 import { badArgument, type Outcome } from "./values/error.ts";
 import type { Codec } from "./values/codec.ts";
+import { ignoreArgument } from "./requests/option-names.ts";
+import type { Warn } from "./values/warning.ts";
 
 const isObject = (value: unknown): boolean => typeof value === "object" && value !== null;
 
@@ -24,9 +26,30 @@ export function checkChange(change: unknown): void {
   throw badArgument(detail, "change", { outcome: "not_applied" });
 }
 
+type MaybeCodec = Partial<Codec<unknown>> | null | undefined;
+
 /** A codec that only reads, or only writes, is accepted. */
-export function checkCodec(codec: Partial<Codec<unknown>> | null | undefined): void {
-  if (typeof codec?.decode === "function" || typeof codec?.encode === "function") return;
-  const detail = "`codec` is not a codec; use `json()`, `json(schema)`, `text` or `bytes`";
-  throw badArgument(detail, "codec");
+const isCodec = (codec: MaybeCodec): codec is Codec<unknown> =>
+  typeof codec?.decode === "function" || typeof codec?.encode === "function";
+
+const codecAdvice = "is not a codec; use `json()`, `json(schema)`, `text` or `bytes`";
+
+export function checkCodec(codec: MaybeCodec, field = "codec"): void {
+  if (!isCodec(codec)) throw badArgument(`\`${field}\` ${codecAdvice}`, field);
+}
+
+/** Released versions ignore all arguments of `jobs` but the name, and programs pass others, such as the index of `map`. */
+export function codecsOfQueue(
+  values: MaybeCodec,
+  results: Codec<unknown> | undefined,
+  warn: Warn,
+): { readonly values?: Codec<unknown>; readonly results?: Codec<unknown> | undefined } {
+  if (isCodec(values)) {
+    if (results !== undefined) checkCodec(results, "results");
+    return { values, results };
+  }
+  const isIgnored = typeof values !== "number" && (values ?? results) !== undefined;
+  if (isIgnored)
+    ignoreArgument({ method: "jobs", field: "codec" }, `\`codec\` ${codecAdvice}`, warn);
+  return {};
 }

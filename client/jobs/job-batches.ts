@@ -17,7 +17,7 @@ import type { Call, Reply } from "../requests/call.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonHeaders, jsonPost } from "../requests/request-parts.ts";
 import { thisMoment } from "../values/time.ts";
-import type { HeldJob, JobPort, JobWriteCall } from "./job.ts";
+import type { HeldJob, JobPort, JobWriteCall } from "./job-port.ts";
 import { gaveBack, heldJobOf } from "./taking.ts";
 
 /** The maximum number of jobs in a request is that of the nodes. */
@@ -49,7 +49,8 @@ export interface JobPlace {
 }
 
 interface AddedJob {
-  readonly token: string;
+  /** Null if the id of the job was taken. */
+  readonly token: string | null;
   readonly revision: number;
 }
 
@@ -244,6 +245,7 @@ function oneEach(list: unknown, calls: readonly unknown[]): readonly unknown[] {
 }
 
 function addedJobOf(token: unknown, revision: unknown): AddedJob {
-  if (typeof token !== "string" || typeof revision !== "number") throw notOfNode("unknown");
+  if ((typeof token !== "string" && token !== null) || typeof revision !== "number")
+    throw notOfNode("unknown");
   return { token, revision };
 }

@@ -1,163 +1,150 @@
 /** A job that this client has taken. The client renews its lease until the job is finished or given back. */
 
-import { Lease } from "../locks/lease.ts";
-import { jsonPost, pauseJson } from "../requests/request-parts.ts";
-import type { Call, Reply } from "../requests/call.ts";
-import type { WaitPart } from "../requests/long-wait.ts";
+import { prepareCommit, type CommitVerdict, type PreparableCommit } from "../keys/transaction.ts";
+import { explainOlderNodes } from "../requests/older-nodes.ts";
 import { checkOptions } from "../requests/option-names.ts";
-import { jsonOf, notOfNode } from "../requests/reply.ts";
+import type { CallOptions } from "../requests/options.ts";
+import { jsonPost, pauseJson } from "../requests/request-parts.ts";
 import { strictTextOf, textOf } from "../values/bytes.ts";
-import { decoded, KvError } from "../values/error.ts";
-import type { Duration, Moment } from "../values/time.ts";
-import type { JobIsolation } from "../requests/job-isolation.ts";
-import type { LocalWorkers } from "../requests/local-workers.ts";
+import { badArgument, decoded } from "../values/error.ts";
+import type { Duration } from "../values/time.ts";
+import { reasonText } from "./failure-reason.ts";
+import type { JobCodecs } from "./job-codecs.ts";
+import type { JobHold, JobStep } from "./job-hold.ts";
+import { idInToken, queueOfPath, type JobOccurrence } from "./job-port.ts";
 
-export type JobWriteCall = Pick<Call, "method" | "path" | "headers" | "body">;
-
-export interface JobPort {
-  /** Does what `write` does. Many calls at once wait for their turn, which a lease could not bear. */
-  readonly add: JobPort["write"];
-  /** Sends a write with a new idempotency key. */
-  readonly write: (call: JobWriteCall) => Promise<Reply>;
-  /** Does what `write` does, also after the client was closed. */
-  readonly writeUncut: JobPort["write"];
-  /** Sends a write that may be executed twice. `signal` prevents further tries, but does not cut one off. */
-  readonly claim: (
-    call: JobWriteCall & Pick<Call, "onDoubt">,
-    signal: AbortSignal,
-  ) => Promise<Reply>;
-  readonly read: (path: string) => Promise<Reply>;
-  /** Sends a read that the node holds for at most `holdMs`. */
-  readonly wait: (
-    call: WaitPart & { readonly path: string },
-    signal: AbortSignal,
-  ) => Promise<Reply>;
-  /** Whether the node runs in this process. */
-  readonly isInProcess?: boolean;
-  /** Set if the node runs in this process. */
-  readonly workers?: LocalWorkers | undefined;
-  readonly isolation: JobIsolation;
-  readonly warn: (message: string) => void;
-  readonly closing: AbortSignal;
+export interface FinishOptions<R = unknown> {
+  /** The result of the job. It is ignored unless the job was added with `keepResult`. */
+  readonly result?: R;
 }
 
-export interface HeldJob {
-  /** The path of the queue. */
-  readonly path: string;
-  readonly token: string;
-  readonly attempt: number;
-  /** Whether the job may have killed its earlier takers. */
-  readonly isSuspect?: boolean;
-  readonly value: Uint8Array;
-  readonly contentType: string | undefined;
-  readonly ttlMs: number;
-  /** A moment at which the lease had its whole time. */
-  readonly from: Moment;
+export interface GiveBackOptions {
+  /** The job is due again after this time. Default: the next pause in `retry`, or none with `tried: false`. */
+  readonly delay?: Duration;
+  /** With false, this attempt does not count. */
+  readonly tried?: boolean;
 }
 
-/** Ends the hold on the job with this token. */
-type Leave = (token: string) => Promise<unknown>;
-
-export class Job {
-  readonly value: Uint8Array;
+/** `T` is the type of the value, and `R` is the type of the result. */
+export class Job<T = Uint8Array, R = unknown> {
+  /** In a typed queue, reading it throws `undecodable` if the codec cannot decode it. `work` passes no such job to its handler. */
+  readonly value!: T;
   readonly contentType: string | undefined;
   /** How many times the job was taken, with this one: 1 at first. */
   readonly attempt: number;
-  readonly #port: JobPort;
-  readonly #path: string;
-  readonly #lease: Lease;
-  readonly #finish: Leave;
-  /** Changes with each renewal. */
-  #token: string;
-  #renewing: Promise<void> = Promise.resolve();
-  #isOver = false;
-  #leave: () => Promise<unknown> = () => Promise.resolve();
+  readonly #hold: JobHold;
+  readonly #codecs: JobCodecs;
+  readonly #finish: JobStep;
 
-  constructor(port: JobPort, job: HeldJob, finish: Leave) {
-    const { path, token, attempt, value, contentType, ttlMs, from } = job;
-    this.value = value;
+  constructor(hold: JobHold, codecs: JobCodecs, finish: JobStep) {
+    const { attempt, value, contentType } = hold.held;
     this.contentType = contentType;
     this.attempt = attempt;
-    this.#port = port;
-    this.#path = path;
-    this.#token = token;
+    this.#hold = hold;
+    this.#codecs = codecs;
     this.#finish = finish;
-    this.#lease = new Lease({
-      title: "the lease of the job",
-      id: 0,
-      ttlMs,
-      from,
-      closing: port.closing,
-      renew: () => (this.#renewing = this.#renew(ttlMs)),
-      end: () => this.#leave(),
-    });
+    codecs.setValue(this, value, () => this.id);
   }
 
-  /** Aborts when the job is lost, because no node has renewed its lease in time. Another client may have it then. */
+  // Newer members are getters, because released programs compare and serialize the own members of a job.
+
+  /** The `id` with which the job was added, or the id that the nodes have made. It is the same in all attempts. */
+  get id(): string {
+    const { id, token } = this.#hold.held;
+    return id ?? idInToken(token);
+  }
+
+  /** The number of attempts after this one: 0 in the last attempt. Undefined if there is no limit, and with nodes before 1.1.0. */
+  get attemptsLeft(): number | undefined {
+    return this.#hold.held.attemptsLeft;
+  }
+
+  /** Undefined unless a schedule has added the job. */
+  get schedule(): JobOccurrence | undefined {
+    return this.#hold.held.schedule;
+  }
+
+  /**
+   * Aborts when the job is lost, because no node has renewed its lease in time, or because its handler has exceeded the
+   * `timeout` of `work`. Another client may have the job then.
+   */
   get signal(): AbortSignal {
-    return this.#lease.signal;
+    return this.#hold.signal;
   }
 
-  /** `finish` or `giveBack` was called. */
+  /** `finish` or `giveBack` was called, or another call has ended the job or may have. */
   get isOver(): boolean {
-    return this.#isOver;
+    return this.#hold.isOver;
   }
 
   text(): string {
-    return textOf(this.value);
+    return textOf(this.#hold.held.value);
   }
 
   /** The value as JSON. Throws `undecodable` if it is not JSON. */
   json(): unknown {
-    return decoded("job", () => JSON.parse(strictTextOf(this.value)) as unknown);
+    return decoded("job", () => JSON.parse(strictTextOf(this.#hold.held.value)) as unknown);
   }
 
-  /** Ends the job. Rejects with `conflict` if it is lost, so that another client does it again. */
-  finish(): Promise<void> {
-    return this.#end(this.#finish);
+  /**
+   * Ends the job. Rejects with `conflict` if it is lost, so that another client does it again. If the result is rejected, this
+   * client still has the job.
+   */
+  async finish(options: FinishOptions<R> = {}): Promise<void> {
+    const { port, held } = this.#hold;
+    const { result } = checkOptions("job.finish", options, port.warn);
+    if (result === undefined || held.wantsResult !== true) await this.#hold.end(this.#finish);
+    else await this.commit(port.txn(), { result });
   }
 
-  /** Gives the job to another taker after `delay`. Default: the pause that the job names. After its last try, the job fails. */
-  async giveBack(options: { readonly delay?: Duration } = {}): Promise<void> {
-    options = checkOptions("job.giveBack", options, this.#port.warn);
-    const { delay } = options;
-    const body = delay === undefined ? {} : { delay: pauseJson(delay, "delay") };
-    return this.#end((token) => this.#port.write(jsonPost(`${this.#path}/${token}/back`, body)));
+  /**
+   * Commits a transaction of `txn()`, and finishes the job together with the operations of `do`. So these count once, however
+   * often the job runs. If a condition is not met, the operations of `otherwise` are executed, and this client still has the job.
+   *
+   * Rejects with `conflict` and writes nothing if the job is lost. After the outcome `unknown`, this client no longer has the
+   * job: the job is finished and the transaction is executed, or the job returns after its lease.
+   */
+  async commit<Done extends CommitVerdict>(
+    transaction: PreparableCommit<Done>,
+    options: FinishOptions<R> & CallOptions = {},
+  ): Promise<Done> {
+    const { port, held } = this.#hold;
+    const { result, signal } = checkOptions("job.commit", options, port.warn);
+    if (
+      typeof (transaction as Partial<typeof transaction> | null)?.[prepareCommit] !== "function"
+    ) {
+      const detail = "`transaction` is not a transaction; use `kv.txn().do(…)` without `commit()`";
+      throw badArgument(detail, "transaction", { outcome: "not_applied" });
+    }
+    const send = transaction[prepareCommit]();
+    const isKept = result !== undefined && held.wantsResult === true;
+    const queue = queueOfPath(held.path);
+    const finish = { op: "finishJob", queue, ...(isKept && this.#codecs.resultJson(result)) };
+    return this.#hold.tryToEnd(
+      (token) => send(signal ? { signal } : {}, { ...finish, token }),
+      ({ succeeded }) => succeeded,
+    );
   }
 
-  async #end(leave: Leave): Promise<void> {
-    this.#isOver = true;
-    let left: Promise<unknown> = Promise.resolve();
-    this.#leave = async () => {
-      // A renewal that is under way changes the token.
-      await this.#renewing.catch(() => {});
-      left = leave(this.#token);
-      await left;
+  /** Gives the job to another taker after `delay`. After its last attempt, the job fails. */
+  async giveBack(options: GiveBackOptions = {}): Promise<void> {
+    const { port, held } = this.#hold;
+    const { delay, tried } = checkOptions("job.giveBack", options, port.warn);
+    if (typeof (tried ?? true) !== "boolean")
+      throw badArgument("`tried` is true or false", "tried", { outcome: "not_applied" });
+    const body = {
+      ...(delay !== undefined && { delay: pauseJson(delay, "delay") }),
+      ...(tried === false && { tried }),
     };
-    // It ignores the error of a job that is lost.
-    await this.#lease.end();
-    await left;
+    return this.#hold.end((token) => port.write(jsonPost(`${held.path}/${token}/back`, body)));
   }
 
-  async #renew(ttlMs: number): Promise<void> {
-    const held = { path: this.#path, token: this.#token, ttlMs };
-    this.#token = await renewedToken(this.#port.write, held);
-  }
-}
-
-/** Gives the lease of a job its whole time again. Rejects with `not_found` if the job is lost. */
-export async function renewedToken(
-  write: JobPort["write"],
-  job: Pick<HeldJob, "path" | "token" | "ttlMs">,
-): Promise<string> {
-  const path = `${job.path}/${job.token}/renew`;
-  try {
-    const reply = await write(jsonPost(path, { ttl: `${job.ttlMs}ms` }));
-    const { token } = jsonOf(reply);
-    if (typeof token !== "string") throw notOfNode("unknown");
-    return token;
-  } catch (error) {
-    if (!KvError.is(error, "conflict")) throw error;
-    throw new KvError("not_found", error.message, { cause: error });
+  /** Makes the job fail now, without its other attempts. `reason` is a text or an error. The nodes keep its first 1 KiB. */
+  async fail(reason: unknown = "the worker has called `fail`"): Promise<void> {
+    const { port, held } = this.#hold;
+    const body = { error: reasonText(reason), retry: false };
+    const send: JobStep = (token) =>
+      port.write(jsonPost(`${held.path}/${token}/back`, body)).catch(explainOlderNodes("job.fail"));
+    await this.#hold.tryToEnd(send, () => true);
   }
 }

@@ -9,23 +9,59 @@
  * goes to another one, after the pauses in `retry`. After the last one, the job has failed: its value goes to
  * `keysIfFailed`, or the job to the queue `NAME/failed`.
  *
- *   job.ts           a job that was taken, and its lease
- *   taking.ts        waits for one job, and takes it
- *   worker.ts        `work`: keeps its places busy
- *   job-batches.ts   calls that share a request
+ *   job.ts              a job that was taken
+ *   job-hold.ts         its token and its lease
+ *   taking.ts           waits for one job, and takes it
+ *   worker.ts           `work`: keeps its places busy
+ *   job-run.ts          one attempt of a worker: the handler, its timeout and its result
+ *   job-batches.ts      calls that share a request
+ *   job-codecs.ts       typed values and results
+ *   job-info.ts         reads jobs and results
+ *   queue-control.ts    status, rate limit and retries
+ *   schedules.ts        jobs that the nodes add at given times
  */
 
-import { checkOptions } from "../requests/option-names.ts";
+import { jobIdText, newJobJson } from "../requests/new-job.ts";
+import type { AddOptions, JobId, NewJobJson } from "../requests/new-job.ts";
+import { withOlderNodes } from "../requests/older-nodes.ts";
+import { checkOptions, type CheckedMethod } from "../requests/option-names.ts";
+import type { CallOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
-import { escaped } from "../requests/request-parts.ts";
+import { escaped, wellFormed } from "../requests/request-parts.ts";
 import type { Value } from "../values/bytes.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import { millisecondsOf, pauseMsOf, type Duration } from "../values/time.ts";
 import type { JobBatches } from "./job-batches.ts";
-import { Job, type JobPort } from "./job.ts";
-import { newJobJson, type AddOptions } from "../requests/new-job.ts";
+import type { JobCodecs } from "./job-codecs.ts";
+import { JobHold } from "./job-hold.ts";
+import { awaitResult, fetchJob, keepsNoResult, listJobs } from "./job-info.ts";
+import type { JobInfo, JobListOptions, JobResultOptions, ListedJobState } from "./job-info.ts";
+import { idInToken, type JobPort } from "./job-port.ts";
+import type { JobListener, JobRunOptions } from "./job-run.ts";
+import { Job } from "./job.ts";
+import { fetchStatus, putLimit, retryFailedJobs } from "./queue-control.ts";
+import type { QueueRate, QueueStatus, RetryFailedOptions } from "./queue-control.ts";
+import { QueueRequests } from "./queue-requests.ts";
+import { listSchedules, putSchedule } from "./schedules.ts";
+import type { JobSchedule, ScheduleOptions, ScheduleTimes } from "./schedules.ts";
 import { takeJob } from "./taking.ts";
 import { JobWorker } from "./worker.ts";
+
+/** The enumerable members of `AddedJob`. Released programs compare and serialize them, and build such values in their tests. */
+interface PlainAddedJob {
+  readonly revision: number;
+  /** Deletes the job. Rejects with `conflict` if a client has taken the job, or if this call has not added it. */
+  readonly cancel: () => Promise<void>;
+}
+
+/** The result of `add`. Only `revision` and `cancel` are enumerable. */
+export interface AddedJob<R = unknown> extends PlainAddedJob {
+  readonly id: string;
+  /** False if the id was taken. The call has then changed nothing, and `result` concerns the job that has the id. */
+  readonly added: boolean;
+  /** Does what `result` of the queue does. */
+  readonly result: (options?: JobResultOptions) => Promise<R>;
+}
 
 export interface TakeOptions {
   /** If the client dies, another one gets the job after this time. Default: 30 s. */
@@ -36,13 +72,21 @@ export interface TakeOptions {
   readonly signal?: AbortSignal;
 }
 
-export interface WorkOptions extends Pick<TakeOptions, "ttl" | "signal"> {
+export interface WorkOptions<T = Uint8Array, R = unknown> extends Pick<
+  TakeOptions,
+  "ttl" | "signal"
+> {
   /** The number of jobs that are done at the same time. Default: 1. */
   readonly concurrency?: number;
+  /**
+   * The maximum time of the handler for one job. After it, `job.signal` aborts, the job is given back as after an error, and the
+   * worker takes another job even if the handler never returns. Default: no limit.
+   */
+  readonly timeout?: Duration;
   /** Is called with each error of the handler. Default: `console.error`. */
-  readonly onError?: (error: unknown, job: Job) => void;
+  readonly onError?: (error: unknown, job: Job<T, R>) => void;
   /** Is called if a job cannot be finished or given back, so that it may run again. Default: a message to `warn` of the client, and a call of `onError`. */
-  readonly onLost?: (error: unknown, job: Job) => void;
+  readonly onLost?: (error: unknown, job: Job<T, R>) => void;
 }
 
 const ttlMsDefault = 30_000;
@@ -50,18 +94,29 @@ const ttlMsDefault = 30_000;
 const reasonOf = (error: unknown): string =>
   error instanceof Error ? error.message : String(error);
 
-export class Jobs {
+type Written = Promise<{ readonly revision: number }>;
+
+/** A queue whose values have the type `T`, and whose results have the type `R`. */
+export type TypedJobs<T, R = unknown> = Jobs<T, R, T>;
+
+/** A job is added with a value of the type `Given`, taken with a value of the type `T`, and has a result of the type `R`. */
+export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
   readonly name: string;
   readonly #port: JobPort;
   readonly #batches: JobBatches;
+  readonly #codecs: JobCodecs;
   readonly #path: string;
   /** The code of the error that `work` has last warned of. Null after a success. */
   #warned: string | null = null;
 
-  constructor(port: JobPort, batches: JobBatches, name: string) {
+  constructor(
+    name: string,
+    { port, batches, codecs }: Pick<JobRunOptions, "port" | "batches" | "codecs">,
+  ) {
     this.name = name;
     this.#port = port;
     this.#batches = batches;
+    this.#codecs = codecs;
     if (name === "." || name === "..") {
       // URL parsers remove these names from a path, even if they are escaped.
       throw badArgument("`.` and `..` are not names of queues; use another name", "name");
@@ -69,36 +124,50 @@ export class Jobs {
     this.#path = `/v1/jobs/${escaped(name, "name")}`;
   }
 
-  /** Resolves when the job is on the disks of a majority of the nodes. `cancel` deletes it if no client has taken it. */
-  async add(
-    value: Value,
-    options: AddOptions = {},
-  ): Promise<{ readonly revision: number; readonly cancel: () => Promise<void> }> {
+  /** Resolves when the job is on the disks of a majority of the nodes. */
+  add<IsCall extends true = true>(
+    value: Given,
+    options?: AddOptions,
+  ): Promise<IsCall extends true ? AddedJob<R> : PlainAddedJob>;
+  // This is the released signature. With it and `IsCall`, a function of a test that returns only these members is still an `add`.
+  add(value: Given, options?: AddOptions): Promise<PlainAddedJob>;
+  async add(value: Given, options: AddOptions = {}): Promise<PlainAddedJob> {
     options = checkOptions("jobs.add", options, this.#port.warn);
-    const { token, revision } = await this.#add(newJobJson(value, options));
+    const job = newJobJson(...this.#codecs.encoded(value, options));
+    const { token, revision } = await this.#add(job);
+    const id = job.id ?? idInToken(token ?? "");
     const cancel = async (): Promise<void> => {
+      if (token === null) throw notAdded(id);
       await this.#port.write({ method: "DELETE", path: `${this.#path}/${token}` });
     };
-    return { revision, cancel };
+    // A plain job leaves nothing when it finishes, so the nodes could only say that it is unknown.
+    const hasNoResult = token !== null && job["keepResult"] === undefined;
+    const result = (asked?: JobResultOptions): Promise<R> =>
+      hasNoResult ? Promise.reject(keepsNoResult(id)) : this.result(id, asked);
+    const added = { revision, cancel };
+    Object.defineProperty(added, "id", { value: id });
+    Object.defineProperty(added, "added", { value: token !== null });
+    return Object.defineProperty(added, "result", { value: result });
   }
 
-  async #add(job: {
-    readonly retry: readonly (string | 0)[] | undefined;
-  }): ReturnType<JobBatches["add"]> {
+  async #add(job: NewJobJson): ReturnType<JobBatches["add"]> {
     const body = JSON.stringify(job);
     try {
       return await this.#batches.add(this.#path, body);
     } catch (error) {
       const isRefused = KvError.is(error, "bad_request") && error.field === "retry";
-      if (!isRefused || error.outcome === "unknown" || job.retry?.includes(0) !== true) throw error;
+      if (!isRefused || error.outcome === "unknown" || job.retry?.includes(0) !== true)
+        throw KvError.is(error, "bad_request")
+          ? withOlderNodes(error, `the option \`${error.field}\``)
+          : error;
       // Nodes of older versions refuse a pause of zero.
       const retry = job.retry.map((each) => each || "1ms");
-      return this.#add({ ...(JSON.parse(body) as object), retry });
+      return this.#add({ ...(JSON.parse(body) as NewJobJson), retry });
     }
   }
 
   /** Takes the job that is due first. Resolves to undefined if no job is due in time. */
-  async take(options: TakeOptions = {}): Promise<Job | undefined> {
+  async take(options: TakeOptions = {}): Promise<Job<T, R> | undefined> {
     options = checkOptions("jobs.take", options, this.#port.warn);
     const { ttl = ttlMsDefault, wait = 0, signal } = options;
     const { closing } = this.#port;
@@ -109,18 +178,23 @@ export class Jobs {
       signal: signal === undefined ? closing : AbortSignal.any([closing, signal]),
     });
     if (held === undefined) return undefined;
-    return new Job(this.#port, held, (token) => this.#batches.finish(held, token));
+    const hold = new JobHold(this.#port, held);
+    return new Job(hold, this.#codecs, (token) => this.#batches.finish(held, token));
   }
 
   /**
    * Takes jobs and passes them to `handler`, until `signal` aborts or the client is closed. A job is finished when the
-   * handler returns, and given back if it throws, unless the handler has done one of both itself. Resolves when the last
-   * handler has returned. Every job that was taken was then passed to `handler`, or given back without using up a try.
+   * handler returns, and given back if it throws, unless the handler has done one of both itself. If the job was added
+   * with `keepResult`, the handler returns its result. Resolves when the last handler has returned or timed out. Every job that
+   * was taken was then passed to `handler`, or given back without using up a try, or has failed because its value is undecodable.
    * Rejects with an error of `onError` or `onLost`, or with one that another request would get too, such as `forbidden`.
    */
-  async work(handler: (job: Job) => unknown, options: WorkOptions = {}): Promise<void> {
+  async work(
+    handler: (job: Job<T, R>) => R | void | Promise<R | void>,
+    options: WorkOptions<T, R> = {},
+  ): Promise<void> {
     options = checkOptions("jobs.work", options, this.#port.warn);
-    const { concurrency = 1, ttl = ttlMsDefault, signal } = options;
+    const { concurrency = 1, ttl = ttlMsDefault, timeout, signal } = options;
     if (!Number.isSafeInteger(concurrency) || concurrency < 1) {
       throw badArgument("`concurrency` is a whole number from 1 on", "concurrency");
     }
@@ -138,9 +212,12 @@ export class Jobs {
       ttlMs,
       concurrency,
       signal,
-      handler,
-      onError,
-      onLost,
+      codecs: this.#codecs,
+      timeoutMs:
+        timeout === undefined ? undefined : millisecondsOf(timeout, "timeout", "not_applied"),
+      handler: handler as JobRunOptions["handler"],
+      onError: onError as JobListener,
+      onLost: onLost as JobListener,
       onTaken: () => (this.#warned = null),
       onTakeError: (error) => this.#warnOnce(error),
     });
@@ -156,7 +233,7 @@ export class Jobs {
     );
   }
 
-  async #reportLost(error: unknown, job: Job, { onError }: WorkOptions): Promise<void> {
+  async #reportLost(error: unknown, job: Job<T, R>, { onError }: WorkOptions<T, R>): Promise<void> {
     this.#port.warn(`kv: in the worker of ${this.name}, ${reasonOf(error)}`);
     try {
       const result: unknown = onError?.(error, job);
@@ -172,4 +249,91 @@ export class Jobs {
     if (typeof due !== "number" || typeof later !== "number") throw notOfNode();
     return { due, later };
   }
+
+  /** The number of jobs in each state, and whether the queue is paused or limited. */
+  async status(options: CallOptions = {}): Promise<QueueStatus> {
+    return fetchStatus(this.#requests("jobs.status", options));
+  }
+
+  /** Resolves to undefined if no job has the id. A finished job is known only for its `keepId` or `keepResult`. */
+  async get(id: JobId, options: CallOptions = {}): Promise<JobInfo<T, R> | undefined> {
+    const job = await fetchJob(this.#requests("jobs.get", options), this.#codecs, jobIdText(id));
+    return job as JobInfo<T, R> | undefined;
+  }
+
+  /** Lists the jobs in one state. The client fetches them in pages, so a job that moves meanwhile may be missing or repeated. */
+  list(state: ListedJobState, options: JobListOptions = {}): AsyncGenerator<JobInfo<T, R>, void> {
+    return listJobs(this.#requests("jobs.list", options), this.#codecs, state) as never;
+  }
+
+  /**
+   * Waits until the job has finished, also through outages, and resolves to its result. Rejects with `refused` and the reason if
+   * the job has failed, with `not_found` if it is unknown or was cancelled, with `bad_request` if it was added without
+   * `keepResult`, and with `timeout` after `wait`.
+   */
+  async result(id: JobId, options: JobResultOptions = {}): Promise<R> {
+    const requests = this.#requests("jobs.result", options);
+    return (await awaitResult(requests, this.#codecs, jobIdText(id))) as R;
+  }
+
+  /** Deletes a job that is due, delayed or failed. Resolves to false if the job is taken, finished or unknown. */
+  async cancel(id: JobId, options: CallOptions = {}): Promise<boolean> {
+    const query = { id: jobIdText(id, "not_applied") };
+    const request = { method: "DELETE", action: "job", query } as const;
+    return this.#requests("jobs.cancel", options).verdict(request, "cancelled");
+  }
+
+  /** Moves failed jobs back to the queue, with their options and all their attempts. Resolves to their number. */
+  async retryFailed(options: RetryFailedOptions = {}): Promise<number> {
+    return retryFailedJobs(this.#requests("jobs.retryFailed", options));
+  }
+
+  /** No worker gets a job until `resume`. Running jobs continue, and jobs can be added. */
+  async pause(options: CallOptions = {}): Written {
+    return this.#requests("jobs.pause", options).write({ method: "POST", action: "pause" });
+  }
+
+  async resume(options: CallOptions = {}): Written {
+    return this.#requests("jobs.resume", options).write({ method: "POST", action: "resume" });
+  }
+
+  /** Sets the rate limit for all workers of the queue together. Null removes the limit. */
+  async limit(rate: QueueRate | null, options: CallOptions = {}): Written {
+    return putLimit(this.#requests("jobs.limit", options), rate);
+  }
+
+  /**
+   * Creates or replaces a schedule. Each occurrence adds one job with `value`, however many programs declare the schedule.
+   * Declaring it again with equal times keeps its next occurrence.
+   */
+  async schedule(
+    name: string,
+    times: ScheduleTimes,
+    value: Given,
+    options: ScheduleOptions = {},
+  ): Promise<{ readonly nextAt: Date; readonly revision: number }> {
+    const schedule = { name: wellFormed(name, "name", "not_applied"), times, value };
+    return putSchedule(this.#requests("jobs.schedule", options), this.#codecs, schedule);
+  }
+
+  /** Deletes a schedule. The jobs that it has added stay. Resolves to false if there is no such schedule. */
+  async unschedule(name: string, options: CallOptions = {}): Promise<boolean> {
+    const query = { name: wellFormed(name, "name", "not_applied") };
+    const request = { method: "DELETE", action: "schedule", query } as const;
+    return this.#requests("jobs.unschedule", options).verdict(request, "deleted");
+  }
+
+  /** Lists the schedules of the queue. */
+  schedules(options: CallOptions = {}): AsyncGenerator<JobSchedule<T>, void> {
+    return listSchedules(this.#requests("jobs.schedules", options), this.#codecs) as never;
+  }
+
+  #requests<O extends CallOptions>(method: CheckedMethod, options: O): QueueRequests<O> {
+    return new QueueRequests({ port: this.#port, path: this.#path }, method, options);
+  }
+}
+
+function notAdded(id: string): KvError {
+  const detail = `another call has added the job ${JSON.stringify(id)}; to cancel it, use \`cancel(id)\` of the queue`;
+  return new KvError("conflict", detail, { outcome: "not_applied" });
 }

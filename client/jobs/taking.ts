@@ -18,7 +18,8 @@ import { jsonPost } from "../requests/request-parts.ts";
 import { bytesOfJson } from "../values/entry.ts";
 import { isOutage, KvError } from "../values/error.ts";
 import { elapsedMs, pause, thisMoment } from "../values/time.ts";
-import { renewedToken, type HeldJob, type JobPort } from "./job.ts";
+import { renewedToken } from "./job-hold.ts";
+import { occurrenceOf, queueOfPath, type HeldJob, type JobPort } from "./job-port.ts";
 
 export type TakingPort = Pick<JobPort, "claim" | "wait" | "writeUncut" | "warn">;
 
@@ -119,7 +120,7 @@ async function claim(
 /** Reads a job in an answer. */
 export function heldJobOf(json: unknown, terms: Pick<HeldJob, "path" | "ttlMs" | "from">): HeldJob {
   const job = (json ?? {}) as Readonly<Record<string, unknown>>;
-  const { token, attempt, contentType } = job;
+  const { token, attempt, contentType, id, attemptsLeft } = job;
   if (typeof token !== "string" || typeof attempt !== "number") throw notOfNode("unknown");
   const type = typeof contentType === "string" ? contentType : undefined;
   const { path, ttlMs, from } = terms;
@@ -128,6 +129,10 @@ export function heldJobOf(json: unknown, terms: Pick<HeldJob, "path" | "ttlMs" |
     path,
     token,
     attempt,
+    id: typeof id === "string" ? id : undefined,
+    attemptsLeft: typeof attemptsLeft === "number" ? attemptsLeft : undefined,
+    wantsResult: job["wantsResult"] === true,
+    schedule: occurrenceOf(job["schedule"]),
     isSuspect,
     ttlMs,
     from,
@@ -147,8 +152,7 @@ export async function withFreshLease(port: TakingPort, job: HeldJob): Promise<He
     return { ...job, token: await renewedToken(port.writeUncut, job), from };
   } catch (error) {
     if (!KvError.is(error, "not_found")) return job;
-    const queue = decodeURIComponent(job.path.slice(job.path.lastIndexOf("/") + 1));
-    const what = `a job of ${queue} was lost before this program could begin it`;
+    const what = `a job of ${queueOfPath(job.path)} was lost before this program could begin it`;
     port.warn(`kv: ${what}, which has used up a try; use a \`ttl\` above ${job.ttlMs} ms`);
     return undefined;
   }

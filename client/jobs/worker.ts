@@ -13,26 +13,21 @@
 
 import { CallEffect } from "../values/call-effect.ts";
 import { outageMsMax } from "../requests/long-wait.ts";
-import { currentContext } from "../values/call-context.ts";
-import { errorWith, isOutage, KvError } from "../values/error.ts";
+import { isOutage, KvError } from "../values/error.ts";
 import { pause } from "../values/time.ts";
-import { jobsPerRequestMax, type JobBatches, type JobPlace } from "./job-batches.ts";
-import { Job, type HeldJob, type JobPort } from "./job.ts";
+import { jobsPerRequestMax, type JobPlace } from "./job-batches.ts";
+import { idInToken, type HeldJob } from "./job-port.ts";
+import { JobRun, type JobListener, type JobRunOptions } from "./job-run.ts";
 import type { LocalWorker } from "../requests/local-workers.ts";
 import { gaveBack, hasAged, takeJob, withFreshLease } from "./taking.ts";
 
-export interface JobWorkerOptions {
-  readonly port: JobPort;
-  readonly batches: JobBatches;
-  readonly queue: string;
+/** `onError` and `onLost` may throw here. */
+export interface JobWorkerOptions extends JobRunOptions {
   /** The path of the queue. */
   readonly path: string;
   readonly ttlMs: number;
   readonly concurrency: number;
   readonly signal: AbortSignal | undefined;
-  readonly handler: (job: Job) => unknown;
-  readonly onError: (error: unknown, job: Job) => void;
-  readonly onLost: (error: unknown, job: Job) => void;
   /** Is called when a wait for a job has ended without an error. */
   readonly onTaken: () => void;
   /** Is called with the error of a wait for a job, if the worker tries again. */
@@ -58,10 +53,9 @@ export class JobWorker implements LocalWorker {
   readonly #effect = new CallEffect();
   readonly #stopped = new AbortController();
   readonly #abandoned = new AbortController();
-  /** The port of the jobs. They also lose their leases when the worker abandons them. */
-  readonly #jobPort: JobPort;
-  /** The jobs whose handlers run. Each function gives its job back without using up a try. */
-  readonly #handled = new Map<Job, () => Promise<void>>();
+  /** With its port, the jobs also lose their leases when the worker abandons them. */
+  readonly #runOptions: JobRunOptions;
+  readonly #runs = new Set<JobRun>();
   /** Aborts when the worker must take no more jobs. */
   readonly #until: AbortSignal;
   /** `signal` aborts with `#until`, or when the workers pause. */
@@ -82,7 +76,12 @@ export class JobWorker implements LocalWorker {
     this.#options = options;
     const own = [this.#over.signal, this.#stopped.signal];
     this.#until = AbortSignal.any([port.closing, ...own, ...(signal ? [signal] : [])]);
-    this.#jobPort = { ...port, closing: AbortSignal.any([port.closing, this.#abandoned.signal]) };
+    this.#runOptions = {
+      ...options,
+      port: { ...port, closing: AbortSignal.any([port.closing, this.#abandoned.signal]) },
+      onError: this.#guarded(options.onError),
+      onLost: this.#guarded(options.onLost),
+    };
     this.#free = concurrency;
   }
 
@@ -108,8 +107,8 @@ export class JobWorker implements LocalWorker {
 
   async abandon(): Promise<number> {
     this.#abandoned.abort();
-    const open = [...this.#handled].filter(([job]) => !job.isOver);
-    await Promise.all(open.map(([, giveBack]) => giveBack()));
+    const open = [...this.#runs].filter((run) => !run.isOver);
+    await Promise.all(open.map((run) => run.abandon()));
     return open.length;
   }
 
@@ -272,67 +271,34 @@ export class JobWorker implements LocalWorker {
     const { port, queue } = this.#options;
     if (job?.isSuspect !== true) return job;
     if (await this.#wasConfined(job)) return undefined;
-    const name = `the job ${job.token.slice(job.token.indexOf("-") + 1)} of ${queue}`;
+    const name = `the job ${job.id ?? idInToken(job.token)} of ${queue}`;
     port.warn(
       `kv: attempt ${job.attempt} of ${name} runs alone, because its last worker has died or hung`,
     );
     return this.#do(job);
   }
 
-  #callHandler(job: Job, { token }: HeldJob): unknown {
-    const { handler, port, queue } = this.#options;
-    const guard = port.workers?.guard;
-    return guard ? guard.run({ queue, token }, () => handler(job)) : handler(job);
-  }
-
   /** Calls the handler, and ends the job. Resolves to the next job of its place. */
   async #do(held: HeldJob): Promise<HeldJob | undefined> {
-    const { batches, onError, onLost } = this.#options;
     const place: JobPlace = { isFree: () => this.#mayTake, next: undefined };
-    // Only the worker's own call of `finish` gets the place. A handler may call it too, even after it has returned.
-    const offered: JobPlace[] = [];
-    let isAbandoned = false;
-    const job = new Job(this.#jobPort, held, (token) => {
-      if (!isAbandoned) return batches.finish(held, token, offered.pop());
-      // If the handler calls `finish` later, that call must fail.
-      isAbandoned = false;
-      return batches.giveBack({ ...held, token });
-    });
-    this.#handled.set(job, () => {
-      isAbandoned = true;
-      return job.finish();
-    });
-    const report = (listener: typeof onError, error: unknown): void => {
+    const run = new JobRun(this.#runOptions, held);
+    this.#runs.add(run);
+    this.#begun++;
+    await run.run(place);
+    this.#runs.delete(run);
+    return place.next;
+  }
+
+  /** An error of the listener ends the worker. */
+  #guarded(listener: JobListener): JobListener {
+    return (reported, job) => {
       try {
-        const result: unknown = listener(error, job);
+        const result: unknown = listener(reported, job);
         // The job does not wait for an async listener, whose rejection would otherwise end the process.
-        if (result instanceof Promise) result.catch((thrown: unknown) => this.#end(thrown));
+        if (result instanceof Promise) result.catch(this.#end);
       } catch (thrown) {
         this.#end(thrown);
       }
     };
-    let hasFailed = false;
-    this.#begun++;
-    try {
-      // A handler may change its context, and the next job of this place must not inherit that.
-      await currentContext().runInAsyncScope(() => this.#callHandler(job, held));
-    } catch (error) {
-      hasFailed = true;
-      report(onError, error);
-    }
-    this.#handled.delete(job);
-    if (job.isOver) return undefined;
-    if (!hasFailed) offered.push(place);
-    const ending = hasFailed ? job.giveBack() : job.finish();
-    await ending.catch((error: unknown) => report(onLost, notEnded(error, job, hasFailed)));
-    return place.next;
   }
-}
-
-/** The error for a job that could not be finished or given back. */
-function notEnded(error: unknown, { signal }: Job, hasFailed: boolean): unknown {
-  if (!KvError.is(error)) return error;
-  const { message } = KvError.is(signal.reason) ? signal.reason : error;
-  const what = hasFailed ? "given back" : "finished, and may be done again";
-  return errorWith(error, { message: `the job could not be ${what}: ${message}` });
 }

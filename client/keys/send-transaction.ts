@@ -1,6 +1,7 @@
 /** Sends a transaction and returns its answer as JSON. Tells which keys it uses. */
 
 import type { IncrementOptions, RequestOptions } from "../requests/options.ts";
+import { withOlderNodes } from "../requests/older-nodes.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonHeaders } from "../requests/request-parts.ts";
 import { withPartNames, type PartNames } from "./part-names.ts";
@@ -28,7 +29,10 @@ export const transactionSender =
     } catch (error) {
       // The errors of a shared read have no outcome, but those of `commit` always have one.
       const lacksOutcome = KvError.is(error) && error.outcome === undefined && hasOnlyReads(json);
-      throw withPartNames(lacksOutcome ? error.withOutcome("not_applied") : error, names);
+      const named = withPartNames(lacksOutcome ? error.withOutcome("not_applied") : error, names);
+      if (!KvError.is(named, "bad_request")) throw named;
+      const isOfCommit = named.field?.endsWith(".op") === true;
+      throw withOlderNodes(named, isOfCommit ? "job.commit" : `\`${named.field}\``);
     }
   };
 

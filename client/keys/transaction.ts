@@ -88,6 +88,10 @@ export type OperationResult<E = Entry> =
 interface JobResult {
   readonly op: "addJob";
   readonly revision: number;
+  /** The id of the job. Set if the operation has `id`, `at`, `keepId`, `keepResult`, or a `priority` other than 0. */
+  readonly id?: string;
+  /** Set together with `id`. False if the id was taken: the transaction has then skipped this job. */
+  readonly added?: boolean;
 }
 
 type AnyResult<E = Entry> = OperationResult<E> | JobResult;
@@ -138,6 +142,20 @@ export interface TransactionJson {
   readonly if: readonly object[];
   readonly then: readonly object[];
   readonly else: readonly object[];
+}
+
+/** Names the method that `job.commit` uses. It is the same in all copies of this library that a program has. */
+export const prepareCommit: unique symbol = Symbol.for("kv.prepareCommit");
+
+export type CommitVerdict = Pick<TransactionResult, "succeeded">;
+
+/** A transaction whose `commit` resolves to `Done`. */
+export interface PreparableCommit<Done> {
+  /**
+   * Copies the transaction as it is now. The returned function commits the copy. `last` is the JSON of one more operation
+   * of `do`, which gets no result.
+   */
+  [prepareCommit](): (options: WriteCallOptions, last?: object) => Promise<Done>;
 }
 
 /** `Then` and `Else` are the names of the operations, so that the results have their types. */
@@ -193,6 +211,13 @@ export class Transaction<
    * was changed then.
    */
   async commit(options: WriteCallOptions = {}): Promise<Committed<Then, Else, Conditional, E>> {
+    return this[prepareCommit]()(options);
+  }
+
+  [prepareCommit](): (
+    options: WriteCallOptions,
+    last?: object,
+  ) => Promise<Committed<Then, Else, Conditional, E>> {
     const json = {
       if: this.#conditions.map(withBytes),
       then: this.#then.map(operationJson),
@@ -200,18 +225,21 @@ export class Transaction<
     };
     // The program may add operations while the request is under way.
     const [ifMet, otherwise] = [[...this.#then], [...this.#otherwise]];
-    const answer = (await this.#send(json, options)) as {
-      readonly succeeded: boolean;
-      readonly results: readonly unknown[];
-      readonly revision: number;
+    return async (options, last) => {
+      const whole = last === undefined ? json : { ...json, then: [...json.then, last] };
+      const answer = (await this.#send(whole, options)) as {
+        readonly succeeded: boolean;
+        readonly results: readonly unknown[];
+        readonly revision: number;
+      };
+      const { succeeded, results, revision } = answer;
+      const side = succeeded ? ifMet : otherwise;
+      return {
+        succeeded,
+        results: side.map(({ op }, at) => this.#viewed(resultOf(op, results[at]))),
+        revision,
+      } as never;
     };
-    const { succeeded, results, revision } = answer;
-    const side = succeeded ? ifMet : otherwise;
-    return {
-      succeeded,
-      results: side.map(({ op }, at) => this.#viewed(resultOf(op, results[at]))),
-      revision,
-    } as never;
   }
 
   #stored(operation: AnyOperation<V>): AnyOperation {
@@ -242,11 +270,12 @@ function checkPart(this: "when" | "do" | "otherwise", part: unknown): void {
 
 /** A condition or an operation as it is now. The program may change or reuse its object, its lists and its bytes. */
 function copyOf<Part extends object>(part: Part): Part {
-  const { value, retry, keysIfFailed } = part as AddOptions & { value?: unknown };
+  const { value, retry, keysIfFailed, at } = part as AddOptions & { value?: unknown };
   const copy = { ...part };
   if (ArrayBuffer.isView(value)) Object.assign(copy, { value: valueCopyOf(value as Uint8Array) });
   if (Array.isArray(retry)) Object.assign(copy, { retry: retry.slice() });
   if (Array.isArray(keysIfFailed)) Object.assign(copy, { keysIfFailed: keysIfFailed.slice() });
+  if (at instanceof Date) Object.assign(copy, { at: at.getTime() });
   return copy;
 }
 
@@ -285,8 +314,12 @@ function resultOf(op: AnyOperation["op"], json: unknown): AnyResult {
   const fields = (json ?? {}) as Readonly<Record<string, unknown>>;
   switch (op) {
     case "put":
-    case "addJob":
       return { op, revision: Number(fields["revision"]) };
+    case "addJob": {
+      const { id, added } = fields;
+      const identity = typeof id === "string" && { id, added: added === true };
+      return { op, revision: Number(fields["revision"]), ...identity };
+    }
     case "get":
     case "touch":
       return { op, entry: isJsonRow(json) ? entryOfJson(json) : undefined };

@@ -2,7 +2,7 @@
 
 import type { Value } from "../values/bytes.ts";
 import { badArgument } from "../values/error.ts";
-import type { Duration } from "../values/time.ts";
+import { millisecondsOf, type Duration } from "../values/time.ts";
 import { jsonOfValue, pauseJson } from "./request-parts.ts";
 
 export interface AddOptions {
@@ -13,12 +13,58 @@ export interface AddOptions {
   /** Keys that get the value if the job fails. They begin with the name of the queue and a slash. */
   readonly keysIfFailed?: readonly string[];
   readonly contentType?: string;
+  /**
+   * Adds the job only if no job of the queue has this id: 1 to 256 bytes without control characters. An id is taken while its
+   * job waits, runs or has failed, and for `keepId` after the job has finished. Cancelling the job frees the id.
+   */
+  readonly id?: JobId;
+  /** A whole number from -100 to 100. Of the jobs that are due, those with a higher priority are taken first. Default: 0. */
+  readonly priority?: number;
+  /** The wall time from which the job can be taken, as a `Date` or in milliseconds since 1970. Not together with `delay`. */
+  readonly at?: Date | number;
+  /** How long the id stays taken after the job has finished. Default: 1d if `id` is given. 0 frees the id at once. */
+  readonly keepId?: Duration;
+  /** How long the nodes keep the result after the job has finished. Default: they keep no result. */
+  readonly keepResult?: Duration;
 }
 
-export function newJobJson(
-  value: Value,
-  { delay, retry, keysIfFailed, contentType }: AddOptions,
-): { readonly retry: readonly (string | 0)[] | undefined; readonly [field: string]: unknown } {
+/** A number stands for its text, so 7 and "7" are the same id. */
+export type JobId = string | number;
+
+export function jobIdText(id: JobId, outcome?: "not_applied"): string {
+  const given: unknown = id;
+  if (typeof given === "string") return given;
+  if (typeof given === "bigint" || Number.isFinite(given)) return String(id);
+  throw badArgument('`id` is a string or a number, such as "order-41"', "id", { outcome });
+}
+
+function wallMsOf(at: Date | number): number {
+  // The `Date` of another realm is no instance of this one.
+  const ms = typeof at === "number" ? at : (at as Partial<Date>).getTime?.();
+  if (ms !== undefined && Number.isSafeInteger(Math.ceil(ms))) return Math.ceil(ms);
+  const detail = "`at` is a valid Date, or a number of milliseconds since 1970";
+  throw badArgument(detail, "at", { outcome: "not_applied" });
+}
+
+function checkedPriority(priority: number): number {
+  // JSON would turn NaN into null, which means no priority.
+  if (Number.isFinite(priority)) return priority;
+  const detail = "`priority` is a whole number from -100 to 100";
+  throw badArgument(detail, "priority", { outcome: "not_applied" });
+}
+
+/** Programs without types pass null for an option that they do not set. */
+const ifSet = <T, U>(option: T | null | undefined, convert: (option: T) => U): U | undefined =>
+  option === undefined || option === null ? undefined : convert(option);
+
+export interface NewJobJson {
+  readonly id: string | undefined;
+  readonly retry: readonly (string | 0)[] | undefined;
+  readonly [field: string]: unknown;
+}
+
+export function newJobJson(value: Value, options: AddOptions): NewJobJson {
+  const { delay, retry, keysIfFailed, contentType, id, priority, at, keepId, keepResult } = options;
   if (!Array.isArray(retry ?? [])) {
     const detail = '`retry` is a list of pauses, such as ["1s", "1m"], or [] for a single try';
     throw badArgument(detail, "retry", { outcome: "not_applied" });
@@ -29,5 +75,13 @@ export function newJobJson(
     keysIfFailed,
     ...(delay === undefined ? {} : { delay: pauseJson(delay, "delay") }),
     retry: retry?.map((each: Duration) => pauseJson(each, "retry")),
+    id: ifSet(id, (given) => jobIdText(given, "not_applied")),
+    priority: ifSet(priority, checkedPriority),
+    at: ifSet(at, wallMsOf),
+    keepId: ifSet(keepId, (time) => pauseJson(time, "keepId")),
+    keepResult: ifSet(
+      keepResult,
+      (time) => `${millisecondsOf(time, "keepResult", "not_applied")}ms`,
+    ),
   };
 }

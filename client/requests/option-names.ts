@@ -5,7 +5,8 @@
  * An ignored option gets one warning, and the call continues, because released programs pass one object to several
  * functions. There are three exceptions:
  *
- * - The methods in `strictMethods` reject options of which the library knows no name.
+ * - The methods in `strictMethods` reject options of which the library knows no name. The methods in `exactMethods` reject
+ *   every unknown option.
  * - A deletion rejects a guard, such as `dryRun`.
  * - A client with `strictOptions` rejects every option that it would ignore.
  */
@@ -23,6 +24,7 @@ const keyRead = [...read, "revision"] as const;
 const list = [...range, ...keyRead, "reverse", "limit", "delimiter", "oneInstant"] as const;
 const watched = [...range, ...call, "key", "since", "prev"] as const;
 const waiting = [...call, "ttl", "wait"] as const;
+const ofJob = ["retry", "keysIfFailed", "contentType", "priority", "keepResult"] as const;
 
 const ofKeyWrites = {
   put: [...conditional, "contentType", "ttl", "lease"],
@@ -56,9 +58,20 @@ const ofOtherWrites = {
   "a change of the members": [...call, "revision"],
   "cluster.transferLeadership": call,
   "cluster.compact": call,
-  "jobs.add": ["delay", "retry", "keysIfFailed", "contentType"],
+  "jobs.add": ["delay", ...ofJob, "id", "at", "keepId"],
   "jobs.take": waiting,
-  "job.giveBack": ["delay"],
+  "jobs.cancel": call,
+  "jobs.retryFailed": [...call, "id"],
+  "jobs.pause": call,
+  "jobs.resume": call,
+  "jobs.limit": call,
+  "the rate of jobs.limit": ["max", "per"],
+  "jobs.schedule": [...call, ...ofJob, "catchUp"],
+  "the times of jobs.schedule": ["cron", "timeZone", "every"],
+  "jobs.unschedule": call,
+  "job.giveBack": ["delay", "tried"],
+  "job.finish": ["result"],
+  "job.commit": [...call, "result"],
   "series.delete": write,
   "series.lengthen": write,
   "objects.delete": call,
@@ -86,7 +99,12 @@ export const optionNames = {
   remote: write,
   open: call,
   follow: call,
-  "jobs.work": [...call, "ttl", "concurrency", "onError", "onLost"],
+  "jobs.work": [...call, "ttl", "concurrency", "timeout", "onError", "onLost"],
+  "jobs.get": call,
+  "jobs.list": [...call, "limit"],
+  "jobs.result": [...call, "wait"],
+  "jobs.status": call,
+  "jobs.schedules": call,
   "series.get": [...read, "from", "to", "points"],
   "series.list": read,
   "series.levels": read,
@@ -98,6 +116,7 @@ export const optionNames = {
 } as const;
 
 type Method = keyof typeof optionNames;
+export type { Method as CheckedMethod };
 
 /** No released program loses a call by these rejections. Adding an older method here would break programs. */
 const strictMethods: ReadonlySet<Method> = new Set<Method>([
@@ -105,6 +124,22 @@ const strictMethods: ReadonlySet<Method> = new Set<Method>([
   ...(["the selection of deleteRange", "the selection of watch"] as const),
   ...(["objects.list", "objects.rows", "objects.pending", "objects.failed"] as const),
   ...(["objects.delete", "objects.retry", "objects.discard"] as const),
+]);
+
+/** These calls reject every unknown option, because they would change other jobs or use other times without it. */
+const exactMethods: ReadonlySet<Method> = new Set<Method>([
+  ...(["jobs.retryFailed", "jobs.schedule", "job.commit"] as const),
+  ...(["the times of jobs.schedule", "the rate of jobs.limit"] as const),
+]);
+
+/** The options of BullMQ that have another name here. */
+const otherNames: ReadonlyMap<string, string> = new Map([
+  ["jobId", "id"],
+  ["attempts", "retry"],
+  ["backoff", "retry"],
+  ["pattern", "cron"],
+  ["tz", "timeZone"],
+  ["duration", "per"],
 ]);
 
 /** In these calls, a number in place of the options can only mean a revision or a limit. */
@@ -148,14 +183,17 @@ export function withStrictOptions(warn: Warn): Warn {
  */
 export function checkOptions<T extends object>(method: Method, options: T, warn?: Warn): T {
   const given: unknown = options;
-  const isStrict = strictMethods.has(method);
+  const isExact = exactMethods.has(method);
+  const isStrict = isExact || strictMethods.has(method);
   if (typeof given === "number" && keyDeletions.has(method)) {
     const remedy = `if the number is an index, use the callback (each) => kv.${method}(each)`;
     const detail = `${method} takes an object of options, not a number; ${adviceFor(method)}; ${remedy}`;
     throw badArgument(detail, "options", { outcome: "not_applied" });
   }
   if (typeof given !== "object" || given === null || (Array.isArray(given) && !isStrict)) {
-    const detail = 'options are an object, such as { prefix: "user/" } or { ttl: "30s" }';
+    const detail = isExact
+      ? `${method} takes an object; ${adviceFor(method)}`
+      : 'options are an object, such as { prefix: "user/" } or { ttl: "30s" }';
     if (isStrict || hasStrictOptions(warn))
       throw badArgument(detail, "options", { outcome: outcomeOf(method) });
     if (warn !== undefined) warnOnce(warn, `kv: ${method} ignores an argument; ${detail}`);
@@ -165,7 +203,9 @@ export function checkOptions<T extends object>(method: Method, options: T, warn?
   for (const name of Object.keys(options)) {
     if (names.includes(name)) continue;
     const advice =
-      name === "keyspace" ? "call the method on kv.keyspace(name) instead" : adviceFor(method);
+      name === "keyspace"
+        ? "call the method on kv.keyspace(name) instead"
+        : adviceFor(method, name);
     const isShared = hasKnownName(method, options);
     const value = options[name as keyof T];
     const isUnset = value === undefined;
@@ -174,7 +214,7 @@ export function checkOptions<T extends object>(method: Method, options: T, warn?
     // In a shared object, a name such as `revision` may be meant for another call.
     const isOfOtherCall = isShared && allOptionNames.includes(name);
     const guardsDeletion = deletions.has(method) && isGuard(name, value) && !isOfOtherCall;
-    const isNeverIgnored = guardsDeletion || (!isUnset && hasStrictOptions(warn));
+    const isNeverIgnored = guardsDeletion || (!isUnset && (isExact || hasStrictOptions(warn)));
     if (isNeverIgnored || ((isStrict || namesKeyspace) && !isShared)) {
       const detail = `there is no option \`${name}\` in ${method}; ${advice}`;
       throw badArgument(detail, name, { outcome: outcomeOf(method) });
@@ -185,10 +225,25 @@ export function checkOptions<T extends object>(method: Method, options: T, warn?
   return options;
 }
 
+/** Gives one warning about an argument that a call cannot use. With `strictOptions`, it throws `bad_request` instead. */
+export function ignoreArgument(
+  { method, field }: { readonly method: string; readonly field: string },
+  detail: string,
+  warn: Warn,
+): void {
+  if (hasStrictOptions(warn)) throw badArgument(detail, field);
+  warnOnce(warn, `kv: ${method} ignores an argument; ${detail}`);
+}
+
 const hasStrictOptions = (warn: Warn | undefined): boolean =>
   warn !== undefined && strictClients.has(warn);
 
-const adviceFor = (method: Method): string => `its options are ${optionNames[method].join(", ")}`;
+/** `unknownName` is the option that the method does not have. */
+function adviceFor(method: Method, unknownName = ""): string {
+  const names: readonly string[] = optionNames[method];
+  const meant = otherNames.get(unknownName) ?? "";
+  return `${names.includes(meant) ? `use \`${meant}\`; ` : ""}its options are ${names.join(", ")}`;
+}
 
 function hasKnownName(method: Method, options: object): boolean {
   // Programs pass their whole configuration.

@@ -21,6 +21,8 @@ type Methods = Omit<Client, "mirror"> &
     [M in keyof Series as `series.${M}`]: Series[M];
   } & { [M in keyof KindObjects as `objects.${M}`]: KindObjects[M] } & {
     "job.giveBack": Job["giveBack"];
+    "job.finish": Job["finish"];
+    "job.commit": Job["commit"];
     "rows.list": ObjectRows["list"];
   };
 type Missing = {
@@ -60,6 +62,10 @@ const calls: Readonly<Record<string, (kv: Client, options: never) => unknown>> =
   "jobs.add": (kv, options) => kv.jobs("q").add("v", options),
   "jobs.take": (kv, options) => kv.jobs("q").take(options),
   "jobs.work": (kv, options) => kv.jobs("q").work(() => {}, options),
+  "jobs.get": (kv, options) => kv.jobs("q").get("a", options),
+  "jobs.list": (kv, options) => kv.jobs("q").list("due", options).next(),
+  "jobs.result": (kv, options) => kv.jobs("q").result("a", options),
+  "jobs.pause": (kv, options) => kv.jobs("q").pause(options),
   "objects.list": (kv, options) => kv.objects("k").list(options).next(),
   "objects.rows": (kv, options) => kv.objects("k").rows("a", options).next(),
   "objects.delete": (kv, options) => kv.objects("k").delete("a", options),

@@ -9,6 +9,7 @@ import type {
   Codec,
   Entry,
   Integer,
+  Jobs,
   KvError,
   Mirror,
   Operation,
@@ -162,5 +163,19 @@ test("mirrors and errors have types", () =>
     typed<KvError | undefined>().is(mirror.get("a")?.error, true);
     typed<Mirror>().is(await kv.mirror(), true);
   }));
+
+/** Only the compiler checks this function. */
+export async function typesOfJobs(kv: Client): Promise<Pick<Jobs, "add">> {
+  const sums = kv.jobs("sum", json<number[]>(), json<number>());
+  typed<number>().is(await (await sums.add([1])).result(), true);
+  await sums.work((job) => typed<number[]>().is(job.value, true));
+  // @ts-expect-error -- the result has another type
+  await sums.work(() => "1");
+  // @ts-expect-error -- the value has another type
+  await sums.add("1");
+  typed<Jobs[]>().is(["a"].map(kv.jobs.bind(kv)), true);
+  // A released program may replace `add` in its tests.
+  return { add: async () => ({ revision: 1, cancel: async () => {} }) };
+}
 
 test.run();

@@ -1,6 +1,6 @@
 /** A call of each function of the client that writes. Each case is named after its function. Details may follow a comma. */
 
-import { json, type Client, type Job, type Leadership } from "../../../client/client.ts";
+import { json, type Client, type Job, type Jobs, type Leadership } from "../../../client/client.ts";
 import { object } from "../../../client/objects/object.ts";
 import { jsonOf } from "../../../client/requests/reply.ts";
 import type { Lab } from "../../../lab/simulate.ts";
@@ -130,12 +130,29 @@ const withJob =
   };
 
 const withTakenJob =
-  (call: (job: Job) => Promise<unknown>): WriteCase =>
+  (call: (job: Job, kv: Client) => Promise<unknown>): WriteCase =>
   async ({ kv }) => {
     await kv.jobs("mail").add("x");
     const job = must(await kv.jobs("mail").take(), "a job is due");
-    return { call: () => call(job) };
+    return { call: () => call(job, kv) };
   };
+
+type QueueCall = (jobs: Jobs) => Promise<unknown>;
+
+const onQueue =
+  (call: QueueCall, prepare?: QueueCall): WriteCase =>
+  async ({ kv, lab }) => {
+    await prepare?.(lab.kv.jobs("mail"));
+    return { call: () => call(kv.jobs("mail")) };
+  };
+
+const addWithId: QueueCall = (jobs) => jobs.add("x", { id: "a" });
+const pauseQueue: QueueCall = (jobs) => jobs.pause();
+const addSchedule: QueueCall = (jobs) => jobs.schedule("s", { every: "1d" }, "x");
+const addFailedJob: QueueCall = async (jobs) => {
+  await jobs.add("x");
+  await (await jobs.take())?.fail("no");
+};
 
 const jobWrites: WriteCases = {
   "jobs.add": calling((kv) => kv.jobs("mail").add("x")),
@@ -147,6 +164,16 @@ const jobWrites: WriteCases = {
   ),
   "job.finish": withTakenJob((job) => job.finish()),
   "job.giveBack": withTakenJob((job) => job.giveBack()),
+  "job.fail": withTakenJob((job) => job.fail("no")),
+  "job.commit": withTakenJob((job, kv) => job.commit(kv.txn().do({ op: "incr", key: "k" }))),
+  "jobs.add, with an id": onQueue(addWithId),
+  "jobs.cancel": onQueue((jobs) => jobs.cancel("a"), addWithId),
+  "jobs.retryFailed": onQueue((jobs) => jobs.retryFailed(), addFailedJob),
+  "jobs.pause": onQueue(pauseQueue),
+  "jobs.resume": onQueue((jobs) => jobs.resume(), pauseQueue),
+  "jobs.limit": onQueue((jobs) => jobs.limit({ max: 1, per: "1s" })),
+  "jobs.schedule": onQueue(addSchedule),
+  "jobs.unschedule": onQueue((jobs) => jobs.unschedule("s"), addSchedule),
 };
 
 /** Enough names to reach both shards of a keyspace. */

@@ -169,6 +169,7 @@ const mistakes: readonly (readonly [(self: Desk) => unknown, string])[] = [
   [(s) => s.addJob("mail", undefined), "the value is undefined"],
   [(s) => s.addJob("mail", 1n), "the value contains a bigint"],
   [(s) => s.addJob("mail", "x".repeat(262_143)), "the value has 262145 bytes; the maximum is"],
+  [(s) => s.addJob("mail", 1, wrong({ id: "a" })), "there is no option `id`; use delay or retry"],
   [(s) => s.addJob("mail", 1, wrong("1s")), "options are an object"],
   [(s) => s.addJob("mail", 1, { retry: wrong(3) }), "`retry` is a list of at most 64 pauses"],
   [(s) => s.addJob("mail", 1, { retry: ["soon"] }), "`retry` is a number of milliseconds"],

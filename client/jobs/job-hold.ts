@@ -1,0 +1,151 @@
+/**
+ * The *hold* of this client on a job that it has taken: the token, the lease, and the ways to end both.
+ *
+ * Each renewal changes the token. So the requests that name the token take turns. There are two kinds of endings:
+ *
+ *   end        The hold is over whatever the response is. If the request fails, the job returns after its lease.
+ *   tryToEnd   The hold continues if the request has certainly not ended the job, as after a transaction whose conditions
+ *              do not hold. If the outcome is unknown, the hold is over and no other ending is sent: a plain finish could
+ *              end the job without the writes of the transaction. The job has then ended, or it returns after its lease.
+ */
+
+import { Lease } from "../locks/lease.ts";
+import { jsonOf, notOfNode } from "../requests/reply.ts";
+import { jsonPost } from "../requests/request-parts.ts";
+import { KvError } from "../values/error.ts";
+import type { HeldJob, JobPort } from "./job-port.ts";
+
+/** Sends a request about the job with this token. */
+export type JobStep<T = unknown> = (token: string) => Promise<T>;
+
+const nothing = (): void => {};
+const settled = Promise.resolve();
+
+const notHeld = (why: string): KvError =>
+  new KvError("conflict", `this client no longer has the job, because ${why}`, {
+    outcome: "not_applied",
+  });
+
+export class JobHold {
+  readonly port: JobPort;
+  readonly held: HeldJob;
+  readonly #lease: Lease;
+  /** Aborts when the handler has exceeded its `timeout`. */
+  readonly #timeout: AbortSignal | undefined;
+  #signal: AbortSignal | undefined;
+  #token: string;
+  /** Resolves when no request with the token is in flight or waits. It never rejects. */
+  #turn: Promise<unknown> = settled;
+  #isOver = false;
+  /** Set if `tryToEnd` has ended the hold. */
+  #verdict: "ended" | "unknown" | null = null;
+  #trying: Promise<unknown> | null = null;
+
+  constructor(port: JobPort, held: HeldJob, timeout?: AbortSignal) {
+    this.port = port;
+    this.held = held;
+    this.#timeout = timeout;
+    this.#token = held.token;
+    this.#lease = new Lease({
+      title: "the lease of the job",
+      id: 0,
+      ttlMs: held.ttlMs,
+      from: held.from,
+      closing: port.closing,
+      renew: () => this.#inTurn((token) => this.#renew(token)),
+      end: () => settled,
+    });
+  }
+
+  get signal(): AbortSignal {
+    const lost = this.#lease.signal;
+    if (this.#timeout === undefined) return lost;
+    return (this.#signal ??= AbortSignal.any([lost, this.#timeout]));
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  /** The last call of `tryToEnd`, until it has settled. */
+  get trying(): Promise<unknown> | null {
+    return this.#trying;
+  }
+
+  /** Sends nothing if `tryToEnd` has ended the job. */
+  async end(step: JobStep): Promise<void> {
+    this.#checkTimeout();
+    this.drop();
+    await this.#turn;
+    if (this.#verdict === "unknown") throw notHeld("the outcome of an earlier call is unknown");
+    if (this.#verdict === null) await step(this.#token);
+  }
+
+  /** `hasEnded` tells from the result of `step` whether the job has ended. */
+  async tryToEnd<T>(step: JobStep<T>, hasEnded: (result: T) => boolean): Promise<T> {
+    this.#checkTimeout();
+    if (this.#isOver) throw notHeld("an earlier call has ended it or given it back");
+    const trying = this.#inTurn((token) => this.#try(() => step(token), hasEnded));
+    this.#trying = trying;
+    try {
+      return await trying;
+    } finally {
+      if (this.#trying === trying) this.#trying = null;
+    }
+  }
+
+  /** Stops the renewals, and sends nothing. */
+  drop(): void {
+    this.#isOver = true;
+    void this.#lease.end();
+  }
+
+  async #try<T>(send: () => Promise<T>, hasEnded: (result: T) => boolean): Promise<T> {
+    this.#checkTimeout();
+    if (this.#verdict !== null) throw notHeld("an earlier call has ended it");
+    try {
+      const result = await send();
+      if (hasEnded(result)) this.#verdict = "ended";
+      return result;
+    } catch (error) {
+      const isNotApplied = KvError.is(error) && error.outcome === "not_applied";
+      if (!isNotApplied || KvError.is(error, "already_applied")) this.#verdict = "unknown";
+      throw error;
+    } finally {
+      if (this.#verdict !== null) this.drop();
+    }
+  }
+
+  #checkTimeout(): void {
+    if (this.#timeout?.aborted === true) throw notHeld("its handler has timed out");
+  }
+
+  #inTurn<T>(step: JobStep<T>): Promise<T> {
+    const result = this.#turn.then(() => step(this.#token));
+    this.#turn = result.catch(nothing);
+    return result;
+  }
+
+  async #renew(token: string): Promise<void> {
+    if (this.#isOver) return;
+    const { path, ttlMs } = this.held;
+    this.#token = await renewedToken(this.port.write, { path, token, ttlMs });
+  }
+}
+
+/** Gives the lease of a job its whole time again. Rejects with `not_found` if the job is lost. */
+export async function renewedToken(
+  write: JobPort["write"],
+  job: Pick<HeldJob, "path" | "token" | "ttlMs">,
+): Promise<string> {
+  const path = `${job.path}/${job.token}/renew`;
+  try {
+    const reply = await write(jsonPost(path, { ttl: `${job.ttlMs}ms` }));
+    const { token } = jsonOf(reply);
+    if (typeof token !== "string") throw notOfNode("unknown");
+    return token;
+  } catch (error) {
+    if (!KvError.is(error, "conflict")) throw error;
+    throw new KvError("not_found", error.message, { cause: error });
+  }
+}

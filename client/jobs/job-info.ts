@@ -1,0 +1,156 @@
+/** Reads jobs without taking them: one by its id, all in one state, or the result of one. */
+
+import { checkListLimit } from "../keys/listing.ts";
+import { waitInParts } from "../requests/long-wait.ts";
+import type { CallOptions } from "../requests/options.ts";
+import { notOfNode } from "../requests/reply.ts";
+import { bytesOfJson } from "../values/entry.ts";
+import { badArgument, KvError } from "../values/error.ts";
+import { pauseMsOf, type Duration } from "../values/time.ts";
+import { setDecoded, type JobCodecs, type StoredJson } from "./job-codecs.ts";
+import { occurrenceOf, type JobOccurrence } from "./job-port.ts";
+import type { JsonFields, QueueRequests } from "./queue-requests.ts";
+
+const listedStates = ["due", "delayed", "taken", "failed"] as const;
+
+/** The states that `list` takes. A `delayed` job waits for its time, or for its next attempt. */
+export type ListedJobState = (typeof listedStates)[number];
+export type JobState = ListedJobState | "finished";
+
+/** A job as it was when it was read. `T` is the type of the value, and `R` is the type of the result. */
+export interface JobInfo<T = Uint8Array, R = unknown> {
+  readonly id: string;
+  readonly state: JobState;
+  /** The number of attempts that have begun. */
+  readonly attempts: number;
+  readonly priority: number;
+  /** The time until the job is due: at most 0 if it is due. If the job is taken, the time until its lease ends. */
+  readonly dueInMs?: number;
+  /** The reason why the last attempt has failed. */
+  readonly error?: string;
+  /** When the job has failed. */
+  readonly endedAt?: Date;
+  readonly schedule?: JobOccurrence;
+  /** Missing if the job has finished. Reading it throws `undecodable` if the codec cannot decode it. */
+  readonly value?: T;
+  readonly contentType?: string;
+  /** Set while the nodes keep the result. Reading it throws `undecodable` if the codec cannot decode it. */
+  readonly result?: R;
+}
+
+export interface JobListOptions extends CallOptions {
+  /** The maximum number of jobs. Default: all. */
+  readonly limit?: number;
+}
+
+export interface JobResultOptions extends CallOptions {
+  /** How long to wait for the end of the job. Default: without limit. */
+  readonly wait?: Duration;
+}
+
+interface JobInfoJson
+  extends StoredJson, Omit<JobInfo, "endedAt" | "schedule" | "result" | keyof StoredJson> {
+  readonly endedAtMs?: number;
+  readonly schedule?: unknown;
+  /** False if the time for which the result was kept is over. */
+  readonly keepsResult?: boolean;
+  readonly result?: StoredJson;
+}
+
+function checked(json: unknown): JobInfoJson {
+  const { id, state } = (json ?? {}) as JsonFields;
+  if (typeof id !== "string" || typeof state !== "string") throw notOfNode();
+  return json as JobInfoJson;
+}
+
+function infoOf(json: JobInfoJson, codecs: JobCodecs): JobInfo<unknown> {
+  const { id, state, attempts, priority, dueInMs, error, endedAtMs, contentType, result } = json;
+  const schedule = occurrenceOf(json.schedule);
+  const info: JobInfo<unknown> = {
+    id,
+    state,
+    attempts,
+    priority,
+    ...(dueInMs !== undefined && { dueInMs }),
+    ...(error !== undefined && { error }),
+    ...(endedAtMs !== undefined && { endedAt: new Date(endedAtMs) }),
+    ...(schedule !== undefined && { schedule }),
+    ...(contentType !== undefined && { contentType }),
+  };
+  if ((json.value ?? json.valueBase64) !== undefined)
+    codecs.setValue(info, bytesOfJson(json), () => id);
+  if (result !== undefined) setDecoded(info, "result", () => codecs.resultOf(result, id));
+  return info;
+}
+
+export async function fetchJob(
+  requests: QueueRequests,
+  codecs: JobCodecs,
+  id: string,
+): Promise<JobInfo<unknown> | undefined> {
+  const { job } = await requests.send({ method: "GET", action: "job", query: { id } });
+  return job === null ? undefined : infoOf(checked(job), codecs);
+}
+
+/** For a smaller `limit`, the client asks for a page of that length. Otherwise the node chooses the length. */
+const shortPageMax = 100;
+
+export async function* listJobs(
+  requests: QueueRequests<JobListOptions>,
+  codecs: JobCodecs,
+  state: ListedJobState,
+): AsyncGenerator<JobInfo<unknown>, void> {
+  if (!listedStates.includes(state))
+    throw badArgument(`\`state\` is one of ${listedStates.join(", ")}`, "state");
+  let { limit: left = Infinity } = requests.options;
+  checkListLimit(left);
+  if (left === 0) return;
+  const query = { state, limit: left <= shortPageMax ? String(left) : undefined };
+  for await (const job of requests.items({ action: "list", query }, "jobs")) {
+    yield infoOf(checked(job), codecs);
+    if (--left === 0) return;
+  }
+}
+
+export const keepsNoResult = (id: string): KvError =>
+  badArgument(
+    `the job ${JSON.stringify(id)} keeps no result; add it with \`keepResult\``,
+    "keepResult",
+  );
+
+export async function awaitResult(
+  requests: QueueRequests<JobResultOptions>,
+  codecs: JobCodecs,
+  id: string,
+): Promise<unknown> {
+  const { wait = Infinity } = requests.options;
+  const waitMs = wait === Infinity ? wait : pauseMsOf(wait, "wait");
+  const name = `the job ${JSON.stringify(id)}`;
+  let wasSeen = false;
+  // The node holds the first request only for a moment, so that the call does not wait for a job that keeps no result.
+  const firstHoldMs = 1;
+  const finished = await waitInParts(
+    waitMs,
+    async (part) => {
+      const { job } = await requests.wait({ action: "job", query: { id } }, part);
+      if (job === null) throw new KvError("not_found", `${name} ${wasSeen ? isGone : isUnknown}`);
+      wasSeen = true;
+      const json = checked(job);
+      if (json.state === "failed")
+        throw new KvError("refused", `${name} has failed: ${json.error ?? "no reason is known"}`);
+      if (json.keepsResult === false)
+        throw new KvError("not_found", `${name} has finished, but its result is no longer kept`);
+      if (json.keepsResult !== true) throw keepsNoResult(id);
+      return json.state === "finished" ? json : undefined;
+    },
+    firstHoldMs,
+  );
+  if (finished === undefined)
+    throw new KvError("timeout", `${name} has not ended within the \`wait\` of ${waitMs} ms`);
+  if (finished.result !== undefined) return codecs.resultOf(finished.result, id);
+  if (!codecs.hasResultCodec) return undefined;
+  throw new KvError("undecodable", `${name} has finished without a result`, { key: id });
+}
+
+const isGone = "was cancelled, or it has failed and its value went to `keysIfFailed`";
+const isUnknown = "is unknown: it was never added, was cancelled, or its result is no longer kept";

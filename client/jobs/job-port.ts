@@ -1,0 +1,83 @@
+/** What the files about jobs need of a client, and a job as a node hands it over. */
+
+import type { CommitVerdict, PreparableCommit } from "../keys/transaction.ts";
+import type { Call, Reply } from "../requests/call.ts";
+import type { JobIsolation } from "../requests/job-isolation.ts";
+import type { LocalWorkers } from "../requests/local-workers.ts";
+import type { WaitPart } from "../requests/long-wait.ts";
+import type { RequestPort } from "../requests/port.ts";
+import type { Moment } from "../values/time.ts";
+
+export type JobWriteCall = Pick<Call, "method" | "path" | "headers" | "body">;
+
+export interface JobPort {
+  /** Does what `write` does. Many calls at once wait for their turn, which a lease could not bear. */
+  readonly add: JobPort["write"];
+  /** Sends a write with a new idempotency key. */
+  readonly write: (call: JobWriteCall) => Promise<Reply>;
+  /** Does what `write` does, also after the client was closed. */
+  readonly writeUncut: JobPort["write"];
+  /** Sends a write that may be executed twice. `signal` prevents further tries, but does not cut one off. */
+  readonly claim: (
+    call: JobWriteCall & Pick<Call, "onDoubt">,
+    signal: AbortSignal,
+  ) => Promise<Reply>;
+  /** Sends a request as `request` of the client does. */
+  readonly request: RequestPort["request"];
+  /** Starts an empty transaction. */
+  readonly txn: () => PreparableCommit<CommitVerdict>;
+  readonly read: (path: string) => Promise<Reply>;
+  /** Sends a read that the node holds for at most `holdMs`. */
+  readonly wait: (
+    call: WaitPart & { readonly path: string },
+    signal: AbortSignal,
+  ) => Promise<Reply>;
+  /** Whether the node runs in this process. */
+  readonly isInProcess?: boolean;
+  /** Set if the node runs in this process. */
+  readonly workers?: LocalWorkers | undefined;
+  readonly isolation: JobIsolation;
+  readonly warn: (message: string) => void;
+  readonly closing: AbortSignal;
+}
+
+/** The occurrence of a schedule for which a job was added. */
+export interface JobOccurrence {
+  /** The name of the schedule. */
+  readonly name: string;
+  /** The time of the occurrence. The job may run later. */
+  readonly at: Date;
+}
+
+export interface HeldJob {
+  /** The path of the queue. */
+  readonly path: string;
+  readonly token: string;
+  readonly attempt: number;
+  /** Undefined if the node does not tell it. The token has the id then. */
+  readonly id?: string | undefined;
+  readonly attemptsLeft?: number | undefined;
+  /** Whether the nodes keep a result of the job. */
+  readonly wantsResult?: boolean;
+  readonly schedule?: JobOccurrence | undefined;
+  /** Whether the job may have killed its earlier takers. */
+  readonly isSuspect?: boolean;
+  readonly value: Uint8Array;
+  readonly contentType: string | undefined;
+  readonly ttlMs: number;
+  /** A moment at which the lease had its whole time. */
+  readonly from: Moment;
+}
+
+/** The id of a job that was added without `id`. It follows the time in each token of the job. */
+export const idInToken = (token: string): string => token.replace(/^.*?\d{14}-/, "");
+
+/** Reads the field `schedule` of a job in a response. */
+export function occurrenceOf(json: unknown): JobOccurrence | undefined {
+  if (typeof json !== "object" || json === null) return undefined;
+  const { name, atMs } = json as { readonly name: string; readonly atMs: number };
+  return { name, at: new Date(atMs) };
+}
+
+export const queueOfPath = (path: string): string =>
+  decodeURIComponent(path.slice(path.lastIndexOf("/") + 1));

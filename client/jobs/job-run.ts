@@ -1,0 +1,172 @@
+/**
+ * One attempt of a worker at one job: it calls the handler, and ends the job unless the handler has.
+ *
+ *   the handler returns               finish, with the returned value if the job keeps a result
+ *   it throws, or its result is bad   give back, with the error as the reason
+ *   it exceeds `timeout`              give back and abort `job.signal`. The handler may go on, but can no longer end the job
+ *   the value cannot be decoded       fail without calling the handler, because another attempt would get the same value
+ */
+
+import { jsonPost } from "../requests/request-parts.ts";
+import { currentContext } from "../values/call-context.ts";
+import { errorWith, KvError } from "../values/error.ts";
+import { after } from "../values/time.ts";
+import { reasonText } from "./failure-reason.ts";
+import type { JobBatches, JobPlace } from "./job-batches.ts";
+import { asErrorOfResult, type JobCodecs } from "./job-codecs.ts";
+import { JobHold } from "./job-hold.ts";
+import type { HeldJob, JobPort } from "./job-port.ts";
+import { Job } from "./job.ts";
+
+export type JobListener = (error: unknown, job: Job<unknown>) => void;
+
+export interface JobRunOptions {
+  readonly port: JobPort;
+  readonly batches: JobBatches;
+  readonly codecs: JobCodecs;
+  readonly queue: string;
+  /** The maximum time of the handler. Undefined if it has no limit. */
+  readonly timeoutMs: number | undefined;
+  readonly handler: (job: Job<unknown>) => unknown;
+  /** These two never throw. */
+  readonly onError: JobListener;
+  readonly onLost: JobListener;
+}
+
+const timedOut = Symbol("timed out");
+
+export class JobRun {
+  readonly #options: JobRunOptions;
+  readonly #hold: JobHold;
+  readonly #job: Job<unknown>;
+  /** Undefined if the handler has no time limit. */
+  readonly #timeout: AbortController | undefined;
+  #cancelTimer: (() => void) | undefined;
+
+  constructor(options: JobRunOptions, held: HeldJob) {
+    const { port, batches, codecs, timeoutMs } = options;
+    this.#options = options;
+    this.#timeout = timeoutMs === undefined ? undefined : new AbortController();
+    this.#hold = new JobHold(port, held, this.#timeout?.signal);
+    this.#job = new Job(this.#hold, codecs, (token) => batches.finish(held, token));
+  }
+
+  get isOver(): boolean {
+    return this.#hold.isOver;
+  }
+
+  /** Gives the job back without using up an attempt. If the handler calls `finish` later, that call fails. */
+  abandon(): Promise<void> {
+    const { held } = this.#hold;
+    this.#cancelTimer?.();
+    return this.#hold.end((token) => this.#options.batches.giveBack({ ...held, token }));
+  }
+
+  /** Never rejects. The request that finishes a job without a result also takes the next job for `place`. */
+  async run(place: JobPlace): Promise<void> {
+    const { batches } = this.#options;
+    const hold = this.#hold;
+    try {
+      void this.#job.value;
+    } catch (error) {
+      return this.#endAfter(error, { retry: false });
+    }
+    let result: unknown;
+    try {
+      result = await this.#withinTimeout(this.#callHandler());
+    } catch (error) {
+      return this.#endAfter(error);
+    }
+    if (result === timedOut) return this.#endAfterTimeout();
+    if (hold.isOver) return;
+    if (result !== undefined && hold.held.wantsResult === true) return this.#finishWith(result);
+    try {
+      await hold.end((token) => batches.finish(hold.held, token, place));
+    } catch (error) {
+      this.#reportLost(error, notFinished);
+    }
+  }
+
+  async #callHandler(): Promise<unknown> {
+    const { handler, port, queue } = this.#options;
+    const guard = port.workers?.guard;
+    const { token } = this.#hold.held;
+    const call = (): unknown => handler(this.#job);
+    // A handler may change its context, and the next job of this place must not inherit that.
+    const result: unknown = await currentContext().runInAsyncScope(
+      guard ? () => guard.run({ queue, token }, call) : call,
+    );
+    // If the handler has not awaited a `commit` that fails, the job must not count as done.
+    if (this.#hold.trying !== null) await this.#hold.trying;
+    return result;
+  }
+
+  /** The race also handles a rejection of the handler that comes after the timeout. */
+  #withinTimeout(handling: Promise<unknown>): Promise<unknown> {
+    const { timeoutMs } = this.#options;
+    if (timeoutMs === undefined) return handling;
+    const { promise: late, resolve } = Promise.withResolvers<typeof timedOut>();
+    this.#cancelTimer = after(timeoutMs, () => resolve(timedOut));
+    return Promise.race([handling, late]).finally(this.#cancelTimer);
+  }
+
+  async #endAfterTimeout(): Promise<void> {
+    const { timeoutMs, onError } = this.#options;
+    const detail = `the handler has not returned within its \`timeout\` of ${timeoutMs} ms`;
+    const error = new KvError("timeout", detail);
+    // After the abort, the hold rejects every ending.
+    const givingBack = this.#hold.isOver ? undefined : this.#giveBack(error);
+    this.#timeout?.abort(error);
+    onError(error, this.#job);
+    await givingBack;
+  }
+
+  async #finishWith(result: unknown): Promise<void> {
+    try {
+      await this.#job.finish({ result });
+    } catch (error) {
+      const isOfResult = KvError.is(error, "bad_request", "too_large") && !this.#hold.isOver;
+      if (isOfResult) return this.#endAfter(asErrorOfResult(error));
+      this.#hold.drop();
+      this.#reportLost(error, notFinished);
+    }
+  }
+
+  /** Reports an error of the attempt, and gives the job back with it. */
+  async #endAfter(error: unknown, terms: { readonly retry?: false } = {}): Promise<void> {
+    this.#options.onError(error, this.#job);
+    if (this.#hold.isOver) return;
+    await this.#giveBack(error, terms);
+  }
+
+  async #giveBack(reason: unknown, terms: { readonly retry?: false } = {}): Promise<void> {
+    const { port, held } = this.#hold;
+    const send = async (token: string): Promise<void> => {
+      const path = `${held.path}/${token}/back`;
+      try {
+        await port.write(jsonPost(path, { error: reasonText(reason), ...terms }));
+      } catch (error) {
+        // Nodes before 1.1.0 keep no reason.
+        if (!KvError.is(error, "bad_request")) throw error;
+        await port.write(jsonPost(path, {}));
+      }
+    };
+    try {
+      await this.#hold.end(send);
+    } catch (lost) {
+      this.#reportLost(lost, "given back");
+    }
+  }
+
+  #reportLost(error: unknown, what: string): void {
+    const { reason } = this.#hold.signal as { readonly reason: unknown };
+    const isLeaseLost = KvError.is(reason) && reason !== this.#timeout?.signal.reason;
+    const explained = (cause: KvError): KvError => {
+      const { message } = isLeaseLost ? reason : cause;
+      return errorWith(cause, { message: `the job could not be ${what}: ${message}` });
+    };
+    this.#options.onLost(KvError.is(error) ? explained(error) : error, this.#job);
+  }
+}
+
+const notFinished = "finished, and may be done again";

@@ -1,0 +1,67 @@
+/** The state of a whole queue, its rate limit, and the retry of its failed jobs. */
+
+import { jobIdText, type JobId } from "../requests/new-job.ts";
+import { checkOptions } from "../requests/option-names.ts";
+import type { CallOptions } from "../requests/options.ts";
+import { notOfNode } from "../requests/reply.ts";
+import { asOneWrite } from "../values/call-effect.ts";
+import { millisecondsOf, type Duration } from "../values/time.ts";
+import type { QueueRequests } from "./queue-requests.ts";
+
+export interface QueueStatus {
+  readonly due: number;
+  readonly delayed: number;
+  readonly taken: number;
+  readonly failed: number;
+  /** How long the oldest due job or overdue schedule has waited. 0 if there is none. */
+  readonly oldestDueMs: number;
+  readonly paused: boolean;
+  readonly limit: { readonly max: number; readonly perMs: number } | null;
+}
+
+/** All workers together take at most `max` jobs in any period of the length `per`. */
+export interface QueueRate {
+  readonly max: number;
+  readonly per: Duration;
+}
+
+export interface RetryFailedOptions extends CallOptions {
+  /** Retries only this job. Default: all jobs that have failed before the call. */
+  readonly id?: JobId;
+}
+
+export async function fetchStatus(requests: QueueRequests): Promise<QueueStatus> {
+  const json = await requests.send({ method: "GET", action: "status" });
+  if (typeof json["delayed"] !== "number") throw notOfNode();
+  const { due, delayed, taken, failed, oldestDueMs, paused, limit } =
+    json as unknown as QueueStatus;
+  return { due, delayed, taken, failed, oldestDueMs, paused, limit };
+}
+
+export function putLimit(
+  requests: QueueRequests,
+  rate: QueueRate | null,
+): Promise<{ readonly revision: number }> {
+  if (rate === null) return requests.write({ method: "DELETE", action: "limit" });
+  const { max, per } = checkOptions("the rate of jobs.limit", rate);
+  const body = { max, per: `${millisecondsOf(per, "per", "not_applied")}ms` };
+  return requests.write({ method: "PUT", action: "limit", body });
+}
+
+/** One request moves a limited number of jobs. `before` keeps a job that fails again meanwhile out of the later requests. */
+export function retryFailedJobs(requests: QueueRequests<RetryFailedOptions>): Promise<number> {
+  const { id: given } = requests.options;
+  const id = given === undefined ? undefined : jobIdText(given, "not_applied");
+  return asOneWrite(async (effect) => {
+    let count = 0;
+    for (let before: unknown; ;) {
+      const page = await requests.send({ method: "POST", action: "retry", body: { id, before } });
+      const { retried, more } = page;
+      if (typeof retried !== "number") throw notOfNode("unknown");
+      if (retried > 0) effect.mark();
+      count += retried;
+      if (more !== true) return count;
+      before = page["before"];
+    }
+  });
+}

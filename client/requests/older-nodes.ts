@@ -1,0 +1,30 @@
+/** Recognizes how nodes before 1.1.0 reject the newer requests about jobs. Their own errors would blame the caller. */
+
+import { KvError } from "../values/error.ts";
+
+/** A path such as `QUEUE/status` looks like `QUEUE/TOKEN` to these nodes. The texts are those of released versions. */
+const olderTexts = [
+  /^there is no parameter `(?:id|name)` here/,
+  /^the path does not name a job/,
+  /^`(?:\w+\[\d+\]\.)?(?:id|priority|at|keepId|keepResult|error|retry)` is not a known field here; the fields are (?:delay, tried|(?:op, queue, )?value, contentType, delay, retry, keysIfFailed$)/,
+  /^`\w+\[\d+\]\.op` is "finishJob"; use one of/,
+];
+
+const isOfOlderNode = (error: KvError): boolean =>
+  error.code === "method_not_allowed" ||
+  (error.code === "bad_request" && olderTexts.some((text) => text.test(error.message)));
+
+/** Returns `not_implemented` in place of the error of an older node. `subject` is the feature that the program has used. */
+export function withOlderNodes(error: unknown, subject: string): unknown {
+  if (!KvError.is(error) || !isOfOlderNode(error)) return error;
+  const detail = `${subject} needs nodes of version 1.1.0 or later; upgrade the nodes`;
+  const { status, outcome } = error;
+  return new KvError("not_implemented", detail, { status, outcome, cause: error });
+}
+
+/** For `catch`: does what `withOlderNodes` does. */
+export const explainOlderNodes =
+  (subject: string) =>
+  (error: unknown): never => {
+    throw withOlderNodes(error, subject);
+  };

@@ -1,0 +1,103 @@
+/** The results of jobs, and the wait for them. The nodes are simulated. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { z } from "zod";
+import { json, text } from "../../client/client.ts";
+import { hasState, startWorker, story, taken } from "./job-scene.ts";
+import { rejection } from "./relayed-client.ts";
+
+const kept = { keepResult: "1m", retry: [] };
+
+story("the adder gets what the handler has returned", async (lab) => {
+  const jobs = lab.kv.jobs("sum");
+  const results = ["text", '"quoted"', "", Uint8Array.of(97), { a: [1] }, 0, null, undefined];
+  const worker = startWorker(jobs, (job) => results[Number(job.text())]);
+  for (const [at, result] of results.entries()) {
+    const added = await jobs.add(String(at), kept);
+    assert.equal(await added.result(), result);
+    assert.equal((await jobs.get(added.id))?.result, result);
+  }
+  await worker.stop();
+  assert.equal([worker.errors, worker.lost], [[], []]);
+});
+
+story("without `keepResult`, the result of the handler is ignored", async (lab) => {
+  const jobs = lab.kv.jobs("sum");
+  const added = await jobs.add("a", { id: "a" });
+  for (const call of [added.result(), jobs.result("a")])
+    assert.is((await rejection(call)).field, "keepResult");
+  const worker = startWorker(jobs, () => 1n);
+  await lab.sleep("1s");
+  await worker.stop();
+  assert.equal([await hasState(jobs, "a", "finished"), worker.errors], [true, []]);
+});
+
+story("a result that cannot be stored is an error of the handler", async (lab) => {
+  const jobs = lab.kv.jobs("sum");
+  const results = [1n, "x".repeat(1_100_000), new Uint8Array(7_000_000)];
+  const worker = startWorker(jobs, (job) => results[Number(job.text())]);
+  for (const at of results.keys()) {
+    const { code, message } = await rejection((await jobs.add(String(at), kept)).result());
+    assert.is(code, "refused");
+    assert.match(message, "has failed: KvError: the result of the job cannot be stored: ");
+  }
+  await worker.stop();
+  assert.equal([worker.errors.length, worker.lost], [3, []]);
+});
+
+story(
+  "a typed result passes its codec, and a rejected one leaves the job with its taker",
+  async ({ kv }) => {
+    const jobs = kv.jobs("sum", text, json(z.object({ sum: z.number() })));
+    const added = await jobs.add("1+2", kept);
+    const job = await taken(jobs);
+    assert.is((await rejection(job.finish({ result: { sum: "3" } as never }))).field, "result");
+    await job.finish({ result: { sum: 3 } });
+    assert.is((await added.result()).sum, 3);
+    const empty = await jobs.add("", kept);
+    await (await taken(jobs)).finish();
+    assert.is((await rejection(empty.result())).code, "undecodable");
+  },
+);
+
+story("`result` tells why there is no result", async (lab) => {
+  const jobs = lab.kv.jobs("sum");
+  const assertRejected = async (call: Promise<unknown>, code: string, words: string) => {
+    const error = await rejection(call);
+    assert.is(error.code, code);
+    assert.match(error.message, words);
+  };
+  await assertRejected(jobs.result("a"), "not_found", "is unknown");
+  await jobs.add("a", { id: "a", ...kept });
+  for (const wait of [0, "25s"])
+    await assertRejected(jobs.result("a", { wait }), "timeout", "`wait`");
+  await assertRejected(jobs.result("a", { signal: AbortSignal.timeout(500) }), "aborted", "abort");
+  const cancelled = assertRejected(jobs.result("a"), "not_found", '"a" was cancelled');
+  await lab.sleep("1s");
+  await jobs.cancel("a");
+  await cancelled;
+  await jobs.add("a", { id: "a", keepResult: "5s" });
+  await (await taken(jobs)).finish({ result: 1 });
+  assert.is(await (await jobs.add("again", { id: "a" })).result(), 1);
+  await lab.sleep("6s");
+  await assertRejected(jobs.result("a"), "not_found", "is no longer kept");
+});
+
+story(
+  "`result` waits through an outage and through retries",
+  async (lab) => {
+    const jobs = lab.kv.jobs("sum");
+    const waiting = (await jobs.add("a", { keepResult: "1m" })).result();
+    await lab.sleep("1s");
+    for (const node of lab.nodes) node.kill();
+    await lab.sleep("40s");
+    for (const node of lab.nodes) node.start();
+    const worker = startWorker(jobs, ({ attempt }) => attempt === 3 || assert.unreachable());
+    assert.is(await waiting, true);
+    await worker.stop();
+  },
+  3,
+);
+
+test.run();
