@@ -116,6 +116,11 @@ test("each operation takes the query parameters that it names, and no others", a
   }
 });
 
+const requiredQueries = new Map([
+  ["/v1/history", "key=a&"],
+  ["/v1/jobs/{queue}/list", "state=due&"],
+]);
+
 test("what is below the least that the document names is refused", async () => {
   const { paths } = await documentOf();
   const minimums = new Set<string>();
@@ -135,7 +140,7 @@ test("what is below the least that the document names is refused", async () => {
             ...(method === "get" ? {} : { body: isProclaiming ? "{}" : "" }),
           };
           const query = place === "query" ? `?prefix=a&${name}=${value}` : "";
-          const needed = template === "/v1/history" ? "key=a&" : "";
+          const needed = requiredQueries.get(template) ?? "";
           const plain = template === "/v1/kv" ? query : query.replace("prefix=a&", needed);
           const { status, json } = await client().ask(method.toUpperCase(), path + plain, more);
           const isRefused = status === 400 && json["field"] === name.toLowerCase();
