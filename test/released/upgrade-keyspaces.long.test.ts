@@ -1,6 +1,6 @@
 /**
  * A service of 1cac0c90 with keyspaces and standbys is upgraded under load, by the steps of `docs/operate/upgrades.md`. The
- * stages use one cluster, each as the stage before has left it. The last test upgrades 4ab1c1f5, which lacks no feature.
+ * stages use one cluster, each as the stage before has left it. The last test upgrades 4ab1c1f5, which lacks one feature.
  */
 
 import { readFileSync } from "node:fs";
@@ -269,7 +269,7 @@ stage("the standby is promoted with all data, and its service continues", async 
 });
 
 scopedTest(
-  "a service of 4ab1c1f5 is upgraded under load, and a node can go back afterwards",
+  "a service of 4ab1c1f5 is upgraded under load, and a node can go back meanwhile",
   async (scope) => {
     const scene = await startScene(scope, "4ab1c1f5");
     if (scene === null) return skipped(whyNoHistory("4ab1c1f5") ?? "");
@@ -278,8 +278,8 @@ scopedTest(
       () => upgradeStandby(scene),
       () => replace(scope, scene, 1, "new").then(() => lead(cluster, cluster.node(1))),
       () => replace(scope, scene, 2, "new").then(() => lead(cluster, cluster.node(3))),
-      () => replace(scope, scene, 3, "new"),
       () => replace(scope, scene, 2, "old"),
+      () => replace(scope, scene, 3, "new"),
     ]);
     for (const each of [standby, oldStandby]) {
       await assertShardsCaughtUp(each, cluster);
@@ -304,6 +304,17 @@ scopedTest(
     assert.not.match((await cluster.node(1).ask("DELETE", path)).text, "evicted");
     await forceSnapshot(cluster, cluster.node(1), cluster.node(2));
     await forceSnapshot(cluster, cluster.node(2), cluster.node(3));
+    await cluster.assertSameState();
+    const pause = () => cluster.node(1).ask("POST", "/keyspaces/mail/v1/jobs/idle/pause");
+    const early = await pause();
+    assert.equal([early.status, /option of jobs: 2;/.test(early.text)], [409, true], early.text);
+    await whileServing(scope, scene, 5, [
+      () => replace(scope, scene, 2, "new"),
+      () =>
+        until("the options of jobs", formationMs, async () => (await pause()).status === 200).then(
+          () => {},
+        ),
+    ]);
     await cluster.assertSameState();
   },
 );
