@@ -61,6 +61,10 @@ const bench: Record<string, Program> = {
     summary: "jobs that one program adds and does, beside BullMQ on redis",
     command: ["node", "test/bench/jobs/compare.ts"],
   },
+  "job-backlog": {
+    summary: "a take, a get of a job and a scrape with a thousand and with a million waiting jobs",
+    command: ["node", "test/bench/jobs/backlog.ts"],
+  },
   scale: {
     summary: "how cost grows with keys, sizes, nodes and connections",
     command: ["bun", "test/bench/scale.ts"],
