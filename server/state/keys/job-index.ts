@@ -16,10 +16,14 @@ import type { Index } from "../../raft/entry.ts";
 import { jobOfKey, tokenOfDueKey } from "../commands/job-rows.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
+import { jobStateIn } from "./job-state.ts";
 import type { NewRow, Rows, ScanOptions } from "./rows.ts";
 
 /** The name of a queue follows, and then a NUL. */
 export const jobIndexPrefix = "\0job/";
+
+/** The index is read only at the newest revision, and is never watched. So the histories leave its rows out. */
+export const isInJobIndex = (key: string): boolean => key.startsWith(jobIndexPrefix);
 
 export const takenIndexPrefix = (queue: string): string => `${jobIndexPrefix}${queue}\0t`;
 
@@ -29,13 +33,7 @@ export const indexKeysOf = (queue: string, id: string): [taken: string, waiting:
   `${jobIndexPrefix}${queue}\0w${id}`,
 ];
 
-const bufferOf = ({ buffer, byteOffset, byteLength }: Uint8Array): Buffer =>
-  Buffer.from(buffer, byteOffset, byteLength);
-
-export const tokenInIndex = ({ value }: Row): string => bufferOf(value).toString("latin1");
-
-/** A text in JSON has its quotes escaped, so an error cannot contain these bytes. */
-const takenField = Buffer.from('"isTaken":true');
+export const tokenInIndex = ({ value }: Row): string => Buffer.from(value).toString("latin1");
 
 const encoder = new TextEncoder();
 
@@ -52,7 +50,7 @@ export class IndexedJobs implements Rows {
     const job = jobOfKey(row.key);
     if (job === null) return before;
     const [taken, waiting] = indexKeysOf(job.queue, job.id);
-    const isTaken = bufferOf(row.value).includes(takenField);
+    const { isTaken = false } = jobStateIn(row.value);
     if (before !== null) this.#rows.remove(isTaken ? waiting : taken);
     const value = encoder.encode(tokenOfDueKey(job.queue, row.key));
     this.#rows.put({ key: isTaken ? taken : waiting, value, contentType: null }, revision);

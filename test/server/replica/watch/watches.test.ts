@@ -7,6 +7,7 @@ import { WatchedRows } from "../../../../server/state/keys/changes.ts";
 import type { Command } from "../../../../server/state/commands/command.ts";
 import type { Row } from "../../../../server/state/commands/row.ts";
 import { execute } from "../../../../server/state/keys/execute.ts";
+import { indexKeysOf } from "../../../../server/state/keys/job-index.ts";
 import { prefixRange } from "../../../../server/state/commands/key-range.ts";
 import {
   transactionOf,
@@ -406,6 +407,16 @@ test("a watcher with the old rows costs a read only for its own keys", () => {
   scene.open(all);
   scene.open({ kind: "prefix", prefix: "config/" }, null, true);
   assert.equal([wants("config/a"), wants("files/large")], [true, false]);
+});
+
+test("the index of jobs takes no room in the history, but a listing that keeps rows hears of it", async () => {
+  const scene = new Scene({ watchChangesMax: 2 });
+  const heard: string[] = [];
+  scene.watches.followers.add({ changed: (key) => void heard.push(key), replaced() {} });
+  const keys = indexKeysOf("mail", "1");
+  scene.apply(put("a"), ...keys.map((key) => put(key)), ...keys.map(remove));
+  assert.equal(await scene.open(all, 10).read(), ["11 put a=a"]);
+  assert.equal(heard, ["a", ...keys, ...keys]);
 });
 
 test.run();
