@@ -34,7 +34,7 @@ export interface WaitingRow {
 /** New keys are collected up to this number and then sorted together. */
 const recentMax = 1_024;
 /** Up to this number of void rows stay, so that a key that comes and goes needs no query each time. */
-const voidKeptMax = 1_024;
+const voidKeptMax = 256;
 
 const isVoid = ({ stored, row }: WaitingRow): boolean => stored === null && row === null;
 
@@ -49,6 +49,11 @@ export class RowBuffer {
   /** It is replaced in one step, because the runtime may end a method at any point of its read. */
   #keys: KeyOrder = { runs: [], recent: [] };
   #orderedCount = 0;
+  /**
+   * A key has characters from U+E000 to U+FFFF. Only then may the order of JavaScript, which compares UTF-16 units and is
+   * ten times as fast, differ from that of code points.
+   */
+  #hasHighKey = false;
   #voidCount = 0;
   #replacing = 0;
   #addedBytes = 0;
@@ -85,6 +90,7 @@ export class RowBuffer {
     if (waiting.isOrdered) return;
     waiting.isOrdered = true;
     this.#orderedCount++;
+    this.#hasHighKey ||= beyondSurrogates.test(key);
     if (this.#keys.recent.push(key) === recentMax) this.#sortRecent();
   }
 
@@ -144,9 +150,9 @@ export class RowBuffer {
   #sortRecent(): void {
     if (this.#keys.recent.length === 0) return;
     const runs = [...this.#keys.runs];
-    let run = sorted([...this.#keys.recent]);
+    let run = this.#keys.recent.toSorted(this.#hasHighKey ? compareKeys : undefined);
     for (let last = runs.at(-1); last && last.length < 2 * run.length;) {
-      run = merged(last, run);
+      run = merged(last, run, this.#hasHighKey);
       runs.pop();
       last = runs.at(-1);
     }
@@ -188,21 +194,15 @@ function positionOf(key: string, run: readonly string[]): number {
   return firstWhere(run.length, (at) => compareKeys(run[at] as string, key) >= 0);
 }
 
-/**
- * Sorts by code points. The default order of JavaScript compares UTF-16 units, which is ten times as fast.
- * It differs only if one key has surrogates and another one has characters from U+E000 to U+FFFF.
- */
-function sorted(keys: string[]): string[] {
-  return keys.some((key) => beyondSurrogates.test(key)) ? keys.sort(compareKeys) : keys.sort();
-}
-
 const beyondSurrogates = /[\ue000-\uffff]/;
 
-function merged(a: readonly string[], b: readonly string[]): string[] {
+function merged(a: readonly string[], b: readonly string[], hasHighKey: boolean): string[] {
+  const isBefore = (left: string, right: string): boolean =>
+    hasHighKey ? compareKeys(left, right) < 0 : left < right;
   const run: string[] = [];
   let at = 0;
   for (const key of b) {
-    for (; at < a.length && compareKeys(a[at] as string, key) < 0; at++) run.push(a[at] as string);
+    for (; at < a.length && isBefore(a[at] as string, key); at++) run.push(a[at] as string);
     run.push(key);
   }
   for (; at < a.length; at++) run.push(a[at] as string);
