@@ -76,7 +76,7 @@ export const retriesMax = 64;
 
 /** Enough digits for every log time. With a fixed length, the keys are in the order of the times. */
 const timeDigits = 14;
-const tokenForm = /^(~s\.|~r(?:[01]\d\d|200)w?\.)?(\d{14})-([\w-]{1,64})$/;
+const tokenForm = /^(?:~s\.|~r(?:[01]\d\d|200)w?\.)?\d{14}-[\w-]{1,64}$/;
 
 /** Priorities are whole numbers from its negative to it. One step may look at the first job of each. */
 export const priorityMax = 100;
@@ -109,8 +109,12 @@ export interface TokenParts {
 
 /** Null if `token` is not one of a job. */
 export function partsOfToken(token: string): TokenParts | null {
-  const [, lane = "", time = "", id = ""] = tokenForm.exec(token) ?? [];
-  return id === "" ? null : { lane, dueMs: Number(time), id };
+  // Groups in the expression would take twice as long.
+  if (!tokenForm.test(token)) return null;
+  const dash = token.indexOf("-");
+  let dueMs = 0;
+  for (let at = dash - timeDigits; at < dash; at++) dueMs = 10 * dueMs + token.charCodeAt(at) - 48;
+  return { lane: token.slice(0, dash - timeDigits), dueMs, id: token.slice(dash + 1) };
 }
 
 /** The queue and the token in the key of a job's state. Null for all other keys. */

@@ -28,8 +28,11 @@ export interface Row {
 /** The value of a row that was read without its value. */
 export const noBytes = new Uint8Array();
 
-export const areEqualBytes = (a: Uint8Array, b: Uint8Array): boolean =>
-  a.byteLength === b.byteLength && a.every((byte, at) => byte === b[at]);
+export function areEqualBytes(a: Uint8Array, b: Uint8Array): boolean {
+  if (a.length !== b.length) return false;
+  for (let at = 0; at < a.length; at++) if (a[at] !== b[at]) return false;
+  return true;
+}
 
 /** The revisions of a row, which can be read without its value. */
 export interface RowRevisions {

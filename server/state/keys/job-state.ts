@@ -7,6 +7,7 @@
 
 import { ttlMsMax } from "../commands/command.ts";
 import { priorityMax, type JobFailure, type JobState } from "../commands/job-rows.ts";
+import { areEqualBytes } from "../commands/row.ts";
 import { decodeJson, isCount } from "../../base/json.ts";
 
 const isKey = (value: unknown): value is string =>
@@ -43,8 +44,20 @@ function firstFields(fields: JsonFields): JobState {
 export const releasedStateIn = (bytes: Uint8Array): JobState =>
   firstFields(fieldsOf(decodeJson(bytes)));
 
+/** The jobs of a batch usually have equal states, so the last two short states are remembered: those before and after a take. */
+let recent: readonly { readonly bytes: Uint8Array; readonly state: JobState }[] = [];
+const recentBytesMax = 256;
+
 /** Fields that are missing or invalid are left out. */
 export function jobStateIn(bytes: Uint8Array): JobState {
+  for (const known of recent) if (areEqualBytes(known.bytes, bytes)) return known.state;
+  const state = parsedState(bytes);
+  if (bytes.length <= recentBytesMax)
+    recent = [{ bytes: new Uint8Array(bytes), state }, ...recent.slice(0, 1)];
+  return state;
+}
+
+function parsedState(bytes: Uint8Array): JobState {
   const fields = fieldsOf(decodeJson(bytes));
   const state = firstFields(fields);
   // Most jobs have no further fields.

@@ -19,6 +19,7 @@ import {
   scheduleLane,
   tokenOfDueKey,
   valueKeyOfJob,
+  type JobState,
 } from "../commands/job-rows.ts";
 import { valueBytesMax } from "../commands/row.ts";
 import {
@@ -55,6 +56,8 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): 
   const usedUp = schedules.map(({ row }) => tokenOfDueKey(queue, row.key));
   const suspects: string[] = [];
   let valueBytes = 0;
+  /** Jobs with equal states share the bytes of the new state. */
+  let last: { readonly before: JobState; readonly state: Uint8Array } | undefined;
   for (const { row, parts } of jobs) {
     const value = rows.get(jobValueKey(queue, parts.id))?.value;
     if (value === undefined) {
@@ -65,7 +68,8 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): 
     valueBytes += value.byteLength;
     if (valueBytes > valueBytesMax) break;
     const before = hasJobOptions ? jobStateIn(row.value) : releasedStateIn(row.value);
-    const state = jobStateBytes(takenState(before));
+    if (last?.before !== before) last = { before, state: jobStateBytes(takenState(before)) };
+    const { state } = last;
     if (isUsedUp(before) || state.byteLength > valueBytesMax) {
       usedUp.push(tokenOfDueKey(queue, row.key));
       continue;
