@@ -4,12 +4,12 @@
  * finished and replaced, so the queues keep their lengths. It fails if a request takes over twice as long with the long queue.
  */
 
+import { readFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { defaultLimits } from "../../../server/limits.ts";
 import { BenchCluster } from "../cluster.ts";
-import { cpuUs } from "../processor-time.ts";
 import { printColumns } from "../program/columns.ts";
 import { summarize } from "../table.ts";
 
@@ -18,7 +18,7 @@ const { values: flags } = parseArgs({
     short: { type: "string", default: "1000" },
     long: { type: "string", default: "1000000" },
     rounds: { type: "string", default: "5" },
-    /** The requests of each kind in a round. */
+    /** The takes and the gets in a round. */
     requests: { type: "string", default: "300" },
   },
 });
@@ -27,11 +27,13 @@ const ratioMax = 2;
 const queuePath = "/v1/jobs/bench";
 const newJob = { value: "x".repeat(100) };
 const addersAtOnce = 4;
+/** A scrape that follows another one at once waits for the next check of the cluster. */
+const scrapes = { count: 10, pauseMs: 150 };
 const kinds = ["take", "get", "scrape"] as const;
 
 type Kind = (typeof kinds)[number];
 
-/** Of one request, in microseconds: the time until its response, and the processor time of the node. */
+/** Of one request, in microseconds: the time until its response, and the processor time of the node's main thread. */
 interface Cost {
   readonly us: number;
   readonly nodeUs: number;
@@ -40,13 +42,13 @@ interface Cost {
 class Backlog {
   readonly rounds: Record<Kind, Cost>[] = [];
   readonly #port: number;
-  readonly #processIds: readonly number[];
+  readonly #processId: number;
   /** The ids of the waiting jobs. */
   readonly #ids = new Set<string>();
 
   private constructor(port: number, processId: number) {
     this.#port = port;
-    this.#processIds = [processId];
+    this.#processId = processId;
   }
 
   static async of(length: number): Promise<Backlog> {
@@ -69,7 +71,7 @@ class Backlog {
       const { job } = JSON.parse(await this.#send(`${queuePath}/job?id=${id}`)) as { job: unknown };
       if (job === null) throw new Error(`the job ${id} was not found`);
     });
-    const scrape = await this.#costOf(() => this.#send("/metrics"));
+    const scrape = await this.#costOf(() => this.#send("/metrics"), scrapes);
     const taken: string[] = [];
     const take = await this.#costOf(async () => {
       const response = await this.#send(`${queuePath}/take`, {});
@@ -82,11 +84,16 @@ class Backlog {
     return { take, get, scrape };
   }
 
-  async #costOf(request: () => Promise<unknown>): Promise<Cost> {
-    const [beganMs, usedUs] = [performance.now(), cpuUs(this.#processIds)];
-    for (let count = 0; count < requests; count++) await request();
-    const us = (1_000 * (performance.now() - beganMs)) / requests;
-    return { us, nodeUs: (cpuUs(this.#processIds) - usedUs) / requests };
+  async #costOf(request: () => Promise<unknown>, { count = requests, pauseMs = 0 } = {}) {
+    let [us, nodeUs] = [0, 0];
+    for (let made = 0; made < count; made++) {
+      if (pauseMs > 0) await pause(pauseMs);
+      const [usedUs, beganMs] = [mainThreadUs(this.#processId), performance.now()];
+      await request();
+      us += 1_000 * (performance.now() - beganMs);
+      nodeUs += mainThreadUs(this.#processId) - usedUs;
+    }
+    return { us: us / count, nodeUs: nodeUs / count };
   }
 
   async #add(count: number): Promise<void> {
@@ -115,6 +122,9 @@ class Backlog {
   }
 }
 
+const mainThreadUs = (processId: number): number =>
+  Number.parseInt(readFileSync(`/proc/${processId}/schedstat`, "latin1")) / 1_000;
+
 const idOf = (token: string): string => token.slice(token.indexOf("-") + 1);
 
 const short = await Backlog.of(Number(flags.short));
@@ -142,6 +152,8 @@ for (const kind of kinds) {
   }
 }
 console.log(`${cpus().length} × ${cpus()[0]?.model ?? "unknown"}`);
-console.log(`${flags.rounds} rounds of ${requests} requests of each kind, medians\n`);
+console.log(
+  `${flags.rounds} rounds of ${requests} takes and gets and ${scrapes.count} scrapes, medians\n`,
+);
 printColumns(rows);
 process.exit(isMet ? 0 : 1);
