@@ -239,3 +239,22 @@ groups:
         annotations:
           summary: The archive {{ $labels.archive }} has a new gap
           description: The times in the gap cannot be restored. `kv archive list` shows them.
+
+      # A standby, and a node that knows no leader, may have old numbers. The queues above the limit of labels have no name.
+      - alert: KvJobsWait
+        expr: >-
+          max by (job, keyspace, queue) (kv_jobs_oldest_due_seconds > 600 and kv_jobs_paused == 0
+          and on (job, instance) kv_raft_leader_known == 1)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A job of the queue {{ or $labels.queue "(others)" }} in the keyspace {{ $labels.keyspace }} of {{ $labels.job }} has been due for {{ $value | humanizeDuration }}
+          description: The queue has no worker, or too few. Start more workers, or raise its rate limit.
+
+      - alert: KvJobsFailed
+        expr: max by (job, keyspace, queue) (kv_jobs_failed > 0 and on (job, instance) kv_raft_leader_known == 1)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The queue {{ or $labels.queue "(others)" }} in the keyspace {{ $labels.keyspace }} of {{ $labels.job }} has {{ $value }} failed jobs
+          description: The console shows their reasons. Retry or delete them.

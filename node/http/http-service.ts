@@ -41,6 +41,7 @@ import { version } from "../process/version.ts";
 import type { NodeBackups } from "../backup/node-backups.ts";
 import { CertificateFiles } from "../access/certificate-files.ts";
 import { plainOptions, together } from "./plain-port.ts";
+import { QueueMonitor } from "../../server/features/jobs/queue-monitor.ts";
 import { nodeMetrics } from "../metrics/node-metrics.ts";
 import {
   encodeReport,
@@ -101,6 +102,7 @@ export class HttpService {
   readonly #contact: TokenCurrency;
   readonly #requests = new RequestCounts(routes);
   readonly #admission: Admission;
+  readonly #queues: QueueMonitor;
   /** Null without HTTPS. */
   readonly certificates: CertificateFiles | null;
   /** The calls of objects over HTTP. */
@@ -123,6 +125,11 @@ export class HttpService {
     const { tls } = config;
     this.certificates = tls === null ? null : new CertificateFiles({ files: tls, clock, log });
     this.#options = options;
+    this.#queues = new QueueMonitor({
+      clock: options.clock,
+      replicas: () => options.shards.stores,
+      onBug: options.bugs.report,
+    });
     this.calls = new PendingCalls({ call: (asked) => objects().port.call(asked) }, () =>
       clock.monotonicMs(),
     );
@@ -208,6 +215,7 @@ export class HttpService {
     this.certificates?.stop();
     this.#currency.stop();
     this.#contact.stop();
+    this.#queues.stop();
     this.#options.backups.stop();
     this.keyspaces.relay.close();
   }
@@ -369,7 +377,9 @@ export class HttpService {
     const { following, keeper, objects, peers } = this.#options;
     const findings = await this.#options.shards.findingsForMetrics();
     const standby = await following.standby();
+    const queues = await this.#queues.scrape();
     return nodeMetrics({
+      queues,
       keeper,
       objects: objects().metrics(),
       counters: (peer) => peers.transport.counters(peer),

@@ -7,6 +7,7 @@ import type { ResponseBudget } from "../../server/store/response-budget.ts";
 import type { Status } from "../../server/store/store.ts";
 import type { StandbyInfo } from "../../server/store/standby.ts";
 import type { Finding } from "../../server/features/keyspaces/findings.ts";
+import type { ScrapedQueues } from "../../server/features/jobs/queue-monitor.ts";
 import type { Replica } from "../../server/replica/loop/replica.ts";
 import {
   counter,
@@ -33,6 +34,7 @@ import {
 } from "../../server/state/keys/stored-requests.ts";
 import { keyGrowthOf } from "../shards/idempotency-growth.ts";
 import { descriptorsMax } from "../process/descriptors.ts";
+import { jobMetrics } from "./job-metrics.ts";
 
 export interface NodeFigures {
   readonly status: Status;
@@ -55,6 +57,7 @@ export interface NodeFigures {
   /** Null if this node is not a standby. */
   readonly standby: StandbyInfo | null;
   readonly shards: readonly Metric[];
+  readonly queues: ScrapedQueues;
   readonly findings: readonly Finding[];
   /** The free space that the largest replica needs. */
   readonly neededDiskBytes: number;
@@ -135,6 +138,7 @@ export function nodeMetrics(figures: NodeFigures): string {
     ...followerMetrics(offer.list, offer.sentBytes),
     ...archiveMetrics(figures.standby === null ? offer.archiveLags : []),
     ...figures.objects,
+    ...jobMetrics(figures.queues),
     ...figures.shards,
     findingMetric(figures.findings),
     ...answered,

@@ -5,6 +5,7 @@
 
 import { relative } from "node:path";
 import type { Metric } from "../../server/api/metrics/metrics.ts";
+import type { MonitoredReplica } from "../../server/features/jobs/queue-monitor.ts";
 import { ClusterKeyspaces } from "../../server/features/keyspaces/cluster-keyspaces.ts";
 import { nameOfShard } from "../../server/features/keyspaces/catalog-views.ts";
 import type { Finding } from "../../server/features/keyspaces/findings.ts";
@@ -24,6 +25,7 @@ import {
   type ReplicaWiring,
 } from "../../server/replica/shards/replicas.ts";
 import type { FollowerInfo } from "../../server/store/standby.ts";
+import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
 import { readLastEntry } from "../../storage/directory/last-entry.ts";
 import { adviceForReplica, readReplica } from "../../storage/directory/replica-directories.ts";
@@ -179,6 +181,20 @@ export class NodeShards {
       topology,
       relayed,
     });
+  }
+
+  /** The stores of all replicas that run, `default` included. */
+  get stores(): MonitoredReplica[] {
+    const { current } = this.catalog.table;
+    const { ofDefault } = this.#options;
+    const ofShards = current.shards.flatMap((shard) => {
+      const keeper = shard.isDeleted ? undefined : this.replicas.running.get(shard.group);
+      const own = current.keyspaces.find(({ id }) => id === shard.keyspace);
+      if (!keeper?.replica || own === undefined) return [];
+      return { keyspace: own.name, shardDepth: own.shardDepth ?? 0, store: keeper.store };
+    });
+    if (ofDefault.replica === null) return ofShards;
+    return [{ keyspace: defaultKeyspace, store: ofDefault.store }, ...ofShards];
   }
 
   /** The streams of the replicas to standbys. */

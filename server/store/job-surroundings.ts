@@ -24,7 +24,7 @@ export interface JobSurroundings {
   readonly random: { bytes(count: number): Uint8Array };
 }
 
-export const clocksOf = ({ replica, wallMs }: JobSurroundings): JobClocks => ({
+export const clocksOf = ({ replica, wallMs }: Omit<JobSurroundings, "random">): JobClocks => ({
   logMs: replica.logTime.ms,
   wallMs: Math.floor(wallMs()),
 });

@@ -74,12 +74,22 @@ scenario("the figures are those of the node's status", async () => {
 async function allSamples(scope: Scope): Promise<string[]> {
   const leader = await cluster().leader();
   await createKeyspaceAt(leader, { name: "measured", maxBytes: 1e9, shards: 3 });
+  await until("a job is added", electionMs, async () => {
+    const { status } = await leader.ask("POST", "/keyspaces/measured/v1/jobs/mail%2Feu", {
+      headers: { "Content-Type": "application/json" },
+      body: '{"value":"letter"}',
+    });
+    return status === 201;
+  });
+  const dueJobs = 'kv_jobs_due{keyspace="measured",queue="mail/eu"}';
   const ofShards = await until(
-    "the leader has counted the keys of a shard",
+    "the leader has counted the keys and jobs of a shard",
     electionMs,
     async () => {
       const found = [...(await metricsOf(leader)).keys()];
-      return found.some((name) => name.startsWith("kv_shard_keys")) && found;
+      return (
+        found.some((name) => name.startsWith("kv_shard_keys")) && found.includes(dueJobs) && found
+      );
     },
   );
   const follow = `http://127.0.0.1:${cluster().node(1).httpPort}`;
@@ -89,7 +99,9 @@ async function allSamples(scope: Scope): Promise<string[]> {
   const isListed = (name: string): boolean => name.startsWith("kv_standby_shard_lag_seconds");
   const [own, others] = await until("the standby knows its age", electionMs, async () => {
     const found = [...(await metricsOf(standby)).keys()];
-    return found.some(isListed) ? [found, [...(await metricsOf(cluster().node(1))).keys()]] : null;
+    return found.some(isListed) && found.includes(dueJobs)
+      ? [found, [...(await metricsOf(cluster().node(1))).keys()]]
+      : null;
   });
   // New replicas can stall a slow disk. A node then rejects writes for a moment.
   await until("the keyspace is deleted", electionMs, async () => {

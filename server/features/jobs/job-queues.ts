@@ -17,6 +17,7 @@
  *   job-search.ts    waits until a job can be taken
  *   job-lookup.ts    finds a job by its id
  *   queue-survey.ts  counts and lists the jobs of a queue
+ *   queue-monitor.ts keeps the numbers of all queues for the metrics
  *   job-control.ts   cancels jobs, retries failed jobs, and sets the pause and the rate limit
  *   schedules.ts     adds a job for each occurrence of a schedule
  */

@@ -25,6 +25,7 @@ import type { Taking } from "../../store/jobs.ts";
 import type { Store } from "../../store/store.ts";
 import type { WatchBatches } from "../../store/watching.ts";
 import { gateIn, lanesOf, local } from "./queue-lanes.ts";
+import { noteQueue } from "./queue-names.ts";
 
 export type Waiting = Pick<Taking, "waitMs" | "gone">;
 
@@ -73,6 +74,7 @@ export class JobSearch {
     use: (due: Row) => Promise<Result<T> | null>,
   ): Promise<Result<T> | null> {
     const { replica } = this.#node;
+    noteQueue(replica, queue);
     let endMs: number | null = null;
     let wasSlower = false;
     /** The first due job of the look before the last call of `use`. */

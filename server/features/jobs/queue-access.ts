@@ -3,6 +3,7 @@
 import type { Reach } from "../../api/operations/operation.ts";
 import type { JobSurroundings } from "../../store/job-surroundings.ts";
 import type { Store } from "../../store/store.ts";
+import { noteQueue } from "./queue-names.ts";
 
 export interface QueueAccess {
   /** It checks the rights of the request. */
@@ -11,8 +12,7 @@ export interface QueueAccess {
   readonly queue: string;
 }
 
-export const accessTo = (queue: string, { port, node }: Reach): QueueAccess => ({
-  store: port.store,
-  node: node.jobs,
-  queue,
-});
+export function accessTo(queue: string, { port, node }: Reach): QueueAccess {
+  noteQueue(node.jobs.replica, queue);
+  return { store: port.store, node: node.jobs, queue };
+}

@@ -20,9 +20,9 @@ import type { RateLimit } from "../../state/keys/job-gate.ts";
 import { takenIndexPrefix, tokenInIndex } from "../../state/keys/job-index.ts";
 import { jobStateIn } from "../../state/keys/job-state.ts";
 import type { Failure, Result } from "../../store/failure.ts";
-import { clocksOf } from "../../store/job-surroundings.ts";
+import { clocksOf, type JobSurroundings } from "../../store/job-surroundings.ts";
 import type { JobCountAnswer } from "../../store/jobs.ts";
-import type { ListRowsOptions } from "../../store/options.ts";
+import type { ListRowsOptions, ReadOptions } from "../../store/options.ts";
 import type { Store } from "../../store/store.ts";
 import { infoOf, stateInQueue, type JobInfo, type ListedState } from "./job-info.ts";
 import type { QueueAccess } from "./queue-access.ts";
@@ -35,24 +35,34 @@ export interface QueueStatus extends Readonly<Record<ListedState, number>> {
   readonly limit: RateLimit | null;
 }
 
+/** The part of `QueueAccess` that a count needs. */
+interface CountAccess {
+  readonly store: Pick<Store, "count" | "list">;
+  readonly node: Omit<JobSurroundings, "random">;
+  readonly queue: string;
+}
+
 interface Survey extends QueueLanes {
   readonly clocks: JobClocks;
 }
 
-/** The first read of a call. It is linearizable, so the others may be local. */
-async function surveyOf({ store, node, queue }: QueueAccess): Promise<Result<Survey>> {
-  const found = await lanesOf(store, queue, { logMs: node.replica.logTime.ms });
+/** The first read of a call. It is linearizable unless `read` has a level, so the others may be local. */
+async function surveyOf(
+  { store, node, queue }: CountAccess,
+  read: ReadOptions = {},
+): Promise<Result<Survey>> {
+  const found = await lanesOf(store, queue, { ...read, logMs: node.replica.logTime.ms });
   return found.ok ? { ...found, clocks: clocksOf(node) } : found;
 }
 
 /** How many jobs may be taken now, and how many are taken or wait for their time. */
-export async function countsOf(access: QueueAccess): Promise<JobCountAnswer> {
-  const survey = await surveyOf(access);
+export async function countsOf(access: CountAccess, read?: ReadOptions): Promise<JobCountAnswer> {
+  const survey = await surveyOf(access, read);
   return survey.ok ? countsIn(access, survey) : survey;
 }
 
 async function countsIn(
-  { store, queue }: QueueAccess,
+  { store, queue }: CountAccess,
   { lanes, clocks }: Survey,
 ): Promise<JobCountAnswer> {
   const counts = { due: 0, later: 0, revision: index(0) };
@@ -68,8 +78,11 @@ async function countsIn(
   return { ok: true, ...counts, timeMs: clocks.logMs };
 }
 
-export async function statusOf(access: QueueAccess): Promise<Result<QueueStatus>> {
-  const survey = await surveyOf(access);
+export async function statusOf(
+  access: CountAccess,
+  read?: ReadOptions,
+): Promise<Result<QueueStatus>> {
+  const survey = await surveyOf(access, read);
   if (!survey.ok) return survey;
   const counts = await countsIn(access, survey);
   if (!counts.ok) return counts;
@@ -77,7 +90,7 @@ export async function statusOf(access: QueueAccess): Promise<Result<QueueStatus>
   if (typeof taken !== "number") return taken;
   const oldestDueMs = await oldestDueMsOf(access, survey);
   if (typeof oldestDueMs !== "number") return oldestDueMs;
-  const failed = await countsOf({ ...access, queue: failedQueue(access.queue) });
+  const failed = await countsOf({ ...access, queue: failedQueue(access.queue) }, local);
   if (!failed.ok) return failed;
   return {
     ok: true,
@@ -93,7 +106,7 @@ export async function statusOf(access: QueueAccess): Promise<Result<QueueStatus>
 
 /** With the index, it reads no delayed job. */
 function countTaken(
-  { store, node, queue }: QueueAccess,
+  { store, node, queue }: CountAccess,
   { clocks }: Survey,
 ): Promise<number | Failure> {
   if (!node.replica.hasJobOptions) {
@@ -121,7 +134,7 @@ async function countRows(
 }
 
 async function oldestDueMsOf(
-  { store, queue }: QueueAccess,
+  { store, queue }: CountAccess,
   { lanes, hasSchedules, clocks }: Survey,
 ): Promise<number | Failure> {
   let oldestMs = 0;
