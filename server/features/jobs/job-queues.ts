@@ -37,6 +37,7 @@ import {
 import type { Row } from "../../state/commands/row.ts";
 import type { TransactionCommand } from "../../state/commands/transaction.ts";
 import { isUsedUp, jobStateIn, triedState, untriedState } from "../../state/keys/job-state.ts";
+import { failedOperationIn } from "../../store/failure-reason.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { clocksOf, recentClocks, type JobSurroundings } from "../../store/job-surroundings.ts";
 import {
@@ -320,7 +321,8 @@ export class JobQueues {
     once: JobWrite,
   ): Promise<MovedAnswer> {
     const answer = await this.#store.transact(transaction, once);
-    if (!answer.ok) return answer;
+    // The caller has sent no transaction, so the error names no operation.
+    if (!answer.ok) return failedOperationIn(answer)?.cause ?? answer;
     if (!answer.succeeded) return lostJob;
     return { ok: true, token: tokenInResults(queue, answer.results), revision: answer.revision };
   }
