@@ -1,35 +1,46 @@
 /**
  * Jobs in an export and an import. The key of a job has the time at which it is due (`server/state/commands/job-rows.ts`). That
  * is the time of the log, which differs between clusters, because it stands still while all nodes are down. So an export
- * adds the time that remains, and an import makes a new key of it.
+ * adds the time that remains, and an import makes a new key of it, in the same lane. Dates and schedules have wall times, which
+ * stay unchanged.
  */
 
 import { shardKeyOfPrefix, type ShardLayout } from "../../client/values/shard-key.ts";
 import { countJobs } from "../../server/features/jobs/operations.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { counted } from "../../server/store/format/counted.ts";
-import { dueKey, duePrefix, jobToken, partsOfToken } from "../../server/state/commands/job-rows.ts";
+import {
+  dueKey,
+  isWallLane,
+  jobOfKey,
+  jobToken,
+  jobValueKey,
+  type TokenParts,
+} from "../../server/state/commands/job-rows.ts";
+import { usedKey } from "../../server/state/keys/job-gate.ts";
 import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { StoreRefused, type Batches } from "./batches.ts";
 import type { Exported } from "./entry.ts";
+import { TargetQueues, type JobStore } from "./target-queues.ts";
 
-interface JobKey {
+interface JobKey extends TokenParts {
   readonly queue: string;
-  readonly dueMs: number;
-  readonly id: string;
 }
 
-const pageRowsMax = 1_000;
 /** A token has no more digits for its time. */
 const dueMsMax = 10 ** 14 - 1;
 
 /** Null if the key is not that of a job. */
 export function jobIn(key: string): JobKey | null {
-  const at = key.lastIndexOf("/due/");
-  const parts = at > 0 ? partsOfToken(key.slice(at + "/due/".length)) : null;
-  const queue = key.slice(0, at);
-  return parts === null || queueNameProblem(queue) !== null ? null : { queue, ...parts };
+  const job = jobOfKey(key);
+  return job === null || queueNameProblem(job.queue) !== null ? null : job;
+}
+
+/** The queue whose pause or rate limit is in this key. Null for all other keys. */
+export function queueOfGate(key: string): string | null {
+  const [, queue] = /^(.+)\/due\/~(?:paused|limit|used)$/s.exec(key) ?? [];
+  return queue === undefined || queueNameProblem(queue) !== null ? null : queue;
 }
 
 /** Whether a keyspace with this layout can have the queue. `layout` is null without shards. */
@@ -61,8 +72,9 @@ export class JobClock {
   /** Adds `dueInMs` to the row of a job. Throws a `StoreRefused`. */
   async exported(row: Exported): Promise<Exported> {
     const job = jobIn(row.key);
-    const timeMs = job === null ? null : await this.timeMs(job.queue).catch(nullIfNoQueue);
-    return job === null || timeMs === null ? row : { ...row, dueInMs: job.dueMs - timeMs };
+    if (job === null || isWallLane(job.lane)) return row;
+    const timeMs = await this.timeMs(job.queue).catch(nullIfNoQueue);
+    return timeMs === null ? row : { ...row, dueInMs: job.dueMs - timeMs };
   }
 }
 
@@ -72,23 +84,26 @@ function nullIfNoQueue(error: unknown): null {
   throw error;
 }
 
-type JobStore = Pick<CommandStore, "send" | "list"> & { readonly layout: ShardLayout | null };
-
 interface HeldJob extends JobKey {
   readonly entry: Exported;
   readonly line: number | null;
 }
 
 /**
- * Stores jobs after all other keys, because a taker deletes a job whose value is missing. A job that the cluster has already is
- * kept, because a second key would make two jobs of it.
+ * Stores jobs after all other keys, because a taker deletes a job whose value is missing. If an id is taken in the cluster,
+ * neither key of that job or schedule is stored, because a second key would make two jobs of it.
  */
 export class JobWriter implements Batches {
   readonly #store: JobStore;
   readonly #batches: Batches;
   readonly #clock: JobClock;
   readonly #wallMs: () => number;
+  readonly #target: TargetQueues;
   #held: HeldJob[] = [];
+  /** The keys of the values of the jobs whose ids are taken. An export has a value after the state of its job. */
+  readonly #keptValueKeys = new Set<string>();
+  /** The line about which the cluster is being asked. An import that fails then continues with it. */
+  #checkedLine: number | null = null;
   /** Jobs that the cluster had already, and jobs whose remaining time is not known. */
   readonly #counts = { kept: 0, untimed: 0 };
 
@@ -96,6 +111,7 @@ export class JobWriter implements Batches {
     this.#store = store;
     this.#batches = batches;
     this.#clock = new JobClock(store);
+    this.#target = new TargetQueues(store);
     this.#wallMs = wallMs;
   }
 
@@ -104,15 +120,25 @@ export class JobWriter implements Batches {
   }
 
   get line(): number | null {
-    const [held, pending] = [this.#held[0]?.line ?? null, this.#batches.line];
+    const [held, pending] = [this.#held[0]?.line ?? this.#checkedLine, this.#batches.line];
     return held === null ? pending : Math.min(held, pending ?? held);
   }
 
   async add(entry: Exported, line: number | null): Promise<void> {
+    if (this.#keptValueKeys.has(entry.key)) return;
     const job = jobIn(entry.key);
+    const queue = job?.queue ?? queueOfGate(entry.key);
     // A key is a plain one if the keyspace cannot have its queue.
-    if (job === null || !fitsLayout(job.queue, this.#store.layout))
+    if (queue === null || !fitsLayout(queue, this.#store.layout))
       return this.#batches.add(entry, line);
+    // The recent takes have the times of another log, and must not replace the takes of this cluster.
+    if (entry.key === usedKey(queue)) return;
+    this.#checkedLine = line;
+    if (job?.lane !== "") await this.#target.requireOptions(queue);
+    if (job !== null && (await this.#target.takenIdsOf(queue)).has(job.id))
+      this.#keptValueKeys.add(jobValueKey(queue, job.id));
+    this.#checkedLine = null;
+    if (job === null) return this.#batches.add(entry, line);
     // The value is a view of a larger buffer, which must not stay in memory.
     this.#held.push({ ...job, entry: { ...entry, value: Uint8Array.from(entry.value) }, line });
   }
@@ -122,15 +148,15 @@ export class JobWriter implements Batches {
     const wallMs = this.#wallMs();
     const known = new Map<string, Set<string>>();
     for (const job of this.#held) {
-      const ids = known.get(job.queue) ?? (await this.#idsIn(job.queue));
+      const ids = known.get(job.queue) ?? (await this.#target.idsIn(job.queue));
       known.set(job.queue, ids);
-      if (ids.has(job.id)) {
+      if (ids.has(job.id) || this.#keptValueKeys.has(jobValueKey(job.queue, job.id))) {
         this.#counts.kept++;
         continue;
       }
       ids.add(job.id);
       const dueMs = Math.max(0, Math.min(dueMsMax, await this.#dueMsOf(job, wallMs)));
-      const key = dueKey(job.queue, jobToken(dueMs, job.id));
+      const key = dueKey(job.queue, jobToken(dueMs, job.id, job.lane));
       await this.#batches.add({ ...job.entry, key }, job.line);
     }
     await this.#batches.flush();
@@ -144,25 +170,13 @@ export class JobWriter implements Batches {
     return [...(kept > 0 ? [keeps] : []), ...(untimed > 0 ? [late] : [])];
   }
 
-  async #dueMsOf({ queue, dueMs, entry }: HeldJob, wallMs: number): Promise<number> {
+  async #dueMsOf({ queue, lane, dueMs, entry }: HeldJob, wallMs: number): Promise<number> {
+    if (isWallLane(lane)) return dueMs;
     const timeMs = await this.#clock.timeMs(queue);
     if (timeMs !== null && entry.dueInMs !== undefined) return timeMs + entry.dueInMs;
     // An older export does not say what remains. The wall clock is the best guess for the time of its cluster.
     if (timeMs !== null && dueMs <= wallMs) return Math.min(dueMs, timeMs);
     this.#counts.untimed++;
     return dueMs;
-  }
-
-  async #idsIn(queue: string): Promise<Set<string>> {
-    const ids = new Set<string>();
-    const part = { prefix: duePrefix(queue), limit: pageRowsMax, keysOnly: true };
-    let after: string | null = null;
-    do {
-      const page = await this.#store.list({ ...part, after });
-      if (!page.ok) throw new StoreRefused(page);
-      for (const { key } of page.rows) ids.add(jobIn(key)?.id ?? "");
-      after = page.more ? page.last : null;
-    } while (after !== null);
-    return ids;
   }
 }

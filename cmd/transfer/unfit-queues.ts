@@ -1,14 +1,15 @@
 /**
  * Leaves out the jobs of queues that a keyspace with shards cannot have, because their names have no whole shard key. A job has
  * two keys, and neither is stored. An export has the key with the due time first, but other input may have the value first.
+ * Schedules and remembered jobs with their results are such pairs too. The pause and the rate limit of the queue are left out as well.
  */
 
 import type { ShardLayout } from "../../client/values/shard-key.ts";
-import { jobValueKey } from "../../server/state/commands/job-rows.ts";
+import { jobResultKey, jobValueKey } from "../../server/state/commands/job-rows.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import type { Batches } from "./batches.ts";
 import { listed, type Exported } from "./entry.ts";
-import { fitsLayout, jobIn } from "./jobs.ts";
+import { fitsLayout, jobIn, queueOfGate } from "./jobs.ts";
 import type { PendingCallWriter } from "./pending-calls.ts";
 
 /** Maximum bytes of the keys that are held back. Further keys are stored, because memory must not grow with the file. */
@@ -19,7 +20,7 @@ export class UnfitQueueFilter implements Batches {
   readonly #layout: ShardLayout | null;
   /** The number of jobs that were left out, by queue. */
   readonly #queues = new Map<string, number>();
-  /** The keys of the values of these jobs. */
+  /** The keys of the values and results of these jobs. */
   readonly #valueKeys = new Set<string>();
   /** Keys that look like the value of such a job. They are plain keys unless the input has that job too. */
   readonly #held: { readonly entry: Exported; readonly line: number | null }[] = [];
@@ -53,10 +54,11 @@ export class UnfitQueueFilter implements Batches {
   async add(entry: Exported, line: number | null): Promise<void> {
     if (this.#layout === null) return this.#writer.add(entry, line);
     if (this.#valueKeys.has(entry.key)) return;
-    const job = jobIn(entry.key);
-    if (job !== null && !fitsLayout(job.queue, this.#layout) && hasJobState(entry)) {
-      this.#queues.set(job.queue, (this.#queues.get(job.queue) ?? 0) + 1);
-      this.#valueKeys.add(jobValueKey(job.queue, job.id));
+    const part = partOfQueue(entry);
+    if (part !== null && !fitsLayout(part.queue, this.#layout)) {
+      const { queue, valueKey } = part;
+      this.#queues.set(queue, (this.#queues.get(queue) ?? 0) + (valueKey === null ? 0 : 1));
+      if (valueKey !== null) this.#valueKeys.add(valueKey);
     } else if (this.#mayBeValue(entry.key) && this.#heldBytes < heldBytesMax) {
       this.#heldBytes += entry.key.length + entry.value.length;
       // The value is a view of a larger buffer, which must not stay in memory.
@@ -66,7 +68,7 @@ export class UnfitQueueFilter implements Batches {
   }
 
   #mayBeValue(key: string): boolean {
-    const [, queue] = /^(.+)\/job\/[\w-]{1,64}$/s.exec(key) ?? [];
+    const [, queue] = /^(.+)\/job\/[\w-]{1,64}(?:\.result)?$/s.exec(key) ?? [];
     return queue !== undefined && !fitsLayout(queue, this.#layout);
   }
 
@@ -94,6 +96,19 @@ export class UnfitQueueFilter implements Batches {
     const advice = `rename them in the keys of the file, as from ${first}/due/ and ${first}/job/ to {${first}}/due/ and {${first}}/job/, or use a keyspace without shards`;
     return `these queues were not imported: ${queues}; ${reason}; ${advice}`;
   }
+}
+
+/** `valueKey` is the other key of a job, and null for a pause or a rate limit. Null if the entry may be a plain key. */
+function partOfQueue(entry: Exported): { queue: string; valueKey: string | null } | null {
+  const gated = queueOfGate(entry.key);
+  if (gated !== null) return { queue: gated, valueKey: null };
+  const job = jobIn(entry.key);
+  if (job !== null && hasJobState(entry))
+    return { queue: job.queue, valueKey: jobValueKey(job.queue, job.id) };
+  const [, queue, id = ""] = /^(.+)\/job\/([\w-]{1,64})\.done$/s.exec(entry.key) ?? [];
+  return queue !== undefined && hasJobState(entry)
+    ? { queue, valueKey: jobResultKey(queue, id) }
+    : null;
 }
 
 /** A plain key may look like that of a job. Exports of older versions have no `dueInMs`. */

@@ -168,6 +168,11 @@ scenario(
     const rows = [
       ...job("post", "a"),
       ...job("post", "b").toReversed(),
+      { key: "post/due/~paused", value: "" },
+      { key: "post/due/~s.01798288951966-s", value: '{"attempt":0}' },
+      { key: "post/job/s", value: "s" },
+      { key: "post/job/d.result", value: "d" },
+      { key: "post/job/d.done", value: '{"attempt":1}' },
       ...job("post/eu", "c"),
       ...plain,
     ];
@@ -181,7 +186,7 @@ scenario(
     const answer = await kv(scope, "import", file);
     assert.match(
       answer,
-      /^2 imported 4 keys\nkv: these queues were not imported: post \(2 jobs\); /,
+      /^2 imported 4 keys\nkv: these queues were not imported: post \(4 jobs\); /,
     );
     assert.not.match(answer, "--from-line");
     assert.is(await kv(scope, "job take post/eu -- cat"), "0 c");

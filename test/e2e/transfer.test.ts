@@ -2,6 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { connect } from "../../client/client.ts";
+import { fillSampleQueue } from "../node/shards/sample-queue.ts";
 import { Cluster } from "./cluster.ts";
 import { scenario } from "./scope.ts";
 import { scripts, shell } from "./shell-scripts.ts";
@@ -42,6 +44,41 @@ for (const [how, shiftMs] of [
     },
   );
 }
+
+scenario("a queue keeps all its options, and a second import doubles nothing", async (scope) => {
+  const [source, target] = [await shell(scope), await shell(scope)];
+  source.store.timeMs = 100 * hourMs;
+  target.store.timeMs = 105 * hourMs;
+  using from = connect(`127.0.0.1:${source.port}`, { discover: false });
+  using to = connect(`127.0.0.1:${target.port}`, { discover: false });
+  const assertJobs = await fillSampleQueue(from);
+  await target.run(`$kv export --endpoints 127.0.0.1:${source.port} > file`);
+
+  target.store.knowsJobOptions = false;
+  const refused = await target.run("$kv import file");
+  assert.match(
+    refused.err,
+    /would ignore; upgrade all nodes.*0 keys were imported.*--from-line 1\n/,
+  );
+  assert.equal([refused.code, target.store.rows.size], [1, 0]);
+  target.store.knowsJobOptions = true;
+
+  assert.is((await target.run("$kv import file")).err, "");
+  assert.ok(source.store.rows.has("{mail}/due/~used"));
+  assert.not(target.store.rows.has("{mail}/due/~used"));
+  await assertJobs(to);
+
+  await to.jobs("{mail}").schedule("leap", { every: "7d" }, "newer");
+  assert.match((await target.run("$kv import file")).err, "6 jobs were not imported");
+  const schedules = await Array.fromAsync(to.jobs("{mail}").schedules());
+  assert.equal(
+    schedules.map(({ value }) => new TextDecoder().decode(value)),
+    ["newer"],
+  );
+  const { due, delayed, failed } = await to.jobs("{mail}").status();
+  assert.equal([due, delayed, failed], [0, 1, 0]);
+  assert.is((await to.jobs("{mail}").get("low"))?.state, "finished");
+});
 
 scenario("a due job of an export without remaining times stays due", async (scope) => {
   const { store, run } = await shell(scope);

@@ -11,6 +11,7 @@ import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { endpointOf, groupsIn, restoreAt } from "./backup-scene.ts";
 import { keyspaceNodes, settleMs } from "./keyspace-nodes.ts";
+import { fillSampleQueue } from "./sample-queue.ts";
 import { areCurrent, standbyOf } from "./standby-scene.ts";
 
 const carts = Array.from({ length: 12 }, (_, at) => `cart/${at}`);
@@ -21,6 +22,7 @@ scenario("a standby follows each shard, and serves them after its promotion", as
   const far = { name: "far", on: [2], startIndex: 63 * 2 ** 47 + 5 };
   await source.create(far, { name: "shop", on: [[1], [2, 3, 1], [3]] });
   const { kv } = source.nodeOf(1);
+  const assertJobs = await fillSampleQueue(kv.keyspace("far"));
   const { revision } = await kv.keyspace("far").put("k", "1");
   for (const key of carts) await kv.keyspace("shop").put(key, key);
   const lock = await source.ask(1, "POST /keyspaces/shop/v1/locks/job", {
@@ -75,6 +77,7 @@ scenario("a standby follows each shard, and serves them after its promotion", as
     const written = await own.keyspace("shop").put(key, "new", { ifMatch: old.revision });
     assert.is(Math.floor(written.revision / 2 ** 47), Math.floor(old.revision / 2 ** 47));
   }
+  await assertJobs(own.keyspace("far"));
   const held = await ask("GET /keyspaces/shop/v1/locks/job");
   assert.match(held.text, `"token":${String(lock.json()["token"])}`);
   await until("the keyspaces are ready", settleMs, async () => {
@@ -88,6 +91,8 @@ scenario("a standby follows each shard, and serves them after its promotion", as
     /restored/,
   );
   assert.is((await standby.node().kv.keyspace("copy").get("cart/7"))?.text(), "cart/7");
+  assert.match(await restoreAt(standby.node().server, "jobs", { file, source: "far" }), /restored/);
+  await assertJobs(standby.node().kv.keyspace("jobs"));
 });
 
 scenario(

@@ -1,0 +1,85 @@
+/** What an import has to know about the queues of the cluster into which it stores jobs. */
+
+import type { ShardLayout } from "../../client/values/shard-key.ts";
+import { sendTransaction } from "../../server/features/keys/transaction.ts";
+import {
+  duePrefix,
+  failedQueue,
+  jobOfKey,
+  jobToken,
+  jobValueKey,
+} from "../../server/state/commands/job-rows.ts";
+import type { CommandStore } from "../../server/store/command-store.ts";
+import { renderKey } from "../../server/store/format/terminal-text.ts";
+import { StoreRefused } from "./batches.ts";
+
+export type JobStore = Pick<CommandStore, "send" | "list"> & {
+  readonly layout: ShardLayout | null;
+};
+
+const pageRowsMax = 1_000;
+
+export class TargetQueues {
+  readonly #store: JobStore;
+  readonly #takenIds = new Map<string, ReadonlySet<string>>();
+  #hasOptions = false;
+
+  constructor(store: JobStore) {
+    this.#store = store;
+  }
+
+  /** The ids of the jobs and schedules that the queue has now. Throws a `StoreRefused`. */
+  async idsIn(queue: string): Promise<Set<string>> {
+    const ids = new Set<string>();
+    for await (const key of this.#keysBelow(duePrefix(queue))) ids.add(jobOfKey(key)?.id ?? "");
+    return ids;
+  }
+
+  /**
+   * The ids that were taken at the first call for this queue. A job moves between a queue and its queue of failed jobs, and may
+   * be remembered after its end. Throws a `StoreRefused`.
+   */
+  async takenIdsOf(queue: string): Promise<ReadonlySet<string>> {
+    const known = this.#takenIds.get(queue);
+    if (known !== undefined) return known;
+    const ids = await this.idsIn(queue);
+    const origin = queue.replace(/\/failed$/, "");
+    const valuePrefix = jobValueKey(origin, "");
+    try {
+      for (const id of await this.idsIn(origin === queue ? failedQueue(queue) : origin))
+        ids.add(id);
+      for await (const key of this.#keysBelow(valuePrefix)) {
+        if (key.endsWith(".done")) ids.add(key.slice(valuePrefix.length, -".done".length));
+      }
+    } catch (error) {
+      // The token may have rights only on the keys of this queue.
+      if (!(error instanceof StoreRefused) || error.failure.code !== "forbidden") throw error;
+    }
+    this.#takenIds.set(queue, ids);
+    return ids;
+  }
+
+  /** Throws a `StoreRefused` unless the cluster has the feature `job-options`. Without it, workers miss lanes and ignore a pause. */
+  async requireOptions(queue: string): Promise<void> {
+    if (this.#hasOptions) return;
+    // The status needs the right `monitor`. This transaction needs the feature, and changes nothing, because `else` does not run.
+    const finish = { op: "finishJob", queue, token: jobToken(0, "_") };
+    const done = await sendTransaction(this.#store, { then: [], else: [finish] });
+    this.#hasOptions = done.ok;
+    if (done.ok) return;
+    if (done.code !== "conflict" && done.code !== "bad_request") throw new StoreRefused(done);
+    const has = `the queue ${renderKey(queue)} has a priority, a date, a schedule, a pause or a rate limit`;
+    const detail = `${has}, which this cluster would ignore; upgrade all nodes to version 1.1.0 or later first`;
+    throw new StoreRefused({ ok: false, code: "conflict", detail, outcome: "not_applied" });
+  }
+
+  async *#keysBelow(prefix: string): AsyncGenerator<string> {
+    let after: string | null = null;
+    do {
+      const page = await this.#store.list({ prefix, limit: pageRowsMax, keysOnly: true, after });
+      if (!page.ok) throw new StoreRefused(page);
+      for (const { key } of page.rows) yield key;
+      after = page.more ? page.last : null;
+    } while (after !== null);
+  }
+}
