@@ -1,9 +1,10 @@
-/** Finds the times at which the data of a replica makes something happen: expiry, pending calls of objects, and jobs. */
+/** Finds the times at which the data of a replica makes something happen: expiry, pending calls of objects, jobs, schedules and rate limits. */
 
 import { placeOfIndexKey } from "../client/objects/call-rows.ts";
 import { nowMsOf } from "../node/service/runner/runner-shard.ts";
+import { JobGate } from "../server/state/keys/job-gate.ts";
 import { jobStateIn } from "../server/state/keys/job-state.ts";
-import { partsOfToken } from "../server/state/commands/job-rows.ts";
+import { dueInMsOf, jobOfKey } from "../server/state/commands/job-rows.ts";
 import type { Row } from "../server/state/commands/row.ts";
 import { leaseOfKey } from "../server/state/keys/hidden-rows.ts";
 
@@ -21,16 +22,30 @@ interface Clocks {
 }
 
 export function* dueTimesIn(rows: Iterable<Row>, clocks: Clocks): Generator<DueTime> {
-  for (const { key, value, expiresMs } of rows) {
+  const jobClocks = { logMs: clocks.logTimeMs, wallMs: clocks.wallMs };
+  const gateRows = new Map<string, Row>();
+  const limitedQueues = new Set<string>();
+  for (const row of rows) {
+    const { key, value, expiresMs } = row;
     if (expiresMs !== undefined)
       yield { inMs: expiresMs - clocks.logTimeMs, of: leaseOfKey(key) === null ? "key" : "lease" };
     const call = key.includes("///due.") ? placeOfIndexKey(key) : null;
     if (call !== null) yield { inMs: call.at - nowMsOf(clocks), of: "call" };
-    const job = partsOfToken(/\/due\/([^/]+)$/.exec(key)?.[1] ?? "");
+    const job = jobOfKey(key);
     if (job !== null)
-      yield {
-        inMs: job.dueMs - clocks.logTimeMs,
-        of: jobStateIn(value).isTaken ? "takenJob" : "job",
-      };
+      yield { inMs: dueInMsOf(job, jobClocks), of: jobStateIn(value).isTaken ? "takenJob" : "job" };
+    const [, queue] = /^(.+)\/due\/~(?:limit|used)$/s.exec(key) ?? [];
+    if (queue === undefined) continue;
+    gateRows.set(key, row);
+    limitedQueues.add(queue);
+  }
+  // Jobs that are due wait until the rate limit has room again.
+  for (const queue of limitedQueues) {
+    const { room, openMs } = new JobGate(
+      queue,
+      (key) => gateRows.get(key) ?? null,
+      jobClocks.logMs,
+    );
+    if (room === 0) yield { inMs: openMs - jobClocks.logMs, of: "job" };
   }
 }

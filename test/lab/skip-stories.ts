@@ -121,6 +121,28 @@ export const skipStories: Readonly<Record<string, FullStory>> = {
     assertDays(times, startMs, [1, 2, 3, 5]);
   },
 
+  async "a worker gets dates, occurrences and jobs behind a rate limit in time"(lab) {
+    const [startMs, jobs, stop] = [Date.now(), lab.kv.jobs("{mail}"), new AbortController()];
+    const [limited, times] = [lab.kv.jobs("{limited}"), new Map<string, number[]>()];
+    await lab.kv.put("{limited}/first write", "");
+    await jobs.add("dated", { at: startMs + 2 * dayMs, priority: 3 });
+    await jobs.schedule("often", { every: "10d" }, "often");
+    await lab.kv.jobs("{unread}").schedule("no worker", { every: "1s" }, "");
+    await limited.limit({ max: 1, per: "3d" });
+    for (let count = 0; count < 3; count++) await limited.add("limited");
+    const note = (name: string) => void times.set(name, [...(times.get(name) ?? []), Date.now()]);
+    const working = [jobs, limited].map((each) =>
+      each.work((job) => note(job.text()), { signal: stop.signal }),
+    );
+    await lab.skip("30d");
+    stop.abort();
+    await Promise.all(working);
+    assertDays(times.get("dated") ?? [], startMs, [2]);
+    assertDays(times.get("limited") ?? [], startMs, [0, 3, 6]);
+    const firstMs = Math.ceil(startMs / (10 * dayMs)) * 10 * dayMs;
+    assertDays(times.get("often") ?? [], firstMs, [0, 10, 20]);
+  },
+
   async "a lock that a client renews stays held, and the next client gets it in time"(lab) {
     const startMs = Date.now();
     const lock = await lab.kv.lock("deploy", { ttl: "1d" });
