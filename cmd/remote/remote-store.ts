@@ -298,7 +298,13 @@ function takeRemoteJob(kv: Client, queue: string, { leaseMs, waitMs, gone }: Tak
       signal: gone,
     });
     if (held === undefined) return { job: null };
-    const { token, attempt, value, contentType = null } = held;
-    return { job: { token, attempt, value: { value, contentType } } };
+    const { token, attempt, value, contentType = null, id, attemptsLeft } = held;
+    const wantsResult = held.wantsResult === true || undefined;
+    const schedule = held.schedule && {
+      name: held.schedule.name,
+      atMs: held.schedule.at.getTime(),
+    };
+    const more = { id, attemptsLeft, wantsResult, schedule } as const;
+    return { job: { token, attempt, value: { value, contentType }, ...more } };
   });
 }

@@ -36,11 +36,18 @@ interface Running {
   readonly why: () => string;
 }
 
-/** Resolves to the exit code of the command. Signals are passed on to it. Call `untilSignalled` first. */
+interface Ending {
+  /** The exit code, as a shell reports it. */
+  readonly code: number;
+  /** Continues "the command". */
+  readonly how: string;
+}
+
+/** Resolves when the command has ended. Signals are passed on to it. Call `untilSignalled` first. */
 export function runCommand(
   [program, ...words]: CommandWords,
   { variables, input, lost, why }: Running,
-): Promise<number> {
+): Promise<Ending> {
   const env = { ...givenEnvironment, ...variables };
   const options: SpawnOptions = { stdio: [input ? "pipe" : "inherit", "inherit", "inherit"], env };
   // Runtimes reset the signals of a child process, but under `nohup`, the command must ignore SIGHUP too.
@@ -63,18 +70,20 @@ export function runCommand(
       kill = setTimeout(() => child.kill("SIGKILL"), killMs);
     };
     lost.addEventListener("abort", stop);
-    const end = (code: number): void => {
+    const end = (code: number, how: string): void => {
       clearTimeout(kill);
       lost.removeEventListener("abort", stop);
-      resolve(code);
+      resolve({ code, how });
     };
     child.on("error", (error: NodeJS.ErrnoException) => {
       if (child.pid !== undefined) return;
-      printStderr(`kv: ${program} cannot be started (${error.code ?? error.message})`);
-      end(error.code === "ENOENT" ? notFoundCode : notRunnableCode);
+      const how = `cannot be started (${error.code ?? error.message})`;
+      printStderr(`kv: ${program} ${how}`);
+      end(error.code === "ENOENT" ? notFoundCode : notRunnableCode, how);
     });
     child.on("exit", (code, signal) => {
-      end(code ?? (signal === null ? signalCode : codeAfter(signal)));
+      if (signal === null) end(code ?? signalCode, `has ended with exit code ${code}`);
+      else end(codeAfter(signal), `was ended by ${signal}`);
     });
     if (lost.aborted) stop();
   });

@@ -103,6 +103,10 @@ const shellUsage = (usage: string): string =>
     .replaceAll(/ ([A-Z]+)/g, " <$1>")
     .toLowerCase();
 
+/** A long list is cut, because the help of the command has all actions. */
+const actionsText = (names: readonly string[]): string =>
+  names.length > 12 ? `${names.slice(0, 8).join(", ")} and more` : names.join(", ");
+
 function requestCommand(family: Family): Subcommand {
   const { family: name, subject, inShell } = family;
   const { actions, flags, commands, ...atPrompt } = usageOf(name);
@@ -114,7 +118,7 @@ function requestCommand(family: Family): Subcommand {
     group: groups[subject],
     example: `kv ${atPrompt.example}`,
     ...inShell,
-    help: needsAction ? `${help}: ${Object.keys(actions).join(", ")}` : help,
+    help: needsAction ? `${help}: ${actionsText(Object.keys(actions))}` : help,
     flags: { ...shellFlags[name], ...flags, ...(isData ? keyspaceFlags : {}), ...clientFlags },
     actions,
     footer: aboutRequests,

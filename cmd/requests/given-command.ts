@@ -32,7 +32,8 @@ export async function givenCommand(
   options: ClientOptions,
 ): Promise<DeclaredQuestion> {
   if (name === "txn") return transactionCommand(words, options);
-  const known = takesValue(name, words) ? await withValue(words, options, name) : words;
+  const before = wordsBeforeValue.get(name === "job" ? `job ${words[0]}` : name);
+  const known = before === undefined ? words : await withValue(words, options, before);
   return questionIn(parseWords(name, known, options.flags));
 }
 
@@ -42,8 +43,13 @@ function questionIn(parsed: Parsed): DeclaredQuestion {
   return parsed.command as DeclaredQuestion;
 }
 
-const takesValue = (name: string, [action]: readonly string[]): boolean =>
-  name === "put" || name === "append" || (name === "job" && action === "add");
+/** For each command that takes a value, the number of words between its first word and the value. */
+const wordsBeforeValue = new Map([
+  ["put", 1],
+  ["append", 1],
+  ["job add", 2],
+  ["job schedule", 3],
+]);
 
 /**
  * Adds the value after the key, or after the name of the queue, if it comes from a file or from standard input. A word after `--` is always
@@ -52,9 +58,8 @@ const takesValue = (name: string, [action]: readonly string[]): boolean =>
 async function withValue(
   words: readonly string[],
   { file, wordsBehind }: ClientOptions,
-  name: string,
+  before: number,
 ): Promise<readonly (string | Uint8Array)[]> {
-  const before = name === "job" ? 2 : 1;
   const [value, ...more] = words.slice(before);
   if (words.length < before) return words;
   const isLiteral = wordsBehind !== null && words.length - wordsBehind <= 1;

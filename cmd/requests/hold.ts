@@ -18,6 +18,7 @@ import { runCommand, untilSignalled, type CommandWords } from "./child-command.t
 import type { jobTakeCommand } from "../../server/features/jobs/operations.ts";
 import type { ValuesOf } from "../../server/store/field.ts";
 import { directClient } from "../remote/direct-client.ts";
+import { ReasonTransport } from "./reason-transport.ts";
 
 type HoldQuestion = EnterValues & { readonly kind: QueueKind };
 
@@ -48,7 +49,7 @@ export async function runHolding(
   try {
     if (heard.aborted) return heard.reason as number;
     const [variables, lost] = [variablesOf(question, lock), lock.signal];
-    const code = await runCommand(command, { variables, lost, why: () => lossOf(lock) });
+    const { code } = await runCommand(command, { variables, lost, why: () => lossOf(lock) });
     return lost.aborted ? exitCodes.unreachable : code;
   } finally {
     // If no node can be reached, the lock expires with its lease.
@@ -87,7 +88,8 @@ export async function runJob(
   command: CommandWords,
   { endpoints, keyspace }: DataTarget,
 ): Promise<number | Failure> {
-  const jobs = directClient(endpoints, { keyspace }).jobs(queue);
+  const transport = new ReasonTransport();
+  const jobs = directClient(endpoints, { keyspace }, transport).jobs(queue);
   // After a signal, a job that is on its way is given back.
   const signal = untilSignalled();
   const taken = await answered(async () => ({ job: await jobs.take({ ttl, wait, signal }) }));
@@ -98,12 +100,13 @@ export async function runJob(
     printStderr("no job");
     return exitCodes.refused;
   }
-  const code = await runCommand(command, {
-    variables: { KV_JOB_ATTEMPT: String(job.attempt) },
+  const { code, how } = await runCommand(command, {
+    variables: { KV_JOB_ID: job.id, KV_JOB_ATTEMPT: String(job.attempt) },
     input: job.value,
     lost: job.signal,
     why: () => "the job is lost, and another client may do it; the command is stopped",
   });
+  transport.reason = `the command ${how}`;
   const ended = await answered(async () => {
     await (code === 0 ? job.finish() : job.giveBack());
     return {};

@@ -9,7 +9,7 @@ import { pipesVariable } from "../process/private-file.ts";
 
 /** The environment at the start of the process. Commands that kv runs get it unchanged. */
 export const givenEnvironment: NodeJS.ProcessEnv = { ...process.env };
-// A command that runs while a lock is held needs a token, but never the secret of the nodes.
+// A command that runs while a lock or a job is held needs a token, but never the secret of the nodes.
 delete givenEnvironment["KV_SECRET"];
 
 const proxyVariables = ["HTTP_PROXY", "http_proxy", "ALL_PROXY", "all_proxy"];
@@ -45,6 +45,8 @@ const variables: readonly string[] = [
   "KV_LOCK_LEASE",
   "KV_ELECTION_TOKEN",
   "KV_ELECTION_LEASE",
+  "KV_JOB_ID",
+  "KV_JOB_ATTEMPT",
 ];
 
 export const isKnownVariable = (name: string): boolean => variables.includes(name);

@@ -43,7 +43,7 @@ const tokenNames = Object.keys(rightsOfTokens);
 const tokenIdOf = (name: string): string => `aaaaaaaaaaa${tokenNames.indexOf(name)}`;
 const tokenOf = (name: string): string => `kv_${tokenIdOf(name)}_${name.padEnd(43, "x")}`;
 
-const jobToken = /\b\d{14}-[0-9a-f]{20}\b/g;
+const jobToken = /(?:~r\d{3}w?\.|\b)\d{14}-(?:[0-9a-f]{20}|[a-z]+)\b/g;
 
 /** What differs between runs, in JSON and in text. */
 const varying: readonly (readonly [RegExp, string])[] = [
@@ -56,7 +56,7 @@ const varying: readonly (readonly [RegExp, string])[] = [
   [/(?<![\w.])[12]\d{12}\b/g, "<time>"],
   [/("(?:version|gitCommit|stateHash)": ?)(?:"[^"]*"|null)/g, '$1"…"'],
   [
-    /("(?:uptimeSeconds|freeBytes|residentBytes|ageMs|tookMs|atMs|lagMs|snapshotIndex|receivedBytes)": ?)[\d.e-]+/g,
+    /("(?:uptimeSeconds|freeBytes|residentBytes|ageMs|tookMs|atMs|dueInMs|oldestDueMs|lagMs|snapshotIndex|receivedBytes)": ?)[\d.e-]+/g,
     "$1…",
   ],
   [/("(?:counts)": ?)\[[^\]]*\]/g, "$1[…]"],

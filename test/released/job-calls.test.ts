@@ -4,7 +4,9 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { json, type Client } from "../../client/client.ts";
+import { RemoteStore } from "../../cmd/remote/remote-store.ts";
 import type { Lab, simulate } from "../../lab/simulate.ts";
+import { LineExecutor } from "../../repl/line-executor.ts";
 import { shared } from "../e2e/scope.ts";
 import { skipped } from "../harness/skipped.ts";
 import { startWorker, taken, until } from "../lab/job-scene.ts";
@@ -59,6 +61,21 @@ story("each newer call is rejected with `not_implemented`, and changes nothing",
   }
   await job.finish({ result: "ignored" });
   assert.is(await kv.count({ prefix: "mail/" }), 0);
+});
+
+story("each newer command says that it needs newer nodes", async (client) => {
+  const executor = new LineExecutor(new RemoteStore([], { client }));
+  const held = "q 00000000000001-a";
+  const lines = [
+    ...["add q x --id a", "add q x --priority -1", "get q a", "list q", "status q", "cancel q a"],
+    ...["retry q", "pause q", "resume q", "limit q 1 1s", "unlimit q", "schedules q"],
+    ...["schedule q s x --every 1s", "unschedule q s"],
+    ...[`fail ${held}`, `back ${held} --error x`, `finish ${held} --result x`],
+  ];
+  for (const line of lines) {
+    const { text } = await executor.execute(`job ${line}`, { columns: null });
+    assert.match(text ?? "", "needs nodes of version 1.1.0 or later", `${line}: ${text}`);
+  }
 });
 
 story("a typed worker with a timeout gives jobs back without a reason", async (kv, lab) => {

@@ -48,6 +48,7 @@ const cases: [name: string, keys: string[], before: string, after: string][] = [
   ["a level", [], "get k --level lo", "get k --level local "],
   ["what is done with a lock", [], "lock ac", "lock acquire "],
   ["what is done with a job", [], "job ta", "job take "],
+  ["a state of jobs as a flag", [], "job list q --st", "job list q --state "],
   ["a write that is traced", [], "trace pu", "trace put "],
   ["a flag of what takes flags", [], "lock acquire a --wa", "lock acquire a --wait "],
   ["no flag of what takes none", [], "lock show a --wa", "lock show a --wa"],

@@ -80,6 +80,7 @@ export class MemoryStore extends RowsClient implements CommandStore {
   readonly #reach = {
     port: { store: this },
     node: {
+      wallMs: () => this.timeMs,
       jobs: {
         replica: this,
         wallMs: () => this.timeMs,

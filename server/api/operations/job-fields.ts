@@ -87,6 +87,7 @@ const wallTimeField = withTraits(
   ),
   {
     label: "DATE",
+    toWire: (ms) => new Date(ms).toISOString(),
     jsonSchema: { oneOf: [{ type: "string", format: "date-time" }, { type: "integer" }] },
   },
 );

@@ -2,20 +2,40 @@
 
 import * as v from "valibot";
 import { writtenKind } from "../../api/operations/answer-kinds.ts";
-import { operation } from "../../api/operations/command.ts";
+import { operation, ownCommand } from "../../api/operations/command.ts";
 import { durationField } from "../../api/operations/common-fields.ts";
 import { jobIdField } from "../../api/operations/job-fields.ts";
 import type { HttpOperation } from "../../api/operations/operation.ts";
-import { countField, documented, namedObject, natural, optionalField } from "../../store/field.ts";
+import { sendOperation } from "../../api/operations/sending.ts";
+import { partlyApplied } from "../../store/failure.ts";
+import {
+  countField,
+  documented,
+  namedObject,
+  natural,
+  optionalField,
+  withTraits,
+} from "../../store/field.ts";
+import { counted } from "../../store/format/counted.ts";
+import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { idInKeys } from "../../store/new-jobs.ts";
 import { ofQueue } from "./fields.ts";
 import { cancelJob, retryJobs, setLimit, setPause } from "./job-control.ts";
+import { limitText, olderNodeText, withOlderNodes } from "./job-text.ts";
 import { accessTo } from "./queue-access.ts";
 
 const changed = writtenKind(
   "The queue is changed.",
   namedObject("ChangedQueue", { revision: natural }),
 );
+
+/** The command that changes a setting of a queue, and says `done`. */
+const changing = (name: string, help: string, done: string) => ({
+  name,
+  help,
+  explain: olderNodeText,
+  reply: (answer: { revision: number }) => reply(`${done}, revision ${answer.revision}`, answer),
+});
 
 export const cancelJobOperation = operation({
   id: "cancelJob",
@@ -28,6 +48,17 @@ export const cancelJobOperation = operation({
     namedObject("CancelledJob", { cancelled: v.boolean(), revision: natural }),
   ),
   run: (_, { queue, id }, call) => cancelJob(accessTo(queue, call), idInKeys(id), call.once),
+  command: {
+    name: "job cancel",
+    help: "Delete a job that is due, delayed or failed",
+    example: "job cancel mail welcome-7",
+    words: ["queue", "id"],
+    explain: olderNodeText,
+    reply: (answer) =>
+      answer.cancelled
+        ? reply(`cancelled, revision ${answer.revision}`, answer)
+        : nothing("not cancelled: the job is taken or has finished, or the id is unknown", answer),
+  },
 });
 
 export const retryJobsOperation = operation({
@@ -55,6 +86,34 @@ export const retryJobsOperation = operation({
     retryJobs(accessTo(queue, call), { id: id && idInKeys(id), beforeMs: before }, call.once),
 });
 
+/** The command sends as many requests as the failed jobs need. */
+export const retryCommand = ownCommand({
+  name: "job retry",
+  help: "Give a failed job all its tries again; without ID, all failed jobs",
+  fields: { ...ofQueue, id: v.optional(jobIdField) },
+  words: ["queue", "id"],
+  isWrite: true,
+  async run(store, { queue, id }, signal) {
+    let retried = 0;
+    for (let before: number | undefined, more = true; more;) {
+      const done = await sendOperation(
+        store,
+        retryJobsOperation,
+        { queue, id, before },
+        { signal },
+      );
+      if (!done.ok && retried === 0) return withOlderNodes(done);
+      if (!done.ok)
+        return partlyApplied(done, `${counted(retried, "job was", "jobs were")} retried`);
+      retried += done.answer.retried;
+      ({ before, more } = done.answer);
+    }
+    return id !== undefined && retried === 0
+      ? nothing("not retried: no failed job has this id", { retried })
+      : reply(`retried ${counted(retried, "job", "jobs")}`, { retried });
+  },
+});
+
 export const pauseQueue = operation({
   id: "pauseQueue",
   summary: "Lets no worker take a job. Jobs can still be added and finished",
@@ -62,6 +121,7 @@ export const pauseQueue = operation({
   path: ofQueue,
   answer: changed,
   run: (_, { queue }, call) => setPause(accessTo(queue, call), true, call.once),
+  command: changing("job pause", "Let no worker take a job", "paused"),
 });
 
 export const resumeQueue = operation({
@@ -71,7 +131,10 @@ export const resumeQueue = operation({
   path: ofQueue,
   answer: changed,
   run: (_, { queue }, call) => setPause(accessTo(queue, call), false, call.once),
+  command: changing("job resume", "End the pause of a queue", "resumed"),
 });
+
+const takesMax = countField(1, 1_000_000_000);
 
 export const limitQueue = operation({
   id: "limitQueue",
@@ -81,16 +144,23 @@ export const limitQueue = operation({
   body: {
     component: "RateLimit",
     fields: {
-      max: documented(
-        countField(1, 1_000_000_000),
-        "Maximum number of takes in any time of the length `per`.",
-      ),
+      max: documented(takesMax, "Maximum number of takes in any time of the length `per`."),
       per: durationField,
     },
   },
   answer: changed,
   run: (_, { queue, max, per }, call) =>
     setLimit(accessTo(queue, call), { max, perMs: per }, call.once),
+  command: {
+    name: "job limit",
+    help: "Let all workers together take at most MAX jobs in any TIME",
+    example: "job limit mail 100 1m",
+    fields: { max: withTraits(takesMax, { label: "MAX" }) },
+    words: ["queue", "max", "per"],
+    explain: olderNodeText,
+    reply: (answer, { max, per }) =>
+      reply(`at most ${limitText({ max, perMs: per })}, revision ${answer.revision}`, answer),
+  },
 });
 
 export const unlimitQueue = operation({
@@ -100,6 +170,7 @@ export const unlimitQueue = operation({
   path: ofQueue,
   answer: changed,
   run: (_, { queue }, call) => setLimit(accessTo(queue, call), null, call.once),
+  command: changing("job unlimit", "Remove the rate limit", "no limit"),
 });
 
 export const controlOperations: readonly HttpOperation[] = [

@@ -29,6 +29,10 @@ export const contentFlags = {
   keepResult: "keep the result for this time",
 };
 
+export const ttlHelp = `the job returns after this time (default: ${jobLeaseMsDefault / 1_000}s)`;
+export const delayHelp = "the job can be taken after this time";
+export const waitHelp = "maximum time to wait for a job, or for its end (default: 0)";
+
 /** The place at which a listing continues. */
 export const cursorField = optionalField(
   v.message(

@@ -7,15 +7,19 @@ import { heldAtMost, lengthField, timeParameter } from "../../api/operations/com
 import { jobIdField } from "../../api/operations/job-fields.ts";
 import type { HttpOperation } from "../../api/operations/operation.ts";
 import { documented, namedObject, natural, optionalField } from "../../store/field.ts";
+import { renderTime } from "../../store/format/time-text.ts";
 import { clocksOf } from "../../store/job-surroundings.ts";
 import { idInKeys } from "../../store/new-jobs.ts";
 import { cursorField, nextCursor, ofQueue } from "./fields.ts";
 import { infoOf, jobInfo, listedStates } from "./job-info.ts";
 import { awaitJobEnd } from "./job-lookup.ts";
+import { factsReply, limitText, olderNodeText } from "./job-text.ts";
 import { accessTo } from "./queue-access.ts";
 import { listJobs, statusOf } from "./queue-survey.ts";
 
-const listedJobsMax = 1_000;
+export const listedJobsMax = 1_000;
+
+export const stateField = v.picklist(listedStates, `one of ${listedStates.join(", ")}`);
 
 export const getJob = operation({
   id: "getJob",
@@ -49,7 +53,7 @@ export const listJobsOperation = operation({
   route: "GET /v1/jobs/{queue}/list",
   path: ofQueue,
   query: {
-    state: v.picklist(listedStates, `one of ${listedStates.join(", ")}`),
+    state: stateField,
     limit: documented(v.optional(lengthField(listedJobsMax), 100), "Maximum number of jobs."),
     after: cursorField,
   },
@@ -82,6 +86,24 @@ export const queueStatus = operation({
     }),
   ),
   run: async (_, { queue }, call) => ({ ...(await statusOf(accessTo(queue, call))), queue }),
+  command: {
+    name: "job status",
+    help: "Count the jobs by state, and show the pause and the rate limit",
+    explain: olderNodeText,
+    reply(status) {
+      const { due, delayed, taken, failed, oldestDueMs, paused, limit } = status;
+      const facts = {
+        due: String(due),
+        delayed: String(delayed),
+        taken: String(taken),
+        failed: String(failed),
+        oldest: oldestDueMs === 0 ? "" : `due for ${renderTime(oldestDueMs)}`,
+        paused: paused ? "yes" : "no",
+        limit: limit === null ? "none" : limitText(limit),
+      };
+      return factsReply(facts, status);
+    },
+  },
 });
 
 export const lookupOperations: readonly HttpOperation[] = [getJob, listJobsOperation, queueStatus];

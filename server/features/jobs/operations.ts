@@ -5,7 +5,6 @@ import { shardKeyOfPrefix } from "../../../client/values/shard-key.ts";
 import { jsonKind, readKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
 import {
-  booleanField,
   heldAtMost,
   longWaitField,
   pauseField,
@@ -14,54 +13,41 @@ import {
 import { newJobFields, newJobOf } from "../../api/operations/job-fields.ts";
 import type { HttpOperation, PathPrefix } from "../../api/operations/operation.ts";
 import { defaultLimits } from "../../limits.ts";
-import { partsOfToken } from "../../state/commands/job-rows.ts";
 import { badRequest } from "../../store/failure.ts";
-import {
-  documented,
-  namedObject,
-  natural,
-  optionalField,
-  refusedIf,
-  withTraits,
-} from "../../store/field.ts";
+import { documented, namedObject, natural, optionalField } from "../../store/field.ts";
 import { counted } from "../../store/format/counted.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { renderKey, renderValue } from "../../store/format/terminal-text.ts";
 import { jobCounts } from "../../store/jobs.ts";
 import { queueWithoutShardKey } from "../../store/new-jobs.ts";
 import { jobBatchOperations } from "./batch-operations.ts";
-import { controlOperations } from "./control-operations.ts";
-import { contentFlags, jobLease, ofQueue, takenJob, takenJobJson } from "./fields.ts";
+import { controlOperations, retryCommand } from "./control-operations.ts";
+import {
+  contentFlags,
+  delayHelp,
+  jobLease,
+  ofQueue,
+  takenJob,
+  takenJobJson,
+  ttlHelp,
+  waitHelp,
+} from "./fields.ts";
 import { jobsOf } from "./job-queues.ts";
+import { olderNodeText } from "./job-text.ts";
+import { lookupCommands } from "./lookup-commands.ts";
 import { lookupOperations } from "./lookup-operations.ts";
 import { accessTo } from "./queue-access.ts";
 import { countsOf } from "./queue-survey.ts";
-import { scheduleOperations } from "./schedule-operations.ts";
+import { scheduleOperations, schedulesCommand } from "./schedule-operations.ts";
+import {
+  backCommand,
+  failCommand,
+  finishCommand,
+  finishJob,
+  giveJobBack,
+  renewJob,
+} from "./token-operations.ts";
 
-const tokenOfJob = withTraits(
-  v.pipe(
-    documented(v.string(), "The `token` of the job, from the last answer about it."),
-    refusedIf(
-      (text) => partsOfToken(text) === null,
-      (field) =>
-        badRequest("the path does not name a job; use the `token` that POST has returned", field),
-    ),
-  ),
-  {
-    label: "TOKEN",
-    badWord: ({ name }) => [`${name} needs the token of a job`, "job take prints it"],
-  },
-);
-
-const ofJob = { ...ofQueue, token: tokenOfJob };
-
-const errorBytesMax = 1_024;
-
-const ttlHelp = `the job returns after this time (default: ${jobLease.default})`;
-const delayHelp = "the job can be taken after this time";
-
-/** `token` is null if the job has failed for good. */
-const movedJob = namedObject("MovedJob", { token: v.nullable(v.string()), revision: natural });
 const addedJob = namedObject("AddedJob", {
   token: documented(v.nullable(v.string()), "`null` if the id is taken."),
   revision: natural,
@@ -69,8 +55,6 @@ const addedJob = namedObject("AddedJob", {
   id: v.optional(v.string()),
   added: optionalField(v.boolean(), "False if the id is taken."),
 });
-const lost = { 409: "The job has another token now, or is finished." };
-
 const addJob = operation({
   id: "addJob",
   summary: "Adds a job",
@@ -103,10 +87,12 @@ const addJob = operation({
       keepId: "the id stays taken for this time after the job has ended (default: 1d)",
       keepResult: contentFlags.keepResult,
     },
-    reply: (added) =>
-      added.added === false
-        ? reply("not added: the id is taken", added)
-        : reply(`added, revision ${added.revision}`, added),
+    explain: olderNodeText,
+    reply(added, { id }) {
+      if (added.added === false) return reply("not added: the id is taken", added);
+      const remark = id === undefined && added.id !== undefined ? `id ${added.id}` : null;
+      return reply(`added, revision ${added.revision}`, added, { remark });
+    },
   },
 });
 
@@ -154,7 +140,7 @@ export const jobTakeCommand = ownCommand({
   help: "Take the job that is due first",
   fields: { ...ofQueue, ttl: jobLease, wait: v.optional(longWaitField, "0") },
   words: ["queue"],
-  flags: { ttl: ttlHelp, wait: "maximum time to wait for a job (default: 0)" },
+  flags: { ttl: ttlHelp, wait: waitHelp },
   isWrite: true,
   ifInterrupted: "a job that was taken returns after its lease",
   withProgram: [
@@ -166,109 +152,9 @@ export const jobTakeCommand = ownCommand({
     if (!taken.ok) return taken;
     const { job } = taken;
     if (job === null) return nothing("no job", { job });
-    const more = { bytes: job.value.value, remark: `token ${job.token}, try ${job.attempt}` };
+    const id = job.id === undefined ? "" : `, id ${renderKey(job.id)}`;
+    const more = { bytes: job.value.value, remark: `token ${job.token}, try ${job.attempt}${id}` };
     return reply(() => renderValue(more.bytes), { job: takenJobJson(job) }, more);
-  },
-});
-
-const finishJob = operation({
-  id: "finishJob",
-  summary: "Finishes a job, or cancels one that no client has taken",
-  route: "DELETE /v1/jobs/{queue}/{token}",
-  path: ofJob,
-  answer: writtenKind(
-    "The job is gone.",
-    namedObject("FinishedJob", { finished: v.boolean(), revision: natural }),
-  ),
-  errors: lost,
-  run: async (_, { queue, token }, call) => ({
-    ...(await jobsOf(call).finish(queue, token, call.once)),
-    finished: true,
-  }),
-  command: {
-    name: "job finish",
-    help: "End a job that was taken, or cancel another one",
-    reply: (finished) => reply(`finished, revision ${finished.revision}`, finished),
-  },
-});
-
-const renewJob = operation({
-  id: "renewJob",
-  summary: "Renews the lease of a job, which gets another token",
-  route: "POST /v1/jobs/{queue}/{token}/renew",
-  path: ofJob,
-  body: { component: "Renew", fields: { ttl: jobLease }, isOptional: true },
-  answer: writtenKind("The new token.", movedJob),
-  errors: lost,
-  run: (_, { queue, token, ttl }, call) => jobsOf(call).renew(queue, token, ttl, call.once),
-  command: {
-    name: "job renew",
-    help: "Keep a job for longer; it gets a new token",
-    flags: { ttl: ttlHelp },
-    reply: (moved) => reply(moved.token, moved),
-  },
-});
-
-/** A longer error is cut, because a rejection would keep the job from being given back. */
-const errorField = withTraits(
-  v.pipe(
-    v.string("a string"),
-    v.transform((text) => {
-      const { read } = new TextEncoder().encodeInto(text, new Uint8Array(errorBytesMax));
-      return text.slice(0, read).toWellFormed();
-    }),
-  ),
-  { label: "TEXT", jsonSchema: { type: "string" } },
-);
-
-const giveJobBack = operation({
-  id: "giveJobBack",
-  summary: "Gives a job back, for another try after `delay`",
-  route: "POST /v1/jobs/{queue}/{token}/back",
-  path: ofJob,
-  body: {
-    component: "Back",
-    fields: {
-      delay: v.optional(pauseField),
-      tried: documented(
-        v.nullish(booleanField),
-        "If false, this try does not count, and the job is due first.",
-      ),
-      suspect: documented(
-        v.nullish(booleanField),
-        "If true, the next taker gets the job as if its lease had run out, so a suspect stays one.",
-      ),
-      error: optionalField(
-        errorField,
-        `Why the try has failed. The first ${errorBytesMax} bytes are kept.`,
-      ),
-      retry: documented(v.nullish(booleanField), "If false, the job fails for good now."),
-    },
-    isOptional: true,
-  },
-  answer: writtenKind("The new token, or `null` if the job has failed.", movedJob),
-  errors: lost,
-  async run(_, { queue, token, delay, tried, suspect, error, retry }, call) {
-    if (retry === false && (delay !== undefined || tried === false))
-      return badRequest(
-        "`retry` is false, so the job is not tried again; leave out `delay` and `tried`",
-        "retry",
-      );
-    return jobsOf(call).giveBack(queue, token, {
-      delayMs: delay,
-      wasTried: tried ?? true,
-      isSuspect: suspect === true,
-      isFinal: retry === false,
-      error,
-      once: call.once,
-    });
-  },
-  command: {
-    name: "job back",
-    help: "Give a job back, so that it is done later",
-    flags: { delay: delayHelp, error: "why the try has failed" },
-    reply: (moved) =>
-      reply(moved.token === null ? "failed: it has no try left" : "given back", moved),
   },
 });
 
@@ -330,7 +216,8 @@ export const jobDeclarations: readonly Declaration[] = [
     inShell: {
       details:
         "kv job take QUEUE -- COMMAND does one job with a command, which reads the value from standard input.\n" +
-        "The job is finished if the command ends with exit code 0. Otherwise it is given back.",
+        "The job is finished if the command ends with exit code 0. Otherwise it is given back, with the\n" +
+        "exit code or the signal as its error. The command finds KV_JOB_ID and KV_JOB_ATTEMPT in its environment.",
       example: "kv job add mail 'to Ada' --delay 5m\n  kv job take mail --wait 1h -- ./send.sh",
     },
     subject: "session",
@@ -339,8 +226,17 @@ export const jobDeclarations: readonly Declaration[] = [
   addJobOperation,
   ...[awaitJob, takeJob].map(onShardOfQueue),
   jobTakeCommand,
-  ...[...lookupOperations, ...controlOperations, ...scheduleOperations].map(onShardOfQueue),
-  ...[finishJob, renewJob, giveJobBack, countJobs, ...jobBatchOperations].map(onShardOfQueue),
+  finishCommand,
+  ...[renewJob, giveJobBack].map(onShardOfQueue),
+  backCommand,
+  failCommand,
+  retryCommand,
+  ...lookupCommands,
+  ...[countJobs, ...lookupOperations, ...controlOperations, ...scheduleOperations].map(
+    onShardOfQueue,
+  ),
+  schedulesCommand,
+  ...[finishJob, ...jobBatchOperations].map(onShardOfQueue),
   { ...otherPaths("due"), pattern: "/v1/jobs/:queue{[^/]*}/due/*" },
   { ...otherPaths("take"), pattern: "/v1/jobs/:queue{[^/]*}/take/*" },
   otherPaths("{token}"),

@@ -2,10 +2,11 @@
 
 import * as v from "valibot";
 import { jsonKind, writtenKind } from "../../api/operations/answer-kinds.ts";
-import { operation } from "../../api/operations/command.ts";
+import { operation, ownCommand } from "../../api/operations/command.ts";
 import { booleanField, durationField } from "../../api/operations/common-fields.ts";
 import { jobContentFields, jobNameField, newJobOf } from "../../api/operations/job-fields.ts";
 import type { HttpOperation } from "../../api/operations/operation.ts";
+import { sendOperation } from "../../api/operations/sending.ts";
 import { badRequest, type Failure } from "../../store/failure.ts";
 import {
   documented,
@@ -13,11 +14,16 @@ import {
   natural,
   optionalField,
   withTraits,
+  type ValueOf,
   type ValuesOf,
 } from "../../store/field.ts";
+import { counted } from "../../store/format/counted.ts";
+import { nothing, reply } from "../../store/format/reply-forms.ts";
+import { renderKey, renderLine } from "../../store/format/terminal-text.ts";
 import { checkCron, type Timing } from "./calendar.ts";
-import { cursorField, nextCursor, ofQueue } from "./fields.ts";
+import { contentFlags, cursorField, nextCursor, ofQueue } from "./fields.ts";
 import { contentJson, contentProperties } from "./job-info.ts";
+import { contentText, dateText, olderNodeText, periodText, withOlderNodes } from "./job-text.ts";
 import { accessTo } from "./queue-access.ts";
 import { changeSchedule, listSchedules } from "./schedules.ts";
 
@@ -103,6 +109,32 @@ export const putSchedule = operation({
     const done = await changeSchedule(accessTo(queue, call), { name, wanted }, call.once);
     return done.ok ? { ...done, nextAtMs: done.nextMs } : done;
   },
+  command: {
+    name: "job schedule",
+    help: "Add a job again and again, by --cron or --every",
+    example: "job schedule mail digest 'to all' --cron '0 8 * * *'",
+    words: ["queue", "name", "value"],
+    flags: {
+      cron: "the times of the jobs, such as '30 2 * * *'",
+      timeZone: "the time zone of --cron, such as Europe/Berlin (default: UTC)",
+      every: "the time between two jobs",
+      catchUp: "add a job for each missed time (default: one for all)",
+      ...contentFlags,
+    },
+    check({ cron, every, timeZone }) {
+      if ((cron === undefined) === (every === undefined))
+        return { problem: ["job schedule needs either --cron or --every", "give one of them"] };
+      if (every === undefined || timeZone === undefined) return null;
+      const problem = [
+        "--time-zone does not apply to --every",
+        "remove it, or use --cron",
+      ] as const;
+      return { at: "timeZone", problem };
+    },
+    explain: olderNodeText,
+    reply: (answer) =>
+      reply(`scheduled, next at ${dateText(answer.nextAtMs)}, revision ${answer.revision}`, answer),
+  },
 });
 
 export const deleteSchedule = operation({
@@ -118,6 +150,17 @@ export const deleteSchedule = operation({
   async run(_, { queue, name }, call) {
     const done = await changeSchedule(accessTo(queue, call), { name, wanted: null }, call.once);
     return done.ok ? { ...done, deleted: done.existed } : done;
+  },
+  command: {
+    name: "job unschedule",
+    help: "Delete a schedule; its jobs stay",
+    example: "job unschedule mail digest",
+    words: ["queue", "name"],
+    explain: olderNodeText,
+    reply: (answer) =>
+      answer.deleted
+        ? reply(`unscheduled, revision ${answer.revision}`, answer)
+        : nothing("no schedule has this name", answer),
   },
 });
 
@@ -154,6 +197,46 @@ export const listSchedulesOperation = operation({
       ...contentJson(job),
     }));
     return { ...listed, schedules };
+  },
+});
+
+type ScheduleInfo = ValueOf<typeof scheduleInfo>;
+
+function cellsOf(schedule: ScheduleInfo): string[] {
+  const { name, cron, timeZone, everyMs, catchUp, priority } = schedule;
+  const times = [
+    everyMs === undefined ? renderLine(`${cron} in ${timeZone}`) : `every ${periodText(everyMs)}`,
+    ...(catchUp ? ["catches up"] : []),
+    ...(priority === 0 ? [] : [`priority ${priority}`]),
+  ];
+  return [renderKey(name), times.join(", "), dateText(schedule.nextAtMs), contentText(schedule)];
+}
+
+export const schedulesCommand = ownCommand({
+  name: "job schedules",
+  help: "List the schedules of a queue",
+  fields: ofQueue,
+  words: ["queue"],
+  isWrite: false,
+  async run(store, { queue }, signal) {
+    // A schedule that moves on between two pages is in both.
+    const byName = new Map<string, ScheduleInfo>();
+    let after: string | undefined;
+    do {
+      const page = await sendOperation(store, listSchedulesOperation, { queue, after }, { signal });
+      if (!page.ok) return withOlderNodes(page);
+      for (const schedule of page.answer.schedules) byName.set(schedule.name, schedule);
+      after = page.answer.next ?? undefined;
+    } while (after !== undefined);
+    const schedules = [...byName.values()];
+    const remark = `(${counted(schedules.length, "schedule", "schedules")})`;
+    if (schedules.length === 0) return reply(null, { schedules }, { remark });
+    const rows = schedules.map(cellsOf);
+    const lines = rows.map(
+      ([name, times, next, value]) => `${name}  ${times}, next at ${next}  ${value}`,
+    );
+    const table = () => ({ header: ["name", "times", "next", "value"], rows });
+    return reply(lines.join("\n"), { schedules }, { remark, table });
   },
 });
 

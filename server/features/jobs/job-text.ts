@@ -1,0 +1,96 @@
+/** Jobs, queues and schedules as the commands print them. Ids, errors, names and values come from programs, so they are escaped. */
+
+import { Buffer } from "node:buffer";
+import type { Failure } from "../../store/failure.ts";
+import { counted } from "../../store/format/counted.ts";
+import { reply, type ReplyForms, type Table } from "../../store/format/reply-forms.ts";
+import { renderKey, renderLine, renderListedValue } from "../../store/format/terminal-text.ts";
+import { renderTime } from "../../store/format/time-text.ts";
+import type { JobInfo } from "./job-info.ts";
+
+/** Nodes before 1.1.0 take `QUEUE/status` for `QUEUE/TOKEN`. A command has checked its words, so these errors have no other cause. */
+const olderTexts =
+  /^`\w+` is not a known field here|^there is no parameter|^the path does not name a job|^`then\[0\]\.op` is "finishJob"/;
+
+/** Null unless the node has rejected the request because its version is older. */
+export const olderNodeText = ({ code, detail }: Failure): string | null =>
+  code === "method_not_allowed" || (code === "bad_request" && olderTexts.test(detail))
+    ? "this command or one of its flags needs nodes of version 1.1.0 or later; upgrade the nodes"
+    : null;
+
+export const withOlderNodes = (failure: Failure): Failure => ({
+  ...failure,
+  detail: olderNodeText(failure) ?? failure.detail,
+});
+
+interface Content {
+  readonly value?: string | undefined;
+  readonly valueBase64?: string | undefined;
+}
+
+export const bytesIn = ({ value = "", valueBase64 }: Content): Uint8Array =>
+  valueBase64 === undefined ? Buffer.from(value) : Buffer.from(valueBase64, "base64");
+
+/** Empty if there is no value. */
+export const contentText = (content: Content = {}): string =>
+  (content.value ?? content.valueBase64) === undefined ? "" : renderListedValue(bytesIn(content));
+
+export const dateText = (wallMs: number): string =>
+  new Date(wallMs).toISOString().replace(".000", "");
+
+export const limitText = ({ max, perMs }: { max: number; perMs: number }): string =>
+  `${counted(max, "job", "jobs")} in ${periodText(perMs)}`;
+
+/** A duration without rounding, in the form that flags accept. */
+export function periodText(ms: number): string {
+  const units = Object.entries({ d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000 });
+  const [unit, size] = units.find(([, each]) => ms % each === 0) ?? ["ms", 1];
+  return `${ms / size}${unit}`;
+}
+
+/** Continues the name of the state. */
+function timeText({ state, dueInMs, endedAtMs }: JobInfo): string {
+  if (endedAtMs !== undefined) return `at ${dateText(endedAtMs)}`;
+  if (dueInMs === undefined) return "";
+  return state === "due" ? `for ${renderTime(-dueInMs)}` : `for another ${renderTime(dueInMs)}`;
+}
+
+export const stateText = (job: JobInfo): string => `${job.state} ${timeText(job)}`.trimEnd();
+
+/** One line for each fact that has a text. */
+export function factsReply(
+  facts: Readonly<Record<string, string>>,
+  json: unknown,
+  isNo = false,
+): ReplyForms {
+  const known = Object.entries(facts).filter(([, text]) => text !== "");
+  const text = known.map(([name, each]) => name.padEnd(10) + each).join("\n");
+  const table = () => ({ header: known.map(([name]) => name), rows: [known.map(([, t]) => t)] });
+  return reply(text, json, { table, isNo });
+}
+
+export const jobFacts = (job: JobInfo) => ({
+  id: renderKey(job.id),
+  state: stateText(job),
+  tries: String(job.attempts),
+  priority: job.priority === 0 ? "" : String(job.priority),
+  schedule: job.schedule === undefined ? "" : renderKey(job.schedule.name),
+  error: renderLine(job.error ?? ""),
+  value: contentText(job),
+  result: contentText(job.result),
+});
+
+export const jobsTable = (jobs: readonly JobInfo[]): Table => ({
+  header: ["id", "state", "tries", "priority", "value", "error"],
+  rows: jobs.map((job) => {
+    const { id, state, tries, value, error } = jobFacts(job);
+    return [id, state, tries, String(job.priority), value, error];
+  }),
+});
+
+export function jobLine(job: JobInfo): string {
+  const { id, state, priority, value, error } = jobFacts(job);
+  const tries = job.attempts === 0 ? "" : counted(job.attempts, "try", "tries");
+  const facts = [state, tries, priority && `priority ${priority}`].filter(Boolean).join(", ");
+  return [id, facts, value, error && `error: ${error}`].filter(Boolean).join("  ");
+}
