@@ -61,7 +61,8 @@ import {
   tokenInResults,
 } from "./job-moves.ts";
 import { dueMsOf, JobSearch, type Waiting } from "./job-search.ts";
-import { addOccurrence } from "./schedules.ts";
+import { correctionMsOf } from "./schedule-stamp.ts";
+import { moveSchedule } from "./schedules.ts";
 
 interface GivingBack {
   readonly delayMs: number | undefined;
@@ -103,10 +104,7 @@ export class JobQueues {
       store,
       node,
       claiming: this.#search.claiming,
-      settle: (queue, token, state) =>
-        token.startsWith(scheduleLane)
-          ? addOccurrence({ store, node, queue }, token)
-          : this.#failOrPostpone(queue, token, state),
+      settle: (queue, token, state) => this.#settle(queue, token, state),
     });
   }
 
@@ -171,9 +169,9 @@ export class JobQueues {
     const before = jobStateIn(due.value);
     this.#search.claiming.add(due.key);
     try {
-      if (isUsedUp(before)) {
-        const failed = await this.#failOrPostpone(queue, from, before);
-        return failed.ok || failed.code === "conflict" ? null : failed;
+      if (isUsedUp(before) || correctionMsOf(due, clocksOf(this.#node)) <= this.#logMs) {
+        const settled = await this.#settle(queue, from, before);
+        return settled.ok || settled.code === "conflict" ? null : settled;
       }
       const nowMs = this.#logMs;
       const taken = await this.exchange.takeOne({ queue, leaseMs, gone }, { row: due, nowMs });
@@ -305,6 +303,13 @@ export class JobQueues {
     if (!value.ok) return notApplied(value);
     const about = { token, state, found: value.row, clocks: clocksOf(this.#node) };
     return this.#moved(queue, lastMoveOf(queue, about), once);
+  }
+
+  /** Deals with a due row that no taker can get. */
+  #settle(queue: string, token: string, state: JobState): Promise<Result<object>> {
+    return token.startsWith(scheduleLane)
+      ? moveSchedule({ store: this.#store, node: this.#node, queue }, token)
+      : this.#failOrPostpone(queue, token, state);
   }
 
   /** A job that fails into several keys needs space. Without it the job waits, so that it holds up no other job. */

@@ -23,6 +23,7 @@ import {
   scheduleLane,
   tokenOfDueKey,
   valueKeyOfJob,
+  type JobClocks,
   type JobState,
 } from "../../state/commands/job-rows.ts";
 import { valueBytesMax, type Row } from "../../state/commands/row.ts";
@@ -42,6 +43,7 @@ import { findJob } from "./job-lookup.ts";
 import { remove } from "./job-moves.ts";
 import type { QueueAccess } from "./queue-access.ts";
 import { local } from "./queue-lanes.ts";
+import { correctedOccurrence, correctionMsOf, stampField, type Stamp } from "./schedule-stamp.ts";
 
 export interface Schedule {
   readonly name: string;
@@ -54,6 +56,7 @@ export interface Schedule {
 export interface StoredSchedule extends Schedule {
   /** The wall time of the next occurrence. */
   readonly nextMs: number;
+  readonly stamp: Stamp;
 }
 
 /** The state of a schedule has these fields besides the state of its jobs. */
@@ -65,10 +68,9 @@ const ownFields = v.object({
   ]),
   catchUp: v.boolean(),
   priority: countField(-priorityMax, priorityMax),
+  stamp: stampField,
 });
 
-/** A declaration corrects a next occurrence that is further ahead than its timing and this error of a clock explain. */
-const clockErrorMsMax = 3_600_000;
 /** A node that cannot read a schedule leaves it for this time. */
 const unreadableMs = 60_000;
 /** Maximum number of tries of a change while other requests change the schedule too. */
@@ -77,8 +79,8 @@ const pageRowsMax = 100;
 
 const idOf = (name: string): string => hashedId(`schedule ${name}`);
 
-function stateBytesOf({ name, timing, catchUp, job }: Schedule): Uint8Array {
-  const own = { schedule: name, timing, catchUp, priority: job.options?.priority ?? 0 };
+function stateBytesOf({ name, timing, catchUp, job }: Schedule, stamp: Stamp): Uint8Array {
+  const own = { schedule: name, timing, catchUp, priority: job.options?.priority ?? 0, stamp };
   const state: JobState = { ...firstStateOf(job), ...own };
   return jobStateBytes(state);
 }
@@ -87,7 +89,7 @@ function stateBytesOf({ name, timing, catchUp, job }: Schedule): Uint8Array {
 function scheduleIn(token: string, state: Row, { value, contentType }: Row): StoredSchedule | null {
   const own = v.safeParse(ownFields, decodeJson(state.value));
   if (!own.success) return null;
-  const { schedule: name, timing, catchUp, priority } = own.output;
+  const { schedule: name, timing, catchUp, priority, stamp } = own.output;
   const { retryMs = [], keysIfFailed = [], keepResultMs } = jobStateIn(state.value);
   const job = {
     value,
@@ -97,7 +99,7 @@ function scheduleIn(token: string, state: Row, { value, contentType }: Row): Sto
     keysIfFailed,
     options: { priority, keepResultMs },
   };
-  return { name, timing, catchUp, job, nextMs: partsOfToken(token)?.dueMs ?? 0 };
+  return { name, timing, catchUp, job, stamp, nextMs: partsOfToken(token)?.dueMs ?? 0 };
 }
 
 const isUnchanged = (key: string, row: Row | null): TransactionCondition => ({
@@ -119,33 +121,49 @@ const stateAt = (
   contentType: "application/json",
 });
 
-/** Steps 2 and 3. Above a quota the schedule stays due, and the takers go on with the jobs that exist. */
-export async function addOccurrence(
-  { store, node, queue }: QueueAccess,
-  token: string,
-): Promise<Result<object>> {
+/** Steps 2 and 3, or the correction of a wrong time. Above a quota the schedule stays due, and the takers go on with the jobs that exist. */
+export async function moveSchedule(access: QueueAccess, token: string): Promise<Result<object>> {
+  const { store, node, queue } = access;
   const state = await store.get(dueKey(queue, token), local);
   if (!state.ok || state.row === null) return state;
   const value = await store.get(valueKeyOfJob(queue, token), local);
   if (!value.ok) return value;
-  const { id = "", dueMs = 0 } = partsOfToken(token) ?? {};
-  const { logMs, wallMs } = clocksOf(node);
-  const schedule = value.row && scheduleIn(token, state.row, value.row);
-  const nextMs =
-    schedule && followingOf(schedule, schedule.catchUp ? dueMs : Math.max(dueMs, wallMs));
   const then = [remove(state.row.key)];
   // If a program has deleted the value, the schedule is deleted too.
-  if (value.row !== null)
-    then.push(stateAt(queue, id, nextMs ?? wallMs + unreadableMs, state.row.value));
-  if (schedule !== null && nextMs !== null) {
-    const { name, job } = schedule;
-    const own = { id: `${name}@${new Date(dueMs).toISOString()}`, schedule: { name, atMs: dueMs } };
-    const added = { ...job, options: { ...job.options, ...own } };
-    then.push(putJobOf(queue, firstTokenOf(added, logMs, jobIdsOf(node)), added));
+  if (value.row !== null) {
+    const schedule = scheduleIn(token, state.row, value.row);
+    const moves = schedule && movesOf(access, schedule, state.row);
+    const { id = "" } = partsOfToken(token) ?? {};
+    then.push(
+      ...(moves ?? [stateAt(queue, id, clocksOf(node).wallMs + unreadableMs, state.row.value)]),
+    );
   }
   const conditions = [isUnchanged(state.row.key, state.row)];
   const done = await store.transact({ op: "transaction", conditions, then, otherwise: [] });
   return !done.ok && done.code === "no_space" ? { ok: true } : done;
+}
+
+/** The operations that store a schedule at its next time, and add its job. Null if that time is unknown. */
+function movesOf(
+  { node, queue }: QueueAccess,
+  schedule: StoredSchedule,
+  row: Row,
+): TransactionOperation[] | null {
+  const { name, job, catchUp, stamp, nextMs: dueMs } = schedule;
+  const clocks = clocksOf(node);
+  const after = (ms: number): number | null => followingOf(schedule, ms);
+  const movedTo = (nextMs: number, lastMs: number | undefined) =>
+    stateAt(queue, idOf(name), nextMs, stateBytesOf(schedule, { ...clocks, lastMs }));
+  if (correctionMsOf(row, clocks) <= clocks.logMs) {
+    const correctMs = correctedOccurrence(stamp, clocks, after);
+    return correctMs === null ? null : [movedTo(correctMs, undefined)];
+  }
+  const nextMs = after(catchUp ? dueMs : Math.max(dueMs, clocks.wallMs));
+  if (nextMs === null) return null;
+  const own = { id: `${name}@${new Date(dueMs).toISOString()}`, schedule: { name, atMs: dueMs } };
+  const added = { ...job, options: { ...job.options, ...own } };
+  const token = firstTokenOf(added, clocks.logMs, jobIdsOf(node));
+  return [movedTo(nextMs, dueMs), putJobOf(queue, token, added)];
 }
 
 /** Null if this node cannot tell, for example because its runtime lacks the time zone. */
@@ -181,7 +199,9 @@ export async function changeSchedule(
     if (!found.ok) return notApplied(found);
     const rows = found.job?.place === "queue" ? found.job : null;
     const stored = rows && scheduleIn(rows.token, rows.state, rows.value);
-    const nextMs = wanted === null ? 0 : nextMsOf(wanted, stored, clocksOf(node).wallMs);
+    const clocks = clocksOf(node);
+    const { nextMs, stamp } =
+      wanted === null ? { nextMs: 0, stamp: clocks } : timesOf(wanted, stored, clocks);
     const key = jobValueKey(queue, id);
     const conditions =
       rows === null ? [isUnchanged(key, null)] : [isUnchanged(rows.state.key, rows.state)];
@@ -191,7 +211,7 @@ export async function changeSchedule(
       const { value, contentType } = wanted.job;
       then.push(
         { op: "put", key, value, contentType },
-        stateAt(queue, id, nextMs, stateBytesOf(wanted)),
+        stateAt(queue, id, nextMs, stateBytesOf(wanted, stamp)),
       );
     }
     const change: TransactionCommand = { op: "transaction", conditions, then, otherwise: [] };
@@ -211,11 +231,14 @@ const contended: Failure = {
   retryAfterSeconds: 1,
 };
 
-function nextMsOf({ timing }: Schedule, stored: StoredSchedule | null, wallMs: number): number {
-  const after = (ms: number): number => occurrenceAfter(timing, ms) ?? ms;
-  if (stored === null || JSON.stringify(stored.timing) !== JSON.stringify(timing))
-    return after(wallMs);
-  return stored.nextMs <= after(wallMs + clockErrorMsMax) ? stored.nextMs : after(wallMs);
+/** The times of a declared schedule. */
+function timesOf(
+  { timing }: Schedule,
+  stored: StoredSchedule | null,
+  clocks: JobClocks,
+): Pick<StoredSchedule, "nextMs" | "stamp"> {
+  if (stored !== null && JSON.stringify(stored.timing) === JSON.stringify(timing)) return stored;
+  return { nextMs: occurrenceAfter(timing, clocks.wallMs) ?? clocks.wallMs, stamp: clocks };
 }
 
 /** One page, by the time of the next occurrence. `after` and `next` are tokens. */
