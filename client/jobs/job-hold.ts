@@ -26,6 +26,19 @@ const notHeld = (why: string): KvError =>
     outcome: "not_applied",
   });
 
+/** The step that gives a job back. `reasons` has the fields that nodes before 1.1.0 reject, so these nodes get only `terms`. */
+export function givingBack({ port, held }: JobHold, terms: object, reasons?: object): JobStep {
+  return async (token) => {
+    const send = (body: object) => port.write(jsonPost(`${held.path}/${token}/back`, body));
+    try {
+      return await send({ ...terms, ...reasons });
+    } catch (error) {
+      if (reasons === undefined || !KvError.is(error, "bad_request")) throw error;
+      return send(terms);
+    }
+  };
+}
+
 export class JobHold {
   readonly port: JobPort;
   readonly held: HeldJob;

@@ -7,14 +7,13 @@
  *   the value cannot be decoded       fail without calling the handler, because another attempt would get the same value
  */
 
-import { jsonPost } from "../requests/request-parts.ts";
 import { currentContext } from "../values/call-context.ts";
 import { errorWith, KvError } from "../values/error.ts";
 import { after } from "../values/time.ts";
 import { reasonText } from "./failure-reason.ts";
 import type { JobBatches, JobPlace } from "./job-batches.ts";
 import { asErrorOfResult, type JobCodecs } from "./job-codecs.ts";
-import { JobHold } from "./job-hold.ts";
+import { givingBack, JobHold } from "./job-hold.ts";
 import type { HeldJob, JobPort } from "./job-port.ts";
 import { Job } from "./job.ts";
 
@@ -140,17 +139,7 @@ export class JobRun {
   }
 
   async #giveBack(reason: unknown, terms: { readonly retry?: false } = {}): Promise<void> {
-    const { port, held } = this.#hold;
-    const send = async (token: string): Promise<void> => {
-      const path = `${held.path}/${token}/back`;
-      try {
-        await port.write(jsonPost(path, { error: reasonText(reason), ...terms }));
-      } catch (error) {
-        // Nodes before 1.1.0 keep no reason.
-        if (!KvError.is(error, "bad_request")) throw error;
-        await port.write(jsonPost(path, {}));
-      }
-    };
+    const send = givingBack(this.#hold, {}, { error: reasonText(reason), ...terms });
     try {
       await this.#hold.end(send);
     } catch (lost) {

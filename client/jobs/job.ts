@@ -10,7 +10,7 @@ import { badArgument, decoded } from "../values/error.ts";
 import type { Duration } from "../values/time.ts";
 import { reasonText } from "./failure-reason.ts";
 import type { JobCodecs } from "./job-codecs.ts";
-import type { JobHold, JobStep } from "./job-hold.ts";
+import { givingBack, type JobHold, type JobStep } from "./job-hold.ts";
 import { idInToken, queueOfPath, type JobOccurrence } from "./job-port.ts";
 
 export interface FinishOptions<R = unknown> {
@@ -23,6 +23,8 @@ export interface GiveBackOptions {
   readonly delay?: Duration;
   /** With false, this attempt does not count. */
   readonly tried?: boolean;
+  /** Why the attempt has failed: a text or an error. The nodes keep its first 1 KiB. */
+  readonly error?: unknown;
 }
 
 /** `T` is the type of the value, and `R` is the type of the result. */
@@ -128,15 +130,15 @@ export class Job<T = Uint8Array, R = unknown> {
 
   /** Gives the job to another taker after `delay`. After its last attempt, the job fails. */
   async giveBack(options: GiveBackOptions = {}): Promise<void> {
-    const { port, held } = this.#hold;
-    const { delay, tried } = checkOptions("job.giveBack", options, port.warn);
+    const { delay, tried, error } = checkOptions("job.giveBack", options, this.#hold.port.warn);
     if (typeof (tried ?? true) !== "boolean")
       throw badArgument("`tried` is true or false", "tried", { outcome: "not_applied" });
     const body = {
       ...(delay !== undefined && { delay: pauseJson(delay, "delay") }),
       ...(tried === false && { tried }),
     };
-    return this.#hold.end((token) => port.write(jsonPost(`${held.path}/${token}/back`, body)));
+    const reasons = error === undefined ? undefined : { error: reasonText(error) };
+    return this.#hold.end(givingBack(this.#hold, body, reasons));
   }
 
   /** Makes the job fail now, without its other attempts. `reason` is a text or an error. The nodes keep its first 1 KiB. */

@@ -69,7 +69,7 @@ const ofOtherWrites = {
   "jobs.schedule": [...call, ...ofJob, "catchUp"],
   "the times of jobs.schedule": ["cron", "timeZone", "every"],
   "jobs.unschedule": call,
-  "job.giveBack": ["delay", "tried"],
+  "job.giveBack": ["delay", "tried", "error"],
   "job.finish": ["result"],
   "job.commit": [...call, "result"],
   "series.delete": write,

@@ -18,7 +18,6 @@ import { runCommand, untilSignalled, type CommandWords } from "./child-command.t
 import type { jobTakeCommand } from "../../server/features/jobs/operations.ts";
 import type { ValuesOf } from "../../server/store/field.ts";
 import { directClient } from "../remote/direct-client.ts";
-import { ReasonTransport } from "./reason-transport.ts";
 
 type HoldQuestion = EnterValues & { readonly kind: QueueKind };
 
@@ -88,8 +87,7 @@ export async function runJob(
   command: CommandWords,
   { endpoints, keyspace }: DataTarget,
 ): Promise<number | Failure> {
-  const transport = new ReasonTransport();
-  const jobs = directClient(endpoints, { keyspace }, transport).jobs(queue);
+  const jobs = directClient(endpoints, { keyspace }).jobs(queue);
   // After a signal, a job that is on its way is given back.
   const signal = untilSignalled();
   const taken = await answered(async () => ({ job: await jobs.take({ ttl, wait, signal }) }));
@@ -106,9 +104,8 @@ export async function runJob(
     lost: job.signal,
     why: () => "the job is lost, and another client may do it; the command is stopped",
   });
-  transport.reason = `the command ${how}`;
   const ended = await answered(async () => {
-    await (code === 0 ? job.finish() : job.giveBack());
+    await (code === 0 ? job.finish() : job.giveBack({ error: `the command ${how}` }));
     return {};
   });
   return ended.ok ? code : partlyApplied(ended, "the job was taken, and the command has run");
