@@ -1,12 +1,18 @@
 /**
  * Finds queues. No list of them exists: a queue is the keys of its jobs, and its name may have any number of slashes.
  *
- * The search lists keys with the delimiter `/due/0`, because the time in a token begins with 0. So all jobs of a queue are one
- * entry. It jumps over the values of jobs and the pending calls of objects. It also jumps over a folder that fills a whole page
- * without a queue, and reports that.
+ * The search lists keys with the delimiter `/due/0`, because the time in a token begins with 0. So all plain jobs of a queue are one
+ * entry. Jobs with a priority or a date, schedules, the pause and the limit are single keys that begin with `QUEUE/due/~`. The
+ * search jumps over the rest of those keys, over the values of jobs and over the pending calls of objects. It also jumps over a
+ * folder that fills a whole page without a queue, and reports that.
  */
 
-import { duePrefix, failedQueue, jobValueKey } from "../server/state/commands/job-rows.ts";
+import {
+  duePrefix,
+  failedQueue,
+  jobOfKey,
+  jobValueKey,
+} from "../server/state/commands/job-rows.ts";
 import { callsPrefix } from "../client/objects/call-rows.ts";
 import { compareAsNodes } from "../client/values/key-order.ts";
 import type { QueryParameters } from "./api.ts";
@@ -39,11 +45,13 @@ function commonFolder(first: string, last: string): string {
   return first.slice(0, at).replace(/[^/]*$/, "");
 }
 
-/** The queue of a group or key of jobs. Null for another entry. Failed jobs belong to the queue that they come from. */
-function queueIn(entry: string): string | null {
-  const at = entry.indexOf(delimiter);
-  if (at < 1 || !/^(?:\d{13}-[\w-]+)?$/.test(entry.slice(at + delimiter.length))) return null;
-  const [name, suffix] = [entry.slice(0, at), failedQueue("")];
+/** The queue that has this group or key. Null for another entry. */
+const queueIn = (entry: string): string | null =>
+  jobOfKey(entry)?.queue ?? /^(.+)\/due\/(?:0|~paused|~limit)$/s.exec(entry)?.[1] ?? null;
+
+/** Failed jobs belong to the queue that they come from. */
+function ownerOf(name: string): string {
+  const suffix = failedQueue("");
   return (name.endsWith(suffix) && name.slice(0, -suffix.length)) || name;
 }
 
@@ -78,11 +86,12 @@ export async function searchQueues(
       );
       let jobs: string | null = null;
       for (const entry of entries) {
-        const name = queueIn(entry);
-        if (name === null) continue;
+        const queue = queueIn(entry);
+        if (queue === null) continue;
+        const name = ownerOf(queue);
         if (!names.has(name) && names.size === namesMax) return found(entry);
         names.add(name);
-        jobs = entry.slice(0, entry.indexOf(delimiter) + delimiter.length);
+        jobs = entry.slice(0, duePrefix(queue).length + 1);
       }
       const next = startAfterPage(page);
       if (next === undefined) break;

@@ -1,10 +1,17 @@
-/** Queues with the numbers of their jobs, and the jobs of one queue. */
+/** Queues with the numbers of their jobs, and the jobs and schedules of one queue. */
 
 import { failedQueue, jobValueKey } from "../server/state/commands/job-rows.ts";
 import { tabMayWrite, readableBelow } from "./access.ts";
-import { codeOf } from "./api.ts";
-import { h, nameLink, searchField, type LiveRow } from "./dom.ts";
-import { countText, keyText, relativeText } from "./format.ts";
+import { codeOf, nodeTimeMs } from "./api.ts";
+import { h, nameLink, searchField, setText, type LiveRow } from "./dom.ts";
+import {
+  amountText,
+  countText,
+  durationText,
+  keyText,
+  momentText,
+  relativeText,
+} from "./format.ts";
 import { keysFrom } from "./listing.ts";
 import {
   choiceBar,
@@ -14,21 +21,33 @@ import {
   pageLines,
   type TablePage,
 } from "./paged-table.ts";
-import { PreviewReader } from "./preview.ts";
 import {
   deleteJob,
   jobsPage,
-  jobsReadMax,
   jobStages,
-  queueCounts,
+  queueStatus,
   retryJob,
+  schedulesPage,
+  stateOf,
   type JobStage,
+  type JobValue,
   type ListedJob,
+  type QueueStatus,
 } from "./queue-jobs.ts";
 import { searchQueues } from "./queue-search.ts";
+import { valueStart } from "./value.ts";
 import { confirmed, go, trail, viewAddress, type OpenView, type View } from "./view.ts";
 
 const stages = Object.keys(jobStages) as JobStage[];
+
+/** Such as `paused and limited to 5 jobs in 1 s`. Empty if nothing holds back the jobs. */
+const gateText = ({ paused, limit }: QueueStatus): string =>
+  [
+    ...(paused ? ["paused"] : []),
+    ...(limit
+      ? [`limited to ${amountText(limit.max, "job")} in ${durationText(limit.perMs)}`]
+      : []),
+  ].join(" and ");
 
 export function queuesView(view: OpenView): View {
   const name = view.query.get("name");
@@ -44,12 +63,18 @@ const noQueueCodes = new Set(["bad_request", "cross_shard", "not_found", "forbid
 async function queueLines(found: string, signal: AbortSignal): Promise<LiveRow[]> {
   for (const name of [found, failedQueue(found)]) {
     try {
-      const { texts } = await queueCounts(name, signal);
-      if (name !== found && Object.values(texts).every((text) => text === countText(0))) break;
+      const status = await queueStatus(name, signal);
+      if (name !== found && stages.every((stage) => status[stateOf[stage]] === 0)) break;
       const numbers = stages.map((show) =>
-        countLink(texts[show], { href: viewAddress("queues", { name, show }), show, name }),
+        countLink(countText(status[stateOf[show]]), {
+          href: viewAddress("queues", { name, show }),
+          show,
+          name,
+        }),
       );
-      return [[found, nameLink(viewAddress("queues", { name }), name), ...numbers]];
+      return [
+        [found, nameLink(viewAddress("queues", { name }), name), ...numbers, gateText(status)],
+      ];
     } catch (error) {
       if (!noQueueCodes.has(codeOf(error))) throw error;
     }
@@ -71,8 +96,9 @@ function allQueues({ query, signal }: OpenView): View {
       remark: skipped === "" ? undefined : remark,
     };
   };
-  const columns = ["Queue", ...Object.values(jobStages)];
-  const empty = "There are no queues here. A queue exists as long as it has jobs.";
+  const columns = ["Queue", ...Object.values(jobStages), "Held back"];
+  const empty =
+    "There are no queues here. A queue exists as long as it has jobs, schedules, a pause or a limit.";
   return {
     title: "Queues",
     body: [
@@ -90,55 +116,95 @@ function allQueues({ query, signal }: OpenView): View {
 
 const timeColumns = { due: "Due", later: "Due", taken: "Lease ends", failed: "Failed" };
 
+function valueCell(content: JobValue): HTMLElement {
+  const { text, isText } = valueStart(content);
+  return h(isText ? "div.cut" : "div.cut.quiet", text);
+}
+
+/** The value of a job and, below it, the error of its last try. */
+const jobCell = (job: ListedJob): HTMLElement =>
+  h(
+    "div",
+    valueCell(job),
+    job.error && h("div.error.bad", keyText(job.error.replaceAll(/\s+/g, " "))),
+  );
+
+/** The keys of a job have a hash of every other id, so only such an id links to the key of the value. */
+const idInKeys = /^[A-Za-z0-9][\w-]{0,63}$/;
+
+function idCell(queue: string, id: string): HTMLElement {
+  if (!idInKeys.test(id)) return h("span.name", keyText(id));
+  return nameLink(viewAddress("key", { name: jobValueKey(queue, id) }), id);
+}
+
+function timeOf({ dueInMs, endedAtMs }: ListedJob): string {
+  if (dueInMs !== undefined) return relativeText(dueInMs);
+  return endedAtMs === undefined ? "" : momentText(endedAtMs);
+}
+
+function schedulesTable(parts: LiveParts, name: string): HTMLElement {
+  const read = async (after: string | undefined, visible: AbortSignal): Promise<TablePage> => {
+    const { schedules, next } = await schedulesPage(name, after, visible);
+    const lines = schedules.map((schedule): LiveRow => {
+      const { cron, timeZone = "UTC", everyMs = 0, nextAtMs } = schedule;
+      return [
+        schedule.name,
+        h("span.name", keyText(schedule.name)),
+        valueCell(schedule),
+        cron === undefined ? `every ${durationText(everyMs)}` : keyText(`${cron} (${timeZone})`),
+        `${momentText(nextAtMs)} (${relativeText(nextAtMs - nodeTimeMs())})`,
+        String(schedule.priority),
+      ];
+    });
+    return { lines, cursor: next ?? undefined };
+  };
+  const columns = ["Schedule", "Value", "When", "Next", "Priority"];
+  return parts.table({ label: "Schedules", columns, read });
+}
+
 function oneQueue({ query, signal }: OpenView, name: string): View {
   const stage = choiceIn(jobStages, query.get("show"));
   const [bar, showCount] = choiceBar(jobStages, stage, (show) =>
     viewAddress("queues", { name, show }),
   );
-  const [parts, values] = [new LiveParts(signal), new PreviewReader(signal)];
-  // A failed job does not keep the number of its tries.
-  const hasTries = stage !== "failed";
+  const [parts, gate] = [new LiveParts(signal), h("p.warn", { hidden: true })];
 
-  const buttons = (job: ListedJob): HTMLElement => {
-    const subject = `job ${job.id}`;
-    const retry = async () => (await retryJob(name, job, signal)) && `Job ${job.id} is due again.`;
+  const buttons = ({ id }: ListedJob): HTMLElement => {
+    const subject = `job ${keyText(id)}`;
+    const retry = async () =>
+      (await retryJob(name, id, signal)) && `Job ${keyText(id)} is due again.`;
     const remove = async () => {
-      const text = job.isTaken
-        ? "Its taker may still work on it, but cannot give it back."
-        : "It will not be done. This cannot be undone.";
+      const text = "It will not be done. This cannot be undone.";
       if (!(await confirmed({ title: `Delete ${subject}?`, text, action: "Delete" }))) return null;
-      return (await deleteJob(job, signal)) && `Deleted ${subject}.`;
+      return (await deleteJob(name, id, signal)) && `Deleted ${subject}.`;
     };
     return h(
       "span",
-      // A program that takes failed jobs may add this one again too.
-      stage === "failed" && !job.isTaken && parts.button("Retry", subject, retry),
+      stage === "failed" && parts.button("Retry", subject, retry),
       parts.button("Delete…", subject, remove),
     );
   };
 
-  const read = async (start: string | undefined, visible: AbortSignal): Promise<TablePage> => {
-    const { texts, timeMs } = await queueCounts(name, visible);
-    for (const each of stages) showCount(each, texts[each]);
-    const page = await jobsPage(name, { stage, timeMs, start }, visible);
-    const isWritable = await tabMayWrite(`${name}/`);
-    const lines = page.jobs.map((job): LiveRow => {
-      const key = jobValueKey(job.queue, job.id);
-      return [
-        `${job.token} ${job.isTaken}`,
-        nameLink(viewAddress("key", { name: key }), job.id),
-        () => values.cell(key),
-        stage === "failed" && job.isTaken ? "taken" : relativeText(job.inMs),
-        ...(hasTries ? [countText(job.attempt)] : []),
-        () => isWritable && buttons(job),
-      ];
-    });
-    const isPartial = stage === "taken" && page.start !== undefined && lines.length < pageLines;
-    const remark = `This page covers ${countText(jobsReadMax)} jobs that are not due. Jobs with a longer lease are on later pages.`;
-    return { lines, cursor: page.start, remark: isPartial ? remark : undefined };
+  const read = async (after: string | undefined, visible: AbortSignal): Promise<TablePage> => {
+    const status = await queueStatus(name, visible);
+    for (const each of stages) showCount(each, countText(status[stateOf[each]]));
+    gate.hidden = gateText(status) === "";
+    setText(gate, `This queue is ${gateText(status)}.`);
+    const { jobs, next } = await jobsPage(name, { stage, after }, visible);
+    const hasButtons = stage !== "taken" && (await tabMayWrite(`${name}/`));
+    const lines = jobs.map((job): LiveRow => [
+      job.id,
+      idCell(stage === "failed" ? failedQueue(name) : name, job.id),
+      jobCell(job),
+      timeOf(job),
+      countText(job.attempts),
+      String(job.priority),
+      () => hasButtons && buttons(job),
+    ]);
+    return { lines, cursor: next ?? undefined };
   };
 
-  const columns = ["Job", "Value", timeColumns[stage], ...(hasTries ? ["Tries"] : []), ""];
+  const columns = ["Job", "Value", timeColumns[stage], "Tries", "Priority", ""];
   const empty =
     stage === "failed"
       ? "No failed job is kept here."
@@ -146,6 +212,12 @@ function oneQueue({ query, signal }: OpenView, name: string): View {
   return {
     title: name,
     heading: trail([["Queues", viewAddress("queues")]], name),
-    body: [bar, parts.said, parts.table({ label: "Jobs", columns, empty, read })],
+    body: [
+      gate,
+      bar,
+      parts.said,
+      parts.table({ label: "Jobs", columns, empty, read }),
+      schedulesTable(parts, name),
+    ],
   };
 }

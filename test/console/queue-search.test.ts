@@ -6,13 +6,20 @@ import { recordKey } from "../../client/objects/call-rows.ts";
 import type { QueryParameters } from "../../console/api.ts";
 import type { ListedKeys } from "../../console/listing.ts";
 import { searchQueues } from "../../console/queue-search.ts";
-import { dueKey, jobToken, jobValueKey } from "../../server/state/commands/job-rows.ts";
+import {
+  dueKey,
+  jobToken,
+  jobValueKey,
+  logLane,
+  scheduleLane,
+  wallLane,
+} from "../../server/state/commands/job-rows.ts";
 
 const many = (count: number, keyOf: (id: string) => string): string[] =>
   Array.from({ length: count }, (_, at) => keyOf(String(at).padStart(6, "0")));
 
-const jobs = (queue: string, count = 1): string[] => [
-  ...many(count, (id) => dueKey(queue, jobToken(1_767_225_600_000, id))),
+const jobs = (queue: string, count = 1, lane = ""): string[] => [
+  ...many(count, (id) => dueKey(queue, jobToken(1_767_225_600_000, id, lane))),
   ...many(count, (id) => jobValueKey(queue, id)),
 ];
 
@@ -61,6 +68,19 @@ test("queues have any name, and failed jobs belong to the queue that they come f
 test("the number of jobs does not change the number of requests", async () => {
   const found = await searched([...jobs("a", 20_000), ...jobs("a/failed", 5_000), ...jobs("b")]);
   assert.equal(found, { names: ["a", "b"], skipped: [], listings: 4, pages: 1 });
+});
+
+test("a queue is found if it has only priorities, dates, a schedule or a pause", async () => {
+  const found = await searched([
+    ...jobs("dated", 1, wallLane(0)),
+    ...jobs("nightly", 1, scheduleLane),
+    dueKey("other", "~note"),
+    dueKey("paused", "~paused"),
+    ...jobs("urgent", 20_000, logLane(5)),
+    ...jobs("video"),
+  ]);
+  const names = ["dated", "nightly", "paused", "urgent", "video"];
+  assert.equal(found, { names, skipped: [], listings: 3, pages: 1 });
 });
 
 test("a large folder is skipped and reported, but its own queue is found", async () => {

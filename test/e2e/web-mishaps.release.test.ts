@@ -78,7 +78,7 @@ function scenarios(path: string): void {
       await released.promise;
       await route.continue();
     };
-    await slow.route("**/v1/txn", hold, { times: 1 });
+    await slow.route("**/v1/jobs/tabs/retry", hold, { times: 1 });
     await pressInRow(slow, /01 01/, "Retry");
     await arrived.promise;
     await pressInRow(fast, /01 01/, "Retry");
@@ -95,7 +95,7 @@ function scenarios(path: string): void {
     scope.onEnd(() => page.unrouteAll());
     const json = { code: "no_leader", detail: "there is no leader", outcome: "not_applied" };
     let tries = 0;
-    await page.route("**/v1/txn", async (route) => {
+    await page.route("**/v1/jobs/lost/retry", async (route) => {
       if (++tries === 2) return route.fulfill({ status: 503, json });
       const response = await route.fetch();
       return tries === 1 ? route.abort() : route.fulfill({ response });
@@ -112,8 +112,9 @@ function scenarios(path: string): void {
     const job = await kv.jobs("busy/failed").take({ ttl: "10m" });
     scope.onEnd(() => job?.finish());
     const page = await opened(scope, "#queues?name=busy&show=failed");
-    await tableRow(page, / letter /).waitFor();
-    assert.match(await tableRow(page, / letter /).innerText(), /letter\s+taken\s+Delete…$/);
+    await pressInRow(page, / letter /, "Retry");
+    await page.getByText("Nothing was done").waitFor();
+    assert.equal(await kv.jobs("busy").count(), { due: 0, later: 0 });
   });
 
   scenario(
@@ -127,7 +128,7 @@ function scenarios(path: string): void {
         await linkIn(page, `1 failed in ${name}`).click();
         await pressInRow(page, /\(empty\)/, "Retry");
         await linkIn(page, "Due 1").click();
-        await page.getByRole("columnheader", { name: "Tries" }).waitFor();
+        await page.getByRole("columnheader", { name: "Due" }).waitFor();
         await pressInRow(page, /\(empty\)/, "Delete…");
         await answerDialog(page, "Delete");
         await page.getByText("No job is due.").waitFor();
@@ -222,13 +223,13 @@ function scenarios(path: string): void {
   });
 
   scenario("a value that could not be read appears when the node answers again", async (scope) => {
-    await scene().kv.jobs("late").add("letter");
+    await scene().kv.put("late/one", '{"is":"letter"}', { contentType });
     const page = await opened(scope, "#tokens");
-    await page.route(/start=late\/job/, (route) => route.abort());
-    await page.evaluate(() => (location.hash = "#queues?name=late"));
+    await page.route(/start=late\/one&end/, (route) => route.abort());
+    await page.evaluate(() => (location.hash = "#objects?kind=late"));
     await tableRow(page, /not read/).waitFor();
     await page.unrouteAll();
-    await tableRow(page, / letter /).waitFor();
+    await tableRow(page, /"letter"/).waitFor();
   });
 
   scenario("after one slow answer, as in an election, a list still follows", async (scope) => {
@@ -238,7 +239,7 @@ function scenarios(path: string): void {
     scope.onEnd(() => page.unrouteAll({ behavior: "ignoreErrors" }));
     const added = Promise.withResolvers<void>();
     let requests = 0;
-    await page.route("**/v1/jobs/slow", async (route) => {
+    await page.route("**/v1/jobs/slow/status", async (route) => {
       await (++requests === 1 ? pauseFor(2_000) : added.promise);
       await route.continue();
     });

@@ -82,6 +82,41 @@ function scenarios(path: string): void {
     assert.is(await scene().kv.count({ prefix: "mail/eu/failed/" }), 0);
   });
 
+  scenario(
+    "reasons, schedules and limits are text, and a retry keeps the options",
+    async (scope) => {
+      const ask = async (method: string, rest: string, body?: object) => {
+        const { status, text } = await scene()
+          .cluster.node(1)
+          .ask(method, `/keyspaces/shop/v1/jobs/pay%2Feu${rest}`, {
+            headers: { "Content-Type": "application/json" },
+            ...(body && { body: JSON.stringify(body) }),
+          });
+        assert.ok(status < 300, text);
+        return JSON.parse(text) as { job?: { token: string } };
+      };
+      await ask("POST", "", { value: "bill", id: "<i>a+b</i>", priority: 7, retry: [] });
+      const { job } = await ask("POST", "/take", { wait: "10s" });
+      await ask("POST", `/${job?.token}/back`, { error: "no <b>money</b>" });
+      await ask("PUT", "/schedule?name=%3Cu%3Eyearly", {
+        cron: "0 3 1 7 *",
+        timeZone: "Europe/Rome",
+        value: "sum",
+      });
+      await ask("PUT", "/limit", { max: 5, per: "1s" });
+      await ask("POST", "/pause");
+      const page = await opened(scope, "#queues?keyspace=shop");
+      await linkIn(page, "1 failed in pay/eu").click();
+      await page.getByText("This queue is paused and limited to 5 jobs in 1 s.").waitFor();
+      await tableRow(page, /^<u>yearly sum 0 3 1 7 \* \(Europe\/Rome\) .*\(in /).waitFor();
+      await pressInRow(page, /^<i>a\+b<\/i> bill no <b>money<\/b> .* 1 7 /, "Retry");
+      await linkIn(page, "Due 1").click();
+      await pressInRow(page, /^<i>a\+b<\/i> bill .*ago 0 7 /, "Delete…");
+      await answerDialog(page, "Delete");
+      await page.getByText("No job is due.").waitFor();
+    },
+  );
+
   scenario("a job that was taken while the page asked is not deleted", async (scope) => {
     const page = await opened(scope, "#queues?keyspace=shop&name={resize}");
     await pressInRow(page, /picture/, "Delete…");

@@ -152,7 +152,7 @@ function scenarios(path: string): void {
     await linkIn(page, "Later 40,000").waitFor();
     await page.getByRole("button", { name: "Next page of Jobs" }).click();
     await tableRow(page, / film 000030 /).waitFor();
-    await linkIn(page, "Taken 1+").click();
+    await linkIn(page, "Taken 1").click();
     await tableRow(page, / film 000000 in /).waitFor();
     await linkIn(page, "Objects").click();
     await linkIn(page, "user").click();
