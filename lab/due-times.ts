@@ -34,7 +34,7 @@ export function* dueTimesIn(rows: Iterable<Row>, clocks: Clocks): Generator<DueT
     const job = jobOfKey(key);
     if (job !== null)
       yield { inMs: dueInMsOf(job, jobClocks), of: jobStateIn(value).isTaken ? "takenJob" : "job" };
-    const [, queue] = /^(.+)\/due\/~(?:limit|used)$/s.exec(key) ?? [];
+    const [, queue] = /^(.+)\/due\/_(?:limit|used)$/s.exec(key) ?? [];
     if (queue === undefined) continue;
     gateRows.set(key, row);
     limitedQueues.add(queue);

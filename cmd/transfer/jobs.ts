@@ -39,7 +39,7 @@ export function jobIn(key: string): JobKey | null {
 
 /** The queue whose pause or rate limit is in this key. Null for all other keys. */
 export function queueOfGate(key: string): string | null {
-  const [, queue] = /^(.+)\/due\/~(?:paused|limit|used)$/s.exec(key) ?? [];
+  const [, queue] = /^(.+)\/due\/_(?:paused|limit|used)$/s.exec(key) ?? [];
   return queue === undefined || queueNameProblem(queue) !== null ? null : queue;
 }
 

@@ -168,8 +168,8 @@ scenario(
     const rows = [
       ...job("post", "a"),
       ...job("post", "b").toReversed(),
-      { key: "post/due/~paused", value: "" },
-      { key: "post/due/~s.01798288951966-s", value: '{"attempt":0}' },
+      { key: "post/due/_paused", value: "" },
+      { key: "post/due/_s.01798288951966-s", value: '{"attempt":0}' },
       { key: "post/job/s", value: "s" },
       { key: "post/job/d.result", value: "d" },
       { key: "post/job/d.done", value: '{"attempt":1}' },

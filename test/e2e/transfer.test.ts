@@ -64,8 +64,8 @@ scenario("a queue keeps all its options, and a second import doubles nothing", a
   target.store.knowsJobOptions = true;
 
   assert.is((await target.run("$kv import file")).err, "");
-  assert.ok(source.store.rows.has("{mail}/due/~used"));
-  assert.not(target.store.rows.has("{mail}/due/~used"));
+  assert.ok(source.store.rows.has("{mail}/due/_used"));
+  assert.not(target.store.rows.has("{mail}/due/_used"));
   await assertJobs(to);
 
   await to.jobs("{mail}").schedule("leap", { every: "7d" }, "newer");

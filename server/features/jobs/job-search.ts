@@ -137,7 +137,7 @@ export class JobSearch {
     const listed = await this.#store.list({ prefix: duePrefix(queue), limit });
     if (!listed.ok) return listed;
     const { logTime, hasJobOptions } = this.#node.replica;
-    const isPlain = ({ key }: Row): boolean => !key.startsWith(dueKey(queue, "~"));
+    const isPlain = ({ key }: Row): boolean => !key.startsWith(dueKey(queue, "_"));
     const plain = { ...listed, rows: listed.rows.filter(isPlain) };
     // Usually the listing shows that the queue has nothing but the empty lane.
     const hasAll = !listed.more && plain.rows.length === listed.rows.length;

@@ -34,7 +34,7 @@ export async function lanesOf(
   { logMs, ...read }: ReadOptions & { readonly logMs: number },
 ): Promise<Result<QueueLanes>> {
   // Each lane is one group, because it ends with the delimiter.
-  const listed = await store.list({ prefix: dueKey(queue, "~"), delimiter: ".", ...read });
+  const listed = await store.list({ prefix: dueKey(queue, "_"), delimiter: ".", ...read });
   if (!listed.ok) return listed;
   const found = listed.prefixes
     .map((prefix) => tokenOfDueKey(queue, prefix))

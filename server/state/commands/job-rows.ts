@@ -7,7 +7,7 @@
  * | `QUEUE/job/ID` | the value of the job |
  * | `QUEUE/job/ID.done` | the last state of a job that has ended. It has a time to live, and keeps the id taken |
  * | `QUEUE/job/ID.result` | the result of a job, with a time to live |
- * | `QUEUE/due/~paused`, `~limit`, `~used` | the pause and the rate limit of the queue (`keys/job-gate.ts`) |
+ * | `QUEUE/due/_paused`, `_limit`, `_used` | the pause and the rate limit of the queue (`keys/job-gate.ts`) |
  *
  * TIME is the log time from which a program may take the job. The first row is due first. A job that is taken moves to
  * the end of its lease, so it is due again if its taker dies. `TIME-ID` is the *token* of the job: it changes whenever
@@ -18,9 +18,9 @@
  * | lane | jobs | TIME is on the |
  * |---|---|---|
  * | empty | priority 0 | clock of the log |
- * | `~rRANK.` | another priority. RANK is 000 for the highest one | clock of the log |
- * | `~rRANKw.` | not taken yet, and due at a date | wall clock |
- * | `~s.` | schedules. They have the rows of a job, but are never taken | wall clock |
+ * | `_rRANK.` | another priority. RANK is 000 for the highest one | clock of the log |
+ * | `_rRANKw.` | not taken yet, and due at a date | wall clock |
+ * | `_s.` | schedules. They have the rows of a job, but are never taken | wall clock |
  */
 
 import type { KeyRange } from "./key-range.ts";
@@ -76,16 +76,16 @@ export const retriesMax = 64;
 
 /** Enough digits for every log time. With a fixed length, the keys are in the order of the times. */
 const timeDigits = 14;
-const tokenForm = /^(?:~s\.|~r(?:[01]\d\d|200)w?\.)?\d{14}-[\w-]{1,64}$/;
+const tokenForm = /^(?:_s\.|_r(?:[01]\d\d|200)w?\.)?\d{14}-[\w-]{1,64}$/;
 
 /** Priorities are whole numbers from its negative to it. One step may look at the first job of each. */
 export const priorityMax = 100;
 
-export const scheduleLane = "~s.";
+export const scheduleLane = "_s.";
 
 /** Both lanes of a priority begin with it, except for the empty lane. */
 export const rankOf = (priority: number): string =>
-  `~r${String(priorityMax - priority).padStart(3, "0")}`;
+  `_r${String(priorityMax - priority).padStart(3, "0")}`;
 
 export const logLane = (priority: number): string => (priority === 0 ? "" : `${rankOf(priority)}.`);
 
@@ -94,7 +94,7 @@ export const wallLane = (priority: number): string => `${rankOf(priority)}w.`;
 export const isWallLane = (lane: string): boolean => lane === scheduleLane || lane.endsWith("w.");
 
 export const priorityOf = (lane: string): number =>
-  lane.startsWith("~r") ? priorityMax - Number(lane.slice(2, 5)) : 0;
+  lane.startsWith("_r") ? priorityMax - Number(lane.slice(2, 5)) : 0;
 
 export const jobToken = (dueMs: number, id: string, lane = ""): string =>
   `${lane}${String(dueMs).padStart(timeDigits, "0")}-${id}`;

@@ -41,7 +41,7 @@ export class DueJobs {
 
   /** False if the queue has only the empty lane, and neither a pause nor a rate limit. */
   get hasMoreThanPlainJobs(): boolean {
-    return this.#firstKey(prefixRange(dueKey(this.#queue, "~"))) !== null;
+    return this.#firstKey(prefixRange(dueKey(this.#queue, "_"))) !== null;
   }
 
   /** At most `count` jobs of all lanes, in their order. */

@@ -4,9 +4,9 @@
  *
  * | key | value |
  * |---|---|
- * | `QUEUE/due/~paused` | empty |
- * | `QUEUE/due/~limit` | a `RateLimit` |
- * | `QUEUE/due/~used` | the takes of the last window, the oldest first: `[[log time, count], …]` |
+ * | `QUEUE/due/_paused` | empty |
+ * | `QUEUE/due/_limit` | a `RateLimit` |
+ * | `QUEUE/due/_used` | the takes of the last window, the oldest first: `[[log time, count], …]` |
  *
  * Takes that are close together share an element with the time of the last one. So the row stays small, and no window of the
  * log's clock has more takes than the limit allows.
@@ -17,11 +17,11 @@ import { dueKey } from "../commands/job-rows.ts";
 import type { Row } from "../commands/row.ts";
 import type { NewRow } from "./rows.ts";
 
-export const pausedKey = (queue: string): string => dueKey(queue, "~paused");
-export const limitKey = (queue: string): string => dueKey(queue, "~limit");
-export const usedKey = (queue: string): string => dueKey(queue, "~used");
+export const pausedKey = (queue: string): string => dueKey(queue, "_paused");
+export const limitKey = (queue: string): string => dueKey(queue, "_limit");
+export const usedKey = (queue: string): string => dueKey(queue, "_used");
 
-export const isGateKey = (key: string): boolean => /\/due\/~(?:paused|limit)$/.test(key);
+export const isGateKey = (key: string): boolean => /\/due\/_(?:paused|limit)$/.test(key);
 
 export interface RateLimit {
   /** Maximum number of takes in any window of `perMs`. */

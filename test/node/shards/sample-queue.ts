@@ -54,7 +54,7 @@ export async function fillSampleQueue(source: Client): Promise<(copy: Client) =>
 
 /** The key of a job with a date has that date. */
 async function keysOfDates(kv: Client): Promise<string[]> {
-  const rows = await Array.fromAsync(kv.list({ prefix: `${queue}/due/~r100w.` }));
+  const rows = await Array.fromAsync(kv.list({ prefix: `${queue}/due/_r100w.` }));
   assert.is(rows.length, 1);
   return rows.map(({ key }) => key);
 }

@@ -294,7 +294,7 @@ const transaction: TransactionCommand = {
     {
       op: "nextJobs",
       queue: "q",
-      finish: ["~r099.00000000000001-a"],
+      finish: ["_r099.00000000000001-a"],
       take: 1,
       leaseMs: 1,
       wallMs: 2 ** 41,
@@ -302,7 +302,7 @@ const transaction: TransactionCommand = {
     {
       op: "putJob",
       queue: "q",
-      token: "~r100w.00000000000001-a",
+      token: "_r100w.00000000000001-a",
       state: utf8("{}"),
       value: none,
       contentType: "a/b",
@@ -328,7 +328,7 @@ test("the results of all operations on leases and queues come back as they were"
     { op: "leave", left: false },
     { op: "setValue", revision: index(2 ** 40) },
     { op: "nextJobs", finished: [false, true], taken: ["00000000000001-a"], usedUp: [] },
-    { op: "putJob", token: "~r000.00000000000001-a", isAdded: false },
+    { op: "putJob", token: "_r000.00000000000001-a", isAdded: false },
     { op: "finishJob" },
     { op: "get", row: rowOf(leased, { revision: index(9), createRevision: index(8) }) },
   ];

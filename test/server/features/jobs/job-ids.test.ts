@@ -254,7 +254,7 @@ test("a wrong option is rejected by name", async () => {
 test("nothing that older members cannot read gets into the log", async () => {
   const scene = new JobScene();
   scene.store.knowsJobOptions = false;
-  const token = "~r099.00000000000001-a";
+  const token = "_r099.00000000000001-a";
   const requests = [
     ["POST", "q", { value: "v", id: "a" }],
     ["POST", "q/add", { jobs: [{ value: "v", priority: 1 }] }],

@@ -24,7 +24,7 @@ for (const batch of [1, 3, 60]) {
       scene.store.timeMs++;
     }
     await scene.add("q", "later", { priority: 50, delay: "1h" });
-    await scene.store.put("q/due/~r05 of a program", new Uint8Array());
+    await scene.store.put("q/due/_r05 of a program", new Uint8Array());
     const taken: unknown[] = [];
     for (let at = 0; at < priorities.length; at++) taken.push(...(await next(scene, batch)));
     assert.equal(taken, ["100/3", "7/2", "7/6", "1/7", "0/0", "0/4", "-1/5", "-100/1", "-100/8"]);
