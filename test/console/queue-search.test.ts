@@ -74,8 +74,8 @@ test("a queue is found if it has only priorities, dates, a schedule or a pause",
   const found = await searched([
     ...jobs("dated", 1, wallLane(0)),
     ...jobs("nightly", 1, scheduleLane),
-    dueKey("other", "~note"),
-    dueKey("paused", "~paused"),
+    dueKey("other", "_note"),
+    dueKey("paused", "_paused"),
     ...jobs("urgent", 20_000, logLane(5)),
     ...jobs("video"),
   ]);
