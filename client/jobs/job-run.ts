@@ -114,10 +114,10 @@ export class JobRun {
     const detail = `the handler has not returned within its \`timeout\` of ${timeoutMs} ms`;
     const error = new KvError("timeout", detail);
     // After the abort, the hold rejects every ending.
-    const givingBack = this.#hold.isOver ? undefined : this.#giveBack(error);
+    const returning = this.#hold.isOver ? undefined : this.#giveBack(error);
     this.#timeout?.abort(error);
     onError(error, this.#job);
-    await givingBack;
+    await returning;
   }
 
   async #finishWith(result: unknown): Promise<void> {

@@ -4,6 +4,8 @@
  *   1. The index of this node tells the token of the job, in its queue and in the queue of failed jobs.
  *   2. One linearizable read gets all rows that the job may have. If it has a value but no state, the hint was old or missing.
  *   3. Then 1 follows again. If the hint stays the same, the job is from before the index, and a scan finds its token.
+ *
+ * Most jobs are in their queue, so only their two rows are read first. The proof that a key is missing reads further pages.
  */
 
 import {
@@ -42,6 +44,8 @@ const scanPageRows = 10_000;
 
 /** `id` is the id in the keys. */
 export async function findJob(access: QueueAccess, id: string): Promise<FoundJob> {
+  const queued = await findInQueue(access, id);
+  if (queued !== null) return queued;
   /** The hints of the last round, as text. */
   let tried: string | null = null;
   for (;;) {
@@ -64,6 +68,31 @@ export async function findJob(access: QueueAccess, id: string): Promise<FoundJob
   }
 }
 
+/** Null if the index does not lead to the job. */
+async function findInQueue(access: QueueAccess, id: string): Promise<FoundJob | null> {
+  const { store, queue } = access;
+  const token = await hintFor(access, queue, id);
+  if (typeof token !== "string") return token;
+  const read =
+    token === "" ? null : await rowsOf(store, [dueKey(queue, token), jobValueKey(queue, id)]);
+  if (read === null || !read.ok) return read;
+  const [state, value] = read.rows;
+  if (!state || !value) return null;
+  return { ok: true, job: { place: "queue", token, state, value }, revision: read.revision };
+}
+
+/** A linearizable read of one instant. */
+async function rowsOf(
+  store: QueueAccess["store"],
+  keys: readonly string[],
+): Promise<Result<{ readonly rows: (Row | null)[]; readonly revision: number }>> {
+  const then = keys.map((key) => ({ op: "get", key }) as const);
+  const read = await store.transact({ op: "transaction", conditions: [], then, otherwise: [] });
+  if (!read.ok) return read;
+  const rows = read.results.map((result) => (result.op === "get" ? result.row : null));
+  return { ok: true, rows, revision: read.revision };
+}
+
 async function eachQueue(
   { queue }: QueueAccess,
   find: (queue: string) => Promise<string | Failure>,
@@ -78,7 +107,7 @@ async function hintFor(
   queue: string,
   id: string,
 ): Promise<string | Failure> {
-  for (const key of indexKeysOf(queue, id)) {
+  for (const key of indexKeysOf(queue, id).toReversed()) {
     const found = await node.replica.get(key, local);
     if (!found.ok) return found;
     if (found.row !== null) return tokenInIndex(found.row);
@@ -116,11 +145,9 @@ async function readJob(
     ...[dueKey(failed, failedToken), jobValueKey(failed, id)],
     ...[jobDoneKey(queue, id), jobResultKey(queue, id)],
   ];
-  const then = keys.map((key) => ({ op: "get", key }) as const);
-  const read = await store.transact({ op: "transaction", conditions: [], then, otherwise: [] });
+  const read = await rowsOf(store, keys);
   if (!read.ok) return read;
-  const rows = read.results.map((result) => (result.op === "get" ? result.row : null));
-  const [state, value, failedState, failedValue, done, result = null] = rows;
+  const [state, value, failedState, failedValue, done, result = null] = read.rows;
   const found = (job: StoredJob | null, lacksState = false) =>
     ({ ok: true, job, lacksState, revision: read.revision }) as const;
   if (value) return state ? found({ place: "queue", token, state, value }) : found(null, true);
