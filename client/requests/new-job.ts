@@ -41,7 +41,10 @@ export function jobIdText(id: JobId, outcome?: "not_applied"): string {
 function wallMsOf(at: Date | number): number {
   // The `Date` of another realm is no instance of this one.
   const ms = typeof at === "number" ? at : (at as Partial<Date>).getTime?.();
-  if (ms !== undefined && Number.isSafeInteger(Math.ceil(ms))) return Math.ceil(ms);
+  // The nodes reject a small number, which may be seconds. An early `Date` is only a time that has passed.
+  const leastMs = typeof at === "number" ? -Infinity : Date.UTC(2_000, 0);
+  if (ms !== undefined && Number.isSafeInteger(Math.ceil(ms)))
+    return Math.max(leastMs, Math.ceil(ms));
   const detail = "`at` is a valid Date, or a number of milliseconds since 1970";
   throw badArgument(detail, "at", { outcome: "not_applied" });
 }

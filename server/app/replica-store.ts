@@ -477,6 +477,10 @@ export class ReplicaStore implements Store, DenoBase {
     return this.#isActive("job-steps");
   }
 
+  agreedWallMs(ownMs: number): number {
+    return this.#formed?.replica.conditions.agreedWallMs(ownMs) ?? ownMs;
+  }
+
   get hasJobOptions(): boolean {
     return this.#isActive("job-options");
   }

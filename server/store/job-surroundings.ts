@@ -12,6 +12,8 @@ export interface JobReplica extends Pick<Store, "get" | "list"> {
   readonly hasJobSteps: boolean;
   /** Whether the feature `job-options` is in force. */
   readonly hasJobOptions: boolean;
+  /** The time of day on which most members agree. `ownMs` is the wall clock of this node. */
+  agreedWallMs(ownMs: number): number;
   /** Why the cluster does not have the feature `job-options` now. Null if it has. */
   jobOptionsObstacle(): Promise<Failure | null>;
 }
@@ -26,7 +28,7 @@ export interface JobSurroundings {
 
 export const clocksOf = ({ replica, wallMs }: Omit<JobSurroundings, "random">): JobClocks => ({
   logMs: replica.logTime.ms,
-  wallMs: Math.floor(wallMs()),
+  wallMs: Math.floor(replica.agreedWallMs(wallMs())),
 });
 
 /**

@@ -73,11 +73,17 @@ const rejections: readonly (readonly [TransactionOperation, Counts?])[] = [
   [{ op: "range", range: prefixRange("long/"), limit: 5 }],
 ];
 
+/** No version that stores sentences knows these operations. */
+const laterRejections: typeof rejections = [
+  [{ op: "finishJob", queue: "q", token: "00000000000001-a", result: null }],
+];
+
 const present = { execute, MapRows, MapRequests };
 
 /** What the version of `modules` remembers of each rejection, after a lease was granted at index 2. */
 function remembered(modules: typeof present, remembersCodes: boolean): Uint8Array[] {
-  return rejections.map(([operation, { deadlines, leased, ofLease } = {}]) => {
+  const all = remembersCodes ? [...rejections, ...laterRejections] : rejections;
+  return all.map(([operation, { deadlines, leased, ofLease } = {}]) => {
     const rows = new modules.MapRows(firstRows());
     const requests = new modules.MapRequests();
     const run = (at: number, only: TransactionOperation): void => {

@@ -20,6 +20,7 @@ export class MapStore extends RowsClient implements Store {
       },
       hasJobSteps: this.hasJobSteps,
       hasJobOptions: this.hasJobOptions,
+      agreedWallMs: (ownMs) => ownMs,
       jobOptionsObstacle: () => this.jobOptionsObstacle(),
       get: (key, options) => this.get(key, options),
       list: (options) => this.list(options),

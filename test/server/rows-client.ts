@@ -291,6 +291,10 @@ export class RowsClient implements DenoBase {
     return { ms: this.timeMs, isRecent: true };
   }
 
+  agreedWallMs(ownMs: number): number {
+    return ownMs;
+  }
+
   get hasJobOptions(): boolean {
     return this.hasJobSteps && this.knowsJobOptions;
   }

@@ -12,7 +12,7 @@
  * finishes and takes them.
  *
  * A delay, a pause and a lease pass on the clock of the log, which each node knows to some milliseconds. A date and a
- * schedule are on the wall clock of the node that serves the taker.
+ * schedule are on the wall clock on which most members agree.
  *
  *   job-search.ts    waits until a job can be taken
  *   job-lookup.ts    finds a job by its id
@@ -61,8 +61,7 @@ import {
   tokenInResults,
 } from "./job-moves.ts";
 import { dueMsOf, JobSearch, type Waiting } from "./job-search.ts";
-import { correctionMsOf } from "./schedule-stamp.ts";
-import { moveSchedule } from "./schedules.ts";
+import { addOccurrence } from "./schedules.ts";
 
 interface GivingBack {
   readonly delayMs: number | undefined;
@@ -104,7 +103,10 @@ export class JobQueues {
       store,
       node,
       claiming: this.#search.claiming,
-      settle: (queue, token, state) => this.#settle(queue, token, state),
+      settle: (queue, token, state) =>
+        token.startsWith(scheduleLane)
+          ? addOccurrence({ store, node, queue }, token)
+          : this.#failOrPostpone(queue, token, state),
     });
   }
 
@@ -169,9 +171,9 @@ export class JobQueues {
     const before = jobStateIn(due.value);
     this.#search.claiming.add(due.key);
     try {
-      if (isUsedUp(before) || correctionMsOf(due, clocksOf(this.#node)) <= this.#logMs) {
-        const settled = await this.#settle(queue, from, before);
-        return settled.ok || settled.code === "conflict" ? null : settled;
+      if (isUsedUp(before)) {
+        const failed = await this.#failOrPostpone(queue, from, before);
+        return failed.ok || failed.code === "conflict" ? null : failed;
       }
       const nowMs = this.#logMs;
       const taken = await this.exchange.takeOne({ queue, leaseMs, gone }, { row: due, nowMs });
@@ -303,13 +305,6 @@ export class JobQueues {
     if (!value.ok) return notApplied(value);
     const about = { token, state, found: value.row, clocks: clocksOf(this.#node) };
     return this.#moved(queue, lastMoveOf(queue, about), once);
-  }
-
-  /** Deals with a due row that no taker can get. */
-  #settle(queue: string, token: string, state: JobState): Promise<Result<object>> {
-    return token.startsWith(scheduleLane)
-      ? moveSchedule({ store: this.#store, node: this.#node, queue }, token)
-      : this.#failOrPostpone(queue, token, state);
   }
 
   /** A job that fails into several keys needs space. Without it the job waits, so that it holds up no other job. */

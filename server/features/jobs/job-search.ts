@@ -26,7 +26,6 @@ import type { Store } from "../../store/store.ts";
 import type { WatchBatches } from "../../store/watching.ts";
 import { gateIn, lanesOf, local } from "./queue-lanes.ts";
 import { noteQueue } from "./queue-names.ts";
-import { correctionMsOf } from "./schedule-stamp.ts";
 
 export type Waiting = Pick<Taking, "waitMs" | "gone">;
 
@@ -89,9 +88,8 @@ export class JobSearch {
       const nowMs = clocks.logMs;
       endMs ??= nowMs + waitMs;
       const { openMs } = look.gate;
-      const takenMsOf = (row: Row): number =>
-        Math.max(openMs, Math.min(dueMsOf(queue, row.key, clocks), correctionMsOf(row, clocks)));
-      const allDue = look.rows.filter((row) => takenMsOf(row) <= nowMs);
+      const takenMsOf = (key: string): number => Math.max(openMs, dueMsOf(queue, key, clocks));
+      const allDue = look.rows.filter(({ key }) => takenMsOf(key) <= nowMs);
       const free = allDue.filter(({ key }) => !this.claiming.has(key));
       // Takers on other nodes begin with the oldest job too.
       const due = free[wasSlower ? randomBelow(this.#node, free.length) : 0];
@@ -110,7 +108,7 @@ export class JobSearch {
         continue;
       if (nowMs >= endMs) return null;
       const untilMs = look.rows
-        .map(takenMsOf)
+        .map(({ key }) => takenMsOf(key))
         .reduce((least, ms) => Math.min(least, ms <= nowMs ? nowMs + againMs : ms), endMs);
       const failure = await this.#sleep(
         queue,
@@ -156,8 +154,7 @@ export class JobSearch {
   async #firstRows(queue: string, lanes: readonly string[]): Promise<Row[] | Failure> {
     const rows: Row[] = [];
     for (const lane of lanes.filter((each) => each !== "")) {
-      // A schedule with a wrong time comes after the others.
-      const limit = (lane === scheduleLane ? seenMax : 1) + this.claiming.size;
+      const limit = 1 + this.claiming.size;
       const listed = await this.#store.list({ prefix: dueKey(queue, lane), limit, ...local });
       if (!listed.ok) return listed;
       rows.push(...listed.rows);
@@ -193,8 +190,8 @@ export class JobSearch {
   }
 }
 
-/** The log time from which the job in a row may be taken. */
-type TakenMsOf = (row: Row) => number;
+/** The log time from which the job with a key may be taken. */
+type TakenMsOf = (key: string) => number;
 
 interface Sleep {
   /** The revision at which the known jobs were read. */
@@ -212,9 +209,9 @@ async function earlierIn(
     for (const event of batch) {
       if (event.type === "over") return event.failure;
       if ("key" in event && isGateKey(event.key)) return null;
-      if (event.type !== "put" || event.row === null || takenMsOf(event.row) >= untilMs) continue;
+      if (event.type !== "put" || takenMsOf(event.key) >= untilMs) continue;
       // Other jobs may have the same revision, so the next watch begins before it.
-      return { untilMs: takenMsOf(event.row), since: event.revision - 1 };
+      return { untilMs: takenMsOf(event.key), since: event.revision - 1 };
     }
   }
   return null;

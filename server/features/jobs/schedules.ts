@@ -8,6 +8,7 @@
  *      try, one succeeds. If a node fails before that, the next step reports the schedule again.
  *
  * While no taker asks, a schedule stays due. Then its next occurrence stands for all that have passed, unless it has `catchUp`.
+ * A schedule never moves back, because it would then add an occurrence twice.
  */
 
 import * as v from "valibot";
@@ -23,7 +24,6 @@ import {
   scheduleLane,
   tokenOfDueKey,
   valueKeyOfJob,
-  type JobClocks,
   type JobState,
 } from "../../state/commands/job-rows.ts";
 import { valueBytesMax, type Row } from "../../state/commands/row.ts";
@@ -43,7 +43,6 @@ import { findJob } from "./job-lookup.ts";
 import { remove } from "./job-moves.ts";
 import type { QueueAccess } from "./queue-access.ts";
 import { local } from "./queue-lanes.ts";
-import { correctedOccurrence, correctionMsOf, stampField, type Stamp } from "./schedule-stamp.ts";
 
 export interface Schedule {
   readonly name: string;
@@ -56,7 +55,6 @@ export interface Schedule {
 export interface StoredSchedule extends Schedule {
   /** The wall time of the next occurrence. */
   readonly nextMs: number;
-  readonly stamp: Stamp;
 }
 
 /** The state of a schedule has these fields besides the state of its jobs. */
@@ -68,7 +66,6 @@ const ownFields = v.object({
   ]),
   catchUp: v.boolean(),
   priority: countField(-priorityMax, priorityMax),
-  stamp: stampField,
 });
 
 /** A node that cannot read a schedule leaves it for this time. */
@@ -79,8 +76,8 @@ const pageRowsMax = 100;
 
 const idOf = (name: string): string => hashedId(`schedule ${name}`);
 
-function stateBytesOf({ name, timing, catchUp, job }: Schedule, stamp: Stamp): Uint8Array {
-  const own = { schedule: name, timing, catchUp, priority: job.options?.priority ?? 0, stamp };
+function stateBytesOf({ name, timing, catchUp, job }: Schedule): Uint8Array {
+  const own = { schedule: name, timing, catchUp, priority: job.options?.priority ?? 0 };
   const state: JobState = { ...firstStateOf(job), ...own };
   return jobStateBytes(state);
 }
@@ -89,7 +86,7 @@ function stateBytesOf({ name, timing, catchUp, job }: Schedule, stamp: Stamp): U
 function scheduleIn(token: string, state: Row, { value, contentType }: Row): StoredSchedule | null {
   const own = v.safeParse(ownFields, decodeJson(state.value));
   if (!own.success) return null;
-  const { schedule: name, timing, catchUp, priority, stamp } = own.output;
+  const { schedule: name, timing, catchUp, priority } = own.output;
   const { retryMs = [], keysIfFailed = [], keepResultMs } = jobStateIn(state.value);
   const job = {
     value,
@@ -99,7 +96,7 @@ function scheduleIn(token: string, state: Row, { value, contentType }: Row): Sto
     keysIfFailed,
     options: { priority, keepResultMs },
   };
-  return { name, timing, catchUp, job, stamp, nextMs: partsOfToken(token)?.dueMs ?? 0 };
+  return { name, timing, catchUp, job, nextMs: partsOfToken(token)?.dueMs ?? 0 };
 }
 
 const isUnchanged = (key: string, row: Row | null): TransactionCondition => ({
@@ -121,49 +118,33 @@ const stateAt = (
   contentType: "application/json",
 });
 
-/** Steps 2 and 3, or the correction of a wrong time. Above a quota the schedule stays due, and the takers go on with the jobs that exist. */
-export async function moveSchedule(access: QueueAccess, token: string): Promise<Result<object>> {
-  const { store, node, queue } = access;
+/** Steps 2 and 3. Above a quota the schedule stays due, and the takers go on with the jobs that exist. */
+export async function addOccurrence(
+  { store, node, queue }: QueueAccess,
+  token: string,
+): Promise<Result<object>> {
   const state = await store.get(dueKey(queue, token), local);
   if (!state.ok || state.row === null) return state;
   const value = await store.get(valueKeyOfJob(queue, token), local);
   if (!value.ok) return value;
+  const { id = "", dueMs = 0 } = partsOfToken(token) ?? {};
+  const { logMs, wallMs } = clocksOf(node);
+  const schedule = value.row && scheduleIn(token, state.row, value.row);
+  const nextMs =
+    schedule && followingOf(schedule, schedule.catchUp ? dueMs : Math.max(dueMs, wallMs));
   const then = [remove(state.row.key)];
   // If a program has deleted the value, the schedule is deleted too.
-  if (value.row !== null) {
-    const schedule = scheduleIn(token, state.row, value.row);
-    const moves = schedule && movesOf(access, schedule, state.row);
-    const { id = "" } = partsOfToken(token) ?? {};
-    then.push(
-      ...(moves ?? [stateAt(queue, id, clocksOf(node).wallMs + unreadableMs, state.row.value)]),
-    );
+  if (value.row !== null)
+    then.push(stateAt(queue, id, nextMs ?? wallMs + unreadableMs, state.row.value));
+  if (schedule !== null && nextMs !== null) {
+    const { name, job } = schedule;
+    const own = { id: `${name}@${new Date(dueMs).toISOString()}`, schedule: { name, atMs: dueMs } };
+    const added = { ...job, options: { ...job.options, ...own } };
+    then.push(putJobOf(queue, firstTokenOf(added, logMs, jobIdsOf(node)), added));
   }
   const conditions = [isUnchanged(state.row.key, state.row)];
   const done = await store.transact({ op: "transaction", conditions, then, otherwise: [] });
   return !done.ok && done.code === "no_space" ? { ok: true } : done;
-}
-
-/** The operations that store a schedule at its next time, and add its job. Null if that time is unknown. */
-function movesOf(
-  { node, queue }: QueueAccess,
-  schedule: StoredSchedule,
-  row: Row,
-): TransactionOperation[] | null {
-  const { name, job, catchUp, stamp, nextMs: dueMs } = schedule;
-  const clocks = clocksOf(node);
-  const after = (ms: number): number | null => followingOf(schedule, ms);
-  const movedTo = (nextMs: number, lastMs: number | undefined) =>
-    stateAt(queue, idOf(name), nextMs, stateBytesOf(schedule, { ...clocks, lastMs }));
-  if (correctionMsOf(row, clocks) <= clocks.logMs) {
-    const correctMs = correctedOccurrence(stamp, clocks, after);
-    return correctMs === null ? null : [movedTo(correctMs, undefined)];
-  }
-  const nextMs = after(catchUp ? dueMs : Math.max(dueMs, clocks.wallMs));
-  if (nextMs === null) return null;
-  const own = { id: `${name}@${new Date(dueMs).toISOString()}`, schedule: { name, atMs: dueMs } };
-  const added = { ...job, options: { ...job.options, ...own } };
-  const token = firstTokenOf(added, clocks.logMs, jobIdsOf(node));
-  return [movedTo(nextMs, dueMs), putJobOf(queue, token, added)];
 }
 
 /** Null if this node cannot tell, for example because its runtime lacks the time zone. */
@@ -199,9 +180,7 @@ export async function changeSchedule(
     if (!found.ok) return notApplied(found);
     const rows = found.job?.place === "queue" ? found.job : null;
     const stored = rows && scheduleIn(rows.token, rows.state, rows.value);
-    const clocks = clocksOf(node);
-    const { nextMs, stamp } =
-      wanted === null ? { nextMs: 0, stamp: clocks } : timesOf(wanted, stored, clocks);
+    const nextMs = wanted === null ? 0 : nextMsOf(wanted, stored, clocksOf(node).wallMs);
     const key = jobValueKey(queue, id);
     const conditions =
       rows === null ? [isUnchanged(key, null)] : [isUnchanged(rows.state.key, rows.state)];
@@ -211,7 +190,7 @@ export async function changeSchedule(
       const { value, contentType } = wanted.job;
       then.push(
         { op: "put", key, value, contentType },
-        stateAt(queue, id, nextMs, stateBytesOf(wanted, stamp)),
+        stateAt(queue, id, nextMs, stateBytesOf(wanted)),
       );
     }
     const change: TransactionCommand = { op: "transaction", conditions, then, otherwise: [] };
@@ -231,14 +210,9 @@ const contended: Failure = {
   retryAfterSeconds: 1,
 };
 
-/** The times of a declared schedule. */
-function timesOf(
-  { timing }: Schedule,
-  stored: StoredSchedule | null,
-  clocks: JobClocks,
-): Pick<StoredSchedule, "nextMs" | "stamp"> {
-  if (stored !== null && JSON.stringify(stored.timing) === JSON.stringify(timing)) return stored;
-  return { nextMs: occurrenceAfter(timing, clocks.wallMs) ?? clocks.wallMs, stamp: clocks };
+function nextMsOf({ timing }: Schedule, stored: StoredSchedule | null, wallMs: number): number {
+  const isEqual = stored !== null && JSON.stringify(stored.timing) === JSON.stringify(timing);
+  return isEqual ? stored.nextMs : (occurrenceAfter(timing, wallMs) ?? wallMs);
 }
 
 /** One page, by the time of the next occurrence. `after` and `next` are tokens. */

@@ -21,6 +21,7 @@ import type { NodeId } from "../../raft/entry.ts";
 import { isPulse, pulseIn, pulseMessage, type Pulse } from "./pulse.ts";
 import { sicknessIn, sicknessText, type Sickness } from "./sickness.ts";
 import { hasFastDisk, Vitals } from "./vitals.ts";
+import { WallClocks } from "./wall-clocks.ts";
 
 /** The replica of group 0, whose connections carry the pulses. */
 export interface Carrier extends Pick<
@@ -75,6 +76,7 @@ export class NodeConditions {
   /** The peers that have been sent a pulse since `#calmSinceMs`. */
   readonly #told = new Set<NodeId>();
   readonly #episodes = new Map<NodeId, Episode>();
+  readonly #wallClocks = new WallClocks();
   #calmSinceMs = -Infinity;
   #tickedMs = Infinity;
   #wokeMs = -Infinity;
@@ -126,6 +128,13 @@ export class NodeConditions {
   /** Whether this process has just been paused for as long as a stall. Its peers may have closed their connections meanwhile. */
   get isWaking(): boolean {
     return (this.#carrier?.clock.monotonicMs() ?? Infinity) - this.#wokeMs < wakingMs;
+  }
+
+  /** The time of day on which most members agree. `ownMs` is the wall clock of this node. */
+  agreedWallMs(ownMs: number): number {
+    const carrier = this.#carrier;
+    if (carrier === null) return ownMs;
+    return this.#wallClocks.agreedMs(carrier.members(), ownMs, carrier.clock.monotonicMs());
   }
 
   /** Call it on each tick of the carrier. */
@@ -199,6 +208,7 @@ export class NodeConditions {
 
   #take(carrier: Carrier, from: NodeId, pulse: Pulse): void {
     const nowMs = carrier.clock.monotonicMs();
+    if (pulse.wallMs !== undefined) this.#wallClocks.heard(from, pulse.wallMs, nowMs);
     const before = this.#peers.get(from);
     if (before === undefined) this.#told.delete(from);
     const delayMs = (before?.beats ?? 0) * beatMs - (pulse.afterMs ?? Infinity);
@@ -265,7 +275,9 @@ export class NodeConditions {
     let message: PeerMessage | null = null;
     for (const { id } of members()) {
       if (id === self || this.#told.has(id) || !network.isConnected(id)) continue;
-      network.send(id, (message ??= pulseMessage(this.#ownPulse(clock.monotonicMs()))));
+      const wallMs = Math.floor(clock.wallMs());
+      message ??= pulseMessage({ ...this.#ownPulse(clock.monotonicMs()), wallMs });
+      network.send(id, message);
       this.#told.add(id);
     }
     if (message !== null) network.flush();

@@ -29,6 +29,8 @@ const pulseShape = v.object({
   alertMs: amount,
   /** The time since the previous pulse of this alert. Null if there was none. */
   afterMs: v.nullable(amount),
+  /** The wall clock of the sender (`wall-clocks.ts`). */
+  wallMs: v.optional(v.pipe(v.number(), v.safeInteger())),
 });
 
 export type Pulse = v.InferOutput<typeof pulseShape>;

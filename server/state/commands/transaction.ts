@@ -65,7 +65,7 @@ export interface NextJobsOperation {
   readonly take: number;
   /** The taken jobs are due again this long after the entry's log time. */
   readonly leaseMs: number;
-  /** The wall clock of the node that has got the request. Without it, no job of a wall lane is due. It needs the feature `job-options`. */
+  /** The time of day, as the node that has got the request knows it. Without it, no job of a wall lane is due. It needs the feature `job-options`. */
   readonly wallMs?: number;
 }
 

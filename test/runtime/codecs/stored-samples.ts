@@ -8,6 +8,9 @@ import { denoRejections } from "../../../server/state/commands/deno-write.ts";
 import { rejectionReasons } from "../../../server/state/commands/rejection.ts";
 import type { Random } from "../../raft/random.ts";
 
+/** The samples have the hash of released versions, which know only the reasons before this one. */
+const releasedReasonCount = rejectionReasons.indexOf("jobLost");
+
 interface Sample {
   readonly value: unknown;
   readonly stored: readonly unknown[];
@@ -64,7 +67,7 @@ export class StoredSamples {
     const results = this.#list(() => this.#operationResult());
     const [code, sentence] = [this.#random.below(3), this.#text()];
     const remembered = { code: ["conflict", "too_large", "not_found"][code], sentence };
-    const reason = this.#random.below(rejectionReasons.length);
+    const reason = this.#random.below(releasedReasonCount);
     const key = this.#orNull(this.#text());
     const numbers = this.#list(() => this.#integer()).slice(0, 2);
     const rejection = { reason: rejectionReasons[reason], key, numbers };

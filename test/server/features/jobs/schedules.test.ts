@@ -117,50 +117,13 @@ test("other times replace the next occurrence", async () => {
   assert.equal(await occurrences(scene), ["2027-01-01T05:00"]);
 });
 
-const hourMs = 3_600_000;
-
-/** Both clocks show the date. */
-function sceneWithLogAt(date: string): JobScene {
-  const scene = new JobScene();
-  scene.store.timeMs = Date.parse(date);
-  return scene;
-}
-
-/** The occurrences of some hours. In each of them, a worker asks a node with each of the errors. */
-async function withClocks(scene: JobScene, hours: number, errorsMs: number[]): Promise<string[]> {
-  const all: string[] = [];
-  for (let hour = 0; hour < hours; hour++) {
-    scene.store.timeMs += hourMs;
-    for (const errorMs of errorsMs) {
-      scene.wallAheadMs = errorMs;
-      all.push(...(await occurrences(scene)));
-    }
-  }
-  return all.map((each) => each.slice(0, 10));
-}
-
-test("a schedule goes on by itself after a clock far ahead has moved it, and repeats nothing", async () => {
-  const scene = sceneWithLogAt("2027-01-01T12:00Z");
+test("a declaration by a clock that is behind repeats no occurrence", async () => {
+  const scene = sceneAt("2027-01-01T00:00:10Z");
   await declare(scene, { every: "1d" });
-  assert.equal(await withClocks(scene, 1, [10_000 * hourMs]), ["2027-01-02"]);
-  assert.equal(await withClocks(scene, 72, [0]), ["2027-01-03", "2027-01-04"]);
-});
-
-test("a schedule that a clock far ahead has declared misses no occurrence", async () => {
-  const scene = sceneWithLogAt("2027-01-01T20:00Z");
-  scene.wallAheadMs = 24_006 * hourMs;
-  await declare(scene, { every: "1d" });
-  assert.equal(await withClocks(scene, 48, [0]), ["2027-01-02", "2027-01-03"]);
-});
-
-test("a node whose clock stays wrong causes no flood of jobs", async () => {
-  for (const errorHours of [-10_000, -30, -0.5, 0.5, 30, 10_000]) {
-    const scene = sceneWithLogAt("2027-01-01T12:00Z");
-    await declare(scene, { every: "1d" });
-    const days = await withClocks(scene, 5 * 24, [0, errorHours * hourMs, 0]);
-    assert.equal([errorHours, new Set(days).size], [errorHours, days.length]);
-    assert.ok(days.length >= 5 && days.length <= 7, `${errorHours}: ${days.join()}`);
-  }
+  scene.setWall("2027-01-02T00:00Z");
+  await occurrences(scene);
+  scene.setWall("2027-01-01T12:00Z");
+  assert.is(await declare(scene, { every: "1d" }), "2027-01-03T00:00");
 });
 
 test("a schedule whose rows a program has overwritten holds up no job", async () => {
