@@ -57,9 +57,9 @@ export async function findJob(access: QueueAccess, id: string): Promise<FoundJob
       : hints;
     if ("ok" in tokens) return tokens;
     const found = await readJob(access, id, tokens);
-    if (!found.ok || !found.lacksState) return found;
+    if (!found.ok || found.lacksStateIn === undefined) return found;
     // A value without a state is no job. But if the job has moved behind the scan, its hint has changed too.
-    if (needsScan && tokens.join("") === "") {
+    if (needsScan && tokens[found.lacksStateIn] === "") {
       const later = await eachQueue(access, (queue) => hintFor(access, queue, id));
       if ("ok" in later) return later;
       if (later.join() === tried) return found;
@@ -134,11 +134,12 @@ async function scanFor(
   return "";
 }
 
+/** `lacksStateIn` is the position of the hint whose queue has the value of the job, but no state with this token. */
 async function readJob(
   { store, queue }: QueueAccess,
   id: string,
   [token, failedToken]: Hints,
-): Promise<FoundJob & { readonly lacksState?: boolean }> {
+): Promise<FoundJob & { readonly lacksStateIn?: 0 | 1 | undefined }> {
   const failed = failedQueue(queue);
   const keys = [
     ...[dueKey(queue, token), jobValueKey(queue, id)],
@@ -148,11 +149,11 @@ async function readJob(
   const read = await rowsOf(store, keys);
   if (!read.ok) return read;
   const [state, value, failedState, failedValue, done, result = null] = read.rows;
-  const found = (job: StoredJob | null, lacksState = false) =>
-    ({ ok: true, job, lacksState, revision: read.revision }) as const;
-  if (value) return state ? found({ place: "queue", token, state, value }) : found(null, true);
+  const found = (job: StoredJob | null, lacksStateIn?: 0 | 1) =>
+    ({ ok: true, job, lacksStateIn, revision: read.revision }) as const;
+  if (value) return state ? found({ place: "queue", token, state, value }) : found(null, 0);
   if (!failedValue) return found(done ? { place: "done", state: done, result } : null);
-  if (!failedState) return found(null, true);
+  if (!failedState) return found(null, 1);
   return found({ place: "failed", token: failedToken, state: failedState, value: failedValue });
 }
 

@@ -270,4 +270,13 @@ test("nothing that older members cannot read gets into the log", async () => {
   assert.is(scene.store.writes, 0);
 });
 
+test("a value without a state is no job, even if the queue of failed jobs has the id", async () => {
+  const scene = new JobScene();
+  await isAdded(scene, "a");
+  await failOne(scene);
+  await scene.ok("POST", "/v1/txn", { then: [{ op: "put", key: "q/job/a", value: "stray" }] });
+  scene.limitReads(100);
+  assert.is(await scene.job("q", "a"), null);
+});
+
 test.run();

@@ -41,6 +41,16 @@ export class JobScene {
     this.wallAheadMs = Date.parse(date) - this.store.timeMs;
   }
 
+  /** Makes the store throw after this number of further listings. No timer can end a request that loops without a pause. */
+  limitReads(count: number): void {
+    const { store } = this;
+    let left = count;
+    store.list = (options) => {
+      if (--left < 0) throw new Error("a request keeps reading");
+      return MapStore.prototype.list.call(store, options);
+    };
+  }
+
   /** The JSON of a request that must succeed. */
   async ok(method: string, path: string, body?: object, more: JobJson = {}): Promise<JobJson> {
     const { status, json } = await this.ask(method, path, body, more);
