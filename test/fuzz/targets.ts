@@ -12,6 +12,7 @@ import { checkApp } from "./http.ts";
 import { checkAnswer, checkBatchAnswer } from "./http-answer.ts";
 import { checkImport } from "./import.ts";
 import { checkJobBatches } from "./job-batches.ts";
+import { checkJobOptions } from "./job-options.ts";
 import * as peer from "./peer.ts";
 import { checkNode } from "./peer-node.ts";
 import * as prompt from "./prompt.ts";
@@ -90,6 +91,7 @@ export const targets: readonly Target[] = [
   onTape("deno-client", { tapeBytesMax: 128, testRuns: 2_000 }, checkDenoClient),
   onTape("batch", { tapeBytesMax: 256, testRuns: 100 }, checkBatch),
   onTape("job-batches", { tapeBytesMax: 512, testRuns: 40 }, checkJobBatches),
+  onTape("job-options", { tapeBytesMax: 512, testRuns: 40 }, checkJobOptions),
   onTape("prompt-parser", { tapeBytesMax: 64, testRuns: 150 }, prompt.checkParser),
   onTape("prompt-rendering", { tapeBytesMax: 128, testRuns: 100 }, prompt.checkRendering),
   onTape("prompt-keys", { tapeBytesMax: 128, testRuns: 10 }, prompt.checkTypedKeys),
