@@ -182,8 +182,12 @@ export async function changeSchedule(
     const stored = rows && scheduleIn(rows.token, rows.state, rows.value);
     const nextMs = wanted === null ? 0 : nextMsOf(wanted, stored, clocksOf(node).wallMs);
     const key = jobValueKey(queue, id);
+    const own = await store.get(key, local);
+    if (!own.ok) return notApplied(own);
+    // If a program has deleted the state, the value is left. A newer value is from another declaration.
+    const stray = own.row !== null && own.row.revision <= found.revision ? own.row : null;
     const conditions =
-      rows === null ? [isUnchanged(key, null)] : [isUnchanged(rows.state.key, rows.state)];
+      rows === null ? [isUnchanged(key, stray)] : [isUnchanged(rows.state.key, rows.state)];
     const then = rows === null ? [] : [remove(rows.state.key)];
     if (wanted === null) then.push(remove(key));
     else {
