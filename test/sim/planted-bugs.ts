@@ -16,6 +16,7 @@ import { plantedClientBugs } from "./planted-client-bugs.ts";
 import { plantedGuardBugs } from "./planted-guard-bugs.ts";
 import { plantedExampleBugs } from "./planted-example-bugs.ts";
 import { plantedHistoryBugs } from "./planted-history-bugs.ts";
+import { plantedJobBugs } from "./planted-job-bugs.ts";
 import { plantedKeyspaceBugs } from "./planted-keyspace-bugs.ts";
 import { plantedLeaderBugs } from "./planted-leader-bugs.ts";
 import { plantedLeaseBugs } from "./planted-lease-bugs.ts";
@@ -452,6 +453,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...plantedWatchBugs,
   ...plantedHistoryBugs,
   ...plantedClientBugs,
+  ...plantedJobBugs,
   ...plantedKeyspaceBugs,
   ...plantedShardBugs,
   ...plantedExampleBugs,

@@ -5,6 +5,8 @@
 
 import type { ClientFault } from "./faults.ts";
 
+const queues = ["job-ids", "job-schedules", "job-gate"];
+
 export const clientAims = {
   workers: { programs: ["workers"], faults: [] },
   "late-workers": { programs: ["workers"], faults: ["stall", "freeze"] },
@@ -12,6 +14,9 @@ export const clientAims = {
   "new-clusters": { programs: ["mirrors", "watches"], faults: ["replace"] },
   "frozen-nodes": { programs: ["waits", "watches"], faults: ["freeze"] },
   "dead-connections": { programs: ["locks", "mirrors"], faults: ["silence"] },
+  "queue-crashes": { programs: queues, faults: ["outage", "kill"] },
+  "queue-partitions": { programs: queues, faults: ["isolate", "freeze"] },
+  "queue-losses": { programs: queues, faults: ["silence", "stall"] },
 } satisfies Record<string, { programs: string[]; faults: ClientFault[] }>;
 
 export type ClientAim = keyof typeof clientAims;

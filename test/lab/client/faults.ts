@@ -7,7 +7,8 @@ import type { Site } from "./site.ts";
 /** Faults of one node. A client needs the other nodes to go on. */
 export const nodeFaults = ["freeze", "kill", "isolate"] as const;
 export const clientFaults = [...nodeFaults, "silence", "stall", "replace"] as const;
-export type ClientFault = (typeof clientFaults)[number];
+/** In an outage, all nodes lose their power at once. Only aims have it. */
+export type ClientFault = (typeof clientFaults)[number] | "outage";
 
 /** Every wait goes on within this time after a new leader stands. */
 const resumeMs = 5_000;
@@ -60,6 +61,12 @@ export class ClientFaults {
         return this.#takeAway(node, () => {
           this.restartMs = this.#nowMs;
           this.#site.restart(node);
+        });
+      case "outage":
+        for (const each of cluster.machines) this.#site.kill(each);
+        return this.#takeAway(node, () => {
+          this.restartMs = this.#nowMs;
+          for (const each of cluster.machines) this.#site.restart(each);
         });
       case "isolate":
         cluster.network.partition([

@@ -23,6 +23,11 @@ export interface CallTerms {
   readonly isWait?: boolean;
 }
 
+interface ClientTerms {
+  readonly sharedRevisions?: boolean;
+  readonly fetch?: (url: string, init: RequestInit) => Promise<Response>;
+}
+
 /** Returns what a wait could deliver but has not yet, as text. Null if there is nothing. */
 type Owed = () => string | null;
 
@@ -117,7 +122,7 @@ export class ClientScene {
 
   // ------------------------------------------------------------------ clients and calls
 
-  connect({ sharedRevisions = this.#clients.length % 3 === 1 } = {}): Client {
+  connect({ sharedRevisions = this.#clients.length % 3 === 1, ...own }: ClientTerms = {}): Client {
     const { site, needsOneEndpoint, trace } = this.#options;
     const first = this.random.below(site.endpoints.length);
     const all = [...site.endpoints.slice(first), ...site.endpoints.slice(0, first)];
@@ -125,6 +130,7 @@ export class ClientScene {
       discover: this.chance(0.7),
       sharedRevisions,
       ...(this.chance(0.15) ? { fetch: (url, init) => fetch(url, init) } : {}),
+      ...own,
       warn: (text) => this.note(text),
       onRequest: ({ method, route, url, status }) => {
         this.coverage.add(`${method} ${route}`);

@@ -30,8 +30,29 @@ test("the client library agrees with the model under every kind of fault, and a 
   });
 });
 
-test("the first seed of every aim holds", async () => {
-  for (const aim of clientAimNames) {
+const queueAims = clientAimNames.filter((aim) => aim.startsWith("queue-"));
+
+test("the ids, schedules, rate limit and commits of jobs agree with the model under crashes and partitions", async () => {
+  await searchSeeds({
+    simulate: (seed) => simulateClients(seed, queueAims[seed % queueAims.length]),
+    describe: describeClientRun,
+    hashOf: null,
+    states: [
+      ...["outage", "kill", "isolate", "silence"].map((fault) => `fault: ${fault}`),
+      ...["an add meets a taken id", "an id is used again", "a job is cancelled"],
+      ...["a failed job is retried", "get finds: failed", "get finds: finished"],
+      ...["missed occurrences become one job", "a schedule catches up"],
+      ...["a queue reaches its rate limit", "jobs wait during a pause"],
+      ...["a job commits its effect", "a commit fails: conflict, not_applied"],
+      "a worker dies with a job",
+    ],
+    seedsMin: queueAims.length,
+    seedsMax: 60,
+  });
+});
+
+test("the first seed of every other aim holds", async () => {
+  for (const aim of clientAimNames.filter((each) => !queueAims.includes(each))) {
     const run = await simulateClients(1, aim);
     if (run.failure !== null) assert.unreachable(describeClientRun(run, 30));
   }

@@ -21,6 +21,9 @@
  *   - A lock has one holder, and a call fails only because of a fault.
  *   - Every wait goes on within 5 s after a new leader stands, and within 20 s after its connection has died.
  *
+ * The aims `queue-…` check the ids, schedules, rate limit and commits of jobs against a model (`programs/queues`). There, all
+ * nodes also fail at once, and workers die or stall for longer than their leases.
+ *
  * TLS, tokens, nodes of older versions and the connection pool of `fetch` are not simulated. The simulator runs on Bun. On
  * another runtime a seed is another run, because promises of streams settle in another order.
  */
@@ -38,6 +41,9 @@ import { keyCalls } from "./programs/keys.ts";
 import { lockHolders } from "./programs/locks.ts";
 import { mirrorReader } from "./programs/mirrors.ts";
 import { objectCallers, tagList } from "./programs/objects.ts";
+import { jobGate } from "./programs/queues/gate.ts";
+import { jobIds } from "./programs/queues/ids.ts";
+import { jobSchedules } from "./programs/queues/schedules.ts";
 import { seriesCounters } from "./programs/series.ts";
 import { waitingGets } from "./programs/waits.ts";
 import { watchFollower } from "./programs/watches.ts";
@@ -53,6 +59,13 @@ const programs: Readonly<Record<string, Program>> = {
     series: seriesCounters,
     objects: objectCallers,
   },
+};
+
+/** Only aims run these programs, because their model does not follow a cluster that is replaced. */
+const aimedPrograms: Readonly<Record<string, Program>> = {
+  "job-ids": jobIds,
+  "job-schedules": jobSchedules,
+  "job-gate": jobGate,
 };
 
 /** New faults begin for this time. */
@@ -154,7 +167,7 @@ class ClientSimulation {
 
   async #direct(scene: ClientScene): Promise<void> {
     const running = new Set(this.#plan.programs);
-    for (const [name, program] of Object.entries(programs)) {
+    for (const [name, program] of Object.entries({ ...programs, ...aimedPrograms })) {
       if (running.has(name)) program(scene).then(() => running.delete(name), this.#fail);
     }
     await this.#strike(scene);

@@ -1,0 +1,74 @@
+/** Mistakes in the ids, schedules, rate limit and commits of jobs. The programs in `test/lab/client/programs/queues` have to notice every one. */
+
+import type { PlantedBug } from "./planted-bugs.ts";
+
+const bugs: readonly PlantedBug[] = [
+  {
+    name: "a finished job does not keep its id",
+    aim: "queue-losses",
+    file: "server/state/keys/single-jobs.ts",
+    find: "  jobDoneKey(queue, id),\n];",
+    replace: "];",
+  },
+  {
+    name: "a failed job does not keep its id",
+    aim: "queue-losses",
+    file: "server/state/keys/single-jobs.ts",
+    find: "  jobValueKey(failedQueue(queue), id),\n",
+    replace: "",
+  },
+  {
+    name: "a get of a job trusts an old index",
+    aim: "queue-losses",
+    file: "server/features/jobs/job-lookup.ts",
+    find: "if (!found.ok || found.lacksStateIn === undefined) return found;",
+    replace: 'if (!found.ok || id !== "") return found;',
+  },
+  {
+    name: "an occurrence is added without a condition",
+    aim: "queue-losses",
+    file: "server/features/jobs/schedules.ts",
+    find: "[isUnchanged(state.row.key, state.row)];",
+    replace: '[isUnchanged("none", null)];',
+    // While the first job exists, its id keeps a second one out.
+    also: {
+      file: "server/features/jobs/schedules.ts",
+      find: "id: `${name}@${new Date(dueMs).toISOString()}`, ",
+      replace: "",
+    },
+  },
+  {
+    name: "a declaration resets the next occurrence",
+    aim: "queue-crashes",
+    file: "server/features/jobs/schedules.ts",
+    find: "return isEqual ? stored.nextMs :",
+    replace: "return",
+  },
+  {
+    name: "the rate limit forgets takes that are close together",
+    aim: "queue-losses",
+    file: "server/state/keys/job-gate.ts",
+    find: "[this.#nowMs, inSlot]",
+    replace: "[this.#nowMs, count]",
+  },
+  {
+    name: "the gate ignores a pause",
+    aim: "queue-losses",
+    file: "server/state/keys/job-gate.ts",
+    find: "get(pausedKey(queue)) !== null;",
+    replace: "false;",
+  },
+  {
+    name: "a lost job commits its effects",
+    aim: "queue-losses",
+    file: "server/state/keys/transact.ts",
+    find: ': rejected("jobLost", null);',
+    replace: ": { op };",
+  },
+];
+
+export const plantedJobBugs: readonly PlantedBug[] = bugs.map((bug) => ({
+  ...bug,
+  name: `queues: ${bug.name}`,
+  simulator: "client",
+}));
