@@ -22,7 +22,7 @@ export interface ListedJob extends JobValue {
   readonly id: string;
   readonly attempts: number;
   readonly priority: number;
-  /** The time until it is due, or until its lease ends. Negative if that has passed. A failed job has none. */
+  /** The time until it is due, or until its lease ends. Negative if that has passed. Missing for a failed job. */
   readonly dueInMs?: number;
   /** The wall time of its failure. Version 1.0.0 has not stored it. */
   readonly endedAtMs?: number;

@@ -1,4 +1,4 @@
-/** What the files about jobs need of a client, and a job as a node hands it over. */
+/** The parts of a client that jobs use, and a job as a node hands it over. */
 
 import type { CommitVerdict, PreparableCommit } from "../keys/transaction.ts";
 import type { Call, Reply } from "../requests/call.ts";

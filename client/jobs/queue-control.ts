@@ -13,7 +13,7 @@ export interface QueueStatus {
   readonly delayed: number;
   readonly taken: number;
   readonly failed: number;
-  /** How long the oldest due job or overdue schedule has waited. 0 if there is none. */
+  /** How long the oldest due job or overdue schedule has waited. 0 if nothing is due. */
   readonly oldestDueMs: number;
   readonly paused: boolean;
   readonly limit: { readonly max: number; readonly perMs: number } | null;

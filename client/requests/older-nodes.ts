@@ -2,7 +2,7 @@
 
 import { KvError } from "../values/error.ts";
 
-/** A path such as `QUEUE/status` looks like `QUEUE/TOKEN` to these nodes. The texts are those of released versions. */
+/** A path such as `QUEUE/status` looks like `QUEUE/TOKEN` to these nodes. Released versions send these texts. */
 const olderTexts = [
   /^there is no parameter `(?:id|name)` here/,
   /^the path does not name a job/,

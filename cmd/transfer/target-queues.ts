@@ -1,4 +1,4 @@
-/** What an import has to know about the queues of the cluster into which it stores jobs. */
+/** The queues of the cluster into which an import stores jobs. */
 
 import type { ShardLayout } from "../../client/values/shard-key.ts";
 import { sendTransaction } from "../../server/features/keys/transaction.ts";

@@ -1,4 +1,4 @@
-/** What requests about jobs need of their node, besides the store that checks their rights. */
+/** The parts of a node that requests about jobs use, besides the store that checks their rights. */
 
 import type { JobClocks } from "../state/commands/job-rows.ts";
 import { notApplied, type Failure } from "./failure.ts";

@@ -14,7 +14,7 @@ export interface NewJob {
   /** Pauses before the further tries. */
   readonly retryMs: readonly number[];
   readonly keysIfFailed: readonly string[];
-  /** Missing if the job has none of these options. They need the feature `job-options`. */
+  /** Missing for a plain job. These options need the feature `job-options`. */
   readonly options?: JobOptions;
 }
 

@@ -118,7 +118,7 @@ async function whatCame(poll: Poll, came: Index | Failure): Promise<WaitedAnswer
 }
 
 /**
- * The revision of the first change. Null if the watch ends without one, or if there is none up to the revision `until`.
+ * The revision of the first change. Null if the watch ends, or reaches the revision `until`, without a change.
  * A `progress` event may come in the middle of a search of the history, so only its revision tells how far the search is.
  */
 async function firstChange(

@@ -1,4 +1,4 @@
-/** What the stories about the options of jobs have in common. */
+/** The common parts of the stories about the options of jobs. */
 
 import { test } from "uvu";
 import type { Job, Jobs, WorkOptions } from "../../client/client.ts";

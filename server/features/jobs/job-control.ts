@@ -1,4 +1,4 @@
-/** What an operator or an adder does with a queue: cancel a job, retry failed jobs, pause the queue, and limit its rate. */
+/** Cancels a job, retries failed jobs, pauses a queue, and limits its rate. */
 
 import {
   dueInMsOf,

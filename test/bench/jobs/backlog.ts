@@ -33,7 +33,7 @@ const kinds = ["take", "get", "scrape"] as const;
 
 type Kind = (typeof kinds)[number];
 
-/** Of one request, in microseconds: the time until its response, and the processor time of the node's main thread. */
+/** The cost of one request, in microseconds: the time until its response, and the processor time of the node's main thread. */
 interface Cost {
   readonly us: number;
   readonly nodeUs: number;
