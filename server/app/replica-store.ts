@@ -488,7 +488,7 @@ export class ReplicaStore implements Store, DenoBase {
   async jobOptionsObstacle(): Promise<Failure | null> {
     if (this.hasJobOptions) return null;
     const failure =
-      (await this.refresh()) ?? this.#obstacleOf("job-options", "know this option of jobs");
+      (await this.refresh()) ?? this.#obstacleOf("job-options", "support this request about jobs");
     return failure && notApplied(failure);
   }
 

@@ -307,13 +307,12 @@ scopedTest(
     await cluster.assertSameState();
     const pause = () => cluster.node(1).ask("POST", "/keyspaces/mail/v1/jobs/idle/pause");
     const early = await pause();
-    assert.equal([early.status, /option of jobs: 2;/.test(early.text)], [409, true], early.text);
+    assert.equal([early.status, /about jobs: 2;/.test(early.text)], [409, true], early.text);
     await whileServing(scope, scene, 5, [
       () => replace(scope, scene, 2, "new"),
-      () =>
-        until("the options of jobs", formationMs, async () => (await pause()).status === 200).then(
-          () => {},
-        ),
+      async () => {
+        await until("the options of jobs", formationMs, async () => (await pause()).status === 200);
+      },
     ]);
     await cluster.assertSameState();
   },

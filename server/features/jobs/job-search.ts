@@ -12,6 +12,8 @@ import {
   dueInMsOf,
   dueKey,
   duePrefix,
+  isWallLane,
+  jobOfKey,
   partsOfToken,
   scheduleLane,
   tokenOfDueKey,
@@ -33,6 +35,8 @@ export type Waiting = Pick<Taking, "waitMs" | "gone">;
 export const seenMax = 64;
 /** If other takers are claiming all due jobs, the next look is at most this much later. */
 const againMs = 1_000;
+/** A search that waits for a wall time looks again after this time, because a clock may be corrected. */
+const wallCheckMs = 10_000;
 /** Takers that wake up in so many turns of the loop share a listing. */
 const sharedTurns = 8;
 
@@ -107,9 +111,11 @@ export class JobSearch {
       if (allDue.length > 0 && allDue.length === look.rows.length && look.more && !isEarly)
         continue;
       if (nowMs >= endMs) return null;
+      const isOnWall = ({ key }: Row): boolean => isWallLane(jobOfKey(key)?.lane ?? "");
+      const latestMs = Math.min(endMs, look.rows.some(isOnWall) ? nowMs + wallCheckMs : Infinity);
       const untilMs = look.rows
         .map(({ key }) => takenMsOf(key))
-        .reduce((least, ms) => Math.min(least, ms <= nowMs ? nowMs + againMs : ms), endMs);
+        .reduce((least, ms) => Math.min(least, ms <= nowMs ? nowMs + againMs : ms), latestMs);
       const failure = await this.#sleep(
         queue,
         { since: look.revision, untilMs },

@@ -75,6 +75,17 @@ test("a taker that waits gets a job of any lane when it is due, and writes nothi
   }
 });
 
+test("a taker that waits for a date notices that the wall clock was corrected", async () => {
+  const scene = new JobScene();
+  scene.setWall("2027-01-01T00:00Z");
+  await scene.add("q", "date", { at: "2027-01-01T00:30Z" });
+  const got = waitingTake(scene);
+  await scene.run(100);
+  scene.setWall("2027-01-01T00:30Z");
+  await scene.run(10_000);
+  assert.is(got(), "date");
+});
+
 test("a paused queue gives no job, but its jobs can be added and finished", async () => {
   const scene = new JobScene();
   await scene.add("q", "held");

@@ -170,11 +170,11 @@ test("wrong times are rejected by name", async () => {
 
 test("a schedule can be declared again after a program has deleted its state", async () => {
   const scene = new JobScene();
-  const declare = () => scene.ok("PUT", "q/schedule?name=s", { every: "1s", value: "v" });
-  await declare();
+  const put = () => scene.ok("PUT", "q/schedule?name=s", { every: "1s", value: "v" });
+  await put();
   const key = [...scene.store.rows.keys()].find((each) => each.startsWith("q/due/"));
   await scene.ok("POST", "/v1/txn", { then: [{ op: "delete", key }] });
-  await declare();
+  await put();
   scene.store.timeMs += 1_000;
   assert.is((await scene.drain("q")).length, 1);
 });
