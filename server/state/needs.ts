@@ -15,7 +15,7 @@ import {
   type TransactionOperation,
 } from "./commands/transaction.ts";
 import { leaseKey, placeKey, queuePrefix } from "./keys/hidden-rows.ts";
-import { indexKeysOf } from "./keys/job-index.ts";
+import { indexKeyOf } from "./keys/job-index.ts";
 import { keysOfId } from "./keys/single-jobs.ts";
 import { decodedCommandOf } from "./keys/newer-entry.ts";
 import type { KeyNeed, Need, PlannedRow, RangeNeed } from "./keys/prefetch.ts";
@@ -201,8 +201,11 @@ class NeedList {
     this.needs.push({ kind: "key", key, use });
     const job = use === "read" ? null : jobOfKey(key);
     if (job === null) return;
-    for (const each of indexKeysOf(job.queue, job.id))
-      this.needs.push({ kind: "key", key: each, use: use === "delete" ? use : smallRow });
+    this.needs.push({
+      kind: "key",
+      key: indexKeyOf(job.queue, job.id),
+      use: use === "delete" ? use : smallRow,
+    });
   }
 
   #lease(lease: number, use: "count" | "delete"): void {

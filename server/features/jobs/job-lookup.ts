@@ -19,7 +19,7 @@ import {
   tokenOfDueKey,
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
-import { indexKeysOf, tokenInIndex } from "../../state/keys/job-index.ts";
+import { indexKeyOf, tokenInIndex } from "../../state/keys/job-index.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import type { Waiting } from "./job-search.ts";
 import type { QueueAccess } from "./queue-access.ts";
@@ -107,12 +107,9 @@ async function hintFor(
   queue: string,
   id: string,
 ): Promise<string | Failure> {
-  for (const key of indexKeysOf(queue, id).toReversed()) {
-    const found = await node.replica.get(key, local);
-    if (!found.ok) return found;
-    if (found.row !== null) return tokenInIndex(found.row);
-  }
-  return "";
+  const found = await node.replica.get(indexKeyOf(queue, id), local);
+  if (!found.ok) return found;
+  return found.row === null ? "" : tokenInIndex(found.row);
 }
 
 async function scanFor(

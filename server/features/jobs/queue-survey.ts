@@ -15,14 +15,13 @@ import {
   valueKeyOfJob,
   type JobClocks,
 } from "../../state/commands/job-rows.ts";
-import { valueBytesMax, type Row } from "../../state/commands/row.ts";
+import { valueBytesMax } from "../../state/commands/row.ts";
 import type { RateLimit } from "../../state/keys/job-gate.ts";
-import { takenIndexPrefix, tokenInIndex } from "../../state/keys/job-index.ts";
 import { jobStateIn } from "../../state/keys/job-state.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import { clocksOf, type JobSurroundings } from "../../store/job-surroundings.ts";
 import type { JobCountAnswer } from "../../store/jobs.ts";
-import type { ListRowsOptions, ReadOptions } from "../../store/options.ts";
+import type { ReadOptions } from "../../store/options.ts";
 import type { Store } from "../../store/store.ts";
 import { infoOf, stateInQueue, type JobInfo, type ListedState } from "./job-info.ts";
 import type { QueueAccess } from "./queue-access.ts";
@@ -104,31 +103,20 @@ export async function statusOf(
   };
 }
 
-/** With the index, it reads no delayed job. */
-function countTaken(
-  { store, node, queue }: CountAccess,
-  { clocks }: Survey,
-): Promise<number | Failure> {
-  if (!node.replica.hasJobOptions) {
-    const { later } = rangesOfLane(queue, "", clocks);
-    return countRows(store, later, ({ value }) => jobStateIn(value).isTaken === true);
-  }
-  const isHeld = (row: Row): boolean =>
-    (partsOfToken(tokenInIndex(row))?.dueMs ?? 0) > clocks.logMs;
-  return countRows(node.replica, { prefix: takenIndexPrefix(queue) }, isHeld);
-}
-
-async function countRows(
-  store: Pick<Store, "list">,
-  selection: ListRowsOptions,
-  counts: (row: Row) => boolean,
+/** Taken jobs lie among the delayed jobs, and only their states tell them apart. No wall lane has a taken job. */
+async function countTaken(
+  { store, queue }: CountAccess,
+  { lanes, clocks }: Survey,
 ): Promise<number | Failure> {
   let count = 0;
-  for (let after: string | null = null, more = true; more;) {
-    const listed = await store.list({ ...selection, after, ...local });
-    if (!listed.ok) return listed;
-    count += listed.rows.filter(counts).length;
-    ({ last: after, more } = listed);
+  for (const lane of lanes.filter((each) => !isWallLane(each))) {
+    const { later } = rangesOfLane(queue, lane, clocks);
+    for (let after: string | null = null, more = true; more;) {
+      const listed = await store.list({ ...later, after, ...local });
+      if (!listed.ok) return listed;
+      count += listed.rows.filter(({ value }) => jobStateIn(value).isTaken).length;
+      ({ last: after, more } = listed);
+    }
   }
   return count;
 }

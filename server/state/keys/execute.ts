@@ -41,8 +41,15 @@ export interface Execution {
   readonly hasJobOptions?: boolean;
 }
 
-export function execute(
-  stored: Rows,
+export function execute(rows: Rows, requests: RequestStore, execution: Execution): CommandResult {
+  const indexed = execution.hasJobOptions === true ? new IndexedJobs(rows) : null;
+  const result = executeOn(indexed ?? rows, requests, execution);
+  indexed?.finish();
+  return result;
+}
+
+function executeOn(
+  rows: Rows,
   requests: RequestStore,
   {
     command,
@@ -55,7 +62,6 @@ export function execute(
   }: Execution,
 ): CommandResult {
   const { index: revision, timeMs } = entry;
-  const rows = hasJobOptions ? new IndexedJobs(stored) : stored;
   rows.timeMs = timeMs;
   if (command.op === "expire") {
     const swept = keepsKeys ? sweepRequests(requests, timeMs) : 0;

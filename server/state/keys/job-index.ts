@@ -2,12 +2,9 @@
  * Finds the token of a job by its id. The state machine keeps a hidden row for the state of each job, whichever command has
  * written that state. It needs the feature `job-options`.
  *
- * | key | value |
- * |---|---|
- * | `\0job/QUEUE\0tID` | the token of a job whose state has `isTaken` |
- * | `\0job/QUEUE\0wID` | the token of any other job, or of a schedule |
+ * The key is `\0job/QUEUE\0ID`, and the value is the token. So the index also lists the queues.
  *
- * So the index also lists the queues, and the taken jobs of a queue. It is only a hint: a job that has not moved since the
+ * It is only a hint: a job that has not moved since the
  * feature came into force has no row here. Exports lack hidden rows, and an import makes them again.
  */
 
@@ -16,7 +13,6 @@ import type { Index } from "../../raft/entry.ts";
 import { jobOfKey, tokenOfDueKey } from "../commands/job-rows.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
-import { jobStateIn } from "./job-state.ts";
 import type { NewRow, Rows, ScanOptions } from "./rows.ts";
 
 /** The name of a queue follows, and then a NUL. */
@@ -25,21 +21,17 @@ export const jobIndexPrefix = "\0job/";
 /** The index is read only at the newest revision, and is never watched. So the histories leave its rows out. */
 export const isInJobIndex = (key: string): boolean => key.startsWith(jobIndexPrefix);
 
-export const takenIndexPrefix = (queue: string): string => `${jobIndexPrefix}${queue}\0t`;
-
-/** The two keys that a job may have in the index. */
-export const indexKeysOf = (queue: string, id: string): [taken: string, waiting: string] => [
-  takenIndexPrefix(queue) + id,
-  `${jobIndexPrefix}${queue}\0w${id}`,
-];
+export const indexKeyOf = (queue: string, id: string): string => `${jobIndexPrefix}${queue}\0${id}`;
 
 export const tokenInIndex = ({ value }: Row): string => Buffer.from(value).toString("latin1");
 
 const encoder = new TextEncoder();
 
-/** Rows that keep the index. */
+/** The rows of one entry, which keep the index. Call `finish` after the last change. */
 export class IndexedJobs implements Rows {
   readonly #rows: Rows;
+  /** The keys in the index whose jobs have lost their state. Most of these jobs get another state, and a replaced row costs less than a new one. */
+  #removed: Set<string> | null = null;
 
   constructor(rows: Rows) {
     this.#rows = rows;
@@ -49,21 +41,22 @@ export class IndexedJobs implements Rows {
     const before = this.#rows.put(row, revision);
     const job = jobOfKey(row.key);
     if (job === null) return before;
-    const [taken, waiting] = indexKeysOf(job.queue, job.id);
-    const { isTaken = false } = jobStateIn(row.value);
-    if (before !== null) this.#rows.remove(isTaken ? waiting : taken);
+    const key = indexKeyOf(job.queue, job.id);
+    this.#removed?.delete(key);
     const value = encoder.encode(tokenOfDueKey(job.queue, row.key));
-    this.#rows.put({ key: isTaken ? taken : waiting, value, contentType: null }, revision);
+    this.#rows.put({ key, value, contentType: null }, revision);
     return before;
   }
 
   remove(key: string, why?: "delete" | "expire"): RowRevisions | null {
     const before = this.#rows.remove(key, why);
     const job = before === null ? null : jobOfKey(key);
-    if (job === null) return before;
-    const [taken, waiting] = indexKeysOf(job.queue, job.id);
-    if (this.#rows.remove(taken) === null) this.#rows.remove(waiting);
+    if (job !== null) (this.#removed ??= new Set()).add(indexKeyOf(job.queue, job.id));
     return before;
+  }
+
+  finish(): void {
+    for (const key of this.#removed ?? []) this.#rows.remove(key);
   }
 
   revisions(key: string): RowRevisions | null {

@@ -112,6 +112,14 @@ test("a job from before the index is found, and a value without a state is no jo
   );
 });
 
+test("a job that was taken before the index counts as taken", async () => {
+  const scene = new JobScene(false);
+  await scene.add("q", "v");
+  await scene.take("q");
+  scene.store.hasJobSteps = true;
+  assert.equal(pick(await scene.ok("GET", "q/status"), "taken", "delayed"), [1, 0]);
+});
+
 test("a lookup lists no keys, however often the job has moved", async () => {
   const scene = new JobScene();
   await isAdded(scene, "a", { priority: 3 });

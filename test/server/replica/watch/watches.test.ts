@@ -7,7 +7,7 @@ import { WatchedRows } from "../../../../server/state/keys/changes.ts";
 import type { Command } from "../../../../server/state/commands/command.ts";
 import type { Row } from "../../../../server/state/commands/row.ts";
 import { execute } from "../../../../server/state/keys/execute.ts";
-import { indexKeysOf } from "../../../../server/state/keys/job-index.ts";
+import { indexKeyOf } from "../../../../server/state/keys/job-index.ts";
 import { prefixRange } from "../../../../server/state/commands/key-range.ts";
 import {
   transactionOf,
@@ -413,7 +413,7 @@ test("the index of jobs takes no room in the history, but a listing that keeps r
   const scene = new Scene({ watchChangesMax: 2 });
   const heard: string[] = [];
   scene.watches.followers.add({ changed: (key) => void heard.push(key), replaced() {} });
-  const keys = indexKeysOf("mail", "1");
+  const keys = ["1", "2"].map((id) => indexKeyOf("mail", id));
   scene.apply(put("a"), ...keys.map((key) => put(key)), ...keys.map(remove));
   assert.equal(await scene.open(all, 10).read(), ["11 put a=a"]);
   assert.equal(heard, ["a", ...keys, ...keys]);

@@ -145,9 +145,9 @@ export class JobModel {
     const rowsOf = (prefix: string) => history.rowsAt(revision, (key) => key.startsWith(prefix));
     for (const queue of [this.queue, failedQueue(this.queue)]) {
       const prefix = `${jobIndexPrefix}${queue}\0`;
-      const expected = rowsOf(duePrefix(queue)).flatMap(({ key, value }) => {
+      const expected = rowsOf(duePrefix(queue)).flatMap(({ key }) => {
         const job = jobOfKey(key);
-        return job === null ? [] : `${jobStateIn(value).isTaken ? "t" : "w"}${job.id} ${key}`;
+        return job === null ? [] : `${job.id} ${key}`;
       });
       const actual = rowsOf(prefix).map(
         (row) => `${row.key.slice(prefix.length)} ${dueKey(queue, tokenInIndex(row))}`,
