@@ -20,15 +20,15 @@ const numbers = Array.from({ length: rowCount }, (_, at) => 1_000 + at);
 type Read = (server: LabServer, revision: number) => Promise<unknown>;
 
 const ask =
-  (path: string, body?: object): Read =>
+  (path: string, body?: object, method = "POST"): Read =>
   async (server, revision) => {
     const headers = { "content-type": "application/json" };
-    const init = body ? { method: "POST", headers, body: JSON.stringify(body) } : { method: "GET" };
+    const init = body ? { method, headers, body: JSON.stringify(body) } : { method: "GET" };
     const url = localOrigin + path.replace("PAST", String(revision));
     const response = await server.fetch(url, { headers: {}, ...init });
     const text = await response.text();
     assert.ok(response.ok, `${path}: ${text}`);
-    return text.replace(/"(?:revision|timeMs|remaining\w*)":[\d.]+/g, "");
+    return text.replace(/"(?:revision|timeMs|dueInMs|remaining\w*)":-?[\d.]+/g, "");
   };
 
 const watchPast: Read = async ({ process }, since) => {
@@ -64,6 +64,9 @@ const scansOf: Record<string, Read[]> = {
   elections: [ask("/v1/elections?limit=1000")],
   leader: [ask("/v1/elections/1000")],
   jobs: [ask("/v1/jobs/q")],
+  queueStatus: [ask("/v1/jobs/later/status")],
+  listJobs: [ask("/v1/jobs/q/list?state=due&limit=1000")],
+  listSchedules: [ask("/v1/jobs/later/schedules")],
   series: [ask("/v1/series?names&limit=1000")],
   denoRead: [(server) => denoOf(server).read("", [denoRange])],
 };
@@ -74,6 +77,7 @@ const withoutScan = [
   "getInBase",
   "lease",
   "awaitJob",
+  "getJob",
   "seriesLevels",
   "trace",
   "shardMap",
@@ -105,11 +109,15 @@ async function fill(server: LabServer): Promise<number> {
   const revision = await putAll(server, (at) => `k/${at}/a`, page);
   await putAll(server, (at) => `k/${at}/a`, page.toUpperCase());
   await putAll(server, () => "often", page);
-  const postAll = (path: string, body: object) =>
-    Promise.all(numbers.map((at) => ask(path.replace("EACH", String(at)), body)(server, 0)));
+  const postAll = (path: string, body: object, method?: string) =>
+    Promise.all(
+      numbers.map((at) => ask(path.replace("EACH", String(at)), body, method)(server, 0)),
+    );
   await postAll("/v1/locks/EACH", { ttl: "1h" });
   await postAll("/v1/elections/EACH", { ttl: "1h", value: "" });
   await postAll("/v1/jobs/q", { value: "" });
+  await postAll("/v1/jobs/later", { value: "", delay: "1d" });
+  await postAll("/v1/jobs/later/schedule?name=EACH", { value: "", every: "3650d" }, "PUT");
   await ask("/v1/series", { values: numbers.map((at) => ({ name: `s${at}`, value: 1 })) })(
     server,
     0,
