@@ -2,6 +2,7 @@
 
 import {
   dueKey,
+  isWallLane,
   jobToken,
   partsOfToken,
   priorityOf,
@@ -24,6 +25,10 @@ export interface QueueLanes {
   readonly gate: JobGate;
 }
 
+/** The order of `QueueLanes.lanes`. */
+export const compareLanes = (a: string, b: string): number =>
+  priorityOf(b) - priorityOf(a) || Number(isWallLane(a)) - Number(isWallLane(b));
+
 /** `rows` has the rows of the gate that exist. */
 export const gateIn = (queue: string, rows: readonly Row[], logMs: number): JobGate =>
   new JobGate(queue, (wanted) => rows.find(({ key }) => key === wanted) ?? null, logMs);
@@ -42,7 +47,7 @@ export async function lanesOf(
   const lanes = ["", ...found.filter((lane) => lane !== scheduleLane)];
   return {
     ok: true,
-    lanes: lanes.sort((a, b) => priorityOf(b) - priorityOf(a)),
+    lanes: lanes.sort(compareLanes),
     hasSchedules: found.includes(scheduleLane),
     gate: gateIn(queue, listed.rows, logMs),
   };

@@ -8,7 +8,6 @@ import {
   failedQueue,
   isWallLane,
   partsOfToken,
-  priorityOf,
   rangesOfLane,
   scheduleLane,
   tokenOfDueKey,
@@ -25,7 +24,7 @@ import type { ReadOptions } from "../../store/options.ts";
 import type { Store } from "../../store/store.ts";
 import { infoOf, stateInQueue, type JobInfo, type ListedState } from "./job-info.ts";
 import type { QueueAccess } from "./queue-access.ts";
-import { lanesOf, local, type QueueLanes } from "./queue-lanes.ts";
+import { compareLanes, lanesOf, local, type QueueLanes } from "./queue-lanes.ts";
 
 export interface QueueStatus extends Readonly<Record<ListedState, number>> {
   /** The time for which the oldest due job or schedule has been due. */
@@ -149,10 +148,6 @@ interface ListedJobs {
 
 /** A page looks at this number of rows of a lane. Delayed and taken jobs lie among each other. */
 const pageRowsMax = 1_000;
-
-/** The order of `QueueLanes.lanes`. */
-const compareLanes = (a: string, b: string): number =>
-  priorityOf(b) - priorityOf(a) || Number(isWallLane(a)) - Number(isWallLane(b));
 
 /** One page, the highest priority first. `next` is null after the last page. */
 export async function listJobs(

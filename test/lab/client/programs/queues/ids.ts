@@ -165,7 +165,7 @@ class JobIds {
     scene.coverage.add(`get finds: ${state}`);
   }
 
-  /** What the id has after each of these entries. */
+  /** The possible answers for the id, after each of these entries. */
   #answersBetween(id: string, from: number, through: number): string[] {
     const lives = this.#model.lives.filter((life) => life.id === idInKeys(id));
     const answersAt = (index: number): string[] => {
