@@ -65,7 +65,7 @@ export async function restoreFromFile(options: KeyspaceUpload): Promise<ReplyFor
       const { shards = 1, depth: shardDepth } = head.layout ?? {};
       const only = values.shard ?? (parts.length === 1 ? shardOfBackup(head) : undefined);
       const layout = shards > 1 && { shards, shardDepth };
-      return restoreEach({ shard: only, shardCount: shards }, (shard) => {
+      return restoreEach({ shard: only, shardCount: shards, isOneBackup: true }, (shard) => {
         const part = must(partOf(shard) ?? null, "the backup has the shard");
         const bytes = () => backup.bytesOf(part, uploadPieceBytesMax);
         const revision = must(heads[selected.indexOf(part)], "it was read").applied.appliedIndex;

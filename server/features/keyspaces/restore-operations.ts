@@ -182,17 +182,31 @@ export async function afterOldNodes<T>(
   }
 }
 
+interface RestoredShards {
+  /** Default: each shard that is missing or lost. */
+  readonly shard: number | undefined;
+  readonly shardCount: number;
+  /** The source is one backup of all shards. That backup warns if it is no consistent cut. */
+  readonly isOneBackup?: boolean;
+}
+
+const noCutWarning =
+  "warning: the shards of this keyspace may now be of different instants; " +
+  "a message or job between objects of two shards may be lost or count twice; " +
+  "check sums over objects, or restore all shards from one backup or archive under a new name";
+
 /**
  * Restores the named shard, or else each shard that is missing or lost. A shard that cannot be restored from this source does not
  * stop the others. So the command can be repeated, also with another source.
  */
 export async function restoreEach(
-  { shard: named, shardCount }: { readonly shard: number | undefined; readonly shardCount: number },
+  { shard: named, shardCount, isOneBackup = false }: RestoredShards,
   restore: (shard: number) => ReturnType<typeof sendRestore>,
 ): Promise<ReplyForms | Failure> {
   if (named !== undefined || shardCount === 1) {
     const sent = await restore(named ?? 0);
-    return sent.ok ? reply(restoredText(sent.answer, shardCount), sent.answer) : sent;
+    const remark = shardCount === 1 ? null : noCutWarning;
+    return sent.ok ? reply(restoredText(sent.answer, shardCount), sent.answer, { remark }) : sent;
   }
   const restored: RestoredShard[] = [];
   const failed = new Map<number, Failure>();
@@ -209,10 +223,11 @@ export async function restoreEach(
   const [last] = [...failed.values()].slice(-1);
   const done = restored.map(({ shard }) => shard);
   if (done.length === 0) return last ?? ofAllShards(must(intact ?? null, "each shard has failed"));
-  if (last === undefined)
-    return reply(restored.map((each) => restoredText(each, shardCount)).join("\n"), {
-      shards: restored,
-    });
+  if (last === undefined) {
+    const text = restored.map((each) => restoredText(each, shardCount)).join("\n");
+    const isCut = isOneBackup && restored.length === shardCount;
+    return reply(text, { shards: restored }, { remark: isCut ? null : noCutWarning });
+  }
   const detail = `restored ${shardsPhrase(done)}, but not ${shardsPhrase([...failed.keys()])}: ${last.detail}`;
   const rest = untried.length === 0 ? "" : `; not tried: ${shardsPhrase(untried)}`;
   return { ...last, detail: detail + rest, outcome: "unknown" };

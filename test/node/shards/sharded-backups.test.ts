@@ -7,6 +7,7 @@ import * as assert from "uvu/assert";
 import type { Client } from "../../../client/client.ts";
 import { shardOfKey, shardOfRevision } from "../../../client/values/shard-key.ts";
 import { backup } from "../../../cmd/directory/backup.ts";
+import { restoreFromFile, type KeyspaceUpload } from "../../../cmd/directory/keyspace-upload.ts";
 import { recover } from "../../../cmd/directory/recover.ts";
 import {
   restoreEach,
@@ -161,6 +162,33 @@ test("a restore that stops names all shards that it has not tried", async () => 
     answer.ok || answer.detail,
     "restored shard 0, but not shard 1: the disk is full; not tried: shards 2, 3",
   );
+});
+
+scenario("a restore warns unless it takes all shards from one backup", async () => {
+  const { file, parts, serverOf } = scene();
+  const endpoints = [endpointOf(serverOf(2))];
+  const warns = async (name: string, upload: { file: string; source?: string }, shard?: number) => {
+    const values = { name, shard } as KeyspaceUpload["values"];
+    const answer = await restoreFromFile({ values, endpoints, source: undefined, ...upload });
+    assert.ok(answer.ok, JSON.stringify(answer));
+    return /may be lost or count twice/.test(answer.remark ?? "");
+  };
+  const whole = { file, source: "wide" };
+  assert.is(await warns("whole", whole), false);
+  assert.is(await warns("pieces", whole, 1), true);
+  assert.is(await warns("pieces", whole), true, "the rest of the shards");
+  assert.is(await warns("single", { file: parts[0] }), true);
+});
+
+test("a restore of all shards from replicas warns, and a restore of the only shard does not", async () => {
+  const restored = { ok: true, answer: { wanted: [], voters: [] } as object };
+  const remarkOf = async (shardCount: number) => {
+    const restore = async () => restored as Awaited<ReturnType<typeof sendRestore>>;
+    const answer = await restoreEach({ shard: undefined, shardCount }, restore);
+    return answer.ok && answer.remark;
+  };
+  assert.match(String(await remarkOf(2)), "may be lost or count twice");
+  assert.is(await remarkOf(1), null);
 });
 
 scenario(
