@@ -19,6 +19,8 @@ export class KeyspaceEndpoints implements NodeChoice {
   readonly #rests: Rests;
   /** The ids of the nodes that the map has named, or that answers have named as the leader. */
   readonly #holders = new Set<number>();
+  /** Without the map, `#holders` has only the leaders. */
+  #hasMap = false;
   #leaderId: number | null = null;
   #answeredLast: string | null = null;
   /** Null after a change. */
@@ -37,6 +39,13 @@ export class KeyspaceEndpoints implements NodeChoice {
       this.#kept = { of, candidates: ranked.sort((a, b) => a.rank - b.rank).map(({ url }) => url) };
     }
     return this.#kept.candidates;
+  }
+
+  holders(): readonly string[] {
+    return this.candidates().filter((url) => {
+      const id = this.#cluster.nodeIdOf(url);
+      return !this.#hasMap || id === null || this.#holders.has(id);
+    });
   }
 
   #rankOf(url: string): number {
@@ -71,6 +80,7 @@ export class KeyspaceEndpoints implements NodeChoice {
   /** Called with the nodes and the leader in the map. A leader that an answer has named is more certain. */
   place(nodeIds: readonly number[], leaderId: number | null): void {
     this.#kept = null;
+    this.#hasMap = true;
     this.#leaderId ??= leaderId;
     for (const id of nodeIds) this.#holders.add(id);
   }

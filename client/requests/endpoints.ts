@@ -48,7 +48,7 @@ export interface EndpointsOptions {
 export type NodeChoice = Pick<
   Endpoints,
   | ("candidates" | "count" | "countBeside" | "absent" | "clusterId" | "clusterFor")
-  | ("answered" | "failed" | "hint")
+  | ("holders" | "answered" | "failed" | "hint")
 >;
 
 export class Endpoints {
@@ -87,6 +87,11 @@ export class Endpoints {
   /** The addresses that can get requests, best first. Empty if every address has to prove its cluster first. */
   candidates(): readonly string[] {
     return this.#order.candidates;
+  }
+
+  /** The candidates that may have a replica. Every member has a replica of `default`. */
+  holders(): readonly string[] {
+    return this.candidates();
   }
 
   /** The number of candidates and of addresses that may become candidates with their first status. */

@@ -3,7 +3,7 @@
  * retry only adds to its load. So the client asks the nodes:
  *
  *   1. While a request is slow, the nodes get rounds of `/readyz?leader=true`. All requests of a shard share these probes,
- *      one to six rounds a second.
+ *      one to six rounds a second. A node without a replica has to relay a probe, so it gets one only while a request is at a sick node.
  *   2. If a ready node says that it leads, later calls go there. Of two such nodes, the newer term counts.
  *   3. The slow request follows only if its own node is also *sick*: it says so, is not ready, is in an older term, or stays silent
  *      for about a second.
@@ -90,9 +90,11 @@ export class LeaderSearch {
     const candidates = endpoints.candidates();
     // A new client has not asked the other addresses for their cluster yet.
     if (candidates.length < endpoints.count) discovery?.refresh();
+    const slowUrls = [...this.#slow].map(({ exchange }) => exchange.url);
+    // The replicas may have moved since the client has loaded the map.
+    const others = slowUrls.some((url) => this.#isSick(url, 0)) ? candidates : endpoints.holders();
     for (const [url, { kind }] of this.#probes) if (kind !== "pending") this.#probes.delete(url);
-    const holders = [...this.#slow].map(({ exchange }) => exchange.url);
-    for (const url of [...holders, ...candidates.slice(0, probedMax)]) {
+    for (const url of [...slowUrls, ...others.slice(0, probedMax)]) {
       if (!this.#probes.has(url)) void this.#probe(url);
     }
   }

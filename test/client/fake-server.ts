@@ -55,7 +55,7 @@ export function fakeClient(
 }
 
 /** Rejects when the client gives up the request, as `fetch` does. */
-const aborted = (signal: AbortSignal | null | undefined): Promise<never> =>
+export const aborted = (signal: AbortSignal | null | undefined): Promise<never> =>
   new Promise((_, reject) => {
     signal?.addEventListener("abort", () => reject(new DOMException("aborted", "AbortError")));
   });

@@ -2,10 +2,10 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { ConnectOptions } from "../../client/client.ts";
+import { connect, type ConnectOptions } from "../../client/client.ts";
 import { simulateTimeInEachTest } from "../fake-time.ts";
 import { rejection } from "../lab/relayed-client.ts";
-import { fakeClient, problem, written } from "./fake-server.ts";
+import { aborted, fakeClient, problem, written } from "./fake-server.ts";
 
 simulateTimeInEachTest();
 
@@ -97,6 +97,58 @@ test("the outcome is unknown if the leader rejects a write that has left a sick 
   const forbid: Respond = () => problem(403, "forbidden", { outcome: "not_applied" });
   const { kv } = twoNodes([unready, ready(2, 2)], {}, forbid);
   assert.is((await rejection(kv.put("k", "v"))).outcome, "unknown");
+});
+
+/** Five nodes, of which the map names the first three for each shard. Node 1 takes 3 s for a write. */
+async function shardedNodes(probeAt: (id: number) => Respond) {
+  const probed = new Set<number>();
+  const members = [1, 2, 3, 4, 5].map((id) => ({ id, http: `node:${id}` }));
+  const placed = { nodes: [1, 2, 3], leader: 1 };
+  const headers = { "X-KV-Keyspace": "1", "X-KV-Shards": "2; depth=2" };
+  const respond = async ({ port, pathname }: URL): Promise<Response> => {
+    const nodeId = Number(port);
+    if (pathname === "/v1/status") {
+      const view = { term: 1, appliedIndex: 1, leaderId: 1, members };
+      return Response.json({ nodeId, clusterId: "c", checksCluster: true, ...view });
+    }
+    if (pathname.endsWith("/v1/shards"))
+      return Response.json({ shards: [placed, placed] }, { headers });
+    if (pathname.endsWith("/readyz")) {
+      probed.add(nodeId);
+      return probeAt(nodeId)();
+    }
+    if (nodeId === 1) await new Promise((resolve) => setTimeout(resolve, 3_000));
+    const answer = written(nodeId);
+    for (const [name, value] of Object.entries(headers)) answer.headers.set(name, value);
+    return answer;
+  };
+  const kv = connect(
+    members.map(({ http }) => http),
+    {
+      keyspace: "shop",
+      timeout: 30_000,
+      fetch: (url, { signal }) => Promise.race([respond(new URL(url)), aborted(signal)]),
+    },
+  );
+  await kv.shards();
+  await new Promise((resolve) => setTimeout(resolve, 600));
+  await kv.shards();
+  return { kv, probed };
+}
+
+test("a slow shard causes no probes at nodes that would have to relay them", async () => {
+  const { kv, probed } = await shardedNodes((id) => ready(1, id === 1 ? 1 : undefined));
+  assert.is((await kv.put("k", "v")).revision, 1);
+  assert.equal(probed, new Set([1, 2, 3]));
+});
+
+test("a write leaves a frozen node for a leader that the map does not name", async () => {
+  const { kv } = await shardedNodes((id) =>
+    id === 1 ? frozen : ready(2, id === 5 ? 5 : undefined),
+  );
+  const startMs = performance.now();
+  assert.is((await kv.put("k", "v")).revision, 5);
+  assert.ok(performance.now() - startMs <= 1_600);
 });
 
 test.run();
