@@ -4,6 +4,9 @@
  * 200 MB. A restore: a third of the time of 1.0.0, 300 MB, one copy of the data for each node and one more, and linear growth
  * with a margin of a half.
  *
+ * The lag and the idle archiver are measured beside a node of this build. The steps are written to a node of 1.0.0, because that
+ * version restores no archive of a later one.
+ *
  *   --megabytes 100,300   the steps
  *   --nodes N             the nodes that a restore makes
  *   --restore-only        measures neither the lag nor the idle archiver
@@ -19,6 +22,7 @@ import { Archive } from "../../cmd/archive/read/archive.ts";
 import { openStore } from "../../cmd/archive/store/open-store.ts";
 import { must } from "../../server/base/assert.ts";
 import { startS3 } from "../e2e/archive/s3-server.ts";
+import { releasedExecutable } from "../e2e/executable.ts";
 import { Scope } from "../e2e/scope.ts";
 import { buildReleased } from "../released/history.ts";
 import { comparedRelease, compareRestores, costText, type RestoreCost } from "./archive-restore.ts";
@@ -40,12 +44,13 @@ const copiesMax = 1.05 * (Number(flags.nodes) + 1);
 const scope = new Scope();
 if (flags.directory === undefined)
   Object.assign(process.env, await startS3(scope), { AWS_EC2_METADATA_DISABLED: "true" });
-const archive = new Archive(openStore(location));
+let archiverMb = 0;
 
 const start = (line: string): ChildProcess =>
   spawn(kvExecutable, line.split(" "), { stdio: ["ignore", "ignore", "inherit"] });
-const newest = () => archive.newest(() => {});
-const newestPoint = async () => must((await newest()).keyspaces[0]?.point, "there is a point");
+const newestIn = (archive: Archive) => archive.newest(() => {});
+const newestPoint = async (archive: Archive) =>
+  must((await newestIn(archive)).keyspaces[0]?.point, "there is a point");
 
 function peakMb({ pid }: ChildProcess): number {
   return (
@@ -60,12 +65,12 @@ function show(text: string, isWithinGoal: boolean): void {
 }
 
 /** The age of the newest stored point just before the next one is found in the store. */
-async function measureLag(): Promise<void> {
+async function measureLag(archive: Archive): Promise<void> {
   const load = start("bench --reads 0 --duration 23");
   await pause(3_000);
   const lagsMs: number[] = [];
-  for (let last = await newestPoint(); load.exitCode === null; await pause(50)) {
-    const point = await newestPoint();
+  for (let last = await newestPoint(archive); load.exitCode === null; await pause(50)) {
+    const point = await newestPoint(archive);
     if (point.startMs > last.startMs) lagsMs.push(Date.now() - last.startMs);
     last = point;
   }
@@ -75,8 +80,9 @@ async function measureLag(): Promise<void> {
   );
 }
 
-async function measureIdle(minutes: number): Promise<void> {
-  const count = async () => (await newest()).sequence + (await archive.store.list("base")).length;
+async function measureIdle(archive: Archive, minutes: number): Promise<void> {
+  const count = async () =>
+    (await newestIn(archive)).sequence + (await archive.store.list("base")).length;
   await pause(5_000);
   const before = await count();
   await pause(60_000 * minutes);
@@ -86,7 +92,8 @@ async function measureIdle(minutes: number): Promise<void> {
 
 async function measureRestore(): Promise<RestoreCost> {
   const { released, own } = await compareRestores(location, Number(flags.nodes));
-  const baseMb = Number((await newestPoint()).shards[0]?.base.bytes) / 1e6;
+  const point = await newestPoint(new Archive(openStore(location)));
+  const baseMb = Number(point.shards[0]?.base.bytes) / 1e6;
   console.log(`restore from a base of ${baseMb.toFixed(0)} MB and the log after it`);
   console.log(`  1.0.0: ${costText(released)}`);
   show(
@@ -98,37 +105,44 @@ async function measureRestore(): Promise<RestoreCost> {
   return own;
 }
 
+/** No archiver runs during the restores, so that both builds find the same archive. */
+async function archiving(
+  cluster: BenchCluster,
+  place: string,
+  work: (archive: Archive) => Promise<void>,
+): Promise<void> {
+  const [node, archive] = [await cluster.leader(), new Archive(openStore(place))];
+  process.env["KV_ENDPOINTS"] = `127.0.0.1:${node.httpPort}`;
+  const [archiver, startMs] = [start(`archive run ${place}`), Date.now()];
+  try {
+    await cluster.until(async () => (await newestPoint(archive)).startMs > startMs || null, 60_000);
+    await work(archive);
+    const { appliedIndex } = await cluster.status(node);
+    await cluster.until(
+      async () => Number((await newestPoint(archive)).shards[0]?.revision) >= appliedIndex || null,
+      300_000,
+    );
+    archiverMb = Math.max(archiverMb, peakMb(archiver));
+  } finally {
+    if (archiver.kill()) await once(archiver, "exit");
+  }
+}
+
+function measureArchiver(cluster: BenchCluster): Promise<void> {
+  const place = flags.directory === undefined ? "s3://bucket/lag" : scope.temporaryDirectory();
+  return archiving(cluster, place, async (archive) => {
+    await measureLag(archive);
+    await measureIdle(archive, Number(flags["idle-minutes"]));
+  });
+}
+
 async function measureSteps(cluster: BenchCluster): Promise<void> {
   const node = await cluster.leader();
-  process.env["KV_ENDPOINTS"] = `127.0.0.1:${node.httpPort}`;
-  let archiverMb = 0;
-  /** No archiver runs during the restores, so that both builds find the same archive. */
-  const archiving = async (work: () => Promise<void>): Promise<void> => {
-    const [archiver, startMs] = [start(`archive run ${location}`), Date.now()];
-    try {
-      await cluster.until(async () => (await newestPoint()).startMs > startMs || null, 60_000);
-      await work();
-      const { appliedIndex } = await cluster.status(node);
-      await cluster.until(
-        async () => Number((await newestPoint()).shards[0]?.revision) >= appliedIndex || null,
-        300_000,
-      );
-      archiverMb = Math.max(archiverMb, peakMb(archiver));
-    } finally {
-      if (archiver.kill()) await once(archiver, "exit");
-    }
-  };
-  if (!flags["restore-only"]) {
-    await archiving(async () => {
-      await measureLag();
-      await measureIdle(Number(flags["idle-minutes"]));
-    });
-  }
   let first: { size: number; seconds: number } | undefined;
   let keys = 0;
   for (const size of flags.megabytes.split(",").map(Number)) {
     const end = (size * 1e6) / valueBytes;
-    await archiving(() => bulkFill(node, { first: keys, end, valueBytes }));
+    await archiving(cluster, location, () => bulkFill(node, { first: keys, end, valueBytes }));
     keys = end;
     const { seconds } = await measureRestore();
     first ??= { size, seconds };
@@ -143,8 +157,12 @@ try {
   if (flags.directory !== undefined && existsSync(flags.directory)) {
     await measureRestore();
   } else {
-    const cluster = await BenchCluster.start(1);
-    await measureSteps(cluster).finally(() => cluster.end());
+    if (!flags["restore-only"]) {
+      const own = await BenchCluster.start(1);
+      await measureArchiver(own).finally(() => own.end());
+    }
+    const released = await BenchCluster.start(1, [], releasedExecutable(comparedRelease));
+    await measureSteps(released).finally(() => released.end());
   }
 } finally {
   await scope.end();
