@@ -12,7 +12,7 @@
 import { Lease } from "../locks/lease.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonPost } from "../requests/request-parts.ts";
-import { KvError } from "../values/error.ts";
+import { KvError, type KvErrorFields } from "../values/error.ts";
 import type { HeldJob, JobPort } from "./job-port.ts";
 
 /** Sends a request about the job with this token. */
@@ -21,10 +21,18 @@ export type JobStep<T = unknown> = (token: string) => Promise<T>;
 const nothing = (): void => {};
 const settled = Promise.resolve();
 
-const notHeld = (why: string): KvError =>
+const notHeld = (why: string, fields?: KvErrorFields): KvError =>
   new KvError("conflict", `this client no longer has the job, because ${why}`, {
     outcome: "not_applied",
+    ...fields,
   });
+
+/** The error of the node names the operation that finishes the job, which the caller has not written. */
+export function explainLoss(error: unknown): never {
+  if (!KvError.is(error, "conflict") || !/\btoken$/.test(error.field ?? "")) throw error;
+  const { status, outcome } = error;
+  throw notHeld("its lease has ended, or it was deleted", { status, outcome, cause: error });
+}
 
 /** The step that gives a job back. `reasons` has the fields that nodes before 1.1.0 reject, so these nodes get only `terms`. */
 export function givingBack({ port, held }: JobHold, terms: object, reasons?: object): JobStep {

@@ -10,7 +10,7 @@ import { badArgument, decoded } from "../values/error.ts";
 import type { Duration } from "../values/time.ts";
 import { reasonText } from "./failure-reason.ts";
 import type { JobCodecs } from "./job-codecs.ts";
-import { givingBack, type JobHold, type JobStep } from "./job-hold.ts";
+import { explainLoss, givingBack, type JobHold, type JobStep } from "./job-hold.ts";
 import { idInToken, queueOfPath, type JobOccurrence } from "./job-port.ts";
 
 export interface FinishOptions<R = unknown> {
@@ -123,7 +123,7 @@ export class Job<T = Uint8Array, R = unknown> {
     const queue = queueOfPath(held.path);
     const finish = { op: "finishJob", queue, ...(isKept && this.#codecs.resultJson(result)) };
     return this.#hold.tryToEnd(
-      (token) => send(signal ? { signal } : {}, { ...finish, token }),
+      (token) => send(signal ? { signal } : {}, { ...finish, token }).catch(explainLoss),
       ({ succeeded }) => succeeded,
     );
   }

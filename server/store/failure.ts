@@ -131,6 +131,10 @@ export const staleFailure = (detail: string): Failure => ({
   retryAfterSeconds: 1,
 });
 
+/** The advice for a write with the outcome `unknown`. It also has to fit writes without a key to read, such as a lock. */
+export const mayStillHappen =
+  "may still happen: read the data to see, or retry if the request has an idempotency key";
+
 /** The failure as the answer to a write that was certainly not executed. */
 export const notApplied = (failure: Failure): Failure => ({ ...failure, outcome: "not_applied" });
 

@@ -39,7 +39,8 @@ for (const exists of [false, true]) {
     const lost = await taken(kv.jobs("pay"), "1s");
     const other = await taken(lab.kv.jobs("pay"));
     const transaction = kv.txn().when({ key: "a", exists }).do(increment).otherwise(increment);
-    const { code, outcome } = await rejection(lost.commit(transaction));
+    const { code, outcome, message } = await rejection(lost.commit(transaction));
+    assert.match(message, /^this client no longer has the job, because/);
     assert.equal([code, outcome, await counter(kv)], ["conflict", "not_applied", undefined]);
     await other.commit(kv.txn().do(increment));
     assert.is(await counter(kv), "1");

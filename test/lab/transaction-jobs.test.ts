@@ -142,7 +142,9 @@ test("with shards, the queue has the shard key of the other keys", () =>
       assert.is(await takenText(kv, queue), "to Ada");
     }
     const apart = kv.txn().do({ op: "delete", key: "cart/a" }, { ...mail, queue: "{mail}" });
-    assert.is((await errorOf(apart.commit())).code, "cross_shard");
+    const { code, message } = await errorOf(apart.commit());
+    assert.is(code, "cross_shard");
+    assert.match(message, '"cart/a" and the queue "{mail}" have different shard keys');
     const error = await errorOf(kv.txn().do(mail).commit());
     assert.equal([error.code, error.outcome], ["cross_shard", "not_applied"]);
     assert.match(error.message, 'the name of a queue needs a whole shard key, and "mail" has none');

@@ -2,7 +2,7 @@
 
 import type { ShardLayout } from "../../../client/values/shard-key.ts";
 import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
-import { staleFailure, type Failure } from "../../store/failure.ts";
+import { mayStillHappen, staleFailure, type Failure } from "../../store/failure.ts";
 
 export const notOnStandby = (name: string): Failure => ({
   ok: false,
@@ -44,7 +44,7 @@ export const brokenRelay = (place: ShardPlace): Failure =>
   ofShard(place, {
     ok: false,
     code: "timeout",
-    detail: `the node with ${subjectOf(place)} did not answer, but the write may still happen: read the key to see`,
+    detail: `the node with ${subjectOf(place)} did not answer, but the write ${mayStillHappen}`,
     outcome: "unknown",
   });
 

@@ -11,7 +11,7 @@ import { callObject } from "../../features/objects/operations.ts";
 import { voters } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Replica } from "../../replica/loop/replica.ts";
-import type { Failure } from "../../store/failure.ts";
+import { mayStillHappen, type Failure } from "../../store/failure.ts";
 import type { PastRequest } from "./past-requests.ts";
 import { attemptOf, lacksMethod } from "./relayed-forms.ts";
 
@@ -33,8 +33,7 @@ export function isForAnyReplica({ operations }: Resource, method: string): boole
 const broken: Failure = {
   ok: false,
   code: "timeout",
-  detail:
-    "this node has passed the write to another node, which did not answer; it may still happen: read the key to see",
+  detail: `this node has passed the write to another node, which did not answer; it ${mayStillHappen}`,
   outcome: "unknown",
 };
 

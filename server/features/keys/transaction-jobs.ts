@@ -8,7 +8,7 @@ import {
   type RequestedTransaction,
 } from "../../api/operations/requested-transaction.ts";
 import { jobValueKey } from "../../state/commands/job-rows.ts";
-import type { Failure, Result } from "../../store/failure.ts";
+import { shownValue, type Failure, type Result } from "../../store/failure.ts";
 import { resultJson } from "../../store/format/transaction-json.ts";
 import { recentClocks, type JobSurroundings } from "../../store/job-surroundings.ts";
 import { idOfJob, jobIdsOf, queueWithoutShardKey } from "../../store/new-jobs.ts";
@@ -54,15 +54,18 @@ export async function transactWithJobs(
   return { ...done, results };
 }
 
-/** The detail if the two keys of one job have different shard keys, because the request has named neither. */
+/** The detail if a key of a job has another shard key. It names the queue, because the request has not named that key. */
 function splitQueueIn(
-  { keys }: Failure,
+  { keys, detail }: Failure,
   { then, otherwise }: RequestedTransaction,
 ): string | undefined {
   for (const job of [...then, ...otherwise]) {
-    if (job.op !== "addJob" || !keys?.[0]?.startsWith(jobValueKey(job.queue, ""))) continue;
-    if (keys[1]?.startsWith(`${job.queue}/`))
-      return queueWithoutShardKey(job.queue, "more segments");
+    if (job.op !== "addJob") continue;
+    const key = keys?.find((each) => each.startsWith(jobValueKey(job.queue, "")));
+    if (key === undefined) continue;
+    return key === keys?.[0] && keys[1].startsWith(`${job.queue}/`)
+      ? queueWithoutShardKey(job.queue, "more segments")
+      : detail.replace(shownValue(key), () => `the queue ${shownValue(job.queue)}`);
   }
   return undefined;
 }

@@ -1,6 +1,6 @@
 /** Turns the reasons why a node could not answer a read or a write into failures for the client. */
 
-import { staleFailure, badRequest, type Failure } from "../../store/failure.ts";
+import { staleFailure, badRequest, mayStillHappen, type Failure } from "../../store/failure.ts";
 import type { Replica } from "../loop/replica.ts";
 import type { ReadAnswer } from "../loop/pending-reads.ts";
 import type { WriteAnswer } from "../loop/pending-writes.ts";
@@ -78,8 +78,7 @@ export function writeFailure(answer: WriteAnswer & { ok: false }, replica: Repli
     case "noLeader":
       return { ...noLeader(replica), outcome };
     case "timeout": {
-      const detail =
-        "no majority has confirmed the write in time, but it may still happen: read the key to see";
+      const detail = `no majority has confirmed the write in time, but it ${mayStillHappen}`;
       return { ok: false, code: "timeout", detail, outcome };
     }
     case "overloaded": {

@@ -217,7 +217,8 @@ function openFailure(error: Exclude<Opened, { ok: true }>["error"], watches: Wat
     }
     case "future":
       return badRequest(
-        `there is no such revision yet; the newest is ${watches.appliedIndex}`,
+        `there is no such revision yet; the newest is ${watches.appliedIndex}; ` +
+          "if the revision is from an earlier cluster, list the keys, and watch from the revision of the listing",
         "since",
       );
     case "overloaded": {
