@@ -8,6 +8,7 @@ import { withTokenAdvice } from "../../../node/outbound/answers.ts";
 import { exitCodes, StartError } from "../../../node/process/exit.ts";
 import {
   HttpSource,
+  type FormedSource,
   type NamedShard,
   type SourceProblem,
 } from "../../../node/standby/http-source.ts";
@@ -24,13 +25,23 @@ import { OtherCluster, otherClusterAdvice, type GroupSource, type GroupState } f
 import { KeyspaceGone } from "./troubles.ts";
 
 const noState =
-  "does not let this process archive; it needs kv 1.0.0, and with tokens one with --admin";
+  "does not let this process archive; it needs kv 1.0.0 or later, and with tokens one with --admin";
 /** A node that has no leader says so within this time. */
 const stateMs = 3_000;
 
 interface NamedCluster {
   readonly endpoints: readonly string[];
   readonly id: string | null;
+}
+
+/** Why a node has not told the state of its group. */
+function problemOf(address: string, info: FormedSource | SourceProblem): SourceProblem {
+  const unable = { detail: `${address} ${noState}`, isSelf: false, isAlive: true };
+  if ("detail" in info)
+    return info.code === "bad_request" || (info.isAlive && !info.code) ? unable : info;
+  // A node names no members while its replica does not run.
+  if (info.members.length > 0) return unable;
+  return { detail: `${address} is starting or stopping`, isSelf: false, isAlive: false };
 }
 
 export class HttpGroupSource implements GroupSource {
@@ -77,11 +88,7 @@ export class HttpGroupSource implements GroupSource {
       // Only the leader knows the exact time of the log, so the search for it continues with the next call.
       if ("detail" in info || !info.isLeader || info.state === undefined) this.#turns.state++;
       if ("state" in info && info.state !== undefined) return { ...info, state: info.state };
-      const isUnable =
-        !("detail" in info) || info.code === "bad_request" || (info.isAlive && !info.code);
-      problems.push(
-        isUnable ? { detail: `${address} ${noState}`, isSelf: false, isAlive: true } : info,
-      );
+      problems.push(problemOf(address, info));
     }
     if (problems.some(({ code }) => code === "no_keyspace")) throw new KeyspaceGone("deleted");
     const alive = problems.find(({ isAlive }) => isAlive);
