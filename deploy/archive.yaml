@@ -1,5 +1,12 @@
-# The archiver in Kubernetes. The secret kv-archive has the variables
-#   KV_ENDPOINTS, KV_TOKEN, AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+# The archiver in Kubernetes. Put your registry into `image`, and your bucket into `args`. Then create its secret:
+#
+#   kubectl create secret generic kv-archive --from-env-file=archive.env
+#
+# archive.env has these variables. For another server than Amazon's, add AWS_ENDPOINT_URL.
+#
+#   KV_ENDPOINTS=kv-0.kv:8001,kv-1.kv:8001,kv-2.kv:8001
+#   KV_TOKEN, which needs --admin
+#   AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: { name: kv-archive }
@@ -23,7 +30,7 @@ spec:
       securityContext: { runAsUser: 10001, fsGroup: 10001 }
       containers:
         - name: archive
-          image: kv
+          image: registry.example.org/kv
           args: [archive, run, "s3://bucket/prod", --keep, 7d, --spool-dir, /data]
           envFrom: [{ secretRef: { name: kv-archive } }]
           resources: { requests: { memory: 256Mi } }

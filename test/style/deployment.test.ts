@@ -59,6 +59,10 @@ test("one service of the compose file builds the image", () => {
   assert.is(services.match(/build:/g)?.length, 1);
 });
 
+test("the manifest for Kubernetes hides the secret from other users", () => {
+  assert.match(textOf("docs/operate/deployment.md"), /secretName: kv, defaultMode: 0[0-7]{2}0 /);
+});
+
 test("the README says when a cluster is open", () => {
   assertSaid("README.md", /API is open/, /network .*`--open`/);
 });
