@@ -291,8 +291,8 @@ export class Peers {
   }
 
   /** An empty node that stayed connected would not learn of the cluster, and could form another one with this node. */
-  #metCluster(peer: PeerIdentity): void {
-    if (!this.#formation?.metCluster(peer)) return;
+  #metCluster(peer: PeerIdentity, rejection?: PeerRejection): void {
+    if (!this.#formation?.metCluster(peer, rejection)) return;
     this.#options.clock.soon(() => this.transport.readmit());
   }
 
@@ -360,7 +360,7 @@ export class Peers {
         return;
       case "waiting":
         if (identity?.clusterId === null) this.#formation?.rejectedBy(identity.nodeId);
-        else if (identity) this.#metCluster(identity);
+        else if (identity) this.#metCluster(identity, rejection);
         this.#warnings.warn(
           `${config.directory} is new: node ${config.nodeId} waits until the cluster accepts it (${detail})`,
         );

@@ -17,7 +17,13 @@
 
 import { createHash } from "node:crypto";
 import type { PeerIdentity, PeerMember } from "../../protocol/peer-identity.ts";
-import { joinsSoonText, notMemberText, type PeerRejection } from "./rejection-reasons.ts";
+import {
+  isWrongAddress,
+  joinsSoonText,
+  notMemberText,
+  wrongAddressText,
+  type PeerRejection,
+} from "./rejection-reasons.ts";
 import { DataHolders } from "./data-holders.ts";
 import { must } from "../../base/assert.ts";
 import { configuration, type Configuration, type Member } from "../../raft/configuration.ts";
@@ -101,11 +107,7 @@ function judgeByCluster(own: Judge, peer: PeerIdentity): PeerRejection | null {
 /** Returns why a member that was added before its machine started is not accepted yet. */
 function awaited({ id, raft }: PeerMember, { members }: PeerIdentity): string {
   const said = members.find((member) => member.id === id)?.raft;
-  if (said === undefined || said === raft) return joinsSoonText(id);
-  return (
-    `node ${id} was added with the address ${raft}, but uses ${said}: ` +
-    `start it with the first one, or change the list with kv member update`
-  );
+  return said === undefined || said === raft ? joinsSoonText(id) : wrongAddressText(id, raft, said);
 }
 
 /** Whether the peer has a newer configuration that names both nodes. */
@@ -163,6 +165,8 @@ export class Formation {
   #isMajorityEnough = false;
   /** Stays set, because that cluster may have members that this node does not know. */
   #hasMetCluster = false;
+  /** Set while the last rejection by that cluster says that it expects this node at another address. */
+  #wrongAddress: string | null = null;
 
   constructor(options: { self: NodeId; incarnation: string; plan: readonly PlannedMember[] }) {
     this.#self = options.self;
@@ -207,7 +211,8 @@ export class Formation {
    * `peer` belongs to a cluster, whether or not it accepts this node. Returns true if this node has accepted empty nodes
    * until now. The caller must then disconnect them.
    */
-  metCluster(peer: MetPeer): boolean {
+  metCluster(peer: MetPeer, rejection?: PeerRejection): boolean {
+    this.#wrongAddress = rejection && isWrongAddress(rejection) ? rejection.detail : null;
     const wasAccepting = this.#holders.isEmpty;
     this.#hasMetCluster = true;
     this.#holders.met(this.#machineOf(peer), peer.members);
@@ -226,6 +231,7 @@ export class Formation {
   /** Says which nodes keep this node from forming a cluster, and what to do. Null if it knows of no existing cluster. */
   get obstacle(): string | null {
     if (!this.#knowsOfCluster) return null;
+    if (this.#wrongAddress !== null) return this.#wrongAddress;
     const cause = this.#holders.isEmpty
       ? `${namesOfNodes([...this.#waiting])} reported an existing cluster`
       : `${namesOfNodes(this.#holders.named)} may have the data of an existing cluster`;

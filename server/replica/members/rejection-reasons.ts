@@ -43,10 +43,17 @@ export const notMemberText = (id: number, clusterId: string | null): string =>
 export const joinsSoonText = (id: number): string =>
   `node ${id} is new, and joins the cluster soon`;
 
-/**
- * The id of the node if a log line has one of the two sentences above, or null. The released reasons do not tell a node that has
- * not joined yet from a node with a lost directory or a wrong address. So this function is the only reader of the sentences.
- */
+export const wrongAddressText = (id: number, listed: string, used: string): string =>
+  `node ${id} was added with the address ${listed}, but uses ${used}: ` +
+  `start it with the first one, or change the list with kv member update`;
+
+// The released reasons do not tell a node that has not joined yet from a node with a lost directory or a wrong address. So the
+// next two functions are the only readers of the sentences above.
+
+export const isWrongAddress = ({ detail }: PeerRejection): boolean =>
+  /^node \d+ was added with the address /.test(detail);
+
+/** The id of the node if a log line says that it is no member or joins soon, or null. */
 export function unjoinedNodeIn(line: string): number | null {
   const found = /node (\d+) is (?:new, and joins the cluster soon|not a member of cluster)/.exec(
     line,

@@ -36,6 +36,18 @@ function assertWaits(scene: RestartScene, id: number, cause: string): void {
   assert.match(scene.machine(id).obstacle ?? "", cause);
 }
 
+test("a new node that was added with another address says that, and does not advise to start over", async () => {
+  const scene = await RestartScene.start(1);
+  scene.machines.push(new RestartedMachine(scene, 4, [...founderIds, 4]));
+  const member = { id: nodeId(4), raft: "127.0.0.1:9", http: "127.0.0.1:84" };
+  changeMembers(scene, { kind: "add", ...member });
+  await scene.do("start", [4]);
+  assertWaits(scene, 4, "was added with the address 127.0.0.1:9, but uses 127.0.0.1:4");
+  assert.not.match(scene.machine(4).obstacle ?? "", "delete");
+  changeMembers(scene, { kind: "update", ...member, raft: "127.0.0.1:4" });
+  assert.ok(scene.reaches(() => scene.machine(4).isReady));
+});
+
 test("two empty nodes name the third, and form a cluster when it is empty too", async () => {
   const scene = await RestartScene.start(1);
   await scene.wipe([1, 2]);
