@@ -274,6 +274,23 @@ const changeCommand = (action: string, sent: HttpOperation, word: Field<object>,
     },
   });
 
+const replaceCommand = ownCommand({
+  name: "member replace",
+  help: "Replace a lost member by a new machine",
+  fields: { member: byPlace },
+  words: ["member"],
+  isWrite: true,
+  async run(store, { member }) {
+    const added = member as { readonly id: NodeId; readonly raft: string; readonly http: string };
+    const done = await sendOperation(store, replaceMember, added, onPresentMembers);
+    if (!done.ok) return done;
+    // The response has the members after the removal, and the leader adds the new one next.
+    const shown = membersReply(done.answer);
+    const advice = `now start node ${added.id} with an empty data directory; the cluster adds it, and gives it the role of the old one`;
+    return { ...shown, remark: `${shown.remark}\n${advice}` };
+  },
+});
+
 const removeCommand = ownCommand({
   name: "member remove",
   help: "Remove a member for good",
@@ -319,7 +336,7 @@ export const memberDeclarations: readonly Declaration[] = [
   changeCommand("add", addMember, byPlace, "Add a node as a learner, which has no vote"),
   changeCommand("promote", promoteMember, byId, "Give a vote to a learner that has caught up"),
   removeCommand,
-  changeCommand("replace", replaceMember, byPlace, "Replace a lost member by a new machine"),
+  replaceCommand,
   changeCommand("update", updateMember, byPlace, "Change the addresses of a member"),
   { below: "/v1/members/", metricLabel: "/v1/members/{id}", failure: noSuchPath },
 ];

@@ -191,9 +191,8 @@ interface RestoredShards {
 }
 
 const noCutWarning =
-  "warning: the shards of this keyspace may now be of different instants; " +
-  "a message or job between objects of two shards may be lost or count twice; " +
-  "check sums over objects, or restore all shards from one backup or archive under a new name";
+  "warning: unless all shards of this keyspace come from one backup or one time of an archive, " +
+  "a message or job between objects of two shards may be lost or count twice; check sums over objects then";
 
 /**
  * Restores the named shard, or else each shard that is missing or lost. A shard that cannot be restored from this source does not
@@ -280,7 +279,7 @@ const restoreCommand = ownCommand({
       return badRequest("--empty cannot be combined with --from-node; use one of them");
     if (values.empty !== true && values.fromNode === undefined)
       return badRequest(
-        "a restore needs a source; add --from-node ID, or in a shell --file BACKUP; if no copy is left, add --empty",
+        "a restore needs a source; add --from-node ID, or in a shell --file BACKUP or --archive LOCATION; if no copy is left, add --empty",
       );
     const listed = await sendOperation(store, listKeyspaces, {}, { signal });
     if (!listed.ok) return notApplied(listed);
