@@ -1,4 +1,4 @@
-/** What the archiver says of a node that responds without the state of its group. */
+/** The archiver's message about a node that responds without the state of its group. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
