@@ -5,6 +5,7 @@
  */
 
 import { existsSync, statfsSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { parseArgs } from "node:util";
 import { isLongForm } from "./faults/form.ts";
 import { killAll, type Runtime, runtimes } from "./harness/run-file.ts";
@@ -31,11 +32,11 @@ const busyEndToEnd = /^test\/released\/differential\/differential\.long/;
  * The nodes of these tests share one thread, and each new replica syncs about 50 times. On a slow disk or a busy machine, that
  * stops all nodes until requests time out. So their files are in memory, if there is room. Other folders test the disk.
  */
-function directoryFor(path: string): { TMPDIR?: string } {
+function directoryFor(path: string): Record<string, string> {
   const memory = "/dev/shm";
   if (!/^test\/node\/(?:service|shards)\//.test(path) || !existsSync(memory)) return {};
   const { bavail, bsize } = statfsSync(memory);
-  return bavail * bsize > 3e9 ? { TMPDIR: memory } : {};
+  return bavail * bsize > 3e9 ? { TMPDIR: memory, SHARED_TMPDIR: tmpdir() } : {};
 }
 
 /** For a file without a recorded time. */

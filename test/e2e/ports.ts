@@ -14,8 +14,10 @@ const lowest = 20_000;
 const highest = 32_000;
 const triesMax = 1_000;
 
+/** Some test files have another `TMPDIR` (`test/harness.ts`), but all must see the same claims. */
+const sharedDirectory = process.env["SHARED_TMPDIR"] ?? tmpdir();
 /** A file for each port that a test holds, with its process's id, whether a node listens there or not. */
-const claims = join(tmpdir(), `kv-test-ports-${process.getuid?.() ?? "all"}`);
+const claims = join(sharedDirectory, `kv-test-ports-${process.getuid?.() ?? "all"}`);
 const given = new Set<number>();
 
 const claimOf = (port: number): string => join(claims, String(port));
