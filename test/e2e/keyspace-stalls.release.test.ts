@@ -64,7 +64,10 @@ scenario("every request that needs a frozen node ends, and says so", async (scop
   await until("the backup names the keyspace", joinMs, async () =>
     /shard 0 of keyspace solo failed/.test((await asked.ask("GET", "/v1/backup")).text),
   );
-  assert.match((await asked.ask("GET", "/v1/keyspaces/solo")).text, '"hasMajority":false');
+  // A silent node only reports late until the other nodes have closed their connections to it.
+  await until("the shard has no majority", joinMs, async () =>
+    (await asked.ask("GET", "/v1/keyspaces/solo")).text.includes('"hasMajority":false'),
+  );
   assert.is((await asked.ask("PUT", `/v1/members/${holder.id}/drain`)).status, 200);
   assert.match((await asked.ask("GET", "/v1/moves")).text, "it has no majority");
 
