@@ -261,7 +261,19 @@ const byPlace = memberWord(
 /** A command changes the members as they are at that moment. */
 const onPresentMembers = { headers: { "If-Match": "*" }, idempotencyKey: false } as const;
 
-const changeCommand = (action: string, sent: HttpOperation, word: Field<object>, help: string) =>
+const withAdvice = (shown: ReplyForms, advice: string): ReplyForms => ({
+  ...shown,
+  remark: `${shown.remark}\n${advice}`,
+});
+
+interface ChangeWords {
+  readonly word: Field<object>;
+  readonly help: string;
+  /** Returns the next step for the operator after the change. */
+  readonly advice?: (id: NodeId) => string;
+}
+
+const changeCommand = (action: string, sent: HttpOperation, { word, help, advice }: ChangeWords) =>
   ownCommand({
     name: `member ${action}`,
     help,
@@ -270,26 +282,11 @@ const changeCommand = (action: string, sent: HttpOperation, word: Field<object>,
     isWrite: true,
     async run(store, { member }) {
       const done = await sendOperation(store, sent, { ...member }, onPresentMembers);
-      return done.ok ? membersReply(done.answer as MemberList) : done;
+      if (!done.ok) return done;
+      const shown = membersReply(done.answer as MemberList);
+      return advice ? withAdvice(shown, advice((member as { readonly id: NodeId }).id)) : shown;
     },
   });
-
-const replaceCommand = ownCommand({
-  name: "member replace",
-  help: "Replace a lost member by a new machine",
-  fields: { member: byPlace },
-  words: ["member"],
-  isWrite: true,
-  async run(store, { member }) {
-    const added = member as { readonly id: NodeId; readonly raft: string; readonly http: string };
-    const done = await sendOperation(store, replaceMember, added, onPresentMembers);
-    if (!done.ok) return done;
-    // The response has the members after the removal, and the leader adds the new one next.
-    const shown = membersReply(done.answer);
-    const advice = `now start node ${added.id} with an empty data directory; the cluster adds it, and gives it the role of the old one`;
-    return { ...shown, remark: `${shown.remark}\n${advice}` };
-  },
-});
 
 const removeCommand = ownCommand({
   name: "member remove",
@@ -307,7 +304,7 @@ const removeCommand = ownCommand({
     const learner = done.answer.members.find((each) => each.role !== "voter" && each.incarnation);
     if (voters % 2 === 1 || learner === undefined) return shown;
     const advice = `${voters} voters are left; for one more, run kv member promote ${learner.id}`;
-    return { ...shown, remark: `${shown.remark}\n${advice}` };
+    return withAdvice(shown, advice);
   },
 });
 
@@ -333,10 +330,25 @@ export const memberDeclarations: readonly Declaration[] = [
   removeMember,
   promoteMember,
   listCommand,
-  changeCommand("add", addMember, byPlace, "Add a node as a learner, which has no vote"),
-  changeCommand("promote", promoteMember, byId, "Give a vote to a learner that has caught up"),
+  changeCommand("add", addMember, {
+    word: byPlace,
+    help: "Add a node as a learner, which has no vote",
+  }),
+  changeCommand("promote", promoteMember, {
+    word: byId,
+    help: "Give a vote to a learner that has caught up",
+  }),
   removeCommand,
-  replaceCommand,
-  changeCommand("update", updateMember, byPlace, "Change the addresses of a member"),
+  changeCommand("replace", replaceMember, {
+    word: byPlace,
+    help: "Replace a lost member by a new machine",
+    // The response has the members after the removal, and the leader adds the new one next.
+    advice: (id) =>
+      `now start node ${id} with an empty data directory; the cluster adds it, and gives it the role of the old one`,
+  }),
+  changeCommand("update", updateMember, {
+    word: byPlace,
+    help: "Change the addresses of a member",
+  }),
   { below: "/v1/members/", metricLabel: "/v1/members/{id}", failure: noSuchPath },
 ];
