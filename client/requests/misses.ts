@@ -2,7 +2,7 @@
 
 import type { Call } from "./call.ts";
 import { CallEffect } from "../values/call-effect.ts";
-import { isWrongArgument, KvError, type Outcome } from "../values/error.ts";
+import { isPassing, isWrongArgument, KvError, type Outcome } from "../values/error.ts";
 import { isFrameworkSignal } from "../values/framework-signal.ts";
 import { hidesReason, type Silence } from "../sockets/silence.ts";
 import type { Limit } from "./limit.ts";
@@ -71,8 +71,8 @@ export class Misses {
   readonly #silences = new Map<string, Silence>();
   /** The response of the node whose code came closest to running the call. */
   #lacking: KvError | null = null;
-  /** The nodes whose last try has not shown whether they have the method. */
-  #undecided: Set<string> | null = null;
+  /** The last tries that have not shown whether their node has the method, by origin. */
+  #undecided: Map<string, Miss> | null = null;
 
   /** `effect` knows of the tries with an earlier token. */
   constructor(call: Call, effect = new CallEffect()) {
@@ -100,7 +100,7 @@ export class Misses {
       if (closenessOf(error) > closenessOf(this.#lacking)) this.#lacking = error;
       return;
     }
-    if (this.#call.needsMethod === true) (this.#undecided ??= new Set()).add(url);
+    if (this.#call.needsMethod === true) (this.#undecided ??= new Map()).set(url, miss);
     this.#last = miss;
     if (silence === null) this.#answered = error;
     else this.#silences.set(url, silence);
@@ -125,7 +125,13 @@ export class Misses {
     return this.#lacking !== null && (this.#undecided?.size ?? 0) === 0;
   }
 
-  /** The error if a node has rejected the arguments. They are most likely wrong, so the client does not wait for absent nodes. */
+  /** Whether a running node has responded with a temporary error, and so has not shown whether its code can run the call. */
+  get awaitsRunningNode(): boolean {
+    const misses = [...(this.#undecided?.values() ?? [])];
+    return misses.some(({ silence, error }) => silence === null && isPassing(error));
+  }
+
+  /** The error if a node has rejected the arguments. */
   get wrongArgument(): KvError | null {
     return isWrongArgument(this.#lacking) ? this.refusal(this.#lacking) : null;
   }

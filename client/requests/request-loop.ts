@@ -74,6 +74,8 @@ export interface RequestLoopOptions extends Ways, VerdictsOptions {
 const pauseMsFirst = 50;
 const pauseMsMax = 1_000;
 const roundsMax = 1_000;
+/** The rounds of a call whose arguments one node has rejected. A node with newer code may fail for a moment, as in an election. */
+const argumentRoundsMax = 3;
 /** The minimum time that a node has for its answer before the next node is asked. */
 const shareMsMin = 1_000;
 /** The minimum time for the answer to a write: a node without a leader holds a request for two seconds before it rejects it. */
@@ -186,15 +188,17 @@ export class RequestLoop {
         const reply = await this.#askEach(call, progress);
         if (reply !== null) return reply;
         if (gaps.isFinal) break;
-        if (misses.wrongArgument !== null) throw limit.abortion ?? misses.wrongArgument;
+        // Rejected arguments are most likely wrong, so the client does not wait for a node that is down.
+        const mayFindNewerCode = misses.awaitsRunningNode && round + 1 < argumentRoundsMax;
+        if (misses.wrongArgument !== null && !mayFindNewerCode) break;
         // An absent node may come back with the code.
         if (misses.isMethodLacking && this.#options.endpoints.absent().length === 0) break;
         if (eachNodeOnce || misses.isHopeless || misses.isTooLate(limit.leftMs)) break;
         await pauseAfter(round, limit.signal);
         if (limit.isOver) break;
       }
-      const gap = gaps.error;
-      throw gap === null ? misses.errorAfter(limit) : (limit.abortion ?? gap);
+      const error = gaps.error ?? misses.wrongArgument;
+      throw error === null ? misses.errorAfter(limit) : (limit.abortion ?? error);
     } catch (error) {
       // An error that no node has sent, such as that of a pin, knows nothing of the earlier tries.
       throw call.write && KvError.is(error) && error.status === null

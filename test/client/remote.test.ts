@@ -18,6 +18,9 @@ const result = (json: string): Response =>
   new Response(json, { headers: { "X-KV-Revision": "7" } });
 const noKind = (): Response => problem(404, "not_found", { outcome: "not_applied" });
 const inDoubt = (): Response => problem(504, "timeout", { outcome: "unknown" });
+const tooMany = (): Response =>
+  problem(400, "bad_request", { field: "args[1]", outcome: "not_applied" });
+const isCall = ({ method }: FakeRequest): boolean => method === "POST";
 const isFirst = ({ origin }: FakeRequest): boolean => origin === "http://one:1";
 
 test("a node without the code is passed over, and the next one gets the same request", async () => {
@@ -56,6 +59,52 @@ test("a call waits for the only node with the code, and says that it is unreacha
   const away = fakeClient((asked) => (isFirst(asked) ? noKind() : "refused"), { timeout: 400 });
   const { code, outcome } = await kvErrorOf(visits(away.kv).add());
   assert.equal([code, outcome], ["unreachable", "not_applied"]);
+});
+
+for (const [status, code, outcome] of [
+  [504, "timeout", "unknown"],
+  [503, "no_leader", "not_applied"],
+  [503, "overloaded", "not_applied"],
+] as const) {
+  const failing = (): Response => problem(status, code, { outcome });
+
+  test(`the only node that accepts the arguments is asked again after ${code}`, async () => {
+    const responses = [failing(), failing()];
+    const ofNewCode = (asked: FakeRequest): Response =>
+      (isCall(asked) ? responses.pop() : undefined) ?? result("1");
+    const { kv } = fakeClient((asked) => (isFirst(asked) ? ofNewCode(asked) : tooMany()), {
+      timeout: 10_000,
+    });
+    assert.is(await visits(kv).add(1, "memo"), 1);
+  });
+
+  test(`wrong arguments are reported after three tries of a node that keeps saying ${code}`, async () => {
+    const { kv, asked } = fakeClient((each) => (isFirst(each) ? failing() : tooMany()), {
+      timeout: 10_000,
+    });
+    const error = await kvErrorOf(visits(kv).add(1, "memo"));
+    assert.equal([error.code, error.field, error.outcome], ["bad_request", "args[1]", outcome]);
+    assert.is(asked.filter(isCall).filter(isFirst).length, 3);
+  });
+}
+
+test("wrong arguments are reported at once if the other node is down, also behind a gateway", async () => {
+  for (const down of [() => "refused" as const, () => new Response("", { status: 502 })]) {
+    const { kv, asked } = fakeClient((each) => (isFirst(each) ? down() : tooMany()), {
+      timeout: 10_000,
+    });
+    assert.is((await kvErrorOf(visits(kv).add(1, "memo"))).code, "bad_request");
+    assert.is(asked.filter(isCall).length, 2);
+  }
+});
+
+test("wrong arguments are reported if the time ends while another node is asked again", async () => {
+  const never = new Promise<Response>(() => {});
+  const { kv } = fakeClient((each, turn) =>
+    !isFirst(each) ? tooMany() : turn === 1 ? inDoubt() : never,
+  );
+  const { code, outcome } = await kvErrorOf(visits(kv).add(1, "memo"));
+  assert.equal([code, outcome], ["bad_request", "unknown"]);
 });
 
 test("after a try in doubt, only a refusal tells the outcome", async () => {
