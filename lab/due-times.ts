@@ -2,7 +2,7 @@
 
 import { placeOfIndexKey } from "../client/objects/call-rows.ts";
 import { nowMsOf } from "../node/service/runner/runner-shard.ts";
-import { JobGate } from "../server/state/keys/job-gate.ts";
+import { JobGate, pausedKey, queueOfGateRow } from "../server/state/keys/job-gate.ts";
 import { jobStateIn } from "../server/state/keys/job-state.ts";
 import { dueInMsOf, jobOfKey } from "../server/state/commands/job-rows.ts";
 import type { Row } from "../server/state/commands/row.ts";
@@ -34,8 +34,8 @@ export function* dueTimesIn(rows: Iterable<Row>, clocks: Clocks): Generator<DueT
     const job = jobOfKey(key);
     if (job !== null)
       yield { inMs: dueInMsOf(job, jobClocks), of: jobStateIn(value).isTaken ? "takenJob" : "job" };
-    const [, queue] = /^(.+)\/due\/_(?:limit|used)$/s.exec(key) ?? [];
-    if (queue === undefined) continue;
+    const queue = queueOfGateRow(key);
+    if (queue === null || key === pausedKey(queue)) continue;
     gateRows.set(key, row);
     limitedQueues.add(queue);
   }

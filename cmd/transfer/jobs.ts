@@ -17,7 +17,7 @@ import {
   jobValueKey,
   type TokenParts,
 } from "../../server/state/commands/job-rows.ts";
-import { usedKey } from "../../server/state/keys/job-gate.ts";
+import { queueOfGateRow, usedKey } from "../../server/state/keys/job-gate.ts";
 import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { StoreRefused, type Batches } from "./batches.ts";
@@ -39,8 +39,8 @@ export function jobIn(key: string): JobKey | null {
 
 /** The queue whose pause or rate limit is in this key. Null for all other keys. */
 export function queueOfGate(key: string): string | null {
-  const [, queue] = /^(.+)\/due\/_(?:paused|limit|used)$/s.exec(key) ?? [];
-  return queue === undefined || queueNameProblem(queue) !== null ? null : queue;
+  const queue = queueOfGateRow(key);
+  return queue === null || queueNameProblem(queue) !== null ? null : queue;
 }
 
 /** Whether a keyspace with this layout can have the queue. `layout` is null without shards. */

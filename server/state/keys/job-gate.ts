@@ -21,6 +21,10 @@ export const pausedKey = (queue: string): string => dueKey(queue, "_paused");
 export const limitKey = (queue: string): string => dueKey(queue, "_limit");
 export const usedKey = (queue: string): string => dueKey(queue, "_used");
 
+/** The queue of any of the three keys. Null for all other keys. */
+export const queueOfGateRow = (key: string): string | null =>
+  /^(.+)\/due\/_(?:paused|limit|used)$/s.exec(key)?.[1] ?? null;
+
 export const isGateKey = (key: string): boolean => /\/due\/_(?:paused|limit)$/.test(key);
 
 export interface RateLimit {
