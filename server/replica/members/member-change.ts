@@ -83,7 +83,7 @@ export function changed(
       return member || isAwaited(before, id) ? retire(before, id, null) : unknown(id);
     case "replace":
       if (!member) return unknown(id);
-      return replace(before, { ...placeFor(change, newcomer), role: finalRole(member) });
+      return replace(before, { ...placeFor(change, newcomer), role: finalRole(before, member) });
     case "handOver":
       return member ? handOver(before, member, change.to) : unknown(id);
   }
@@ -114,7 +114,9 @@ function handOver(before: Configuration, member: Member, to: NodeId): Changed {
   return { ok: true, next: configuration(members, { ...before, successors }) };
 }
 
-const finalRole = ({ role }: Member): MemberRole => (role === "learner" ? "learner" : "voter");
+/** The role that a successor inherits. The member may itself be a successor that still waits for its vote. */
+const finalRole = (config: Configuration, { id }: Member): MemberRole =>
+  wantedVoters(config).includes(id) ? "voter" : "learner";
 
 /** The new member. If a newcomer with these addresses waits, the member gets its incarnation at once. */
 function placeFor(
@@ -135,7 +137,13 @@ const others = (members: readonly Member[], id: NodeId): readonly Member[] =>
 /** Every new member starts as a learner. */
 function addLearner(before: Configuration, newcomer: Member): Changed {
   const { id, incarnation } = newcomer;
-  if (memberOf(before, id)) return impossible(`node ${id} is a member already; use replace`);
+  const known = memberOf(before, id);
+  if (known?.incarnation === "") {
+    return impossible(
+      `node ${id} is a member already, and has not started yet; use update to correct its addresses`,
+    );
+  }
+  if (known) return impossible(`node ${id} is a member already; use replace`);
   const membersMax = membersMaxOf(before);
   if (before.members.length >= membersMax) {
     return impossible(`a cluster has at most ${membersMax} members; remove one first`);
@@ -296,6 +304,5 @@ function admitNewcomer(
   if (view.isConnected(id)) return null;
   const left = voters(before).filter((voter) => voter !== id);
   if (!view.isMajorityThere(left)) return null;
-  const awaited = before.successors.find((successor) => successor.id === id);
-  return replace(before, { ...newcomer, role: awaited?.role ?? finalRole(member) });
+  return replace(before, { ...newcomer, role: finalRole(before, member) });
 }

@@ -512,6 +512,20 @@ test("a member is replaced by a machine at another address", () => {
   assert.is(get(nodes, old, "k"), "v");
 });
 
+test("a replacement that is repeated before the new machine starts keeps the vote", () => {
+  const nodes = new SimulatedNodes({ count: 3 });
+  const leader = nodes.awaitLeader();
+  const old = follower(nodes, leader);
+  assert.ok(change(nodes, leader, { kind: "replace", ...address(old), raft: "typo:1" }).ok);
+  nodes.time.run(1_000);
+  const added = change(nodes, leader, { kind: "add", ...address(old) });
+  assert.match(added.ok ? "" : added.detail, /has not started yet; use update/);
+  assert.ok(change(nodes, leader, { kind: "replace", ...address(old) }).ok);
+  nodes.time.run(1_000);
+  nodes.wipe(old);
+  awaitVoter(nodes, old);
+});
+
 /** The state's file is found damaged at a start, and the log does not reach back to its beginning. */
 function damageState(nodes: SimulatedNodes, id: NodeId): void {
   nodes.crash(id);
