@@ -432,8 +432,8 @@ export class Following implements StandbyPort {
     const lack = await this.#lackOfSource();
     if (lack !== null && !isForced) return this.#stillAnswering(lack);
     // While the source was asked, another request may have promoted this node, or its files may be replaced.
-    const shards = this.#shards;
-    if (shards === null) return notStandby;
+    const [standby, shards] = [this.#standby, this.#shards];
+    if (standby === null || shards === null) return notStandby;
     const { replica, log } = this.#options.keeper.offered ?? {};
     if (!replica || !log || replica.appliedIndex === 0 || !shards.isSettled) return isIncomplete;
     if (shards.missing.length > 0 && !isForced && !acceptsMissing) {
@@ -445,7 +445,7 @@ export class Following implements StandbyPort {
     const revision = replica.appliedIndex;
     const warning = lack?.mayLose
       ? `${lack.text}; stop the source, and keep its data directories`
-      : lagWarning(shards.infos);
+      : lagWarning(standby.status.sourceIndex - log.lastIndex, shards.infos);
     const { messageWarning } = shards;
     if (messageWarning !== null) this.#options.log.warn(messageWarning);
     const promotion = { promotedAt: log.lastIndex, promotedGroups: shards.release() };

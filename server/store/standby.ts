@@ -206,7 +206,7 @@ export const promotedJson = v.object({
   messageWarning,
   warning: optionalField(
     v.string(),
-    "With `force`: the source may have entries that the new cluster lacks.",
+    "The source has, or may have, entries that the new cluster lacks.",
   ),
 });
 export type Promoted = ValueOf<typeof promotedJson>;

@@ -138,4 +138,23 @@ scenario("a standby follows under load, answers local reads, and is promoted", a
   assert.is((await untilFollowing(old)).copies, 0);
 });
 
+scenario("a promotion says that the keyspace default lacks entries", async (scope) => {
+  const source = await Cluster.start(scope);
+  const leader = await source.leader();
+  const standby = await startStandby(scope, leader);
+  await assertCaughtUp(standby, source);
+  await until("the source has suspended the standby", standbyCatchUpMs, async () => {
+    const all = source.nodes.map(urlOfNode);
+    return (await kvAt(scope, all, "standby", "suspend", "standby-1")).code === 0;
+  });
+  await until("the standby knows its lag", standbyCatchUpMs, async () => {
+    await leader.mustPut("late", "lost");
+    const { problem, lagEntries } = await standbyInfoAt(standby);
+    return String(problem).includes("suspended") && lagEntries > 0;
+  });
+  await source.killAll();
+  const { text } = await kvAt(scope, standby, "standby", "promote");
+  assert.match(text, /lacks entries of its source: at least \d+ of default$/m);
+});
+
 test.run();

@@ -2,6 +2,7 @@
 
 import { index } from "../../raft/entry.ts";
 import type { Replica } from "../../replica/loop/replica.ts";
+import { defaultKeyspace } from "../../state/catalog/catalog.ts";
 import type { FollowedShardInfo, StreamProgress } from "../../store/standby.ts";
 import type { StandbyStatus } from "./standby-options.ts";
 
@@ -47,14 +48,16 @@ export function shardWarning(
   return isOld ? finding(`the data of this standby is more than ${oldMs / 1000} s old`) : null;
 }
 
-/** The warning of a promotion about the shards that are known to lack entries. Null if there are none. */
+/** The warning of a promotion about the entries that are known to be missing, of `default` and of the shards. Null if there are none. */
 export function lagWarning(
+  entriesOfDefault: number,
   shards: readonly Pick<FollowedShardInfo, "keyspace" | "shard" | "lagEntries">[],
 ): string | null {
-  const lags = shards
+  const parts = shards
     .filter(({ lagEntries }) => lagEntries > 0)
     .map(({ keyspace, shard, lagEntries }) => `${lagEntries} of ${keyspace}, shard ${shard}`);
-  if (lags.length === 0) return null;
-  const risk = "messages between shards may be lost or count twice";
-  return `the new cluster lacks entries of its source: at least ${lags.join("; ")}; ${risk}`;
+  if (parts.length > 0) parts.push("messages between shards may be lost or count twice");
+  if (entriesOfDefault > 0) parts.unshift(`${entriesOfDefault} of ${defaultKeyspace}`);
+  if (parts.length === 0) return null;
+  return `the new cluster lacks entries of its source: at least ${parts.join("; ")}`;
 }

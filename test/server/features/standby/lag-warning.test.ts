@@ -6,8 +6,9 @@ import { lagWarning } from "../../../../server/features/standby/progress.ts";
 
 test("a promotion names only the shards that lack entries", () => {
   const shards = [0, 1_183].map((lagEntries, shard) => ({ keyspace: "bank", shard, lagEntries }));
-  assert.match(String(lagWarning(shards)), "at least 1183 of bank, shard 1; messages");
-  assert.is(lagWarning(shards.slice(0, 1)), null);
+  assert.match(String(lagWarning(0, shards)), "at least 1183 of bank, shard 1; messages");
+  assert.is(lagWarning(0, shards.slice(0, 1)), null);
+  assert.match(String(lagWarning(9, shards)), "at least 9 of default; 1183 of bank, shard 1; ");
 });
 
 test.run();
