@@ -258,7 +258,7 @@ export const followersText = (followers: readonly FollowerInfo[]): string =>
 
 const promotedText = ({ clusterId, revision, missingKeyspaces = [] }: Promoted): string =>
   `this node is now cluster ${clusterId}, as of entry ${revision} of its source; ` +
-  "add members with kv member add" +
+  "add members with kv member add, and give two of them a vote with kv member promote" +
   missingKeyspaces
     .map(
       (name) =>

@@ -27,7 +27,9 @@ export function renderStatus(status: Status): string {
 
 function renderDisk({ freeBytes, state }: Status["disk"]): string {
   const free = `disk      ${Math.floor(freeBytes / 2 ** 20)} MiB free`;
-  return state === "ok" ? free : `${free}: not enough, the cluster rejects writes`;
+  return state === "ok"
+    ? free
+    : `${free}: not enough; kv health says whether the cluster rejects writes`;
 }
 
 function renderDiffering(nodes: readonly number[]): string[] {

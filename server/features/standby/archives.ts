@@ -118,7 +118,7 @@ function inheritedLagOf({ location }: ArchiveReport): ArchiveLag {
     problemMs: 0,
     gap: null,
     isWarning: true,
-    text: `${state}; start kv archive run with another location, or end this warning with kv archive forget`,
+    text: `${state}; start kv archive run with another location, or end this warning with kv archive forget LOCATION`,
     lossText: state,
   };
 }
@@ -132,7 +132,7 @@ function lagText(ms: number): string {
 
 function silenceText(problem: string | null): string {
   const last = problem === null ? "" : ` (its last problem: ${problem})`;
-  return `its archiver does not report${last}; start kv archive run, or check its log, its --endpoints and its token, or end this warning with kv archive forget`;
+  return `its archiver does not report${last}; start kv archive run, or check its log, its --endpoints and its token, or end this warning with kv archive forget LOCATION`;
 }
 
 function gapText({ keyspace, fromMs, toMs, isOpen }: NonNullable<ArchiveReport["gap"]>): string {

@@ -101,7 +101,7 @@ test("a restored cluster warns until it has an archive of its own", () => {
     scene.do(reporting("invalid", { gap: { keyspace: "k", fromMs: 0, toMs: 9e15 } }));
     const [inherited] = lags();
     assert.ok(inherited?.isWarning && inherited.lagMs > 86_400_000);
-    assert.match(inherited.text, /^this cluster has no archive: old .*kv archive forget$/);
+    assert.match(inherited.text, /^this cluster has no archive: old .*kv archive forget LOCATION$/);
     scene.do(reporting("new", {}));
     assert.equal(
       lags().map(({ location, isWarning }) => [location, isWarning]),
