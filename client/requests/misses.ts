@@ -2,7 +2,7 @@
 
 import type { Call } from "./call.ts";
 import { CallEffect } from "../values/call-effect.ts";
-import { isPassing, isWrongArgument, KvError, type Outcome } from "../values/error.ts";
+import { errorWith, isPassing, isWrongArgument, KvError, type Outcome } from "../values/error.ts";
 import { isFrameworkSignal } from "../values/framework-signal.ts";
 import { hidesReason, type Silence } from "../sockets/silence.ts";
 import type { Limit } from "./limit.ts";
@@ -54,6 +54,10 @@ function closenessOf(error: KvError | null): number {
   if (isWrongArgument(error)) return 4;
   return field === "version" ? 3 : field === "method" ? 2 : 1;
 }
+
+/** Whether the node has responded with a temporary error, or has kept the request without a response. */
+const isOfRunningNode = ({ error, silence }: Miss): boolean =>
+  silence === null ? isPassing(error) : silence.sent && silence.isClosed !== true;
 
 export class Misses {
   /** The id of the keyspace in the first answer that had one. */
@@ -125,15 +129,19 @@ export class Misses {
     return this.#lacking !== null && (this.#undecided?.size ?? 0) === 0;
   }
 
-  /** Whether a running node has responded with a temporary error, and so has not shown whether its code can run the call. */
+  /** Whether a node that seems to run has not shown yet whether its code can run the call. */
   get awaitsRunningNode(): boolean {
-    const misses = [...(this.#undecided?.values() ?? [])];
-    return misses.some(({ silence, error }) => silence === null && isPassing(error));
+    return [...(this.#undecided?.values() ?? [])].some(isOfRunningNode);
   }
 
-  /** The error if a node has rejected the arguments. */
+  /** The error if a node has rejected the arguments. It says so if another node has not checked them, because they may be valid there. */
   get wrongArgument(): KvError | null {
-    return isWrongArgument(this.#lacking) ? this.refusal(this.#lacking) : null;
+    if (!isWrongArgument(this.#lacking)) return null;
+    const error = this.refusal(this.#lacking);
+    const [other] = this.#undecided?.values() ?? [];
+    if (other === undefined) return error;
+    const doubt = `another node may have newer code, but has failed with ${other.error.code}`;
+    return errorWith(error, { message: `${error.message}; ${doubt}` });
   }
 
   /** Whether this node was sent the request and has not answered. */

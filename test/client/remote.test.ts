@@ -84,9 +84,25 @@ for (const [status, code, outcome] of [
     });
     const error = await kvErrorOf(visits(kv).add(1, "memo"));
     assert.equal([error.code, error.field, error.outcome], ["bad_request", "args[1]", outcome]);
+    assert.match(error.message, `another node may have newer code, but has failed with ${code}`);
     assert.is(asked.filter(isCall).filter(isFirst).length, 3);
   });
 }
+
+test("the only node that accepts the arguments is asked again if it was silent", async () => {
+  const never = new Promise<Response>(() => {});
+  const { kv } = fakeClient(
+    (each, turn) => (!isFirst(each) ? tooMany() : turn === 1 ? never : result("1")),
+    { timeout: 10_000 },
+  );
+  assert.is(await visits(kv).add(1, "memo"), 1);
+});
+
+test("if all nodes reject the arguments, the error has their text", async () => {
+  const { kv, asked } = fakeClient(tooMany);
+  const { message, outcome } = await kvErrorOf(visits(kv).add(1, "memo"));
+  assert.equal([message, outcome, asked.length], ["this is bad_request", "not_applied", 2]);
+});
 
 test("wrong arguments are reported at once if the other node is down, also behind a gateway", async () => {
   for (const down of [() => "refused" as const, () => new Response("", { status: 502 })]) {
