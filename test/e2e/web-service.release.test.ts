@@ -40,13 +40,11 @@ const show = object(
   { sendsTo: ["tickets"] },
 );
 
-/** Calls `add` with `many` ids, a thousand at a time. */
+/** Calls `add` with `many` ids. Concurrent calls have no order, so those of the first two pages run one after the other. */
 async function addMany(add: (id: string) => Promise<unknown>): Promise<void> {
-  for (let first = 0; first < many; first += 1_000) {
-    await Promise.all(
-      Array.from({ length: 1_000 }, (_, at) => add(String(first + at).padStart(6, "0"))),
-    );
-  }
+  const ids = Array.from({ length: many }, (_, at) => String(at).padStart(6, "0"));
+  for (const id of ids.splice(0, 60)) await add(id);
+  while (ids.length > 0) await Promise.all(ids.splice(0, 1_000).map(add));
 }
 
 /** Returns a function that tells how many bytes the page has received since this call. */
