@@ -151,7 +151,7 @@ scenario("a promoted standby has a prefix of every shard's log", async (scope) =
   const promoted = await kvAt(scope, standby, "standby", "promote");
   assert.match(
     promoted.text,
-    /^this node is now cluster .* kv member promote\nwarning: the shards of .*\n$/,
+    /^this node is now cluster .* kv member add, .* kv member promote\nwarning: the shards of .*\n$/,
   );
   const all = await assertPrefixes(standby, load, known);
   for (const each of interrupted) assert.equal(each, all);
