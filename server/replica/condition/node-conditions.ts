@@ -17,6 +17,7 @@
 
 import type { Clock, ReplicaPorts, Timer } from "../../ports.ts";
 import type { PeerMessage } from "../../protocol/peer-message.ts";
+import type { Member } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { isPulse, pulseIn, pulseMessage, type Pulse } from "./pulse.ts";
 import { sicknessIn, sicknessText, type Sickness } from "./sickness.ts";
@@ -28,7 +29,7 @@ export interface Carrier extends Pick<
   ReplicaPorts,
   "clock" | "inform" | "limits" | "network" | "self"
 > {
-  readonly members: () => readonly { readonly id: NodeId }[];
+  readonly members: () => readonly Pick<Member, "id" | "role">[];
 }
 
 interface Peer {
@@ -76,7 +77,8 @@ export class NodeConditions {
   /** The peers that have been sent a pulse since `#calmSinceMs`. */
   readonly #told = new Set<NodeId>();
   readonly #episodes = new Map<NodeId, Episode>();
-  readonly #wallClocks = new WallClocks();
+  /** Null without a carrier. */
+  #wallClocks: WallClocks | null = null;
   #calmSinceMs = -Infinity;
   #tickedMs = Infinity;
   #wokeMs = -Infinity;
@@ -130,16 +132,28 @@ export class NodeConditions {
     return (this.#carrier?.clock.monotonicMs() ?? Infinity) - this.#wokeMs < wakingMs;
   }
 
-  /** The time of day on which most members agree. `ownMs` is the wall clock of this node. */
+  /** The agreed time of day (`wall-clocks.ts`), in whole milliseconds. Null while it is unknown, and on a standby. It can go back. */
+  timeOfDayMs(): number | null {
+    return this.#wallClocks?.timeOfDayMs() ?? null;
+  }
+
+  /** The agreed time of day, or the best estimate of it. `ownMs` is the wall clock of this node. */
   agreedWallMs(ownMs: number): number {
-    const carrier = this.#carrier;
-    if (carrier === null) return ownMs;
-    return this.#wallClocks.agreedMs(carrier.members(), ownMs, carrier.clock.monotonicMs());
+    return this.#wallClocks?.estimateMs(ownMs) ?? ownMs;
+  }
+
+  /** Call it when the carrier starts as a member. Otherwise its first tick does so. */
+  start(carrier: Carrier): void {
+    this.#carrier = carrier;
+    const wantPulses = (): void => this.#told.clear();
+    this.#wallClocks = new WallClocks({ ...carrier, stallMs: this.#stallMs, wantPulses });
+    wantPulses();
   }
 
   /** Call it on each tick of the carrier. */
   tick(carrier: Carrier, nowMs: number): void {
-    this.#carrier = carrier;
+    if (this.#carrier !== carrier) this.start(carrier);
+    this.#wallClocks?.tick();
     if (nowMs - this.#tickedMs >= this.#stallMs) this.#wokeMs = nowMs;
     this.#tickedMs = nowMs;
     for (const id of this.#heartbeatMs.keys()) this.#checkHeartbeat(carrier, id, nowMs);
@@ -147,7 +161,10 @@ export class NodeConditions {
     if (lacksRoom !== this.#lackedRoom || this.vitals.isSuspect(nowMs))
       this.#alertFor(carrier, alertMs);
     this.#lackedRoom = lacksRoom;
-    if (this.#alert !== null) return;
+    if (this.#alert !== null) {
+      this.#send(carrier);
+      return;
+    }
     if (nowMs - this.#calmSinceMs >= calmPulseMs) {
       this.#calmSinceMs = nowMs;
       this.#told.clear();
@@ -160,6 +177,7 @@ export class NodeConditions {
     this.#alert?.timer.cancel();
     this.#alert = null;
     this.#carrier = null;
+    this.#wallClocks = null;
     this.#tickedMs = Infinity;
     this.#peers.clear();
     this.#sick = new Map();
@@ -177,6 +195,8 @@ export class NodeConditions {
       const pulse = pulseIn(message);
       if (pulse !== null) this.#take(carrier, from, pulse);
     }
+    // The pulse precedes the response to the message, so a new leader knows the clocks of its voters.
+    if (!this.#told.has(from)) this.#send(carrier);
   }
 
   /** The peer may come back with an earlier version, so only its silence is remembered. */
@@ -186,6 +206,7 @@ export class NodeConditions {
     else this.#peers.delete(id);
     this.#heartbeatMs.delete(id);
     this.#told.delete(id);
+    this.#wallClocks?.disconnected(id);
   }
 
   get #stallMs(): number {
@@ -208,9 +229,9 @@ export class NodeConditions {
 
   #take(carrier: Carrier, from: NodeId, pulse: Pulse): void {
     const nowMs = carrier.clock.monotonicMs();
-    if (pulse.wallMs !== undefined) this.#wallClocks.heard(from, pulse.wallMs, nowMs);
+    if (pulse.wallMs !== undefined) this.#wallClocks?.heard(from, pulse.wallMs);
     const before = this.#peers.get(from);
-    if (before === undefined) this.#told.delete(from);
+    if (before === undefined || pulse.wantsPulse === true) this.#told.delete(from);
     const delayMs = (before?.beats ?? 0) * beatMs - (pulse.afterMs ?? Infinity);
     // Rounded, because the delay is counted in whole beats.
     const isLate = delayMs >= lateMsMin - beatMs / 2 && !this.vitals.hasBulk;
@@ -272,16 +293,16 @@ export class NodeConditions {
 
   /** Returns whether any peer needed a pulse. */
   #send({ clock, members, network, self }: Carrier): boolean {
-    let message: PeerMessage | null = null;
+    let pulse: Pulse | null = null;
     for (const { id } of members()) {
       if (id === self || this.#told.has(id) || !network.isConnected(id)) continue;
-      const wallMs = Math.floor(clock.wallMs());
-      message ??= pulseMessage({ ...this.#ownPulse(clock.monotonicMs()), wallMs });
-      network.send(id, message);
+      pulse ??= { ...this.#ownPulse(clock.monotonicMs()), wallMs: Math.floor(clock.wallMs()) };
+      const isHeard = this.#wallClocks?.isCurrent(id) === true;
       this.#told.add(id);
+      network.send(id, pulseMessage(isHeard ? pulse : { ...pulse, wantsPulse: true }));
     }
-    if (message !== null) network.flush();
-    return message !== null;
+    if (pulse !== null) network.flush();
+    return pulse !== null;
   }
 
   #judge(carrier: Carrier): void {

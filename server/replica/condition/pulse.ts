@@ -31,6 +31,8 @@ const pulseShape = v.object({
   afterMs: v.nullable(amount),
   /** The wall clock of the sender (`wall-clocks.ts`). */
   wallMs: v.optional(v.pipe(v.number(), v.safeInteger())),
+  /** The sender has no current reading of the receiver's clock, and asks for a pulse. */
+  wantsPulse: v.optional(v.boolean()),
 });
 
 export type Pulse = v.InferOutput<typeof pulseShape>;

@@ -1,33 +1,187 @@
 /**
- * The time of day on which most members agree. Each pulse has the wall clock of its sender, and the monotonic clock of this
- * node carries that time forward. The median of these clocks is right as long as most of them are.
+ * # The agreed time of day
+ *
+ * Keys are deleted by this time, so it may be late or unknown, but a minority of wrong clocks must never make it early.
+ * It is the latest time that the wall clocks of a majority have reached: the median of three clocks, or the earlier of two.
+ * Every voter counts toward the size of that majority. A learner counts only while it is heard.
+ *
+ * Each pulse has the wall clock of its sender. The monotonic clock of this node carries that *reading* forward, so a reading
+ * is late by the travel time of its pulse. Only *current* readings count, because the peer may have been corrected since:
+ *
+ *   - A reading ends with its connection, or when two pulses are missing.
+ *   - All readings end when a clock of this node jumps, as after a suspend, and when a peer jumps ahead of this node.
+ *     Otherwise two clocks that were wrong one after the other could form a majority. The node then asks for new pulses.
+ *
+ * The first majority may have a clock that is behind. If the missing members could outvote it, the time stays unknown for
+ * another second. No highest time is kept: after a correction, the time goes back.
  */
 
+import type { Clock } from "../../ports.ts";
+import type { Member } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 
-/** A pulse takes time to arrive. So a node prefers its own clock if that is this close to the median. */
+/** Clocks that are this close agree. */
 const toleranceMs = 1_000;
+const jumpMsMin = 250;
+const readingMsMax = 12_000;
+/** How long the first majority waits for the missing members. */
+const settleMs = 1_000;
+
+export interface WallClockOptions {
+  readonly self: NodeId;
+  readonly clock: Pick<Clock, "monotonicMs" | "wallMs">;
+  readonly members: () => readonly Pick<Member, "id" | "role">[];
+  /** A gap of this length between two ticks may be a jump of the monotonic clock. */
+  readonly stallMs: number;
+  /** Called when all readings have ended. */
+  readonly wantPulses: () => void;
+}
+
+interface Reading {
+  /** The wall clock of the peer, minus the monotonic clock of this node. */
+  readonly offsetMs: number;
+  /** The monotonic time until which the reading is current. */
+  untilMs: number;
+}
+
+/** The agreed time is the wall clock of this node, kept between two offsets from its monotonic clock. */
+interface Agreement {
+  readonly lowMs: number;
+  readonly highMs: number;
+  /** The missing members could not change the time. */
+  readonly isFirm: boolean;
+}
+
+const latestFirst = (a: number, b: number): number => b - a;
 
 export class WallClocks {
-  /** The wall clock of each peer, minus the monotonic clock of this node. It stays true while the peer is down. */
-  readonly #offsetsMs = new Map<NodeId, number>();
+  readonly #options: WallClockOptions;
+  readonly #readings = new Map<NodeId, Reading>();
+  /** The clocks of this node at the last look. */
+  #monotonicMs: number;
+  #wallMs: number;
+  /** Their difference after the last jump. */
+  #ownOffsetMs: number;
+  /** Null while no majority is heard. */
+  #heardSinceMs: number | null = null;
+  #agreement: Agreement | null = null;
 
-  heard(from: NodeId, wallMs: number, monotonicMs: number): void {
-    this.#offsetsMs.set(from, wallMs - monotonicMs);
+  constructor(options: WallClockOptions) {
+    this.#options = options;
+    this.#monotonicMs = options.clock.monotonicMs();
+    this.#wallMs = options.clock.wallMs();
+    this.#ownOffsetMs = this.#wallMs - this.#monotonicMs;
+    this.#agree();
   }
 
-  /** If the number of clocks is even, the earlier of the two middle clocks counts, so that nothing happens early. */
-  agreedMs(
-    members: readonly { readonly id: NodeId }[],
-    wallMs: number,
-    monotonicMs: number,
-  ): number {
-    const times = [wallMs];
-    for (const { id } of members) {
-      const offsetMs = this.#offsetsMs.get(id);
-      if (offsetMs !== undefined) times.push(monotonicMs + offsetMs);
+  /** Whole milliseconds since 1970. Null while the time is unknown. */
+  timeOfDayMs(): number | null {
+    this.#look();
+    if (this.#agreement === null) return null;
+    const { lowMs, highMs } = this.#agreement;
+    const nowMs = this.#monotonicMs;
+    return Math.floor(Math.min(Math.max(this.#wallMs, nowMs + lowMs), nowMs + highMs));
+  }
+
+  /**
+   * The time of day for work that cannot wait for an agreement. If the current readings leave the time open, the last readings
+   * of the missing members count too. `ownMs`, the wall clock of this node, is preferred if it agrees, because it runs evenly.
+   */
+  estimateMs(ownMs: number): number {
+    const agreedMs = this.timeOfDayMs();
+    const ms = agreedMs !== null && this.#agreement?.isFirm ? agreedMs : this.#lastMedianMs();
+    return Math.abs(ms - ownMs) <= toleranceMs ? ownMs : ms;
+  }
+
+  isCurrent(id: NodeId): boolean {
+    return this.#currentOffsetMs(id) !== null;
+  }
+
+  tick(): void {
+    this.#look();
+    this.#agree();
+  }
+
+  heard(from: NodeId, wallMs: number): void {
+    this.#look();
+    const offsetMs = wallMs - this.#monotonicMs;
+    const movedMs = offsetMs - (this.#readings.get(from)?.offsetMs ?? -Infinity);
+    if (Math.min(movedMs, wallMs - this.#wallMs) >= jumpMsMin) this.#endReadings();
+    this.#readings.set(from, { offsetMs, untilMs: this.#monotonicMs + readingMsMax });
+    this.#agree();
+  }
+
+  disconnected(id: NodeId): void {
+    const agreedMs = this.timeOfDayMs();
+    const reading = this.#readings.get(id);
+    if (reading === undefined) return;
+    const aheadMs = this.#monotonicMs + reading.offsetMs - (agreedMs ?? Infinity);
+    // A clock that the others have outvoted is useless for an estimate.
+    if (this.#agreement?.isFirm && aheadMs > toleranceMs) this.#readings.delete(id);
+    else reading.untilMs = -Infinity;
+    this.#agree();
+  }
+
+  /** Reads the clocks of this node, and notices a jump. */
+  #look(): void {
+    const { clock, stallMs } = this.#options;
+    const beforeMs = this.#monotonicMs;
+    this.#monotonicMs = clock.monotonicMs();
+    this.#wallMs = clock.wallMs();
+    const offsetMs = this.#wallMs - this.#monotonicMs;
+    const isSteady = Math.abs(offsetMs - this.#ownOffsetMs) < jumpMsMin;
+    if (isSteady && this.#monotonicMs - beforeMs < stallMs) return;
+    this.#ownOffsetMs = offsetMs;
+    this.#endReadings();
+  }
+
+  #endReadings(): void {
+    for (const reading of this.#readings.values()) reading.untilMs = -Infinity;
+    this.#heardSinceMs = null;
+    this.#agree();
+    this.#options.wantPulses();
+  }
+
+  #currentOffsetMs(id: NodeId): number | null {
+    const reading = this.#readings.get(id);
+    return reading !== undefined && this.#monotonicMs < reading.untilMs ? reading.offsetMs : null;
+  }
+
+  #agree(): void {
+    const members = this.#options.members();
+    const peers: number[] = [];
+    let missingVoters = 0;
+    for (const { id, role } of members) {
+      const offsetMs = this.#currentOffsetMs(id);
+      if (offsetMs !== null) peers.push(offsetMs);
+      else if (role === "voter" && id !== this.#options.self) missingVoters++;
     }
-    const medianMs = times.sort((a, b) => a - b)[(times.length - 1) >> 1] ?? wallMs;
-    return Math.abs(medianMs - wallMs) <= toleranceMs ? wallMs : medianMs;
+    // With this node, that many peers are a majority.
+    const needed = (1 + peers.length + missingVoters) >> 1;
+    if (peers.length < needed) {
+      this.#agreement = this.#heardSinceMs = null;
+      return;
+    }
+    peers.sort(latestFirst);
+    const all = [...peers, this.#wallMs - this.#monotonicMs].sort(latestFirst);
+    // The median of all members, if the missing clocks were all ahead, or all behind.
+    const middle = members.length >> 1;
+    const latestMs = all[middle - (members.length - all.length)] ?? Infinity;
+    const isFirm = latestMs - (all[middle] ?? -Infinity) <= toleranceMs;
+    this.#heardSinceMs ??= this.#monotonicMs;
+    this.#agreement =
+      isFirm || this.#monotonicMs - this.#heardSinceMs >= settleMs
+        ? { lowMs: peers[needed] ?? -Infinity, highMs: peers[needed - 1] ?? Infinity, isFirm }
+        : null;
+  }
+
+  /** If the number of clocks is even, the earlier of the two middle clocks counts. */
+  #lastMedianMs(): number {
+    const times = [this.#wallMs];
+    for (const { id } of this.#options.members()) {
+      const reading = this.#readings.get(id);
+      if (reading !== undefined) times.push(this.#monotonicMs + reading.offsetMs);
+    }
+    return Math.floor(times.sort(latestFirst)[times.length >> 1] ?? this.#wallMs);
   }
 }

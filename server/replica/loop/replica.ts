@@ -286,6 +286,9 @@ export class Replica {
   }
 
   start(): void {
+    const { incarnation, self } = this.#options;
+    if (this.#carrier !== null && this.#raft.isMember(self, incarnation))
+      this.conditions.start(this.#carrier);
     this.conditions.vitals.replicas.add(this.#measured);
     this.#ticker.start();
     this.#schedule();
