@@ -5,6 +5,7 @@
  * Each row has a page of its own, as in a store that has grown slowly. Many keys share a page of the index.
  */
 
+import { isDate } from "../../server/state/commands/dates.ts";
 import { prefixRange, type KeyRange } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { compareDeadlines, expiredPerEntry } from "../../server/state/keys/deadlines.ts";
@@ -89,7 +90,7 @@ function keysOf(need: Need, rows: RowState): readonly string[] {
 function dueKeys(rows: RowState, timeMs: number): string[] {
   return [...rows.scan(prefixRange(""), { reverse: false, keysOnly: false })]
     .map(({ key, expiresMs = Infinity }) => ({ key, timeMs: expiresMs }))
-    .filter((deadline) => deadline.timeMs < timeMs)
+    .filter((deadline) => deadline.timeMs < timeMs && isDate(deadline.timeMs) === isDate(timeMs))
     .sort(compareDeadlines)
     .slice(0, expiredPerEntry)
     .flatMap(({ key }) => [key, ...rows.leased.keysOf(leaseOfKey(key) ?? 0)]);

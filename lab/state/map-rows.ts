@@ -69,7 +69,7 @@ export class MapRows implements MachineRows {
     return before;
   }
 
-  touch(key: string, expiresMs: number): void {
+  touch(key: string, expiresMs: number | undefined): void {
     const before = this.#rows.get(key);
     if (!before) return;
     this.#change(key, before, rowOf({ ...before, expiresMs, lease: undefined }, before));

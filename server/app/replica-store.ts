@@ -28,10 +28,11 @@ import type { DenoWriteCommand } from "../state/commands/deno-write.ts";
 import { DenoDatabases, type DenoBase } from "../features/deno/databases.ts";
 import { encodeCommand } from "../state/commands/command-codec.ts";
 import { machineNumbers, type MachineNumber } from "../state/commands/command-header.ts";
-import type { DeleteCommand, PlainCommand, PutCommand, Query } from "../state/commands/command.ts";
+import type { DeleteCommand, PlainCommand, Query } from "../state/commands/command.ts";
 import { encodeSeriesCommand } from "../state/commands/series-codec.ts";
 import type { SeriesCommand, SeriesResult } from "../state/commands/series.ts";
 import {
+  needsDeadlines,
   readsOnly,
   transactionOf,
   type TransactionCommand,
@@ -95,6 +96,7 @@ import {
   deleteAnswer,
   deleteRangeAnswer,
   putAnswer,
+  putCommand,
   seriesCommandForLog,
   transactionAnswer,
   getAnswer,
@@ -244,13 +246,7 @@ export class ReplicaStore implements Store, DenoBase {
   }
 
   put(key: string, value: Uint8Array, options: WriteOptions = {}): Promise<PutAnswer> {
-    const { contentType = null, ttlMs, lease } = options;
-    const plain: PutCommand = { op: "put", key, value, contentType };
-    const put: PutCommand = ttlMs === undefined ? plain : { ...plain, ttlMs };
-    const leased = lease === undefined ? put : { ...plain, lease };
-    const isMore = isConditional(options) || lease !== undefined;
-    const command = isMore ? conditionally(leased, options) : put;
-    return this.#write(command, options).then(answerOfPut);
+    return this.#write(putCommand(key, value, options), options).then(answerOfPut);
   }
 
   async delete(key: string, options: WriteOptions = {}): Promise<DeleteAnswer> {
@@ -285,7 +281,8 @@ export class ReplicaStore implements Store, DenoBase {
     options: EachOptions = {},
   ): Promise<TransactEachAnswer> {
     const feature = options.hasOwnRevisions === true ? "ordered-calls" : "batches";
-    const obstacle = this.#isActive(feature) ? null : await this.#batchObstacle(feature);
+    let obstacle = this.#isActive(feature) ? null : await this.#batchObstacle(feature);
+    if (this.#lacksDeadlines(transactions)) obstacle ??= await this.deadlinesObstacle();
     if (obstacle !== null) return obstacle;
     return writeChain(transactions, options, {
       write: (command, once) => this.#write(command, once),
@@ -492,6 +489,14 @@ export class ReplicaStore implements Store, DenoBase {
     return failure && notApplied(failure);
   }
 
+  async deadlinesObstacle(): Promise<Failure | null> {
+    if (this.#isActive("deadlines")) return null;
+    return this.#writeObstacle(
+      "deadlines",
+      "know how to set a date, or to keep or remove a deadline",
+    );
+  }
+
   // ------------------------------------------------------------------ databases of Deno KV: `DenoBase`
 
   denoObstacle(): Failure | null {
@@ -540,11 +545,19 @@ export class ReplicaStore implements Store, DenoBase {
     return featureObstacle(statusOf(this.#formed, this.#options, this.#startMs), feature, what);
   }
 
-  /** Another node may have executed the batch already, so the failure must not come from an old state. */
-  async #batchObstacle(feature: Feature): Promise<Failure | null> {
+  #lacksDeadlines(transactions: readonly TransactionCommand[]): boolean {
+    return !this.#isActive("deadlines") && transactions.some(needsDeadlines);
+  }
+
+  #batchObstacle(feature: Feature): Promise<Failure | null> {
+    return this.#writeObstacle(feature, "know such batches of calls");
+  }
+
+  /** Another node may have executed the write already, so the failure must not come from an old state. */
+  async #writeObstacle(feature: Feature, what: string): Promise<Failure | null> {
     const failure = await this.refresh();
     if (failure !== null) return notApplied(failure);
-    const obstacle = this.#obstacleOf(feature, "know such batches of calls");
+    const obstacle = this.#obstacleOf(feature, what);
     return obstacle && notApplied({ ...obstacle, code: "not_implemented" });
   }
 
@@ -574,6 +587,10 @@ export class ReplicaStore implements Store, DenoBase {
   #write(command: PlainCommand, options: WriteOptions): Promise<ExecutedWrite> {
     const encode = (): Uint8Array =>
       encodeCommand(commandForLog(command, options, this.#knowsLives(options)));
+    if (command.op === "transaction" && this.#lacksDeadlines([command]))
+      return this.deadlinesObstacle().then(
+        (obstacle) => obstacle ?? this.#writeBytes(encode, options),
+      );
     return this.#writeBytes(encode, options);
   }
 

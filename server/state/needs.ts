@@ -4,7 +4,8 @@ import { unreachable } from "../base/assert.ts";
 import type { LogEntry } from "../raft/entry.ts";
 import { decodeCommand } from "./commands/command-codec.ts";
 import { machineIn, machineNumbers, type MachineNumber } from "./commands/command-header.ts";
-import type { Query } from "./commands/command.ts";
+import type { ExpireCommand, Query } from "./commands/command.ts";
+import { expiresMsOf, storedDate, type NewDeadline } from "./commands/dates.ts";
 import { denoPrefix, type DenoWriteCommand } from "./commands/deno-write.ts";
 import { dueKey, duePrefix, jobOfKey, partsOfToken, valueKeyOfJob } from "./commands/job-rows.ts";
 import { prefixRange } from "./commands/key-range.ts";
@@ -14,7 +15,7 @@ import {
   type TransactionCommand,
   type TransactionOperation,
 } from "./commands/transaction.ts";
-import { leaseKey, placeKey, queuePrefix } from "./keys/hidden-rows.ts";
+import { leaseKey, leaseOfKey, placeKey, queuePrefix } from "./keys/hidden-rows.ts";
 import { indexKeyOf } from "./keys/job-index.ts";
 import { keysOfId } from "./keys/single-jobs.ts";
 import { decodedCommandOf } from "./keys/newer-entry.ts";
@@ -96,14 +97,24 @@ class NeedList {
         this.needs.push({ kind: "request", key: command.requestKey });
         return this.command(command.command);
       case "expire":
-        this.needs.push({ kind: "expiry", timeMs: this.#timeMs });
-        return;
+        return this.#expire(command);
       case "refused":
       case "newer":
         return;
       default:
         return unreachable(command);
     }
+  }
+
+  #expire({ keys, wallMs }: ExpireCommand): void {
+    for (const key of keys ?? []) {
+      const lease = leaseOfKey(key);
+      if (lease === null) this.#key(key, "delete");
+      else this.#lease(lease, "delete");
+    }
+    if (keys !== undefined) return;
+    this.needs.push({ kind: "expiry", timeMs: this.#timeMs });
+    if (wallMs !== undefined) this.needs.push({ kind: "expiry", timeMs: storedDate(wallMs) });
   }
 
   #transaction({ conditions, then, otherwise }: TransactionCommand): void {
@@ -118,9 +129,9 @@ class NeedList {
   #operation(operation: TransactionOperation): void {
     switch (operation.op) {
       case "put": {
-        const { key, value, ttlMs, lease } = operation;
+        const { key, value, lease } = operation;
         if (lease !== undefined) this.#lease(lease, "count");
-        return this.#key(key, this.#row(value.byteLength, ttlMs, lease));
+        return this.#key(key, this.#row(value.byteLength, operation, lease));
       }
       case "get":
       case "revision":
@@ -130,7 +141,7 @@ class NeedList {
         return this.#key(operation.key, "delete");
       case "touch":
       case "incr":
-        return this.#key(operation.key, this.#row(smallRow.valueBytes, operation.ttlMs));
+        return this.#key(operation.key, this.#row(smallRow.valueBytes, operation));
       case "max":
       case "min":
       case "append":
@@ -188,13 +199,15 @@ class NeedList {
     for (const mutation of mutations) {
       const key = prefix + mutation.key;
       if (mutation.op === "delete") this.#key(key, "delete");
-      else if (mutation.op !== "enqueue")
-        this.#key(key, this.#row(mutation.value.data.byteLength, mutation.ttlMs ?? undefined));
+      else if (mutation.op !== "enqueue") {
+        const { value, ttlMs } = mutation;
+        this.#key(key, this.#row(value.data.byteLength, ttlMs === null ? {} : { ttlMs }));
+      }
     }
   }
 
-  #row(valueBytes: number, ttlMs?: number, lease?: number): PlannedRow {
-    return { valueBytes, expiresMs: ttlMs === undefined ? ttlMs : this.#timeMs + ttlMs, lease };
+  #row(valueBytes: number, deadline: NewDeadline = {}, lease?: number): PlannedRow {
+    return { valueBytes, expiresMs: expiresMsOf(deadline, this.#timeMs), lease };
   }
 
   #key(key: string, use: KeyNeed["use"]): void {

@@ -130,6 +130,10 @@ export interface WriteOptions extends Abortable {
   readonly fingerprint?: Uint8Array;
   /** For a put: the row expires after this time. */
   readonly ttlMs?: number;
+  /** For a put, in place of `ttlMs`: the row expires at this date (`server/state/commands/dates.ts`). */
+  readonly expiresAtMs?: number;
+  /** For a put, in place of a deadline or a lease: an existing row keeps its own. */
+  readonly keepsDeadline?: true;
   /**
    * For a put: the row expires with this lease. Fails with `not_found` if there is no such lease. Cannot be
    * combined with `ttlMs`.

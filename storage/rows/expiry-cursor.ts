@@ -15,6 +15,7 @@
  * The table may change between two pages. Every row that does not change is returned once, at its place.
  */
 
+import { firstStoredDate } from "../../server/state/commands/dates.ts";
 import { afterPrefix } from "../../server/state/commands/key-range.ts";
 import { compareDeadlines, type Deadline } from "../../server/state/keys/deadlines.ts";
 import { afterDeadline, compareInIndex, type ExpiryIndex } from "./expiry-index.ts";
@@ -25,7 +26,9 @@ interface Span {
   readonly to: Deadline;
 }
 
-const wholeIndex: Span = { from: { timeMs: -1, key: "" }, to: { timeMs: Infinity, key: "" } };
+const firstDate: Deadline = { timeMs: firstStoredDate, key: "" };
+export const ttlSpan: Span = { from: { timeMs: -1, key: "" }, to: firstDate };
+export const dateSpan: Span = { from: firstDate, to: { timeMs: Infinity, key: "" } };
 
 const forkCharacters = /[\ue000-\u{10ffff}]/gu;
 
@@ -33,14 +36,15 @@ export class ExpiryCursor {
   readonly #index: Pick<ExpiryIndex, "page">;
   readonly #pageRows: number;
   /** The spans that are left. The rows of the last span expire first. */
-  readonly #spans = [wholeIndex];
+  readonly #spans: Span[];
 
-  constructor(index: Pick<ExpiryIndex, "page">, pageRows: number) {
+  constructor(index: Pick<ExpiryIndex, "page">, pageRows: number, span: Span = ttlSpan) {
+    this.#spans = [span];
     this.#index = index;
     this.#pageRows = pageRows;
   }
 
-  /** The next rows, which may be none. Null at the end of the index. If this throws, the cursor has not moved. */
+  /** The next rows, which may be none. Null at the end of the span. If this throws, the cursor has not moved. */
   read(): Deadline[] | null {
     const span = this.#spans.at(-1);
     if (span === undefined) return null;

@@ -130,7 +130,7 @@ export class RowTable implements MachineRows {
     return before;
   }
 
-  touch(key: string, expiresMs: number): void {
+  touch(key: string, expiresMs: number | undefined): void {
     const row = this.get(key);
     if (row === null) return;
     const waiting = this.#buffer.get(key);

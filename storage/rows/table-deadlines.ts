@@ -3,7 +3,7 @@
  *
  *   buffer     deadlines of the rows that changed since the last freeze
  *   frozen     deadlines of the rows that the flush writes, unless they changed again
- *   near       one page of the index: the earliest deadlines in the table
+ *   near       one page of the index for times to live, and one for dates: the earliest deadlines in the table
  *
  * The next deadline is the earliest of the three. A row of the index counts only if its key is in neither buffer.
  * So it does not matter what an open transaction has written, or whether it is rolled back: a flush writes only
@@ -12,6 +12,7 @@
  * A page has the next 128 deadlines, so a start of the node does not read the whole index.
  */
 
+import { isDate } from "../../server/state/commands/dates.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import {
   compareDeadlines,
@@ -19,7 +20,7 @@ import {
   type Deadline,
   type DeadlinesReader,
 } from "../../server/state/keys/deadlines.ts";
-import { ExpiryCursor } from "./expiry-cursor.ts";
+import { dateSpan, ExpiryCursor, ttlSpan } from "./expiry-cursor.ts";
 import type { ExpiryIndex } from "./expiry-index.ts";
 import { IndexCount } from "./index-count.ts";
 import type { IndexedRows, RowIndexView } from "./row-index-view.ts";
@@ -36,15 +37,13 @@ export class TableDeadlines implements DeadlinesReader, RowIndexView {
   #buffer = new Deadlines();
   /** Null if no flush is under way. */
   #frozen: Deadlines | null = null;
-  /** The earliest deadline is the last one. */
-  #near: Deadline[] = [];
-  #cursor: ExpiryCursor;
+  #stored: StoredKinds;
 
   constructor(index: ExpiryIndex, rows: IndexedRows) {
     this.#index = index;
     this.#rows = rows;
     this.#count = new IndexCount(index);
-    this.#cursor = new ExpiryCursor(index, nearRows);
+    this.#stored = storedKinds(index, rows);
   }
 
   /** The first call reads the whole index. It is needed only while the number is limited. */
@@ -57,13 +56,19 @@ export class TableDeadlines implements DeadlinesReader, RowIndexView {
   }
 
   get next(): Deadline | null {
-    return earlier(earlier(this.#buffer.next, this.#frozen?.next ?? null), this.#nextStored());
+    return earlier(earlier(this.#buffer.next, this.#frozen?.next ?? null), this.#stored.ttls.next);
   }
 
-  /** About the first `limit` deadlines before `endMs`, for a prefetch. */
+  get nextDate(): Deadline | null {
+    const changed = earlier(this.#buffer.nextDate, this.#frozen?.nextDate ?? null);
+    return earlier(changed, this.#stored.dates.next);
+  }
+
+  /** About the first `limit` deadlines of the kind of `endMs` before it, for a prefetch. */
   before(endMs: number, limit: number): Deadline[] {
-    const first = this.#nextStored();
-    let stored: readonly Deadline[] = this.#near;
+    const kind = isDate(endMs) ? this.#stored.dates : this.#stored.ttls;
+    const first = kind.next;
+    let stored: readonly Deadline[] = kind.near;
     if (first !== null && stored.every(({ timeMs }) => timeMs < endMs))
       stored = this.#index.page(first, limit);
     return [
@@ -73,18 +78,6 @@ export class TableDeadlines implements DeadlinesReader, RowIndexView {
     ]
       .sort(compareDeadlines)
       .slice(0, limit);
-  }
-
-  #nextStored(): Deadline | null {
-    for (;;) {
-      const next = this.#near.at(-1);
-      if (next === undefined) {
-        const page = this.#cursor.read();
-        if (page === null) return null;
-        this.#near = page.toReversed();
-      } else if (this.#rows.isWaiting(next.key)) this.#near.pop();
-      else return next;
-    }
   }
 
   changed(key: string, before: StoredVersion | null, after: Row | null): void {
@@ -108,12 +101,43 @@ export class TableDeadlines implements DeadlinesReader, RowIndexView {
   flushed(): void {
     this.#count.flushed();
     this.#frozen = null;
-    this.#near = [];
-    this.#cursor = new ExpiryCursor(this.#index, nearRows);
+    this.#stored = storedKinds(this.#index, this.#rows);
   }
 
   flushFailed(): void {
     this.#count.flushFailed();
+  }
+}
+
+type StoredKinds = Readonly<Record<"ttls" | "dates", StoredDeadlines>>;
+
+const storedKinds = (index: ExpiryIndex, rows: IndexedRows): StoredKinds => ({
+  ttls: new StoredDeadlines(new ExpiryCursor(index, nearRows, ttlSpan), rows),
+  dates: new StoredDeadlines(new ExpiryCursor(index, nearRows, dateSpan), rows),
+});
+
+/** The deadlines of one kind in the index, until the next flush. */
+class StoredDeadlines {
+  /** The earliest deadline is the last one. */
+  near: Deadline[] = [];
+  readonly #cursor: ExpiryCursor;
+  readonly #rows: IndexedRows;
+
+  constructor(cursor: ExpiryCursor, rows: IndexedRows) {
+    this.#cursor = cursor;
+    this.#rows = rows;
+  }
+
+  get next(): Deadline | null {
+    for (;;) {
+      const next = this.near.at(-1);
+      if (next === undefined) {
+        const page = this.#cursor.read();
+        if (page === null) return null;
+        this.near = page.toReversed();
+      } else if (this.#rows.isWaiting(next.key)) this.near.pop();
+      else return next;
+    }
   }
 }
 

@@ -182,7 +182,7 @@ class Trial {
       case "revision":
         return { op, revision: this.#row(operation.key)?.revision ?? null };
       case "touch": {
-        this.#touch(operation.key, operation.ttlMs);
+        this.#touch(operation.key, operation.ttlMs ?? Infinity);
         return { op, row: this.#found(operation.key) };
       }
       case "range": {

@@ -198,8 +198,9 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
     name: "leases: a key that is written without one stays with its lease",
     aim: "cases",
     file: transact,
-    find: "expiresMs: this.#deadlineAfter(ttlMs), lease };",
-    replace: "expiresMs: this.#deadlineAfter(ttlMs), lease: lease ?? this.#rows.get(key)?.lease };",
+    find: "const row = { key, value, contentType, expiresMs, lease };",
+    replace:
+      "const row = { key, value, contentType, expiresMs, lease: lease ?? this.#rows.get(key)?.lease };",
   },
   {
     name: "leases: a renewal gives twice the time",

@@ -5,9 +5,9 @@ import type { PlantedBug } from "./planted-bugs.ts";
 export const plantedSessionBugs: readonly PlantedBug[] = [
   {
     name: "lasting: what is due soon goes at once",
-    file: "server/state/keys/execute.ts",
-    find: "next.timeMs >= rows.timeMs) break;",
-    replace: "next.timeMs >= rows.timeMs + 50) break;",
+    file: "server/state/keys/expire.ts",
+    find: "const now = { timeMs: rows.timeMs, wallMs };",
+    replace: "const now = { timeMs: rows.timeMs + 50, wallMs };",
   },
   {
     name: "lasting: the log's time follows the wall clock",
@@ -18,7 +18,7 @@ export const plantedSessionBugs: readonly PlantedBug[] = [
   },
   {
     name: "lasting: a lease leaves its keys behind",
-    file: "server/state/keys/execute.ts",
+    file: "server/state/keys/expire.ts",
     find: "lease === null ? [] : rows.leased.keysOf(lease)",
     replace: "lease === null ? rows.leased.keysOf(0) : []",
   },

@@ -95,7 +95,7 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   },
   {
     name: "watch: what went with its time is told as deleted",
-    file: "server/state/keys/execute.ts",
+    file: "server/state/keys/expire.ts",
     find: '      rows.remove(key, "expire");\n',
     replace: "      rows.remove(key);\n",
   },

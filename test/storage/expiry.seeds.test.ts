@@ -6,9 +6,11 @@ import { MapRequests } from "../../lab/state/map-requests.ts";
 import { MapRows } from "../../lab/state/map-rows.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { Command } from "../../server/state/commands/command.ts";
+import { dateMsMin } from "../../server/state/commands/dates.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { TransactionOperation } from "../../server/state/commands/transaction.ts";
 import { execute } from "../../server/state/keys/execute.ts";
+import { leaseKey } from "../../server/state/keys/hidden-rows.ts";
 import { RowTable } from "../../storage/rows/row-table.ts";
 import type { SqliteDatabase } from "../../storage/sqlite/port.ts";
 import { openSchema } from "../../storage/tables/schema.ts";
@@ -73,7 +75,17 @@ class Pair {
 
 function drawnCommand(random: Random, timeMs: number, leases: readonly number[]): Command {
   const chance = random.float();
-  if (chance < 0.12) return { op: "expire" };
+  // The time of day is sometimes unknown, and sometimes goes back.
+  const clock = random.pick([
+    {},
+    { wallMs: dateMsMin + timeMs },
+    { wallMs: dateMsMin + timeMs - 30 },
+  ]);
+  if (chance < 0.09) return { op: "expire", ...clock };
+  if (chance < 0.12) {
+    const keys = new Set(Array.from({ length: 40 }, () => drawnKey(random, 5)));
+    return { op: "expire", keys: [...keys, ...leases.slice(-4).map(leaseKey)], ...clock };
+  }
   // Very many rows share each of a few times.
   const ttlMs = 40 * (1 + random.below(2)) - (timeMs % 40);
   const lease = random.pick([0, ...leases.slice(-4)]);
@@ -91,11 +103,18 @@ function drawnCommand(random: Random, timeMs: number, leases: readonly number[])
     const key = drawnKey(random, 5);
     const put = { op: "put", key, value: none, contentType: null } as const;
     if (random.float() < leasedShare) return { ...put, lease };
-    if (random.float() < 0.7) return { ...put, ttlMs };
+    const deadline = random.pick([
+      { ttlMs },
+      { ttlMs },
+      { expiresAtMs: dateMsMin + timeMs + ttlMs },
+    ]);
+    if (random.float() < 0.7) return { ...put, ...deadline };
     return random.pick<TransactionOperation>([
       put,
       { op: "delete", key },
-      { op: "touch", key, ttlMs },
+      { op: "touch", key, ...deadline },
+      { op: "touch", key },
+      { ...put, keepsDeadline: true },
     ]);
   };
   return transaction(Array.from({ length: 1 + random.below(80) }, operation));
@@ -107,6 +126,7 @@ function compareSome({ table, model }: Pair, random: Random, leases: readonly nu
   const key = drawnKey(random, 2);
   const questions: ((rows: RowTable | MapRows) => unknown)[] = [
     ({ deadlines }) => deadlines.next,
+    ({ deadlines }) => deadlines.nextDate,
     ({ deadlines }) => deadlines.count,
     ({ deadlines }) => deadlines.has(key),
     ({ leased }) => leased.count,

@@ -18,6 +18,7 @@ import type {
 import { notApplied, staleFailure, type Failure, type Result } from "../../store/failure.ts";
 import {
   hasShortLife,
+  isConditional,
   type Match,
   type OnceOptions,
   type RowMatch,
@@ -101,7 +102,7 @@ export const fingerprintOf = (command: Uint8Array): Uint8Array =>
 export function executedIn(result: CommandResult): Result<{ readonly result: Executed }> {
   if (result.op === "mismatch") return mismatches[result.why];
   if (result.op === "large") return withoutResult(result);
-  assert(result.op !== "expired", "only the leader proposes `expire`");
+  assert(result.op !== "expired", "no client proposes `expire`");
   if (result.op !== "refused") return { ok: true, result };
   return { ok: false, code: "bad_request", detail: result.detail, outcome: "not_applied" };
 }
@@ -146,6 +147,17 @@ function withoutResult({ revision, succeeded, hasWrites }: LargeResult): Failure
     revision,
     succeeded,
   };
+}
+
+/** A put has a short form, unless it has a condition, a lease or a date, or keeps its deadline. */
+export function putCommand(key: string, value: Uint8Array, options: WriteOptions): PlainCommand {
+  const { contentType = null, ttlMs, expiresAtMs, lease, keepsDeadline } = options;
+  const plain = { op: "put", key, value, contentType } as const;
+  if (lease !== undefined) return conditionally({ ...plain, lease }, options);
+  if (expiresAtMs !== undefined) return conditionally({ ...plain, expiresAtMs }, options);
+  if (keepsDeadline) return conditionally({ ...plain, keepsDeadline }, options);
+  const put = ttlMs === undefined ? plain : { ...plain, ttlMs };
+  return isConditional(options) ? conditionally(put, options) : put;
 }
 
 /** A transaction that executes `command` if the conditions hold, and otherwise returns the current revision. */

@@ -13,6 +13,7 @@
  * | `[8, request key, fingerprint, command]` | like 4, and the key has a short life |
  * | `[9, …]`, `[10, …]` | batch (`batch-codec.ts`) |
  * | `[11, …]` | like 7, in a chain of entries |
+ * | `[12, [key…], wallMs or nil]` | expire these keys; a sweep if the list is empty |
  *
  * A later version that adds a command must use the next code, in an array of at most 15 fields. Then this
  * version can tell two cases apart. At an unknown code the node stops, because a later version may know the
@@ -23,9 +24,11 @@ import { encodeBatch, isBatchCode, readBatchCommand } from "./batch-codec.ts";
 import type { ChainLink } from "./batch.ts";
 import {
   fingerprintBytes,
+  namedKeysMax,
   requestKeyBytesMax,
   ttlMsMax,
   type Command,
+  type ExpireCommand,
   type NewerCommand,
   type OnceCommand,
   type PlainCommand,
@@ -53,13 +56,14 @@ const onceCode = 4;
 const putWithTtlCode = 5;
 const expireCode = 6;
 const shortOnceCode = 8;
-const lastCode = linkedDenoCode;
+const namedExpireCode = 12;
+const lastCode = namedExpireCode;
 /** Maximum code: the greatest number that MessagePack writes in one byte. */
 const codeMax = 0x7f;
 
 export function encodeCommand(command: Command): Uint8Array {
   if (command.op === "once") return encodeOnce(command, encodeCommand(command.command));
-  if (command.op === "expire") return Uint8Array.of(0x92, expireCode, 0xc0);
+  if (command.op === "expire") return encodeExpire(command);
   if (command.op === "transaction") return encodeTransaction(command);
   if (command.op === "batch") return encodeBatch(command);
   if (command.op === "deno") return encodeDenoWrite(command);
@@ -76,6 +80,33 @@ export function encodeCommand(command: Command): Uint8Array {
   writer.text(command.key).bytes(command.value).textOrNil(contentType);
   if (ttlMs !== undefined) writer.count(ttlMs);
   return writer.done();
+}
+
+function encodeExpire({ keys, wallMs }: ExpireCommand): Uint8Array {
+  if (keys === undefined && wallMs === undefined) return Uint8Array.of(0x92, expireCode, 0xc0);
+  const named = keys ?? [];
+  const bytes = named.reduce((sum, key) => sum + textFieldBytes(key), 2 + 2 * int64Bytes);
+  const writer = new Writer(bytes).byte(0x93).byte(namedExpireCode).array(named.length);
+  for (const key of named) writer.text(key);
+  return writer.countOrNil(wallMs ?? null).done();
+}
+
+export const isExpire = (data: Uint8Array, start: number): boolean =>
+  data[start] === 0x92
+    ? data[start + 1] === expireCode
+    : data[start] === 0x93 && data[start + 1] === namedExpireCode;
+
+function decodeExpire(data: Uint8Array, start: number): ExpireCommand | RefusedResult {
+  if (data[start + 1] === expireCode) {
+    const isWhole = data.byteLength === start + 3 && data[start + 2] === 0xc0;
+    return isWhole ? { op: "expire" } : refused("command");
+  }
+  const reader = new Reader(data, start + 2);
+  // The keys of leases and of Deno KV are hidden, and may be longer than the keys of users.
+  const keys = reader.list(namedKeysMax, () => reader.text(valueBytesMax));
+  const wallMs = reader.countOrNil();
+  if (!reader.isAtEnd) return refused("command");
+  return { op: "expire", ...(keys.length > 0 && { keys }), ...(wallMs !== null && { wallMs }) };
 }
 
 /** `command` is the encoded inner command. */
@@ -102,7 +133,8 @@ const roomless: ReadonlySet<TransactionOperation["op"]> = new Set([
 /** Whether the command can make the data larger, on some rows. An idempotency key is stored, so it takes room. */
 export function takesRoom(data: Uint8Array): boolean {
   const code = data[1];
-  if (data[0] === 0x92) return code !== deleteCode && code !== expireCode;
+  if (isExpire(data, 0)) return false;
+  if (data[0] === 0x92) return code !== deleteCode;
   if (!hasOperations(code)) return true;
   const command = decodePlain(data, 0);
   if (command.op === "deno") return command.mutations.some(({ op }) => op !== "delete");
@@ -152,10 +184,7 @@ const newer: NewerCommand = { op: "newer" };
  * invalid bytes it returns a `RefusedResult`, which is equal on every node.
  */
 export function decodeCommand(data: Uint8Array, start = 0): Command | RefusedResult | NewerCommand {
-  if (data[start] === 0x92 && data[start + 1] === expireCode) {
-    const isWhole = data.byteLength === start + 3 && data[start + 2] === 0xc0;
-    return isWhole ? { op: "expire" } : refused("command");
-  }
+  if (isExpire(data, start)) return decodeExpire(data, start);
   return decodeOnce(data, start, decodePlain);
 }
 
@@ -237,6 +266,8 @@ export const refused = (what: string): RefusedResult => ({
 export function isRepeatable(command: Uint8Array): boolean {
   const decoded = decodeCommand(command);
   if (decoded.op === "once") return true;
+  // A new leader sweeps by itself, but reads wait for the expiry of their keys.
+  if (decoded.op === "expire") return decoded.keys !== undefined;
   return decoded.op === "transaction" && isRepeatableTransaction(decoded);
 }
 

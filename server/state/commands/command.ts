@@ -19,7 +19,7 @@
  * - `batch` has small transactions that are independent of each other (`batch.ts`).
  * - `deno` writes to a database of Deno KV (`deno-write.ts`).
  * - `once` wraps one of these. It is executed at most once, even if the client sends it again.
- * - `expire` deletes rows and stored requests that have expired. The leader proposes it.
+ * - `expire` deletes rows and stored requests that have expired. The nodes propose it themselves.
  *
  * The bytes are stored in logs and in backups. A form that was released never changes its meaning. New
  * forms get new codes.
@@ -48,10 +48,16 @@ export interface PutCommand {
   readonly ttlMs?: number;
 }
 
-/** Deletes rows that have expired. Only the leader proposes it. */
+/** Deletes overdue rows. No client can send it. Both optional fields need the feature `deadlines`. */
 export interface ExpireCommand {
   readonly op: "expire";
+  /** At most `namedKeysMax` different keys to check. Without them, the command is a *sweep*, which takes the earliest deadlines. */
+  readonly keys?: readonly string[];
+  /** The time of day, which the leader adds when it appends the command. Without it, no dated row is deleted. */
+  readonly wallMs?: number;
 }
+
+export const namedKeysMax = 400;
 
 /** Maximum time to live: ten years. */
 export const ttlMsMax: number = 10 * 365 * 24 * 60 * 60 * 1000;

@@ -17,7 +17,7 @@ export interface Row {
   readonly revision: Index;
   /** Index of the log entry that created the row. */
   readonly createRevision: Index;
-  /** Log time at which the row expires. Missing if the row does not expire, or has a lease. */
+  /** The deadline: a log time or a date (`dates.ts`). Missing if the row does not expire, or has a lease. */
   readonly expiresMs?: number;
   /** Milliseconds left until `expiresMs`, when the row was read. */
   readonly ttlMs?: number;

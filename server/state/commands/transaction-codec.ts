@@ -8,6 +8,7 @@
 
 import { unreachable } from "../../base/assert.ts";
 import { ttlMsMax } from "./command.ts";
+import { dateMsMax, dateMsMin } from "./dates.ts";
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax, type Row } from "./row.ts";
 import { partsOfToken } from "./job-rows.ts";
 import { bytesPerUnit, fieldBytes, isKey, Writer, type Reader } from "./msgpack.ts";
@@ -61,6 +62,10 @@ const operationCodes = [
   "nextJobsAt",
   "putJob",
   "finishJob",
+  "putWithDate",
+  "putKeeping",
+  "touchWithDate",
+  "touchWithNone",
 ] as const;
 
 // ------------------------------------------------------------------ writing
@@ -155,7 +160,7 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
     case "put": {
       const { key, value, contentType } = operation;
       writer.text(key).bytes(value).textOrNil(contentType);
-      const last = operation.lease ?? operation.ttlMs;
+      const last = operation.lease ?? operation.ttlMs ?? operation.expiresAtMs;
       if (last !== undefined) writer.count(last);
       return;
     }
@@ -181,9 +186,12 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
       if (operation.ttlMs !== undefined) writer.count(operation.ttlMs);
       return;
     }
-    case "touch":
-      writer.text(operation.key).count(operation.ttlMs);
+    case "touch": {
+      writer.text(operation.key);
+      const last = operation.ttlMs ?? operation.expiresAtMs;
+      if (last !== undefined) writer.count(last);
       return;
+    }
     case "max":
     case "min":
       writer.text(operation.key).integer(operation.value);
@@ -235,14 +243,15 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
   }
 }
 
-/**
- * Puts and increments with a time to live or a lease have codes of their own, because they were added
- * later. So has `nextJobs` with a wall time.
- */
+/** A form of an operation that was added later has a code of its own, such as a put with a lease. */
 function codeNameOf(operation: TransactionOperation): (typeof operationCodes)[number] {
   const { op } = operation;
   if (op === "put" && operation.lease !== undefined) return "putWithLease";
   if ((op === "put" || op === "incr") && operation.ttlMs !== undefined) return `${op}WithTtl`;
+  if (op === "put" && operation.expiresAtMs !== undefined) return "putWithDate";
+  if (op === "put" && operation.keepsDeadline === true) return "putKeeping";
+  if (op === "touch" && operation.ttlMs === undefined)
+    return operation.expiresAtMs === undefined ? "touchWithNone" : "touchWithDate";
   if (op === "nextJobs" && operation.wallMs !== undefined) return "nextJobsAt";
   return op;
 }
@@ -281,6 +290,12 @@ function readTtl(reader: Reader): number {
   const ttlMs = reader.count(ttlMsMax);
   if (ttlMs === 0) reader.fail();
   return ttlMs;
+}
+
+export function readDate(reader: Reader): number {
+  const dateMs = reader.count(dateMsMax);
+  if (dateMs < dateMsMin) reader.fail();
+  return dateMs;
 }
 
 function readRange(reader: Reader): KeyRange {
@@ -339,6 +354,19 @@ function readOperation(reader: Reader): TransactionOperation | null {
         ? { op: "put", key, value, contentType, ttlMs: readTtl(reader) }
         : { op: "put", key, value, contentType, lease: reader.count() };
     }
+    case "putWithDate":
+      return {
+        op: "put",
+        key: readKey(reader),
+        ...readContent(reader),
+        expiresAtMs: readDate(reader),
+      };
+    case "putKeeping":
+      return { op: "put", key: readKey(reader), ...readContent(reader), keepsDeadline: true };
+    case "touchWithDate":
+      return { op: "touch", key: readKey(reader), expiresAtMs: readDate(reader) };
+    case "touchWithNone":
+      return { op: "touch", key: readKey(reader) };
     case "touch":
       return { op, key: readKey(reader), ttlMs: readTtl(reader) };
     case "delete":

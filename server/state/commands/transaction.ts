@@ -14,6 +14,7 @@
  */
 
 import type { Index } from "../../raft/entry.ts";
+import type { NewDeadline } from "./dates.ts";
 import type { KeyRange } from "./key-range.ts";
 import type { Rejection } from "./rejection.ts";
 import type { Row } from "./row.ts";
@@ -101,19 +102,31 @@ export interface NextJobsResult {
   readonly suspects?: readonly string[];
 }
 
+/** It has at most one of the optional fields. Without any, the row does not expire. */
+export interface PutOperation extends NewDeadline {
+  readonly op: "put";
+  readonly key: string;
+  readonly value: Uint8Array;
+  readonly contentType: string | null;
+  /** Attaches the row to this lease. */
+  readonly lease?: number;
+  /** An existing row keeps its deadline or its lease. It needs the feature `deadlines`. */
+  readonly keepsDeadline?: true;
+}
+
+/**
+ * Sets the row's deadline, and detaches the row from its lease. Its value and its revision do not change.
+ * Without a deadline, the row no longer expires, which needs the feature `deadlines`.
+ */
+export interface TouchOperation extends NewDeadline {
+  readonly op: "touch";
+  readonly key: string;
+}
+
 /** Numbers of type `bigint` are signed 64-bit integers. */
 export type TransactionOperation =
-  | {
-      readonly op: "put";
-      readonly key: string;
-      readonly value: Uint8Array;
-      readonly contentType: string | null;
-      readonly ttlMs?: number;
-      /** Attaches the row to this lease. Not allowed together with `ttlMs`. */
-      readonly lease?: number;
-    }
-  /** Sets the row's time to live. Its value and its revision do not change. */
-  | { readonly op: "touch"; readonly key: string; readonly ttlMs: number }
+  | PutOperation
+  | TouchOperation
   | { readonly op: "delete" | "get" | "revision"; readonly key: string }
   /** Deletes the row and returns it. */
   | { readonly op: "getdel"; readonly key: string }
@@ -195,6 +208,14 @@ export function readsOnly({ conditions, then, otherwise }: TransactionCommand): 
 /** Whether an operation, or the operation of a result, only reads. */
 export const isReadOperation = ({ op }: Pick<TransactionOperation, "op">): boolean =>
   op === "get" || op === "range" || op === "revision";
+
+/** Whether the transaction needs the feature `deadlines`. */
+export const needsDeadlines = ({ then, otherwise }: TransactionCommand): boolean =>
+  [...then, ...otherwise].some((each) =>
+    each.op === "put"
+      ? each.expiresAtMs !== undefined || each.keepsDeadline === true
+      : each.op === "touch" && each.ttlMs === undefined,
+  );
 
 export type TransactionOperationResult =
   | { readonly op: "put"; readonly created: boolean; readonly revision: Index }

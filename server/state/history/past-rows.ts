@@ -44,11 +44,9 @@ export class PastRows implements RowReader {
 
   get(key: string): Row | null {
     const { newest, history, timeMs, timer } = this.#sources;
-    const row = newest.get(key);
-    // A row can get its deadline later than its value.
-    if (row !== null && row.revision <= this.#revision && row.expiresMs === undefined) return row;
+    // The revision of the newest row proves nothing, because a row can get or lose its deadline later than its value.
     const past = history.reader.rowAt(this.#revision, key, timer);
-    return past === undefined ? row : past && withTtl(past, timeMs);
+    return past === undefined ? newest.get(key) : past && withTtl(past, timeMs);
   }
 
   /** A past row can cost much more than a new one, so the scan may stop after any row. */

@@ -95,7 +95,7 @@ export class WatchedRows implements Rows {
     return row;
   }
 
-  touch(key: string, expiresMs: number): void {
+  touch(key: string, expiresMs: number | undefined): void {
     const row = this.#rows.get(key);
     if (row === null) return;
     this.#sink.touched(row);

@@ -1,7 +1,6 @@
-/**
- * The deadlines of rows, ordered by time. Rows expire by log time, so all nodes delete them with the same log
- * entry.
- */
+/** The deadlines of rows, ordered by time. Times to live and dates each have an order of their own (`commands/dates.ts`). */
+
+import { isDate } from "../commands/dates.ts";
 
 /** Maximum number of rows with a deadline, until the feature `unlimited-expiry` is in force. */
 export const deadlinesMax = 500_000;
@@ -10,7 +9,7 @@ export const expiredPerEntry = 400;
 
 export interface Deadline {
   readonly key: string;
-  /** Log time. */
+  /** The `expiresMs` of the row. */
   readonly timeMs: number;
 }
 
@@ -26,14 +25,50 @@ export interface DeadlinesReader {
   isLimited: boolean;
   /** Use it only while `isLimited`, because a large index takes long to count. */
   readonly count: number;
-  /** The earliest deadline. Null if no row has one. */
+  /** The earliest end of a time to live. Null if no row has one. */
   readonly next: Deadline | null;
+  /** The earliest date. Null if no row has one. */
+  readonly nextDate: Deadline | null;
   has(key: string): boolean;
 }
 
 /** Deadlines in memory. */
 export class Deadlines implements DeadlinesReader {
   isLimited = true;
+  readonly #ttls = new DeadlineHeap();
+  readonly #dates = new DeadlineHeap();
+
+  get count(): number {
+    return this.#ttls.count + this.#dates.count;
+  }
+
+  has(key: string): boolean {
+    return this.#ttls.has(key) || this.#dates.has(key);
+  }
+
+  /** Sets the deadline of a row. Undefined removes it. */
+  set(key: string, timeMs: number | undefined): void {
+    const isDated = timeMs !== undefined && isDate(timeMs);
+    this.#ttls.set(key, isDated ? undefined : timeMs);
+    this.#dates.set(key, isDated ? timeMs : undefined);
+  }
+
+  get next(): Deadline | null {
+    return this.#ttls.next;
+  }
+
+  get nextDate(): Deadline | null {
+    return this.#dates.next;
+  }
+
+  /** At most `limit` deadlines of the kind of `endMs` before it, in no order. With more of them, these are only about the earliest. */
+  before(endMs: number, limit: number): Deadline[] {
+    return (isDate(endMs) ? this.#dates : this.#ttls).before(endMs, limit);
+  }
+}
+
+/** The deadlines of one kind. */
+class DeadlineHeap {
   readonly #times = new Map<string, number>();
   /**
    * A binary heap in two lists. Comparisons need only the times, which lie together in memory, unless two
@@ -50,7 +85,6 @@ export class Deadlines implements DeadlinesReader {
     return this.#times.has(key);
   }
 
-  /** Sets the deadline of a row. Undefined removes it. */
   set(key: string, timeMs: number | undefined): void {
     if (timeMs === undefined) {
       this.#times.delete(key);
@@ -72,7 +106,6 @@ export class Deadlines implements DeadlinesReader {
     }
   }
 
-  /** At most `limit` deadlines before `endMs`, in no order. With more of them, these are only about the earliest. */
   before(endMs: number, limit: number): Deadline[] {
     const found: Deadline[] = [];
     const places = [0];

@@ -4,16 +4,9 @@ import { assert, unreachable } from "../../base/assert.ts";
 import type { LogEntry, Index } from "../../raft/entry.ts";
 import { batchResultBytesMax, type BatchedResult, type BatchResult } from "../commands/batch.ts";
 import { linkOf } from "../commands/command-codec.ts";
-import type {
-  Command,
-  CommandResult,
-  ExpiredResult,
-  PlainCommand,
-  PutCommand,
-} from "../commands/command.ts";
+import type { Command, CommandResult, PlainCommand, PutCommand } from "../commands/command.ts";
 import { writeDeno } from "./deno-execution.ts";
-import { expiredPerEntry } from "./deadlines.ts";
-import { leaseOfKey } from "./hidden-rows.ts";
+import { expire } from "./expire.ts";
 import { IndexedJobs } from "./job-index.ts";
 import { findRequest } from "./joined-results.ts";
 import { rejectionCode } from "../commands/rejection.ts";
@@ -64,8 +57,9 @@ function executeOn(
   const { index: revision, timeMs } = entry;
   rows.timeMs = timeMs;
   if (command.op === "expire") {
-    const swept = keepsKeys ? sweepRequests(requests, timeMs) : 0;
-    return swept === 0 ? expire(rows) : { ...expire(rows), requests: swept };
+    const swept = keepsKeys && command.keys === undefined ? sweepRequests(requests, timeMs) : 0;
+    const expired = expire(rows, command);
+    return swept === 0 ? expired : { ...expired, requests: swept };
   }
   if (command.op !== "once")
     return executePlain(rows, command, { revision, isOnce: false, hasExactLeases, hasJobOptions });
@@ -108,25 +102,6 @@ function withSentence(result: CommandResult): CommandResult {
   if (result.op !== "failed" || "sentence" in result.why) return result;
   const code = rejectionCode(result.why.reason);
   return { ...result, why: { code, sentence: releasedSentence(result.why) } };
-}
-
-/**
- * Deletes expired rows, the earliest deadline first, until `expiredPerEntry` is reached. An expired lease
- * is deleted together with all its keys.
- */
-function expire(rows: Rows): ExpiredResult {
-  const keys: string[] = [];
-  while (keys.length < expiredPerEntry) {
-    const { next } = rows.deadlines;
-    if (next === null || next.timeMs >= rows.timeMs) break;
-    const lease = leaseOfKey(next.key);
-    const leased = lease === null ? [] : rows.leased.keysOf(lease);
-    for (const key of [...leased, next.key]) {
-      rows.remove(key, "expire");
-      keys.push(key);
-    }
-  }
-  return { op: "expired", keys };
 }
 
 /** A put with a time to live can fail while the number of deadlines is limited. */

@@ -19,7 +19,10 @@ import type { RowReader } from "./rows.ts";
 /** Name of a queue: `lock/NAME` or `election/NAME`. */
 export type Queue = string;
 
-const leasePrefix = "\0lease/";
+/** While this row exists, no date passes. A restore for inspection writes it. */
+export const heldDatesKey = "\0dates/held";
+
+export const leasePrefix = "\0lease/";
 /** Hex digits of a token, enough for 2^53. With a fixed length the keys are in the order of the tokens. */
 const tokenDigits = 14;
 

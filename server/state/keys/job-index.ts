@@ -71,7 +71,7 @@ export class IndexedJobs implements Rows {
     return this.#rows.scan(range, options);
   }
 
-  touch(key: string, expiresMs: number): void {
+  touch(key: string, expiresMs: number | undefined): void {
     this.#rows.touch(key, expiresMs);
   }
 

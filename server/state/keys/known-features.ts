@@ -38,6 +38,8 @@ export const knownFeatures = [
   "job-steps",
   /** Jobs have lanes, an index by id, a pause and a rate limit. A transaction may have `putJob` and `finishJob`. */
   "job-options",
+  /** A deadline may be a date, a put may keep it, and `touch` may remove it. `expire` may name its keys. */
+  "deadlines",
   /** The log may have commands of the catalog, the cluster more than 16 members, and the peer port frames of shards. */
   "keyspaces",
   /** A keyspace may have several shards. An earlier version would take the first one for the whole keyspace. */

@@ -161,7 +161,7 @@ export interface StateMachine extends Prefetcher {
   readonly isFlushing: boolean;
   /** Bytes of the entries that are applied but not flushed, or of their changes if these are larger. */
   readonly unflushedBytes: number;
-  /** Log time at which the next row expires. Null if no row expires. */
+  /** Log time at which the next time to live ends. Null if no row has one. */
   readonly nextDeadlineMs: number | null;
   /** The number of rows that expire. The first use reads their whole index, and later uses read nothing. */
   readonly deadlineCount: number;

@@ -45,7 +45,7 @@ export type Need =
   | RangeNeed
   /** The keys that are attached to a lease. "count" needs only the index of leases and its twin. */
   | { readonly kind: "lease"; readonly lease: number; readonly use: "count" | "delete" }
-  /** The rows that the next entry deletes if it expires rows at the log time `timeMs`. */
+  /** The rows that the next sweep deletes before `timeMs`, which is a log time or a stored date. */
   | { readonly kind: "expiry"; readonly timeMs: number }
   /** The stored request with an idempotency key, or the place for it. */
   | { readonly kind: "request"; readonly key: string };

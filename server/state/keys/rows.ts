@@ -4,6 +4,7 @@
  */
 
 import type { Index } from "../../raft/entry.ts";
+import { isDate, msSince } from "../commands/dates.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
 import type { DeadlinesReader } from "./deadlines.ts";
 import { compareKeys, type KeyRange } from "../commands/key-range.ts";
@@ -88,7 +89,7 @@ export interface NewRow {
   readonly key: string;
   readonly value: Uint8Array;
   readonly contentType: string | null;
-  /** Log time at which the row expires. Missing if it does not expire. */
+  /** The deadline (`commands/dates.ts`). Missing if the row does not expire. */
   readonly expiresMs?: number | undefined;
   /** The lease that the row is attached to. Not allowed together with `expiresMs`. */
   readonly lease?: number | undefined;
@@ -105,10 +106,10 @@ export interface Rows extends RowReader {
    */
   remove(key: string, why?: "delete" | "expire"): RowRevisions | null;
   /**
-   * Changes the deadline of an existing row, and detaches it from its lease. Value and revision do not
+   * Changes or removes the deadline of an existing row, and detaches it from its lease. Value and revision do not
    * change.
    */
-  touch(key: string, expiresMs: number): void;
+  touch(key: string, expiresMs: number | undefined): void;
   readonly deadlines: DeadlinesReader;
   readonly leased: LeasedKeysReader;
   /** Log time of the entry that is being applied. */
@@ -124,9 +125,15 @@ export interface MachineRows extends Rows {
   remove(key: string, why?: "delete" | "expire", beforeChange?: BeforeChange): RowRevisions | null;
 }
 
-/** Adds the remaining time to live, which a row has when it is read. */
-export const withTtl = (row: Row, timeMs: number): Row =>
-  row.expiresMs === undefined ? row : { ...row, ttlMs: Math.max(0, row.expiresMs - timeMs) };
+/**
+ * Adds the time that a row has left at the log time `timeMs`. For a date that is only an estimate, because the state knows no
+ * time of day. The node that responds corrects it (`server/replica/requests/time-left.ts`).
+ */
+export function withTtl(row: Row, timeMs: number): Row {
+  if (row.expiresMs === undefined) return row;
+  const leftMs = -msSince(row.expiresMs, { timeMs, wallMs: timeMs });
+  return { ...row, ttlMs: Math.max(isDate(row.expiresMs) ? 1 : 0, leftMs) };
+}
 
 /** Makes a row. Optional fields without a value are left out. */
 export function rowOf(
@@ -224,7 +231,7 @@ export class Overlay implements Rows {
     return before;
   }
 
-  touch(key: string, expiresMs: number): void {
+  touch(key: string, expiresMs: number | undefined): void {
     const row = this.get(key);
     if (row === null) return;
     const touched = rowOf({ ...row, expiresMs, lease: undefined }, row);
@@ -241,7 +248,8 @@ export class Overlay implements Rows {
     const base = this.#base.deadlines;
     if (!base.isLimited) return base;
     const has = (key: string): boolean => base.has(key);
-    return { isLimited: true, count: base.count + this.#newDeadlines, next: base.next, has };
+    const { count, next, nextDate } = base;
+    return { isLimited: true, count: count + this.#newDeadlines, next, nextDate, has };
   }
 
   /** The counts are too high if a leased row was changed. The limits do not need to be exact. */
@@ -269,7 +277,7 @@ export class Overlay implements Rows {
   applyChanges(revision: Index): void {
     for (const [key, row] of this.#changes) {
       if (row !== null && row.revision !== revision) {
-        this.#base.touch(key, row.expiresMs as number);
+        this.#base.touch(key, row.expiresMs);
         continue;
       }
       // A row that was deleted and put again gets a new create revision.

@@ -10,6 +10,7 @@
 import { unreachable } from "../../base/assert.ts";
 import type { Index } from "../../raft/entry.ts";
 import type { DeleteCommand, PutCommand } from "../commands/command.ts";
+import { expiresMsOf } from "../commands/dates.ts";
 import { areEqualBytes, valueBytesMax, type Row } from "../commands/row.ts";
 import { holderToken } from "./hidden-rows.ts";
 import { integerBytes, integerOfBytes, isInteger } from "../commands/integer.ts";
@@ -31,6 +32,7 @@ import {
   rangeRowsMax,
   type TransactionCondition,
   type FailedResult,
+  type PutOperation,
   type TransactionOperation,
   type TransactionOperationResult,
   type TransactionCommand,
@@ -102,7 +104,8 @@ type PlainOperation = PutCommand | DeleteCommand;
 
 function isInfallible(operation: TransactionOperation): operation is PlainOperation {
   if (operation.op !== "put") return operation.op === "delete";
-  return operation.ttlMs === undefined && operation.lease === undefined;
+  const { ttlMs, expiresAtMs, lease, keepsDeadline } = operation;
+  return (ttlMs ?? expiresAtMs ?? lease ?? keepsDeadline) === undefined;
 }
 
 /**
@@ -185,15 +188,8 @@ class Run {
   do(operation: TransactionOperation): TransactionOperationResult | Failed {
     const { op } = operation;
     switch (op) {
-      case "put": {
-        const { key, value, contentType, ttlMs, lease } = operation;
-        if (!this.#hasRoomForDeadline(key, ttlMs)) return tooManyDeadlines;
-        const problem = lease === undefined ? null : this.#leaseProblem(this.#rows, lease, key);
-        if (problem !== null) return problem;
-        const row = { key, value, contentType, expiresMs: this.#deadlineAfter(ttlMs), lease };
-        const created = this.#rows.put(row, this.#revision) === null;
-        return { op, created, revision: this.#revision };
-      }
+      case "put":
+        return this.#put(operation);
       case "delete":
         return { op, deleted: this.#rows.remove(operation.key) === null ? 0 : 1 };
       case "deleteRange":
@@ -202,9 +198,10 @@ class Run {
       case "getdel":
         return this.#get(op, operation.key);
       case "touch": {
-        const { key, ttlMs } = operation;
-        if (!this.#hasRoomForDeadline(key, ttlMs)) return tooManyDeadlines;
-        this.#rows.touch(key, this.#rows.timeMs + ttlMs);
+        const { key } = operation;
+        const expiresMs = expiresMsOf(operation, this.#rows.timeMs);
+        if (!this.#hasRoomForDeadline(key, expiresMs)) return tooManyDeadlines;
+        this.#rows.touch(key, expiresMs);
         const row = this.#rows.get(key);
         return row === null || this.#takesRow(row) ? { op, row } : this.#tooMuch();
       }
@@ -241,6 +238,19 @@ class Run {
       default:
         return unreachable(op);
     }
+  }
+
+  #put(operation: PutOperation): TransactionOperationResult | Failed {
+    const { op, key, value, contentType } = operation;
+    let { lease } = operation;
+    let expiresMs = expiresMsOf(operation, this.#rows.timeMs);
+    if (!this.#hasRoomForDeadline(key, expiresMs)) return tooManyDeadlines;
+    const problem = lease === undefined ? null : this.#leaseProblem(this.#rows, lease, key);
+    if (problem !== null) return problem;
+    if (operation.keepsDeadline === true) ({ expiresMs, lease } = this.#rows.get(key) ?? {});
+    const row = { key, value, contentType, expiresMs, lease };
+    const created = this.#rows.put(row, this.#revision) === null;
+    return { op, created, revision: this.#revision };
   }
 
   #deleteRange(range: KeyRange, limit: number | null): TransactionOperationResult | Failed {
@@ -297,9 +307,10 @@ class Run {
     }
     if (row !== null && value === before) return { op, value, revision: row.revision };
     const contentType = row?.contentType ?? null;
-    const ttlMs = row === null && op === "incr" ? operation.ttlMs : undefined;
-    if (!this.#hasRoomForDeadline(key, ttlMs)) return tooManyDeadlines;
-    const expiresMs = row === null ? this.#deadlineAfter(ttlMs) : row.expiresMs;
+    const firstMs =
+      row === null && op === "incr" ? expiresMsOf(operation, this.#rows.timeMs) : undefined;
+    if (!this.#hasRoomForDeadline(key, firstMs)) return tooManyDeadlines;
+    const expiresMs = row === null ? firstMs : row.expiresMs;
     this.#rows.put(
       { key, value: integerBytes(value), contentType, expiresMs, lease: row?.lease },
       this.#revision,
@@ -323,12 +334,8 @@ class Run {
     return { op: "append", value, revision: this.#revision };
   }
 
-  #deadlineAfter(ttlMs: number | undefined): number | undefined {
-    return ttlMs === undefined ? undefined : this.#rows.timeMs + ttlMs;
-  }
-
-  #hasRoomForDeadline(key: string, ttlMs: number | undefined): boolean {
-    return ttlMs === undefined || hasRoomFor(this.#rows, key);
+  #hasRoomForDeadline(key: string, expiresMs: number | undefined): boolean {
+    return expiresMs === undefined || hasRoomFor(this.#rows, key);
   }
 
   #takesRow({ key, value }: Row): boolean {

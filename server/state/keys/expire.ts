@@ -1,0 +1,52 @@
+/**
+ * Executes `expire`, the only command that compares deadlines with the time. All other commands and queries take a row for
+ * alive until this command has deleted it. So a row that was missing once never returns, whatever the clocks do.
+ */
+
+import type { ExpireCommand, ExpiredResult } from "../commands/command.ts";
+import { isOverdue, type Moment } from "../commands/dates.ts";
+import { expiredPerEntry } from "./deadlines.ts";
+import { heldDatesKey, leaseOfKey } from "./hidden-rows.ts";
+import type { RowReader, Rows, RowState } from "./rows.ts";
+
+/** Deletes overdue rows until `expiredPerEntry` is reached. A lease is deleted together with all its keys. */
+export function expire(rows: Rows, command: ExpireCommand): ExpiredResult {
+  const wallMs = command.wallMs === undefined || areDatesHeld(rows) ? undefined : command.wallMs;
+  const now = { timeMs: rows.timeMs, wallMs };
+  const overdue =
+    command.keys?.filter((key) => isOverdue(deadlineOf(rows, key), now)) ?? earliest(rows, now);
+  const keys: string[] = [];
+  for (const next of overdue) {
+    const lease = leaseOfKey(next);
+    const leased = lease === null ? [] : rows.leased.keysOf(lease);
+    for (const key of [...leased, next]) {
+      rows.remove(key, "expire");
+      keys.push(key);
+    }
+    if (keys.length >= expiredPerEntry) break;
+  }
+  return { op: "expired", keys };
+}
+
+/**
+ * The overdue keys, the earliest first. Times to live and dates take turns, so that neither kind waits for the other.
+ * The caller must delete each row before it takes the next key.
+ */
+function* earliest(rows: Rows, now: Moment): Generator<string> {
+  const kinds = now.wallMs === undefined ? (["next"] as const) : (["next", "nextDate"] as const);
+  for (let hasMore = true; hasMore;) {
+    hasMore = false;
+    for (const kind of kinds) {
+      const next = rows.deadlines[kind];
+      if (next === null || !isOverdue(next.timeMs, now)) continue;
+      hasMore = true;
+      yield next.key;
+    }
+  }
+}
+
+/** The `expiresMs` of a row. It does not read the value of a row without a deadline. */
+export const deadlineOf = (rows: RowState, key: string): number | undefined =>
+  rows.deadlines.has(key) ? rows.get(key)?.expiresMs : undefined;
+
+export const areDatesHeld = (rows: RowReader): boolean => rows.revisions(heldDatesKey) !== null;
