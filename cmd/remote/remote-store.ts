@@ -26,7 +26,7 @@ import { deleteOperation, getOperation, putOperation } from "../../server/featur
 import { listRange } from "../../server/features/keys/range.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { Row } from "../../server/state/commands/row.ts";
-import { rowOfJson, type JsonRow } from "../../server/store/format/json-row.ts";
+import { rowDeadline, rowOfJson, type JsonRow } from "../../server/store/format/json-row.ts";
 import { rowHeader, rowMetadataIn } from "../../server/store/format/row-header.ts";
 import { queryOf, unsendableKey, pathOfJobs } from "../../server/store/format/key-path.ts";
 import type {
@@ -146,12 +146,13 @@ export class RemoteStore implements CommandStore {
 
   put(key: string, value: Uint8Array, options: WriteOptions = {}): Promise<PutAnswer> {
     return answeredOn(key, async () => {
-      const { ttlMs: ttl, lease, contentType } = options;
+      const { expiresAtMs: expiresAt, lease, contentType } = options;
+      const ttl = options.keepsDeadline ? "keep" : options.ttlMs;
       const headers = conditionHeadersOf(options);
       if (typeof contentType === "string") {
         headers["Content-Type"] = headerText(contentType, "contentType");
       }
-      const request = sentRequestOf(putOperation, { key, ttl, lease });
+      const request = sentRequestOf(putOperation, { key, ttl, expiresAt, lease });
       const reply = await this.#request({ ...request, headers, body: value }, options);
       return { created: reply.status === 201, revision: mustRevisionIn(reply, "unknown") };
     });
@@ -276,7 +277,9 @@ function rowOf(key: string, reply: Reply): Row {
   const contentType = headers.get("content-type");
   const row = { key, value, contentType, revision, createRevision };
   const seconds = headers.get("x-ttl");
-  return seconds === null ? row : { ...row, ttlMs: Math.round(1000 * Number(seconds)) };
+  if (seconds === null) return row;
+  const expiresAtMs = Date.parse(headers.get("x-expires-at") ?? "") || undefined;
+  return { ...row, ...rowDeadline({ ttlMs: Math.round(1000 * Number(seconds)), expiresAtMs }) };
 }
 
 /** Takes a job through the client, which waits as long as it is asked to, and gives a job back after an abort. */

@@ -14,6 +14,8 @@ export interface PromptFlag {
   readonly isList?: true;
   /** The value is a key. */
   readonly isKey?: true;
+  /** Completion offers these words as the value. */
+  readonly offeredWords?: readonly string[];
   readonly help: string;
 }
 
@@ -55,13 +57,14 @@ function flagsOf(commands: readonly DeclaredCommand[]): PromptUsage["flags"] {
   const flags: Record<string, PromptFlag> = {};
   for (const { flags: own = {}, fields } of commands) {
     for (const [name, help = ""] of Object.entries(own)) {
-      const { label, isRepeated, word } = traitsOf(fields[name] as Field);
+      const { label, isRepeated, word, offeredWords } = traitsOf(fields[name] as Field);
       const takers = commands.filter((each) => each.flags?.[name] !== undefined);
       flags[flagNameOf(name)] ??= {
         help: commands.length > 1 ? `${takers.map(actionOf).join(", ")}: ${help}` : help,
         ...(label !== undefined && { value: label }),
         ...(isRepeated && { isList: true }),
         ...(word === "key" && { isKey: true }),
+        ...(offeredWords && { offeredWords }),
       };
     }
   }
@@ -128,6 +131,12 @@ export const commandNames: readonly string[] = [...promptUsages.keys()];
 
 /** `name` must be one of `commandNames`. */
 export const usageOf = (name: string): PromptUsage => promptUsages.get(name) as PromptUsage;
+
+/** The words that completion offers at this position after a command without actions. */
+export function offeredWordsAt({ commands }: PromptUsage, position: number): readonly string[] {
+  const field = commands.length === 1 ? commands.flatMap(wordFields)[position] : undefined;
+  return (field && traitsOf(field).offeredWords) ?? [];
+}
 
 /** The required words of a command on one key are arguments even if they look like flags. Returns their number. */
 export function keyWordsNeeded({ firstWord, commands }: PromptUsage): number {

@@ -1,7 +1,7 @@
 /** Tab completion: commands, actions, flags, keyspaces and keys. The keys come from a local read of this node. */
 
 import type { CommandStore } from "../../server/store/command-store.ts";
-import { commandNames, promptUsages } from "../parse/usage.ts";
+import { commandNames, offeredWordsAt, promptUsages } from "../parse/usage.ts";
 import { textIfUtf8 } from "../../server/store/format/json-row.ts";
 import { modes } from "../../server/store/format/mode.ts";
 import { renderKey, renderKeyStart } from "../../server/store/format/terminal-text.ts";
@@ -72,8 +72,11 @@ function offeredFor({ words, text }: PartialWord): readonly string[] | "keys" {
     if (first.length > 0) return first;
   }
   const last = words.at(-1) ?? "";
-  if (last.startsWith("--") && usage.flags[last.slice(2)]?.isKey) return "keys";
+  const lastFlag = last.startsWith("--") ? usage.flags[last.slice(2)] : undefined;
+  if (lastFlag?.isKey) return "keys";
   if (last === "--level") return levels;
+  // Before the first letter, the value could also be a duration.
+  if (/^[a-z]/.test(text)) return lastFlag?.offeredWords ?? offeredWordsAt(usage, words.length - 1);
   // Only the first action of leases, locks and elections takes flags.
   const isOther =
     family?.subject === "session" &&

@@ -60,6 +60,8 @@ export interface Traits<T = never> {
   readonly label?: string;
   /** A word of this kind gets the checks of keys, or stays bytes. Completion offers keys for `key` and `prefix`. */
   readonly word?: "key" | "prefix" | "name" | "bytes";
+  /** Completion offers these words as the value. */
+  readonly offeredWords?: readonly string[];
   /** A flag or a parameter may be given several times, and a word takes all words that follow. The schema gets an array. */
   readonly isRepeated?: boolean;
   /** Replaces the message of the schema in commands. */

@@ -8,6 +8,7 @@ import {
   deleteRangeAnswer,
   executedIn,
   putAnswer,
+  putCommand,
   transactionAnswer,
   type Executed,
 } from "../../server/replica/requests/command-answers.ts";
@@ -156,12 +157,7 @@ export class RowsClient implements DenoBase {
   writes = 0;
 
   async put(key: string, value: Uint8Array, options: WriteOptions = {}): Promise<PutAnswer> {
-    const { contentType = null } = options;
-    const { ttlMs, lease } = options;
-    const ttl = ttlMs === undefined ? {} : { ttlMs };
-    const lasts = lease === undefined ? ttl : { lease };
-    const command = conditionally({ op: "put", key, value, contentType, ...lasts }, options);
-    return this.#write(command, options, putAnswer);
+    return this.#write(putCommand(key, value, options), options, putAnswer);
   }
 
   leaseContent(lease: number): LeaseContent {

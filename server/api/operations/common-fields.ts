@@ -54,7 +54,8 @@ export function listField<T>(element: Field<T>, lengthMax: number): Field<T[]> {
 
 // ------------------------------------------------------------------ durations
 
-const durationText = { type: "string", pattern: "^[0-9]+(\\.[0-9]+)?(ms|s|m|h|d)?$" };
+export const durationPattern = "[0-9]+(\\.[0-9]+)?(ms|s|m|h|d)?";
+const durationText = { type: "string", pattern: `^${durationPattern}$` };
 
 /** A duration in milliseconds. A request has it as text or, in JSON, as a number of seconds. */
 export const timeField = (parse: (text: string) => number | null, form: string): Field<number> =>
@@ -174,7 +175,7 @@ export const isNot =
   ];
 
 /** The check of a command that has both `--ttl` and `--lease`. */
-export const ttlWithLease = (ttl: number | undefined, lease: number | undefined) =>
+export const ttlWithLease = (ttl: number | "keep" | undefined, lease: number | undefined) =>
   ttl === undefined || lease === undefined
     ? null
     : ({

@@ -18,6 +18,7 @@ import {
   type ValuesOf,
 } from "../../store/field.ts";
 import { parsePause, pauseForm } from "../../store/format/duration.ts";
+import { dateForm } from "../../store/format/deadline.ts";
 import { parseTimePoint } from "../../store/format/time-point.ts";
 import type { NewJob } from "../../store/jobs.ts";
 import {
@@ -80,11 +81,7 @@ function wallTimeOf(input: string | number): number | null {
 }
 
 const wallTimeField = withTraits(
-  parsedBy(
-    v.union([v.string(), v.number()]),
-    wallTimeOf,
-    "a date with its zone, such as 2027-01-31T12:00Z, or whole milliseconds since 1970",
-  ),
+  parsedBy(v.union([v.string(), v.number()]), wallTimeOf, dateForm),
   {
     label: "DATE",
     toWire: (ms) => new Date(ms).toISOString(),

@@ -11,7 +11,7 @@ import { durationField, isNot, valueField } from "../../api/operations/common-fi
 import type { HttpOperation } from "../../api/operations/operation.ts";
 import { badRequest } from "../../store/failure.ts";
 import { documented, needsWord, optionalField, withTraits } from "../../store/field.ts";
-import { durationForm } from "../../store/format/duration.ts";
+import { dateText, deadlineOf, noDeadlineGiven, parseDate } from "../../store/format/deadline.ts";
 import {
   integerJson,
   rowOfJson,
@@ -23,6 +23,13 @@ import { reply } from "../../store/format/reply-forms.ts";
 import { tableOf } from "../../store/format/row-text.ts";
 import { renderValue } from "../../store/format/terminal-text.ts";
 import { renderTime } from "../../store/format/time-text.ts";
+import {
+  dateBeside,
+  dateField,
+  dateFlag,
+  dateFlagBeside,
+  touchTtlField,
+} from "./deadline-fields.ts";
 import { definedIn, integerField } from "./fields.ts";
 import { changeInPlace, inPlace } from "./in-place.ts";
 import { deletedValueAnswer } from "./key.ts";
@@ -169,38 +176,60 @@ const getdel = inPlace({
   },
 });
 
+const timeWord = withTraits(touchTtlField, {
+  wrongWord: (command, text) =>
+    typeof parseDate(text) === "number"
+      ? [`${text} is a date`, `use --expires-at ${text}`]
+      : isNot("a time")(command, text),
+});
+
 const touch = inPlace({
   op: "touch",
-  query: { ttl: optionalField(durationField, "the key expires after this time.") },
-  stored: ({ key, ttl }) =>
-    ttl === undefined
-      ? badRequest(`\`ttl\` is missing; use ${durationForm}`, "ttl")
-      : { op: "touch", key, ttlMs: ttl },
+  query: {
+    ttl: optionalField(touchTtlField, "the key expires after this time, or with `none` never."),
+    expiresAt: optionalField(
+      dateField,
+      "the key expires at this date: ISO 8601 with a zone, or milliseconds since 1970.",
+    ),
+  },
+  stored({ key, ttl, expiresAt }) {
+    if ((ttl ?? expiresAt) === undefined) return badRequest(`\`ttl\` ${noDeadlineGiven}`, "ttl");
+    if (ttl !== undefined && expiresAt !== undefined) return dateBeside("TTL");
+    return { op: "touch", key, ...deadlineOf(ttl, expiresAt) };
+  },
   answer: ({ row }, key, { revision }) =>
     row === null
       ? noKeyAnswer("it has no TTL to change", revision)
       : changedAnswer(key, valueJson(row.value), row.revision),
   command: {
-    usage: "touch KEY TIME",
-    help: "Set the time to live of a key",
+    usage: "touch KEY [TIME]",
+    help: "Set the time to live of a key; none removes it",
     example: "touch job/7 30s",
-    inShell: {
-      usage: "touch <key> [time]",
-      help: "Set the time to live of a key; needs [time] or --ttl",
-    },
+    inShell: { usage: "touch <key> [time]" },
     fields: {
-      time: v.optional(withTraits(durationField, { wrongWord: isNot("a time") })),
-      ttl: v.optional(durationField),
+      time: v.optional(timeWord),
+      ttl: v.optional(touchTtlField),
+      expiresAt: v.optional(dateField),
     },
     words: ["time"],
-    flags: { ttl: "The time, instead of a word after the key" },
-    check: ({ time, ttl }) =>
-      (time === undefined) === (ttl === undefined)
+    flags: { ttl: "The time, instead of a word after the key", ...dateFlag },
+    check({ time, ttl, expiresAt }) {
+      if (expiresAt !== undefined) {
+        return (time ?? ttl) === undefined ? null : dateFlagBeside("a time to live");
+      }
+      return (time === undefined) === (ttl === undefined)
         ? { problem: ["touch needs exactly one time", "for example: touch job/7 30s"] }
-        : null,
-    asRequest: ({ time, ttl }) => ({ ttl: time ?? ttl }),
-    reply: ({ key, revision }, { time = 0, ttl: ttlMs = time }) =>
-      reply(`expires in ${renderTime(ttlMs)}`, { key, revision, ttlMs }),
+        : null;
+    },
+    asRequest: ({ time, ttl, expiresAt }) => ({ ttl: time ?? ttl, expiresAt }),
+    reply({ key, revision }, { time, ttl = time, expiresAt }) {
+      const json = { key, revision, ...deadlineOf(ttl, expiresAt) };
+      if (expiresAt !== undefined) return reply(`expires at ${dateText(expiresAt)}`, json);
+      return reply(
+        typeof ttl === "number" ? `expires in ${renderTime(ttl)}` : "does not expire",
+        json,
+      );
+    },
   },
 });
 

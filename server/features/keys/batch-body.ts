@@ -11,7 +11,7 @@
  *     answer    [[12],[12],[12,1]]⏎                                        [revision, deleted?]
  *
  *     reads     ["a","missing"]⏎
- *     answer    [[12,0,5],null]⏎hello         [revision, createRevision, bytes, contentType?, ttlMs?]
+ *     answer    [[12,0,5],null]⏎hello         [revision, createRevision, bytes, contentType?, ttlMs?, expiresAtMs?]
  *
  * - A batch has only operations that cannot fail by themselves, each on another key. So either all of them are
  *   executed, or none, and an error concerns the whole batch.
@@ -23,6 +23,7 @@
  */
 
 import { Buffer } from "node:buffer";
+import { dateOf } from "../../state/commands/dates.ts";
 import type { Row } from "../../state/commands/row.ts";
 import type {
   TransactionOperation,
@@ -180,9 +181,13 @@ export function rowsBody(rows: readonly (Row | null)[], count: number): Uint8Arr
   return Buffer.concat(parts);
 }
 
-function rowItem({ revision, createRevision, value, contentType, ttlMs }: Row): unknown[] {
+function rowItem(row: Row): unknown[] {
+  const { revision, createRevision, value, contentType, ttlMs } = row;
   const created = createRevision === revision ? 0 : createRevision;
   const item = [revision, created, value.byteLength];
-  if (ttlMs !== undefined) return [...item, contentType, ttlMs];
-  return contentType === null ? item : [...item, contentType];
+  if (ttlMs === undefined) return contentType === null ? item : [...item, contentType];
+  const dateMs = dateOf(row.expiresMs);
+  return dateMs === undefined
+    ? [...item, contentType, ttlMs]
+    : [...item, contentType, ttlMs, dateMs];
 }

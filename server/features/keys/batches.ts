@@ -53,6 +53,7 @@ export const writeBatch = operation({
     "For client libraries. Each item is on another key. An error concerns the whole batch: nothing was executed, " +
     "or with the outcome `unknown` everything may have been.",
   route: "POST /v1/batch",
+  storesValues: true,
   inPlaceOfHeaders: "use the options of the items of /v1/batch/calls",
   ownBody: {
     description: `${lineAndValues}\`["put", KEY, BYTES]\` and \`["delete", KEY]\`.`,
@@ -93,6 +94,7 @@ export const callBatch = operation({
     "each with its own revision. An empty batch only asks whether the cluster takes such batches.",
   route: "POST /v1/batch/calls",
   query: callQuery,
+  storesValues: true,
   inPlaceOfHeaders: "use the options of each item",
   ownBody: { description: `${lineAndValues}${callForms}.`, types: anyBytesTypes, isRequired: true },
   ownAnswers: {
@@ -136,6 +138,7 @@ export const requestBatch = (addJob: HttpOperation): HttpOperation =>
     errors: tooLarge,
     isData: true,
     bodyBytesMax: batchBytesMax,
+    storesValues: true,
     refusesKey: keyOfItems,
     shardBy: (_, call) => concernOfRequests(call, addJob),
     handle: (call) => answerRequests(call, addJob),
@@ -189,7 +192,7 @@ export const readBatch = operation({
     200: {
       description:
         lineAndValues +
-        "`[REVISION, CREATE_REVISION, BYTES, CONTENT_TYPE?, TTL_MS?]`, where a create revision of 0 stands for " +
+        "`[REVISION, CREATE_REVISION, BYTES, CONTENT_TYPE?, TTL_MS?, EXPIRES_AT_MS?]`, where a create revision of 0 stands for " +
         "the revision; `null` if the key does not exist; `0` if the answer already has " +
         `${batchReadBytesMax} bytes of values: read this key again.`,
       types,

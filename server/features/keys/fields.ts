@@ -2,14 +2,13 @@
 
 import { Buffer } from "node:buffer";
 import * as v from "valibot";
-import type { RequestHead } from "../../api/http/answer.ts";
 import {
   deletedSchema,
   etagHeaders,
   revisionHeaders,
   writtenKind,
 } from "../../api/operations/answer-kinds.ts";
-import { durationField, isKeyText, valueProperties } from "../../api/operations/common-fields.ts";
+import { isKeyText, valueProperties } from "../../api/operations/common-fields.ts";
 import { recencyFields, revisionField } from "../../api/operations/read-fields.ts";
 import type { ShardConcern } from "../../api/operations/shard-concern.ts";
 import { parseInteger } from "../../state/commands/integer.ts";
@@ -24,9 +23,7 @@ import {
   parsedBy,
   positiveField,
   refusedIf,
-  valueOfText,
   withTraits,
-  type Field,
   type ValuesOf,
 } from "../../store/field.ts";
 import { keyOfPath } from "../../store/format/key-path.ts";
@@ -124,25 +121,6 @@ export const beyondHistory = {
 
 export const keyLeaseField = positiveField("the `id` that POST /v1/leases has returned");
 
-/** Reads a value that a request has either in a parameter, which is checked already, or in a header. */
-function parameterOrHeader(name: string, header: string, field: Field<number>) {
-  const headerName = header.toLowerCase();
-  const both = `there is a ${name === "ttl" ? "TTL" : name} in \`${name}\` and in \`${header}\`; give one of them`;
-  return (
-    { headers }: RequestHead,
-    parameter: number | undefined,
-  ): Result<{ readonly value: number | undefined }> => {
-    const text = headers.get(headerName);
-    if (text === null) return { ok: true, value: parameter };
-    return parameter === undefined ? valueOfText(field, headerName, text) : badRequest(both, name);
-  };
-}
-
-export const requestedTtl = parameterOrHeader("ttl", "X-TTL", durationField);
-export const requestedLease = parameterOrHeader("lease", "X-Lease", keyLeaseField);
-
-export const ttlHeader = { "X-TTL": documented(durationField, "Equivalent to `ttl`.") };
-
 // ------------------------------------------------------------------ values and answers
 
 export const integerField = withTraits(
@@ -165,6 +143,10 @@ export const rowSchema = namedObject("Row", {
   revision: natural,
   createRevision: v.optional(natural),
   ttlMs: optionalField(natural, "The remaining TTL."),
+  expiresAtMs: optionalField(
+    natural,
+    "The date at which the key expires, in milliseconds since 1970.",
+  ),
   lease: optionalField(natural, "The lease with which the key expires."),
 });
 

@@ -9,6 +9,7 @@ import { problemAnswer } from "../../api/http/problem.ts";
 import { anyBytesTypes } from "../../api/operations/byte-types.ts";
 import type { Declaration, DeclaredCommand } from "../../api/operations/command.ts";
 import {
+  durationField,
   keyWord,
   onceField,
   onceFlag,
@@ -35,7 +36,8 @@ import { valueJson, type JsonRow } from "../../store/format/json-row.ts";
 import { queryOf, unsendableKey } from "../../store/format/key-path.ts";
 import type { ReplyForms } from "../../store/format/reply-forms.ts";
 import type { AtomicOperation } from "../../store/options.ts";
-import { definedIn, integerField, requestedTtl, ttlHeader, writtenHeaders } from "./fields.ts";
+import { requestedTtl, touchTtlField } from "./deadline-fields.ts";
+import { definedIn, integerField, writtenHeaders } from "./fields.ts";
 import { ofOneKey, unsupportedContent } from "./key.ts";
 import { keyCommand, keyNotFound, type KeyCommandTexts } from "./words.ts";
 import { rowMetadataIn, type RowMetadata } from "../../store/format/row-header.ts";
@@ -137,7 +139,7 @@ async function runInPlace(
   }
   const unsupported = body.byteLength > 0 ? unsupportedContent(head, null) : null;
   if (unsupported !== null) return unsupported;
-  const ttl = requestedTtl(head, values["ttl"] as number | undefined);
+  const ttl = requestedTtl(head, query["ttl"] ?? durationField, values["ttl"]);
   if (!ttl.ok) return ttl;
   if (ttl.value !== undefined && !("ttl" in query)) {
     return badRequest(`\`${op}\` does not change the TTL; remove X-TTL, or use \`touch\``, "x-ttl");
@@ -183,7 +185,8 @@ export function changeInPlace(all: readonly InPlace[]): HttpOperation {
     route: "POST /v1/kv/{key}",
     ...ofOneKey,
     query: { op: documented(v.picklist(names), "The operation."), ...allParameters(all) },
-    headers: ttlHeader,
+    headers: { "X-TTL": documented(touchTtlField, "Equivalent to `ttl`.") },
+    storesValues: true,
     inPlaceOfHeaders: "for a condition or a lease use PUT, DELETE or /v1/txn",
     checksBody: true,
     ownAnswers: {
@@ -196,6 +199,7 @@ export function changeInPlace(all: readonly InPlace[]): HttpOperation {
     errors: {
       404: "The key does not exist, for `getdel` and `touch`.",
       409: "The operation is impossible for the current value.",
+      501: "`expiresAt` or `ttl=none` is given, and the cluster has a node of an older version.",
     },
     handle(call) {
       const op = /(?:^|&)op=([^&]*)/.exec(queryOf(call.target))?.[1];

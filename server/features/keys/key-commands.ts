@@ -6,7 +6,6 @@
 import * as v from "valibot";
 import {
   contentTypeField,
-  durationField,
   heldAtMost,
   keyWord,
   onceField,
@@ -17,12 +16,14 @@ import {
 } from "../../api/operations/common-fields.ts";
 import { revisionField } from "../../api/operations/read-fields.ts";
 import { waitMsMax } from "../../state/commands/command.ts";
+import { dateOf } from "../../state/commands/dates.ts";
 import { revisionOfText } from "../../state/commands/integer.ts";
 import { valueBytesMax, type Row } from "../../state/commands/row.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import type { Failure } from "../../store/failure.ts";
 import { needsWord, parsedBy, withTraits } from "../../store/field.ts";
 import { contentTypeOf } from "../../store/format/content-type.ts";
+import { dateText, deadlineOf } from "../../store/format/deadline.ts";
 import { rowJson } from "../../store/format/json-row.ts";
 import { nothing, reply, type ReplyForms } from "../../store/format/reply-forms.ts";
 import { tableOf } from "../../store/format/row-text.ts";
@@ -30,6 +31,7 @@ import { renderValue } from "../../store/format/terminal-text.ts";
 import { renderTime } from "../../store/format/time-text.ts";
 import { getChanged, type Wait } from "../../store/long-poll.ts";
 import type { Match, ReadOptions, WriteOptions } from "../../store/options.ts";
+import { dateField, dateFlag, dateFlagBeside, putTtlField } from "./deadline-fields.ts";
 import { definedIn, keyLeaseField, keyReadFields } from "./fields.ts";
 import { askedRecency, keyCommand, keyNotFound, keyReadFlags } from "./words.ts";
 
@@ -74,7 +76,8 @@ export const putCommand = keyCommand({
         `for example: ${example}; an empty value is ""`,
       ],
     }),
-    ttl: v.optional(durationField),
+    ttl: v.optional(putTtlField),
+    expiresAt: v.optional(dateField),
     lease: v.optional(
       withTraits(keyLeaseField, {
         label: "ID",
@@ -88,7 +91,8 @@ export const putCommand = keyCommand({
   },
   words: ["key", "value"],
   flags: {
-    ttl: "Expire after this time, such as 30s",
+    ttl: "Expire after this time, such as 30s (keep: as before)",
+    ...dateFlag,
     lease: "Expire with this lease",
     ...conditionFlags,
     contentType: "Media type of the value, such as text/plain",
@@ -98,18 +102,22 @@ export const putCommand = keyCommand({
     "unexpected word after the value",
     `nothing was stored; put quotes around a value that contains spaces: ${example}`,
   ],
-  check({ value, ttl, lease }) {
+  check({ value, ttl, expiresAt, lease }) {
     if (value.length > valueBytesMax) {
       const detail = `the value has ${value.length} bytes, the maximum is ${valueBytesMax}`;
       return { at: "value", problem: [detail, "nothing was stored; split it over several keys"] };
     }
+    if (expiresAt !== undefined && (ttl ?? lease) !== undefined) {
+      return dateFlagBeside(lease === undefined ? "--ttl" : "--lease");
+    }
     return ttlWithLease(ttl, lease);
   },
   isWrite: true,
-  async run(store, { key, value, ttl: ttlMs, ...flags }, signal) {
+  async run(store, { key, value, ttl, expiresAt, ...flags }, signal) {
     const options = {
       contentType: contentTypeOf(value),
-      ...definedIn({ ...flags, ttlMs, signal }),
+      ...definedIn({ ...flags, signal }),
+      ...deadlineOf(ttl, expiresAt),
     };
     const answer = await store.put(key, value, options);
     if (!answer.ok) return withCondition(answer, options);
@@ -190,8 +198,10 @@ async function askWaiting(
 function getReply(key: string, { row }: { readonly row: Row | null }): ReplyForms {
   if (row === null) return keyNotFound(key);
   const { ttlMs } = row;
+  const dateMs = dateOf(row.expiresMs);
+  const date = dateMs === undefined ? "" : `, at ${dateText(dateMs)}`;
   // A program that reads the output would take the time for a part of the value.
-  const expiry = ttlMs === undefined ? "" : `\n(expires in ${renderTime(ttlMs)})`;
+  const expiry = ttlMs === undefined ? "" : `\n(expires in ${renderTime(ttlMs)}${date})`;
   const text: ReplyForms["text"] = (columns) =>
     renderValue(row.value) + (columns === null ? "" : expiry);
   return reply(text, rowJson(row), { table: () => tableOf([row]), bytes: row.value });

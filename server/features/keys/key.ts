@@ -19,16 +19,18 @@ import type { HttpAnswer, RequestHead } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { anyBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation } from "../../api/operations/command.ts";
-import { durationField, heldAtMost, timeParameter } from "../../api/operations/common-fields.ts";
+import { heldAtMost, timeParameter } from "../../api/operations/common-fields.ts";
 import { problemTypes } from "../../api/operations/description.ts";
 import { queryReader } from "../../api/operations/input.ts";
 import type { Admitted, Answering } from "../../api/operations/operation.ts";
 import { readOptionsIn, recencyHeaders, revisionField } from "../../api/operations/read-fields.ts";
 import { byKey } from "../../api/operations/shard-concern.ts";
 import { defaultLimits } from "../../limits.ts";
+import { dateOf } from "../../state/commands/dates.ts";
 import { contentTypeBytesMax, valueBytesMax, type Row } from "../../state/commands/row.ts";
 import { type Failure, badRequest, invalidValue } from "../../store/failure.ts";
 import { documented, namedObject, natural, optionalField } from "../../store/field.ts";
+import { dateText, deadlineOf } from "../../store/format/deadline.ts";
 import { keyOfPath, pathOf, queryOf } from "../../store/format/key-path.ts";
 import { getChanged } from "../../store/long-poll.ts";
 import {
@@ -39,14 +41,18 @@ import {
 } from "../../store/options.ts";
 import type { GetAnswer, PutAnswer } from "../../store/store.ts";
 import {
+  dateBeside,
+  dateField,
+  putTtlField,
+  requestedLease,
+  requestedTtl,
+} from "./deadline-fields.ts";
+import {
   beyondHistory,
   deletedKind,
   keyLeaseField,
   keyReadFields,
   keySegment,
-  requestedLease,
-  requestedTtl,
-  ttlHeader,
   writtenHeaders,
 } from "./fields.ts";
 import { addRowHeader } from "../../store/format/row-header.ts";
@@ -81,7 +87,11 @@ const rowHeaders = {
     natural,
     "The revision that created the key, if it has changed since.",
   ),
-  "X-TTL": documented(v.number(), "Seconds until the key expires, if it has a TTL."),
+  "X-TTL": documented(v.number(), "Seconds until the key expires, if it has a TTL or a date."),
+  "X-Expires-At": documented(
+    v.string(),
+    "The date at which the key expires, if it has one, in ISO 8601.",
+  ),
   "X-Lease": documented(keyLeaseField, "The lease with which the key expires, if it has one."),
 };
 
@@ -127,8 +137,15 @@ export const getOperation = operation({
 });
 
 const putQuery = {
-  ttl: optionalField(durationField, "The key expires after this time. `X-TTL` is equivalent."),
+  ttl: optionalField(
+    putTtlField,
+    "The key expires after this time. With `keep`, it keeps its deadline or lease. `X-TTL` is equivalent.",
+  ),
   lease: optionalField(keyLeaseField, "The key expires with this lease. `X-Lease` is equivalent."),
+  expiresAt: optionalField(
+    dateField,
+    "The key expires at this date: ISO 8601 with a zone, or milliseconds since 1970.",
+  ),
 };
 
 const written = {
@@ -143,13 +160,14 @@ export const putOperation = operation({
   summary: "Stores a value",
   route: "PUT /v1/kv/{key}",
   ...ofOneKey,
+  storesValues: true,
   query: putQuery,
   headers: {
     "Content-Type": documented(
       v.string(),
       "Any type. It is stored with the value, and returned with it.",
     ),
-    ...ttlHeader,
+    "X-TTL": documented(putTtlField, "Equivalent to `ttl`."),
     "X-Lease": documented(keyLeaseField, "Equivalent to `lease`."),
     ...conditionHeaders,
   },
@@ -162,6 +180,7 @@ export const putOperation = operation({
     ...conditionFails,
     404: "There is no such lease.",
     413: "The value is too large.",
+    501: "`expiresAt` or `ttl=keep` is given, and the cluster has a node of an older version.",
     507: "A disk is full, or the data is above its quota.",
   },
   handle: withKey(put, true),
@@ -209,20 +228,26 @@ function put({ head, target, body, port }: Admitted, key: string): Answering {
   if (!asked.ok) return problemAnswer(asked, { write: true });
   const repeated = idempotencyOf(head, { target, body });
   if (!repeated.ok) return problemAnswer(repeated, { write: true });
-  const ttl = requestedTtl(head, parsed.values.ttl);
+  const ttl = requestedTtl(head, putTtlField, parsed.values.ttl);
   if (!ttl.ok) return problemAnswer(ttl, { write: true });
-  const leased = requestedLease(head, parsed.values.lease);
+  const leased = requestedLease(head, keyLeaseField, parsed.values.lease);
   if (!leased.ok) return problemAnswer(leased, { write: true });
-  const ttlMs = ttl.value;
+  const { expiresAt } = parsed.values;
   const lease = leased.value;
-  if (ttlMs !== undefined && lease !== undefined) return problemAnswer(bothTimes, { write: true });
+  if (ttl.value !== undefined && lease !== undefined)
+    return problemAnswer(bothTimes, { write: true });
+  if (expiresAt !== undefined && (ttl.value ?? lease) !== undefined) {
+    return problemAnswer(dateBeside(lease === undefined ? "TTL" : "lease"), { write: true });
+  }
   // Most puts have no further options.
   const options: WriteOptions = { contentType };
   if (isConditional(asked.conditions)) Object.assign(options, asked.conditions);
   if (repeated.idempotency.idempotencyKey !== undefined) {
     Object.assign(options, repeated.idempotency);
   }
-  if (ttlMs !== undefined) Object.assign(options, { ttlMs });
+  if ((ttl.value ?? expiresAt) !== undefined) {
+    Object.assign(options, deadlineOf(ttl.value, expiresAt));
+  }
   if (lease !== undefined) Object.assign(options, { lease });
   return port.store.put(key, body, options).then((answer) => putAnswer(key, answer, options));
 }
@@ -392,7 +417,11 @@ function addLifetime(headers: Record<string, string>, row: Row): void {
   if (row.createRevision !== row.revision) {
     headers["X-KV-Create-Revision"] = String(row.createRevision);
   }
-  if (row.ttlMs !== undefined) headers["X-TTL"] = String(row.ttlMs / 1000);
+  if (row.ttlMs !== undefined) {
+    headers["X-TTL"] = String(row.ttlMs / 1000);
+    const dateMs = dateOf(row.expiresMs);
+    if (dateMs !== undefined) headers["X-Expires-At"] = dateText(dateMs);
+  }
   if (row.lease !== undefined) headers["X-Lease"] = String(row.lease);
 }
 

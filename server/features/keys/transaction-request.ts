@@ -42,9 +42,6 @@ function conditionJson(condition: TransactionCondition): object {
   }
 }
 
-const ttlJson = ({ ttlMs }: { readonly ttlMs?: number }): { ttl?: string } =>
-  ttlMs === undefined ? {} : { ttl: `${ttlMs}ms` };
-
 const msText = (ms: number | undefined): string | undefined =>
   ms === undefined ? undefined : `${ms}ms`;
 
@@ -54,8 +51,9 @@ export function operationJson(operation: RequestedOperation): object {
     case "put": {
       const { key, value, contentType } = operation;
       const type = contentType ?? undefined;
-      const { lease } = operation;
-      const lasts = { ...ttlJson(operation), lease };
+      const { lease, expiresAtMs: expiresAt } = operation;
+      const ttl = operation.keepsDeadline ? "keep" : msText(operation.ttlMs);
+      const lasts = { ttl, expiresAt, lease };
       return { op, key, valueBase64: inBase64(value), contentType: type, ...lasts };
     }
     case "addJob": {
@@ -81,10 +79,14 @@ export function operationJson(operation: RequestedOperation): object {
     case "incr": {
       const { key, by, min, max } = operation;
       const bounds = { min: min?.toString(), max: max?.toString() };
-      return { op, key, by: by.toString(), ...bounds, ...ttlJson(operation) };
+      return { op, key, by: by.toString(), ...bounds, ttl: msText(operation.ttlMs) };
     }
-    case "touch":
-      return { op, key: operation.key, ...ttlJson(operation) };
+    case "touch": {
+      const { key, ttlMs, expiresAtMs: expiresAt } = operation;
+      return expiresAt === undefined
+        ? { op, key, ttl: msText(ttlMs) ?? "none" }
+        : { op, key, expiresAt };
+    }
     case "range":
     case "deleteRange": {
       const { range, limit } = operation;

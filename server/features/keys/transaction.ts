@@ -26,6 +26,7 @@ import type { Failure } from "../../store/failure.ts";
 import { component, countField, documented, namedObject, natural } from "../../store/field.ts";
 import { resultJson } from "../../store/format/transaction-json.ts";
 import type { TransactionAnswer } from "../../store/store.ts";
+import { dateField, putTtlField, touchTtlField } from "./deadline-fields.ts";
 import { integerField as integer, keyLeaseField } from "./fields.ts";
 import { firstKeyWithJobs, transactWithJobs } from "./transaction-jobs.ts";
 import { failedOperationIn } from "../../store/failure-reason.ts";
@@ -44,18 +45,24 @@ const range = {
   ...textOrBase64("end"),
   limit: countField(1, rangeRowsMax),
 };
-const ttl = durationField;
 
 const optionalEach = (fields: v.ObjectEntries) => v.partial(v.object(fields)).entries;
 
 const stepsByOp = {
-  put: { ...key, ...valueProperties, contentType: contentTypeField, ttl, lease: keyLeaseField },
+  put: {
+    ...key,
+    ...valueProperties,
+    contentType: contentTypeField,
+    ttl: putTtlField,
+    lease: keyLeaseField,
+    expiresAt: dateField,
+  },
   get: key,
   delete: key,
   range,
   deleteRange: range,
-  incr: { ...key, by: integer, min: integer, max: integer, ttl },
-  touch: { ...key, ttl },
+  incr: { ...key, by: integer, min: integer, max: integer, ttl: durationField },
+  touch: { ...key, ttl: touchTtlField, expiresAt: dateField },
   max: { ...key, value: integer },
   min: { ...key, value: integer },
   append: { ...key, ...valueProperties },
@@ -131,7 +138,8 @@ export const transactOperation = operation({
   id: "transact",
   summary: "Executes a transaction: checks all conditions, and executes one side as a whole",
   route: "POST /v1/txn",
-  inPlaceOfHeaders: "use `if`, `ttl` and `lease` in the transaction",
+  storesValues: true,
+  inPlaceOfHeaders: "use `if`, `ttl`, `expiresAt` and `lease` in the transaction",
   ownBody: {
     types: { "application/json": transaction },
     isRequired: true,
@@ -140,6 +148,7 @@ export const transactOperation = operation({
   errors: {
     409: "An operation is impossible for the current value. Nothing was executed.",
     415: "The body is not `application/json`.",
+    501: "An operation is too new for a node of the cluster.",
   },
   isData: true,
   bodyBytesMax: defaultLimits.transactionBytesMax,

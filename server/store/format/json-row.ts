@@ -7,6 +7,7 @@
  */
 
 import { Buffer } from "node:buffer";
+import { dateOf, storedDate } from "../../state/commands/dates.ts";
 import type { Row } from "../../state/commands/row.ts";
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -31,7 +32,17 @@ export function rowJson(row: Row): object {
   const { key, revision, createRevision } = row;
   const contentType = row.contentType ?? undefined;
   const { ttlMs, lease } = row;
-  return { key, ...valueJson(row.value), contentType, revision, createRevision, ttlMs, lease };
+  const expiresAtMs = dateOf(row.expiresMs);
+  return {
+    key,
+    ...valueJson(row.value),
+    contentType,
+    revision,
+    createRevision,
+    ttlMs,
+    expiresAtMs,
+    lease,
+  };
 }
 
 /** A row without its value, for listings with `keys`. */
@@ -50,6 +61,7 @@ export interface JsonRow {
   readonly revision: Row["revision"];
   readonly createRevision?: Row["revision"];
   readonly ttlMs?: number;
+  readonly expiresAtMs?: number;
   readonly lease?: number;
 }
 
@@ -58,7 +70,19 @@ export function rowOfJson(json: JsonRow): Row {
   const createRevision = json.createRevision ?? revision;
   const row = { key, value: valueOfJson(json), contentType, revision, createRevision };
   if (json.lease !== undefined) return { ...row, lease: json.lease };
-  return json.ttlMs === undefined ? row : { ...row, ttlMs: json.ttlMs };
+  return json.ttlMs === undefined ? row : { ...row, ...rowDeadline(json) };
+}
+
+/** The properties of a row for the deadline that a response reports. */
+export function rowDeadline({
+  ttlMs,
+  expiresAtMs,
+}: {
+  readonly ttlMs?: number | undefined;
+  readonly expiresAtMs?: number | undefined;
+}): Pick<Row, "ttlMs" | "expiresMs"> {
+  if (ttlMs === undefined) return {};
+  return expiresAtMs === undefined ? { ttlMs } : { ttlMs, expiresMs: storedDate(expiresAtMs) };
 }
 
 export function valueOfJson({

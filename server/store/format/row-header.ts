@@ -19,10 +19,10 @@ export function addRowHeader(
   request: HeaderSource,
 ): void {
   if (request.get(rowHeader) === null) return;
-  const { contentType, revision, createRevision, ttlMs, lease } = row;
+  const { contentType, revision, createRevision, ttlMs, expiresMs, lease } = row;
   // A content type may have characters that a header cannot have.
   response[rowHeader] = encodeURI(
-    JSON.stringify({ contentType, revision, createRevision, ttlMs, lease }),
+    JSON.stringify({ contentType, revision, createRevision, ttlMs, expiresMs, lease }),
   );
 }
 

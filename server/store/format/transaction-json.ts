@@ -9,7 +9,14 @@
 import { Buffer } from "node:buffer";
 import type { Result } from "../failure.ts";
 import { integerJson, rowJson, valueJson } from "./json-row.ts";
-import { durationForm } from "./duration.ts";
+import {
+  deadlineOf,
+  noDeadlineGiven,
+  parseDate,
+  parseTtl,
+  ttlForm,
+  type TtlWord,
+} from "./deadline.ts";
 import { Fields, reading } from "./json-fields.ts";
 import { unreachable } from "../../base/assert.ts";
 import { rangeOf } from "../options.ts";
@@ -151,7 +158,7 @@ function operationIn(fields: Fields): TransactionOperation {
       return readIncrement(fields);
     case "touch": {
       const key = fields.key();
-      return { op, key, ttlMs: fields.duration("ttl") ?? fields.wrong("ttl", durationForm) };
+      return { op, key, ...(readDeadline(fields, "none") ?? fields.fail("ttl", noDeadlineGiven)) };
     }
     case "max":
     case "min":
@@ -182,7 +189,14 @@ export function readIncrement(fields: Fields, key?: string): OperationOf<"incr">
     min: bound("min"),
     max: bound("max"),
   } as const;
-  return withTtl(incr, fields);
+  if (fields.has("expiresAt")) {
+    fields.fail(
+      "expiresAt",
+      "is not a field of `incr`; use `ttl`, or a transaction with a `touch` after the `incr`",
+    );
+  }
+  const ttlMs = fields.duration("ttl");
+  return ttlMs === undefined ? incr : { ...incr, ttlMs };
 }
 
 function readPut(fields: Fields): TransactionOperation {
@@ -190,16 +204,30 @@ function readPut(fields: Fields): TransactionOperation {
   return readLifetime(fields, { op: "put", key: fields.key(), value: fields.value(), contentType });
 }
 
-/** Adds `ttl` or `lease` to a put. */
+/** Adds `ttl`, `expiresAt` or `lease` to a put. */
 export function readLifetime(fields: Fields, put: OperationOf<"put">): OperationOf<"put"> {
-  if (!fields.has("lease")) return withTtl(put, fields);
-  if (fields.has("ttl")) fields.fail("lease", "and `ttl` are both given; give one of them");
+  if (!fields.has("lease")) {
+    const deadline = readDeadline(fields, "keep");
+    return deadline === null ? put : { ...put, ...deadline };
+  }
+  if (fields.has("ttl")) fields.fail("lease", givenBeside("ttl"));
+  if (fields.has("expiresAt")) fields.fail("expiresAt", givenBeside("lease"));
   return { ...put, lease: fields.count("lease", { min: 1, max: Number.MAX_SAFE_INTEGER }) };
 }
 
-function withTtl<T extends TransactionOperation>(operation: T, fields: Fields): T {
-  const ttlMs = fields.duration("ttl");
-  return ttlMs === undefined ? operation : { ...operation, ttlMs };
+const givenBeside = (other: string): string => `and \`${other}\` are both given; give one of them`;
+
+/** Null if neither `ttl` nor `expiresAt` is given. */
+function readDeadline(fields: Fields, word: TtlWord): ReturnType<typeof deadlineOf> | null {
+  const ttl = fields.get("ttl");
+  const expiresAt = fields.get("expiresAt");
+  if (expiresAt === undefined) {
+    if (ttl === undefined) return null;
+    return deadlineOf(parseTtl(ttl, word) ?? fields.wrong("ttl", ttlForm(word)), undefined);
+  }
+  if (ttl !== undefined) fields.fail("expiresAt", givenBeside("ttl"));
+  const date = parseDate(expiresAt);
+  return typeof date === "number" ? { expiresAtMs: date } : fields.wrong("expiresAt", date.advice);
 }
 
 /** `prefix`, `start` and `end`: any of them, and at least one. */

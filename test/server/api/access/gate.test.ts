@@ -132,6 +132,20 @@ test("a lease exists only for the name that made it, and for admins", async () =
   assert.equal((await second.ask("DELETE", lease)).json["deleted"], 1);
 });
 
+test("a put that keeps the deadline leaves the lease of another name, as append does", async () => {
+  const { token } = scene();
+  await token("ops", { admin: true });
+  const shop = await token("shop", { write: ["app/"] });
+  const other = await token("other", { write: ["app/"] });
+  const reader = await token("reader", { read: ["app/"] });
+  const id = String((await shop.ask("POST", "/v1/leases", asJson({ ttl: "1m" }))).json["id"]);
+  await shop.ask("PUT", `/v1/kv/app/a?lease=${id}`, { body: "v" });
+  assert.is((await other.ask("POST", "/v1/kv/app/a?op=append&value=w")).status, 200);
+  assert.is((await other.ask("PUT", "/v1/kv/app/a?ttl=keep", { body: "x" })).status, 200);
+  assert.is((await reader.ask("POST", "/v1/kv/app/a?op=touch&ttl=none")).status, 403);
+  assert.is((await shop.ask("DELETE", `/v1/leases/${id}`)).json["deleted"], 1);
+});
+
 test("no token lasts longer because its lease is kept alive", async () => {
   const { token } = scene();
   const ops = await token("ops", { admin: true });
