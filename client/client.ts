@@ -87,6 +87,7 @@ import {
   codecsOfQueue,
 } from "./known-options.ts";
 import { follow, type LineReader } from "./watch/line-stream.ts";
+import { gatheredSelection, hasBound } from "./keys/deleted-selection.ts";
 import { listingOf, type FullListing } from "./keys/listing.ts";
 import { jsonOf } from "./requests/reply.ts";
 import { requestAtCall, wellFormed } from "./requests/request-parts.ts";
@@ -448,7 +449,10 @@ export class Client {
   /** Does what `list` does, without the values. */
   keys(options: ListOptions = {}): FullListing<string> {
     checkOptions("keys", options, this.#warn);
-    return listingOf(this.#keys.list({ ...options, keysOnly: true }), ({ key }) => key);
+    return listingOf(
+      this.#keys.list({ ...optionsAtCall(options), keysOnly: true }),
+      ({ key }) => key,
+    );
   }
 
   async count(selection: Selection & GetOptions = {}): Promise<number> {
@@ -464,7 +468,8 @@ export class Client {
 
   /**
    * Deletes all keys of a range. If there are more than 10,000, the call rejects and deletes nothing, unless
-   * it has a `limit`. Over several shards, this holds for each one, and an error has `parts`.
+   * it has a `limit`. Over several shards, this holds for each one, and an error has `parts`. With the options of a
+   * listing, it deletes only the keys that `list` shows.
    */
   async deleteRange(
     selection: Selection,
@@ -472,8 +477,10 @@ export class Client {
   ): Promise<{ readonly deleted: number; readonly revision: number }> {
     checkSelection(selection, "not_applied");
     checkOptions("the selection of deleteRange", selection, this.#warn);
-    options = checkOptions("deleteRange", this.#indexes.without(options, arguments), this.#warn);
-    return this.#keys.deleteRange(optionsAtCall(selection), optionsAtCall(options));
+    const [keys, rest] = gatheredSelection(selection, this.#indexes.without(options, arguments));
+    options = checkOptions("deleteRange", rest, this.#warn);
+    // The second argument only narrows a selection. The nodes reject a selection without a bound.
+    return this.#keys.deleteRange(hasBound(selection) ? keys : {}, options);
   }
 
   /**

@@ -10,6 +10,7 @@ import {
 import type { Entry } from "./values/entry.ts";
 import { badArgument, decoded, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
+import { gatheredSelection } from "./keys/deleted-selection.ts";
 import { listingWith, type FullListing, type Listing } from "./keys/listing.ts";
 import { checkChange, checkKeys, checkSelection } from "./known-options.ts";
 import type { Mirror, MirrorOptions } from "./watch/mirror.ts";
@@ -193,13 +194,13 @@ export class TypedStore<T> {
   }
 
   list(options: ListOptions = {}): FullListing<TypedEntry<T>> {
-    const listing = this.#client.list({ ...options, ...this.#selected("list", options) });
+    const listing = this.#client.list(this.#listed(checkOptions("list", options)));
     return listingWith(listing, (entry) => this.#typed(entry), this.#prefix.length);
   }
 
   keys(options: ListOptions = {}): FullListing<string> {
     const cut = this.#prefix.length;
-    const listing = this.#client.keys({ ...options, ...this.#selected("keys", options) });
+    const listing = this.#client.keys(this.#listed(checkOptions("keys", options)));
     return listingWith(listing, (key) => key.slice(cut), cut);
   }
 
@@ -219,8 +220,9 @@ export class TypedStore<T> {
   }
 
   async deleteRange(selection: Selection = {}, options?: DeleteRangeOptions): Deleted {
-    const within = this.#selected("the selection of deleteRange", selection);
-    return this.#client.deleteRange({ ...selection, ...within }, withoutIndex(options, arguments));
+    checkOptions("the selection of deleteRange", selection);
+    const [keys, rest] = gatheredSelection(selection, withoutIndex(options, arguments));
+    return this.#client.deleteRange(this.#listed(keys), rest);
   }
 
   watch(
@@ -312,6 +314,13 @@ export class TypedStore<T> {
   #selected(method: Parameters<typeof checkOptions>[0], options: Selection): Selection {
     checkOptions(method, options);
     return this.#within(options);
+  }
+
+  /** The options of a listing, with whole keys. */
+  #listed(options: ListOptions): ListOptions {
+    const { after } = options;
+    const place = typeof after === "string" && { after: this.#prefix + after };
+    return { ...optionsAtCall(options), ...this.#within(options), ...place };
   }
 
   #within({ prefix = "", start, end }: Selection): Selection {

@@ -1,8 +1,12 @@
 /** Deletes a range of keys, also if it spans shards. */
 
+import { deleteListed, type DeletionPort } from "./delete-listed.ts";
+import { hasBound } from "./deleted-selection.ts";
+import { isSet } from "../requests/deletion-guards.ts";
+import { selectingNames } from "../requests/option-names.ts";
 import { pagesOf } from "./listing.ts";
 import type { RawRequest } from "../requests/call.ts";
-import type { DeleteRangeOptions } from "../requests/options.ts";
+import type { DeleteRangeOptions, ListOptions } from "../requests/options.ts";
 import type { RequestPort } from "../requests/port.ts";
 import { queryText, selectionParameters } from "../requests/request-parts.ts";
 import {
@@ -21,7 +25,35 @@ function deletionOf(selection: Selection, limit: number | undefined): RawRequest
   return { method: "DELETE", path: `/v1/kv${queryText(parameters, "not_applied")}` };
 }
 
+/** Deletes the keys that `list` shows for `selection`. Of two limits, the smaller one counts. */
 export async function deleteSelected(
+  port: DeletionPort,
+  selection: ListOptions,
+  options: DeleteRangeOptions,
+): Promise<WholeWrite> {
+  const bounds = selectionParameters(selection);
+  const names = selectingNames.filter((name) => !(name in bounds) && isSet(selection[name]));
+  // The nodes reject a selection without a bound.
+  if (names.length === 0 || !hasBound(bounds)) return deleteInBounds(port, bounds, options);
+  const limit = Math.min(...[selection.limit, options.limit].filter(isSet).map(Number));
+  const hasLimit = limit !== Infinity;
+  const needsListing = (name: string): boolean => {
+    if (name === "limit") return hasLimit && (limit === 0 || limit > deletedKeysMax);
+    return name !== "reverse" || hasLimit;
+  };
+  const cause = names.find(needsListing);
+  if (cause === undefined)
+    return deleteInBounds(port, bounds, hasLimit ? { ...options, limit } : options);
+  const { idempotencyKey, signal } = options;
+  if (isSet(idempotencyKey)) {
+    const detail = `a deletion with this \`${cause}\` takes several requests, so it cannot have an \`idempotencyKey\`; remove one`;
+    throw badArgument(detail, "idempotencyKey", { outcome: "not_applied" });
+  }
+  const given = Object.fromEntries(names.map((name) => [name, selection[name]]));
+  return deleteListed(port, { ...bounds, ...given, limit }, signal === undefined ? {} : { signal });
+}
+
+async function deleteInBounds(
   port: RequestPort,
   selection: Selection,
   options: DeleteRangeOptions,

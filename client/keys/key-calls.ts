@@ -44,6 +44,7 @@ import {
   type CallOptions,
   type DeleteOptions,
   type DeleteRangeOptions,
+  type ListOptions,
   type GetOptions,
   type HistoryOptions,
   type IncrementOptions,
@@ -52,7 +53,7 @@ import {
   type WaitOptions,
   type WriteCallOptions,
 } from "../requests/options.ts";
-import { checkOptions } from "../requests/option-names.ts";
+import { checkOptions, ignoreArgument } from "../requests/option-names.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
 import { queryText, readParameters, selectionParameters } from "../requests/request-parts.ts";
@@ -190,7 +191,7 @@ export class KeyCalls {
   /** Reads a key with its lifetime. */
   async #row(key: string, options: GetOptions): Promise<JsonEntry | undefined> {
     // No key lies between a key and the same key with the smallest character behind it.
-    const range = { start: key, end: `${key}\u0001`, limit: 1 };
+    const range = { start: key, end: `${key}\u0001`, after: undefined, limit: 1 };
     for await (const { rows } of pagesOf(this.#port.read, { ...options, ...range })) return rows[0];
     return undefined;
   }
@@ -246,7 +247,7 @@ export class KeyCalls {
     const operation: typeof view.operation = (given) => {
       // A node refuses unknown fields of the other operations.
       if (given.op === "incr") checkOptions("the operation incr", given, warn);
-      return view.operation(given);
+      return view.operation(given.op === "deleteRange" ? optionsAtCall(given) : given);
     };
     return new Transaction(
       (json, given) => {
@@ -274,6 +275,13 @@ export class KeyCalls {
 
   /** The first page waits for the earlier writes in the range. */
   async *list(options: PageOptions): AsyncGenerator<Page, void> {
+    // Released programs may share the options of a `get` that waits, in which `after` is a revision.
+    if (typeof (options.after ?? "") !== "string")
+      ignoreArgument(
+        { method: "list", field: "after" },
+        "`after` is a key; use a string",
+        this.#port.warn,
+      );
     await this.#onRange(options, "look", options, async () => {});
     yield* pagesOf(this.#port.read, options);
   }
@@ -290,10 +298,11 @@ export class KeyCalls {
   }
 
   deleteRange(
-    selection: Selection,
+    selection: ListOptions,
     options: DeleteRangeOptions,
   ): Promise<{ readonly deleted: number; readonly revision: number }> {
-    const send = () => deleteSelected(this.#port, selection, options);
+    const port = { ...this.#port, txn: this.#writes.updates.txn };
+    const send = () => deleteSelected(port, selection, options);
     return this.#onRange(selection, "write", options, send);
   }
 

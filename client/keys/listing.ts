@@ -1,12 +1,19 @@
 /** Listings. The client fetches them in pages, and remembers from which revision to watch. */
 
+import { base64Of, bytesOf } from "../values/bytes.ts";
+import { compareAsNodes } from "../values/key-order.ts";
 import { isJsonRow, type JsonEntry } from "../values/entry.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import type { OfAnyRelease } from "../values/released-type.ts";
 import type { ListOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
-import { queryText, readParameters, selectionParameters } from "../requests/request-parts.ts";
+import {
+  queryText,
+  readParameters,
+  selectionParameters,
+  wellFormed,
+} from "../requests/request-parts.ts";
 import type { RequestPort } from "../requests/port.ts";
 
 const pageRowsDefault = 1_000;
@@ -71,10 +78,12 @@ export async function* pagesOf(
   let instant = options.revision;
   const isOfInstant = oneInstant === true || instant !== undefined;
   const pin = isOfInstant ? ClusterPin.ofRevision(instant) : options.pin;
-  let cursor: string | undefined;
+  const beginning = beginningOf(options);
+  let cursor: string | undefined = beginning["cursor"];
   for (let left = limit; left > 0;) {
     const query = queryText({
       ...selectionParameters(options),
+      ...beginning,
       ...readParameters({ ...options, revision: instant }),
       reverse: reverse === true ? "true" : undefined,
       keys: keysOnly === true ? "true" : undefined,
@@ -92,6 +101,22 @@ export async function* pagesOf(
     cursor = typeof json["cursor"] === "string" ? json["cursor"] : undefined;
     if (cursor === undefined) return;
   }
+}
+
+/** The parameters for `after`. In all versions, a cursor is a key with the prefix, as base64url. */
+function beginningOf({
+  after,
+  prefix = "",
+  reverse,
+}: ListOptions): Readonly<Record<string, string>> {
+  if (typeof after !== "string") return {};
+  if (wellFormed(after, "after") !== "" && after.startsWith(prefix)) {
+    const base64 = base64Of(bytesOf(after));
+    return { cursor: base64.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "") };
+  }
+  const isBeforeAll = compareAsNodes(after, prefix) <= 0;
+  // The request for an empty range still tells the revision.
+  return isBeforeAll === (reverse === true) ? { start: "0", end: "0" } : {};
 }
 
 export const areRevisions = (json: unknown): json is readonly number[] =>

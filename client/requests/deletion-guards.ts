@@ -7,9 +7,13 @@ const guardWord =
   /^(?:dry|dryrun|simulate|preview|whatif|if|ifmatch|ifnonematch|onlyif|unless|when|where|conditions?|cas|etag|rev|revision|versionstamp|expected)$/;
 const comparison = /^(?:if|expected|prev|mod)(?:rev|revision|version|value|index|etag)$/;
 
+/** Programs without types pass null or false for an option that they do not set. */
+export const isSet = (value: unknown): boolean =>
+  value !== undefined && value !== null && value !== false;
+
 /** A guard that is off, such as `dryRun: false`, holds nothing back. */
 export function isGuard(name: string, value: unknown): boolean {
-  if (value === undefined || value === null || value === false) return false;
+  if (!isSet(value)) return false;
   const word = name.replace(/[-_]/g, "").toLowerCase();
   return guardWord.test(word) || comparison.test(word);
 }

@@ -7,13 +7,13 @@
  *
  * - The methods in `strictMethods` reject options of which the library knows no name. The methods in `exactMethods` reject
  *   every unknown option.
- * - A deletion rejects a guard, such as `dryRun`.
+ * - A deletion rejects a guard, such as `dryRun`, and an option with which a read shows only a part of the deleted data.
  * - A client with `strictOptions` rejects every option that it would ignore.
  */
 
 import { badArgument } from "../values/error.ts";
 import { warnOnce, type Warn } from "../values/warning.ts";
-import { isGuard } from "./deletion-guards.ts";
+import { isGuard, isSet } from "./deletion-guards.ts";
 
 const call = ["signal"] as const;
 const write = [...call, "idempotencyKey"] as const;
@@ -21,10 +21,24 @@ const read = [...call, "level", "minRevision", "maxStale"] as const;
 const range = ["prefix", "start", "end"] as const;
 const conditional = [...write, "ifMatch", "ifNoneMatch"] as const;
 const keyRead = [...read, "revision"] as const;
-const list = [...range, ...keyRead, "reverse", "limit", "delimiter", "oneInstant"] as const;
+const list = [
+  ...range,
+  ...keyRead,
+  "after",
+  "reverse",
+  "limit",
+  "delimiter",
+  "oneInstant",
+] as const;
 const watched = [...range, ...call, "key", "since", "prev"] as const;
 const waiting = [...call, "ttl", "wait"] as const;
 const ofJob = ["retry", "keysIfFailed", "contentType", "priority", "keepResult"] as const;
+
+const without = <Name extends string>(names: readonly Name[], others: readonly string[]): Name[] =>
+  names.filter((name) => !others.includes(name));
+
+/** The options of `list` that decide which keys it shows. A new option of `list` is one of them, unless it is excluded here. */
+export const selectingNames = without(list, [...read, "oneInstant"]);
 
 const ofKeyWrites = {
   put: [...conditional, "contentType", "ttl", "lease"],
@@ -34,7 +48,7 @@ const ofKeyWrites = {
   touch: write,
   getAndDelete: write,
   deleteRange: [...write, "limit"],
-  "the selection of deleteRange": range,
+  "the selection of deleteRange": selectingNames,
   commit: write,
   "the commit of a deletion": write,
 } as const;
@@ -73,6 +87,7 @@ const ofOtherWrites = {
   "job.finish": ["result"],
   "job.commit": [...call, "result"],
   "series.delete": write,
+  "the selection of series.delete": ["prefix"],
   "series.lengthen": write,
   "objects.delete": call,
   "objects.retry": call,
@@ -152,7 +167,21 @@ const deletions: ReadonlySet<Method> = new Set<Method>([
   ...keyDeletions,
   ...(["the selection of deleteRange", "the commit of a deletion", "series.delete"] as const),
   ...(["objects.delete", "objects.discard", "cluster.compact", "a change of the members"] as const),
+  "the selection of series.delete",
 ]);
+
+const timesOfSeries = without(optionNames["series.get"], [...read, "points"]);
+
+/** With these options, a read shows only a part of what the deletion would remove. */
+const narrowingNames: Partial<Record<Method, readonly string[]>> = {
+  "series.delete": timesOfSeries,
+  "the selection of series.delete": without([...timesOfSeries, ...selectingNames], ["reverse"]),
+  // A loop may pass the options of `objects.list` to the deletion of each listed object.
+  "objects.delete": without(optionNames["objects.rows"], [
+    ...optionNames["objects.list"],
+    "reverse",
+  ]),
+};
 
 const namesIn = (table: Readonly<Record<string, readonly string[]>>): string[] =>
   Object.values(table).flat();
@@ -214,7 +243,9 @@ export function checkOptions<T extends object>(method: Method, options: T, warn?
     // In a shared object, a name such as `revision` may be meant for another call.
     const isOfOtherCall = isShared && allOptionNames.includes(name);
     const guardsDeletion = deletions.has(method) && isGuard(name, value) && !isOfOtherCall;
-    const isNeverIgnored = guardsDeletion || (!isUnset && (isExact || hasStrictOptions(warn)));
+    const narrows = isSet(value) && narrowingNames[method]?.includes(name) === true;
+    const isNeverIgnored =
+      guardsDeletion || narrows || (!isUnset && (isExact || hasStrictOptions(warn)));
     if (isNeverIgnored || ((isStrict || namesKeyspace) && !isShared)) {
       const detail = `there is no option \`${name}\` in ${method}; ${advice}`;
       throw badArgument(detail, name, { outcome: outcomeOf(method) });

@@ -133,6 +133,8 @@ export interface WaitOptions extends RecencyOptions {
 }
 
 export interface ListOptions extends Selection, GetOptions {
+  /** The last key or group of the page before. The list continues after it, or with `reverse` before it. */
+  readonly after?: string | undefined;
   /** List in descending order, starting with the last key. */
   readonly reverse?: boolean;
   /** The maximum number of entries. Default: no limit. */

@@ -131,6 +131,8 @@ export class Series {
     options: RequestOptions = {},
   ): Promise<{ readonly deleted: number; readonly revision: number }> {
     options = checkOptions("series.delete", options, this.#port.warn);
+    if (typeof choice !== "string")
+      checkOptions("the selection of series.delete", choice, this.#port.warn);
     const parameters = typeof choice === "string" ? { name: choice } : { prefix: choice.prefix };
     const call = { method: "DELETE", path: path + queryText(parameters, "not_applied") } as const;
     return writeOnShards(this.#port, call, optionsAtCall(options));

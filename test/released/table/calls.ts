@@ -58,6 +58,14 @@ export const callPrograms: readonly TableProgram[] = [
     results: ignoredGuard,
   },
   {
+    name: "deleteRange with the limit of a listing",
+    run: onStored(1, async ({ kv }) => {
+      await kv.put("k2", "2");
+      return kv.deleteRange({ prefix: "k", limit: 1 } as never);
+    }),
+    results: { "4ab1c1f5": ["ok"], today: ["ok", "k2=2"] },
+  },
+  {
     name: "delete with revision in place of ifMatch",
     run: onStored(1, ({ kv }) => kv.delete("k", { revision: 1 } as never)),
     results: ignoredGuard,

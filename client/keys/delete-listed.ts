@@ -1,0 +1,73 @@
+/**
+ * Deletes the keys of a listing that no request for a range can describe, such as a listing with a `delimiter`. The
+ * transactions name each key, so a key that is created meanwhile stays.
+ */
+
+import { pagesOf } from "./listing.ts";
+import type { Transaction } from "./transaction.ts";
+import type { CallOptions, ListOptions } from "../requests/options.ts";
+import type { RequestPort } from "../requests/port.ts";
+import type { WholeWrite } from "../requests/split-write.ts";
+import { asOneWrite } from "../values/call-effect.ts";
+import type { JsonEntry } from "../values/entry.ts";
+import { KvError } from "../values/error.ts";
+import { deletedKeysMax } from "../values/selection.ts";
+
+/** The nodes accept this many conditions and operations in a transaction. */
+const stepKeysMax = 128;
+
+export interface DeletionPort extends RequestPort {
+  /** The transaction does not wait for earlier calls. */
+  readonly txn: () => Transaction;
+}
+
+export function deleteListed(
+  port: DeletionPort,
+  selection: ListOptions,
+  call: CallOptions,
+): Promise<WholeWrite> {
+  return asOneWrite(async (effect) => {
+    const { rows, listedAt } = await listedRows(port, { ...selection, ...call });
+    const sum = { deleted: 0, revision: listedAt };
+    /** False if a key was written after the `revision` of the selection. The listing has not shown that value. */
+    const deleteTogether = async (step: readonly JsonEntry[]): Promise<boolean> => {
+      const compared = selection.revision === undefined ? [] : step;
+      const transaction = port
+        .txn()
+        .when(...compared.map(({ key, revision }) => ({ key, revision })))
+        .do(...step.map(({ key }) => ({ op: "delete", key }) as const));
+      const { succeeded, results, revision } = await effect.of(transaction.commit(call));
+      for (const result of results) if (result.op === "delete") sum.deleted += result.deleted;
+      sum.revision = Math.max(sum.revision, revision);
+      return succeeded;
+    };
+    for (let at = 0; at < rows.length; at += stepKeysMax) {
+      const step = rows.slice(at, at + stepKeysMax);
+      try {
+        if (await deleteTogether(step)) continue;
+      } catch (error) {
+        if (!KvError.is(error, "cross_shard")) throw error;
+      }
+      const singles = step.map((row) => deleteTogether([row]));
+      // The outcome of an error is known only after all writes have ended.
+      await Promise.allSettled(singles);
+      await Promise.all(singles);
+    }
+    return sum;
+  });
+}
+
+async function listedRows(port: RequestPort, { limit = Infinity, ...options }: ListOptions) {
+  const rows: JsonEntry[] = [];
+  let listedAt = 0;
+  // With a limit of 0, one page still has to tell the revision.
+  const asked = { ...options, limit: limit === 0 ? 1 : limit, keysOnly: true };
+  for await (const page of pagesOf(port.read, asked)) {
+    listedAt = Math.max(...page.revisions);
+    const keysMax = deletedKeysMax * page.revisions.length;
+    if (rows.push(...page.rows) <= keysMax) continue;
+    const detail = `more than ${keysMax} keys are selected; delete them in parts, with a \`limit\` of at most ${deletedKeysMax}`;
+    throw new KvError("too_large", detail);
+  }
+  return { rows: rows.slice(0, limit), listedAt };
+}

@@ -1,0 +1,53 @@
+/**
+ * Which keys `deleteRange` deletes. Programs pass the options of a listing to it, in either argument. A deletion that ignored
+ * one of the `selectingNames` would delete keys that the listing has not shown.
+ */
+
+import { isSet } from "../requests/deletion-guards.ts";
+import { checkOptions, selectingNames } from "../requests/option-names.ts";
+import { optionsAtCall, type ListOptions } from "../requests/options.ts";
+import { badArgument } from "../values/error.ts";
+import { compareAsNodes } from "../values/key-order.ts";
+import type { Selection } from "../values/selection.ts";
+
+type Fields = Record<string, unknown>;
+
+export const hasBound = ({ prefix, start, end }: Selection): boolean =>
+  (prefix ?? start ?? end) !== undefined;
+
+/** Copies both arguments, and moves the selecting options into the selection. `limit` stays, because both arguments have it. */
+export function gatheredSelection<T>(selection: Selection, options: T): [ListOptions, T] {
+  const gathered = copyOf(selection);
+  if (typeof options !== "object" || options === null || Array.isArray(options))
+    return [gathered, options];
+  // This rejects a lone `revision`, which may be meant as a condition.
+  const rest = copyOf(checkOptions("deleteRange", options));
+  for (const name of selectingNames) {
+    const [own, other] = [gathered[name], rest[name]];
+    if (name === "limit" || !isSet(other)) continue;
+    if (isSet(own) && !isWithin(name, own, other)) {
+      const detail = `the arguments of deleteRange differ in \`${name}\`; give it only in the selection`;
+      throw badArgument(detail, name, { outcome: "not_applied" });
+    }
+    if (!isSet(own)) gathered[name] = other;
+    // The name stays, because `checkOptions` recognizes a shared object by its names.
+    rest[name] = undefined;
+  }
+  return [gathered, rest as T];
+}
+
+function copyOf(options: object): Fields {
+  const copy = optionsAtCall(options) as Fields;
+  if (!isSet(copy["after"]) || typeof copy["after"] === "string") return copy;
+  // In the options of a `get` that waits, `after` is a revision.
+  if (isSet(copy["wait"])) return { ...copy, after: undefined };
+  throw badArgument("`after` is a key; use a string", "after", { outcome: "not_applied" });
+}
+
+/** Whether the value `other` of an option selects all keys that the value `own` selects. */
+function isWithin(name: string, own: unknown, other: unknown): boolean {
+  if (typeof own !== "string" || typeof other !== "string") return own === other;
+  if (name === "prefix") return own.startsWith(other);
+  if (name === "start") return compareAsNodes(own, other) >= 0;
+  return name === "end" ? compareAsNodes(own, other) <= 0 : own === other;
+}
