@@ -8,6 +8,7 @@ import {
   type Codec,
 } from "./values/codec.ts";
 import type { Entry } from "./values/entry.ts";
+import { warnOfErasure, type Erasure } from "./values/erasures.ts";
 import { badArgument, decoded, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
 import { gatheredSelection } from "./keys/deleted-selection.ts";
@@ -153,16 +154,33 @@ export class TypedStore<T> {
     checkChange(change);
     options = checkOptions("update", options, this.#warn);
     const { contentType } = this.#codec;
+    /** Only the last try can have been stored. */
+    const last: { erasure: Erasure | null } = { erasure: null };
     const encodedChange: ChangeOf<Entry | undefined, Value> = (entry) => {
+      last.erasure = null;
+      const onErased = (names: readonly string[]): void => {
+        if (entry !== undefined && names.length > 0)
+          last.erasure = { key: entry.key, revision: entry.revision, names: [...new Set(names)] };
+      };
       const given = readable(this.#typed(entry))?.value;
-      const codec = codecOfUpdate(this.#codec, entry && { bytes: entry.value, given }, this.#warn);
+      const codec = codecOfUpdate(this.#codec, entry && { bytes: entry.value, given }, {
+        warn: this.#warn,
+        onErased,
+      });
       const encoded = (changed: T | undefined): Uint8Array | undefined =>
         changed === undefined ? undefined : encodedBy(codec, changed);
       const changed = change(given);
       return isPromised(changed) ? changed.then(encoded) : encoded(changed);
     };
     const more = { contentType, ...options };
-    return this.#typed(await this.#client.update(this.#prefix + key, encodedChange, more));
+    try {
+      return this.#typed(await this.#client.update(this.#prefix + key, encodedChange, more));
+    } catch (error) {
+      if (KvError.is(error) && error.outcome === "not_applied") last.erasure = null;
+      throw error;
+    } finally {
+      if (last.erasure !== null) warnOfErasure(last.erasure, this.#warn);
+    }
   }
 
   delete(key: string, options?: DeleteOptions): ReturnType<UntypedStore["delete"]> {

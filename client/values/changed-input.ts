@@ -36,6 +36,8 @@ export interface InputRules {
    */
   readonly keeps: (name: string, isReplaced: boolean) => boolean;
   readonly originals?: Originals;
+  /** Gets each part that is removed, added or overwritten as a whole. */
+  readonly onUnmerged?: ((part: InputChange) => void) | undefined;
 }
 
 export function changedInput(
@@ -45,11 +47,18 @@ export function changedInput(
 ): unknown {
   const { input, before, after } = change;
   const isNew = isInReplaced && rules.originals?.get(after) !== before;
+  const remove = (name: string): void =>
+    rules.onUnmerged?.({
+      input: partOf(input, name),
+      before: partOf(before, name),
+      after: undefined,
+    });
   if (hasFields(input) && hasFields(before) && hasFields(after) && !isOpaque(after)) {
     const named = Object.keys(after).map((name) => {
       const part = { input: partOf(input, name), before: partOf(before, name), after: after[name] };
       return [name, changedInput(part, rules, isNew)] as const;
     });
+    for (const name of Object.keys(before)) if (!Object.hasOwn(after, name)) remove(name);
     const isUnnamed = (name: string): boolean =>
       !Object.hasOwn(before, name) && !Object.hasOwn(after, name);
     const unnamed = Object.entries(input).filter(
@@ -59,14 +68,23 @@ export function changedInput(
   }
   const areArrays = Array.isArray(input) && Array.isArray(before) && Array.isArray(after);
   if (areArrays && areParallel(input, before)) {
-    return originsOf(after, before, rules.originals).map((origin, at) => {
-      if (origin === undefined) return after[at] as unknown;
+    const origins = originsOf(after, before, rules.originals);
+    const paired = new Set(origins);
+    for (const at of before.keys()) if (!paired.has(at)) remove(`${at}`);
+    return origins.map((origin, at) => {
+      if (origin === undefined)
+        return unmerged({ input: undefined, before: undefined, after: after[at] }, rules);
       const part: InputChange = { input: input[origin], before: before[origin], after: after[at] };
       return changedInput(part, rules, isNew || isReplaced(part));
     });
   }
-  if (!isAlike(before, after)) return after;
+  if (!isAlike(before, after)) return unmerged(change, rules);
   return input === undefined && rules.addsFields ? after : input;
+}
+
+function unmerged(part: InputChange, { onUnmerged }: InputRules): unknown {
+  onUnmerged?.(part);
+  return part.after;
 }
 
 /** Whether each output is at the position of its input. A schema may also filter or sort an array. */

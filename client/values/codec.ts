@@ -4,7 +4,7 @@ import { bytesOf, strictTextOf } from "./bytes.ts";
 import { badArgument, reasonIn } from "./error.ts";
 import { jsonText, type Check } from "./read-back.ts";
 import { inputOfPut, inputOfUpdate, storedValue, type SchemaWrite } from "./schema-input.ts";
-import { warnOnce, type Warn } from "./warning.ts";
+import { warnOnce, warnOnConsole, type Warn } from "./warning.ts";
 
 export interface Codec<T> {
   readonly contentType: string;
@@ -49,7 +49,7 @@ export interface JsonOptions {
   /**
    * Whether `update` keeps or drops the stored fields that the schema does not name. With `keep`, a new element of an array can
    * inherit them from the element that it replaces. With `drop`, `update` also stores unchanged fields as the schema has
-   * normalized them. By default, `update` keeps the fields, except in replaced elements, and gives one warning.
+   * normalized them. By default, `update` keeps the fields, except in replaced elements, and warns of both.
    */
   readonly unknownFields?: "keep" | "drop" | undefined;
 }
@@ -92,8 +92,6 @@ function schemaIn<T>(codec: Codec<T>): CodecSchema | undefined {
   return made?.decode === decode ? made : undefined;
 }
 
-const warnOnConsole: Warn = (message) => console.warn(message);
-
 const writeOf = ({ check, unknownFields }: CodecSchema, warn = warnOnConsole): SchemaWrite => ({
   check,
   unknownFields,
@@ -111,11 +109,11 @@ export function codecOfPut<T>(codec: Codec<T>, warn: Warn | undefined): Encoder<
 export function codecOfUpdate<T>(
   codec: Codec<T>,
   stored: { readonly bytes: Uint8Array; readonly given: unknown } | undefined,
-  warn: Warn | undefined,
+  { warn, onErased }: { readonly warn: Warn | undefined } & Required<Pick<SchemaWrite, "onErased">>,
 ): Encoder<T> {
   const schema = schemaIn(codec);
   if (schema === undefined) return codec;
-  const write = writeOf(schema, warn);
+  const write = { ...writeOf(schema, warn), onErased };
   const old = stored && storedValue(write, strictTextOf(stored.bytes), stored.given);
   return { encode: (value) => bytesOf(inputOfUpdate(write, old, value)) };
 }

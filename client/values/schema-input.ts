@@ -17,7 +17,9 @@ import {
   type InputRules,
   type Originals,
 } from "./changed-input.ts";
-import { isAlike, kindOf } from "./likeness.ts";
+import { erasedNames } from "./erasures.ts";
+import { listOf } from "./warning.ts";
+import { isAlike, kindOf, partOf } from "./likeness.ts";
 import {
   areDerived,
   attempt,
@@ -34,6 +36,8 @@ export interface SchemaWrite {
   readonly unknownFields: "keep" | "drop" | undefined;
   /** Gives a warning, unless an earlier warning had the same `topic`. */
   readonly warn: (message: string, topic?: string) => void;
+  /** Gets the stored fields that an update drops unasked. The list may be empty, or repeat a name. */
+  readonly onErased?: (names: readonly string[]) => void;
 }
 
 const inputAdvice = "to store the input of a schema that transforms values, write with `json()`";
@@ -78,7 +82,10 @@ export function inputOfUpdate(
   const kept = new UpdatedInput(write, change, { originals, addsFields: isOutputStorable });
   if (isExact(kept.input)) return kept.text();
   // The stored input has a form that hides the change, such as an older name of a field.
-  if (isOutputStorable) return jsonText(after);
+  if (isOutputStorable) {
+    write.onErased?.(erasedNames([change]));
+    return jsonText(after);
+  }
   const withDefaults = new UpdatedInput(write, change, { originals, addsFields: true });
   if (attempt(() => verifyUpdate(write, withDefaults.input, change)) !== null)
     return withDefaults.text();
@@ -108,24 +115,24 @@ class UpdatedInput {
   /** The stored fields that no output names. A field is either kept in `input`, or dropped with a replaced element. */
   readonly #kept = new Set<string>();
   readonly #replaced = new Set<string>();
+  readonly #unmerged: InputChange[] = [];
 
   constructor(write: SchemaWrite, change: InputChange, rules: Omit<InputRules, "keeps">) {
     this.#write = write;
     this.#change = change;
     this.#rules = rules;
-    this.input = this.#without([]);
+    this.input = this.#without([], (part) => {
+      // With `keep` and an `id`, the program has said which elements are the same.
+      const isRemoved = write.unknownFields === "keep" && partOf(part.before, "id") !== undefined;
+      if (!isRemoved) this.#unmerged.push(part);
+    });
   }
 
   /** The JSON to store. Keeps or drops the unknown fields. */
   text(): string {
-    const { check, unknownFields, warn } = this.#write;
+    const { check, unknownFields, warn, onErased } = this.#write;
     if (unknownFields === "drop") return jsonText(this.#without(this.#unknownNames(check)));
-    if (this.#replaced.size > 0) {
-      const what = `drops the stored fields ${listOf([...this.#replaced])} of an element whose replacement has no equal field`;
-      warn(
-        `kv: update ${what}; to keep them, change the element in place, name an \`id\` in the schema, or use json(schema, { unknownFields: "keep" })`,
-      );
-    }
+    onErased?.([...this.#replaced, ...erasedNames(this.#unmerged)]);
     const unknown = unknownFields === "keep" ? [] : this.#unknownNames(check);
     if (unknown.length > 0) {
       const advice = 'choose with json(schema, { unknownFields: "keep" }) or "drop"';
@@ -136,14 +143,14 @@ class UpdatedInput {
     return jsonText(this.input);
   }
 
-  #without(names: readonly string[]): unknown {
+  #without(names: readonly string[], onUnmerged?: InputRules["onUnmerged"]): unknown {
     const dropped = new Set(names);
     const keeps = (name: string, isReplaced: boolean): boolean => {
       const isLost = isReplaced && this.#write.unknownFields !== "keep";
       (isLost ? this.#replaced : this.#kept).add(name);
       return !isLost && !dropped.has(name);
     };
-    return changedInput(this.#change, { ...this.#rules, keeps });
+    return changedInput(this.#change, { ...this.#rules, keeps, onUnmerged });
   }
 
   /** The kept fields that no read needs. A schema may also require a field, or compute its output from it, without returning it. */
@@ -188,16 +195,6 @@ function warnOfPlace({ warn }: SchemaWrite, place: Place | undefined): void {
 
 const subjectOf = ({ path }: Place): string =>
   path.length === 0 ? "the value" : `\`${path.join(".")}\``;
-
-const listedNamesMax = 10;
-
-function listOf(names: readonly string[]): string {
-  const listed = names
-    .toSorted()
-    .slice(0, listedNamesMax)
-    .map((name) => `\`${name}\``);
-  return listed.join(", ") + (names.length > listedNamesMax ? " and more" : "");
-}
 
 function shown(value: unknown): string {
   if (kindOf(value) === "collection")

@@ -1,4 +1,4 @@
-/** Warnings that a client gives only once. */
+/** The warnings of a client. Most are given only once. */
 
 export type Warn = (message: string) => void;
 
@@ -12,4 +12,17 @@ export function warnOnce(warn: Warn, message: string, topic = message): void {
   if (messages.has(topic) || messages.size >= warningsMax) return;
   warned.set(warn, messages.add(topic));
   warn(message);
+}
+
+export const warnOnConsole: Warn = (message) => console.warn(message);
+
+const listedNamesMax = 10;
+
+/** The names of fields, for a warning. */
+export function listOf(names: readonly string[]): string {
+  const listed = names
+    .toSorted()
+    .slice(0, listedNamesMax)
+    .map((name) => `\`${name}\``);
+  return listed.join(", ") + (names.length > listedNamesMax ? " and more" : "");
 }
