@@ -78,6 +78,11 @@ interface CodeOptions<Migrated> {
   /** Returns the state of `version` for a stored state of the lower version `from`. A kind without a version has stored 1. */
   // oxlint-disable-next-line typescript/no-explicit-any -- the compiler no longer has the types of earlier versions
   readonly migrate?: (stored: any, from: number) => Migrated;
+  /**
+   * A nested field of `initial` that a method or `migrate` has deleted is added again, like a new field. That suits settings
+   * with defaults, but not maps with first entries. Default: the field stays deleted.
+   */
+  readonly restoreDefaults?: boolean;
 }
 
 /** The last argument of `object()`. */

@@ -140,6 +140,10 @@ export class ObjectRun {
       const current = currentState(kind, { key: this.key, json: this.#stored }, isDeleted);
       this.#state = this.#before = current.state;
       this.#deletedByMigration = current.deleted;
+    } else if (kind.restoreDefaults === true && this.#state !== this.#before && !this.isDeleted) {
+      // An earlier call of this run may have deleted a field.
+      const json = stateValue(kind, this.#state);
+      this.#state = currentState(kind, { key: this.key, json }, isDeleted).state;
     }
     const state = this.#state;
     const method = kind.methods[name];
@@ -168,7 +172,7 @@ export class ObjectRun {
 
   /** Adds the record to the writes of a call that has deleted a field of `initial` from the state `before`, or that stores such a migration. */
   #withDeletedFields(called: Called, before: string): Called {
-    if (called.state === tombstone) return called;
+    if (called.state === tombstone || this.#scope.kind.restoreDefaults === true) return called;
     // The migrated state is stored only with a change, so a call that only reads must not write the record.
     const isChange =
       called.state !== this.#before ||

@@ -68,15 +68,18 @@ function checkedOptions(
   if (!isRecord(options)) {
     throw new TypeError(`the options of ${name} are not an object; use { args, sendsTo }`);
   }
-  const { args, sendsTo, version, migrate, timeout, earlyEnd, ...others } = options;
+  const { args, sendsTo, version, migrate, timeout, earlyEnd, restoreDefaults, ...others } =
+    options;
   const [other] = Object.keys(others);
   if (other !== undefined) {
     throw new TypeError(
-      `there is no option \`${other}\` of ${name}; the options are args, sendsTo, version, migrate, timeout, earlyEnd`,
+      `there is no option \`${other}\` of ${name}; the options are args, sendsTo, version, migrate, restoreDefaults, timeout, earlyEnd`,
     );
   }
   if (earlyEnd !== undefined && typeof earlyEnd !== "boolean")
     throw new TypeError(`\`earlyEnd\` of ${name} must be true or false`);
+  if (restoreDefaults !== undefined && typeof restoreDefaults !== "boolean")
+    throw new TypeError(`\`restoreDefaults\` of ${name} must be true or false`);
   if (sendsTo !== undefined && !isListOf(sendsTo, isName)) {
     const form = 'use a list of kinds and queues by name, such as ["account", "mail"]';
     throw new TypeError(`\`sendsTo\` of ${name} is invalid; ${form}`);
@@ -87,6 +90,7 @@ function checkedOptions(
     ...checkedVersion(name, version, migrate),
     ...(timeout === undefined ? {} : { timeoutMs: checkedTimeoutMs(name, timeout) }),
     ...(earlyEnd === undefined ? {} : { earlyEnd }),
+    ...(restoreDefaults === undefined ? {} : { restoreDefaults }),
   };
 }
 

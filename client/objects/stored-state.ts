@@ -22,7 +22,7 @@ import type { Kind } from "./kind.ts";
 import type { ObjectGuard } from "./object-host.ts";
 import { checkedValue, notAState, parsedValue } from "./object-values.ts";
 
-type StateKind = Pick<Kind, "name" | "initial" | "version" | "migrate">;
+type StateKind = Pick<Kind, "name" | "initial" | "version" | "migrate" | "restoreDefaults">;
 type Fields = Record<string, unknown>;
 type IsDeleted = (path: FieldPath) => boolean;
 
@@ -191,7 +191,7 @@ function migrated(kind: StateKind, key: string, stored: StoredState): Migrated {
 
 /** Adds the new fields of `initial`, and shares them with it. Only a kind with a version gets nested fields here. */
 function completed(
-  { initial, version }: StateKind,
+  { initial, version, restoreDefaults = false }: StateKind,
   { state, deleted }: Migrated,
   isDeleted: IsDeleted,
 ): Fields {
@@ -199,7 +199,8 @@ function completed(
   return withFields(
     state,
     initial as Fields,
-    (path) => path.length === 1 || !(includesPath(deleted, path) || isDeleted(path)),
+    (path) =>
+      restoreDefaults || path.length === 1 || !(includesPath(deleted, path) || isDeleted(path)),
   );
 }
 
@@ -208,7 +209,8 @@ function completed(
  * earlier release has deleted without a record, and must not return.
  */
 export function withEmptyFields(kind: StateKind, json: string, isDeleted: IsDeleted): string {
-  const isAdded: IsAdded = (path, value) => isEmpty(value) && !isDeleted(path);
+  const isAdded: IsAdded = (path, value) =>
+    isEmpty(value) && (kind.restoreDefaults === true || !isDeleted(path));
   return JSON.stringify(withFields(JSON.parse(json) as Fields, kind.initial as Fields, isAdded));
 }
 

@@ -9,7 +9,11 @@ export type Shop = { coupons: Record<string, Coupon> };
 export function shopOf(
   define: typeof object,
   codes: readonly string[],
-  options: { readonly version?: number; readonly migrate?: (old: unknown) => Shop } = {},
+  options: {
+    readonly version?: number;
+    readonly restoreDefaults?: boolean;
+    readonly migrate?: (old: unknown) => Shop;
+  } = {},
 ) {
   const coupons: Record<string, Coupon> = Object.fromEntries(
     codes.map((code) => [code, { used: 0 }]),

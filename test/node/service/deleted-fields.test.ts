@@ -87,4 +87,24 @@ test("the record of many deleted fields stays small", () =>
     assert.match(await failureLine(stub.redeem("CODE7")), "undefined");
   }));
 
+test("with `restoreDefaults`, deleted fields return, also those in an earlier record", () =>
+  simulate(one, async ({ kv }) => {
+    const state = { coupons: { WELCOME: { used: 0 } } };
+    const shop = shopOf(object, ["WELCOME"], { version: 2, restoreDefaults: true });
+    const stub = kv.object(shop, "a");
+    const [, , inBatch] = await Promise.all([stub.all(), stub.revoke("WELCOME"), stub.all()]);
+    assert.equal(inBatch.state, state);
+    await kv.object(shopOf(object, ["WELCOME"], { version: 2 }), "b").revoke("WELCOME");
+    assert.equal((await kv.object(shop, "b").all()).state, state);
+    assert.equal((await allOf(kv.objects(shop).list())).at(-1)?.state, state);
+  }));
+
+test("with `restoreDefaults` and no version, an empty field returns when a call fails without it", () =>
+  simulate(one, async ({ kv }) => {
+    const stub = kv.object(shopOf(object, ["WELCOME"], { restoreDefaults: true }), "a");
+    await stub.revoke("WELCOME");
+    assert.equal([await stub.redeem("WELCOME"), await keysOn(kv, "shop/")], [1, ["shop/a"]]);
+    assert.throws(() => shopOf(object, [], { restoreDefaults: 1 as never }), /true or false/);
+  }));
+
 test.run();
