@@ -12,6 +12,7 @@ import { reasonText } from "./failure-reason.ts";
 import type { JobCodecs } from "./job-codecs.ts";
 import { explainLoss, givingBack, type JobHold, type JobStep } from "./job-hold.ts";
 import { idInToken, queueOfPath, type JobOccurrence } from "./job-port.ts";
+import { assignOwn } from "./newer-members.ts";
 
 export interface FinishOptions<R = unknown> {
   /** The result of the job. It is ignored unless the job was added with `keepResult`. */
@@ -48,7 +49,7 @@ export class Job<T = Uint8Array, R = unknown> {
     codecs.setValue(this, value, () => this.id);
   }
 
-  // Newer members are getters, because released programs compare and serialize the own members of a job.
+  // Newer members are accessors: see `newer-members.ts`.
 
   /** The `id` with which the job was added, or the id that the nodes have made. It is the same in all attempts. */
   get id(): string {
@@ -56,14 +57,26 @@ export class Job<T = Uint8Array, R = unknown> {
     return id ?? idInToken(token);
   }
 
+  set id(own: string) {
+    assignOwn(this, "id", own);
+  }
+
   /** The number of attempts after this one: 0 in the last attempt. Undefined if there is no limit, and with nodes before 1.1.0. */
   get attemptsLeft(): number | undefined {
     return this.#hold.held.attemptsLeft;
   }
 
+  set attemptsLeft(own: number | undefined) {
+    assignOwn(this, "attemptsLeft", own);
+  }
+
   /** Undefined unless a schedule has added the job. */
   get schedule(): JobOccurrence | undefined {
     return this.#hold.held.schedule;
+  }
+
+  set schedule(own: JobOccurrence | undefined) {
+    assignOwn(this, "schedule", own);
   }
 
   /**

@@ -39,6 +39,7 @@ import type { JobInfo, JobListOptions, JobResultOptions, ListedJobState } from "
 import { idInToken, type JobPort } from "./job-port.ts";
 import type { JobListener, JobRunOptions } from "./job-run.ts";
 import { Job } from "./job.ts";
+import { withNewerMembers } from "./newer-members.ts";
 import { fetchStatus, putLimit, retryFailedJobs } from "./queue-control.ts";
 import type { QueueRate, QueueStatus, RetryFailedOptions } from "./queue-control.ts";
 import { QueueRequests } from "./queue-requests.ts";
@@ -144,10 +145,7 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
     const hasNoResult = token !== null && job["keepResult"] === undefined;
     const result = (asked?: JobResultOptions): Promise<R> =>
       hasNoResult ? Promise.reject(keepsNoResult(id)) : this.result(id, asked);
-    const added = { revision, cancel };
-    Object.defineProperty(added, "id", { value: id });
-    Object.defineProperty(added, "added", { value: token !== null });
-    return Object.defineProperty(added, "result", { value: result });
+    return withNewerMembers({ revision, cancel }, { id, added: token !== null, result });
   }
 
   async #add(job: NewJobJson): ReturnType<JobBatches["add"]> {

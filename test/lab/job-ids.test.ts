@@ -47,6 +47,26 @@ story("the result of `add` enumerates only its released members", async ({ kv })
   assert.is((await jobs.get(added.id))?.state, "taken");
 });
 
+story(
+  "a program can assign to the newer members, and the job keeps its identity",
+  async ({ kv }) => {
+    const jobs = kv.jobs("mail");
+    const own = { id: "mine", added: 1, result: 2, attemptsLeft: 3, schedule: 4 };
+    const added = await jobs.add("a");
+    const { id } = added;
+    const job = await taken(jobs);
+    for (const target of [added, job]) {
+      const before = Object.entries(target);
+      assert.equal(Object.entries(Object.assign(target, own, own)), [
+        ...before,
+        ...Object.entries(own),
+      ]);
+    }
+    await job.finish();
+    assert.is(await jobs.get(id), undefined);
+  },
+);
+
 story("a job with a priority or a time has the id that `add` has told", async ({ kv }) => {
   const jobs = kv.jobs("mail");
   for (const options of [{ priority: -7 }, { priority: 7 }, { at: Date.now() - 1_000 }]) {

@@ -96,14 +96,16 @@ async function publicObjects(kv: Client): Promise<Record<string, unknown>> {
   };
 }
 
-function functionsOf(value: unknown): string[] {
+function functionsOf(value: unknown, owner = value): string[] {
   if (value === Object.prototype || value === session.Store.prototype) return [];
   const own = Object.entries(Object.getOwnPropertyDescriptors(value))
     .filter(
-      ([name, member]) => typeof member.value === "function" && !/^(?:_|constructor$)/.test(name),
+      ([name, member]) =>
+        typeof (member.set ? member.get?.call(owner) : member.value) === "function" &&
+        !/^(?:_|constructor$)/.test(name),
     )
     .map(([name]) => name);
-  return [...own, ...functionsOf(Object.getPrototypeOf(value))];
+  return [...own, ...functionsOf(Object.getPrototypeOf(value), owner)];
 }
 
 test("each public function has a case, or is known not to write", async () => {
