@@ -5,7 +5,7 @@
 
 import type { Agent } from "node:http";
 import { defaultProvider } from "@aws-sdk/credential-provider-node";
-import { getProfileName, parseKnownFiles } from "@smithy/core/config";
+import { getProfileName, loadSharedConfigFiles, parseKnownFiles } from "@smithy/core/config";
 import type { Environment } from "../../../node/config/flag.ts";
 import { UsageError } from "../../../node/process/exit.ts";
 import type { S3Credentials } from "./s3-access.ts";
@@ -57,6 +57,22 @@ function chosenSource({ name, settings }: Profile): string | null {
   return ofContainer.some(isSet) ? "the role of the container" : null;
 }
 
+/** The advice if no source has credentials. It names the files in which the profile has other settings. */
+async function adviceFor({ name, settings }: Profile): Promise<string> {
+  const { credentialsFile, configFile } = await loadSharedConfigFiles({ ignoreCache: true });
+  const files = [
+    [credentialsFile, process.env["AWS_SHARED_CREDENTIALS_FILE"] || "~/.aws/credentials"],
+    [configFile, process.env["AWS_CONFIG_FILE"] || "~/.aws/config"],
+  ] as const;
+  const paths = files.filter(([profiles]) => Object.hasOwn(profiles, name)).map(([, path]) => path);
+  if (paths.length === 0) return noCredentialsAdvice;
+  const hasCapitals = Object.keys(settings).some((each) => /^aws_access_key_id$/i.test(each));
+  const remedy = hasCapitals
+    ? "write the names of its settings in lower case"
+    : `add it, ${noCredentialsAdvice}`;
+  return `the profile ${name} in ${paths.join(" and ")} has no aws_access_key_id; ${remedy}`;
+}
+
 export class ProvidedCredentials implements S3Credentials {
   readonly source: string;
   readonly #options: ProviderOptions;
@@ -84,7 +100,8 @@ export class ProvidedCredentials implements S3Credentials {
     } catch (error) {
       // A provider remembers a failure, and waits for ever for a command that hangs.
       if (provider === this.#provider) this.#provider = this.#newProvider();
-      if (!this.#hasSource) throw new UsageError(`S3 needs credentials; ${noCredentialsAdvice}`);
+      if (!this.#hasSource)
+        throw new UsageError(`S3 needs credentials; ${await adviceFor(this.#options.profile)}`);
       throw new StoreOutage(
         `${this.#options.location}: ${this.source} gives no credentials${reasonOf(error)}; check it with aws sts get-caller-identity`,
       );

@@ -136,6 +136,19 @@ scenario("missing credentials and a wrong profile are errors of usage", async (s
   assert.equal([s3.requests.length, service.requests.length], [0, 0]);
 });
 
+scenario("a profile without keys is named with its file", async (scope) => {
+  const { file, open } = await sceneOf(scope);
+  const path = file(
+    "keys",
+    "[default]\nAWS_ACCESS_KEY_ID = hidden\nAWS_SECRET_ACCESS_KEY = hidden",
+  );
+  for (const variable of ["AWS_SHARED_CREDENTIALS_FILE", "AWS_CONFIG_FILE"]) {
+    const message = await open({ [variable]: path })();
+    assert.match(message, `the profile default in ${path} has no aws_access_key_id`);
+    assert.match(message, /^(?!.*hidden)UsageError: .*in lower case/);
+  }
+});
+
 scenario("a source that fails is named without its output, and is asked again", async (scope) => {
   const scene = await sceneOf(scope);
   const config = scene.file("config", "[default]\ncredential_process=echo hidden >&2 && false");
