@@ -13,6 +13,7 @@
 
 import { badArgument } from "../values/error.ts";
 import { warnOnce, type Warn } from "../values/warning.ts";
+import { ownOptionFor } from "./foreign-options.ts";
 import { isGuard, isSet } from "./deletion-guards.ts";
 
 const call = ["signal"] as const;
@@ -147,16 +148,6 @@ const exactMethods: ReadonlySet<Method> = new Set<Method>([
   ...(["the times of jobs.schedule", "the rate of jobs.limit"] as const),
 ]);
 
-/** The options of BullMQ that have another name here. */
-const otherNames: ReadonlyMap<string, string> = new Map([
-  ["jobId", "id"],
-  ["attempts", "retry"],
-  ["backoff", "retry"],
-  ["pattern", "cron"],
-  ["tz", "timeZone"],
-  ["duration", "per"],
-]);
-
 /** In these calls, a number in place of the options can only mean a revision or a limit. */
 const keyDeletions: ReadonlySet<Method> = new Set<Method>([
   "delete",
@@ -272,8 +263,11 @@ const hasStrictOptions = (warn: Warn | undefined): boolean =>
 /** `unknownName` is the option that the method does not have. */
 function adviceFor(method: Method, unknownName = ""): string {
   const names: readonly string[] = optionNames[method];
-  const meant = otherNames.get(unknownName) ?? "";
-  return `${names.includes(meant) ? `use \`${meant}\`; ` : ""}its options are ${names.join(", ")}`;
+  const all = `its options are ${names.join(", ")}`;
+  const meant = ownOptionFor(unknownName, names);
+  if (meant !== undefined) return `use ${meant}; ${all}`;
+  // BullMQ takes the name of a job first, and then its data.
+  return method === "jobs.add" ? `${all}; the data of a job belongs in the first argument` : all;
 }
 
 function hasKnownName(method: Method, options: object): boolean {
