@@ -15,7 +15,7 @@ import {
   type TransactionCommand,
   type TransactionOperation,
 } from "./commands/transaction.ts";
-import { leaseKey, leaseOfKey, placeKey, queuePrefix } from "./keys/hidden-rows.ts";
+import { heldDatesKey, leaseKey, leaseOfKey, placeKey, queuePrefix } from "./keys/hidden-rows.ts";
 import { indexKeyOf } from "./keys/job-index.ts";
 import { keysOfId } from "./keys/single-jobs.ts";
 import { decodedCommandOf } from "./keys/newer-entry.ts";
@@ -152,6 +152,10 @@ class NeedList {
       case "deleteRange":
         this.needs.push(rangeNeed(operation.range, operation.limit ?? rangeRowsMax, "delete"));
         return;
+      case "holdDates":
+        return this.#key(heldDatesKey, smallRow);
+      case "resumeDates":
+        return this.#key(heldDatesKey, "delete");
       case "leaseGrant":
         return;
       case "leaseRenew":

@@ -239,6 +239,9 @@ class Trial {
       case "putJob":
       case "finishJob":
         throw new Error("no case has jobs");
+      case "holdDates":
+      case "resumeDates":
+        throw new Error("no case holds dates");
       default:
         return unreachable(op);
     }

@@ -246,6 +246,8 @@ const operationNeeds: {
   ],
   putJob: onJobs,
   finishJob: onJobs,
+  holdDates: one("admin"),
+  resumeDates: one("admin"),
   // Requests cannot contain these. `SessionPort` makes them, and has needs of its own.
   leaseGrant: one("admin"),
   leaseRenew: one("admin"),

@@ -126,7 +126,7 @@ const hasOperations = (code: number | undefined): boolean =>
 
 /** Operations that cannot make the data larger. */
 const roomless: ReadonlySet<TransactionOperation["op"]> = new Set([
-  ...(["delete", "deleteRange", "getdel", "leaseRevoke", "leave"] as const),
+  ...(["delete", "deleteRange", "getdel", "leaseRevoke", "leave", "resumeDates"] as const),
   ...(["get", "range", "revision", "leaseRenew"] as const),
 ]);
 

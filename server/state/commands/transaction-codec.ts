@@ -66,6 +66,8 @@ const operationCodes = [
   "putKeeping",
   "touchWithDate",
   "touchWithNone",
+  "holdDates",
+  "resumeDates",
 ] as const;
 
 // ------------------------------------------------------------------ writing
@@ -238,6 +240,9 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
       if (result !== null) writer.bytes(result.value).textOrNil(result.contentType);
       return;
     }
+    case "holdDates":
+    case "resumeDates":
+      return;
     default:
       unreachable(op);
   }
@@ -424,6 +429,9 @@ function readOperation(reader: Reader): TransactionOperation | null {
       const [queue, token] = [readKey(reader), readJobToken(reader)];
       return { op, queue, token, result: reader.boolean() ? readContent(reader) : null };
     }
+    case "holdDates":
+    case "resumeDates":
+      return { op };
     default:
       return unreachable(op);
   }

@@ -171,6 +171,8 @@ export type TransactionOperation =
       readonly token: number;
       readonly value: Uint8Array;
     }
+  /** Puts or deletes the row `heldDatesKey`, with the result of a put or a delete. Both need the feature `deadlines`. */
+  | { readonly op: "holdDates" | "resumeDates" }
   | NextJobsOperation
   | PutJobOperation
   | FinishJobOperation;
@@ -211,11 +213,11 @@ export const isReadOperation = ({ op }: Pick<TransactionOperation, "op">): boole
 
 /** Whether the transaction needs the feature `deadlines`. */
 export const needsDeadlines = ({ then, otherwise }: TransactionCommand): boolean =>
-  [...then, ...otherwise].some((each) =>
-    each.op === "put"
-      ? each.expiresAtMs !== undefined || each.keepsDeadline === true
-      : each.op === "touch" && each.ttlMs === undefined,
-  );
+  [...then, ...otherwise].some((each) => {
+    if (each.op === "put") return each.expiresAtMs !== undefined || each.keepsDeadline === true;
+    if (each.op === "touch") return each.ttlMs === undefined;
+    return each.op === "holdDates" || each.op === "resumeDates";
+  });
 
 export type TransactionOperationResult =
   | { readonly op: "put"; readonly created: boolean; readonly revision: Index }

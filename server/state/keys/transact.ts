@@ -12,7 +12,7 @@ import type { Index } from "../../raft/entry.ts";
 import type { DeleteCommand, PutCommand } from "../commands/command.ts";
 import { expiresMsOf } from "../commands/dates.ts";
 import { areEqualBytes, valueBytesMax, type Row } from "../commands/row.ts";
-import { holderToken } from "./hidden-rows.ts";
+import { heldDatesKey, holderToken } from "./hidden-rows.ts";
 import { integerBytes, integerOfBytes, isInteger } from "../commands/integer.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import {
@@ -192,6 +192,15 @@ class Run {
         return this.#put(operation);
       case "delete":
         return { op, deleted: this.#rows.remove(operation.key) === null ? 0 : 1 };
+      case "holdDates":
+        return this.do({
+          op: "put",
+          key: heldDatesKey,
+          value: new Uint8Array(),
+          contentType: null,
+        });
+      case "resumeDates":
+        return this.do({ op: "delete", key: heldDatesKey });
       case "deleteRange":
         return this.#deleteRange(operation.range, operation.limit);
       case "get":

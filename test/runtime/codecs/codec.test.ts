@@ -307,6 +307,8 @@ const transaction: TransactionCommand = {
       value: none,
       contentType: "a/b",
     },
+    { op: "holdDates" },
+    { op: "resumeDates" },
     { op: "finishJob", queue: "q", token: "00000000000001-a", result: null },
     {
       op: "finishJob",

@@ -386,4 +386,11 @@ test("a state may shrink although the record of its deleted fields grows by more
   assert.equal(write(record(100)), overQuota);
 });
 
+test("a hold of dates can be ended above the quota", () => {
+  const { nodes, write } = cluster();
+  write(doing({ op: "holdDates" }));
+  nodes.quotaBytes = 1;
+  assert.ok(succeeded(write(forMinutes(doing({ op: "resumeDates" })))));
+});
+
 test.run();
