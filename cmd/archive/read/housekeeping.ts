@@ -1,7 +1,7 @@
 /** Tells the writes of users from the entries that a cluster makes by itself. */
 
 import type { LogEntry } from "../../../server/raft/entry.ts";
-import { decodeCommand } from "../../../server/state/commands/command-codec.ts";
+import { decodeCommand, isExpire } from "../../../server/state/commands/command-codec.ts";
 import {
   commandHeaderBytes,
   machineIn,
@@ -17,9 +17,11 @@ const housekeepingBytesMax = 8 << 10;
  */
 export function isHousekeeping({ kind, data }: LogEntry): boolean {
   if (kind !== "command") return kind === "noop";
-  if (data.length > housekeepingBytesMax || machineIn(data) !== machineNumbers.keys) return false;
+  if (machineIn(data) !== machineNumbers.keys) return false;
+  if (isExpire(data, commandHeaderBytes)) return true;
+  if (data.length > housekeepingBytesMax) return false;
   const command = decodeCommand(data, commandHeaderBytes);
-  if (command.op !== "transaction") return command.op === "expire";
+  if (command.op !== "transaction") return false;
   return [...command.then, ...command.otherwise].every(
     (each) =>
       each.op === "leaseRenew" ||

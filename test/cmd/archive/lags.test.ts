@@ -121,4 +121,20 @@ test("reports and time stamps are no reason for a segment", () => {
   });
 });
 
+test("the expiry of many named keys is no reason for a segment, but the end of a hold is", () => {
+  withScene((scene) => {
+    const keys = Array.from({ length: 400 }, (_, at) => `session/${at}`.padEnd(50, "x"));
+    const entries = [
+      scene.commandEntry({ op: "expire", keys, wallMs: 2e12 }),
+      scene.commandEntry({
+        op: "transaction",
+        conditions: [],
+        then: [{ op: "resumeDates" }],
+        otherwise: [],
+      }),
+    ];
+    assert.equal(entries.map(isHousekeeping), [true, false]);
+  });
+});
+
 test.run();
