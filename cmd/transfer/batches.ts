@@ -7,6 +7,7 @@ import { sendTransaction } from "../../server/features/keys/transaction.ts";
 import { operationsMax } from "../../server/state/commands/transaction.ts";
 import { badRequest, type Failure } from "../../server/store/failure.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
+import { renderKey } from "../../server/store/format/terminal-text.ts";
 import type { Exported } from "./entry.ts";
 
 /** Maximum bytes of the values in a batch, if it has more than one. */
@@ -76,7 +77,7 @@ export class BatchWriter implements Batches {
     const failures = await Promise.all(
       [...this.#parts].map(async ([shard, { puts }]) => {
         const failure = await this.#send(puts);
-        if (failure !== null) return [failure];
+        if (failure !== null) return [withDatesExplained(failure, puts)];
         this.count += puts.length;
         this.#parts.delete(shard);
         return [];
@@ -99,12 +100,25 @@ export class BatchWriter implements Batches {
   }
 }
 
+/** A node of an earlier version does not know the field of a date. A later node rejects a date until all are upgraded. */
+function withDatesExplained(failure: Failure, puts: readonly Exported[]): Failure {
+  const { code, field = "" } = failure;
+  const isUnknown = code === "bad_request" && field.endsWith(".expiresAt");
+  const dated = puts.find(({ expiresAtMs }) => expiresAtMs !== undefined);
+  if (dated === undefined || !(isUnknown || code === "not_implemented")) return failure;
+  const has = `the key ${renderKey(dated.key)} has a date, which this cluster cannot store`;
+  const advice =
+    "upgrade all nodes to version 1.2.0 or later, or add --hold-dates to use times to live";
+  return { ...failure, code: "conflict", detail: `${has}; ${advice}` };
+}
+
 const lacksRoute: readonly string[] = ["not_found", "method_not_allowed"];
 
 /** The body of `/v1/batch`, which is a transaction whose values need no JSON. Null if that route cannot take these puts. */
 function plainBatchOf(puts: readonly Exported[]): Uint8Array | null {
   const arePlain = puts.every(
-    ({ contentType, ttlMs }) => contentType === null && ttlMs === undefined,
+    ({ contentType, ttlMs, expiresAtMs }) =>
+      contentType === null && ttlMs === undefined && expiresAtMs === undefined,
   );
   if (!arePlain || new Set(puts.map(({ key }) => key)).size < puts.length) return null;
   const body = bodyOf(
@@ -132,11 +146,11 @@ async function inCalls(
   store: Pick<CommandStore, "send">,
   puts: readonly Exported[],
 ): Promise<Failure | null> {
-  const items = puts.map(({ key, value, contentType, ttlMs }) => [
+  const items = puts.map(({ key, value, contentType, ttlMs, expiresAtMs }) => [
     "put",
     key,
     value.length,
-    { contentType: contentType ?? undefined, ttl: ttlMs && `${ttlMs}ms` },
+    { contentType: contentType ?? undefined, ttl: ttlMs && `${ttlMs}ms`, expiresAt: expiresAtMs },
   ]);
   const body = bodyOf(items, puts);
   const sent = await store.send({ method: "POST", path: "/v1/batch/calls", body }, {});

@@ -26,7 +26,15 @@ const lineEnds = ["\r\n", "\n", "\r"];
 const lineEnd = /\r\n|\n|\r/g;
 
 /** Names of fields of an export. Their columns are found in any spelling of upper and lower case. */
-const knownNames = ["contentType", "ttl", "ttlMs", "valueBase64", "lease", "dueInMs"];
+const knownNames = [
+  "contentType",
+  "ttl",
+  "ttlMs",
+  "kvExpiresAtMs",
+  "valueBase64",
+  "lease",
+  "dueInMs",
+];
 
 interface Layout {
   readonly separator: string;

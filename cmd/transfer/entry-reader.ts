@@ -3,6 +3,8 @@
 import { contentTypeOf } from "../../server/store/format/content-type.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
+import { dateMsMax, dateMsMin } from "../../server/state/commands/dates.ts";
+import { ttlMsMax } from "../../server/state/commands/command.ts";
 import { compareKeys } from "../../server/state/commands/key-range.ts";
 import { transactionOfJson } from "../../server/store/format/transaction-json.ts";
 import { dumpRecord, mayBeDump, plainAdvice } from "./dumps.ts";
@@ -28,6 +30,8 @@ export interface ReaderOptions {
   readonly names: EntryNames;
   /** The time since 1970. */
   readonly wallMs: () => number;
+  /** Whether a key with a date gets the time to live of its record instead. Default: false. */
+  readonly holdsDates?: boolean;
 }
 
 /** The first record decides where the values are. */
@@ -39,7 +43,7 @@ export class EntryReader {
   readonly #ignored = new Set<string>();
   /** Names of the fields that form the values, if there is no field with the value. */
   readonly #joined = new Set<string>();
-  readonly #counts = { leased: 0, expired: 0, expiring: 0 };
+  readonly #counts = { leased: 0, expired: 0, expiring: 0, pastDate: 0, held: 0 };
   readonly #repeats = new RepeatedKeys();
   /** The field that has given the first time to live. */
   #ttlName = "";
@@ -66,7 +70,7 @@ export class EntryReader {
 
   /** Remarks on guesses, and on input that was not stored as it was written. */
   notes(): string[] {
-    const { leased, expired, expiring } = this.#counts;
+    const { leased, expired, expiring, pastDate, held } = this.#counts;
     const [stores, ignored, joined] = [this.#stores, this.#ignored, this.#joined].map(listed);
     const source = stores ? "" : `, because "${this.#ttlName}" is read as the time to live`;
     return [
@@ -79,6 +83,9 @@ export class EntryReader {
         `the point in the time ${this.#doubtfulTime} is read as a decimal point`,
       expired &&
         `${counted(expired, "key has expired and was", "keys have expired and were")} skipped`,
+      pastDate &&
+        `${counted(pastDate, "key is past its date and was", "keys are past their dates and were")} skipped; --hold-dates imports such keys`,
+      held && `${counted(held, "key has", "keys have")} a time to live in place of a date`,
       leased &&
         `${counted(leased, "key had a lease and has", "keys had leases and have")} no time to live now`,
     ].filter((note): note is string => Boolean(note));
@@ -100,7 +107,7 @@ export class EntryReader {
       this.#hasValue ??= hasValue || hasBytes;
       if (!this.#hasValue) return this.#entry(key, this.#whole(others));
       const { [valueName]: _value, ...rest } = others;
-      return this.#single(key, fields[valueName], rest);
+      return this.#dated(key, fields[valueName], rest);
     }
     this.#stores.add(dumped.store);
     this.#hasValue ??= true;
@@ -110,6 +117,24 @@ export class EntryReader {
     }
     const { key, value, ...rest } = dumped.fields;
     return this.#single(key, value, rest);
+  }
+
+  /** Reads a record that may have a date, which replaces its `ttlMs`. Null if the date has passed. */
+  #dated(key: unknown, value: unknown, fields: RecordFields): Exported | null {
+    const { kvExpiresAtMs, ...undated } = fields;
+    if (!isGiven(kvExpiresAtMs)) return this.#single(key, value, undated);
+    const expiresAtMs = dateIn(kvExpiresAtMs);
+    const { ttl, ttlMs, ...others } = undated;
+    if (isGiven(ttl)) this.#ignored.add("ttl");
+    if (this.#options.holdsDates === true) {
+      const entry = this.#single(key, value, { ...others, ttlMs: heldTtlMs(ttlMs) });
+      this.#counts.held++;
+      return entry;
+    }
+    const entry = this.#single(key, value, others);
+    if (expiresAtMs >= this.#options.wallMs()) return { ...entry, expiresAtMs };
+    this.#counts.pastDate++;
+    return null;
   }
 
   /** The value is in one field. Other fields have the names that an export gives them. */
@@ -216,6 +241,19 @@ function millisecondsIn(name: string, value: unknown): number {
   const ms = decimal.test(text) ? Number(text) : Number.NaN;
   if (Math.abs(ms) <= Number.MAX_SAFE_INTEGER) return ms;
   throw new InputProblem(null, `is wrong: "${name}" is ${shortened(text)}; use milliseconds`);
+}
+
+function dateIn(value: unknown): number {
+  const ms = Math.floor(millisecondsIn("kvExpiresAtMs", value));
+  if (ms >= dateMsMin && ms <= dateMsMax) return ms;
+  const advice = "use milliseconds since 1970, for a date in the years 2000 to 9999";
+  throw new InputProblem(null, `is wrong: "kvExpiresAtMs" is ${ms}; ${advice}`);
+}
+
+/** A date may be further away than the longest time to live, and a listing shows 0 for a date that has passed. */
+function heldTtlMs(ttlMs: unknown): number {
+  if (isGiven(ttlMs)) return Math.min(ttlMsMax, millisecondsIn("ttlMs", ttlMs) || 1);
+  throw new InputProblem(null, 'has a date, but no "ttlMs"; add it, or leave out --hold-dates');
 }
 
 function jsonOf(value: unknown): string {

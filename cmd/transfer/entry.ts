@@ -1,20 +1,35 @@
 /** One key with its value: `kv export` writes it as a line of JSON, and `kv import` reads it from a record. */
 
 import { jsonLine, renderLine } from "../../server/store/format/terminal-text.ts";
+import { dateOf } from "../../server/state/commands/dates.ts";
+import type { Row } from "../../server/state/commands/row.ts";
 import type { TransactionOperation } from "../../server/state/commands/transaction.ts";
 import { valueJson } from "../../server/store/format/json-row.ts";
 
 export type Put = Extract<TransactionOperation, { readonly op: "put" }>;
 
-/** The part of a row that an export has. A null type is written, because a missing one means the default. */
+/**
+ * The part of a row that an export has. A null type is written, because a missing one means the default. An export has `ttlMs`
+ * beside a date, for `--hold-dates` and for earlier versions. An import stores only one of them.
+ */
 export interface Exported extends Omit<Put, "op"> {
   /** If the key is that of a job: the time until it is due. Negative if it has been due for some time. */
   readonly dueInMs?: number;
 }
 
+export function entryOfRow(row: Row): Exported {
+  const expiresAtMs = dateOf(row.expiresMs);
+  return expiresAtMs === undefined ? row : { ...row, expiresAtMs };
+}
+
 /** A line of an export. Revisions are missing, because another cluster cannot have them. */
-export function lineOf({ key, value, contentType, ttlMs, lease, dueInMs }: Exported): string {
-  const lasts = ttlMs === undefined ? {} : { ttlMs: Math.max(1, ttlMs) };
+export function lineOf(entry: Exported): string {
+  const { key, value, contentType, ttlMs, expiresAtMs, lease, dueInMs } = entry;
+  // The tables of applications have columns such as `expiresAt`, which must not delete keys. So the name begins with `kv`.
+  const lasts = {
+    ttlMs: ttlMs === undefined ? undefined : Math.max(1, ttlMs),
+    kvExpiresAtMs: expiresAtMs,
+  };
   return `${jsonLine({ key, ...valueJson(value), contentType, ...lasts, lease, dueInMs })}\n`;
 }
 

@@ -16,7 +16,7 @@ import { ReadProgress } from "../remote/read-progress.ts";
 import type { RemoteStore } from "../remote/remote-store.ts";
 import { patientStore } from "./patient-store.ts";
 import { StoreRefused } from "./batches.ts";
-import { lineOf, type Exported } from "./entry.ts";
+import { entryOfRow, lineOf, type Exported } from "./entry.ts";
 import { cutOf } from "./export-cut.ts";
 import { ExportPages } from "./export-pages.ts";
 import { JobClock } from "./jobs.ts";
@@ -106,7 +106,7 @@ async function runExport(
         }
         search.clear();
         const rows: Exported[] = [];
-        for (const row of page.rows) rows.push(await clock.exported(row));
+        for (const row of page.rows) rows.push(await clock.exported(entryOfRow(row)));
         if (!(await write(process.stdout, rows.map(lineOf).join("")))) process.exit();
         count += rows.length;
         leased += rows.filter(({ lease }) => lease !== undefined).length;

@@ -26,6 +26,7 @@ export const importFlags = {
   prefix: { value: "TEXT", help: "Put this text before each key" },
   "from-line": { value: "N", help: "Continue an import at this line" },
   "only-calls": { help: "Continue an import that has stored all but the pending calls of objects" },
+  "hold-dates": { help: "Give keys with a date the time to live that they had at the export" },
   database: { value: "NAME", help: "Deno KV: import into this database (default: the one at /)" },
   "dry-run": { help: "Print what would be stored, as lines of JSON" },
 } as const;

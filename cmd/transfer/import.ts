@@ -142,7 +142,7 @@ export async function runImport(
   const writer = new UnfitQueueFilter(calls, store?.layout ?? null);
   const progress = new TransferProgress(!isDry || !process.stdout.isTTY);
   const size = isStandard ? 0 : (statSync(name, { throwIfNoEntry: false })?.size ?? 0);
-  const reader = new EntryReader(options);
+  const reader = new EntryReader({ ...options, holdsDates: flags["hold-dates"] === true });
   const printNotes = (): void => {
     for (const note of [...reader.notes(), ...batches.notes()]) printStderr(`kv: ${note}`);
   };

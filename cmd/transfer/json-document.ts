@@ -75,7 +75,9 @@ export function answerRecords(
   if (more === true || (Array.isArray(prefixes) && prefixes.length > 0)) {
     note("the listing has only a part of the keys; kv export prints all of them");
   }
-  return records;
+  return records.map(({ expiresAtMs, ...row }) =>
+    expiresAtMs === undefined ? row : { ...row, kvExpiresAtMs: expiresAtMs },
+  );
 }
 
 interface InnerList {

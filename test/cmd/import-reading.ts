@@ -13,6 +13,7 @@ interface Given extends Partial<RecordOptions> {
   readonly key?: string;
   readonly value?: string;
   readonly prefix?: string;
+  readonly holdsDates?: boolean;
 }
 
 interface Read {
@@ -38,7 +39,7 @@ export async function readImport(
   const none = { format: undefined, separator: undefined, columns: undefined, fromLine: 1 };
   const source = new TextSource(cut(Buffer.from(input), chunkBytes), given.encoding);
   const wallMs = (): number => importWallMs;
-  const reader = new EntryReader({ names, wallMs });
+  const reader = new EntryReader({ names, wallMs, holdsDates: given.holdsDates === true });
   const puts: Exported[] = [];
   for await (const record of recordsOf(source, {
     ...none,

@@ -1,0 +1,71 @@
+/** The dates of keys in the files of `kv export` and `kv import`. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { lineOf } from "../../cmd/transfer/entry.ts";
+import { ttlMsMax } from "../../server/state/commands/command.ts";
+import { dateMsMax } from "../../server/state/commands/dates.ts";
+import { importProblem, importWallMs, readImport } from "./import-reading.ts";
+
+const [pastMs, futureMs] = [importWallMs - 1, importWallMs + 5_000];
+
+const line = (key: string, expiresAtMs: number, ttlMs = 60_000): string =>
+  lineOf({ key, value: Buffer.from("v"), contentType: null, ttlMs, expiresAtMs });
+
+async function deadlinesIn(input: string, holdsDates = false) {
+  const { puts, notes } = await readImport(input, { holdsDates });
+  return { keys: puts.map(({ key, ttlMs, expiresAtMs }) => [key, ttlMs, expiresAtMs]), notes };
+}
+
+test("a date replaces the time to live, and past dates are skipped and counted", async () => {
+  assert.equal(await deadlinesIn(line("a", pastMs) + line("b", futureMs) + line("c", pastMs)), {
+    keys: [["b", undefined, futureMs]],
+    notes: ["2 keys are past their dates and were skipped; --hold-dates imports such keys"],
+  });
+});
+
+test("--hold-dates uses the time to live, at most the longest one", async () => {
+  const far = line("b", dateMsMax, dateMsMax - importWallMs);
+  assert.equal(await deadlinesIn(line("a", pastMs) + far, true), {
+    keys: [
+      ["a", 60_000, undefined],
+      ["b", ttlMsMax, undefined],
+    ],
+    notes: ["2 keys have a time to live in place of a date"],
+  });
+});
+
+test("CSV and a listing keep a date too", async () => {
+  const rows = [
+    { key: "a", value: "v", ttlMs: 9, expiresAtMs: futureMs },
+    { key: "b", value: "v", ttlMs: 9 },
+  ];
+  const csv = `key,value,ttlMs,KVEXPIRESATMS\na,v,9,${futureMs}\nb,v,9,\n`;
+  for (const input of [csv, JSON.stringify({ rows, more: false, revision: 1 })])
+    assert.equal((await deadlinesIn(input)).keys, [
+      ["a", undefined, futureMs],
+      ["b", 9, undefined],
+    ]);
+});
+
+test("the columns expiresAt and expiresAtMs of an application delete nothing", async () => {
+  assert.equal(await deadlinesIn(`key,value,expiresAt,expiresAtMs\na,v,${pastMs},${pastMs}\n`), {
+    keys: [["a", undefined, undefined]],
+    notes: ["not imported, because there is a value: expiresAt, expiresAtMs"],
+  });
+});
+
+test("a wrong date is an error, and does not count as past", async () => {
+  const file = (date: unknown) => `key,value,kvExpiresAtMs\na,v,${String(date)}\n`;
+  for (const date of [futureMs / 1_000, -1, 0, dateMsMax + 1, "2030-01-01"])
+    assert.match(
+      await importProblem(file(date)),
+      /^2 is wrong: "kvExpiresAtMs" is \S+; use milliseconds/,
+    );
+  assert.match(
+    await importProblem(file(futureMs), { holdsDates: true }),
+    /^2 has a date, but no "ttlMs"/,
+  );
+});
+
+test.run();
