@@ -57,6 +57,7 @@ const restoreCommand = subcommand({
     "data-dir": nodeFlags["data-dir"],
     cluster: nodeFlags.cluster,
     "no-tokens": { help: "Leave out the access tokens of the backup" },
+    "hold-dates": { help: "Keep keys past their date, until kv dates resume" },
     ...targetFlags,
     "skip-damaged": { help: "Leave out the keyspaces of an archive that need a damaged object" },
   },
@@ -67,6 +68,7 @@ const restoreCommand = subcommand({
       file: backupName(words),
       plan: settingsOf(flags).value("cluster"),
       keepsTokens: flags["no-tokens"] !== true,
+      holdsDates: flags["hold-dates"] === true,
     };
     const target = restoreTargetOf(flags, Date.now());
     const skipsDamaged = flags["skip-damaged"] === true;

@@ -5,6 +5,7 @@ import { createWriteStream } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { TokenTable, tokenQueue } from "../../server/api/access/token-table.ts";
+import { deadlineLines, type ShardDeadlines } from "../../server/features/keyspaces/held-dates.ts";
 import { transactionOf, type TransactionCommand } from "../../server/state/commands/transaction.ts";
 import { clusterIdOf, type PlannedMember } from "../../server/replica/members/formation.ts";
 import { refuseNewerFeatures } from "../../server/replica/members/features.ts";
@@ -22,7 +23,12 @@ import { isOnNetwork } from "../../node/config/node-config.ts";
 import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
 import { restoringFrom } from "./backup-parts.ts";
 import { sourceOfBackup, type RestoredGroup, type RestoreSource } from "./restore-source.ts";
-import { makeReplicas, plannedCatalog, type NewCluster } from "./restored-keyspaces.ts";
+import {
+  makeReplicas,
+  plannedCatalog,
+  deadlineOptionsOf,
+  type KeyspaceMaking,
+} from "./restored-keyspaces.ts";
 import {
   createDirectory,
   drawIncarnation,
@@ -39,6 +45,8 @@ export interface RestoreOptions {
   readonly plan: readonly PlannedMember[];
   /** Whether the access tokens of the backup are valid in the new cluster. */
   readonly keepsTokens: boolean;
+  /** Whether keys past their date stay until `kv dates resume`. Default: false. */
+  readonly holdsDates?: boolean;
 }
 
 export const requireEmptyNodes = ({ dataDir, plan }: RestoreOptions): Promise<void> =>
@@ -79,7 +87,7 @@ export function restoreFrom(
   });
 }
 
-interface Restoring extends DiskPlace, Pick<RestoreOptions, "plan" | "keepsTokens"> {
+interface Restoring extends DiskPlace, Pick<RestoreOptions, "plan" | "keepsTokens" | "holdsDates"> {
   /** The directories of the nodes are made here, and moved to `path` at the end. */
   readonly temporary: string;
   readonly source: RestoreSource;
@@ -106,7 +114,9 @@ async function makeCluster(restoring: Restoring, backup: RestoredGroup | null): 
   const wasOnNetwork =
     backup !== null && !isBackupOfShard(backup.head) && isOnNetwork(before?.members ?? []);
   const asksForTokens = (): boolean => isOnNetwork(plan) && !(tokens.wasOpen && wasOnNetwork);
-  const place = { ...restoring, ...cluster, path: restoring.temporary };
+  const restored: ShardDeadlines[] = [];
+  const noteDeadlines = (shard: ShardDeadlines): void => void restored.push(shard);
+  const place = { ...restoring, ...cluster, noteDeadlines, path: restoring.temporary };
   const { catalog, lines: ofKeyspaces, ...needed } = await makeReplicas(place, planned);
   const features = [
     ...(before?.features ?? []),
@@ -122,6 +132,7 @@ async function makeCluster(restoring: Restoring, backup: RestoredGroup | null): 
   return [
     `new cluster ${cluster.clusterId} ${data}: ${places.join(", ")}`,
     ...ofKeyspaces,
+    ...deadlineLines(restored),
     "to use several machines, copy each directory to the machine of its node",
     ...tokens.lines,
   ];
@@ -141,9 +152,7 @@ const noData: GroupSource = {
   batches: () => [],
 };
 
-/** `path` is the directory that has the directories of the nodes. */
-interface Making extends DiskPlace, NewCluster {
-  readonly source: RestoreSource;
+interface Making extends KeyspaceMaking {
   readonly backup: RestoredGroup | null;
   readonly catalog: Catalog;
   readonly features: readonly string[];
@@ -237,6 +246,7 @@ async function makeNode(making: Making, { id, incarnation }: Member): Promise<vo
       members: configuration(members, { features }),
       wallMs,
       catalog,
+      ...deadlineOptionsOf(making, defaultKeyspace),
       changes: (machine) => tokens.changes(machine),
     },
     backup?.sourceFor({ isLast: id === members.at(-1)?.id }) ?? noData,

@@ -3,6 +3,7 @@
 import { groupIn, type DiskPlace } from "../../node/directory/group-directory.ts";
 import { drawIncarnation } from "../../node/directory/node-directory.ts";
 import { StartError } from "../../node/process/exit.ts";
+import type { ShardDeadlines } from "../../server/features/keyspaces/held-dates.ts";
 import { nodesPhrase } from "../../server/features/keyspaces/phrases.ts";
 import {
   mayHold,
@@ -26,12 +27,16 @@ import {
   type Shard,
 } from "../../server/state/catalog/catalog.ts";
 import { counted } from "../../server/store/format/counted.ts";
-import { seedGroup, shardIndexAfterLoss } from "../../storage/directory/group-making.ts";
+import {
+  seedGroup,
+  shardIndexAfterLoss,
+  type DeadlineOptions,
+} from "../../storage/directory/group-making.ts";
 import { writeIdentity } from "../../storage/directory/identity.ts";
 import type { ArchivedKeyspace } from "../../storage/snapshots/backup-archive.ts";
 import type { RestoredGroup, RestoreSource } from "./restore-source.ts";
 
-export interface NewCluster {
+interface NewCluster {
   readonly members: readonly Member[];
   readonly clusterId: string;
   /** Equal for all nodes, because the first index of their logs depends on it. */
@@ -39,9 +44,17 @@ export interface NewCluster {
 }
 
 /** `path` is the directory that has the directories of the nodes. */
-interface KeyspaceMaking extends DiskPlace, NewCluster {
+export interface KeyspaceMaking extends DiskPlace, NewCluster {
   readonly source: RestoreSource;
+  readonly holdsDates?: boolean;
+  /** Is called for each replica. */
+  readonly noteDeadlines: (shard: ShardDeadlines) => void;
 }
+
+export const deadlineOptionsOf = (making: KeyspaceMaking, name: string): DeadlineOptions => ({
+  holdsDates: making.holdsDates,
+  onDeadlines: (deadlines) => making.noteDeadlines({ name, deadlines }),
+});
 
 /**
  * The catalog of the new cluster, whose shards have no replicas yet. `old` is the catalog in the backup. Its keyspaces that
@@ -118,7 +131,7 @@ export async function makeReplicas(making: KeyspaceMaking, planned: Catalog) {
     let rows = 0;
     for (const shard of shards) {
       await source.read(keyspace.name, shard.number, async (restored) => {
-        const founded = await makeShard(making, shard, restored);
+        const founded = await makeShard(making, { name: keyspace.name, shard }, restored);
         made.set(shard.group, founded);
         for (const name of founded.start.features) features.add(name);
         rows += restored.rowCount;
@@ -135,10 +148,11 @@ export async function makeReplicas(making: KeyspaceMaking, planned: Catalog) {
 }
 
 async function makeShard(
-  { disk, driver, path, clusterId, wallMs, source }: KeyspaceMaking,
-  shard: Shard,
+  making: KeyspaceMaking,
+  { name, shard }: { readonly name: string; readonly shard: Shard },
   restored: RestoredGroup,
 ): Promise<Shard> {
+  const { disk, driver, path, clusterId, wallMs, source } = making;
   const { appliedIndex, appliedTimeMs, configuration: last } = restored.head.applied;
   const before = must(last, "a backup has members");
   refuseNewerFeatures(before);
@@ -150,7 +164,8 @@ async function makeShard(
     const group = groupIn({ disk, driver, path: `${path}/node-${nodeId}` }, identity, shard.group);
     const data = restored.sourceFor({ isLast: nodeId === shard.wanted.at(-1) });
     const text = `creating group-${shard.group} of node-${nodeId}`;
-    for (const _ of seedGroup({ ...group, members, index }, data)) await source.progress(text);
+    const seed = { ...group, members, index, ...deadlineOptionsOf(making, name) };
+    for (const _ of seedGroup(seed, data)) await source.progress(text);
     writeIdentity(disk, group.directory, identity);
   }
   const start = { index, timeMs: wallMs, features: before.features ?? [] };

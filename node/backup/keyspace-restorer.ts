@@ -100,6 +100,12 @@ interface SeedPlan {
   readonly target: SeedTarget;
 }
 
+interface BuiltSeed extends Pick<RestoredShard, "deadlines"> {
+  readonly seed: ShardSeed;
+  /** The last entry of the source. */
+  readonly entry: number;
+}
+
 /** The copy works for this long, and then pauses for as long, so that other work continues. */
 const sliceMs = 5;
 /** The answer waits at most this long for the other replicas. */
@@ -223,6 +229,7 @@ export class KeyspaceRestorer {
       shard,
       replicas,
       revision: isEmpty ? null : built.entry,
+      deadlines: built.deadlines,
       ...(await this.#grown(group)),
     };
   }
@@ -306,7 +313,7 @@ export class KeyspaceRestorer {
     group: number,
     { old, survey }: CheckedRestore,
     plan: SeedPlan,
-  ): Promise<Result<{ readonly seed: ShardSeed; readonly entry: number }>> {
+  ): Promise<Result<BuiltSeed>> {
     const { directory } = this.#options;
     const { asked, file } = plan;
     if (this.#isStopped) return stopping;
@@ -315,7 +322,7 @@ export class KeyspaceRestorer {
       if (!source.ok) return source;
       const obstacle =
         old && lossObstacle(survey, old.shard, { asked, source: sourceEndOf(source, old.shard) });
-      if (obstacle === null) return await this.#copy(group, old, source);
+      if (obstacle === null) return await this.#copy(group, source, { old, asked });
       source.close();
       return obstacle;
     } catch (error) {
@@ -333,7 +340,11 @@ export class KeyspaceRestorer {
       : files.replicaSource(shard, asked.isForced);
   }
 
-  async #copy(group: number, old: ReplacedShard, source: SeedSource) {
+  async #copy(
+    group: number,
+    source: SeedSource,
+    { old, asked }: { readonly old: ReplacedShard; readonly asked: RestoreRequest },
+  ): Promise<Result<BuiltSeed>> {
     const { clock, cluster, directory, files, shards } = this.#options;
     const { place, replicas, identity: own } = directory;
     const { appliedIndex, appliedTimeMs, configuration: last } = source.head.applied;
@@ -359,12 +370,16 @@ export class KeyspaceRestorer {
     const { node: nodeId, incarnation } = founder;
     const identity = { nodeId, incarnation, clusterId: this.#clusterId, members: members.members };
     const target = { group, identity, members, index, directory: replicas.unfinishedPathOf(group) };
-    const steps = files.seed(target, source);
+    let deadlines: BuiltSeed["deadlines"];
+    const steps = files.seed(
+      { ...target, holdsDates: asked.holdsDates, onDeadlines: (found) => (deadlines = found) },
+      source,
+    );
     if (!(await this.#work(steps, source))) return stopping;
     writeIdentity(place.disk, target.directory, identity);
     replicas.finishProvisionally(group);
     const seed = { ...founder, group, start: { index, timeMs, features } };
-    return { ok: true, seed, entry: end.index } as const;
+    return { ok: true, seed, entry: end.index, deadlines };
   }
 
   /** Takes all steps, and closes the source. Returns false if the node stops. Throws if the disk is nearly full. */

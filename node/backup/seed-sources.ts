@@ -88,7 +88,7 @@ export interface SeedFiles {
 
 export interface SeedPlace extends Pick<
   SeedGroupOptions,
-  "group" | "directory" | "members" | "index"
+  "group" | "directory" | "members" | "index" | "holdsDates" | "onDeadlines"
 > {
   readonly identity: Identity;
 }

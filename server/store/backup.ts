@@ -10,6 +10,7 @@ import {
   namedObject,
   natural,
   nodeIdField,
+  optionalField,
   type ValueOf,
 } from "./field.ts";
 
@@ -58,6 +59,8 @@ export interface RestoreRequest {
   readonly acceptsLoss?: boolean;
   /** Whether the processes of the removed nodes have ended, so that the restore need not wait for them. Default: false. */
   readonly areOldNodesStopped?: boolean;
+  /** Whether keys past their date stay until `kv dates resume`. Default: false. */
+  readonly holdsDates?: boolean;
   /** The last entry of the backup, if the client says so before its upload. */
   readonly backupRevision?: number | undefined;
   /** Only checks the request, before the upload. */
@@ -67,6 +70,14 @@ export interface RestoreRequest {
   /** Set if the upload is known to be one of several shards. An existing keyspace must have equal numbers. */
   readonly layout?: { readonly shards: number; readonly depth: number };
 }
+
+const restoredDeadlinesJson = v.object({
+  ttls: documented(v.boolean(), "Whether there are times to live or leases, which resume."),
+  dates: documented(
+    v.picklist(["none", "running", "held"]),
+    "`running`: keys past their date are deleted at once. `none`: no key has a date.",
+  ),
+});
 
 export const restoredShardJson = namedObject("RestoredShard", {
   name: v.string(),
@@ -78,5 +89,9 @@ export const restoredShardJson = namedObject("RestoredShard", {
   replicas: documented(natural, "The number of replicas that the keyspace asks for."),
   wanted: documented(frozenList(nodeIdField), "The nodes that get a replica."),
   voters: documented(frozenList(nodeIdField), "The nodes that have the data by now."),
+  deadlines: optionalField(
+    restoredDeadlinesJson,
+    "Missing after a dry run, and before version 1.2.0.",
+  ),
 });
 export type RestoredShard = ValueOf<typeof restoredShardJson>;

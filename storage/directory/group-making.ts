@@ -26,7 +26,7 @@ import {
   machineNumbers,
   type MachineNumber,
 } from "../../server/state/commands/command-header.ts";
-import type { TransactionCommand } from "../../server/state/commands/transaction.ts";
+import { transactionOf, type TransactionCommand } from "../../server/state/commands/transaction.ts";
 import {
   index,
   lostEntriesMax,
@@ -36,6 +36,8 @@ import {
   type Index,
 } from "../../server/raft/entry.ts";
 import type { LogReader } from "../../server/raft/log-view.ts";
+import { areDatesHeld } from "../../server/state/keys/expire.ts";
+import { isActive } from "../../server/state/keys/known-features.ts";
 import type {
   AppliedState,
   RowBatch,
@@ -55,7 +57,20 @@ import {
 } from "./group-files.ts";
 import { setStateAside } from "./set-aside.ts";
 
-export interface RestoreGroupOptions extends NewClusterOptions {
+/** The deadlines that a restored group begins with. */
+export interface GroupDeadlines {
+  /** Whether there are times to live or leases. */
+  readonly ttls: boolean;
+  readonly dates: "none" | "running" | "held";
+}
+
+export interface DeadlineOptions {
+  /** Whether keys past their date stay until `kv dates resume`. A hold in the source stays in any case. Default: false. */
+  readonly holdsDates?: boolean | undefined;
+  readonly onDeadlines?: (deadlines: GroupDeadlines) => void;
+}
+
+export interface RestoreGroupOptions extends NewClusterOptions, DeadlineOptions {
   /** Returns changes to the restored state. They must be equal for all members. */
   readonly changes?: (machine: KeyValueStore) => readonly TransactionCommand[];
   /** Replaces the catalog of the restored state. */
@@ -147,6 +162,7 @@ export function* restoreGroup(
     yield* fillStore(machine, { ...options, applied }, backup);
     for (const change of options.changes?.(machine) ?? [])
       machine.apply(nextEntry(machine, encodeCommand(change), machineNumbers.keys));
+    beginDeadlines(machine, options);
     if (options.catalog) replaceCatalog(machine, options.catalog);
     makeDurable(options, machine);
     const base = { lastIndex: machine.applied.appliedIndex, lastTerm: applied.appliedTerm };
@@ -156,7 +172,7 @@ export function* restoreGroup(
   });
 }
 
-export interface SeedGroupOptions extends Omit<NewClusterOptions, "wallMs"> {
+export interface SeedGroupOptions extends Omit<NewClusterOptions, "wallMs">, DeadlineOptions {
   /** The index of the first entry. It is above all entries of the source. */
   readonly index: number;
   /** The log of a replica. Its entries after the source count as committed, because they may have been acknowledged. */
@@ -178,7 +194,8 @@ export function* seedGroup(
 }
 
 type SeedFiles = Parameters<typeof beginLogAfter>[0];
-type SeedPlace = Pick<SeedGroupOptions, "directory" | "members" | "index" | "log">;
+type SeedPlace = Pick<SeedGroupOptions, "directory" | "members" | "index" | "log"> &
+  DeadlineOptions;
 
 /** The part of `seedGroup` that works with any state machine. `files` are open and empty. */
 export function* fillSeed(files: SeedFiles, options: SeedPlace, source: GroupSource): MakingSteps {
@@ -190,11 +207,27 @@ function* beginSeed(files: SeedFiles, options: SeedPlace): MakingSteps {
   const { machine, hardState } = files;
   const { log } = options;
   if (log) yield* applyRest(options, { machine, log });
+  beginDeadlines(machine, options);
   const { appliedTerm, appliedTimeMs: timeMs, configuration: last } = machine.applied;
   hardState.save({ term: appliedTerm, vote: null });
   const rest = { features: last?.features ?? [], revision: options.index };
   const members = configuration(options.members.members, rest);
   beginLogAfter(files, { ...options, members, timeMs });
+}
+
+/** A state without the feature `deadlines` has no dates. It gets no hold, because its version could not end one. */
+function beginDeadlines(machine: StateMachine, { holdsDates, onDeadlines }: DeadlineOptions): void {
+  if (holdsDates === true && isActive(machine.applied.configuration, "deadlines")) {
+    const hold = encodeCommand(transactionOf([], { op: "holdDates" }));
+    machine.apply(nextEntry(machine, hold, machineNumbers.keys));
+  }
+  onDeadlines?.(
+    machine.readRows((rows) => {
+      const { next, nextDate } = rows.deadlines;
+      const unheld = nextDate === null ? "none" : "running";
+      return { ttls: next !== null, dates: areDatesHeld(rows) ? "held" : unheld };
+    }),
+  );
 }
 
 /** Creates empty files, and closes them after `work`, also if the caller takes no further step. */
@@ -269,7 +302,7 @@ function catalogEntry(machine: KeyValueStore, change: CatalogChange): LogEntry |
   return nextEntry(machine, encodeCatalogCommand(writes), machineNumbers.catalog);
 }
 
-function nextEntry(machine: KeyValueStore, command: Uint8Array, number: MachineNumber): LogEntry {
+function nextEntry(machine: StateMachine, command: Uint8Array, number: MachineNumber): LogEntry {
   const { appliedIndex, appliedTerm, appliedTimeMs: timeMs } = machine.applied;
   const data = frameCommand({ origin: nodeId(1), runId: 0, sequence: 0 }, command, number);
   return { index: index(appliedIndex + 1), term: appliedTerm, timeMs, kind: "command", data };

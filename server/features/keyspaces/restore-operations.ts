@@ -29,6 +29,7 @@ import {
 import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
 import { waitsForOldNodes } from "./copies.ts";
 import { defaultReplicas } from "./decisions.ts";
+import { deadlineLines, heldDatesDeclarations } from "./held-dates.ts";
 import { nameField } from "./name-field.ts";
 import { listKeyspaces, settingFields, shardFields } from "./operations.ts";
 import { nodesPhrase, shardsPhrase } from "./phrases.ts";
@@ -93,6 +94,10 @@ const restoreKeyspace = operation({
         v.boolean(),
         "The removed nodes that had replicas are stopped, so they cannot serve the old shard.",
       ),
+      holdDates: optionalField(
+        v.boolean(),
+        "Keep keys past their date, until `POST /v1/dates/resume`.",
+      ),
       dryRun: optionalField(v.boolean(), "Only check whether this node could restore it."),
       revision: optionalField(natural, "With `dryRun`: the last entry of the backup, to compare."),
       ...settingFields,
@@ -121,6 +126,7 @@ const restoreKeyspace = operation({
       isDryRun: dryRun === true,
       acceptsLoss: asked.acceptLoss === true,
       areOldNodesStopped: asked.oldNodesStopped === true,
+      holdsDates: asked.holdDates === true,
       backupRevision: asked.revision,
       ...(shards > 1 && { layout: { shards, depth } }),
     });
@@ -135,6 +141,7 @@ const commandFields = {
   force: v.optional(v.boolean()),
   acceptLoss: v.optional(v.boolean()),
   oldNodesStopped: v.optional(v.boolean()),
+  holdDates: v.optional(v.boolean()),
 };
 
 export type RestoreValues = ValuesOf<typeof commandFields>;
@@ -194,6 +201,9 @@ const noCutWarning =
   "warning: unless all shards of this keyspace come from one backup or one time of an archive, " +
   "a message or job between objects of two shards may be lost or count twice; check sums over objects then";
 
+const remarkOn = (restored: readonly RestoredShard[], isCut: boolean): string | null =>
+  [...deadlineLines(restored), ...(isCut ? [] : [noCutWarning])].join("\n") || null;
+
 /**
  * Restores the named shard, or else each shard that is missing or lost. A shard that cannot be restored from this source does not
  * stop the others. So the command can be repeated, also with another source.
@@ -204,8 +214,9 @@ export async function restoreEach(
 ): Promise<ReplyForms | Failure> {
   if (named !== undefined || shardCount === 1) {
     const sent = await restore(named ?? 0);
-    const remark = shardCount === 1 ? null : noCutWarning;
-    return sent.ok ? reply(restoredText(sent.answer, shardCount), sent.answer, { remark }) : sent;
+    if (!sent.ok) return sent;
+    const remark = remarkOn([sent.answer], shardCount === 1);
+    return reply(restoredText(sent.answer, shardCount), sent.answer, { remark });
   }
   const restored: RestoredShard[] = [];
   const failed = new Map<number, Failure>();
@@ -225,7 +236,7 @@ export async function restoreEach(
   if (last === undefined) {
     const text = restored.map((each) => restoredText(each, shardCount)).join("\n");
     const isCut = isOneBackup && restored.length === shardCount;
-    return reply(text, { shards: restored }, { remark: isCut ? null : noCutWarning });
+    return reply(text, { shards: restored }, { remark: remarkOn(restored, isCut) });
   }
   const detail = `restored ${shardsPhrase(done)}, but not ${shardsPhrase([...failed.keys()])}: ${last.detail}`;
   const rest = untried.length === 0 ? "" : `; not tried: ${shardsPhrase(untried)}`;
@@ -271,6 +282,7 @@ const restoreCommand = ownCommand({
     force: "Replace a shard that has lost most of its replicas",
     acceptLoss: "Restore even if a node has a newer copy, or one that cannot be compared",
     oldNodesStopped: "The removed nodes are stopped: do not wait ten minutes for that",
+    holdDates: "Keep keys past their date, until kv dates resume",
   },
   isWrite: true,
   hasProgress: true,
@@ -297,4 +309,5 @@ export const restoreDeclarations: readonly Declaration[] = [
   uploadBackup,
   restoreKeyspace,
   restoreCommand,
+  ...heldDatesDeclarations,
 ];

@@ -77,12 +77,12 @@ export async function restoredCluster(
   scope: Scope,
   file: string,
   count: number,
-  more = (text: string) => text,
+  { more = (text: string) => text, holdsDates = false } = {},
 ) {
   const cluster = more((await freeCluster()).split(",").slice(0, count).join());
   const dataDir = join(scope.temporaryDirectory(), "new");
   const plan = new NodeSettings({ cluster }, {}).value("cluster");
-  const { lines } = await restore({ file, dataDir, plan, keepsTokens: true });
+  const { lines } = await restore({ file, dataDir, plan, keepsTokens: true, holdsDates });
   const start = async () => {
     const nodes = await Promise.all(
       plan.map(({ id }) => loneNode(scope, { id, cluster, dataDir })),
@@ -116,6 +116,7 @@ export async function restoreAt(
     force: undefined,
     acceptLoss: undefined,
     oldNodesStopped: undefined,
+    holdDates: undefined,
   };
   const values = { name, shard: undefined, fromNode: undefined, ...unset, ...flags };
   const endpoints = [endpointOf(server)];

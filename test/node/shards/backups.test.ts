@@ -141,9 +141,9 @@ scenario("a restore brings back all that the file has, also onto fewer nodes", a
 
   // Neither file has tokens, although its cluster may have had some.
   for (const file of [onlyShop, shard]) {
-    const { dataDir } = await restoredCluster(scope, file, 1, (text) =>
-      text.replaceAll("127.0.0.1", "192.0.2.1"),
-    );
+    const { dataDir } = await restoredCluster(scope, file, 1, {
+      more: (text) => text.replaceAll("127.0.0.1", "192.0.2.1"),
+    });
     const found = readIdentity(new NodeDisk(), `${dataDir}/node-1`);
     assert.ok(found.kind === "found" && found.identity.asksForTokens, file);
   }
