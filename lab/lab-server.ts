@@ -15,6 +15,7 @@ import {
   defaultShard,
   keyspaceShards,
   ReplicaView,
+  timeOfDayOn,
   type RunnerShard,
 } from "../node/service/runner/runner-shard.ts";
 import { Runner } from "../node/service/runner/runner.ts";
@@ -113,13 +114,15 @@ export class LabServer {
     this.#setting = setting;
     this.process = process;
     this.#kv = connect(localOrigin, { discover: false, fetch: this.fetch });
-    const stored = this.#objectHost();
+    const timeOfDay = timeOfDayOn(store, clock);
+    const stored = this.#objectHost(timeOfDay.nowMs);
     const guard = setting.guardOf?.(this, stored.kv) ?? instantMethods(process);
     const { logError, trials } = guard;
     const host = { ...stored, clock: guard.clock, randomBytes: this.#randomBytes };
     this.registry = new ObjectRegistry({ ...setting, host, guard, warn: () => {} });
     this.runner = new Runner({
       ...host,
+      timeOfDay,
       kinds: setting.kinds,
       objects: this.registry.objects,
       logError,
@@ -191,7 +194,7 @@ export class LabServer {
   readonly #randomBytes = (length: number): Uint8Array =>
     Uint8Array.from({ length }, () => this.#setting.random.stream("servers").below(256));
 
-  #objectHost() {
+  #objectHost(nowMs: () => number) {
     const { replica, shards, store } = this.process;
     if (shards === null)
       return {
@@ -201,20 +204,20 @@ export class LabServer {
     const { catalog, replicas } = shards.process;
     const kv = this.#kv.keyspace(shards.keyspace);
     const find = () => catalog.table.find(shards.keyspace);
-    const stored = keyspaceData(kv, find, (shard) => {
+    const stored = keyspaceData(kv, { find, nowMs }, (shard) => {
       const keeper = replicas.preferred(shard);
       return keeper ? this.#readerOf(keeper.replica, keeper.store) : null;
     });
     return { kv, ...stored };
   }
 
-  #readerOf({ machine, logTime }: Replica, store: ReplicaStore | null = null) {
+  #readerOf({ conditions, machine, logTime }: Replica, store: ReplicaStore | null = null) {
     return {
       store,
       lookup: (query: Parameters<typeof machine.lookup>[0]) => machine.lookup(query),
       limitedDeadlines: () => limitedDeadlinesOf(machine),
       logTimeMs: logTime.ms,
-      wallMs: this.process.clock.wallMs(),
+      wallMs: conditions.agreedWallMs(this.process.clock.wallMs()),
     };
   }
 

@@ -121,7 +121,8 @@ export class Skipping {
     let untilMs = Math.min(nextOfStoryMs, ...pauseEnds) - nowMs;
     let isOverdue = false;
     for (const { machine, replica, state } of this.#replicas()) {
-      const clocks = { wallMs: machine.clock.wallMs, logTimeMs: replica.logTime.ms };
+      const wallMs = replica.conditions.agreedWallMs(machine.clock.wallMs);
+      const clocks = { wallMs, logTimeMs: replica.logTime.ms };
       for (const due of dueTimesIn(state.rows, clocks)) {
         untilMs = Math.min(untilMs, stopFor(due));
         isOverdue ||= due.inMs < 0 && due.of !== "job" && due.of !== "takenJob";

@@ -403,6 +403,10 @@ export class NodeServer {
     return this.#isOver ? null : this.#keeper.reader();
   }
 
+  get conditions(): SharedResources["conditions"] {
+    return this.#context.shared.conditions;
+  }
+
   get contacts(): Contacts | null {
     return this.#peers.contacts;
   }

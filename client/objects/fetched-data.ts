@@ -41,6 +41,7 @@ class Missing extends Error {
 
 export class FetchedData implements ObjectData {
   readonly #source: RowSource;
+  readonly #nowMs: () => number;
   readonly #rows = new Map<string, StoredRow | null>();
   /** By range, as JSON. */
   readonly #lists = new Map<string, readonly StoredRow[]>();
@@ -48,12 +49,14 @@ export class FetchedData implements ObjectData {
   readonly #peeked = new Set<string>();
   #reads = 0;
 
-  constructor(source: RowSource) {
+  /** A node passes the time of day of its cluster as `nowMs`. */
+  constructor(source: RowSource, nowMs = (): number => Date.now()) {
+    this.#nowMs = nowMs;
     this.#source = source;
   }
 
   get nowMs(): number {
-    return Date.now();
+    return this.#nowMs();
   }
 
   get isConfirmed(): boolean {

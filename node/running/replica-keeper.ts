@@ -26,6 +26,7 @@ export interface LocalReader {
   readonly lookup: (query: Query) => QueryResult;
   /** The time by which keys expire. It is at least that of the newest entry that this node has applied. */
   readonly logTimeMs: number;
+  /** The time of day on which the members agree. */
   readonly wallMs: number;
   /** The number of rows that count against `deadlinesMax`. Throws if the data is damaged. */
   readonly limitedDeadlines: () => number;
@@ -130,7 +131,7 @@ export abstract class ReplicaKeeper {
       limitedDeadlines: () => this.#reporting(() => limitedDeadlinesOf(replica.machine)),
       store: this.store,
       logTimeMs: replica.logTime.ms,
-      wallMs: this.#options.clock.wallMs(),
+      wallMs: replica.conditions.agreedWallMs(this.#options.clock.wallMs()),
     };
   }
 

@@ -17,12 +17,12 @@ import { nowMsOf } from "./runner/runner-shard.ts";
 const listBytesMax = 32 << 20;
 const minuteMs = 60_000;
 
-/** `reader` returns null while this node has no data that it can vouch for. */
+/** `reader` returns null while this node has no data that it can vouch for. Then methods get the time of `nowMs`. */
 export const localData =
-  (kv: Pick<Client, "get" | "list">, reader: () => LocalReader | null) =>
+  (kv: Pick<Client, "get" | "list">, reader: () => LocalReader | null, nowMs?: () => number) =>
   (): ObjectData | Promise<ObjectData> => {
     const read = reader();
-    return read === null ? laterData(kv, reader) : new LocalData(read);
+    return read === null ? laterData(kv, reader, nowMs) : new LocalData(read);
   };
 
 /**
@@ -31,14 +31,14 @@ export const localData =
  */
 export const keyspaceData = (
   kv: Pick<Client, "get" | "list">,
-  find: () => FoundKeyspace | null,
+  { find, nowMs }: { readonly find: () => FoundKeyspace | null; readonly nowMs: () => number },
   readerOf: (shard: Shard) => LocalReader | null,
 ): Pick<ObjectHost, "data" | "layout"> => ({
   data(key) {
     const found = find();
     const shard = found?.shards[shardOfKey(key, layoutOf(found))];
     const read = shard === undefined ? null : readerOf(shard);
-    return read === null ? new FetchedData(kv) : new ReplicaData(read);
+    return read === null ? new FetchedData(kv, nowMs) : new ReplicaData(read);
   },
   layout() {
     const found = find();
@@ -49,12 +49,13 @@ export const keyspaceData = (
 async function laterData(
   kv: Pick<Client, "get" | "list">,
   reader: () => LocalReader | null,
+  nowMs?: () => number,
 ): Promise<ObjectData> {
   // Waits until the node serves, or rejects with the reason why it does not.
   await kv.get("any");
   const read = reader();
   // A node that is left behind serves by the data of other nodes.
-  return read === null ? new FetchedData(kv) : new LocalData(read);
+  return read === null ? new FetchedData(kv, nowMs) : new LocalData(read);
 }
 
 class LocalData implements ObjectData {

@@ -41,7 +41,7 @@ import { keyspaceData, localData } from "./local-data.ts";
 import { Runner } from "./runner/runner.ts";
 import { askedHelp } from "./service-help.ts";
 import type { ReplicaKeeper } from "../running/replica-keeper.ts";
-import { defaultShard, keyspaceShards, ReplicaView } from "./runner/runner-shard.ts";
+import { defaultShard, keyspaceShards, ReplicaView, timeOfDayOn } from "./runner/runner-shard.ts";
 
 export { object, Refusal } from "../../client/objects/object.ts";
 export type { Kind, ObjectMethod, ObjectMethods, ObjectRows } from "../../client/objects/kind.ts";
@@ -132,9 +132,11 @@ export async function serve(
   const kv = isOfDefault ? node.kv : node.kv.keyspace(keyspace);
   const { catalog, replicas } = server.shards;
   const find = () => catalog.table.find(keyspace);
+  const timeOfDay = timeOfDayOn(server.conditions, server.clock);
+  const { nowMs } = timeOfDay;
   const stored = isOfDefault
-    ? { data: localData(kv, () => server.reader()) }
-    : keyspaceData(kv, find, (shard) => replicas.preferred(shard)?.reader() ?? null);
+    ? { data: localData(kv, () => server.reader(), nowMs) }
+    : keyspaceData(kv, { find, nowMs }, (shard) => replicas.preferred(shard)?.reader() ?? null);
   const warn = (text: string): void => server.log.warn(text);
   const host = { kv, ...stored, clock: server.clock };
   const logError = (text: string): void => server.log.error(text);
@@ -157,6 +159,7 @@ export async function serve(
   };
   const runner = new Runner({
     ...host,
+    timeOfDay,
     kinds: kinds as readonly AnyKind[],
     objects: registry.objects,
     logError,

@@ -478,6 +478,10 @@ export class ReplicaStore implements Store, DenoBase {
     return this.#formed?.replica.conditions.agreedWallMs(ownMs) ?? ownMs;
   }
 
+  get awaitsClocks(): boolean {
+    return this.#formed?.replica.conditions.awaitsClocks ?? true;
+  }
+
   get hasJobOptions(): boolean {
     return this.#isActive("job-options");
   }

@@ -14,6 +14,8 @@ export interface JobReplica extends Pick<Store, "get" | "list"> {
   readonly hasJobOptions: boolean;
   /** The time of day on which most members agree. `ownMs` is the wall clock of this node. */
   agreedWallMs(ownMs: number): number;
+  /** Whether this node has yet to hear the clocks of the other members. Default: false. */
+  readonly awaitsClocks?: boolean;
   /** Why the cluster does not have the feature `job-options` now. Null if it has. */
   jobOptionsObstacle(): Promise<Failure | null>;
 }

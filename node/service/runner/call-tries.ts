@@ -17,7 +17,6 @@ import type { AnyKind } from "../../../client/objects/kind.ts";
 import type { ObjectHost } from "../../../client/objects/object-host.ts";
 import { keyOfObject } from "../../../client/objects/object-run.ts";
 import type { ObjectsInUse } from "../../../client/objects/objects-in-use.ts";
-import type { Clock } from "../../../server/ports.ts";
 import { unreachable } from "../../../server/base/assert.ts";
 import { retryMsDefault } from "../../../server/state/commands/job-rows.ts";
 import { needsTrial, recordOf, type Trials } from "../guard/trials.ts";
@@ -25,7 +24,7 @@ import type { CallCounts } from "./call-counts.ts";
 import { Deliveries } from "./deliveries.ts";
 import type { DeliveryPauses } from "./delivery-pauses.ts";
 import { firstErrorLine, type RunnerLog } from "./runner-log.ts";
-import type { RunnerShard } from "./runner-shard.ts";
+import type { RunnerShard, TimeOfDay } from "./runner-shard.ts";
 
 /**
  * A call waits for a process whose code can run it, such as during an upgrade. After the first time its record gets the error, and
@@ -41,7 +40,7 @@ const stoppedPauseMs = 60_000;
 export interface TriesOptions extends Pick<ObjectHost, "layout"> {
   readonly kv: Pick<Client, "get" | "txn">;
   readonly objects: Pick<ObjectsInUse, "fire">;
-  readonly clock: Clock;
+  readonly timeOfDay: TimeOfDay;
   readonly counts: CallCounts;
   readonly pauses: DeliveryPauses;
   readonly log: RunnerLog;
@@ -102,8 +101,8 @@ export class CallTries {
         : this.#fire(kind, place, due.isDoubted === true));
       return fired === null ? "postponed" : await this.#settle(fired, due, shard);
     } catch (error) {
-      const { clock, log } = this.#options;
-      log.waiting(kind.name, error, clock.wallMs() - at);
+      const { log, timeOfDay } = this.#options;
+      log.waiting(kind.name, error, timeOfDay.nowMs() - at);
       return "postponed";
     }
   }
@@ -132,9 +131,9 @@ export class CallTries {
   }
 
   async #settle(fired: Fired, due: DueCall, shard: RunnerShard): Promise<Tried> {
-    const { clock, counts, kv } = this.#options;
+    const { counts, kv, timeOfDay } = this.#options;
     const replica = shard.replica();
-    const nowMs = Math.floor(replica?.nowMs ?? clock.wallMs());
+    const nowMs = Math.floor(replica?.nowMs ?? timeOfDay.nowMs());
     switch (fired.is) {
       case "done":
         counts.ran(due.place.kind, Math.max(0, nowMs - due.place.at));

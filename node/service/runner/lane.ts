@@ -21,7 +21,7 @@ import type { Clock, Timer } from "../../../server/ports.ts";
 import type { RunnerLog } from "./runner-log.ts";
 import type { CallTries, DueCall } from "./call-tries.ts";
 import { begunMax, Duty } from "./duty.ts";
-import type { IndexPage, ReplicaView, RunnerShard } from "./runner-shard.ts";
+import type { IndexPage, ReplicaView, RunnerShard, TimeOfDay } from "./runner-shard.ts";
 
 export const tickMs = 1_000;
 /** Maximum calls that a lane begins in one turn of the event loop, because their methods block the node. */
@@ -43,6 +43,7 @@ export interface LaneOptions {
   readonly kind: AnyKind;
   readonly shard: RunnerShard;
   readonly clock: Clock;
+  readonly timeOfDay: TimeOfDay;
   readonly tries: Pick<CallTries, "run">;
   readonly log: Pick<RunnerLog, "waiting">;
 }
@@ -169,7 +170,7 @@ export class IndexLane {
 
   /** Begins the due calls among the next keys, and plans the next look. */
   #walk({ keys, limit, begun }: ReadPage, replica: ReplicaView | null): void {
-    const nowMs = replica?.nowMs ?? this.#options.clock.wallMs();
+    const nowMs = replica?.nowMs ?? this.#options.timeOfDay.nowMs();
     for (const key of keys) {
       // A program may have written any key here.
       const place = begun.has(key) ? null : placeOfIndexKey(key);
@@ -188,6 +189,7 @@ export class IndexLane {
 
   /** The time for which a call does not begin yet, although its time has come. */
   #waitMsFor({ key, place }: DueCall, replica: ReplicaView | null, nowMs: number): number {
+    if (this.#options.timeOfDay.isAwaited()) return replica === null ? Infinity : standbyLookMs;
     if (!this.#duty.has(key, replica, this.#options.clock.monotonicMs())) {
       this.#fetchAtMs = -Infinity;
       return replica !== null && nowMs - place.at < standbyMs ? standbyLookMs : Infinity;

@@ -4,8 +4,10 @@ import { Buffer } from "node:buffer";
 import type { Client } from "../../../client/client.ts";
 import { pendingCallAt, recordKey } from "../../../client/objects/call-rows.ts";
 import type { CallPlace, PendingCall } from "../../../client/objects/call-rows.ts";
+import type { Clock } from "../../../server/ports.ts";
 import { voters } from "../../../server/raft/configuration.ts";
 import type { NodeId } from "../../../server/raft/entry.ts";
+import type { NodeConditions } from "../../../server/replica/condition/node-conditions.ts";
 import type { Replica } from "../../../server/replica/loop/replica.ts";
 import type { Watches } from "../../../server/replica/watch/watches.ts";
 import type { FoundKeyspace } from "../../../server/state/catalog/catalog-table.ts";
@@ -32,6 +34,21 @@ export interface RunningGroup {
   readonly replica: Pick<Replica, "leadership" | "configuration">;
   readonly watches: Watches;
 }
+
+/** The time of day on which the members agree. A node without a replica of the shard has it too. */
+export interface TimeOfDay {
+  readonly nowMs: () => number;
+  /** Whether the node has yet to hear the clocks of the other members. */
+  readonly isAwaited: () => boolean;
+}
+
+export const timeOfDayOn = (
+  node: Pick<NodeConditions, "agreedWallMs" | "awaitsClocks">,
+  clock: Pick<Clock, "wallMs">,
+): TimeOfDay => ({
+  nowMs: () => node.agreedWallMs(clock.wallMs()),
+  isAwaited: () => node.awaitsClocks,
+});
 
 /** The time that methods get as `self.now`, and by which their alarms are due. */
 export const nowMsOf = ({ wallMs, logTimeMs }: Pick<LocalReader, "wallMs" | "logTimeMs">): number =>

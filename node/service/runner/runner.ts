@@ -24,7 +24,7 @@
 
 import type { AnyKind } from "../../../client/objects/kind.ts";
 import type { Metric } from "../../../server/api/metrics/metrics.ts";
-import type { Timer } from "../../../server/ports.ts";
+import type { Clock, Timer } from "../../../server/ports.ts";
 import { CallCounts } from "./call-counts.ts";
 import { RunnerLog } from "./runner-log.ts";
 import { CallTries, type TriesOptions } from "./call-tries.ts";
@@ -34,6 +34,7 @@ import type { RunnerShard } from "./runner-shard.ts";
 import { ShardRunner } from "./shard-runner.ts";
 
 export interface RunnerOptions extends Omit<TriesOptions, "counts" | "log" | "pauses"> {
+  readonly clock: Clock;
   readonly logError: (text: string) => void;
   readonly kinds: readonly AnyKind[];
   /** Empty on a standby, and while the keyspace does not exist. */

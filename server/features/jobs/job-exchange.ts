@@ -94,7 +94,9 @@ export class JobExchange {
   ): Promise<JobRound> {
     const take = gone.aborted ? 0 : count;
     const { store, node } = this.#port;
-    const wall = node.replica.hasJobOptions && { wallMs: clocksOf(node).wallMs };
+    // The step may wait here for a leader, so it must not carry a time that only this node has.
+    const wallMs = node.replica.awaitsClocks === true ? 0 : clocksOf(node).wallMs;
+    const wall = node.replica.hasJobOptions && { wallMs };
     const step = transactionOf([], { op: "nextJobs", queue, finish, take, leaseMs, ...wall });
     return { answer: await store.transact(step, once), chosen: [] };
   }

@@ -142,6 +142,16 @@ export class NodeConditions {
     return this.#wallClocks?.estimateMs(ownMs) ?? ownMs;
   }
 
+  /** Whether `agreedWallMs` still lacks the clocks of the other members. Then no job and no alarm is due by it. */
+  get awaitsClocks(): boolean {
+    return this.#wallClocks?.isAwaited ?? true;
+  }
+
+  /** See `WallClocks.peersAhead`. */
+  get clocksAhead(): NodeId[] {
+    return this.#wallClocks?.peersAhead ?? [];
+  }
+
   /** Call it when the carrier starts as a member. Otherwise its first tick does so. */
   start(carrier: Carrier): void {
     this.#carrier = carrier;
@@ -187,6 +197,7 @@ export class NodeConditions {
   receive(from: NodeId, message: PeerMessage): void {
     const carrier = this.#carrier;
     if (carrier === null) return;
+    this.#wallClocks?.contacted();
     if (message.type === "heartbeat" || message.type === "heartbeatResponse") {
       const nowMs = carrier.clock.monotonicMs();
       this.#checkHeartbeat(carrier, from, nowMs);

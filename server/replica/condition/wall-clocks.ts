@@ -22,6 +22,8 @@ import type { NodeId } from "../../raft/entry.ts";
 
 /** Clocks that are this close agree. */
 const toleranceMs = 1_000;
+/** Health reports a larger difference between two clocks. */
+export const clockSkewMsMax = 2_000;
 const jumpMsMin = 250;
 const readingMsMax = 12_000;
 /** How long the first majority waits for the missing members. */
@@ -48,6 +50,8 @@ interface Reading {
 interface Agreement {
   readonly lowMs: number;
   readonly highMs: number;
+  /** The offset of the latest clock among the peers. */
+  readonly topMs: number;
   /** The missing members could not change the time. */
   readonly isFirm: boolean;
 }
@@ -65,6 +69,7 @@ export class WallClocks {
   /** Null while no majority is heard. */
   #heardSinceMs: number | null = null;
   #agreement: Agreement | null = null;
+  #awaitedUntilMs = Infinity;
 
   constructor(options: WallClockOptions) {
     this.#options = options;
@@ -84,13 +89,36 @@ export class WallClocks {
   }
 
   /**
-   * The time of day for work that cannot wait for an agreement. If the current readings leave the time open, the last readings
-   * of the missing members count too. `ownMs`, the wall clock of this node, is preferred if it agrees, because it runs evenly.
+   * The time of day for work that cannot wait for an agreement. Without one, it is the median of the last readings, which also
+   * decide between current clocks that disagree. `ownMs`, the wall clock of this node, is preferred if it agrees, because it runs evenly.
    */
   estimateMs(ownMs: number): number {
-    const agreedMs = this.timeOfDayMs();
-    const ms = agreedMs !== null && this.#agreement?.isFirm ? agreedMs : this.#lastMedianMs();
+    let ms = this.timeOfDayMs() ?? this.#lastMedianMs();
+    if (this.#agreement?.isFirm === false) {
+      const latestMs = Math.max(this.#wallMs, this.#monotonicMs + this.#agreement.topMs);
+      ms = Math.max(ms, Math.min(this.#lastMedianMs(), Math.floor(latestMs)));
+    }
     return Math.abs(ms - ownMs) <= toleranceMs ? ownMs : ms;
+  }
+
+  /** Whether the first agreement since the start is still to come. Until then, the estimate may be one wrong clock. */
+  get isAwaited(): boolean {
+    return this.#monotonicMs < this.#awaitedUntilMs;
+  }
+
+  /** Call it with each message of a member. Versions up to 1.0.0 send no pulses, so the wait for them has a limit. */
+  contacted(): void {
+    if (this.#awaitedUntilMs === Infinity)
+      this.#awaitedUntilMs = this.#options.clock.monotonicMs() + settleMs;
+  }
+
+  /** The peers whose clocks are clearly ahead of this node. A delayed pulse cannot put a peer into this list. */
+  get peersAhead(): NodeId[] {
+    this.#look();
+    const leastMs = this.#wallMs - this.#monotonicMs + clockSkewMsMax;
+    return [...this.#readings.keys()].filter(
+      (id) => (this.#currentOffsetMs(id) ?? leastMs) > leastMs,
+    );
   }
 
   isCurrent(id: NodeId): boolean {
@@ -169,10 +197,11 @@ export class WallClocks {
     const latestMs = all[middle - (members.length - all.length)] ?? Infinity;
     const isFirm = latestMs - (all[middle] ?? -Infinity) <= toleranceMs;
     this.#heardSinceMs ??= this.#monotonicMs;
-    this.#agreement =
-      isFirm || this.#monotonicMs - this.#heardSinceMs >= settleMs
-        ? { lowMs: peers[needed] ?? -Infinity, highMs: peers[needed - 1] ?? Infinity, isFirm }
-        : null;
+    this.#agreement = null;
+    if (!isFirm && this.#monotonicMs - this.#heardSinceMs < settleMs) return;
+    const [lowMs = -Infinity, highMs = Infinity] = [peers[needed], peers[needed - 1]];
+    this.#agreement = { lowMs, highMs, topMs: peers[0] ?? -Infinity, isFirm };
+    this.#awaitedUntilMs = -Infinity;
   }
 
   /** If the number of clocks is even, the earlier of the two middle clocks counts. */

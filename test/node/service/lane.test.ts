@@ -57,6 +57,7 @@ async function triesIn(ms: number, { times, tried, isWatched = true, expiryOf }:
   let count = 0;
   const lane = new IndexLane({
     ...{ name: "due.call", kind: { name: "bell" } as AnyKind, clock },
+    timeOfDay: { nowMs: () => clock.wallMs(), isAwaited: () => false },
     shard: { group: 0, replica, fetchKeys: null },
     tries: { run: async () => (count++, tried) },
     log: { waiting: (_kind, error) => assert.unreachable(String(error)) },

@@ -10,6 +10,7 @@ import {
   NodeConditions,
   type Carrier,
 } from "../../../../server/replica/condition/node-conditions.ts";
+import { isPulse } from "../../../../server/replica/condition/pulse.ts";
 import { SimulatedNodes, VirtualTime } from "../../simulated-nodes.ts";
 
 const hourMs = 3_600_000;
@@ -59,13 +60,13 @@ function cluster(errorsMs: readonly number[], voters = errorsMs.length) {
     node,
     time,
     start: (...ids: number[]) => ids.forEach(start),
-    stop(id: number): void {
+    stop: (id: number): void => {
       node(id).isUp = false;
       node(id).conditions.stop();
       for (const { conditions } of nodes) conditions.disconnected(nodeId(id));
     },
     /** Lets the time pass. Returns the successive errors of the time of day on the node, after every event. */
-    errors(id: number, ms = 2 * tickMs): (number | null)[] {
+    errors: (id: number, ms = 2 * tickMs): (number | null)[] => {
       const [seen, endMs] = [[errorAt(id)], time.nowMs + ms];
       time.until(() => {
         if (errorAt(id) !== seen.at(-1)) seen.push(errorAt(id));
@@ -204,6 +205,28 @@ test("two learners outvote the clock of the only voter", () => {
   const { start, errors } = cluster([hourMs, 0, 0], 1);
   start(1, 2, 3);
   assert.equal(errors(1), [null, 0]);
+});
+
+for (const errorMs of [hourMs, -hourMs]) {
+  test(`learners that are down do not undo a correction of ${-errorMs} ms`, () => {
+    const { node, stop, errors, estimateError } = running([errorMs, errorMs, errorMs], 1);
+    [2, 3].forEach(stop);
+    node(1).error.wallMs = 0;
+    assert.equal([errors(1, 2_000), estimateError(1)], [[null, 0], 0]);
+  });
+}
+
+test("beside members without pulses, the wait for clocks ends, and the own clock is the estimate", () => {
+  const nodes = new SimulatedNodes({ count: 3 });
+  const { conditions } = nodes.replica(nodeId(1));
+  nodes.onMessage = () => "lost";
+  nodes.time.run(5_000);
+  assert.ok(conditions.awaitsClocks);
+  nodes.onMessage = (_from, _to, message) => (isPulse(message) ? "lost" : 1);
+  nodes.awaitLeader();
+  nodes.time.run(1_500);
+  assert.equal([conditions.awaitsClocks, conditions.timeOfDayMs()], [false, null]);
+  assert.is(conditions.agreedWallMs(nodes.time.nowMs), nodes.time.nowMs);
 });
 
 test.run();
