@@ -6,17 +6,24 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
+import { contentOf } from "../e2e/archive/scene.ts";
 import { builtInPorts, Cluster, type ClusterNode } from "../e2e/cluster.ts";
 import { commandLineOf, type Release, root } from "../e2e/executable.ts";
 import { assertReplicasAgree, createKeyspaceAt } from "../e2e/keyspaces.ts";
-import { isFree } from "../e2e/ports.ts";
+import { freePorts, isFree } from "../e2e/ports.ts";
 import { KvProcess } from "../e2e/process.ts";
-import { scenario, type Scope } from "../e2e/scope.ts";
+import { scenario, type Scope, scopedTest } from "../e2e/scope.ts";
 import { assertShardsCaughtUp, standbyInfoAt, urlOfNode } from "../e2e/standby-scene.ts";
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
-import withArchive from "./4ab1c1f5.json" with { type: "json" };
+import withSpool from "./6755b4cf.json" with { type: "json" };
 import {
+  assertArchiveContinues,
+  resumeStoredStandby,
+  startStoredArchiver,
+} from "./stored-6755b4cf.ts";
+import {
+  assertImportedQueues,
   assertKeyspaceChanges,
   assertKeyspaceReads,
   assertPendingCalls,
@@ -155,7 +162,7 @@ function rowsIn(text: string): string[] {
     .filter(({ key }) => key !== undefined)
     .map(({ key, value, valueBase64, contentType, ttlMs }) => [
       // The key of a job has a time, which each cluster counts by its own clock.
-      key.replace(/\/due\/\d+-/, "/due/"),
+      key.replace(/\/due\/(_r\d+\.)?\d+-/, "/due/$1"),
       value ?? valueBase64,
       contentType,
       ttlMs !== undefined,
@@ -174,7 +181,9 @@ async function assertImported(
   await kv(scope, "import", file, ...target);
   const exported = rowsIn(readFileSync(file, "utf8"));
   assert.is(exported.length, keys);
-  assert.equal(rowsIn(await kv(scope, "export", ...target)), exported);
+  // An import leaves out the takes that a rate limit has counted.
+  const imported = exported.filter((row) => !row.startsWith('["{limited}/due/_used"'));
+  assert.equal(rowsIn(await kv(scope, "export", ...target)), imported);
 }
 
 scenario("the data directories of 5eab9d2 open with everything in them", async (scope) => {
@@ -240,7 +249,8 @@ scenario("an export of 2b670db5 is imported, and exported again", async (scope) 
 });
 
 for (const [release, sample] of keyspaceSamples) {
-  scenario(
+  // Each step has a deadline. Their sum depends on the machine.
+  scopedTest(
     `the nodes and the standby of ${release} open with everything in them`,
     async (scope) => {
       const { tokens, features, members, nodeFlags: flags } = sample;
@@ -249,6 +259,10 @@ for (const [release, sample] of keyspaceSamples) {
       if (cluster === null) return skipped(portsInUse);
       const standby = await openStandby(scope, directory, { tokens, flags });
       await assertReplicasAgree(cluster);
+      if (release === "6755b4cf") {
+        await resumeStoredStandby(standby, cluster);
+        await assertArchiveContinues(scope, directory, cluster);
+      }
       await assertShardsCaughtUp(standby, cluster);
       for (const node of [...cluster.nodes, standby]) {
         const status = await node.status();
@@ -303,51 +317,78 @@ for (const [release, sample] of keyspaceSamples) {
       const file = join(directory, `export-${keyspace}.ndjson`);
       await assertImported(scope, node, { file, keys, keyspace });
     }
+    await assertImportedQueues(node, sample);
   });
 }
 
-scenario(
-  "the continuous archive of 4ab1c1f5 is whole, and restores its newest state",
-  async (scope) => {
-    const archive = join(unpackStored(scope, "4ab1c1f5"), "archive");
-    await kv(scope, "archive", "verify", archive);
-    const node = await restored(scope, archive, { token: withArchive.tokens.ops });
-    await assertKeyspaceReads(node, withArchive, { hasLater: false, isLocal: false });
-  },
-);
+for (const [release, sample] of keyspaceSamples) {
+  if (!("archive" in sample)) continue;
+
+  scenario(
+    `the continuous archive of ${release} is whole, and restores its newest state`,
+    async (scope) => {
+      const archive = join(unpackStored(scope, release), "archive");
+      await kv(scope, "archive", "verify", archive);
+      const node = await restored(scope, archive, { token: sample.tokens.ops });
+      await assertKeyspaceReads(node, sample, { hasLater: false, isLocal: false });
+    },
+  );
+
+  scenario(
+    `the continuous archive of ${release} restores earlier times and a revision`,
+    async (scope) => {
+      const archive = join(unpackStored(scope, release), "archive");
+      const { likeBackupAt, early, revision } = sample.archive;
+      const token = sample.tokens.ops;
+      const node = await restored(scope, archive, { token, flags: ["--at", likeBackupAt] });
+      await assertKeyspaceReads(node, sample, { hasLater: false, isLocal: false });
+      await assertPendingCalls(node, sample);
+      await assertKeyspaceChanges(node, sample);
+
+      const endpoint = urlOfNode(
+        await restored(scope, archive, { flags: ["--at", early.at, "--no-tokens"] }),
+      );
+      using client = connect(endpoint);
+      for (const [keyspace, rows] of Object.entries(early.rows)) {
+        const found = await Array.fromAsync(client.keyspace(keyspace).list(), (entry) => [
+          entry.key,
+          entry.text(),
+        ]);
+        assert.equal(Object.fromEntries(found), rows, keyspace);
+      }
+      const source = [
+        "--archive",
+        archive,
+        "--from-keyspace",
+        "mail",
+        "--revision",
+        String(revision.revision),
+      ];
+      await kv(scope, "keyspace", "restore", "past", ...source, "--endpoints", endpoint);
+      assert.is((await client.keyspace("past").get(revision.key))?.text(), revision.value);
+    },
+  );
+}
 
 scenario(
-  "the continuous archive of 4ab1c1f5 restores earlier times and a revision",
+  "the spool and the kept copy of 6755b4cf give their rows without a cluster",
   async (scope) => {
-    const archive = join(unpackStored(scope, "4ab1c1f5"), "archive");
-    const { likeBackupAt, early, revision } = withArchive.archive;
-    const token = withArchive.tokens.ops;
-    const node = await restored(scope, archive, { token, flags: ["--at", likeBackupAt] });
-    await assertKeyspaceReads(node, withArchive, { hasLater: false, isLocal: false });
-    await assertPendingCalls(node, withArchive);
-    await assertKeyspaceChanges(node, withArchive);
-
-    const endpoint = urlOfNode(
-      await restored(scope, archive, { flags: ["--at", early.at, "--no-tokens"] }),
-    );
-    using client = connect(endpoint);
-    for (const [keyspace, rows] of Object.entries(early.rows)) {
-      const found = await Array.fromAsync(client.keyspace(keyspace).list(), (entry) => [
-        entry.key,
-        entry.text(),
-      ]);
-      assert.equal(Object.fromEntries(found), rows, keyspace);
+    const directory = unpackStored(scope, "6755b4cf");
+    const [closedPort] = await freePorts(1);
+    const archiver = startStoredArchiver(scope, directory, `127.0.0.1:${closedPort}`);
+    await archiver.endsWithin(commandMs);
+    const node = await restored(scope, join(directory, "archive"), { flags: ["--no-tokens"] });
+    using client = connect(urlOfNode(node));
+    for (const keyspace of Object.keys(withSpool.keyspaces)) {
+      for (const [key, value] of Object.entries(withSpool.archive.spool.rows))
+        assert.is((await client.keyspace(keyspace).get(key))?.text(), value, archiver.stderr);
     }
-    const source = [
-      "--archive",
-      archive,
-      "--from-keyspace",
-      "mail",
-      "--revision",
-      String(revision.revision),
-    ];
-    await kv(scope, "keyspace", "restore", "past", ...source, "--endpoints", endpoint);
-    assert.is((await client.keyspace("past").get(revision.key))?.text(), revision.value);
+
+    const { keptCopy, keptRows } = withSpool.standby;
+    const file = join(directory, "kept.db");
+    await kv(scope, "standby", "save", join(directory, keptCopy), file);
+    await kv(scope, "keyspace", "restore", "kept", "--file", file, "--endpoints", urlOfNode(node));
+    assert.equal(await contentOf(client.keyspace("kept")), keptRows);
   },
 );
 

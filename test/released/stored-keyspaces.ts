@@ -1,5 +1,5 @@
 /**
- * Checks the content of `1cac0c90.tgz` and `4ab1c1f5.tgz`: the data directories of three nodes and of their standby, a backup and an
+ * Checks the content of the samples from `1cac0c90.tgz` on: the data directories of three nodes and of their standby, a backup and an
  * export of each keyspace, with shards, a history, and the alarms and messages of a service. `about` in the JSON file of each
  * release explains its files. The tokens open nothing but these files.
  */
@@ -12,12 +12,14 @@ import type { Scope } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
 import withKeyspaces from "./1cac0c90.json" with { type: "json" };
 import withArchive from "./4ab1c1f5.json" with { type: "json" };
+import withSpool from "./6755b4cf.json" with { type: "json" };
 import { serviceProgram } from "./service-program.ts";
 import { assertRequests, assertValues } from "./stored-samples.ts";
 
 export const keyspaceSamples = [
   ["1cac0c90", withKeyspaces],
   ["4ab1c1f5", withArchive],
+  ["6755b4cf", withSpool],
 ] as const;
 
 type KeyspaceSample = (typeof keyspaceSamples)[number][1];
@@ -53,6 +55,19 @@ export async function assertKeyspaceChanges(
   { changes, tokens }: KeyspaceSample,
 ): Promise<void> {
   await assertRequests(node, changes, { tokens });
+}
+
+/** The jobs, schedules and settings of queues that an import of the exports must have. */
+export async function assertImportedQueues(
+  node: ClusterNode,
+  { reads, changes }: KeyspaceSample,
+): Promise<void> {
+  const requests = [...reads, ...changes].filter((each) => "imported" in each);
+  await assertRequests(
+    node,
+    requests.map((each) => ({ ...each, token: null })),
+    { tokens: {} },
+  );
 }
 
 /** The client library decodes the stored alarms, messages and deletions. */

@@ -35,8 +35,8 @@ const compare = shared(async (scope) => {
     };
   });
   return async (older: Release, newer: Release | "today"): Promise<Difference[]> => {
-    // These two releases offer the generator nearly the same calls and flags, so one run of this version serves both.
-    const { programs, runOn } = programsOf(older === "4ab1c1f5" ? "1cac0c90" : older);
+    // The releases from 1cac0c90 on offer the generator nearly the same calls and flags, so one run of this version serves all.
+    const { programs, runOn } = programsOf(older === "2b670db5" ? older : "1cac0c90");
     return compareRecords(programs, await runOn(older), await runOn(newer));
   };
 });
