@@ -88,6 +88,7 @@ import {
 } from "./known-options.ts";
 import { follow, type LineReader } from "./watch/line-stream.ts";
 import { gatheredSelection, hasBound } from "./keys/deleted-selection.ts";
+import { datedOptionsAtCall } from "./keys/lifetime.ts";
 import { listingOf, type FullListing } from "./keys/listing.ts";
 import { jsonOf } from "./requests/reply.ts";
 import { requestAtCall, wellFormed } from "./requests/request-parts.ts";
@@ -127,6 +128,7 @@ export type {
 } from "./cluster.ts";
 export { bytes, json, text } from "./values/codec.ts";
 export type { Codec, JsonOptions, StandardSchema } from "./values/codec.ts";
+export type { ExpiryDate } from "./values/date.ts";
 export { Entry } from "./values/entry.ts";
 export { KvError } from "./values/error.ts";
 export type { KvErrorCode, Outcome, ShardPart } from "./values/error.ts";
@@ -179,7 +181,7 @@ export type { Selection } from "./values/selection.ts";
 export type { ShardLayout } from "./values/shard-key.ts";
 export type { Duration } from "./values/time.ts";
 export type { Condition, Operation, OperationResult, Transaction } from "./keys/transaction.ts";
-export type { AnyOperation, JobOperation } from "./keys/transaction.ts";
+export type { AnyOperation, JobOperation, TouchOperation } from "./keys/transaction.ts";
 export type { TransactionResult } from "./keys/transaction.ts";
 export { TypedStore } from "./typed-store.ts";
 export type { FullTypedChange, TypedChange, TypedEntry } from "./typed-store.ts";
@@ -387,7 +389,8 @@ export class Client {
     options: PutOptions = {},
   ): Promise<{ readonly revision: number }> {
     checkOptions("put", options, this.#warn);
-    const { revision } = await this.#keys.put(key, valueAtCall(value), optionsAtCall(options));
+    options = datedOptionsAtCall("put", options, this.#warn);
+    const { revision } = await this.#keys.put(key, valueAtCall(value), options);
     return { revision };
   }
 
@@ -425,7 +428,7 @@ export class Client {
   ): Promise<Entry | undefined> {
     options = checkOptions("update", options, this.#warn);
     checkChange(change);
-    return this.#keys.update(key, change, optionsAtCall(options));
+    return this.#keys.update(key, change, datedOptionsAtCall("update", options, this.#warn));
   }
 
   async delete(
@@ -496,14 +499,23 @@ export class Client {
     return this.#keys.incr(key, by, optionsAtCall(options));
   }
 
-  /** Sets the time to live of a key and keeps its value. Resolves to undefined if the key does not exist. */
+  /**
+   * Gives a key a time to live or a date, and keeps its value. Null removes its deadline. A number is always a duration.
+   * Resolves to undefined if the key does not exist.
+   */
+  touch(
+    key: string,
+    end: Duration | Date | null,
+    options?: WriteCallOptions,
+  ): Promise<Entry | undefined>;
+  touch(key: string, ttl: Duration, options?: WriteCallOptions): Promise<Entry | undefined>;
   async touch(
     key: string,
-    ttl: Duration,
+    end: Duration | Date | null,
     options: WriteCallOptions = {},
   ): Promise<Entry | undefined> {
     options = checkOptions("touch", options, this.#warn);
-    return this.#keys.touch(key, ttl, optionsAtCall(options));
+    return this.#keys.touch(key, end, optionsAtCall(options));
   }
 
   /** Deletes a key and resolves to its last entry, atomically. Undefined if the key did not exist. */

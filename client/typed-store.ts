@@ -51,6 +51,8 @@ export interface TypedEntry<T> {
   readonly revision: number;
   /** The time until the key expires. Missing if it does not expire, and in a mirror. */
   readonly ttlMs?: number;
+  /** The date at which the key expires, in milliseconds since 1970. Missing unless the key was given a date, and in a mirror. */
+  readonly expiresAtMs?: number;
   /** The error, if `value` cannot be decoded. */
   readonly error?: KvError;
 }
@@ -86,7 +88,7 @@ type Written = Promise<{ readonly revision: number }>;
 type Deleted = Promise<{ readonly deleted: number; readonly revision: number }>;
 
 type Reading = "getMany" | "count";
-type Writing = "put" | "update" | "delete" | "getAndDelete" | "touch" | "incr" | "deleteRange";
+type Writing = "put" | "update" | "delete" | "getAndDelete" | "incr" | "deleteRange";
 
 /** The methods of the client that a typed store needs. Released programs pass objects of their own, so new members are optional. */
 interface UntypedStore extends Pick<Client, Reading | Writing>, Partial<Pick<Client, "history">> {
@@ -95,6 +97,7 @@ interface UntypedStore extends Pick<Client, Reading | Writing>, Partial<Pick<Cli
   watch(selection: WatchSelection, options?: CallOptions): AsyncGenerator<Change, void>;
   // The client has overloads of these, of which a typed store uses one.
   get(key: string, options: GetOptions | WaitOptions): Promise<Entry | undefined | null>;
+  touch(key: string, ttl: Duration, options?: WriteCallOptions): Promise<Entry | undefined>;
   mirror<E>(options: MirrorOptions, view: MirrorView<E>): Promise<Mirror<E>>;
   txn<V, E>(view: TransactionView<V, E>): Transaction<[], [], false, V, E>;
 }
@@ -193,12 +196,18 @@ export class TypedStore<T> {
     );
   }
 
+  touch(
+    key: string,
+    end: Duration | Date | null,
+    options?: WriteCallOptions,
+  ): Promise<TypedEntry<T> | undefined>;
+  touch(key: string, ttl: Duration, options?: WriteCallOptions): Promise<TypedEntry<T> | undefined>;
   async touch(
     key: string,
-    ttl: Duration,
+    end: Duration | Date | null,
     options?: WriteCallOptions,
   ): Promise<TypedEntry<T> | undefined> {
-    return this.#typed(await this.#client.touch(this.#prefix + key, ttl, options));
+    return this.#typed(await this.#client.touch(this.#prefix + key, end as Duration, options));
   }
 
   /** For stores of numbers. */
@@ -353,9 +362,10 @@ export class TypedStore<T> {
   #typed(entry: Entry | undefined): TypedEntry<T> | undefined;
   #typed(entry: Entry | undefined): TypedEntry<T> | undefined {
     if (entry === undefined) return undefined;
-    const { key, value, revision, ttlMs } = entry;
+    const { key, value, revision, ttlMs, expiresAtMs } = entry;
     const lives = ttlMs === undefined ? {} : { ttlMs };
-    const fields = { key: key.slice(this.#prefix.length), revision, ...lives };
+    const dated = expiresAtMs === undefined ? {} : { expiresAtMs };
+    const fields = { key: key.slice(this.#prefix.length), revision, ...lives, ...dated };
     return withValue(fields, key, () => this.#codec.decode(value));
   }
 }

@@ -126,7 +126,7 @@ export function entriesIn(
     if (item === null) return undefined;
     // The answer has no room for this entry.
     if (item === 0) return again;
-    const [revision, created, length, contentType, ttlMs] = Array.isArray(item)
+    const [revision, created, length, contentType, ttlMs, expiresAtMs] = Array.isArray(item)
       ? (item as unknown[])
       : [];
     if (!isCount(revision) || !isCount(created) || !isCount(length)) throw notOfNode();
@@ -141,6 +141,7 @@ export function entriesIn(
       createRevision: created === 0 ? revision : created,
       contentType: typeof contentType === "string" ? contentType : undefined,
       ttlMs: typeof ttlMs === "number" ? ttlMs : undefined,
+      expiresAtMs: typeof expiresAtMs === "number" ? expiresAtMs : undefined,
     });
   });
 }

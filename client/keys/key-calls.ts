@@ -55,9 +55,11 @@ import {
 } from "../requests/options.ts";
 import { checkOptions, ignoreArgument } from "../requests/option-names.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
+import { DeadlineSupport } from "../requests/deadline-support.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
 import { queryText, readParameters, selectionParameters } from "../requests/request-parts.ts";
 import { bytesOf, type Value } from "../values/bytes.ts";
+import { isDate } from "../values/date.ts";
 import { entryOfJson, isJsonRow, type Entry, type JsonEntry } from "../values/entry.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import type { Integer } from "../values/integer.ts";
@@ -78,6 +80,7 @@ export class KeyCalls {
   readonly #port: KeyCallsPort;
   readonly #order: CallOrder;
   readonly #together: Together;
+  readonly #deadlines = new DeadlineSupport();
   readonly #transactions: TransactionPort;
   /** Sends the requests of a call whose turn has come. */
   readonly #writes: WritePort;
@@ -93,7 +96,7 @@ export class KeyCalls {
       read: async (key, options) => (await readKey(read, key, options)) ?? undefined,
     });
     const keyed = new KeyedWrites(port);
-    this.#transactions = { request, together: this.#together, keyed };
+    this.#transactions = { request, together: this.#together, keyed, deadlines: this.#deadlines };
     const send = transactionSender(this.#transactions, partsOfKey);
     this.#writes = {
       request,
@@ -101,15 +104,21 @@ export class KeyCalls {
       updates: {
         row: (key, options) => this.#sharedRow(key, options),
         txn: () => new Transaction(send, plainView),
+        deadlines: this.#deadlines,
         closing,
       },
     };
   }
 
   put(key: string, value: Value, options: PutOptions): Promise<Written> {
-    return this.#write(key, sharedPut(key, value, options), options, () =>
+    const deadlines = this.#deadlines;
+    const isDated = options.expiresAt !== undefined;
+    const isAlone =
+      options.ttl === "keep" ? !deadlines.isConfirmed : isDated && deadlines.isLacking;
+    const written = this.#write(key, isAlone ? null : sharedPut(key, value, options), options, () =>
       putKey(this.#writes, { key, value: bytesOf(value) }, options),
     );
+    return isDated ? deadlines.observe(written) : written;
   }
 
   delete(key: string, options: DeleteOptions): Promise<Written> {
@@ -231,9 +240,14 @@ export class KeyCalls {
     return this.#inOrder(key, use, options, () => this.#together.write(write, options, alone));
   }
 
-  async touch(key: string, ttl: Duration, options: WriteCallOptions): Promise<Entry | undefined> {
+  async touch(
+    key: string,
+    end: Duration | Date | null,
+    options: WriteCallOptions,
+  ): Promise<Entry | undefined> {
     const touching = new Transaction((json) => this.#commit(json, options, partsOfKey), plainView);
-    const [result] = (await touching.do({ op: "touch", key, ttl }).commit()).results;
+    const lifetime = isDate(end) ? { expiresAt: end } : { ttl: end };
+    const [result] = (await touching.do({ op: "touch", key, ...lifetime }).commit()).results;
     return result?.op === "touch" ? result.entry : undefined;
   }
 

@@ -90,11 +90,13 @@ export function entryOf(
   revisions: { readonly revision: number; readonly createRevision?: number },
 ): Entry {
   const seconds = headerOf(reply, "x-ttl");
+  const date = seconds === null ? null : headerOf(reply, "x-expires-at");
   return new Entry({
     key,
     value: reply.bytes,
     ...revisions,
     contentType: headerOf(reply, "content-type") ?? undefined,
     ttlMs: seconds === null ? undefined : Math.round(1000 * Number(seconds)),
+    expiresAtMs: date === null ? undefined : Date.parse(date),
   });
 }

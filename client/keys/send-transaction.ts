@@ -1,6 +1,8 @@
 /** Sends a transaction and returns its answer as JSON. Tells which keys it uses. */
 
 import type { IncrementOptions, RequestOptions } from "../requests/options.ts";
+import type { DeadlineSupport } from "../requests/deadline-support.ts";
+import { needsDeadlines, type Lifetime } from "./lifetime.ts";
 import { withOlderNodes } from "../requests/older-nodes.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonHeaders } from "../requests/request-parts.ts";
@@ -18,6 +20,7 @@ import type { RequestPort } from "../requests/port.ts";
 export interface TransactionPort extends Pick<RequestPort, "request"> {
   readonly together: Together;
   readonly keyed: KeyedWrites;
+  readonly deadlines: DeadlineSupport;
 }
 
 /** `names` are the parts of a transaction that the caller knows. Only a transaction that `fitsInLane` may have a `place`. */
@@ -25,7 +28,8 @@ export const transactionSender =
   (port: TransactionPort, names: PartNames) =>
   async (json: TransactionJson, options: RequestOptions, place?: LanePlace): Promise<unknown> => {
     try {
-      return await send(port, json, { options, place });
+      const sent = send(port, json, { options, place });
+      return await (usesDeadlines(json) ? port.deadlines.observe(sent) : sent);
     } catch (error) {
       // The errors of a shared read have no outcome, but those of `commit` always have one.
       const lacksOutcome = KvError.is(error) && error.outcome === undefined && hasOnlyReads(json);
@@ -59,7 +63,11 @@ function send(
   if (options.idempotencyKey !== undefined)
     return returnsValues(json) ? alone() : through(port.keyed);
   const { together } = port;
-  const write = sharedTransaction(body, place?.key ?? shardHint, returnsValues(json));
+  let write = sharedTransaction(body, place?.key ?? shardHint, returnsValues(json));
+  if (usesDeadlines(json)) {
+    if (place === undefined && port.deadlines.isLacking) return alone();
+    write = { ...write, needsDeadlines: true };
+  }
   if (!readsOnly) {
     return place
       ? together.queue({ write, alone }, options, place)
@@ -84,6 +92,12 @@ const withValues: ReadonlySet<unknown> = new Set<Operation["op"]>(["get", "touch
 
 const returnsValues = ({ then, else: otherwise }: TransactionJson): boolean =>
   [...then, ...otherwise].some((operation) => "op" in operation && withValues.has(operation.op));
+
+const usesDeadlines = ({ then, else: otherwise }: TransactionJson): boolean =>
+  then.some(isDeadlineWrite) || otherwise.some(isDeadlineWrite);
+
+const isDeadlineWrite = (part: Part & Lifetime): boolean =>
+  (part.op === "put" || part.op === "touch") && needsDeadlines(part);
 
 const isRead = ({ op }: Part): boolean => op === "get" || op === "range";
 

@@ -4,6 +4,7 @@
  */
 
 import { isDotKey } from "./dot-keys.ts";
+import { putTtlText } from "./lifetime.ts";
 import type { TransactionJson } from "./transaction.ts";
 import type { IncrementOptions, PutOptions, RequestOptions } from "../requests/options.ts";
 import { ttlText } from "../requests/request-parts.ts";
@@ -30,6 +31,8 @@ export interface SharedWrite {
   readonly sharesRevision?: boolean;
   /** Whether the result has values. If they are too large for a batch, the call is not executed, and is retried alone. */
   readonly returnsValues?: boolean;
+  /** Whether the write needs the feature `deadlines`. A cluster without it rejects the whole batch. */
+  readonly needsDeadlines?: boolean;
 }
 
 /** Whether `/v1/batch` takes the write, so that older nodes do. */
@@ -59,12 +62,13 @@ export function sharedPut(
   options: PutOptions,
 ): SharedWrite | null {
   const { ifMatch, ifNoneMatch, idempotencyKey } = options;
-  const { ttl, lease, contentType } = value === null ? ({} as PutOptions) : options;
+  const { ttl, expiresAt, lease, contentType } = value === null ? ({} as PutOptions) : options;
   const op = value === null ? "delete" : "put";
   if (!isPlainKey(key) || (value?.length ?? 0) > sharedBytesMax || idempotencyKey !== undefined)
     return null;
   const isUnconditional = ifMatch === undefined && ifNoneMatch === undefined;
-  if (isUnconditional && ttl === undefined && lease === undefined && contentType === undefined)
+  const isLasting = ttl === undefined && expiresAt === undefined && lease === undefined;
+  if (isUnconditional && isLasting && contentType === undefined)
     return { op, key, value: value ?? "", json: "", sharesRevision: isBare(options) };
   const isUsual =
     (ifMatch === "*" || isAbsentOrCount(ifMatch, 0)) &&
@@ -72,10 +76,16 @@ export function sharedPut(
     (lease === undefined || (ttl === undefined && isAbsentOrCount(lease, 1))) &&
     (contentType === undefined ||
       (typeof contentType === "string" && plainHeaderForm.test(contentType)));
-  const lives = isUsual ? ttlOf(ttl) : null;
+  const lives = isUsual ? ttlOf(ttl, putTtlText) : null;
   if (lives === null) return null;
-  const json = JSON.stringify({ ifMatch, ifNoneMatch, ttl: lives, lease, contentType });
-  return { op, key, value: value ?? "", json };
+  const json = JSON.stringify({ ifMatch, ifNoneMatch, ttl: lives, expiresAt, lease, contentType });
+  return {
+    op,
+    key,
+    value: value ?? "",
+    json,
+    needsDeadlines: ttl === "keep" || expiresAt !== undefined,
+  };
 }
 
 /** Whether the write has no option but `signal`. Programs rely on the revisions of all other writes. */
@@ -142,11 +152,10 @@ export const sharedTransaction = (
   returnsValues,
 });
 
-/** Null if `ttl` is not a duration, such as `keep`. */
-function ttlOf(ttl: Duration | undefined): string | undefined | null {
-  if (ttl === "keep") return null;
+/** Null if `ttl` is invalid. */
+function ttlOf(ttl: Duration | undefined, textOf = ttlText): string | undefined | null {
   try {
-    return ttlText(ttl);
+    return textOf(ttl);
   } catch {
     return null;
   }

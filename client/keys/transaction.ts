@@ -21,6 +21,8 @@
 
 import { newJobJson, type AddOptions } from "../requests/new-job.ts";
 import { base64Of, type Value } from "../values/bytes.ts";
+import { lifetimeJson, type Lifetime } from "./lifetime.ts";
+import { isDate, type ExpiryDate } from "../values/date.ts";
 import { badArgument } from "../values/error.ts";
 import { entryOfJson, isJsonRow, bytesOfJson, type Entry } from "../values/entry.ts";
 import { integerOf, type Integer } from "../values/integer.ts";
@@ -48,7 +50,9 @@ export type Operation<V = Value> =
       readonly key: string;
       readonly value: V;
       readonly contentType?: string;
+      /** `keep`: the key keeps its deadline or its lease. */
       readonly ttl?: Duration;
+      readonly expiresAt?: ExpiryDate | undefined;
       readonly lease?: number;
     }
   | { readonly op: "get" | "delete"; readonly key: string }
@@ -75,6 +79,11 @@ export interface JobOperation extends AddOptions {
 
 /** `Operation` and `OperationResult` do not include jobs, because released programs handle each of their members. */
 export type AnyOperation<V = Value> = Operation<V> | JobOperation;
+
+/** Gives a key a date. `ttl: null` removes its deadline. `Operation` lacks these forms, because released programs read its `ttl`. */
+export type TouchOperation =
+  | { readonly op: "touch"; readonly key: string; readonly expiresAt: ExpiryDate }
+  | { readonly op: "touch"; readonly key: string; readonly ttl: Duration | null };
 
 /** The result of the operation at the same place in the list. */
 export type OperationResult<E = Entry> =
@@ -138,6 +147,10 @@ type OperationsOf<N extends Names, V> = {
   readonly [At in keyof N]: AnyOperation<V> & { readonly op: N[At] };
 };
 
+type FullOperationsOf<N extends Names, V> = {
+  readonly [At in keyof N]: (AnyOperation<V> | TouchOperation) & { readonly op: N[At] };
+};
+
 export interface TransactionJson {
   readonly if: readonly object[];
   readonly then: readonly object[];
@@ -190,20 +203,28 @@ export class Transaction<
 
   /** Adds operations that are executed if all conditions are met. */
   do<const N extends Names>(
+    ...operations: FullOperationsOf<N, V>
+  ): Transaction<[...Then, ...N], Else, Conditional, V, E>;
+  do<const N extends Names>(
     ...operations: OperationsOf<N, V>
-  ): Transaction<[...Then, ...N], Else, Conditional, V, E> {
+  ): Transaction<[...Then, ...N], Else, Conditional, V, E>;
+  do(...operations: readonly (AnyOperation<V> | TouchOperation)[]): unknown {
     operations.forEach(checkPart, "do");
     for (const operation of operations) this.#then.push(this.#stored(operation));
-    return this as never;
+    return this;
   }
 
   /** Adds operations that are executed if a condition is not met. */
   otherwise<const N extends Names>(
+    ...operations: FullOperationsOf<N, V>
+  ): Transaction<Then, [...Else, ...N], Conditional, V, E>;
+  otherwise<const N extends Names>(
     ...operations: OperationsOf<N, V>
-  ): Transaction<Then, [...Else, ...N], Conditional, V, E> {
+  ): Transaction<Then, [...Else, ...N], Conditional, V, E>;
+  otherwise(...operations: readonly (AnyOperation<V> | TouchOperation)[]): unknown {
     operations.forEach(checkPart, "otherwise");
     for (const operation of operations) this.#otherwise.push(this.#stored(operation));
-    return this as never;
+    return this;
   }
 
   /**
@@ -242,7 +263,9 @@ export class Transaction<
     };
   }
 
-  #stored(operation: AnyOperation<V>): AnyOperation {
+  #stored(given: AnyOperation<V> | TouchOperation): AnyOperation {
+    // A view changes only the key of a touch, in any of its forms.
+    const operation = given as AnyOperation<V>;
     return copyOf(operation.op === "addJob" ? operation : this.#view.operation(operation));
   }
 
@@ -270,12 +293,14 @@ function checkPart(this: "when" | "do" | "otherwise", part: unknown): void {
 
 /** A condition or an operation as it is now. The program may change or reuse its object, its lists and its bytes. */
 function copyOf<Part extends object>(part: Part): Part {
-  const { value, retry, keysIfFailed, at } = part as AddOptions & { value?: unknown };
+  const { value, retry, keysIfFailed, at, expiresAt } = part as AddOptions &
+    Lifetime & { value?: unknown };
   const copy = { ...part };
   if (ArrayBuffer.isView(value)) Object.assign(copy, { value: valueCopyOf(value as Uint8Array) });
   if (Array.isArray(retry)) Object.assign(copy, { retry: retry.slice() });
   if (Array.isArray(keysIfFailed)) Object.assign(copy, { keysIfFailed: keysIfFailed.slice() });
   if (at instanceof Date) Object.assign(copy, { at: at.getTime() });
+  if (isDate(expiresAt)) Object.assign(copy, { expiresAt: expiresAt.getTime() });
   return copy;
 }
 
@@ -290,11 +315,11 @@ function operationJson(operation: AnyOperation): object {
   switch (op) {
     case "put":
     case "touch":
-      return { ...withBytes(operation), ...ttlJson(operation) };
+      return { ...withBytes(operation), ...lifetimeJson(operation) };
     case "incr": {
       const { key, by, min, max } = operation;
       const bounds = { min: min?.toString(), max: max?.toString() };
-      return { op, key, by: by?.toString(), ...bounds, ...ttlJson(operation) };
+      return { op, key, by: by?.toString(), ...bounds, ttl: ttlText(operation.ttl) };
     }
     case "max":
     case "min":
@@ -306,9 +331,6 @@ function operationJson(operation: AnyOperation): object {
       return withBytes(operation);
   }
 }
-
-const ttlJson = ({ ttl }: { readonly ttl?: Duration }): { ttl?: string | undefined } =>
-  ttl === undefined ? {} : { ttl: ttlText(ttl) };
 
 function resultOf(op: AnyOperation["op"], json: unknown): AnyResult {
   const fields = (json ?? {}) as Readonly<Record<string, unknown>>;

@@ -1,6 +1,7 @@
 /**
  * Changes of a value that depend on the value: read, change, and write if no other client has written
- * meanwhile. Otherwise begin again. The key keeps the rest of its time to live, or its lease.
+ * meanwhile. Otherwise begin again. The node keeps the deadline or the lease of the key, because a `touch` changes
+ * no revision, so the condition of the write cannot notice it.
  */
 
 import { bytesOf, type Value } from "../values/bytes.ts";
@@ -9,7 +10,10 @@ import { badArgument, KvError } from "../values/error.ts";
 import type { CallOptions, PutOptions } from "../requests/options.ts";
 import type { Matches } from "../requests/request-parts.ts";
 import { millisecondsOf, pause, type Duration } from "../values/time.ts";
-import type { Transaction } from "./transaction.ts";
+import type { DeadlineSupport } from "../requests/deadline-support.ts";
+import { dateMsOf, type ExpiryDate } from "../values/date.ts";
+import type { Lifetime } from "./lifetime.ts";
+import type { Transaction, TransactionResult } from "./transaction.ts";
 
 /** Maximum tries. Each one fails because another client has written first. */
 const triesMax = 100;
@@ -18,8 +22,10 @@ const pauseStepMs = 2;
 const pauseMsMax = 100;
 
 export interface UpdateOptions extends CallOptions {
-  /** The key expires after this time. Default: `keep`, the rest of the time that it has. */
+  /** The key expires after this time. Default: `keep`, which keeps its deadline or its lease. */
   readonly ttl?: Duration;
+  /** The key expires at this date. Beside `ttl`, it is ignored with a warning. */
+  readonly expiresAt?: ExpiryDate | undefined;
   /** Default: that of the old value. */
   readonly contentType?: string;
 }
@@ -29,6 +35,7 @@ export interface UpdatePort {
   /** Reads a key with its lifetime. */
   readonly row: (key: string, options: CallOptions) => Promise<JsonEntry | undefined>;
   readonly txn: () => Transaction;
+  readonly deadlines: DeadlineSupport;
   readonly closing: AbortSignal;
 }
 
@@ -46,11 +53,12 @@ interface NewValue {
 /** Resolves to what the key holds in the end. */
 export async function update(
   port: UpdatePort,
-  { key, ttl = "keep", signal }: CallOptions & { key: string; ttl?: Duration | undefined },
+  { key, ttl = "keep", expiresAt, signal }: UpdateOptions & { readonly key: string },
   change: ChangeOf<Entry | undefined, NewValue>,
 ): Promise<Entry | undefined> {
   const call = signal === undefined ? {} : { signal };
   const ends = signal === undefined ? port.closing : AbortSignal.any([port.closing, signal]);
+  const given = expiresAt !== undefined ? { expiresAt } : ttl === "keep" ? null : { ttl };
   for (let tries = 1; ; tries++) {
     const row = await port.row(key, call).catch((error: unknown) => {
       throw KvError.is(error) ? error.withOutcome("not_applied") : error;
@@ -59,15 +67,17 @@ export async function update(
     const changed = await change(old);
     if (changed === undefined) return old;
     const { value, contentType } = changed;
-    const lifetime = ttl === "keep" ? lifetimeOf(row) : { ttl };
     const described = contentType === undefined ? {} : { contentType };
-    const { succeeded, revision } = await port
-      .txn()
-      .when({ key, revision: row?.revision ?? 0 })
-      .do({ op: "put", key, value, ...described, ...lifetime })
-      .commit(call);
+    const write: ConditionalWrite = (lifetime) =>
+      port
+        .txn()
+        .when({ key, revision: row?.revision ?? 0 })
+        .do({ op: "put", key, value, ...described, ...lifetime })
+        .commit(call);
+    const { succeeded, revision } = await (given === null
+      ? writeKeeping(write, row, port.deadlines)
+      : write(given));
     if (succeeded) {
-      const ttlMs = lifetime.ttl === undefined ? undefined : millisecondsOf(lifetime.ttl, "ttl");
       const createRevision = old?.createRevision ?? revision;
       return new Entry({
         key,
@@ -75,7 +85,9 @@ export async function update(
         revision,
         createRevision,
         contentType,
-        ttlMs,
+        ...(given === null
+          ? { ttlMs: restMsOf(row), expiresAtMs: row?.expiresAtMs }
+          : deadlineOf(given)),
       });
     }
     if (tries === triesMax) {
@@ -86,13 +98,51 @@ export async function update(
   }
 }
 
-function lifetimeOf(row: JsonEntry | undefined): { ttl?: number; lease?: number } {
-  if (row?.lease !== undefined) return { lease: row.lease };
-  // A key that is due, but not deleted yet, has no time left.
-  return row?.ttlMs === undefined ? {} : { ttl: Math.max(1, row.ttlMs) };
+/** Writes the new value if the key still has the revision that was read. */
+type ConditionalWrite = (lifetime: Lifetime) => Promise<Verdict>;
+type Verdict = Pick<TransactionResult, "succeeded" | "revision">;
+
+/** Without the feature `deadlines`, it writes the lifetime that `row` had. */
+async function writeKeeping(
+  write: ConditionalWrite,
+  row: JsonEntry | undefined,
+  deadlines: DeadlineSupport,
+): Promise<Verdict> {
+  if (row === undefined) return write({});
+  // A date shows that the cluster has the feature, and it must not become a time to live.
+  if (row.expiresAtMs !== undefined) return write({ ttl: "keep" });
+  if (!deadlines.isWorthTrying) return write(lifetimeOf(row));
+  try {
+    return await write({ ttl: "keep" });
+  } catch (error) {
+    if (!KvError.is(error, "not_implemented")) throw error;
+    if (error.outcome === "not_applied") return write(lifetimeOf(row));
+    // A response was lost before the rejection. Both writes require the same revision, so at most one succeeds.
+    const verdict = await write(lifetimeOf(row)).catch((later: unknown) => {
+      throw KvError.is(later) ? later.withOutcome("unknown") : later;
+    });
+    if (verdict.succeeded) return verdict;
+    throw error;
+  }
 }
 
-/** `put` with the time to live that the key has. */
+function lifetimeOf(row: JsonEntry): Lifetime {
+  if (row.lease !== undefined) return { lease: row.lease };
+  const ttl = restMsOf(row);
+  return ttl === undefined ? {} : { ttl };
+}
+
+/** At least 1, also for a key that is due but not deleted yet. */
+const restMsOf = (row: JsonEntry | undefined): number | undefined =>
+  row?.ttlMs === undefined || row.lease !== undefined ? undefined : Math.max(1, row.ttlMs);
+
+function deadlineOf({ ttl = 0, expiresAt }: Lifetime): Pick<Entry, "ttlMs" | "expiresAtMs"> {
+  if (expiresAt === undefined) return { ttlMs: millisecondsOf(ttl, "ttl") };
+  const expiresAtMs = dateMsOf(expiresAt);
+  return { ttlMs: Math.max(0, expiresAtMs - Date.now()), expiresAtMs };
+}
+
+/** `put` with `ttl: "keep"`, as an update. */
 export async function putKeepingTtl(
   port: UpdatePort,
   { key, value }: { readonly key: string; readonly value: Uint8Array },

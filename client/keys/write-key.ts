@@ -16,6 +16,7 @@ import {
   queryText,
   ttlText,
 } from "../requests/request-parts.ts";
+import { putTtlText } from "./lifetime.ts";
 import { putKeepingTtl, type UpdatePort } from "./update.ts";
 import { integerOf, type Integer } from "../values/integer.ts";
 import type { Entry } from "../values/entry.ts";
@@ -29,18 +30,34 @@ export interface WritePort extends Pick<RequestPort, "request"> {
   readonly updates: UpdatePort;
 }
 
-export async function putKey(
+interface KeyValue {
+  readonly key: string;
+  readonly value: Uint8Array;
+}
+
+export function putKey(port: WritePort, row: KeyValue, options: PutOptions): Promise<Written> {
+  const { ttl, lease, idempotencyKey } = options;
+  if (ttl !== "keep") return sendPut(port, row, options);
+  const { updates } = port;
+  const asUpdate = async (): Promise<Written> => ({
+    ...(await putKeepingTtl(updates, row, options)),
+    deleted: false,
+  });
+  const isUsual = lease === undefined && idempotencyKey === undefined && !isDotKey(row.key);
+  // If the cluster may lack the feature, only an update can fall back after a lost response.
+  if (!isUsual || !updates.deadlines.isConfirmed) return asUpdate();
+  return updates.deadlines.either(() => sendPut(port, row, options), asUpdate);
+}
+
+async function sendPut(
   { keyed, updates }: WritePort,
-  { key, value: body }: { readonly key: string; readonly value: Uint8Array },
+  { key, value: body }: KeyValue,
   options: PutOptions,
 ): Promise<Written> {
-  const { contentType, ttl, lease } = options;
-  if (ttl === "keep") {
-    return { ...(await putKeepingTtl(updates, { key, value: body }, options)), deleted: false };
-  }
+  const { contentType, ttl, expiresAt, lease } = options;
   if (isDotKey(key)) {
     const described = contentType === undefined ? {} : { contentType };
-    const lives = ttl === undefined ? {} : { ttl };
+    const lives = ttl === undefined ? { expiresAt } : { ttl };
     const leased = lease === undefined ? {} : { lease };
     const put = { op: "put", key, value: body, ...described, ...lives, ...leased } as const;
     const { revision } = await writeDotKey(updates.txn(), [put], options);
@@ -52,7 +69,11 @@ export async function putKey(
     ...(type === null ? {} : { "Content-Type": type }),
   };
   const path = keyPath(key, "not_applied");
-  const query = queryText({ ttl: ttlText(ttl), lease: lease?.toString() });
+  const query = queryText({
+    ttl: putTtlText(ttl),
+    expiresAt: expiresAt?.toString(),
+    lease: lease?.toString(),
+  });
   const reply = await keyed.request({ method: "PUT", path: path + query, headers, body }, options);
   return { revision: revisionOf(reply, "unknown"), deleted: false };
 }

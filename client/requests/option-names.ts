@@ -42,9 +42,9 @@ const without = <Name extends string>(names: readonly Name[], others: readonly s
 export const selectingNames = without(list, [...read, "oneInstant"]);
 
 const ofKeyWrites = {
-  put: [...conditional, "contentType", "ttl", "lease"],
+  put: [...conditional, "contentType", "ttl", "lease", "expiresAt"],
   delete: conditional,
-  update: [...call, "ttl", "contentType"],
+  update: [...call, "ttl", "contentType", "expiresAt"],
   incr: [...write, "min", "max", "ttl"],
   touch: write,
   getAndDelete: write,
@@ -174,8 +174,11 @@ const narrowingNames: Partial<Record<Method, readonly string[]>> = {
   ]),
 };
 
+/** `expiresAt` is left out, because a call such as `deleteRange({ expiresAt })` must not pass as one with shared options. */
 const namesIn = (table: Readonly<Record<string, readonly string[]>>): string[] =>
-  Object.values(table).flat();
+  Object.values(table)
+    .flat()
+    .filter((name) => name !== "expiresAt");
 
 /**
  * Calls about keys are stricter: `list({ from: "a" })` must not list all keys because series have that option.
@@ -249,11 +252,15 @@ export function checkOptions<T extends object>(method: Method, options: T, warn?
 
 /** Gives one warning about an argument that a call cannot use. With `strictOptions`, it throws `bad_request` instead. */
 export function ignoreArgument(
-  { method, field }: { readonly method: string; readonly field: string },
+  {
+    method,
+    field,
+    outcome,
+  }: { readonly method: string; readonly field: string; readonly outcome?: "not_applied" },
   detail: string,
   warn: Warn,
 ): void {
-  if (hasStrictOptions(warn)) throw badArgument(detail, field);
+  if (hasStrictOptions(warn)) throw badArgument(detail, field, { outcome });
   warnOnce(warn, `kv: ${method} ignores an argument; ${detail}`);
 }
 

@@ -1,5 +1,6 @@
 /** The options of the client and of its methods. */
 
+import type { ExpiryDate } from "../values/date.ts";
 import type { Integer } from "../values/integer.ts";
 import type { RequestEvent } from "./observer.ts";
 import { allOptionNames } from "./option-names.ts";
@@ -86,10 +87,12 @@ export interface DeleteOptions extends WriteCallOptions {
 export interface PutOptions extends DeleteOptions {
   readonly contentType?: string;
   /**
-   * The key expires after this time. A number is milliseconds; over HTTP it is seconds. `keep`: after the rest
-   * of the time that it has, or with its lease. This takes two requests.
+   * The key expires after this time. A number is milliseconds; over HTTP it is seconds. `keep`: the key keeps its
+   * deadline or its lease.
    */
   readonly ttl?: Duration;
+  /** The key expires at this date, also after an outage or a restore. Beside `ttl` or `lease`, it is ignored with a warning. */
+  readonly expiresAt?: ExpiryDate | undefined;
   /** The id of a lease. The key is deleted when the lease ends. `not_found` if the lease has ended already. */
   readonly lease?: number;
 }

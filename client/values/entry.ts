@@ -8,6 +8,7 @@
  *   codec       converts values of one type to bytes and back (`codec.ts`)
  *   integer     the value of a counter: a `number`, or a `bigint` if a `number` would not be exact (`integer.ts`)
  *   duration    milliseconds, or text with a unit, such as `30s` (`time.ts`)
+ *   date        the time of day at which a key expires (`date.ts`)
  *   selection   a range of keys (`selection.ts`)
  *   `KvError`   the error of every call, with a code (`error.ts`)
  *
@@ -28,6 +29,8 @@ export class Entry {
   readonly contentType: string | undefined;
   /** The time until the key expires. Undefined if it does not expire. */
   readonly ttlMs: number | undefined;
+  /** The date at which the key expires, in milliseconds since 1970. Missing unless the key was given a date. */
+  declare readonly expiresAtMs?: number;
 
   constructor(row: {
     readonly key: string;
@@ -36,6 +39,7 @@ export class Entry {
     readonly createRevision?: number | undefined;
     readonly contentType?: string | undefined;
     readonly ttlMs?: number | undefined;
+    readonly expiresAtMs?: number | undefined;
   }) {
     this.key = row.key;
     this.value = row.value;
@@ -43,6 +47,7 @@ export class Entry {
     this.createRevision = row.createRevision;
     this.contentType = row.contentType;
     this.ttlMs = row.ttlMs;
+    if (row.expiresAtMs !== undefined) this.expiresAtMs = row.expiresAtMs;
   }
 
   /** The value as text. Bytes that are not UTF-8 become U+FFFD. */
@@ -57,7 +62,7 @@ export class Entry {
 
   /** The entry as the nodes send it: a value that is not UTF-8 is in `valueBase64`. */
   toJSON(): JsonEntry {
-    const { key, value, revision, createRevision, contentType, ttlMs } = this;
+    const { key, value, revision, createRevision, contentType, ttlMs, expiresAtMs } = this;
     return {
       key,
       ...valueFields(value),
@@ -65,6 +70,7 @@ export class Entry {
       ...(createRevision === undefined ? {} : { createRevision }),
       ...(contentType === undefined ? {} : { contentType }),
       ...(ttlMs === undefined ? {} : { ttlMs }),
+      ...(expiresAtMs === undefined ? {} : { expiresAtMs }),
     };
   }
 
@@ -82,6 +88,7 @@ export interface JsonEntry {
   readonly createRevision?: number;
   readonly contentType?: string;
   readonly ttlMs?: number;
+  readonly expiresAtMs?: number;
   /** The lease with which the key ends. */
   readonly lease?: number;
 }
