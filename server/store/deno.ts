@@ -8,12 +8,20 @@ import type { Row } from "../state/commands/row.ts";
 import type { Result } from "./failure.ts";
 import type { WriteOptions } from "./options.ts";
 
+export interface DenoWriteOptions extends Pick<
+  WriteOptions,
+  "idempotencyKey" | "fingerprint" | "signal"
+> {
+  /** Stores `expireAtMs` as a date, not as a time to live. It is `not_implemented` until the feature `deadlines` is in force. */
+  readonly usesDates?: boolean;
+}
+
 export interface DenoPort {
   /** Writes all or nothing. Checks that do not hold, and rejected mutations, are in the result. */
   write(
     database: string,
     write: AtomicWrite,
-    options?: Pick<WriteOptions, "idempotencyKey" | "fingerprint" | "signal">,
+    options?: DenoWriteOptions,
   ): Promise<Result<{ readonly result: DenoWriteResult }>>;
   /**
    * Executes the writes in their order, each with a log entry of its own. `options` needs an idempotency key and a fingerprint. A
@@ -22,7 +30,7 @@ export interface DenoPort {
   writeEach(
     database: string,
     writes: readonly AtomicWrite[],
-    options: Pick<WriteOptions, "idempotencyKey" | "fingerprint" | "signal">,
+    options: DenoWriteOptions,
   ): Promise<Result<{ readonly results: readonly DenoWriteResult[] }>>;
   /** Reads all ranges at one moment, linearizably. The rows of each range are complete up to its limit. */
   read(

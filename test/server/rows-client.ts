@@ -306,6 +306,10 @@ export class RowsClient implements DenoBase {
     return null;
   }
 
+  async deadlinesObstacle(): Promise<null> {
+    return null;
+  }
+
   async chainObstacle(): Promise<null> {
     return null;
   }

@@ -17,6 +17,7 @@ import {
   denoPrefix,
   denoValueBytesMax,
   type DenoCheck,
+  type DenoDeadline,
   type DenoMutation,
   type DenoValue,
   type DenoWriteCommand,
@@ -25,6 +26,7 @@ import {
 import { writeLinked } from "../../replica/requests/batch-chain.ts";
 import { batchTransactionsMax } from "../../state/commands/batch.ts";
 import { ttlMsMax, type Query, type QueryResult } from "../../state/commands/command.ts";
+import { dateMsMax, dateMsMin } from "../../state/commands/dates.ts";
 import type { Need } from "../../state/keys/prefetch.ts";
 import { needsOfQuery } from "../../state/needs.ts";
 import type { Row } from "../../state/commands/row.ts";
@@ -33,6 +35,7 @@ import type { Clock } from "../../ports.ts";
 import type {
   AtomicWrite,
   DenoPort,
+  DenoWriteOptions,
   Mutation,
   ReadRange,
   WatchedStates,
@@ -54,6 +57,8 @@ export interface DenoBase {
   denoObstacle(): Failure | null;
   /** Why the cluster cannot execute a chain of writes yet. Null if it can. */
   chainObstacle(): Promise<Failure | null>;
+  /** Why the cluster cannot store dates yet. Null if it can. */
+  deadlinesObstacle(): Promise<Failure | null>;
   /** The result is that of the command. */
   writeDeno(
     command: DenoWriteCommand,
@@ -99,12 +104,14 @@ export class DenoDatabases implements DenoPort {
   async write(
     database: string,
     write: AtomicWrite,
-    options: WriteOptions = {},
+    { usesDates = false, ...options }: DenoWriteOptions = {},
   ): Promise<Result<{ readonly result: DenoWriteResult }>> {
-    const command = commandOf(database, write, this.#clock.wallMs());
+    const command = commandOf(database, write, { wallMs: this.#clock.wallMs(), usesDates });
     if ("ok" in command) return command;
     return this.#held(async () => {
-      const written = this.#base.denoObstacle() ?? (await this.#base.writeDeno(command, options));
+      const obstacle =
+        this.#base.denoObstacle() ?? (usesDates ? await this.#base.deadlinesObstacle() : null);
+      const written = obstacle ?? (await this.#base.writeDeno(command, options));
       return written.ok ? { ok: true, result: written.result as DenoWriteResult } : written;
     }, options.signal);
   }
@@ -112,17 +119,19 @@ export class DenoDatabases implements DenoPort {
   async writeEach(
     database: string,
     writes: readonly AtomicWrite[],
-    options: WriteOptions,
+    { usesDates = false, ...options }: DenoWriteOptions,
   ): Promise<Result<{ readonly results: readonly DenoWriteResult[] }>> {
     const max = batchTransactionsMax;
     if (writes.length > max) return notApplied(tooMany("writes", writes.length, max));
     const commands: DenoWriteCommand[] = [];
     for (const write of writes) {
-      const command = commandOf(database, write, this.#clock.wallMs());
+      const command = commandOf(database, write, { wallMs: this.#clock.wallMs(), usesDates });
       if ("ok" in command) return notApplied(command);
       commands.push(command);
     }
-    const obstacle = await this.#base.chainObstacle();
+    const obstacle =
+      (await this.#base.chainObstacle()) ??
+      (usesDates ? await this.#base.deadlinesObstacle() : null);
     if (obstacle !== null) return obstacle;
     const written = await writeLinked(commands, options, (command, { link, once }) =>
       this.#base.writeDeno({ ...command, link }, once),
@@ -234,10 +243,16 @@ function rowsIn(answer: QueryResult): readonly Row[] {
 
 // ------------------------------------------------------------------ writes
 
+/** How the times of a message become deadlines. */
+interface Timing {
+  readonly wallMs: number;
+  readonly usesDates: boolean;
+}
+
 function commandOf(
   database: string,
   { checks, mutations, enqueues }: AtomicWrite,
-  wallMs: number,
+  timing: Timing,
 ): DenoWriteCommand | Failure {
   if (checks.length > denoChecksMax) return tooMany("checks", checks.length, denoChecksMax);
   const mutationCount = mutations.length + enqueues.length;
@@ -256,13 +271,13 @@ function commandOf(
     const wrong = keyProblem(mutation.key);
     if (wrong !== null) return wrong;
     bytes += mutation.key.byteLength + (mutation.value?.data.byteLength ?? 0);
-    const made = mutationOf(mutation, wallMs);
+    const made = mutationOf(mutation, timing);
     if ("ok" in made) return made;
     command.mutations.push(made);
   }
   for (const message of enqueues) {
     bytes += message.byteLength;
-    const made = enqueueOf(message, wallMs);
+    const made = enqueueOf(message, timing.wallMs);
     if ("ok" in made) return made;
     command.mutations.push(made);
   }
@@ -301,27 +316,31 @@ const encodings = [undefined, null, "u64", "bytes"] as const;
 export const encodingNumber = (row: Pick<Row, "contentType">): number =>
   encodings.indexOf(row.contentType as (typeof encodings)[number]);
 
-function mutationOf(given: Mutation, wallMs: number): DenoMutation | Failure {
+function mutationOf(given: Mutation, timing: Timing): DenoMutation | Failure {
   const op = kinds[given.mutationType] ?? null;
   const key = byteText(given.key);
   if (op === null) return rejected(`there is no mutation of type ${given.mutationType}`);
   if (op === "delete") return { op, key };
   const value = valueOf(given.value);
   if ("ok" in value) return value;
-  const ttlMs =
-    given.expireAtMs <= 0n
-      ? null
-      : Math.min(ttlMsMax, Math.max(1, Number(given.expireAtMs) - Math.floor(wallMs)));
-  if (op !== "sum") return { op, key, value, ttlMs };
+  const deadline = deadlineOf(Number(given.expireAtMs), timing);
+  if (op !== "sum") return { op, key, value, ...deadline };
   return {
     op,
     key,
     value,
-    ttlMs,
+    ...deadline,
     min: given.sumMin,
     max: given.sumMax,
     clamps: given.sumClamp,
   };
+}
+
+function deadlineOf(atMs: number, { wallMs, usesDates }: Timing): DenoDeadline {
+  if (atMs <= 0) return { ttlMs: null };
+  if (usesDates)
+    return { ttlMs: null, expiresAtMs: Math.min(dateMsMax, Math.max(dateMsMin, atMs)) };
+  return { ttlMs: Math.min(ttlMsMax, Math.max(1, atMs - Math.floor(wallMs))) };
 }
 
 function enqueueOf(message: Uint8Array, wallMs: number): DenoMutation | Failure {

@@ -14,9 +14,17 @@ import type { HttpOptions } from "../../api/operations/http-options.ts";
 import { answerInKeyspace } from "../../api/operations/keyspace-request.ts";
 import type { Arrived, HttpOperation, OperationAnswer } from "../../api/operations/operation.ts";
 import type { Resource } from "../../api/operations/routes.ts";
+import { queryOf } from "../../store/format/key-path.ts";
 import type { DenoPort } from "../../store/deno.ts";
-import { badRequest, bugFailure, httpStatusOf, type Failure } from "../../store/failure.ts";
-import { documented, type Field } from "../../store/field.ts";
+import {
+  badRequest,
+  bugFailure,
+  httpStatusOf,
+  invalidValue,
+  notApplied,
+  type Failure,
+} from "../../store/failure.ts";
+import { documented, optionalField, type Field } from "../../store/field.ts";
 import {
   answerData,
   answerDenoWatch,
@@ -80,7 +88,17 @@ async function answerOfPort(
     const repeated = idempotencyOf(head, { target, body });
     if (!repeated.ok) return denoFailure(repeated);
     const { idempotency } = repeated;
-    return await answerData(call, { port: deno, idempotency, random: options.jobs.random });
+    const expiry = new URLSearchParams(queryOf(target)).get("expiry") ?? "ttl";
+    const usesDates = expiry === "date";
+    if (action !== "snapshot_read" && !usesDates && expiry !== "ttl") {
+      return denoFailure(notApplied(invalidValue("expiry", expiry, "ttl or date")));
+    }
+    return await answerData(call, {
+      port: deno,
+      idempotency,
+      usesDates,
+      random: options.jobs.random,
+    });
   } catch (error) {
     options.onBug?.(error);
     // The clients would repeat a write after status 500.
@@ -138,6 +156,13 @@ const ofMetadata = {
 /** The pattern of a database with a name. The database without a name is at the paths of Deno's own server. */
 const named = String.raw`/deno/:id{[\w.-]{1,64}}`;
 
+const writeQuery = {
+  expiry: optionalField(
+    v.picklist(["ttl", "date"]),
+    "How `expireIn` is stored. A date holds over an outage and a restore. Default: `ttl`.",
+  ),
+};
+
 function dataOperation(id: string, action: DenoAction, summary: string): HttpOperation {
   const isWatch = action === "watch";
   const types = isWatch ? anyBytesTypes : answerBytesTypes("application/x-protobuf");
@@ -149,6 +174,7 @@ function dataOperation(id: string, action: DenoAction, summary: string): HttpOpe
     patterns: [`/v2/${action}`, `${named}/v2/${action}`],
     ownBody: { description: "A message of KV Connect, in Protobuf.", types: anyBytesTypes },
     ...served(action, "A message of KV Connect.", types),
+    ...(action.startsWith("atomic_write") && { query: writeQuery }),
     isData: !isWatch,
     mayStream: isWatch,
   };

@@ -135,6 +135,8 @@ export interface DataOptions {
   readonly port: DenoPort;
   /** From the client's own header. Deno's client sends none. */
   readonly idempotency: WriteOptions;
+  /** Whether the request has `expiry=date`. */
+  readonly usesDates: boolean;
   readonly random: Pick<Random, "bytes">;
 }
 
@@ -189,17 +191,20 @@ const writeDisabled = 5;
 async function answerWrite(
   body: Uint8Array,
   database: string,
-  { port, idempotency, random }: DataOptions,
+  { port, idempotency, random, usesDates }: DataOptions,
 ): Promise<HttpAnswer> {
   const asked = readMessage("AtomicWrite", body);
   if (asked === null) return malformed("AtomicWrite");
   const hasKey = idempotency.idempotencyKey !== undefined;
-  const answer = await port.write(database, asked, hasKey ? idempotency : ownKey(random));
+  const once = hasKey ? idempotency : ownKey(random);
+  const answer = await port.write(database, asked, { ...once, usesDates });
   if (!answer.ok) {
     // The clients would repeat a status of 507 for ever.
     if (answer.code === "no_space") {
       return message(writeOutput({ status: writeDisabled, detail: answer.detail }));
     }
+    // The clients would repeat a status of 501 for ever.
+    if (answer.code === "not_implemented") return text(400, answer.detail, answer.outcome);
     return denoFailure(answer, !isRepeatable(asked));
   }
   const { rejected } = answer.result;
@@ -220,12 +225,14 @@ const needsKey = badRequest("a batch of writes needs an `Idempotency-Key`", "ide
 async function answerWrites(
   body: Uint8Array,
   database: string,
-  { port, idempotency }: DataOptions,
+  { port, idempotency, usesDates }: DataOptions,
 ): Promise<HttpAnswer> {
   const writes = readMessage("AtomicWrites", body)?.writes;
   if (writes === undefined) return malformed("AtomicWrites");
   const lacksKey = writes.length > 0 && idempotency.idempotencyKey === undefined;
-  const answer = lacksKey ? needsKey : await port.writeEach(database, writes, idempotency);
+  const answer = lacksKey
+    ? needsKey
+    : await port.writeEach(database, writes, { ...idempotency, usesDates });
   if (!answer.ok) return problemAnswer(answer, { write: true });
   const outputs = writes.map((asked, at) =>
     outputOf(must(answer.results[at], "each write has a result"), asked),

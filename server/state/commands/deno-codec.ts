@@ -1,15 +1,18 @@
 /**
  * Encodes writes to Deno KV databases: `[7, database, [check…], [mutation…]]`. A check is a key and a revision. A
- * mutation is a code and a key, followed by its fields in a fixed order.
+ * mutation is a code and a key, followed by its fields in a fixed order. Its deadline is nil, a time to live, or a date in
+ * the stored form of `dates.ts`.
  */
 
 import { requestKeyBytesMax, ttlMsMax } from "./command.ts";
+import { dateMsMax, dateMsMin, dateOf, storedDate } from "./dates.ts";
 import {
   bytesOfText,
   denoChecksMax,
   denoKeyBytesMax,
   denoMutationsMax,
   denoNameBytesMax,
+  type DenoDeadline,
   type DenoMutation,
   type DenoValue,
   type DenoWriteCommand,
@@ -63,7 +66,8 @@ function writeMutation(writer: Writer, mutation: DenoMutation): void {
   if (op === "delete") return;
   const { encoding, data } = mutation.value;
   writer.byte(encodingCodes.indexOf(encoding ?? "v8")).bytes(data);
-  writer.countOrNil(mutation.ttlMs);
+  const dateMs = op === "enqueue" ? undefined : mutation.expiresAtMs;
+  writer.countOrNil(dateMs === undefined ? mutation.ttlMs : storedDate(dateMs));
   if (op !== "sum") return;
   writer.bytes(mutation.min).bytes(mutation.max).boolean(mutation.clamps);
 }
@@ -97,11 +101,19 @@ function readMutation(reader: Reader): DenoMutation | null {
   const key = readKey(reader);
   if (op === "delete") return { op, key };
   const value = readValue(reader);
-  const ttlMs = reader.countOrNil(ttlMsMax);
-  if (ttlMs === 0) reader.fail();
-  if (op !== "sum") return { op, key, value, ttlMs };
+  const deadline = readDeadline(reader);
+  if (op === "enqueue" && deadline.expiresAtMs !== undefined) reader.fail();
+  if (op !== "sum") return { op, key, value, ...deadline };
   const bounds = { min: readBytes(reader), max: readBytes(reader), clamps: reader.boolean() };
-  return { op, key, value, ttlMs, ...bounds };
+  return { op, key, value, ...deadline, ...bounds };
+}
+
+function readDeadline(reader: Reader): DenoDeadline {
+  const count = reader.countOrNil(storedDate(dateMsMax));
+  if (count === null || (count > 0 && count <= ttlMsMax)) return { ttlMs: count };
+  const expiresAtMs = dateOf(count) ?? 0;
+  if (expiresAtMs < dateMsMin) reader.fail();
+  return { ttlMs: null, expiresAtMs };
 }
 
 function readValue(reader: Reader): DenoValue {

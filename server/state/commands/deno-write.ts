@@ -32,14 +32,20 @@ export interface DenoCheck {
   readonly revision: number;
 }
 
+/** A row has at most one of the two deadlines. */
+export interface DenoDeadline {
+  readonly ttlMs: number | null;
+  /** A date (`dates.ts`). It needs the feature `deadlines`. */
+  readonly expiresAtMs?: number;
+}
+
 export type DenoMutation = { readonly key: ByteText } & (
   | { readonly op: "delete" }
-  | {
+  | ({
       /** `setStamped` adds the versionstamp of the write to the key. */
       readonly op: "set" | "setStamped";
       readonly value: DenoValue;
-      readonly ttlMs: number | null;
-    }
+    } & DenoDeadline)
   | {
       /** Adds a job, whose value is the message `Enqueue` of the client. `key` is empty. */
       readonly op: "enqueue";
@@ -47,17 +53,16 @@ export type DenoMutation = { readonly key: ByteText } & (
       /** The time until the job may be taken. Null: at once. */
       readonly ttlMs: number | null;
     }
-  | { readonly op: "max" | "min"; readonly value: DenoValue; readonly ttlMs: number | null }
-  | {
+  | ({ readonly op: "max" | "min"; readonly value: DenoValue } & DenoDeadline)
+  | ({
       readonly op: "sum";
       readonly value: DenoValue;
-      readonly ttlMs: number | null;
       /** Bounds of the result, serialized by V8. Empty: there is none. */
       readonly min: Uint8Array;
       readonly max: Uint8Array;
       /** A result outside the bounds becomes the nearest bound. Otherwise the write is rejected. */
       readonly clamps: boolean;
-    }
+    } & DenoDeadline)
 );
 
 /** If a check does not hold, or a mutation is rejected, no row changes. */

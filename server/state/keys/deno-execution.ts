@@ -2,6 +2,7 @@
 
 import type { Index } from "../../raft/entry.ts";
 import { unreachable } from "../../base/assert.ts";
+import { storedDate } from "../commands/dates.ts";
 import { jobToken, rowsOfJob } from "../commands/job-rows.ts";
 import {
   denoPrefix,
@@ -78,11 +79,12 @@ function mutate(
   }
   const value = valueAfter(rows, key, mutation);
   if (typeof value === "string") return value;
-  const { ttlMs } = mutation;
-  if (ttlMs !== null && !hasRoomFor(rows, key)) return "deadlinesFull";
+  const { ttlMs, expiresAtMs } = mutation;
+  const dated = expiresAtMs === undefined ? undefined : storedDate(expiresAtMs);
+  const expiresMs = ttlMs === null ? dated : rows.timeMs + ttlMs;
+  if (expiresMs !== undefined && !hasRoomFor(rows, key)) return "deadlinesFull";
   // The versionstamp is a text in the tuple that a key is: 2, the text, and 0.
   const stamp = mutation.op === "setStamped" ? `\u0002${versionstampText(revision)}\0` : "";
-  const expiresMs = ttlMs === null ? undefined : rows.timeMs + ttlMs;
   const { data, encoding } = value;
   rows.put({ key: key + stamp, value: data, contentType: encoding, expiresMs }, revision);
   return null;

@@ -16,6 +16,7 @@ import {
   type DenoWriteCommand,
   type DenoWriteResult,
 } from "../../../server/state/commands/deno-write.ts";
+import { dateMsMax, dateMsMin, dateOf } from "../../../server/state/commands/dates.ts";
 import { decodeResult, encodeResult } from "../../../server/state/commands/result-codec.ts";
 import type { Row } from "../../../server/state/commands/row.ts";
 import { index } from "../../../server/raft/entry.ts";
@@ -93,6 +94,17 @@ test("a queued value becomes a job, together with the other mutations or not at 
     "deno//job/00000000000003-0002",
   ]);
   assert.equal(database.rows.get("deno//job/00000000000003-0001")?.value, queued.value.data);
+});
+
+test("a row gets the date of its mutation, and a date outside the limits is not decoded", () => {
+  const database = new Database();
+  const dated = (expiresAtMs: number) => write(sum("n", u64(1n), { expiresAtMs }));
+  for (const dateMs of [dateMsMin, dateMsMax]) {
+    database.run(dated(dateMs));
+    assert.is(dateOf(database.rows.get(`${denoPrefix("")}n`)?.expiresMs), dateMs);
+  }
+  for (const dateMs of [dateMsMin - 1, dateMsMax + 1])
+    assert.is.not(decodeCommand(encodeCommand(dated(dateMs))).op, "deno");
 });
 
 test("unsigned integers wrap round", () => {
