@@ -3,9 +3,11 @@
 import type { Client } from "../client.ts";
 import { millisecondsOf, ttlWithin } from "../values/time.ts";
 import { addToCounter } from "./counter.ts";
+import { lifetimesOf, type ExpiryOptions } from "./expiry.ts";
 import { takeUnexpired, unexpired } from "./unexpired.ts";
 
-export interface SecondaryStorageOptions {
+/** `expiry` concerns `set`. The counters of rate limits always have a time to live. */
+export interface SecondaryStorageOptions extends ExpiryOptions {
   /** The prefix of all keys. Default: `better-auth/`. */
   readonly prefix?: string;
 }
@@ -24,8 +26,9 @@ export interface SecondaryStorage {
 
 export function secondaryStorage(
   kv: Client,
-  { prefix = "better-auth/" }: SecondaryStorageOptions = {},
+  { prefix = "better-auth/", expiry }: SecondaryStorageOptions = {},
 ): SecondaryStorage {
+  const lifetimeOf = lifetimesOf(expiry);
   return {
     get: async (key) => unexpired(await kv.get(prefix + key))?.text() ?? null,
     getAndDelete: async (key) => (await takeUnexpired(kv, prefix + key))?.text() ?? null,
@@ -38,11 +41,7 @@ export function secondaryStorage(
       // Better Auth rounds the rest of a session's life down, so that a session in its last second has 0.
       if (typeof ttl === "number" && ttl <= 0) await kv.delete(prefix + key);
       else
-        await kv.put(
-          prefix + key,
-          value,
-          typeof ttl === "number" ? { ttl: ttlWithin(ttl * 1_000) } : {},
-        );
+        await kv.put(prefix + key, value, typeof ttl === "number" ? lifetimeOf(ttl * 1_000) : {});
     },
     async delete(key) {
       await kv.delete(prefix + key);

@@ -18,6 +18,7 @@ import { DenoConnection } from "../deno/connection.ts";
 import { DenoDatabase } from "../deno/database.ts";
 import type { EnqueueOptions } from "../deno/enqueued.ts";
 import { DenoValues, type U64Class } from "../deno/stored-value.ts";
+import { usesDates, type ExpiryOptions } from "./expiry.ts";
 
 export type { EnqueueOptions } from "../deno/enqueued.ts";
 export { fetcherOf } from "../deno/library-fetcher.ts";
@@ -34,7 +35,7 @@ interface Queue {
   listenQueue(handler: (value: unknown) => unknown): Promise<void>;
 }
 
-export interface DenoKvOptions {
+export interface DenoKvOptions extends ExpiryOptions {
   /** The database, as in the URL `/deno/NAME`. Default: the one at `/`. */
   readonly database?: string;
 }
@@ -43,13 +44,17 @@ export interface DenoKvOptions {
 export async function openKv<Kv>(
   library: DenoKvLibrary<Kv>,
   kv: Client,
-  { database = "" }: DenoKvOptions = {},
+  { database = "", expiry }: DenoKvOptions = {},
 ): Promise<Kv & Queue> {
   const ofLibrary = library.KvU64 ?? (await u64ClassOf(library));
   // Deno has the class only if it runs with `--unstable-kv`.
   const ofDeno = (globalThis as { Deno?: { KvU64?: U64Class } }).Deno?.KvU64;
   const values = new DenoValues(ofDeno === undefined ? [ofLibrary] : [ofDeno, ofLibrary]);
-  const connection = new DenoConnection(kv, database, values);
+  const connection = new DenoConnection(
+    kv,
+    { name: database, usesDates: usesDates(expiry) },
+    values,
+  );
   await connection.greet();
   return new DenoDatabase(connection) as unknown as Kv & Queue;
 }

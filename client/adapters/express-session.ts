@@ -1,10 +1,13 @@
 /** A store for express-session: `session({ store: sessionStore(session, kv), secret, … })`. */
 
 import type { Client } from "../client.ts";
+import type { TypedEntry } from "../typed-store.ts";
 import { asOneWrite } from "../values/call-effect.ts";
 import { json } from "../values/codec.ts";
-import { millisecondsOf, ttlWithin, type Duration } from "../values/time.ts";
+import { KvError } from "../values/error.ts";
+import { millisecondsOf, type Duration } from "../values/time.ts";
 import { clearPrefix } from "./clear.ts";
+import { lifetimesOf, type ExpiryOptions } from "./expiry.ts";
 import { unexpired } from "./unexpired.ts";
 
 /** The part of `express-session` that the store uses. The caller passes it, so this library has no dependency. */
@@ -12,7 +15,7 @@ export interface SessionLibrary<Store> {
   readonly Store: abstract new () => Store;
 }
 
-export interface SessionStoreOptions {
+export interface SessionStoreOptions extends ExpiryOptions {
   /** The prefix of all keys, so that `clear` deletes only sessions. Default: `session/`. */
   readonly prefix?: string;
   /** The time to live of sessions whose cookie ends with the browser. Default: one day. */
@@ -34,19 +37,25 @@ type Done<Result> = (error?: unknown, result?: Result) => void;
 export function sessionStore<Store>(
   library: SessionLibrary<Store>,
   kv: Client,
-  { prefix = "session/", ttl = "1d" }: SessionStoreOptions = {},
+  { prefix = "session/", ttl = "1d", expiry }: SessionStoreOptions = {},
 ): Store {
   const sessions = kv.typed(json<SessionData>(), prefix);
   const otherwiseMs = millisecondsOf(ttl, "ttl");
   const lifeMs = (cookie: Cookie | undefined): number => {
     const endMs = cookie?.expires ? new Date(cookie.expires).getTime() : Number.NaN;
-    return Number.isNaN(endMs) ? otherwiseMs : ttlWithin(endMs - Date.now());
+    return Number.isNaN(endMs) ? otherwiseMs : endMs - Date.now();
   };
+  /** A key can outlive its cookie, because a time to live pauses during an outage and in a backup. */
+  const isLive = (
+    entry: TypedEntry<SessionData | null> | undefined,
+  ): entry is TypedEntry<SessionData> =>
+    unexpired(entry) !== undefined && lifeMs(entry?.value?.cookie) > 0;
+  const lifetimeOf = lifetimesOf(expiry);
 
   class SessionStore extends (library.Store as abstract new () => object) {
     get(id: string, done: Done<SessionData>): void {
       answer(
-        sessions.get(id).then((entry) => unexpired(entry)?.value),
+        sessions.get(id).then((entry) => (isLive(entry) ? entry.value : undefined)),
         done,
       );
     }
@@ -85,7 +94,7 @@ export function sessionStore<Store>(
 
   async function set(id: string, session: SessionData): Promise<void> {
     const leftMs = lifeMs(session.cookie);
-    await (leftMs > 0 ? sessions.put(id, session, { ttl: leftMs }) : sessions.delete(id));
+    await (leftMs > 0 ? sessions.put(id, session, lifetimeOf(leftMs)) : sessions.delete(id));
   }
 
   /** Stores the cookie, because express-session takes the end of the session from it. The other data stays. */
@@ -93,20 +102,21 @@ export function sessionStore<Store>(
     const { cookie } = JSON.parse(JSON.stringify({ cookie: session.cookie })) as SessionData;
     const leftMs = lifeMs(cookie);
     if (leftMs <= 0) return set(id, { cookie });
-    const stored = unexpired(await sessions.get(id));
-    if (stored === undefined) return;
-    // If another request has written or deleted the session meanwhile, that write counts as the later one.
-    await sessions
-      .txn()
-      .when({ key: id, revision: stored.revision })
-      .do({ op: "put", key: id, value: { ...stored.value, cookie }, ttl: leftMs })
-      .commit();
+    const stored = await sessions.get(id);
+    if (!isLive(stored)) return;
+    try {
+      const options = { ...lifetimeOf(leftMs), ifMatch: stored.revision };
+      await sessions.put(id, { ...stored.value, cookie }, options);
+    } catch (error) {
+      // If another request has written or deleted the session meanwhile, that write counts as the later one.
+      if (!KvError.is(error, "condition_failed")) throw error;
+    }
   }
 
   async function all(): Promise<Record<string, SessionData>> {
     const found: [string, SessionData][] = [];
     for await (const entry of sessions.list()) {
-      if (unexpired(entry) !== undefined) found.push([entry.key, entry.value]);
+      if (isLive(entry)) found.push([entry.key, entry.value]);
     }
     return Object.fromEntries(found);
   }

@@ -19,6 +19,7 @@
  *   - All keys have a prefix, so that a library that clears its storage deletes no other keys.
  *   - Expiry is left to the cluster: each value is written with its time to live, and an adapter has no timer. A value
  *     whose time is over counts as missing, even if the cluster has not deleted it yet (`unexpired.ts`).
+ *   - Adapters for logins can store a date instead (`expiry.ts`). Keyv needs none, because it checks a date in each value.
  *   - Keys and values count as they were at the call.
  *   - If a library needs an atomic operation, such as an increment, the adapter makes it one request or a
  *     transaction.

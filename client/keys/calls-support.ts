@@ -13,8 +13,8 @@ export class CallsSupport extends BatchSupport {
   /** Whether the cluster has said yes. A promise while the client asks. */
   #answer: boolean | Promise<void> = false;
 
-  constructor(path: string, emptyBatch: Uint8Array) {
-    super();
+  constructor(path: string, emptyBatch: Uint8Array, pauseMs?: number) {
+    super(pauseMs);
     this.path = path;
     this.#emptyBatch = emptyBatch;
   }

@@ -12,6 +12,7 @@ import { contentTypeAsHeader, type Written } from "./batch.ts";
 import { deleteSelected } from "./delete-range.ts";
 import { isDotKey } from "./dot-keys.ts";
 import { KeyedWrites } from "./keyed-writes.ts";
+import { withoutDate } from "./lifetime.ts";
 import { pagesOf, type Page, type PageOptions } from "./listing.ts";
 import { partsOfKey, partsOfTxn, type PartNames } from "./part-names.ts";
 import { readKey, type WaitStart } from "./read-key.ts";
@@ -112,13 +113,15 @@ export class KeyCalls {
 
   put(key: string, value: Value, options: PutOptions): Promise<Written> {
     const deadlines = this.#deadlines;
-    const isDated = options.expiresAt !== undefined;
-    const isAlone =
-      options.ttl === "keep" ? !deadlines.isConfirmed : isDated && deadlines.isLacking;
+    const undated = withoutDate(options);
+    if (undated !== null && !deadlines.isWorthTrying) return this.put(key, value, undated);
+    const hasFallback = undated !== null || options.ttl === "keep";
+    const needsDate = !hasFallback && options.expiresAt !== undefined;
+    const isAlone = hasFallback ? !deadlines.isConfirmed : needsDate && deadlines.isLacking;
     const written = this.#write(key, isAlone ? null : sharedPut(key, value, options), options, () =>
       putKey(this.#writes, { key, value: bytesOf(value) }, options),
     );
-    return isDated ? deadlines.observe(written) : written;
+    return needsDate ? deadlines.observe(written) : written;
   }
 
   delete(key: string, options: DeleteOptions): Promise<Written> {

@@ -10,6 +10,22 @@ import type { Warn } from "../values/warning.ts";
 
 export type Lifetime = Pick<PutOptions, "ttl" | "expiresAt" | "lease">;
 
+/** Names an option of the adapters. It is the same in all copies of this library that a program has. */
+export const fallbackTtl: unique symbol = Symbol.for("kv.fallbackTtl");
+
+export interface FallbackPutOptions extends PutOptions {
+  /** Replaces `expiresAt` if the cluster rejects dates. A second call could not do that, because it may come after a later deletion. */
+  readonly [fallbackTtl]?: number | undefined;
+}
+
+/** The options of a put for a cluster without dates. Null if the put has no fallback. */
+export function withoutDate(options: FallbackPutOptions): FallbackPutOptions | null {
+  const ttl = options[fallbackTtl];
+  return ttl === undefined
+    ? null
+    : { ...options, ttl, expiresAt: undefined, [fallbackTtl]: undefined };
+}
+
 /** Programs without types pass null for an option that they do not set. */
 const isSet = <T>(option: T | null | undefined): option is T =>
   option !== undefined && option !== null;

@@ -55,6 +55,20 @@ const isAbsentOrCount = (given: unknown, min: number): boolean =>
 const isAbsentOrInteger = (given: unknown): boolean =>
   typeof given === "bigint" || isAbsentOrCount(given, Number.MIN_SAFE_INTEGER);
 
+/** Whether a put with `ttl: "keep"` can be one request. Other such puts are updates, whose errors released programs rely on. */
+export const isPlainKeep = ({
+  ifMatch,
+  ifNoneMatch,
+  lease,
+  idempotencyKey,
+  contentType,
+}: PutOptions): boolean =>
+  [ifMatch, ifNoneMatch, lease, idempotencyKey].every((option) => option === undefined) &&
+  isAbsentOrHeader(contentType);
+
+const isAbsentOrHeader = (given: unknown): boolean =>
+  given === undefined || (typeof given === "string" && plainHeaderForm.test(given));
+
 /** A put, or a delete if `value` is null. A value that is text must be short. Returns null if the call has to be sent alone. */
 export function sharedPut(
   key: string,
@@ -74,8 +88,8 @@ export function sharedPut(
     (ifMatch === "*" || isAbsentOrCount(ifMatch, 0)) &&
     (ifNoneMatch === "*" || isAbsentOrCount(ifNoneMatch, 0)) &&
     (lease === undefined || (ttl === undefined && isAbsentOrCount(lease, 1))) &&
-    (contentType === undefined ||
-      (typeof contentType === "string" && plainHeaderForm.test(contentType)));
+    isAbsentOrHeader(contentType) &&
+    (ttl !== "keep" || isPlainKeep(options));
   const lives = isUsual ? ttlOf(ttl, putTtlText) : null;
   if (lives === null) return null;
   const json = JSON.stringify({ ifMatch, ifNoneMatch, ttl: lives, expiresAt, lease, contentType });

@@ -19,6 +19,12 @@ const codesOfSome: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
 
 export class BatchSupport {
   #resumesAtMs: number | null = null;
+  readonly #pauseMs: number;
+
+  /** A rejection counts for `pauseMs`. */
+  constructor(pauseMs = olderNodesMs) {
+    this.#pauseMs = pauseMs;
+  }
 
   /** Whether the nodes have rejected this kind of batch lately. */
   get isRefused(): boolean {
@@ -28,7 +34,7 @@ export class BatchSupport {
   }
 
   refused(): void {
-    this.#resumesAtMs = performance.now() + olderNodesMs;
+    this.#resumesAtMs = performance.now() + this.#pauseMs;
   }
 
   /** Whether some calls may succeed alone after this error of a batch. */

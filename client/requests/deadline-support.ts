@@ -6,12 +6,14 @@
 import { KvError } from "../values/error.ts";
 
 /** For this time after a rejection, writes use their older form at once. Then the cluster may have been upgraded. */
-const fallbackMs = 5_000;
+export const fallbackMs = 5_000;
 
 /** Whether a node before 1.2.0 has rejected one of the newer forms. Its error would blame the caller. */
 export function isUnknownDeadline(error: unknown): error is KvError {
   if (!KvError.is(error, "bad_request")) return false;
   const name = error.field?.split(".").at(-1);
+  // No version takes a deadline in an operation such as `get`, whose fields lack `ttl`.
+  if (/the fields are (?!.*\bttl\b)/.test(error.message)) return false;
   // The client checks a date before it sends it.
   if (name !== "ttl") return name === "expiresAt";
   // Versions differ in their texts. A duration that is too long is quoted, and only newer nodes suggest `expiresAt`.

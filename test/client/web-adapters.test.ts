@@ -72,6 +72,24 @@ test("a rolling session that is saved after several visits stays", () =>
     });
   }));
 
+test("a session ends with its cookie, even if an outage has paused the time of its key", () =>
+  withSteppedTime(async (kv, pass, store) => {
+    const sessions = sessionStore(session, kv);
+    await withShop({ store: sessions, cookie: { maxAge: 300_000 } }, async (visit) => {
+      await visit("/");
+      const [key = ""] = store.rows.keys();
+      const before = await kv.touch(key, "1h");
+      await pass(300_000);
+      assert.is(await visit("/look"), "undefined");
+      assert.equal(await new Promise((resolve) => sessions.all((_, all) => resolve(all))), {});
+      const cookie = { expires: new Date(Date.now() + 300_000) };
+      await new Promise((resolve) =>
+        sessions.touch(key.slice("session/".length), { cookie }, resolve),
+      );
+      assert.is((await kv.get(key))?.revision, before?.revision, "a touch does not renew it");
+    });
+  }));
+
 test("a touch stores the cookie of its call, and undoes no other request's write or logout", () =>
   withStore(async (kv) => {
     const sessions = sessionStore(session, kv);

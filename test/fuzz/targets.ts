@@ -21,6 +21,7 @@ import * as record from "./record.ts";
 import { checkCatalogCommand } from "./catalog.ts";
 import { checkSeriesLines } from "./series.ts";
 import { checkSeriesPage, checkSeriesRows } from "./series-rows.ts";
+import { checkClientDate } from "./client-dates.ts";
 import { checkShardKey } from "./shard-key.ts";
 import * as smallFiles from "./small-files.ts";
 import * as snapshot from "./snapshot.ts";
@@ -74,6 +75,7 @@ export const targets: readonly Target[] = [
   onTape("standby-marks", { tapeBytesMax: 128, testRuns: 2_000 }, checkMarks),
   onTape("standby-overlap", { tapeBytesMax: 16, testRuns: 2_000 }, checkOverlap),
   onTape("catalog-command", { tapeBytesMax: 128, testRuns: 1_000 }, checkCatalogCommand),
+  onTape("client-dates", { tapeBytesMax: 16, testRuns: 5_000 }, checkClientDate),
   onTape("shard-key", { tapeBytesMax: 64, testRuns: 20_000 }, checkShardKey),
   onTape("block-notice", { tapeBytesMax: 128, testRuns: 2_000 }, checkNotice),
   onTape("node-report", { tapeBytesMax: 128, testRuns: 2_000 }, checkReport),

@@ -8,7 +8,7 @@ import { story } from "./job-scene.ts";
 const writes: Readonly<Record<string, (kv: Client) => Promise<unknown>>> = {
   update: (kv) => kv.update("k", (old) => old && "1"),
   "a typed update": (kv) => kv.typed(json<number>()).update("k", (old) => old && old + 1),
-  'a put with "keep"': (kv) => kv.put("k", "1", { ttl: "keep", ifMatch: "*" }),
+  'a put with "keep"': (kv) => kv.put("k", "1", { ttl: "keep" }),
   'a transaction with "keep"': (kv) =>
     kv.txn().do({ op: "put", key: "k", value: "1", ttl: "keep" }).commit(),
 };

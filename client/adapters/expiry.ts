@@ -1,0 +1,30 @@
+/** The option `expiry` of the adapters, which says how a library's duration is stored. */
+
+import { fallbackTtl, type FallbackPutOptions } from "../keys/lifetime.ts";
+import { badArgument } from "../values/error.ts";
+import { millisecondsOf, ttlWithin } from "../values/time.ts";
+
+export interface ExpiryOptions {
+  /**
+   * `ttl`: a value never expires early, but its time pauses while the cluster is stopped, and in a backup. `date`: a value expires
+   * at a date, which the clock of this program computes. Until all nodes have version 1.2.0, `date` acts as `ttl`. Default: `ttl`.
+   */
+  readonly expiry?: "ttl" | "date";
+}
+
+/** Throws `bad_request` if the option is invalid. */
+export function usesDates(expiry: unknown = "ttl"): boolean {
+  if (expiry === "ttl" || expiry === "date") return expiry === "date";
+  throw badArgument('`expiry` is invalid; use "ttl" or "date"', "expiry");
+}
+
+/** Returns the function that makes the options of a put whose value lives for `lifeMs`. */
+export function lifetimesOf(
+  expiry: ExpiryOptions["expiry"],
+): (lifeMs: number) => FallbackPutOptions {
+  if (!usesDates(expiry)) return (lifeMs) => ({ ttl: ttlWithin(lifeMs) });
+  return (lifeMs) => {
+    const ttlMs = millisecondsOf(ttlWithin(lifeMs), "ttl", "not_applied");
+    return { expiresAt: Date.now() + ttlMs, [fallbackTtl]: ttlMs };
+  };
+}
