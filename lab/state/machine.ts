@@ -566,6 +566,10 @@ export class SimMachine implements StateMachine {
     return this.#lasting.deadlines.next?.timeMs ?? null;
   }
 
+  get nextDateMs(): number | null {
+    return this.#lasting.deadlines.nextDate?.timeMs ?? null;
+  }
+
   #reader(): MapRows {
     const changed = (key: string, before: Row | null, row: Row | null): void => {
       if (before) this.#hash.remove(checksumOf(before), before.revision, before.createRevision);

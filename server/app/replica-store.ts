@@ -8,6 +8,7 @@
  *             lease                the state machine answers at once if the read lease holds; otherwise linearizable
  *             local                the state machine answers at once, or when the state is recent enough
  *                                  (`replica-calls.ts`)
+ *     expiry  overdue-reads.ts     deletes the overdue keys of a read first; `time-left.ts` gives rows their `ttlMs`
  *     list    range-reads.ts       reads in steps
  *     scan    stepped-reads.ts     interrupts and repeats a scan that waits for the disk
  *     past    past-reads.ts        the newest rows, set back with the history on disk
@@ -123,6 +124,9 @@ import {
   type ExecutedWrite,
 } from "../replica/requests/replica-calls.ts";
 import { QueueWaits } from "../features/leases/queue-waits.ts";
+import { OverdueReads } from "../replica/requests/overdue-reads.ts";
+import { TimeLeft } from "../replica/requests/time-left.ts";
+import type { Moment } from "../state/commands/dates.ts";
 import { noHistoryBefore } from "../replica/requests/past-reads.ts";
 import { scans, StepOver } from "../replica/requests/read-step.ts";
 import { SteppedReads } from "../replica/requests/stepped-reads.ts";
@@ -194,6 +198,9 @@ export class ReplicaStore implements Store, DenoBase {
   /** The watches on the node of `#formed`. */
   #watches: Watches | null = null;
   #keys: KeyCounting | null = null;
+  #overdue: OverdueReads | null = null;
+  readonly #timeLeft = new TimeLeft(() => this.#now);
+  readonly #timeLeftAtWrite = new TimeLeft(() => ({ ...this.#now, timeMs: 0 }));
 
   constructor(options: ReplicaStoreOptions) {
     const { clock, hasKeyspace, limits, random } = options;
@@ -233,6 +240,7 @@ export class ReplicaStore implements Store, DenoBase {
     this.#watches?.close();
     this.#watches = watches;
     this.#formed = { replica, clusterId };
+    this.#overdue = new OverdueReads(replica, this.#options.clock);
     this.#keys = new KeyCounting({
       time: this.responses.backgroundTime,
       prefetch: (need) => this.prefetch([need]),
@@ -258,7 +266,7 @@ export class ReplicaStore implements Store, DenoBase {
 
   async atomic(operation: AtomicOperation, options: WriteOptions = {}): Promise<AtomicAnswer> {
     const answer = await this.#writeTransaction(transactionOf([], operation), options);
-    return answer.ok ? atomicAnswer(answer.result) : answer;
+    return answer.ok ? this.#timeLeftAtWrite.inAtomic(atomicAnswer(answer.result)) : answer;
   }
 
   async transact(
@@ -270,10 +278,12 @@ export class ReplicaStore implements Store, DenoBase {
       const found = await this.#read({ type: "transaction", reads: transaction }, {});
       if (!found.ok) return notApplied(found);
       assert(found.answer.type === "transaction", "the result is that of a transaction");
-      return transactionAnswer(found.answer.result);
+      return this.#timeLeft.inTransaction(transactionAnswer(found.answer.result));
     }
     const answer = await this.#writeTransaction(transaction, options);
-    return answer.ok ? transactionAnswer(answer.result) : answer;
+    return answer.ok
+      ? this.#timeLeftAtWrite.inTransaction(transactionAnswer(answer.result))
+      : answer;
   }
 
   async transactEach(
@@ -287,7 +297,7 @@ export class ReplicaStore implements Store, DenoBase {
     return writeChain(transactions, options, {
       write: (command, once) => this.#write(command, once),
       random: this.#options.random,
-    });
+    }).then(this.#timeLeftAtWrite.inEach);
   }
 
   async deleteRange(
@@ -304,20 +314,25 @@ export class ReplicaStore implements Store, DenoBase {
   }
 
   get(key: string, options: ReadOptions = {}): Promise<GetAnswer> {
-    if (options.revision !== undefined) return this.#ranges.getPast(key, options);
+    if (options.revision !== undefined)
+      return this.#ranges.getPast(key, options).then(this.#timeLeft.inGet);
     return this.#read({ type: "get", key }, options).then((answer) =>
-      getAnswer(answer, this.#formed?.replica.info),
+      this.#timeLeft.inGet(getAnswer(answer, this.#formed?.replica.info)),
     );
   }
 
   getMany(keys: readonly string[]): Promise<GetManyAnswer> {
     const needs = keys.map((key): Need => ({ kind: "key", key, use: "read" }));
-    return this.#readTogether(needs, (look, bytesMax) => readRows(keys, look, bytesMax));
+    return this.#readTogether(needs, (look, bytesMax) =>
+      this.#timeLeft.inRows(readRows(keys, look, bytesMax)),
+    );
   }
 
   queryEach(transactions: readonly TransactionCommand[]): Promise<TransactEachAnswer> {
     const needs = transactions.flatMap((reads) => needsOfQuery({ type: "transaction", reads }));
-    return this.#readTogether(needs, (look, bytesMax) => readResults(transactions, look, bytesMax));
+    return this.#readTogether(needs, (look, bytesMax) =>
+      this.#timeLeft.inEach(readResults(transactions, look, bytesMax)),
+    );
   }
 
   async watch(options: WatchOptions): Promise<WatchAnswer> {
@@ -376,7 +391,7 @@ export class ReplicaStore implements Store, DenoBase {
   }
 
   list(options: ListRowsOptions): Promise<ListAnswer> {
-    return this.#ranges.list(options);
+    return this.#ranges.list(options).then(this.#timeLeft.inRows);
   }
 
   count(options: CountOptions): Promise<CountAnswer> {
@@ -384,7 +399,7 @@ export class ReplicaStore implements Store, DenoBase {
   }
 
   history(key: string, options: KeyHistoryOptions = {}): Promise<KeyHistoryAnswer> {
-    return this.#ranges.history(key, options);
+    return this.#ranges.history(key, options).then(this.#timeLeft.inHistory);
   }
 
   async status(): Promise<Result<{ readonly status: Status }>> {
@@ -524,6 +539,9 @@ export class ReplicaStore implements Store, DenoBase {
   async readNow<T>(read: (look: AnswerOfQuery) => T, needs: readonly Need[]): Promise<T | Failure> {
     const fetching = this.prefetch(needs);
     if (fetching !== null) await new Promise<void>(fetching);
+    const expiring = this.#expireOverdue(needs);
+    const failure = expiring && (await expiring);
+    if (failure !== null) return failure;
     return this.#stepped.read((meter, step) => {
       const lookUp = (query: Query): QueryAnswer => step.look(query, this.#lookUpNow);
       return read((query) => lookUpMetered(meter, query, lookUp));
@@ -539,6 +557,13 @@ export class ReplicaStore implements Store, DenoBase {
   }
 
   // ------------------------------------------------------------------ inside
+
+  /** While the time of day is unknown, it is estimated. */
+  get #now(): Moment {
+    const { timeMs = 0, wallMs = Math.floor(this.agreedWallMs(this.#options.clock.wallMs())) } =
+      this.#formed?.replica.deadlines.now ?? {};
+    return { timeMs, wallMs };
+  }
 
   #isActive(feature: Feature): boolean {
     return isActive(this.#formed?.replica.configurations.committed ?? null, feature);
@@ -783,9 +808,23 @@ export class ReplicaStore implements Store, DenoBase {
     wait?: RoomWait,
   ): QueryAnswer | Promise<QueryAnswer> {
     // A listing may skip most of its range, so `SteppedReads` fetches its rows.
-    const fetching = asked.query.type === "list" ? null : this.prefetch(needsOfQuery(asked.query));
-    if (fetching === null) return this.#lookUpWithRoom(replica, asked, wait);
-    return new Promise<void>(fetching).then(() => this.#lookUpWithRoom(replica, asked, wait));
+    if (asked.query.type === "list") return this.#lookUpWithRoom(replica, asked, wait);
+    const needs = needsOfQuery(asked.query);
+    const lookUp = (): QueryAnswer | Promise<QueryAnswer> => {
+      const expiring = asked.meta.level === "local" ? null : this.#expireOverdue(needs);
+      if (expiring === null) return this.#lookUpWithRoom(replica, asked, wait);
+      return expiring.then((failure) => failure ?? this.#lookUpWithRoom(replica, asked, wait));
+    };
+    const fetching = this.prefetch(needs);
+    return fetching === null ? lookUp() : new Promise<void>(fetching).then(lookUp);
+  }
+
+  #expireOverdue(needs: readonly Need[]): Promise<Failure | null> | null {
+    try {
+      return this.#watches?.isClosed ? null : (this.#overdue?.expire(needs) ?? null);
+    } catch (error) {
+      return Promise.resolve(this.#damaged(error));
+    }
   }
 
   #lookUpWithRoom(

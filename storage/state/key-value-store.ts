@@ -229,6 +229,10 @@ export class KeyValueStore implements StateMachine {
     return this.#state.current.read((rows) => rows.deadlines.next?.timeMs ?? null);
   }
 
+  get nextDateMs(): number | null {
+    return this.#state.current.read((rows) => rows.deadlines.nextDate?.timeMs ?? null);
+  }
+
   get deadlineCount(): number {
     return this.#state.current.read((rows) => rows.deadlines.count);
   }

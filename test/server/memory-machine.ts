@@ -73,6 +73,10 @@ export class MemoryMachine implements StateMachine {
     return null;
   }
 
+  get nextDateMs(): number | null {
+    return null;
+  }
+
   beforeFlush(prepare: () => void): void {
     this.#prepareFlush = prepare;
   }

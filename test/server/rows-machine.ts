@@ -24,6 +24,10 @@ export class RowsMachine extends MemoryMachine {
     return this.#rows.deadlines.next?.timeMs ?? null;
   }
 
+  override get nextDateMs(): number | null {
+    return this.#rows.deadlines.nextDate?.timeMs ?? null;
+  }
+
   override lookup(query: Query): QueryResult {
     return answerQuery(this.#rows, query, this.applied.appliedIndex);
   }

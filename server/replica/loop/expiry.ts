@@ -1,7 +1,8 @@
 /**
- * Expires keys. A key expires at a time of the log, not of a clock, so that all replicas remove it at the same
- * entry. When a key is due, the leader proposes an `expire` command: its time stamp makes the state machine
- * remove what is due, at most `expiredPerEntry` rows.
+ * Sweeps overdue rows. A row expires with an entry of the log, so that all replicas remove it at the same place. When a row is
+ * due, the leader proposes an `expire` command, whose times make the state machine remove at most `expiredPerEntry` rows.
+ * The sweep may fall behind. Writes (`named-expiry.ts`), reads (`requests/overdue-reads.ts`) and leases (`overdue-leases.ts`)
+ * do not wait for it.
  *
  * While many keys are due, several such entries are under way together and share disk syncs and messages. Other
  * requests wait for such a round, so the number of its entries adapts to keep it short. The next round starts
@@ -34,7 +35,7 @@ const command = encodeCommand({ op: "expire" });
 
 export interface ExpiryOptions extends Pick<
   ReplicaParts,
-  "logTime" | "machine" | "nowMs" | "raft" | "writes"
+  "deadlines" | "logTime" | "machine" | "nowMs" | "raft" | "writes"
 > {
   /** Called when a command was added to `writes`. */
   readonly added: () => void;
@@ -55,14 +56,13 @@ export class Expiry {
   #roundBeganMs = 0;
   /** Every entry of the round that is applied has removed as many rows as it may. So more are due. */
   #isFull = false;
-  /** The earliest deadline at the last tick. */
-  #deadlineMs = Infinity;
 
   constructor(options: ExpiryOptions) {
     this.#options = options;
   }
 
   tick(): void {
+    this.#options.deadlines.update();
     if (this.#underWay > 0) return;
     if (!this.#isFull) this.#roundMax = 1;
     this.#isFull = true;
@@ -73,27 +73,22 @@ export class Expiry {
 
   /** The time until this node has to remove a key. Infinity unless it leads. It reads no data, so it cannot fail. */
   get idleMs(): number {
-    const { raft, logTime } = this.#options;
-    const { role } = raft;
-    if (role.kind !== "leader") return Infinity;
-    return this.#deadlineMs + 1 - logTime.nowMs(role.logTimeMs);
+    const { deadlines, raft } = this.#options;
+    return raft.role.kind === "leader" ? 1 - deadlines.sinceFirstMs : Infinity;
   }
 
   #isDue(): boolean {
-    const { machine, raft, logTime } = this.#options;
+    const { deadlines, machine, raft, logTime } = this.#options;
     const { nextDeadlineMs } = machine;
     const { role } = raft;
-    this.#deadlineMs = nextDeadlineMs ?? Infinity;
     const sweepMs = isActive(machine.applied.configuration, "lasting-requests")
       ? nextRequestEndMs(machine.requests) + sweepDelayMs
       : Infinity;
-    if (nextDeadlineMs === null && sweepMs === Infinity) return false;
+    if (!deadlines.hasDeadlines && sweepMs === Infinity) return false;
     if (role.kind !== "leader" || role.transfer !== null) return false;
     const timeMs = logTime.nowMs(role.logTimeMs);
-    if (sweepMs < timeMs) return true;
+    if (sweepMs < timeMs || deadlines.sinceFirstMs > 0) return true;
     if (nextDeadlineMs === null) return false;
-    // Times are whole milliseconds. A key expires after its last millisecond, not during it.
-    if (nextDeadlineMs < timeMs) return true;
     const sinceStampMs = timeMs - machine.applied.appliedTimeMs;
     if (sinceStampMs < stampPause.minMs) return false;
     const pauseMs = Math.min(stampPause.maxMs, stampPause.share * (nextDeadlineMs - timeMs));

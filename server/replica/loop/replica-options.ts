@@ -18,6 +18,7 @@ import type { Hooks } from "../trace/hooks.ts";
 import type { RoleStatus } from "./leadership.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Tracer } from "../trace/tracer.ts";
+import type { DeadlineClock } from "./deadline-clock.ts";
 import type { DiskMonitor } from "./disk-monitor.ts";
 import type { GroupSpace } from "./group-space.ts";
 import type { Quota } from "./quota.ts";
@@ -73,6 +74,7 @@ export interface ReplicaParts extends ReplicaOptions {
   readonly raft: Raft;
   readonly tracer: Tracer;
   readonly conditions: NodeConditions;
+  readonly deadlines: DeadlineClock;
   readonly disk: DiskMonitor;
   readonly groupSpace: GroupSpace;
   readonly quota: Quota;

@@ -45,6 +45,7 @@ import type { StateMachine } from "../../state/keys/port.ts";
 import { Applier } from "./applier.ts";
 import { createRaft } from "./create-raft.ts";
 import { DamageMarker } from "./damage-marker.ts";
+import { DeadlineClock, type ExpiryState } from "./deadline-clock.ts";
 import { DiskMonitor } from "./disk-monitor.ts";
 import { EntryFetches } from "./entry-fetches.ts";
 import { Expiry } from "./expiry.ts";
@@ -57,6 +58,8 @@ import { LogSync } from "./log-sync.ts";
 import { LogTime, newestLogTime } from "./log-time.ts";
 import { LogWriter } from "./log-writer.ts";
 import { CommitSaver } from "./lost-commit.ts";
+import { NamedExpiry } from "./named-expiry.ts";
+import { OverdueLeases } from "./overdue-leases.ts";
 import { ReplicaStatus, ReplicaMeasures } from "./replica-status.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 import { PendingReads, type ReadAnswer } from "./pending-reads.ts";
@@ -75,6 +78,7 @@ export class Replica {
   readonly measures = new ReplicaMeasures();
   /** Tells which nodes are sick. The replicas of a process share it. */
   readonly conditions: NodeConditions;
+  readonly deadlines: DeadlineClock;
   /** Null for a replica of a shard. */
   readonly #carrier: Carrier | null;
   readonly #measured: MeasuredReplica = {
@@ -103,6 +107,8 @@ export class Replica {
   readonly #marks = new AppliedMarks();
   readonly #comparison: ReplicaComparison;
   readonly #expiry: Expiry;
+  readonly #namedExpiry: NamedExpiry;
+  readonly #overdueLeases: OverdueLeases;
   readonly #maintenance: Maintenance;
   readonly #historyExchange: HistoryExchange | null;
   readonly #damageMarker: DamageMarker;
@@ -177,6 +183,12 @@ export class Replica {
       },
     });
     this.#logTime = new LogTime(clock, newestLogTime(options));
+    this.deadlines = new DeadlineClock({
+      conditions: this.conditions,
+      logTime: this.#logTime,
+      machine,
+      raft,
+    });
     this.#marks.note(machine);
 
     // Each of the following parts takes what it needs from this object.
@@ -185,6 +197,7 @@ export class Replica {
       raft,
       tracer,
       conditions: this.conditions,
+      deadlines: this.deadlines,
       disk: this.#disk,
       groupSpace: this.#space,
       quota: new Quota(options),
@@ -197,7 +210,12 @@ export class Replica {
     };
     this.#readLease = new ReadLease(parts);
     this.#promise = new LeasePromise(parts);
-    this.#router = new WriteRouter({ ...parts, schedule: () => this.#schedule() });
+    this.#namedExpiry = new NamedExpiry(parts);
+    this.#router = new WriteRouter({
+      ...parts,
+      namedExpiry: this.#namedExpiry,
+      schedule: () => this.#schedule(),
+    });
     this.#commitSaver = new CommitSaver(options, this.#raft);
     this.#damageMarker = new DamageMarker(parts);
     this.#comparison = new ReplicaComparison({
@@ -205,6 +223,7 @@ export class Replica {
       isWiped: (id) => this.#membership.isWiped(id),
     });
     this.#expiry = new Expiry({ ...parts, added: () => this.#schedule() });
+    this.#overdueLeases = new OverdueLeases({ ...parts, added: () => this.#schedule() });
     this.#applier = new Applier({
       ...parts,
       fetches: new EntryFetches({ ...parts, schedule: () => this.#schedule() }),
@@ -443,6 +462,10 @@ export class Replica {
     return { ms: this.#logTime.nowMs(appliedTimeMs), isRecent: this.#logTime.isRecent };
   }
 
+  get expiryState(): ExpiryState {
+    return { lateMs: Math.max(0, this.deadlines.sinceFirstMs), dates: this.deadlines.dates };
+  }
+
   get leadership(): RoleStatus {
     return this.#leadership;
   }
@@ -547,7 +570,10 @@ export class Replica {
       this.#askAgain(times.nowMs);
       this.#maintenance.tick(this.#sync.isComplete ? () => this.#ready.run() : null);
       this.#historyExchange?.tick();
-      if (!this.#isRejecting) this.#expiry.tick();
+      if (!this.#isRejecting) {
+        this.#expiry.tick();
+        this.#overdueLeases.tick();
+      }
       this.#clusterRequests.tick();
       this.#comparison.tick(this.#maintenance.snapshotIndex);
       if (this.#comparison.isContradicted) this.#maintenance.withdrawSnapshot();
@@ -656,6 +682,7 @@ export class Replica {
 
   #apply(): void {
     if (this.#applier.run() === "more") this.#schedule();
+    this.#namedExpiry.applied();
     this.#reads.applied(this.appliedIndex);
     this.#freshness.applied(this.appliedIndex);
   }

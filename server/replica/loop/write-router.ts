@@ -9,6 +9,7 @@
 
 import type { ForwardRefused } from "../../protocol/peer-message.ts";
 import { FetchQueue } from "./fetch-queue.ts";
+import type { NamedExpiry } from "./named-expiry.ts";
 import { isLackOfRoom, type LackOfRoom, type PendingWrite } from "./pending-writes.ts";
 import {
   SpaceReserve,
@@ -17,7 +18,7 @@ import {
   type Shortage,
 } from "./space-reserve.ts";
 import { must } from "../../base/assert.ts";
-import type { LogEntry, NodeId, Term } from "../../raft/entry.ts";
+import type { Index, LogEntry, NodeId, Term } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { CommandResult } from "../../state/commands/command.ts";
 import {
@@ -45,6 +46,7 @@ export interface WriteRouterOptions extends Pick<
   | "writes"
 > {
   readonly machine: ReserveState & Prefetcher;
+  readonly namedExpiry: NamedExpiry;
   /** Requests another turn. */
   readonly schedule: () => void;
 }
@@ -173,11 +175,17 @@ export class WriteRouter {
   }
 
   #propose(frames: readonly Uint8Array[], timeMs: number): ReturnType<Raft["propose"]> {
-    const { groupSpace, raft } = this.#options;
+    const { groupSpace, namedExpiry, raft } = this.#options;
     if (groupSpace.awaitsSuccessor) return { ok: false, error: "transferring" };
-    const proposed = raft.propose(frames.map((data) => ({ data, timeMs })));
+    const entries = namedExpiry.entriesFor(frames);
+    if (entries === null) return { ok: false, error: "overloaded" };
+    const proposed = raft.propose(entries.map((data) => ({ data, timeMs })));
     for (const reserve of this.#reserves.values()) reserve.proposed(raft.log.lastIndex);
-    return proposed;
+    if (!proposed.ok || entries.length === frames.length) return proposed;
+    return {
+      ...proposed,
+      firstIndex: (proposed.firstIndex + entries.length - frames.length) as Index,
+    };
   }
 
   /** Empty if there is room for every command. Also empty unless this node leads, because its data may be out of date. */

@@ -3,10 +3,11 @@
  * alive until this command has deleted it. So a row that was missing once never returns, whatever the clocks do.
  */
 
-import type { ExpireCommand, ExpiredResult } from "../commands/command.ts";
+import { namedKeysMax, type ExpireCommand, type ExpiredResult } from "../commands/command.ts";
 import { isOverdue, type Moment } from "../commands/dates.ts";
 import { expiredPerEntry } from "./deadlines.ts";
 import { heldDatesKey, leaseOfKey } from "./hidden-rows.ts";
+import type { Need } from "./prefetch.ts";
 import type { RowReader, Rows, RowState } from "./rows.ts";
 
 /** Deletes overdue rows until `expiredPerEntry` is reached. A lease is deleted together with all its keys. */
@@ -50,3 +51,19 @@ export const deadlineOf = (rows: RowState, key: string): number | undefined =>
   rows.deadlines.has(key) ? rows.get(key)?.expiresMs : undefined;
 
 export const areDatesHeld = (rows: RowReader): boolean => rows.revisions(heldDatesKey) !== null;
+
+/** The keys that a request names. Leases are left out: a renewal counts until the leader has ended the lease. */
+export function namedKeysIn(needs: readonly Need[]): string[] {
+  const keys = new Set<string>();
+  for (const need of needs)
+    if (need.kind === "key" && leaseOfKey(need.key) === null) keys.add(need.key);
+  return [...keys];
+}
+
+/** The commands that delete the overdue rows among `keys`. */
+export function expireCommandsOf(keys: readonly string[]): ExpireCommand[] {
+  const commands: ExpireCommand[] = [];
+  for (let at = 0; at < keys.length; at += namedKeysMax)
+    commands.push({ op: "expire", keys: keys.slice(at, at + namedKeysMax) });
+  return commands;
+}

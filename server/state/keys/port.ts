@@ -163,6 +163,8 @@ export interface StateMachine extends Prefetcher {
   readonly unflushedBytes: number;
   /** Log time at which the next time to live ends. Null if no row has one. */
   readonly nextDeadlineMs: number | null;
+  /** The earliest date, as it is stored (`commands/dates.ts`). Null if no row has one. */
+  readonly nextDateMs: number | null;
   /** The number of rows that expire. The first use reads their whole index, and later uses read nothing. */
   readonly deadlineCount: number;
   /** The feature `twin-indexes` is in force, but the database has no second copies of its indexes yet. */

@@ -3,6 +3,7 @@
 import { valueJson, rowJson, rowOfJson, type JsonRow } from "./json-row.ts";
 import type { ElectionLeader, LeaderEvent } from "../sessions.ts";
 import { index } from "../../raft/entry.ts";
+import { dateOf } from "../../state/commands/dates.ts";
 import type { Row } from "../../state/commands/row.ts";
 import type { ChangeEvent, WatchEvent } from "../watching.ts";
 
@@ -27,6 +28,9 @@ export function eventJson(event: WatchEvent, withBefore: boolean): object {
 }
 
 function beforeJson({ before, revisionsBefore, key }: ChangeEvent): object | undefined {
+  // The time of day of a change is not stored, so a dated row has only its date.
+  if (before !== null && dateOf(before.expiresMs) !== undefined)
+    return { ...rowJson(before), ttlMs: undefined };
   if (before !== null) return rowJson(before);
   if (revisionsBefore === null) return undefined;
   const { revision, createRevision } = revisionsBefore;

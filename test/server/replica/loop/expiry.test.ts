@@ -2,6 +2,10 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import {
+  DeadlineClock,
+  type DeadlineClockOptions,
+} from "../../../../server/replica/loop/deadline-clock.ts";
 import { Expiry, type ExpiryOptions } from "../../../../server/replica/loop/expiry.ts";
 import { expiredPerEntry } from "../../../../server/state/keys/deadlines.ts";
 import type { WriteAnswer } from "../../../../server/replica/loop/pending-writes.ts";
@@ -10,7 +14,8 @@ import type { WriteAnswer } from "../../../../server/replica/loop/pending-writes
 class Scene {
   readonly expiry: Expiry;
   readonly #waiting: ((answer: WriteAnswer) => void)[] = [];
-  dueCount: number;
+  readonly #applied = { appliedIndex: 0, appliedTimeMs: 10 };
+  #dueCount = 0;
   entries = 0;
   waitingMax = Infinity;
   nowMs = 0;
@@ -18,12 +23,14 @@ class Scene {
   constructor(dueCount: number) {
     this.dueCount = dueCount;
     const nextDeadlineMs = (): number => (this.dueCount > 0 ? 5 : 1_000);
-    this.expiry = new Expiry({
+    const parts = {
+      conditions: { timeOfDayMs: () => null },
       machine: {
         get nextDeadlineMs() {
           return nextDeadlineMs();
         },
-        applied: { appliedTimeMs: 10 },
+        nextDateMs: null,
+        applied: this.#applied,
       },
       raft: { role: { kind: "leader", transfer: null, logTimeMs: 10 } },
       logTime: { nowMs: () => 10 },
@@ -36,7 +43,17 @@ class Scene {
       },
       nowMs: () => this.nowMs,
       added: () => void this.entries++,
-    } as unknown as ExpiryOptions);
+    } as unknown as ExpiryOptions & DeadlineClockOptions;
+    this.expiry = new Expiry({ ...parts, deadlines: new DeadlineClock(parts) });
+  }
+
+  get dueCount(): number {
+    return this.#dueCount;
+  }
+
+  set dueCount(count: number) {
+    this.#dueCount = count;
+    this.#applied.appliedIndex++;
   }
 
   get underWay(): number {
