@@ -133,6 +133,9 @@ class CommandReader {
     return checked(field, input, ({ message, path }) => {
       const at = isRepeated ? Number(path?.[0].key ?? 0) : 0;
       const text = texts[at] ?? "";
+      const mayBeFlag = isOptional(field) && /^--[a-z]/.test(text);
+      const unknownFlag = mayBeFlag ? words.tooMany(position + at) : null;
+      if (unknownFlag !== null) return unknownFlag;
       const problem = invalid(text, label, wordForm ?? message);
       return this.#words.problem(position + at, wrongWord?.(form, text) ?? problem);
     });

@@ -30,12 +30,24 @@ function drawItem(tape: Tape): unknown {
   return tape.once(32) ? ["put", key, bytes, 0] : ["put", key, bytes];
 }
 
-const optionNames = ["ttl", "lease", "contentType", "ifMatch", "ifNoneMatch", "by", "min", "x"];
+const optionNames = [
+  "ttl",
+  "expiresAt",
+  "lease",
+  "contentType",
+  "ifMatch",
+  "ifNoneMatch",
+  "by",
+  "min",
+  "x",
+];
 
 /** An item of `/v1/batch/calls`, on one of few keys. */
 function drawCall(tape: Tape): unknown {
   const key = tape.once(16) ? tape.pick(keys) : `k${tape.below(4)}`;
-  const option = tape.once(4) ? tape.pick([tape.edge(), "*", "5s", null, {}]) : 1 + tape.below(3);
+  const option = tape.once(4)
+    ? tape.pick([tape.edge(), "*", "5s", "keep", "2100-01-31T12:00Z", null, {}])
+    : 1 + tape.below(3);
   const options = tape.once(3) ? [{ [tape.pick(optionNames)]: option }] : [];
   const operation = { op: tape.pick(["delete", "incr", "get", "range"]), key };
   return tape.pick([

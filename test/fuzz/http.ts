@@ -78,6 +78,7 @@ const parameters = [
   "cursor",
   "keys",
   "ttl",
+  "expiresAt",
   "op",
   "wait",
   "__proto__",
@@ -103,6 +104,9 @@ const parameterValues = [
   "\ud800",
   "&",
   "incr",
+  "keep",
+  "none",
+  "2100-01-31T12:00Z",
 ] as const;
 
 const headers: readonly (readonly [string, readonly string[]])[] = [
@@ -114,6 +118,7 @@ const headers: readonly (readonly [string, readonly string[]])[] = [
   ["content-range", ["bytes 0-1/2"]],
   ["if-none-match", ["*", '"1"', 'W/"1", "2"', "", '"']],
   ["if-match", ['"1"', "*"]],
+  ["x-expires-at", ["2100-01-31T12:00Z"]],
   ["ttl", ["30s"]],
   ["idempotency-key", ["a"]],
   ["accept", ["application/x-ndjson", "*/*", "\u00e9"]],

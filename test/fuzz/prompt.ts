@@ -48,6 +48,8 @@ const pieces = [
   "\n.timing on\n",
   " --limit ",
   " --ttl=5s ",
+  " --ttl keep",
+  " --expires-at 2100-01-31T12:00Z",
   "--if-match",
   "txn {",
   "k",

@@ -4,6 +4,7 @@ import { listen } from "../../server/api/http/server.ts";
 import { checkArchiveSegment, checkArchiveTexts } from "./archive-segment.ts";
 import { checkArchive, checkArchiveContents } from "./backup-archive.ts";
 import { checkBatch } from "./batch.ts";
+import { checkDate } from "./date.ts";
 import { checkDeno } from "./deno.ts";
 import * as commandLine from "./command-line.ts";
 import { checkDenoClient } from "./deno-client.ts";
@@ -92,6 +93,7 @@ export const targets: readonly Target[] = [
   onTape("deno-kv", { tapeBytesMax: 256, testRuns: 400 }, checkDeno),
   onTape("deno-client", { tapeBytesMax: 128, testRuns: 2_000 }, checkDenoClient),
   onTape("batch", { tapeBytesMax: 256, testRuns: 100 }, checkBatch),
+  onTape("date", { tapeBytesMax: 64, testRuns: 3_000 }, checkDate),
   onTape("job-batches", { tapeBytesMax: 512, testRuns: 40 }, checkJobBatches),
   onTape("job-options", { tapeBytesMax: 512, testRuns: 40 }, checkJobOptions),
   onTape("prompt-parser", { tapeBytesMax: 64, testRuns: 150 }, prompt.checkParser),

@@ -179,7 +179,7 @@ const getdel = inPlace({
 const timeWord = withTraits(touchTtlField, {
   wrongWord: (command, text) =>
     typeof parseDate(text) === "number"
-      ? [`${text} is a date`, `use --expires-at ${text}`]
+      ? ["a date needs a flag", `use --expires-at ${text}`]
       : isNot("a time")(command, text),
 });
 

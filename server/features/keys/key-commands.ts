@@ -91,7 +91,7 @@ export const putCommand = keyCommand({
   },
   words: ["key", "value"],
   flags: {
-    ttl: "Expire after this time, such as 30s (keep: as before)",
+    ttl: "Expire after this time, such as 30s (keep: keep the deadline)",
     ...dateFlag,
     lease: "Expire with this lease",
     ...conditionFlags,

@@ -23,6 +23,12 @@ const lines = [
   "put brief 1 --ttl 90m",
   "put leased 1 --lease LEASE",
   "get leased",
+  "put dated 1 --expires-at 2100-01-31T12:00Z",
+  "put dated 2 --ttl keep",
+  "get dated",
+  "touch dated none",
+  "get dated",
+  "touch dated --expires-at 2100-01-31T12:00Z",
   "list",
   "list --keys-only",
   "count",
@@ -36,7 +42,7 @@ const lines = [
 /** Revisions and times differ, and with them the widths of columns. */
 const comparable = (text: string): string =>
   text
-    .replaceAll(/(?: +\d+ (?:h|min|s)\b)+/g, " TIME")
+    .replaceAll(/(?: +\d+ (?:days|h|min|s)\b)+/g, " TIME")
     .replaceAll(/\d{2,}|(?<=evision":|lease":|revision | {2})\d/g, "N")
     .replaceAll(/([ -])\1+/g, "$1");
 
@@ -76,6 +82,7 @@ scenario(
 
     const expected = await transcriptIn(server, "default", "pipe");
     assert.match(expected, '{"key":"untyped","value":"1","revision":N,"createRevision":N}\n');
+    assert.match(expected, /"key":"dated","value":"2".*"expiresAtMs":N/);
     assert.match(expected, '"lease":N}\n');
     assert.match(expected, "> list --keys-only\nkey revision expires in\n");
     assert.match(expected, "> getdel brief\nkey value revision expires in\n");
@@ -87,6 +94,24 @@ scenario(
     assert.fixture(await transcriptIn(learner.server, "mail", "terminal"), withPath);
   },
 );
+
+scenario("a listing that is merged from shards has the date of each key", async (scope) => {
+  const options = { id: 1, cluster: await freeMember(1), dataDir: scope.temporaryDirectory() };
+  const { server } = await loneNode(scope, options);
+  await recordKeyspace(server, { name: "logins", on: [[1], [1]] });
+  await untilShardsSettle(server);
+  const { store, keyspaces } = promptStores(server);
+  const executor = new LineExecutor(store, undefined, keyspaces);
+  const type = async (line: string) => (await executor.execute(line, { columns: 80 })).text ?? "";
+  await type("use logins");
+  for (const key of "abcdef") {
+    assert.match(await type(`put ${key} 1 --expires-at 4105080000000`), "created");
+    assert.match(await type(`put ${key} 2 --ttl keep`), "replaced");
+  }
+  assert.match(await type("get a"), " days, at 2100-01-31T12:00:00.000Z)");
+  await type(".mode json");
+  assert.is((await type("list")).match(/"expiresAtMs":4105080000000/g)?.length, 6);
+});
 
 scenario(
   "before the cluster has formed, the prompt shows the status and the error of the node",
