@@ -246,4 +246,24 @@ test("a deletion takes numbers that count up from 0 for indexes, and rejects oth
   }
 });
 
+test("the warning about an option of Redis or BullMQ names the right option", async () => {
+  for (const [method, options, advice] of [
+    ["put", { ttl: "1m", nx: true }, 'use `ifNoneMatch: "*"`'],
+    ["put", { ttl: "1m", XX: true }, 'use `ifMatch: "*"`'],
+    ["put", { EX: 60, ifNoneMatch: "*" }, 'use `ttl` with a unit, such as "60s"'],
+    ["update", { px: 60 }, "use `ttl`"],
+    ["put", { KEEPTTL: true, ifMatch: "*" }, 'use `ttl: "keep"`'],
+    ["put", { EXAT: 60, ifMatch: "*" }, "use `expiresAt` with a Date"],
+    ["update", { PXAT: 60 }, "use `expiresAt`"],
+    ["keys", { limit: 2, offset: 2 }, "use `after` with the last key"],
+    ["jobs.add", { jobId: 7 }, "use `id`"],
+    ["jobs.add", { to: "ada", id: 7 }, "the data of a job belongs in the first argument"],
+    ["get", { EX: 60 }, "`EX`; its options"],
+  ] as const) {
+    const { warnings, errorWith } = caller(calls[method] ?? ((kv, given) => kv.keys(given).next()));
+    await errorWith(options);
+    assert.match(warnings.join(), advice);
+  }
+});
+
 test.run();

@@ -7,6 +7,7 @@ import { RemoteStore } from "../../cmd/remote/remote-store.ts";
 import { simulate } from "../../lab/simulate.ts";
 import { LineExecutor } from "../../repl/line-executor.ts";
 import { kvErrorOf } from "./errors.ts";
+import { fakeClient, problem } from "./fake-server.ts";
 import { allOf, withStore } from "./store.ts";
 
 const one = { nodes: 1, seeds: 1 };
@@ -180,6 +181,22 @@ test("a listing warns of an `after` that is a revision, and a deletion gives no 
   };
   await withStore(run, { warn: (message) => warnings.push(message) });
   assert.match(warnings.join("\n"), /^kv: list ignores an argument; `after` is a key.*$/);
+});
+
+test("a deletion in steps tells whether it has deleted keys before its error", async () => {
+  for (const [length, expected] of [
+    [10_001, ["too_large", "not_applied"]],
+    [200, ["forbidden", "unknown"]],
+  ] as const) {
+    const rows = Array.from({ length }, (_, at) => ({ key: `log/${at}`, revision: 1 }));
+    const responses = [
+      Response.json({ rows, revision: 1 }),
+      Response.json({ succeeded: true, results: [], revision: 2 }),
+    ];
+    const { kv } = fakeClient(() => responses.shift() ?? problem(403, "forbidden"));
+    const { code, outcome } = await kvErrorOf(kv.deleteRange({ prefix, delimiter: "/" } as never));
+    assert.equal([code, outcome], expected);
+  }
 });
 
 test.run();
