@@ -20,6 +20,7 @@ import {
   readCommandHeader,
 } from "../../state/commands/command-header.ts";
 import { expireCommandsOf, namedKeysIn } from "../../state/keys/expire.ts";
+import { isActive } from "../../state/keys/known-features.ts";
 import { needsOfCommand } from "../../state/needs.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 
@@ -51,12 +52,15 @@ export class NamedExpiry {
       this.#waitingSinceMs = null;
   }
 
-  /** The commands that the leader appends now. They end with one for each of `frames`. Null if they must wait for the time of day. */
+  /** The commands that the leader appends now. They end with one for each of `frames`. Null if they must wait, as for the time of day. */
   entriesFor(frames: readonly Uint8Array[]): readonly Uint8Array[] | null {
     const { deadlines, raft, self } = this.#options;
     if (raft.role.kind !== "leader") return frames;
     deadlines.update();
     const isNew = this.#hasOlderEntries;
+    // After a restart, the leader may not know yet that the feature is committed, and with it dated rows.
+    if (isNew && !deadlines.namesKeys && isActive(raft.configurations.newest.current, "deadlines"))
+      return null;
     const names = isNew || deadlines.mayHaveOverdue || (this.#isLagging && deadlines.hasDeadlines);
     if (!(names || frames.some(isExpiry)) || !deadlines.namesKeys) return frames;
     const keys = names ? keysOf(frames.filter((frame) => !isExpiry(frame))) : [];
