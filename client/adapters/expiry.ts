@@ -1,6 +1,7 @@
 /** The option `expiry` of the adapters, which says how a library's duration is stored. */
 
-import { fallbackTtl, type FallbackPutOptions } from "../keys/lifetime.ts";
+import type { PutOptions } from "../client.ts";
+import { fallbackTtl, type DateFallback } from "../values/date.ts";
 import { badArgument } from "../values/error.ts";
 import { millisecondsOf, ttlWithin } from "../values/time.ts";
 
@@ -21,7 +22,7 @@ export function usesDates(expiry: unknown = "ttl"): boolean {
 /** Returns the function that makes the options of a put whose value lives for `lifeMs`. */
 export function lifetimesOf(
   expiry: ExpiryOptions["expiry"],
-): (lifeMs: number) => FallbackPutOptions {
+): (lifeMs: number) => PutOptions & DateFallback {
   if (!usesDates(expiry)) return (lifeMs) => ({ ttl: ttlWithin(lifeMs) });
   return (lifeMs) => {
     const ttlMs = millisecondsOf(ttlWithin(lifeMs), "ttl", "not_applied");

@@ -1,7 +1,6 @@
 /** A store for express-session: `session({ store: sessionStore(session, kv), secret, … })`. */
 
-import type { Client } from "../client.ts";
-import type { TypedEntry } from "../typed-store.ts";
+import type { Client, TypedEntry } from "../client.ts";
 import { asOneWrite } from "../values/call-effect.ts";
 import { json } from "../values/codec.ts";
 import { KvError } from "../values/error.ts";

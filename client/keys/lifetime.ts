@@ -3,23 +3,17 @@
 import { ignoreArgument } from "../requests/option-names.ts";
 import { optionsAtCall, type PutOptions } from "../requests/options.ts";
 import { ttlText } from "../requests/request-parts.ts";
-import { dateMsOf, type ExpiryDate } from "../values/date.ts";
+import { dateMsOf, fallbackTtl, type DateFallback, type ExpiryDate } from "../values/date.ts";
 import { badArgument } from "../values/error.ts";
 import type { Duration } from "../values/time.ts";
 import type { Warn } from "../values/warning.ts";
 
 export type Lifetime = Pick<PutOptions, "ttl" | "expiresAt" | "lease">;
 
-/** Names an option of the adapters. It is the same in all copies of this library that a program has. */
-export const fallbackTtl: unique symbol = Symbol.for("kv.fallbackTtl");
-
-export interface FallbackPutOptions extends PutOptions {
-  /** Replaces `expiresAt` if the cluster rejects dates. A second call could not do that, because it may come after a later deletion. */
-  readonly [fallbackTtl]?: number | undefined;
-}
-
 /** The options of a put for a cluster without dates. Null if the put has no fallback. */
-export function withoutDate(options: FallbackPutOptions): FallbackPutOptions | null {
+export function withoutDate(
+  options: PutOptions & DateFallback,
+): (PutOptions & DateFallback) | null {
   const ttl = options[fallbackTtl];
   return ttl === undefined
     ? null

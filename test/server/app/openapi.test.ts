@@ -160,8 +160,11 @@ async function takes(method: string, path: string, name: string, byOp: boolean):
       )
     : [`?${name}=1`];
   for (const query of queries) {
-    const { status, json } = await client().ask(method.toUpperCase(), path + query);
-    const isUnknown = String(json["detail"]).startsWith("there is no parameter");
+    const { status, json, text } = await client().ask(method.toUpperCase(), path + query);
+    // The failures of Deno KV are text.
+    const isUnknown = (typeof json["detail"] === "string" ? json["detail"] : text).startsWith(
+      "there is no parameter",
+    );
     const isOfKeyspaces = json["detail"] === "this cluster has only the keyspace default";
     if (!isUnknown && (status !== 501 || isOfKeyspaces)) return true;
   }
