@@ -6,10 +6,12 @@
  * compiler has optimized one of them. A cluster first answers `--warm-up N` requests of each kind, because the compiler takes
  * half of the processor time during the first 10,000. Prints the medians, and fails if this build needs over 3 % more, or `--percent N`.
  * With `--calls N`, the load is one JavaScript program with N calls in flight, as in `npm run bench -- program`.
+ * With `--expiring`, another key expires in each millisecond, so that some key is nearly always overdue.
  */
 
 import { execFile } from "node:child_process";
 import { parseArgs, promisify } from "node:util";
+import { connect } from "../../client/client.ts";
 import type { BenchReport } from "../../cmd/bench/report.ts";
 import { BenchCluster, kvExecutable } from "./cluster.ts";
 import { cpuUs } from "./processor-time.ts";
@@ -25,6 +27,7 @@ const { values: flags, positionals } = parseArgs({
     keys: { type: "string", default: "1000" },
     percent: { type: "string", default: "3" },
     calls: { type: "string" },
+    expiring: { type: "boolean", default: false },
     nodes: { type: "string", default: "3" },
   },
 });
@@ -75,6 +78,32 @@ async function loadOnce(
   return { count, costUs: (cpuUs(ids) - before) / count };
 }
 
+/** Adds a hundred keys every 100 ms, each with another deadline. Returns the function that stops that. */
+async function keepExpiring(cluster: BenchCluster): Promise<() => Promise<unknown>> {
+  const kv = connect(`127.0.0.1:${(await cluster.leader()).httpPort}`);
+  const writes: Promise<unknown>[] = [];
+  const timer = setInterval(() => {
+    const puts = Array.from({ length: 100 }, (_, at) => {
+      return {
+        op: "put",
+        key: `brief/${writes.length}/${at}`,
+        value: "",
+        ttl: 1_000 + at,
+      } as const;
+    });
+    writes.push(
+      kv
+        .txn()
+        .do(...puts)
+        .commit(),
+    );
+  }, 100);
+  return () => {
+    clearInterval(timer);
+    return Promise.all(writes).finally(() => kv.close());
+  };
+}
+
 const median = (numbers: readonly number[]): number =>
   numbers.toSorted((a, b) => a - b)[Math.floor(numbers.length / 2)] ?? Number.NaN;
 
@@ -84,6 +113,7 @@ for (let round = 0; round < Number(flags.rounds); round++) {
     await BenchCluster.start(Number(flags.nodes), [], kvExecutable),
     await BenchCluster.start(Number(flags.nodes), [], other),
   ];
+  const stops = flags.expiring ? await Promise.all(clusters.map(keepExpiring)) : [];
   for (const kind of ["put", "get"] as const) {
     const both = (seconds: number, fills = false) =>
       Promise.all(clusters.map((cluster) => loadOnce(cluster, { kind, seconds, fills })));
@@ -94,6 +124,7 @@ for (let round = 0; round < Number(flags.rounds); round++) {
     } while (answered < Number(flags["warm-up"]));
     costs[kind].push((await both(Number(flags.seconds))).map(({ costUs }) => costUs));
   }
+  for (const stop of stops) await stop();
   for (const cluster of clusters) cluster.end();
 }
 

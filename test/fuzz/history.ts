@@ -3,6 +3,7 @@
 import * as assert from "uvu/assert";
 import { index } from "../../server/raft/entry.ts";
 import type { Watched } from "../../server/replica/watch/watch-index.ts";
+import { dateMsMin } from "../../server/state/commands/dates.ts";
 import { prefixRange } from "../../server/state/commands/key-range.ts";
 import type { TransactionOperation } from "../../server/state/commands/transaction.ts";
 import { HistoryScene, textPut } from "../storage/history-scene.ts";
@@ -17,7 +18,12 @@ function operation(tape: Tape): TransactionOperation {
   if (kind === 0)
     return { op: "deleteRange", range: prefixRange(tape.pick(prefixes)), limit: null };
   if (kind <= 2) return { op: "delete", key };
-  if (kind === 3) return { op: "touch", key, ttlMs: 1 + tape.below(50) };
+  if (kind === 3)
+    return {
+      op: "touch",
+      key,
+      ...tape.pick([{ ttlMs: 1 + tape.below(50) }, { expiresAtMs: dateMsMin }, {}]),
+    };
   const text = `${tape.byte()}`.repeat(tape.pick([0, 1, 1, 300]));
   const contentType = tape.pick([null, null, "", "text/ü"]);
   return { ...textPut(key, text, tape.pick([undefined, undefined, 20])), contentType };

@@ -1,6 +1,7 @@
 /**
  * Nodes store millions of keys with a time to live, and as many idempotency keys. The script prints their memory, the time until they
  * serve after `kill -9`, and the changes of the leader while very many keys expire together.
+ * Behind those keys, it measures how late a lock and a requested key end.
  *
  *   --keys N       keys that live for a day
  *   --batch N      1: each of them is a put with an idempotency key. More, such as 125: they are written in
@@ -42,6 +43,7 @@ const {
 
 const memoryBytesMax = 300e6;
 const restartMsMax = 2_000;
+const lateMsMax = 2_000;
 const value = "a value of 20 bytes.";
 const isKeyed = batch === 1;
 const perTransaction = isKeyed ? 125 : batch;
@@ -195,6 +197,34 @@ async function hasKeys(node: ClusterNode, prefix: string): Promise<boolean> {
   return answer.status !== 200 || answer.text.includes(prefix);
 }
 
+/** Takes a lock without renewing it, and puts two keys. Reports how long each of them outlives its second. */
+async function reportLateEnds(cluster: Cluster, prefix: string, dueMs: number): Promise<void> {
+  await pauseFor(Math.max(0, dueMs + 1_000 - performance.now()));
+  const [node = cluster.node(1)] = await cluster.followers(patienceMs);
+  const lock = () =>
+    node.ask("POST", "/v1/locks/late", {
+      headers: { "Content-Type": "application/json" },
+      body: '{"ttl":"1s"}',
+    });
+  const put = (query: string) => node.ask("PUT", `/v1/kv/late?${query}`, { body: value });
+  const isMissing = async () => (await node.get("late")).status === 404;
+  const cases = [
+    ["a lock", lock, async () => (await lock()).status < 300],
+    ["a key with a time to live", () => put("ttl=1s"), isMissing],
+    ["a key with a date", () => put(`expiresAt=${Date.now() + 1_000}`), isMissing],
+  ] as const;
+  for (const [name, begin, hasEnded] of cases) {
+    const endMs = performance.now() + 1_000;
+    const { status, text } = await begin();
+    if (status >= 300) throw new Error(`${name}: ${status} ${text}`);
+    await until(`${name} ends`, 10 * patienceMs, hasEnded);
+    const lateMs = Math.round(performance.now() - endMs);
+    report(`${name} ended ${lateMs} ms after its time`, lateMs >= 0 && lateMs <= lateMsMax);
+  }
+  if (!(await hasKeys(node, prefix)))
+    console.log("the other keys were gone by then; raise --together");
+}
+
 /** Writes a key again and again while the keys under `prefix` expire. */
 async function reportExpiry(cluster: Cluster, prefix: string, dueMs: number): Promise<void> {
   await pauseFor(Math.max(0, dueMs - 1_000 - performance.now()));
@@ -235,7 +265,10 @@ await run(async (scope) => {
   const ttl = (): string => `${Math.max(1, Math.round(dueMs - performance.now()))}ms`;
   await fill(cluster, { prefix: "brief/", count: together, ttl });
   if (performance.now() > dueMs) throw new Error("the keys were not written in time; try again");
-  await reportExpiry(cluster, "brief/", dueMs);
+  await Promise.all([
+    reportExpiry(cluster, "brief/", dueMs),
+    reportLateEnds(cluster, "brief/", dueMs),
+  ]);
   reportMemory(cluster, "since the restart");
 
   if (misses.length > 0) throw new Error(`not as promised: ${misses.join("; ")}`);
