@@ -2,7 +2,7 @@
  * Changes a key. A change never undoes another one unnoticed, and loses nothing that the page does not show:
  *
  *   - It is written only if the key still has the revision that was shown. Otherwise both values are shown.
- *   - Content type, time to live and lease are written again, because a write without them would remove them.
+ *   - The content type is written again. The node keeps the deadline or lease, also one that was set meanwhile.
  *   - The text is the stored one. Only the button "Format" changes its form.
  *   - If programs expect JSON, other text is written only after a question.
  *   - Typed text outlives the view: it is there again when the key is opened again.
@@ -10,7 +10,7 @@
 
 import type { JsonEntry } from "../client/values/entry.ts";
 import { base64Of } from "../client/values/bytes.ts";
-import { change } from "./api.ts";
+import { change, codeOf } from "./api.ts";
 import { h, labelled, replace, scrolling, setText, textField } from "./dom.ts";
 import { countText } from "./format.ts";
 import { chosenKeyspace, dataPath } from "./keyspace-choice.ts";
@@ -83,6 +83,26 @@ interface Written {
   readonly revision: number;
 }
 
+interface Lifetime {
+  readonly ttl?: string | undefined;
+  readonly lease?: number | undefined;
+}
+
+/** Writes with `ttl: "keep"`. A cluster with a node before 1.2.0 rejects that, and gets the deadline that was read. */
+async function keepingDeadline(
+  seen: Seen,
+  write: (lifetime: Lifetime) => Promise<Written>,
+): Promise<Written> {
+  try {
+    return await write({ ttl: "keep" });
+  } catch (error) {
+    const isRejected = ["not_implemented", "bad_request"].includes(codeOf(error));
+    if (!isRejected || seen.row?.expiresAtMs !== undefined) throw error;
+    const ms = leftMs(seen);
+    return write(ms === null ? { lease: seen.row?.lease } : { ttl: `${Math.ceil(ms)}ms` });
+  }
+}
+
 export function editor(options: EditorOptions): HTMLElement {
   const { key, folder, seen: first, signal, said, done } = options;
   const isNew = key === null;
@@ -117,28 +137,22 @@ export function editor(options: EditorOptions): HTMLElement {
     const contentType = type.value || row?.contentType;
     const isBroken = expectsJson(contentType, stored) && !isValidJson(textIn(valueIn(value)) ?? "");
     if (isBroken && !(await confirmed(notJson))) return;
-    const ttlMs = leftMs(seen);
-    const write = {
-      op: "put",
-      key: target,
-      lease: row?.lease,
-      contentType,
-      ttl: ttl.value || (ttlMs === null ? undefined : `${Math.ceil(ttlMs)}ms`),
-      ...value,
-    };
-    const body = {
-      if: [{ key: target, revision: row?.revision ?? 0 }],
-      then: [write],
-      else: [{ op: "get", key: target }],
+    const write = (lifetime: Lifetime): Promise<Written> => {
+      const body = {
+        if: [{ key: target, revision: row?.revision ?? 0 }],
+        then: [{ op: "put", key: target, contentType, ...lifetime, ...value }],
+        else: [{ op: "get", key: target }],
+      };
+      return change(dataPath("/v1/txn"), { method: "POST", body, signal }, () =>
+        tell("warn", "It is not known whether this was saved. The page sends it again."),
+      );
     };
     save.disabled = true;
     replace(said);
     try {
-      const { succeeded, results, revision } = await change<Written>(
-        dataPath("/v1/txn"),
-        { method: "POST", body, signal },
-        () => tell("warn", "It is not known whether this was saved. The page sends it again."),
-      );
+      const { succeeded, results, revision } = await (row === null || ttl.value
+        ? write({ ttl: ttl.value || undefined })
+        : keepingDeadline(seen, write));
       if (succeeded) {
         leave({ key: target, revision });
         return;

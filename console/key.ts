@@ -6,7 +6,7 @@ import { h, replace, setText, type Child } from "./dom.ts";
 import { editor, hasDraft, leftMs, type Seen, type SavedValue } from "./editor.ts";
 import { followChanges, type FollowedKeys } from "./follow.ts";
 import { valueIn } from "./value.ts";
-import { bytesText, countText, keyText, leftText, timeText } from "./format.ts";
+import { bytesText, countText, keyText, leftText, momentText, timeText } from "./format.ts";
 import { crumbs, keyCrumbs, pastNote } from "./keys.ts";
 import { dataPath } from "./keyspace-choice.ts";
 import { committed, onlyKey } from "./listing.ts";
@@ -181,6 +181,7 @@ function facts(row: JsonEntry, value: Uint8Array, left: Element | null): HTMLEle
     fact("Size", bytesText(value.length)),
     fact("Type", row.contentType ?? "none"),
     row.ttlMs !== undefined && left && fact("Expires", left),
+    row.expiresAtMs !== undefined && fact("Expires at", momentText(row.expiresAtMs)),
     row.lease !== undefined && fact("Ends with lease", String(row.lease)),
   );
 }

@@ -199,6 +199,38 @@ function scenarios(path: string): void {
     await page.getByText("There is no such key.").waitFor();
   });
 
+  scenario("an edit keeps a date that was set meanwhile, and the page shows it", async (scope) => {
+    const node = scene().cluster.node(1);
+    const date = "2100-06-15T12:00:00.000Z";
+    await node.ask("PUT", "/v1/kv/dated?ttl=1h", { body: "a" });
+    const page = await opened(scope, "#key?name=dated");
+    await button(page, "Edit").click();
+    await value(page).fill("b");
+    await node.ask("POST", `/v1/kv/dated?op=touch&expiresAt=${date}`);
+    await button(page, "Save").click();
+    await page.getByText("Saved.").waitFor();
+    await page.getByText(/Expires at.*2100/).waitFor();
+    assert.match(
+      (await node.ask("GET", "/v1/kv?prefix=dated")).text,
+      `"expiresAtMs":${Date.parse(date)}`,
+    );
+  });
+
+  scenario("if the cluster cannot keep a deadline, an edit writes it again", async (scope) => {
+    const node = scene().cluster.node(1);
+    await node.ask("PUT", "/v1/kv/upgrading?ttl=1h", { body: "a" });
+    const page = await opened(scope, "#key?name=upgrading");
+    const rejection = { status: 501, json: { code: "not_implemented", outcome: "not_applied" } };
+    await page.route("**/v1/txn", (route) =>
+      route.request().postData()?.includes('"keep"') ? route.fulfill(rejection) : route.continue(),
+    );
+    await button(page, "Edit").click();
+    await value(page).fill("b");
+    await button(page, "Save").click();
+    await page.getByText("Saved.").waitFor();
+    assert.match((await node.ask("GET", "/v1/kv?prefix=upgrading")).text, /"value":"b".*"ttlMs"/);
+  });
+
   scenario("what is not JSON is saved in a key of JSON only after a question", async (scope) => {
     const node = scene().cluster.node(1);
     await node.put("sold", '{"sold": 0}', { headers: { "Content-Type": "application/json" } });
