@@ -205,14 +205,17 @@ const touch = inPlace({
     usage: "touch KEY [TIME]",
     help: "Set the time to live of a key; none removes it",
     example: "touch job/7 30s",
-    inShell: { usage: "touch <key> [time]" },
+    inShell: {
+      usage: "touch <key> [time]",
+      help: "Set the deadline of a key; needs [time] or --ttl, or --expires-at",
+    },
     fields: {
       time: v.optional(timeWord),
       ttl: v.optional(touchTtlField),
       expiresAt: v.optional(dateField),
     },
     words: ["time"],
-    flags: { ttl: "The time, instead of a word after the key", ...dateFlag },
+    flags: { ttl: "The time, instead of a word after the key (none: no deadline)", ...dateFlag },
     check({ time, ttl, expiresAt }) {
       if (expiresAt !== undefined) {
         return (time ?? ttl) === undefined ? null : dateFlagBeside("a time to live");
