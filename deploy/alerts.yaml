@@ -119,6 +119,24 @@ groups:
           summary: Self-repair of {{ $labels.job }} cannot replace node {{ $labels.node }}
           description: The node is down, and its copies or its vote are missing. `kv repair` says why.
 
+      - alert: KvClockDiffers
+        expr: kv:finding{cause="clock_differs"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The clock of node {{ $labels.node }} of {{ $labels.job }} differs from the other nodes
+          description: Synchronize the clocks. If most clocks are ahead, keys with a date are deleted early.
+
+      - alert: KvExpiryLate
+        expr: kv:finding{cause=~"expiry_late|dates_waiting|dates_held"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            Shard {{ $labels.shard }} of the keyspace {{ $labels.keyspace }} of {{ $labels.job }} does not delete expired keys in time:
+            {{ $labels.cause }}
+          description: Keys stay after their deadlines. `kv health` says what to do.
+
       - alert: KvShardAtRisk
         expr: kv:finding{cause=~"learner_disk_low|concentrated|skew"}
         for: 10m

@@ -113,6 +113,10 @@ const scenes: readonly Scene[] = [
   ["KvCopyMissing", { 'kv_finding{cause="too_few_replicas",keyspace="mail"}': "1x40" }],
   ["KvCopyMissing", { 'kv_finding{cause="repairing",keyspace="mail",node="2"}': "1x40" }],
   ["KvRepairWaits", { 'kv_finding{cause="repair_waits",node="2"}': "1x40" }],
+  ["KvClockDiffers", { 'kv_finding{cause="clock_differs",node="2"}': "1x40" }],
+  ...["expiry_late", "dates_waiting", "dates_held"].map(
+    (cause) => ["KvExpiryLate", { [`kv_finding{cause="${cause}",node="2"}`]: "1x40" }] as const,
+  ),
   ["KvShardAtRisk", { 'kv_finding{cause="skew",keyspace="mail"}': "1x40" }],
   ["KvShardDirectory", { 'kv_finding{cause="directory",node="2"}': "1x40" }],
   ["KvDataDiffers", { 'kv_finding{cause="differs",keyspace="mail",node="2"}': "1x40" }],

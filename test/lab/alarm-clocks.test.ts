@@ -72,4 +72,15 @@ test("after an outage, a leader whose clock is behind makes no alarm late", () =
     await assertRingsAt(lab, at);
   }));
 
+test("a delay that is set while all clocks are ahead ends in time after their correction", () =>
+  simulate({ objects: [bell], seeds: 1 }, async (lab) => {
+    await lab.kv.put("formed", "1");
+    for (const node of lab.nodes) node.shiftClock(hourMs);
+    await lab.sleep("1s");
+    const at = Date.now() + 5_000;
+    assert.ok((await lab.get(bell, "a").set("x", 5_000)) >= at + hourMs);
+    for (const node of lab.nodes) node.shiftClock(-hourMs);
+    await assertRingsAt(lab, at);
+  }));
+
 test.run();

@@ -23,6 +23,21 @@ test("a seed gives the same run with skips again", async () => {
   assert.is.not(other.hash, first.hash);
 });
 
+test("a skip stops at the date of a key, also beside a wrong clock", () =>
+  simulate(options, async (lab) => {
+    const expiresAt = Date.now() + 86_400_000;
+    const { revision } = await lab.kv.put("dated", "1", { expiresAt });
+    lab.leader.shiftClock(3_600_000);
+    const skip = lab.skip("2d");
+    for await (const { type } of lab.kv.watch({ prefix: "dated", since: revision })) {
+      const lateMs = Date.now() - expiresAt;
+      assert.is(type, "expire");
+      assert.ok(lateMs >= 0 && lateMs < 1_000, `${lateMs} ms late`);
+      break;
+    }
+    await skip;
+  }));
+
 test("a skip rejects a wrong time", () =>
   simulate(options, async (lab) => {
     assert.match(String(await lab.skip("3651d").catch(String)), "at most 3650d");

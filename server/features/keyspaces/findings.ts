@@ -7,6 +7,7 @@
 
 import type { NodeId } from "../../raft/entry.ts";
 import { sicknessText, type Sickness } from "../../replica/condition/sickness.ts";
+import { sweepLateMsMax } from "../../replica/shards/replica-report.ts";
 import {
   hasLostMajority,
   recordOn,
@@ -58,6 +59,10 @@ type FindingCause =
   | "concentrated"
   | "skew"
   | "repair_waits"
+  | "clock_differs"
+  | "expiry_late"
+  | "dates_waiting"
+  | "dates_held"
   | "directory";
 
 interface Fault {
@@ -95,7 +100,7 @@ const warning = (cause: FindingCause, nodes: readonly NodeId[], text: string): F
 /** Leaves out a fault that concerns no node. */
 const ofSomeNode = (...faults: Fault[]): Fault[] => faults.filter(({ nodes }) => nodes.length > 0);
 
-const checksOfServingShard = [shortagesOf, lagsOf, lossesOf, concentrationOf];
+const checksOfServingShard = [shortagesOf, lagsOf, lossesOf, concentrationOf, expiryOf];
 
 export function findingsIn(survey: ShardSurvey, self: NodeId): Finding[] {
   const { catalog, reports } = survey;
@@ -259,6 +264,30 @@ function shortagesOf(checked: CheckedShard): Fault[] {
       `the disk of ${nodesPhrase(learners)} is almost full, so a learner may fall behind; free space there`,
     ),
     warning("no_room_for_snapshot", cramped, `${noRoomText(cramped)}; free space there`),
+  );
+}
+
+/** Only a leader reports these conditions, because it deletes the keys. */
+function expiryOf({ survey, shard, keyspace }: CheckedShard): Fault[] {
+  const late = nodesWith(survey, shard, "expiry_late");
+  const waiting = nodesWith(survey, shard, "dates_waiting");
+  const resume = `kv dates resume${shard.group === 0 ? "" : ` --keyspace ${keyspace.name}`}`;
+  return ofSomeNode(
+    warning(
+      "expiry_late",
+      late,
+      `expired keys are deleted more than ${sweepLateMsMax / 1_000} s late, so lists still show them; if this lasts, check the disk and the load of ${nodesPhrase(late)}`,
+    ),
+    warning(
+      "dates_waiting",
+      waiting,
+      `keys do not expire at their dates, because the time of day is unknown on ${nodesPhrase(waiting)}, which needs the clocks of most voters of default; start these voters, or check the network`,
+    ),
+    warning(
+      "dates_held",
+      nodesWith(survey, shard, "dates_held"),
+      `keys do not expire at their dates, because of a restore with --hold-dates; ${resume} ends the hold, and deletes the keys whose dates have passed`,
+    ),
   );
 }
 

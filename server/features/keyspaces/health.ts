@@ -17,6 +17,7 @@ import type { NodeId } from "../../raft/entry.ts";
 import type { Sickness } from "../../replica/condition/sickness.ts";
 import { isActive } from "../../state/keys/known-features.ts";
 import type { KeyspaceHealth } from "../../store/keyspaces.ts";
+import { clockFindings } from "./clock-findings.ts";
 import { defaultSurvey, withAssumedReports, type ClusterSurvey } from "./default-survey.ts";
 import { downLines, findingLines } from "./finding-lines.ts";
 import { findingsIn, sicknessFindings, type Finding } from "./findings.ts";
@@ -92,6 +93,7 @@ export class ClusterHealth {
       survey === null || isBlind ? [] : trustingSurveys(survey).slice(0, isFailing ? 1 : undefined);
     const findings = [
       ...sicknessFindings(this.#options.sickNodes?.() ?? []),
+      ...(survey === null ? [] : clockFindings(survey.shards)),
       ...judged.flatMap((each) => findingsIn(each, self)),
       ...waits,
     ];

@@ -56,6 +56,8 @@ const replicasShape = v.object({
   ofDefault: v.optional(replicaShape),
   /** The members to which the node has no connection, or whose disks have stalled. An earlier version leaves it out. */
   unreachable: v.optional(v.array(count)),
+  /** The members whose wall clocks are ahead of this node. Left out if there is none, and by versions up to 1.1.0. */
+  clocksAhead: v.optional(v.array(count)),
   /** The free space above the watermark. 0 if the disk is low. An earlier version leaves it out. */
   spareBytes: v.optional(count),
   /** The node obeys an eviction of its leaders. Versions up to 1.0.0 do not, and leave it out. */
@@ -78,6 +80,7 @@ export function reportOfReplicas(
 ): ReplicasReport {
   const members = defaultReplica?.configuration.members ?? [];
   const { running, problems, kept, removal } = all;
+  const clocksAhead = defaultReplica?.conditions.clocksAhead ?? [];
   return {
     replicas: [...running].flatMap(([group, { replica }]) => {
       const keys = all.keyCountOf(group);
@@ -93,6 +96,7 @@ export function reportOfReplicas(
     unreachable: members
       .map(({ id }) => id)
       .filter((id) => !reaches(id) || defaultReplica?.conditions.hasStalled(id)),
+    ...(clocksAhead.length > 0 && { clocksAhead }),
     obeysEviction: true,
     problems: problems.slice(0, problemsMax).map((text) => text.slice(0, problemLengthMax)),
     ...(kept.length > 0 && { kept: kept.slice(0, keptMax) }),
@@ -108,9 +112,11 @@ function spareBytesOf(keepers: readonly Pick<KeptReplica, "replica">[]): number 
   return Math.max(0, Math.floor(Math.min(Number.MAX_SAFE_INTEGER, ...spare)));
 }
 
-function reportOf(group: number, { info, leadership: { role, term } }: Replica): ReplicaReport {
+function reportOf(group: number, replica: Replica): ReplicaReport {
+  const { info, leadership } = replica;
+  const { role, term } = leadership;
   const { commitIndex, dataBytes: bytes, differing, failing, isCaughtUp } = info;
-  const conditions = conditionsOf(info);
+  const conditions = conditionsOf(info, role === "leader" ? replica.expiryState : null);
   return {
     group,
     role,
@@ -152,6 +158,12 @@ export const replicasReportIn = (bytes: Uint8Array): ReplicasReport =>
 export const hasLeftBehind = ({ replicas, ofDefault }: ReplicasReport): boolean =>
   [ofDefault, ...replicas].some((each) => each?.conditions?.includes("left_behind") === true);
 
+/** Health reports a sweep that is later than this. */
+export const sweepLateMsMax = 10_000;
+
+/** Null unless the replica leads. */
+type LeaderExpiry = Replica["expiryState"] | null;
+
 /**
  * The faults of a replica that only its own node can find. The report of a replica lists the conditions that hold, and
  * `server/features/keyspaces/findings.ts` turns them into findings. Reports carry these names, so a name never changes.
@@ -165,11 +177,14 @@ const checks = {
   over_quota: ({ isOverQuota }) => isOverQuota,
   no_room_for_snapshot: ({ lacksRoomForSnapshot }) => lacksRoomForSnapshot,
   repairing: ({ repairs }) => repairs !== null,
-} satisfies Record<string, (info: ReplicaStatus) => boolean>;
+  expiry_late: (_, expiry) => (expiry?.lateMs ?? 0) > sweepLateMsMax,
+  dates_waiting: (_, expiry) => expiry?.dates === "waiting",
+  dates_held: (_, expiry) => expiry?.dates === "held",
+} satisfies Record<string, (info: ReplicaStatus, expiry: LeaderExpiry) => boolean>;
 
 export type ReplicaCondition = keyof typeof checks;
 
 const replicaConditions = Object.keys(checks) as ReplicaCondition[];
 
-const conditionsOf = (info: ReplicaStatus): ReplicaCondition[] =>
-  replicaConditions.filter((name) => checks[name](info));
+const conditionsOf = (info: ReplicaStatus, expiry: LeaderExpiry): ReplicaCondition[] =>
+  replicaConditions.filter((name) => checks[name](info, expiry));

@@ -193,7 +193,11 @@ scenario("a program can put its own clock into a node", async (scope) => {
   const [{ kv }] = nodes;
   await kv.put("short", "x", { ttl: "1h" });
   await kv.put("long", "x", { ttl: "3h" });
+  await kv.put("soon", "x", { expiresAt: Date.now() + 3_600_000 });
+  await kv.put("later", "x", { expiresAt: Date.now() + 3 * 3_600_000 });
   aheadMs = 2 * 3_600_000;
+  await until("the date has passed", limitMs, async () => (await kv.get("soon")) === undefined);
+  assert.is((await kv.get("later"))?.text(), "x");
   await until("an hour has passed", limitMs, async () => (await kv.get("short")) === undefined);
   assert.is((await kv.get("long"))?.text(), "x");
   await nodes[1].stop();
