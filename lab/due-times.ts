@@ -4,9 +4,10 @@ import { placeOfIndexKey } from "../client/objects/call-rows.ts";
 import { nowMsOf } from "../node/service/runner/runner-shard.ts";
 import { JobGate, pausedKey, queueOfGateRow } from "../server/state/keys/job-gate.ts";
 import { jobStateIn } from "../server/state/keys/job-state.ts";
+import { isDate, msSince } from "../server/state/commands/dates.ts";
 import { dueInMsOf, jobOfKey } from "../server/state/commands/job-rows.ts";
 import type { Row } from "../server/state/commands/row.ts";
-import { leaseOfKey } from "../server/state/keys/hidden-rows.ts";
+import { heldDatesKey, leaseOfKey } from "../server/state/keys/hidden-rows.ts";
 
 export interface DueTime {
   /** Milliseconds from now. Negative if the time has passed. */
@@ -17,6 +18,7 @@ export interface DueTime {
 
 /** The clocks of a replica. */
 interface Clocks {
+  /** The agreed time of day. */
   readonly wallMs: number;
   readonly logTimeMs: number;
 }
@@ -25,10 +27,17 @@ export function* dueTimesIn(rows: Iterable<Row>, clocks: Clocks): Generator<DueT
   const jobClocks = { logMs: clocks.logTimeMs, wallMs: clocks.wallMs };
   const gateRows = new Map<string, Row>();
   const limitedQueues = new Set<string>();
+  const now = { timeMs: clocks.logTimeMs, wallMs: clocks.wallMs };
+  const dates: DueTime[] = [];
+  let areDatesHeld = false;
   for (const row of rows) {
     const { key, value, expiresMs } = row;
-    if (expiresMs !== undefined)
-      yield { inMs: expiresMs - clocks.logTimeMs, of: leaseOfKey(key) === null ? "key" : "lease" };
+    areDatesHeld ||= key === heldDatesKey;
+    if (expiresMs !== undefined) {
+      const inMs = -msSince(expiresMs, now);
+      if (isDate(expiresMs)) dates.push({ inMs, of: "key" });
+      else yield { inMs, of: leaseOfKey(key) === null ? "key" : "lease" };
+    }
     const call = key.includes("///due.") ? placeOfIndexKey(key) : null;
     if (call !== null) yield { inMs: call.at - nowMsOf(clocks), of: "call" };
     const job = jobOfKey(key);
@@ -39,6 +48,7 @@ export function* dueTimesIn(rows: Iterable<Row>, clocks: Clocks): Generator<DueT
     gateRows.set(key, row);
     limitedQueues.add(queue);
   }
+  if (!areDatesHeld) yield* dates;
   // Jobs that are due wait until the rate limit has room again.
   for (const queue of limitedQueues) {
     const { room, openMs } = new JobGate(
