@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { FullLab } from "../../lab/lab.ts";
+import type { FullLab, LabNode } from "../../lab/lab.ts";
 import { simulate } from "../../lab/simulate.ts";
 import { must } from "../../server/base/assert.ts";
 import { bell } from "../node/service/bell.ts";
@@ -23,6 +23,16 @@ async function assertRingsAt(lab: FullLab, at: number): Promise<void> {
   assert.ok((await lateMsOf(lab, "a", "x", at)) < 1_000);
 }
 
+function restartAloneAndAhead(lab: FullLab, node: LabNode): void {
+  node.kill();
+  node.shiftClock(hourMs);
+  lab.partition(
+    [node.id],
+    lab.nodes.map(({ id }) => id).filter((id) => id !== node.id),
+  );
+  node.start();
+}
+
 withAndWithoutShards("no single clock that is an hour ahead makes an alarm early", async (lab) => {
   const at = await setAlarm(lab);
   const leader = bellLeader(lab, "a");
@@ -36,29 +46,33 @@ withAndWithoutShards("no single clock that is an hour ahead makes an alarm early
   await assertRingsAt(lab, at);
 });
 
-test("a node that starts alone with a clock that is ahead runs no alarm and no job early", () =>
-  simulate({ objects: [bell], seeds: 1 }, async (lab) => {
+test("the only replica of a shard runs no alarm before its node has heard other clocks", () =>
+  simulate({ objects: [bell], seeds: 1, keyspace: { replicas: 1 } }, async (lab) => {
     const at = await setAlarm(lab);
-    await lab.kv.jobs("q").add("date", { at });
     await lab.sleep("6s");
-    const [first, ...others] = lab.nodes;
-    const wrong = must(first, "the cluster has nodes");
-    for (const node of lab.nodes) node.kill();
-    wrong.shiftClock(hourMs);
-    wrong.start();
-    let jobs = 0;
-    const stop = new AbortController();
-    const working = wrong.kv
-      .jobs("q")
-      .work(() => void jobs++, { signal: stop.signal, onError: () => {} });
+    restartAloneAndAhead(lab, bellLeader(lab, "a"));
     await lab.sleep("10s");
-    for (const node of others) node.start();
-    await lab.sleep("10s");
-    assert.equal([await lab.get(bell, "a").rings(), jobs], [0, 0]);
+    lab.heal();
     await assertRingsAt(lab, at);
-    assert.is(jobs, 1);
-    stop.abort();
-    await working;
+  }));
+
+test("a request that waits for the first contact of its node takes no job early", () =>
+  simulate({ seeds: 1 }, async (lab) => {
+    await lab.kv.jobs("q").add("date", { at: Date.now() + hourMs / 2 });
+    await lab.sleep("6s");
+    const wrong = must(
+      lab.nodes.find((node) => node !== lab.leader),
+      "a follower exists",
+    );
+    restartAloneAndAhead(lab, wrong);
+    await lab.sleep(200);
+    const taking = wrong.kv.request({
+      ...{ method: "POST", path: "/v1/jobs/q/next" },
+      ...{ headers: { "content-type": "application/json" }, body: '{"take":1}' },
+    });
+    await lab.sleep(200);
+    lab.heal();
+    assert.match(new TextDecoder().decode((await taking).bytes), '"jobs":[]');
   }));
 
 test("after an outage, a leader whose clock is behind makes no alarm late", () =>
