@@ -1,10 +1,12 @@
-/** Tests `kv export` and `kv import` with jobs, and with data that an export leaves out. */
+/** Tests `kv export` and `kv import` with jobs, with dates, and with data that an export leaves out. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
+import { putDatedKeys } from "../node/shards/dated-keys.ts";
 import { fillSampleQueue } from "../node/shards/sample-queue.ts";
 import { Cluster } from "./cluster.ts";
+import { createKeyspaceAt } from "./keyspaces.ts";
 import { scenario } from "./scope.ts";
 import { scripts, shell } from "./shell-scripts.ts";
 
@@ -103,6 +105,36 @@ scenario("an export names the data that it leaves out", async (scope) => {
     "--after does not begin with the prefix",
   );
   assert.is((await run("$kv export app/")).err, "(1 key)\n");
+});
+
+scenario("an export and an import keep dates, also with shards", async (scope) => {
+  const cluster = await Cluster.start(scope, { size: 1 });
+  await createKeyspaceAt(cluster.node(1), { name: "shop", replicas: 1, shards: 2 });
+  const endpoint = `127.0.0.1:${cluster.node(1).httpPort}`;
+  using kv = connect(endpoint);
+  await putDatedKeys(kv);
+  const run = scripts(scope, endpoint);
+  const past = '{"key":"past","value":"v","contentType":null,"ttlMs":600000,"kvExpiresAtMs":1e12}';
+  const { out, err } = await run(
+    `$kv export > file; echo '${past}' >> file; $kv import file --keyspace shop
+     $kv export --keyspace shop | $kv import --prefix back/; $kv import file --prefix held/ --hold-dates
+     echo '{"key":"untyped","value":"v","contentType":null,"kvExpiresAtMs":1e13}' | $kv import`,
+  );
+  assert.is(out, "imported 8 keys\nimported 8 keys\nimported 9 keys\nimported 1 key\n", err);
+  assert.match(err, "1 key is past its date and was skipped");
+  assert.is((await kv.get("untyped"))?.expiresAtMs, 1e13);
+  for (const key of ["code/1", "far"])
+    assert.is((await kv.get(`back/${key}`))?.expiresAtMs ?? 0, (await kv.get(key))?.expiresAtMs);
+  for (const key of ["back/ttl", "held/past", "held/code/1", "held/far"]) {
+    const { ttlMs = 0, expiresAtMs } = (await kv.get(key)) ?? {};
+    assert.ok(ttlMs > 0 && expiresAtMs === undefined, key);
+  }
+
+  const { revision } = await kv.put("untyped", "without a date");
+  const copies = await run(
+    `$kv export untyped --revision ${revision - 1}; $kv list far -o json | $kv import --dry-run`,
+  );
+  assert.match(copies.out, /^.*"ttlMs":\d+,"kvExpiresAtMs":10{13}\}\n.*"far".*"kvExpiresAtMs"/);
 });
 
 test.run();
