@@ -1,6 +1,6 @@
 /**
  * A service of 1cac0c90 with keyspaces and standbys is upgraded under load, by the steps of `docs/operate/upgrades.md`. The
- * stages use one cluster, each as the stage before has left it. The last test upgrades 4ab1c1f5, which lacks one feature.
+ * stages use one cluster, each as the stage before has left it. The last tests upgrade the later releases.
  */
 
 import { readFileSync } from "node:fs";
@@ -30,6 +30,7 @@ import { whyNoHistory } from "./history.ts";
 import { serviceProgram } from "./service-program.ts";
 import { batchStatusesAt } from "./shared-calls.ts";
 import { UpgradeClient } from "./upgrade-client.ts";
+import { assertDatesRejected, assertDatesWork, assertDeadlinesKept } from "./upgrade-deadlines.ts";
 import { objectsKeyspace, objectsLayout, TallyCaller, tallyService } from "./upgrade-service.ts";
 import {
   forceSnapshot,
@@ -315,6 +316,43 @@ scopedTest(
       },
     ]);
     await cluster.assertSameState();
+  },
+);
+
+scopedTest(
+  "a service of 6755b4cf is upgraded under load, keeps its deadlines, and gets dates after the last node",
+  async (scope) => {
+    const scene = await startScene(scope, "6755b4cf");
+    if (scene === null) return skipped(whyNoHistory("6755b4cf") ?? "");
+    const { cluster, standby, oldStandby } = scene;
+    await whileServing(scope, scene, 6, [
+      () => upgradeStandby(scene),
+      () => replace(scope, scene, 1, "new").then(() => lead(cluster, cluster.node(1))),
+      () => replace(scope, scene, 2, "new").then(() => lead(cluster, cluster.node(3))),
+      () => replace(scope, scene, 2, "old"),
+      () => replace(scope, scene, 3, "new"),
+    ]);
+    for (const leader of [1, 2]) {
+      await lead(cluster, cluster.node(leader));
+      await assertDeadlinesKept(scene);
+      await assertDatesRejected(scene);
+    }
+    for (const each of [standby, oldStandby]) await assertShardsCaughtUp(each, cluster);
+    await oldStandby.stop();
+    await forceSnapshot(cluster, cluster.node(2), cluster.node(3));
+    await forceSnapshot(cluster, cluster.node(1), cluster.node(2));
+    await whileServing(scope, scene, 7, [
+      async () => {
+        await replace(scope, scene, 2, "new");
+        await until("the features are in force", formationMs, () =>
+          assertNewFeatures(cluster, newFeatures).then(() => true),
+        );
+      },
+    ]);
+    await assertDeadlinesKept(scene);
+    await assertDatesWork(scene);
+    await cluster.assertSameState();
+    await assertShardsCaughtUp(standby, cluster);
   },
 );
 

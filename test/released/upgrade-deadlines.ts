@@ -1,0 +1,136 @@
+/** Checks deadlines during and after an upgrade from a release without dates: at each node, in `default` and in a keyspace with shards. */
+
+import * as assert from "uvu/assert";
+import { type Client, connect, KvError } from "../../client/client.ts";
+import { formationMs } from "../e2e/cluster.ts";
+import { urlOfNode } from "../e2e/standby-scene.ts";
+import { until } from "../e2e/wait.ts";
+import { objectsKeyspace } from "./upgrade-service.ts";
+import type { Released } from "./upgrade.ts";
+
+const dayMs = 86_400_000;
+/** Longer than a test file may run. A library that writes the remaining time back moves a deadline by the time of its requests. */
+const driftMsMax = 3_600_000;
+
+/** Both ask only one node. `place` names that node and the keyspace. */
+interface ClientPair {
+  readonly older: Client;
+  readonly newer: Client;
+  readonly place: string;
+}
+
+async function atEachNode(
+  { cluster, modules: [released] }: Released,
+  check: (pair: ClientPair) => Promise<void>,
+): Promise<void> {
+  assert.ok(released);
+  for (const node of cluster.nodes) {
+    for (const keyspace of ["default", objectsKeyspace]) {
+      const options = { keyspace, discover: false, timeout: formationMs };
+      using older = released.connect(urlOfNode(node), options);
+      using newer = connect(urlOfNode(node), options);
+      await check({ older, newer, place: `node ${node.id}, ${keyspace}` });
+    }
+  }
+}
+
+/** Each writes the value `new`, and must keep the deadline. */
+const keepingWrites = [
+  (kv: Client, key: string) => kv.update(key, () => "new"),
+  (kv: Client, key: string) => kv.put(key, "new", { ttl: "keep" }),
+];
+
+async function assertDayLeft(kv: Client, key: string, place: string): Promise<void> {
+  const entry = await kv.get(key);
+  assert.is(entry?.text(), "new", place);
+  assert.ok(
+    Math.abs(Number(entry?.ttlMs) - dayMs) < driftMsMax,
+    `${place}: ${key} has ${entry?.ttlMs} ms left`,
+  );
+}
+
+/** `update` and `ttl: "keep"` of both libraries keep a time to live and a lease, and give a new key no deadline. */
+export function assertDeadlinesKept(released: Released): Promise<void> {
+  return atEachNode(released, async ({ older, newer, place }) => {
+    for (const kv of [older, newer]) {
+      for (const write of keepingWrites) {
+        await kv.put("kept", "old", { ttl: dayMs });
+        await write(kv, "kept");
+        await assertDayLeft(kv, "kept", place);
+
+        const lease = await kv.shardOf("kept").lease(dayMs);
+        await kv.put("kept", "old", { lease: lease.id });
+        await write(kv, "kept");
+        await lease.end();
+        assert.is(await kv.get("kept"), undefined, place);
+
+        await write(kv, "kept");
+        const created = await kv.get("kept");
+        assert.equal([created?.text(), created?.ttlMs], ["new", undefined], place);
+      }
+    }
+  });
+}
+
+/** Each gives the key a date. */
+const datingWrites: readonly ((kv: Client, key: string, expiresAt: Date) => Promise<unknown>)[] = [
+  (kv, key, expiresAt) => kv.put(key, "dated", { expiresAt }),
+  (kv, key, expiresAt) => kv.update(key, () => "dated", { expiresAt }),
+  (kv, key, expiresAt) => kv.touch(key, expiresAt),
+  (kv, key, expiresAt) => kv.txn().do({ op: "put", key, value: "dated", expiresAt }).commit(),
+  (kv, key, expiresAt) => kv.txn().do({ op: "touch", key, expiresAt }).commit(),
+];
+
+/** Old and new nodes reject each date and each removal of a deadline. The error asks for an upgrade, and the key is unchanged. */
+export function assertDatesRejected(released: Released): Promise<void> {
+  const date = new Date(Date.now() + 2 * dayMs);
+  const writes = [...datingWrites, (kv: Client, key: string) => kv.touch(key, null)];
+  return atEachNode(released, async ({ newer, place }) => {
+    const keys = ["undated/a/1", "undated/a/2", "undated/a/3"];
+    for (const key of keys) await newer.put(key, "new", { ttl: dayMs });
+    for (const write of writes) {
+      // Concurrent calls share a request, which takes another route than a single call.
+      for (const group of [keys.slice(0, 1), keys]) {
+        const calls = group.map((key) => write(newer, key, date).catch((error: unknown) => error));
+        for (const error of await Promise.all(calls)) {
+          const what = `${place}: ${String(write)}: ${String(error)}`;
+          assert.ok(KvError.is(error), what);
+          assert.equal([error.code, error.outcome], ["not_implemented", "not_applied"], what);
+          assert.match(error.message, /upgrade|update them/, what);
+        }
+      }
+    }
+    for (const key of keys) await assertDayLeft(newer, key, place);
+  });
+}
+
+/** Dates are stored, kept, removed and obeyed. The released library knows no dates, but must not make a dated key immortal. */
+export function assertDatesWork(released: Released): Promise<void> {
+  const date = new Date(Date.now() + dayMs);
+  return atEachNode(released, async ({ older, newer, place }) => {
+    const storedDate = async () => (await newer.get("dated"))?.expiresAtMs;
+    for (const write of datingWrites) {
+      await newer.put("dated", "old");
+      await write(newer, "dated", date);
+      assert.is(await storedDate(), date.getTime(), `${place}: ${String(write)}`);
+    }
+    for (const write of keepingWrites) {
+      await newer.put("dated", "old", { expiresAt: date });
+      await write(newer, "dated");
+      assert.is(await storedDate(), date.getTime(), `${place}: ${String(write)}`);
+      await newer.put("dated", "old", { expiresAt: date });
+      await write(older, "dated");
+      await assertDayLeft(older, "dated", place);
+    }
+    await newer.touch("dated", null);
+    const lasting = await older.get("dated");
+    assert.equal([lasting?.text(), lasting?.ttlMs], ["new", undefined], place);
+    await newer.touch("dated", new Date(Date.now() - dayMs));
+    // A node that has just started serves dated keys until it has heard the clocks of a majority.
+    await until(
+      "the key has expired",
+      formationMs,
+      async () => (await older.get("dated")) === undefined,
+    );
+  });
+}
