@@ -46,6 +46,19 @@ export function fakeClocks(scope: Scope, cluster: Cluster): void {
   }
 }
 
+/** The environment of a process whose time of day stands still at the UTC time in `file`, such as `2030-01-01 12:00:00.250`. */
+export function stoppedClock(scope: Scope, file: string): Record<string, string> {
+  scope.onEnd(sweepMemory);
+  return {
+    // With libc first, its malloc replaces jemalloc, which reads the clock while libfaketime starts and then hangs.
+    LD_PRELOAD: `${library()} libc.so.6`,
+    FAKETIME_TIMESTAMP_FILE: file,
+    FAKETIME_NO_CACHE: "1",
+    FAKETIME_DONT_FAKE_MONOTONIC: "1",
+    TZ: "UTC",
+  };
+}
+
 /** The library's shared memory outlives processes that are killed. */
 function sweepMemory(): void {
   for (const path of globSync("/dev/shm/*faketime_*_*")) {
