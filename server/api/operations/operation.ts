@@ -114,8 +114,6 @@ export interface HttpOperation<
   readonly headers?: FieldSet;
   /** The advice if a request has a condition, a time to live or a lease in a header that `headers` lacks. */
   readonly inPlaceOfHeaders?: string;
-  /** The operation stores values of keys, so a header with a date could be meant as their deadline. */
-  readonly storesValues?: boolean;
   readonly body?: JsonBody<Body>;
   readonly ownBody?: Content & { readonly isRequired?: boolean };
   readonly answer?: AnswerKind<Answer>;

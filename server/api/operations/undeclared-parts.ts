@@ -52,7 +52,7 @@ function undeclaredParameter(operation: HttpOperation, target: string): Failure 
  * dates to ignore `If-Modified-Since` and `If-Unmodified-Since`, so they are not here.
  */
 const effectiveHeader =
-  /^(?:x-(?:kv-|ttl|lease|keyspace|expires-at$)|(?:if|if-match|if-none-match|ttl|lease|keyspace|expires-at)$)/;
+  /^(?:x-(?:kv-|ttl|lease|keyspace)|(?:if|if-match|if-none-match|ttl|lease|keyspace)$)/;
 const headerPrefix = /^x-(?:kv-)?/;
 
 /** The dispatcher obeys these headers for every operation. */
@@ -79,9 +79,6 @@ const harmlessInReads: ReadonlySet<string> = new Set([
   "x-lease",
 ]);
 
-/** Gateways use these names too, for example for the end of a login. They are rejected only if they could mean a deadline. */
-const dateHeaders: ReadonlySet<string> = new Set(["x-expires-at", "expires-at"]);
-
 function undeclaredHeader(
   operation: HttpOperation,
   { head, keyspace }: Request,
@@ -91,7 +88,6 @@ function undeclaredHeader(
     if (!effectiveHeader.test(name) || commonHeaders.has(name)) continue;
     if (acceptedHeadersOf(operation).has(name)) continue;
     const bareName = name.replace(headerPrefix, "");
-    if (dateHeaders.has(name) && operation.storesValues !== true) continue;
     if (isRead(head) ? !isEffectiveName(bareName) : isRemark(bareName)) continue;
     const namesDefault = name.includes("keyspace") && head.headers.get(name) === defaultKeyspace;
     if (namesDefault && keyspace === undefined) continue;
@@ -124,9 +120,7 @@ function headerFailure(operation: HttpOperation, name: string): Failure {
 
 function adviceFor({ query = {}, inPlaceOfHeaders }: HttpOperation, name: string): string {
   if (name.includes("keyspace")) return "put /keyspaces/NAME before the path";
-  const parameter = dateHeaders.has(name)
-    ? "expiresAt"
-    : name.replace(headerPrefix, "").replaceAll("-", "_");
+  const parameter = name.replace(headerPrefix, "").replaceAll("-", "_");
   if (Object.hasOwn(query, parameter)) return `use the parameter \`${parameter}\``;
   return (name.startsWith("x-kv-") ? undefined : inPlaceOfHeaders) ?? "remove the header";
 }

@@ -53,7 +53,6 @@ export const writeBatch = operation({
     "For client libraries. Each item is on another key. An error concerns the whole batch: nothing was executed, " +
     "or with the outcome `unknown` everything may have been.",
   route: "POST /v1/batch",
-  storesValues: true,
   inPlaceOfHeaders: "use the options of the items of /v1/batch/calls",
   ownBody: {
     description: `${lineAndValues}\`["put", KEY, BYTES]\` and \`["delete", KEY]\`.`,
@@ -94,7 +93,6 @@ export const callBatch = operation({
     "each with its own revision. An empty batch only asks whether the cluster takes such batches.",
   route: "POST /v1/batch/calls",
   query: callQuery,
-  storesValues: true,
   inPlaceOfHeaders: "use the options of each item",
   ownBody: { description: `${lineAndValues}${callForms}.`, types: anyBytesTypes, isRequired: true },
   ownAnswers: {
@@ -138,7 +136,6 @@ export const requestBatch = (addJob: HttpOperation): HttpOperation =>
     errors: tooLarge,
     isData: true,
     bodyBytesMax: batchBytesMax,
-    storesValues: true,
     refusesKey: keyOfItems,
     shardBy: (_, call) => concernOfRequests(call, addJob),
     handle: (call) => answerRequests(call, addJob),

@@ -186,7 +186,6 @@ export function changeInPlace(all: readonly InPlace[]): HttpOperation {
     ...ofOneKey,
     query: { op: documented(v.picklist(names), "The operation."), ...allParameters(all) },
     headers: { "X-TTL": documented(touchTtlField, "Equivalent to `ttl`.") },
-    storesValues: true,
     inPlaceOfHeaders: "for a condition or a lease use PUT, DELETE or /v1/txn",
     checksBody: true,
     ownAnswers: {

@@ -160,7 +160,6 @@ export const putOperation = operation({
   summary: "Stores a value",
   route: "PUT /v1/kv/{key}",
   ...ofOneKey,
-  storesValues: true,
   query: putQuery,
   headers: {
     "Content-Type": documented(

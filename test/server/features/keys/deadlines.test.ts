@@ -155,17 +155,11 @@ test("incr takes no date", async () => {
   assert.match((await transact(ask, { op: "incr", expiresAt: date })).text, "`touch` after");
 });
 
-test("a date in a request header is rejected only where it could mean a deadline", async () => {
+test("a gateway may add the end of a login to a put, as in 1.1.0", async () => {
   const { ask } = client();
-  for (const name of ["x-expires-at", "expires-at"]) {
-    const more = { headers: { [name]: date } };
-    for (const path of ["/v1/kv/k", "/v1/unstorage/b/k"])
-      assert.match((await ask("PUT", path, more)).text, "use the parameter `expiresAt`");
-    for (const path of ["kv/k?op=incr", "txn", "batch", "batch/calls", "batch/requests"])
-      assert.is((await ask("POST", `/v1/${path}`, more)).json["field"], name, path);
-    assert.is((await ask("GET", "/v1/kv/k", more)).status, 404);
-    assert.is((await ask("DELETE", "/v1/kv/k", more)).status, 200);
-  }
+  const headers = { "x-expires-at": date, "expires-at": date };
+  assert.is((await ask("PUT", "/v1/kv/k", { body: "v", headers })).status, 201);
+  assert.is(await header(ask, "x-expires-at"), null);
 });
 
 test("an idempotency key is bound to its date", async () => {
