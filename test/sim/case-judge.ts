@@ -68,6 +68,10 @@ export class CaseJudge {
     return { ...this.before(revision + 1), timeMs: this.#changes.timeMs(revision) };
   }
 
+  #readAt(revision: number, { replica }: Life): Before {
+    return { ...this.at(revision), nowMs: () => replica.deadlines.now.timeMs };
+  }
+
   /** Keys of all that came or went behind a revision, as far as it is applied. */
   changedSince(revision: number, through: number): string[] {
     const keys: string[] = [];
@@ -103,7 +107,7 @@ export class CaseJudge {
   read(
     transaction: TransactionCommand,
     revision: number,
-    { acknowledged, process }: CallSpan,
+    { acknowledged, life, process }: CallSpan,
   ): Done {
     const { lastCommitted } = this.#checks;
     const what = (): string => `node ${process.id} reads ${briefText(transaction)} at ${revision}`;
@@ -112,7 +116,7 @@ export class CaseJudge {
       () =>
         `${what()}, and ${acknowledged} was acknowledged before, and ${lastCommitted} is committed`,
     );
-    const outcome = outcomeOf(transaction, this.at(revision));
+    const outcome = outcomeOf(transaction, this.#readAt(revision, life));
     claim(outcome.isDone, () => `${what()}, and it is to fail: ${briefText(outcome)}`);
     return outcome;
   }
@@ -157,8 +161,12 @@ export class CaseJudge {
   }
 
   /** What was read is true of a state that is not older than what somebody knew when he asked. */
-  true(what: string, { acknowledged, process }: CallSpan, isSo: (rows: Before) => boolean): void {
-    const isFound = this.#somewhere(acknowledged, (index) => isSo(this.at(index)));
+  true(
+    what: string,
+    { acknowledged, life, process }: CallSpan,
+    isSo: (rows: Before) => boolean,
+  ): void {
+    const isFound = this.#somewhere(acknowledged, (index) => isSo(this.#readAt(index, life)));
     claim(isFound, () => `node ${process.id} says ${what}, which it is not since ${acknowledged}`);
   }
 

@@ -10,7 +10,7 @@ import {
 } from "../../server/state/commands/transaction.ts";
 import type { Asking } from "./caller.ts";
 import type { CaseJudge, CallSpan } from "./case-judge.ts";
-import { leaseIn, ttlOf } from "./case-oracle.ts";
+import { leaseIn, timeLeftMs, ttlOf } from "./case-oracle.ts";
 import { briefText } from "./case-rows.ts";
 import { claim } from "../../lab/world/trace.ts";
 import type { SimWorld } from "./world.ts";
@@ -107,7 +107,7 @@ export class CaseLeases {
           this.#judge.true(`lease ${lease} is ${briefText(answer)}`, seen, (rows) => {
             const row = leaseIn(rows, lease);
             if (row === null || ttlOf(row) !== ttlMs) return false;
-            return remainingMs === Math.max(0, (row.expiresMs ?? 0) - rows.timeMs);
+            return remainingMs === timeLeftMs(row.expiresMs ?? 0, rows);
           });
         };
       },

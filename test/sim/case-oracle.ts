@@ -18,6 +18,8 @@ import { byBytes, inOrder, isHiddenKey } from "./case-rows.ts";
 export interface Before {
   readonly revision: number;
   readonly timeMs: number;
+  /** For a read: the log time of the node when it responds. */
+  readonly nowMs?: () => number;
   row(key: string): Row | null;
   rows(takes: (key: string) => boolean): readonly Row[];
 }
@@ -113,6 +115,12 @@ function within64(value: bigint): bigint {
 
 type Of<Op extends TransactionOperation["op"]> = Extract<TransactionOperation, { readonly op: Op }>;
 
+/** A write counts from its entry. A read counts from the present, but only the time of an entry can leave 0. */
+export function timeLeftMs(expiresMs: number, { timeMs, nowMs }: Before): number {
+  const atEntryMs = Math.max(0, expiresMs - timeMs);
+  return nowMs ? Math.min(atEntryMs, Math.max(1, expiresMs - nowMs())) : atEntryMs;
+}
+
 type Lasting = Pick<Row, "expiresMs" | "lease">;
 
 class Trial {
@@ -156,7 +164,7 @@ class Trial {
   #shown(row: Row): Row {
     const { expiresMs } = row;
     if (expiresMs === undefined) return row;
-    return { ...row, ttlMs: Math.max(0, expiresMs - this.#before.timeMs) };
+    return { ...row, ttlMs: timeLeftMs(expiresMs, this.#before) };
   }
 
   #found(key: string): Row | null {
@@ -182,7 +190,7 @@ class Trial {
       case "revision":
         return { op, revision: this.#row(operation.key)?.revision ?? null };
       case "touch": {
-        this.#touch(operation.key, operation.ttlMs ?? Infinity);
+        this.#touch(operation.key, operation.ttlMs);
         return { op, row: this.#found(operation.key) };
       }
       case "range": {
@@ -251,20 +259,19 @@ class Trial {
     const { op, key, ttlMs, lease } = operation;
     if (lease !== undefined) this.#lease(lease);
     const created = this.#row(key) === null;
-    const lasting =
-      lease === undefined ? (ttlMs === undefined ? {} : this.#lasting(ttlMs)) : { lease };
+    const lasting = lease === undefined ? this.#lasting(ttlMs) : { lease };
     this.#write(operation, lasting);
     return { op, created, revision: this.#revision };
   }
 
-  #lasting(ttlMs: number): Lasting {
-    return { expiresMs: this.#before.timeMs + ttlMs };
+  #lasting(ttlMs: number | undefined): Lasting {
+    return ttlMs === undefined ? {} : { expiresMs: this.#before.timeMs + ttlMs };
   }
 
-  #touch(key: string, ttlMs: number): void {
+  #touch(key: string, ttlMs: number | undefined): void {
     const row = this.#row(key);
     if (row === null) return;
-    const { lease: _, ...kept } = row;
+    const { lease: _lease, expiresMs: _expiresMs, ...kept } = row;
     this.after.set(key, { ...kept, ...this.#lasting(ttlMs) });
   }
 
@@ -285,7 +292,7 @@ class Trial {
     }
     if (row !== null && before === value) return { op, value, revision: row.revision };
     const ttlMs = op === "incr" ? operation.ttlMs : undefined;
-    const first = ttlMs === undefined ? {} : this.#lasting(ttlMs);
+    const first = this.#lasting(ttlMs);
     const contentType = row?.contentType ?? null;
     this.#write({ key, value: Buffer.from(String(value)), contentType }, row ?? first);
     return { op, value, revision: this.#revision };
