@@ -143,7 +143,15 @@ const fitEveryShard: typeof ofShardOne = {
   call: ["POST /v1/objects/cart/%61da/add"],
 };
 
-const withoutKeys = ["leases", "seriesLevels", "lengthenSeries", "compact", "ready", "shardMap"];
+const withoutKeys = [
+  "leases",
+  "seriesLevels",
+  "lengthenSeries",
+  "compact",
+  "resumeDates",
+  "ready",
+  "shardMap",
+];
 
 test("every operation of a keyspace says which shard it concerns, and has a request in this file", () => {
   const tried = [...Object.keys({ ...ofShardOne, ...fitEveryShard }), ...withoutKeys];
@@ -253,6 +261,7 @@ test("a write to all shards is sent to each of them", async () => {
     "DELETE /v1/kv?prefix=cart/",
     "DELETE /v1/series?prefix=",
     "POST /v1/compact",
+    "POST /v1/dates/resume",
   ])
     await crosses(shop(request), /each of \/keyspaces\/shop\/shards\/0 to 2/);
   await done(shard(2)("DELETE /v1/kv?prefix=cart/"));

@@ -131,6 +131,7 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   backup: { right: admin },
   uploadBackup: { right: admin, query: "?upload=u&offset=0" },
   restoreKeyspace: { right: admin, body: { fromNode: 1 } },
+  resumeDates: { right: admin },
   tokens: { right: admin },
   createToken: { right: admin, body: { name: "new", rights: { monitor: true } } },
   ownToken: { right: null },
