@@ -28,7 +28,7 @@ const ignoredGuard = {
   "5eab9d2": ["ok"],
   "1cac0c90": ["bad_request", "k=1"],
   "4ab1c1f5": ["ok"],
-  today: ["bad_request", "k=1"],
+  "6755b4cf": ["bad_request", "k=1"],
 };
 
 export const callPrograms: readonly TableProgram[] = [
@@ -109,7 +109,7 @@ export const callPrograms: readonly TableProgram[] = [
     results: {
       "2b670db5": ["ok", 'k={"users":[{"name":"b"}]}'],
       "4ab1c1f5": ["ok", 'k={"users":[{"name":"b","admin":true}]}'],
-      today: ["ok", 'k={"users":[{"name":"b"}]}'],
+      "6755b4cf": ["ok", 'k={"users":[{"name":"b"}]}'],
     },
   },
   {
@@ -120,7 +120,7 @@ export const callPrograms: readonly TableProgram[] = [
     results: {
       "2b670db5": ["ok", 'k={"n":0,"inStock":true}'],
       "4ab1c1f5": ["bad_request", 'k={"n":1}'],
-      today: ["ok", 'k={"n":0,"inStock":true}'],
+      "6755b4cf": ["ok", 'k={"n":0,"inStock":true}'],
     },
   },
   {
@@ -150,7 +150,7 @@ export const callPrograms: readonly TableProgram[] = [
       const outcome = await client.incr("n").catch((error: unknown) => (error as KvError).outcome);
       return [outcome, ...(await storedPairs(kv))];
     },
-    results: { "2b670db5": ["not_applied", "n=1"], today: ["unknown", "n=1"] },
+    results: { "2b670db5": ["not_applied", "n=1"], "6755b4cf": ["unknown", "n=1"] },
   },
   {
     name: "the errors that onError gets if a handler deletes its job",
@@ -167,6 +167,6 @@ export const callPrograms: readonly TableProgram[] = [
       await jobs.work(handler, { signal: stop.signal, onError });
       return codes;
     },
-    results: { "2b670db5": [], "1cac0c90": ["conflict"], "4ab1c1f5": [], today: ["conflict"] },
+    results: { "2b670db5": [], "1cac0c90": ["conflict"], "4ab1c1f5": [], "6755b4cf": ["conflict"] },
   },
 ];

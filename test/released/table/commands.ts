@@ -26,7 +26,7 @@ const decodedOnce = (
   "2b670db5": [0, ...written],
   "1cac0c90": [0, ...decoded],
   "4ab1c1f5": [0, ...written],
-  today: [0, ...written, undecoded],
+  "6755b4cf": [0, ...written, undecoded],
 });
 
 const ofConsul = { key: "port", flags: 0, value: "ODA4MA==" };
@@ -70,13 +70,13 @@ export const commandPrograms: readonly TableProgram[] = [
     "2b670db5": [2],
     "1cac0c90": [0, "port=8080"],
     "4ab1c1f5": [2],
-    today: [0, "port=8080"],
+    "6755b4cf": [0, "port=8080"],
   }),
   importing("import", [ofConsul, { key: "z", flags: 0, value: null }], {
     "2b670db5": [2],
     "1cac0c90": [0, "port=8080", "z="],
     "4ab1c1f5": [2],
-    today: [0, "port=8080", "z="],
+    "6755b4cf": [0, "port=8080", "z="],
   }),
   {
     name: "KV_KEYSPACE='' kv put a 1",

@@ -57,7 +57,7 @@ export const objectPrograms: readonly TableProgram[] = [
   calling("shop", ["revoke", "redeem"], {
     "2b670db5": [200, 500, 'shop/a={"coupons":{}}'],
     "4ab1c1f5": [200, 200, 'shop/a={"coupons":{"A":{"used":1},"B":{"used":0}}}'],
-    today: [
+    "6755b4cf": [
       200,
       500,
       'shop/a={"coupons":{}}',
@@ -78,6 +78,6 @@ export const objectPrograms: readonly TableProgram[] = [
   {
     name: "a method sends a message to the id of one dot",
     run: (stage) => statusOfCall(stage, "counter/a/sendToDot"),
-    results: { "1cac0c90": 200, "4ab1c1f5": 400, today: 200 },
+    results: { "1cac0c90": 200, "4ab1c1f5": 400, "6755b4cf": 200 },
   },
 ];

@@ -20,7 +20,7 @@ function requesting(
   };
 }
 
-const harmlessPart = { "5eab9d2": 200, "4ab1c1f5": 400, today: 200 };
+const harmlessPart = { "5eab9d2": 200, "4ab1c1f5": 400, "6755b4cf": 200 };
 const possibleLimit = { "5eab9d2": 200, "4ab1c1f5": 400 };
 
 export const requestPrograms: readonly TableProgram[] = [
