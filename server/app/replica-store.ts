@@ -125,6 +125,7 @@ import {
 } from "../replica/requests/replica-calls.ts";
 import { QueueWaits } from "../features/leases/queue-waits.ts";
 import { OverdueReads } from "../replica/requests/overdue-reads.ts";
+import { withPassedDates } from "../replica/requests/passed-dates.ts";
 import { TimeLeft } from "../replica/requests/time-left.ts";
 import type { Moment } from "../state/commands/dates.ts";
 import { noHistoryBefore } from "../replica/requests/past-reads.ts";
@@ -565,6 +566,8 @@ export class ReplicaStore implements Store, DenoBase {
     return { timeMs, wallMs };
   }
 
+  readonly #timeOfDay = (): number | null => this.#formed?.replica.conditions.timeOfDayMs() ?? null;
+
   #isActive(feature: Feature): boolean {
     return isActive(this.#formed?.replica.configurations.committed ?? null, feature);
   }
@@ -615,7 +618,12 @@ export class ReplicaStore implements Store, DenoBase {
 
   #write(command: PlainCommand, options: WriteOptions): Promise<ExecutedWrite> {
     const encode = (): Uint8Array =>
-      encodeCommand(commandForLog(command, options, this.#knowsLives(options)));
+      encodeCommand(
+        withPassedDates(
+          commandForLog(command, options, this.#knowsLives(options)),
+          this.#timeOfDay,
+        ),
+      );
     if (command.op === "transaction" && this.#lacksDeadlines([command]))
       return this.deadlinesObstacle().then(
         (obstacle) => obstacle ?? this.#writeBytes(encode, options),

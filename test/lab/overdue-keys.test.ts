@@ -5,7 +5,6 @@ import * as assert from "uvu/assert";
 import type { FullLab } from "../../lab/lab.ts";
 import type { StoryCluster } from "../../lab/story-cluster.ts";
 import { must } from "../../server/base/assert.ts";
-import { dateMsMin } from "../../server/state/commands/dates.ts";
 import { withCluster as withStory } from "./cold-disks.ts";
 
 const backlogMs = 20_000;
@@ -119,11 +118,25 @@ test("leases end with their keys, also after a page of leases that live", () =>
 test("the sweep of dates does not wait for times to live", () =>
   behindBacklog(putEach("n"), async (lab, cluster) => {
     const put = await storeOf(cluster, lab.leader.id).put("dated", value, {
-      expiresAtMs: dateMsMin,
+      expiresAtMs: Date.now() + 100,
     });
     assert.ok(put.ok);
     await lab.sleep("1s");
     assert.is(await lab.kv.count({ prefix: "dated" }), 0);
+  }));
+
+test("no call in flight and no later operation revives a key whose date has passed", () =>
+  withCluster(async (lab) => {
+    const expiresAt = new Date(Date.now() - 3_600_000);
+    for (const { kv } of lab.nodes) {
+      await Promise.all([kv.put("k", "5"), kv.touch("k", expiresAt), kv.touch("k", null)]);
+      assert.is(await kv.get("k"), undefined);
+      await kv
+        .txn()
+        .do({ op: "put", key: "n", value: "5", expiresAt }, { op: "incr", key: "n" })
+        .commit();
+      assert.is((await kv.get("n"))?.text(), "1");
+    }
   }));
 
 test("an idle cluster tells the time that is left now", () =>

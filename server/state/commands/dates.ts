@@ -25,12 +25,14 @@ export const isDate = (expiresMs: number): boolean => expiresMs >= firstStoredDa
 export const dateOf = (expiresMs: number | undefined): number | undefined =>
   expiresMs !== undefined && isDate(expiresMs) ? expiresMs - firstStoredDate : undefined;
 
-/** The deadline that an operation sets. It has at most one of the fields. */
+/** The deadline that an operation sets. It has at most one of `ttlMs` and `expiresAtMs`. */
 export interface NewDeadline {
   /** Time to live, counted from the entry's log time. */
   readonly ttlMs?: number;
   /** A date from `dateMsMin` to `dateMsMax`, which may have passed. It needs the feature `deadlines`. */
   readonly expiresAtMs?: number;
+  /** The date had passed when a node took the request. The operation then ends by deleting the row, unless dates are held. */
+  readonly hasPassed?: true;
 }
 
 /** The `expiresMs` of a row that gets this deadline at the log time `timeMs`. */

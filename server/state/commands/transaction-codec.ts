@@ -8,7 +8,7 @@
 
 import { unreachable } from "../../base/assert.ts";
 import { ttlMsMax } from "./command.ts";
-import { dateMsMax, dateMsMin } from "./dates.ts";
+import { dateMsMax, dateMsMin, type NewDeadline } from "./dates.ts";
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax, type Row } from "./row.ts";
 import { partsOfToken } from "./job-rows.ts";
 import { bytesPerUnit, fieldBytes, isKey, Writer, type Reader } from "./msgpack.ts";
@@ -162,8 +162,8 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
     case "put": {
       const { key, value, contentType } = operation;
       writer.text(key).bytes(value).textOrNil(contentType);
-      const last = operation.lease ?? operation.ttlMs ?? operation.expiresAtMs;
-      if (last !== undefined) writer.count(last);
+      if (operation.lease === undefined) writeDeadline(writer, operation);
+      else writer.count(operation.lease);
       return;
     }
     case "delete":
@@ -188,12 +188,9 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
       if (operation.ttlMs !== undefined) writer.count(operation.ttlMs);
       return;
     }
-    case "touch": {
-      writer.text(operation.key);
-      const last = operation.ttlMs ?? operation.expiresAtMs;
-      if (last !== undefined) writer.count(last);
+    case "touch":
+      writeDeadline(writer.text(operation.key), operation);
       return;
-    }
     case "max":
     case "min":
       writer.text(operation.key).integer(operation.value);
@@ -261,6 +258,11 @@ function codeNameOf(operation: TransactionOperation): (typeof operationCodes)[nu
   return op;
 }
 
+function writeDeadline(writer: Writer, { ttlMs, expiresAtMs, hasPassed }: NewDeadline): void {
+  if (ttlMs !== undefined) writer.count(ttlMs);
+  else if (expiresAtMs !== undefined) writer.count(expiresAtMs).boolean(hasPassed === true);
+}
+
 function writeRange(writer: Writer, { start, end }: KeyRange): void {
   writer.text(start).text(end);
 }
@@ -301,6 +303,11 @@ export function readDate(reader: Reader): number {
   const dateMs = reader.count(dateMsMax);
   if (dateMs < dateMsMin) reader.fail();
   return dateMs;
+}
+
+function readDated(reader: Reader): NewDeadline {
+  const expiresAtMs = readDate(reader);
+  return reader.boolean() ? { expiresAtMs, hasPassed: true } : { expiresAtMs };
 }
 
 function readRange(reader: Reader): KeyRange {
@@ -364,12 +371,12 @@ function readOperation(reader: Reader): TransactionOperation | null {
         op: "put",
         key: readKey(reader),
         ...readContent(reader),
-        expiresAtMs: readDate(reader),
+        ...readDated(reader),
       };
     case "putKeeping":
       return { op: "put", key: readKey(reader), ...readContent(reader), keepsDeadline: true };
     case "touchWithDate":
-      return { op: "touch", key: readKey(reader), expiresAtMs: readDate(reader) };
+      return { op: "touch", key: readKey(reader), ...readDated(reader) };
     case "touchWithNone":
       return { op: "touch", key: readKey(reader) };
     case "touch":

@@ -13,6 +13,7 @@ import type { DeleteCommand, PutCommand } from "../commands/command.ts";
 import { expiresMsOf } from "../commands/dates.ts";
 import { areEqualBytes, valueBytesMax, type Row } from "../commands/row.ts";
 import { heldDatesKey, holderToken } from "./hidden-rows.ts";
+import { areDatesHeld } from "./expire.ts";
 import { integerBytes, integerOfBytes, isInteger } from "../commands/integer.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import {
@@ -33,6 +34,7 @@ import {
   type TransactionCondition,
   type FailedResult,
   type PutOperation,
+  type TouchOperation,
   type TransactionOperation,
   type TransactionOperationResult,
   type TransactionCommand,
@@ -82,6 +84,8 @@ function needsOverlay(operations: readonly TransactionOperation[], options: RunO
   const first = operations.findIndex((operation) => !isReadOperation(operation));
   const op = operations[first]?.op;
   if (op === undefined) return false;
+  // Only the overlay turns a put and the deletion of its row into one change.
+  if (operations.some((each) => each.op === "put" && each.hasPassed === true)) return true;
   if (first === operations.length - 1) return !failingEarly.has(op);
   return !endsWithOwnRow(operations, options);
 }
@@ -212,6 +216,7 @@ class Run {
         if (!this.#hasRoomForDeadline(key, expiresMs)) return tooManyDeadlines;
         this.#rows.touch(key, expiresMs);
         const row = this.#rows.get(key);
+        this.#deleteIfPassed(operation);
         return row === null || this.#takesRow(row) ? { op, row } : this.#tooMuch();
       }
       case "revision": {
@@ -259,7 +264,12 @@ class Run {
     if (operation.keepsDeadline === true) ({ expiresMs, lease } = this.#rows.get(key) ?? {});
     const row = { key, value, contentType, expiresMs, lease };
     const created = this.#rows.put(row, this.#revision) === null;
+    this.#deleteIfPassed(operation);
     return { op, created, revision: this.#revision };
+  }
+
+  #deleteIfPassed({ key, hasPassed }: PutOperation | TouchOperation): void {
+    if (hasPassed === true && !areDatesHeld(this.#rows)) this.#rows.remove(key);
   }
 
   #deleteRange(range: KeyRange, limit: number | null): TransactionOperationResult | Failed {

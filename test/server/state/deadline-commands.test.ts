@@ -17,7 +17,7 @@ const commands: Command[] = [
   { op: "expire", keys: ["é"], wallMs: 0 },
   transactionOf([], { ...put, expiresAtMs: dateMsMax }),
   transactionOf([], { ...put, keepsDeadline: true }),
-  transactionOf([], { op: "touch", key: "k", expiresAtMs: dateMsMin }),
+  transactionOf([], { op: "touch", key: "k", expiresAtMs: dateMsMin, hasPassed: true }),
   transactionOf([], { op: "touch", key: "k" }),
 ];
 
@@ -36,9 +36,9 @@ test("the stored bytes never change", () => {
       "930cdc0000d3000000dc6acfac00",
       "930cdc0002d9016bd908006c656173652f37c0",
       "930cdc0001d902c3a9d30000000000000000",
-      "9403dc0000dc00011ad9016bc40107c0d30000e677d21fdbffdc0000",
+      "9403dc0000dc00011ad9016bc40107c0d30000e677d21fdbffc2dc0000",
       "9403dc0000dc00011bd9016bc40107c0dc0000",
-      "9403dc0000dc00011cd9016bd3000000dc6acfac00dc0000",
+      "9403dc0000dc00011cd9016bd3000000dc6acfac00c3dc0000",
       "9403dc0000dc00011dd9016bdc0000",
     ],
   );
