@@ -60,7 +60,7 @@ import { DeadlineSupport } from "../requests/deadline-support.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
 import { queryText, readParameters, selectionParameters } from "../requests/request-parts.ts";
 import { bytesOf, type Value } from "../values/bytes.ts";
-import { isDate } from "../values/date.ts";
+import { checkNoDate, isDate } from "../values/date.ts";
 import { entryOfJson, isJsonRow, type Entry, type JsonEntry } from "../values/entry.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import type { Integer } from "../values/integer.ts";
@@ -248,6 +248,7 @@ export class KeyCalls {
     end: Duration | Date | null,
     options: WriteCallOptions,
   ): Promise<Entry | undefined> {
+    checkNoDate(end);
     const touching = new Transaction((json) => this.#commit(json, options, partsOfKey), plainView);
     const lifetime = isDate(end) ? { expiresAt: end } : { ttl: end };
     const [result] = (await touching.do({ op: "touch", key, ...lifetime }).commit()).results;

@@ -29,11 +29,19 @@ export function dateMsOf(date: ExpiryDate): number {
   throw badArgument(`\`expiresAt\` ${problemOf(ms)}`, "expiresAt", { outcome: "not_applied" });
 }
 
+/** Rejects a date in the place of a duration. No duration is that long. */
+export function checkNoDate(duration: unknown): void {
+  const ms = typeof duration === "string" ? inText(duration) : duration;
+  if (typeof ms !== "number" || !(ms >= dateMsMin && ms <= dateMsMax)) return;
+  const detail = "`touch` takes a number or a text as a duration; for a date, pass `new Date(…)`";
+  throw badArgument(detail, "ttl", { outcome: "not_applied" });
+}
+
 function problemOf(ms: number): string {
   if (ms > dateMsMax) return "is after the year 9999; use milliseconds since 1970";
   const problem =
     ms < dateMsMin
-      ? "is before the year 2000; use milliseconds since 1970, not seconds"
+      ? "is before the year 2000; use a later date, and as a number milliseconds since 1970, not seconds"
       : "is not a date; use a valid Date, milliseconds since 1970, or text with a time zone, such as 2030-01-31T12:00:00Z";
   return `${problem}; for a duration, use \`ttl\``;
 }

@@ -39,7 +39,7 @@ const namedKeysMax = 10;
 const tallies = new WeakMap<Warn, { readonly keys: Set<string>; count: number }>();
 
 const advice =
-  'to keep such fields, use json(schema, { unknownFields: "keep" }), and if the array changes its length, change its elements in place or name an `id` in the schema';
+  'to keep such fields, use json(schema, { unknownFields: "keep" }), and if the array changes its length or its order, change its elements in place or name an `id` in the schema';
 
 export function warnOfErasure({ key, names, revision }: Erasure, warn = warnOnConsole): void {
   const tally = tallies.get(warn) ?? { keys: new Set<string>(), count: 0 };

@@ -139,6 +139,12 @@ test("no call in flight and no later operation revives a key whose date has pass
     }
   }));
 
+test("a touch with a date as a number or a text asks for a Date", () =>
+  withCluster(async (lab) => {
+    for (const end of [Date.now(), new Date().toISOString()])
+      assert.match(await lab.kv.touch("k", end).then(String, String), "pass `new Date");
+  }));
+
 test("an idle cluster tells the time that is left now", () =>
   withCluster(async (lab) => {
     await lab.kv.put("k", "", { ttl: "1h" });
