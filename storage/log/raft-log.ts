@@ -96,6 +96,8 @@ export class RaftLog implements LogReader {
   #isSyncing = false;
   /** The last sync ran in the background, so the syncs of the note, and of new and deleted segments, run there too. */
   #usesBackground = false;
+  /** A removal in the background may fail after the syncs have begun to block again. */
+  #hasFailedRemoval = false;
   /** The pending sync also begins the next segment. */
   #isRotating = false;
   /** The note is synced beside the next background sync. If it began later, that sync would have to wait for it. */
@@ -107,7 +109,10 @@ export class RaftLog implements LogReader {
     this.#segmentSize = options;
     this.#background = new BackgroundSegments({
       ...options,
-      failed: (error) => void (this.#failure ??= error),
+      failed: (error) => {
+        this.#failure ??= error;
+        this.#hasFailedRemoval = true;
+      },
     });
     this.#segments = new Segments(options.disk, segments);
     this.#cache = new EntryCache(options.cacheBytes);
@@ -427,7 +432,8 @@ export class RaftLog implements LogReader {
 
   #assertWritable(): void {
     // The caller may not know yet of a failure in the background.
-    if (this.#failure !== null && this.#usesBackground) throw this.#failure;
+    if (this.#failure !== null && (this.#usesBackground || this.#hasFailedRemoval))
+      throw this.#failure;
     assert(this.#failure === null, "a log that failed is not used again");
   }
 

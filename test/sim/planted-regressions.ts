@@ -20,6 +20,14 @@ export const regressions: readonly Regression[] = [
       "power loss at every operation of taking one in leaves the old state and log, or the new",
   },
   {
+    name: "a failed removal of a log file is taken for a bug",
+    file: "storage/log/raft-log.ts",
+    find: "this.#hasFailedRemoval = true;",
+    replace: "",
+    testFile: "test/storage/log-compaction.seeds.test.ts",
+    testName: "a removal that fails in the background is reported, also after a blocking sync",
+  },
+  {
     name: "a start does not write the vote that it found again",
     file: "storage/directory/hard-state.ts",
     find: "writesCurrent of [false, true]",

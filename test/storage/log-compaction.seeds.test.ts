@@ -27,6 +27,20 @@ test("compaction drops whole segments and nothing behind its mark", () => {
   assert.equal(all(log), entries(log.firstIndex, 300));
 });
 
+test("a removal that fails in the background is reported, also after a blocking sync", async () => {
+  const { disk, log } = filled(300);
+  await new Promise((done) => log.syncInBackground(done));
+  const pending: (() => void)[] = [];
+  disk.inBackground = (sync) => void pending.push(sync);
+  log.compact(index(200));
+  appendSynced(log, [logEntry(301)]);
+  disk.beforeOperation = () => {
+    throw new Error("the disk has failed");
+  };
+  for (const sync of pending) sync();
+  assert.throws(() => log.append([logEntry(302)]), /the disk has failed/);
+});
+
 test("a compacted log opens, is contiguous, and goes on", () => {
   const { disk, log } = filled(300);
   log.compact(index(200));
