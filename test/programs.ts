@@ -299,6 +299,10 @@ const sim: Record<string, Program> = {
     summary: "slow, endless and deadly methods and jobs: --minutes M, --seeds A-B, or --seed N",
     command: ["bun", "test/lab/guard/run.ts"],
   },
+  deadlines: {
+    summary: "expiry under faults and one wrong clock: --minutes M, --seeds A-B, or --seed N",
+    command: ["bun", "test/lab/deadlines/run.ts"],
+  },
   "sick-nodes": {
     summary: "the progress of writes beside one sick node: --seeds A-B, or --seed N",
     command: ["bun", "test/lab/sick-nodes/run.ts"],

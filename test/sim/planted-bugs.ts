@@ -13,6 +13,7 @@ import type { Aim } from "./aims.ts";
 import { plantedArchiveBugs } from "./planted-archive-bugs.ts";
 import { plantedCaseBugs } from "./planted-case-bugs.ts";
 import { plantedClientBugs } from "./planted-client-bugs.ts";
+import { plantedDeadlineBugs } from "./planted-deadline-bugs.ts";
 import { plantedGuardBugs } from "./planted-guard-bugs.ts";
 import { plantedExampleBugs } from "./planted-example-bugs.ts";
 import { plantedHistoryBugs } from "./planted-history-bugs.ts";
@@ -42,6 +43,7 @@ export interface PlantedBug extends SourceChange {
   readonly simulator?:
     | "archive"
     | "client"
+    | "deadlines"
     | "examples"
     | "guard"
     | "keyspaces"
@@ -454,6 +456,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...plantedHistoryBugs,
   ...plantedClientBugs,
   ...plantedJobBugs,
+  ...plantedDeadlineBugs,
   ...plantedKeyspaceBugs,
   ...plantedShardBugs,
   ...plantedExampleBugs,

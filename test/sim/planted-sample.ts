@@ -8,6 +8,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { plantedBug } from "./planted-bugs.ts";
+import { plantedDeadlineBugs } from "./planted-deadline-bugs.ts";
 import { findBug } from "./planting.ts";
 
 const seedsMax = 300;
@@ -37,6 +38,7 @@ export const sample = [
   "sick nodes: a sick leader stays",
   "archive: a feed continues another history of the same term",
   "archive: the next process ignores the spool",
+  ...plantedDeadlineBugs.map(({ name }) => name),
 ].map(plantedBug);
 
 /** The test file of each simulator. One file for all would come close to its deadline. */
@@ -50,6 +52,7 @@ const partOf = {
   shards: "clients",
   examples: "clients",
   guard: "clients",
+  deadlines: "deadlines",
   archive: "clients",
   "sick-nodes": "groups",
 } as const;

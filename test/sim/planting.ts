@@ -27,6 +27,7 @@ const simulators = {
   shards: "test/lab/shards/run.ts",
   guard: "test/lab/guard/run.ts",
   "sick-nodes": "test/lab/sick-nodes/run.ts",
+  deadlines: "test/lab/deadlines/run.ts",
   archive: "test/cmd/archive/sim/run.ts",
   examples: "test/lab/examples/run.ts",
 } as const;
