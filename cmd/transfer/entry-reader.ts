@@ -43,7 +43,7 @@ export class EntryReader {
   readonly #ignored = new Set<string>();
   /** Names of the fields that form the values, if there is no field with the value. */
   readonly #joined = new Set<string>();
-  readonly #counts = { leased: 0, expired: 0, expiring: 0, pastDate: 0, held: 0 };
+  readonly #counts = { leased: 0, expired: 0, expiring: 0, pastDate: 0, held: 0, ended: 0 };
   readonly #repeats = new RepeatedKeys();
   /** The field that has given the first time to live. */
   #ttlName = "";
@@ -70,7 +70,7 @@ export class EntryReader {
 
   /** Remarks on guesses, and on input that was not stored as it was written. */
   notes(): string[] {
-    const { leased, expired, expiring, pastDate, held } = this.#counts;
+    const { leased, expired, expiring, pastDate, held, ended } = this.#counts;
     const [stores, ignored, joined] = [this.#stores, this.#ignored, this.#joined].map(listed);
     const source = stores ? "" : `, because "${this.#ttlName}" is read as the time to live`;
     return [
@@ -85,6 +85,8 @@ export class EntryReader {
         `${counted(expired, "key has expired and was", "keys have expired and were")} skipped`,
       pastDate &&
         `${counted(pastDate, "key is past its date and was", "keys are past their dates and were")} skipped; --hold-dates imports such keys`,
+      ended &&
+        `${counted(ended, "key had no time left at the export and was", "keys had no time left at the export and were")} skipped; to keep such a key, remove its "ttlMs" and "kvExpiresAtMs"`,
       held && `${counted(held, "key has", "keys have")} a time to live in place of a date`,
       leased &&
         `${counted(leased, "key had a lease and has", "keys had leases and have")} no time to live now`,
@@ -128,8 +130,10 @@ export class EntryReader {
     if (isGiven(ttl)) this.#ignored.add("ttl");
     if (this.#options.holdsDates === true) {
       const entry = this.#single(key, value, { ...others, ttlMs: heldTtlMs(ttlMs) });
-      this.#counts.held++;
-      return entry;
+      // An export gives 1 ms to a key whose date has passed.
+      const hasEnded = entry.ttlMs === 1;
+      this.#counts[hasEnded ? "ended" : "held"]++;
+      return hasEnded ? null : entry;
     }
     const entry = this.#single(key, value, others);
     if (expiresAtMs >= this.#options.wallMs()) return { ...entry, expiresAtMs };
@@ -250,7 +254,7 @@ function dateIn(value: unknown): number {
   throw new InputProblem(null, `is wrong: "kvExpiresAtMs" is ${ms}; ${advice}`);
 }
 
-/** A date may be further away than the longest time to live, and a listing shows 0 for a date that has passed. */
+/** A date may be further away than the longest time to live. */
 function heldTtlMs(ttlMs: unknown): number {
   if (isGiven(ttlMs)) return Math.min(ttlMsMax, millisecondsIn("ttlMs", ttlMs) || 1);
   throw new InputProblem(null, 'has a date, but no "ttlMs"; add it, or leave out --hold-dates');

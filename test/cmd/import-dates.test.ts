@@ -35,6 +35,12 @@ test("--hold-dates uses the time to live, at most the longest one", async () => 
   });
 });
 
+test("--hold-dates does not count a key without time left as imported", async () => {
+  const { keys, notes } = await deadlinesIn(line("a", pastMs, 1), true);
+  assert.equal(keys, []);
+  assert.match(notes.join(), /^1 key had no time left .* remove its "ttlMs" and "kvExpiresAtMs"$/);
+});
+
 test("CSV and a listing keep a date too", async () => {
   const rows = [
     { key: "a", value: "v", ttlMs: 9, expiresAtMs: futureMs },
