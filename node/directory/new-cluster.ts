@@ -28,7 +28,8 @@ import { groupIn, type DiskPlace } from "./group-directory.ts";
 import { drawIncarnation } from "./node-directory.ts";
 
 /** The last entry of the standby's group 0, and its other groups that have data. */
-export type Promotion = Required<Pick<Identity, "promotedAt" | "promotedGroups">>;
+export type Promotion = Required<Pick<Identity, "promotedAt" | "promotedGroups">> &
+  Pick<Identity, "holdsDates">;
 
 /** `path` is the directory of the node. No process may use its files. */
 export interface SurvivorOptions extends DiskPlace {
@@ -47,7 +48,7 @@ export function becomeCluster(options: SurvivorOptions): Identity {
   const isNew = identity.formerOwner === undefined;
   const incarnation = isNew ? drawIncarnation() : identity.incarnation;
   const promotedFrom = identity.standby === undefined ? identity.promotedFrom : former;
-  const { promotedAt, promotedGroups } = options.promotion ?? identity;
+  const { promotedAt, promotedGroups, holdsDates = false } = options.promotion ?? identity;
   const { id, raft, http } = own;
   const member: Member = { id, raft, http, role: "voter", incarnation };
   const clusterId = clusterIdOf([member]);
@@ -60,11 +61,16 @@ export function becomeCluster(options: SurvivorOptions): Identity {
     ...(promotedAt !== undefined && { promotedAt }),
     ...(identity.asksForTokens === true && { asksForTokens: true }),
   };
-  writeIdentity(disk, path, { ...made, formerOwner, ...(promotedGroups && { promotedGroups }) });
+  writeIdentity(disk, path, {
+    ...made,
+    formerOwner,
+    ...(promotedGroups && { promotedGroups }),
+    ...(holdsDates && { holdsDates }),
+  });
   const shards = (promotedGroups ?? []).flatMap(
-    (group) => promotedShard(options, made, group) ?? [],
+    (group) => promotedShard(options, { ...made, holdsDates }, group) ?? [],
   );
-  const first = { members: configuration([member]), wallMs: systemClock.wallMs() };
+  const first = { members: configuration([member]), wallMs: systemClock.wallMs(), holdsDates };
   recoverGroup({ ...groupIn(options, { ...made, formerOwner }), ...first }, (catalog) =>
     promotedGroups === undefined ? catalog : withPromotedShards(catalog, shards, clusterId),
   );
@@ -81,7 +87,7 @@ interface PromotedShard {
 /** Null if the replica is damaged. Its shard is then missing, and the promotion continues. */
 function promotedShard(place: DiskPlace, node: Identity, group: number): PromotedShard | null {
   const { disk } = place;
-  const { nodeId, clusterId, promotedFrom = null } = node;
+  const { nodeId, clusterId, promotedFrom = null, holdsDates } = node;
   const path = groupDirectory(place.path, group);
   const old = readReplica(disk, path, nodeId);
   if (old.kind === "damaged") return null;
@@ -92,7 +98,7 @@ function promotedShard(place: DiskPlace, node: Identity, group: number): Promote
   const formerOwner = groupIn(place, { ...old, clusterId: promotedFrom }).owner;
   try {
     const files = groupIn(place, { ...made, formerOwner }, group);
-    const start = recoverGroup({ ...files, members, wallMs: systemClock.wallMs() });
+    const start = recoverGroup({ ...files, members, wallMs: systemClock.wallMs(), holdsDates });
     writeIdentity(disk, path, made);
     return { group, founder, start };
   } catch (error) {

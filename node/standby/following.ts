@@ -17,6 +17,7 @@ import { FollowedShards, keyspacesWithout } from "../../server/features/standby/
 import { keptCopyWarning } from "../../server/features/standby/kept-copies.ts";
 import { lagWarning, progressOf, shardWarning } from "../../server/features/standby/progress.ts";
 import { SendRate } from "../../server/features/standby/send-rate.ts";
+import { SourceClock } from "../../server/features/standby/source-clock.ts";
 import { Standby } from "../../server/features/standby/standby.ts";
 import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts";
 import { defaultKeyspace, type Shard } from "../../server/state/catalog/catalog.ts";
@@ -73,6 +74,10 @@ const unexposed =
   "the source has no tokens, and only its own machine reaches it: this node is on a network, so it refuses requests until " +
   "the source has a token (kv token create); --open accepts requests without one";
 
+const heldWarning = (keyspaces: readonly string[]): string =>
+  `the clock of this node was ahead of its source, so the keys of ${keyspaces.join(", ")} do not expire at their dates; ` +
+  "check the clock, and then run kv dates resume --keyspace NAME";
+
 /** The token for the source. Its file is read again, so that the token can be replaced while the node runs. */
 function currentToken(): string | null {
   try {
@@ -97,12 +102,15 @@ export class Following implements StandbyPort {
   #shards: FollowedShards | null = null;
   #isActive = false;
   readonly #pace: SendRate;
+  readonly #sourceClock: SourceClock;
 
   constructor(options: FollowingOptions) {
     const { config, directory } = options;
     this.#options = options;
     this.#pace = new SendRate(options.clock, null);
+    this.#sourceClock = new SourceClock(options.clock, (text) => options.log.warn(text));
     this.#source = new HttpSource({
+      sourceClock: this.#sourceClock,
       name: `standby-${config.nodeId}`,
       token: currentToken,
       directory: () => directory()?.identity.incarnation ?? null,
@@ -169,7 +177,7 @@ export class Following implements StandbyPort {
       (name) => name !== defaultKeyspace && table.find(name) === null,
     );
     return [
-      ...(ofDefault === null ? [] : [ofDefault]),
+      ...[ofDefault, this.#sourceClock.warning].filter((text) => text !== null),
       ...unknown.map(
         (name) => `--follow-keyspaces names ${name}, but the source has no such keyspace`,
       ),
@@ -443,12 +451,19 @@ export class Following implements StandbyPort {
       return conflict(detail);
     }
     const revision = replica.appliedIndex;
-    const warning = lack?.mayLose
+    const loss = lack?.mayLose
       ? `${lack.text}; stop the source, and keep its data directories`
       : lagWarning(standby.status.sourceIndex - log.lastIndex, shards.infos);
     const { messageWarning } = shards;
-    if (messageWarning !== null) this.#options.log.warn(messageWarning);
-    const promotion = { promotedAt: log.lastIndex, promotedGroups: shards.release() };
+    const holdsDates = this.#sourceClock.side === "ahead of";
+    const dated = [
+      ...(replica.expiryState.dates === "none" ? [] : [defaultKeyspace]),
+      ...shards.dated,
+    ];
+    const hold = holdsDates && dated.length > 0 ? heldWarning(dated) : null;
+    for (const text of [messageWarning, hold]) if (text !== null) this.#options.log.warn(text);
+    const warning = [loss, hold].filter((text) => text !== null).join("; ");
+    const promotion = { promotedAt: log.lastIndex, promotedGroups: shards.release(), holdsDates };
     this.close();
     const { nodeId, plan } = this.#options.config;
     const own = must(
@@ -464,7 +479,7 @@ export class Following implements StandbyPort {
       revision,
       ...(missingKeyspaces.length > 0 && { missingKeyspaces }),
       ...(messageWarning !== null && { messageWarning }),
-      ...(warning !== null && { warning }),
+      ...(warning !== "" && { warning }),
     };
   }
 

@@ -11,6 +11,7 @@ import type {
   SourceStream,
   WantedCopy,
 } from "../../server/features/standby/source.ts";
+import type { SourceClock } from "../../server/features/standby/source-clock.ts";
 import type { Shard } from "../../server/state/catalog/catalog.ts";
 import type { MemberInfo } from "../../server/store/cluster.ts";
 import { standbyDirectoryHeader, type SourceInfo } from "../../server/store/standby.ts";
@@ -32,6 +33,8 @@ export interface HttpSourceOptions {
   readonly refused: () => void;
   /** Returns an access token, or null. It is read for each connection, because it may be replaced. */
   readonly token: () => string | null;
+  /** Default: the clocks are not compared. */
+  readonly sourceClock?: SourceClock;
 }
 
 const connectMs = 3_000;
@@ -129,6 +132,7 @@ export class HttpSource implements Source {
     query = "",
     waitMs = answerMs,
   ): Promise<FormedSource | SourceProblem> {
+    const toldTime = this.#options.sourceClock?.asking();
     const given = await this.#get(address, `/v1/log${query}`, AbortSignal.timeout(waitMs));
     if (!given.ok) {
       const isAlive = given.code !== null && !isOther(given.code);
@@ -151,6 +155,7 @@ export class HttpSource implements Source {
       if (info.group !== this.#shard?.group)
         return problem("has replaced this shard by a restored one");
       this.#through = directories;
+      if (this.#shard === null && typeof info.atMs === "number") toldTime?.(info.atMs);
       // While the source changes to HTTPS, the nodes that answer for its shards disagree.
       if (this.#shard === null) this.#options.toldHttps(https);
       return {

@@ -53,6 +53,10 @@ export const sourceJson = openObject({
     natural,
     "Of a shard: its group. A shard that is restored gets another one.",
   ),
+  atMs: optionalField(
+    v.number(),
+    "With the parameter `newest`: the agreed time of day, if it is known.",
+  ),
   state: optionalField(sourceStateJson, "With the parameter `state` and the right `admin`."),
   origin: v.nullable(v.looseObject({})),
   members: v.optional(v.array(v.unknown())),
@@ -206,7 +210,7 @@ export const promotedJson = v.object({
   messageWarning,
   warning: optionalField(
     v.string(),
-    "The source has, or may have, entries that the new cluster lacks.",
+    "The source has, or may have, entries that the new cluster lacks. Or dates are held, because the clock was ahead.",
   ),
 });
 export type Promoted = ValueOf<typeof promotedJson>;

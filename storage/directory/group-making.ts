@@ -217,10 +217,8 @@ function* beginSeed(files: SeedFiles, options: SeedPlace): MakingSteps {
 
 /** A state without the feature `deadlines` has no dates. It gets no hold, because its version could not end one. */
 function beginDeadlines(machine: StateMachine, { holdsDates, onDeadlines }: DeadlineOptions): void {
-  if (holdsDates === true && isActive(machine.applied.configuration, "deadlines")) {
-    const hold = encodeCommand(transactionOf([], { op: "holdDates" }));
-    machine.apply(nextEntry(machine, hold, machineNumbers.keys));
-  }
+  if (holdsDates === true && isActive(machine.applied.configuration, "deadlines"))
+    machine.apply(holdEntry(machine));
   onDeadlines?.(
     machine.readRows((rows) => {
       const { next, nextDate } = rows.deadlines;
@@ -308,6 +306,9 @@ function nextEntry(machine: StateMachine, command: Uint8Array, number: MachineNu
   return { index: index(appliedIndex + 1), term: appliedTerm, timeMs, kind: "command", data };
 }
 
+const holdEntry = (machine: StateMachine): LogEntry =>
+  nextEntry(machine, encodeCommand(transactionOf([], { op: "holdDates" })), machineNumbers.keys);
+
 type CatalogChange = (before: Catalog) => Catalog;
 
 /**
@@ -315,7 +316,7 @@ type CatalogChange = (before: Catalog) => Catalog;
  * committed, and their features stay in force. If this is interrupted, it can be run again. Returns the new beginning.
  */
 export function recoverGroup(
-  options: NewClusterOptions,
+  options: NewClusterOptions & Pick<DeadlineOptions, "holdsDates">,
   change: CatalogChange = (catalog) => catalog,
 ): ShardStart {
   const { directory, group, wallMs } = options;
@@ -323,14 +324,16 @@ export function recoverGroup(
     const { machine, log, note } = files;
     files.members.save(options.members);
     for (const _ of applyRest(options, files));
-    const entry = catalogEntry(machine, change);
-    if (entry !== null) {
+    const commit = (entry: LogEntry | null): void => {
+      if (entry === null) return;
       // The entry is written first, because a state that is ahead of its log counts as damaged.
       if (log.append([entry]) === "full")
         throw new DiskError(directory, "write", "ENOSPC", "no space for an entry");
       log.sync();
       machine.apply(entry);
-    }
+    };
+    commit(catalogEntry(machine, change));
+    if (options.holdsDates === true && machine.nextDateMs !== null) commit(holdEntry(machine));
     const { appliedIndex: last, appliedTimeMs: timeMs, configuration: newest } = machine.applied;
     const features = newest?.features ?? [];
     const at =

@@ -29,6 +29,8 @@ export interface Identity {
   readonly promotedAt?: number;
   /** Set only while a promotion is under way: the groups whose replicas become part of the new cluster. */
   readonly promotedGroups?: readonly number[];
+  /** Set only while a promotion is under way: each group with dated keys gets a hold. */
+  readonly holdsDates?: boolean;
 }
 
 /** The settings of a standby that last beyond a restart. */
@@ -86,6 +88,7 @@ function encodeIdentity(identity: Identity): Uint8Array {
     promotedFrom: identity.promotedFrom,
     promotedAt: identity.promotedAt,
     promotedGroups: identity.promotedGroups,
+    holdsDates: identity.holdsDates,
     asksForTokens: identity.asksForTokens,
   });
   return new TextEncoder().encode(withChecksum(text));
@@ -135,6 +138,7 @@ function identityOf(value: unknown): Identity | null {
     ...(typeof promotedFrom === "string" && { promotedFrom }),
     ...(typeof promotedAt === "number" && { promotedAt }),
     ...(Array.isArray(promotedGroups) && { promotedGroups }),
+    ...(found["holdsDates"] === true && { holdsDates: true }),
   };
 }
 

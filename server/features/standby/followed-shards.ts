@@ -149,6 +149,15 @@ export class FollowedShards {
     return keyspacesWithout(this.#options.table, (shard) => this.#isComplete(shard));
   }
 
+  /** The keyspaces that have keys with a date. */
+  get dated(): string[] {
+    const { replicas, table } = this.#options;
+    return keyspacesWithout(
+      table,
+      ({ group }) => (replicas.at(group)?.offered?.replica.expiryState.dates ?? "none") === "none",
+    );
+  }
+
   /** The warning that a promotion can lose or double messages between shards. Null if no keyspace with several shards has a directory here. */
   get messageWarning(): string | null {
     const { directories, isCatalogCurrent, table } = this.#options;

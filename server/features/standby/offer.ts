@@ -131,7 +131,13 @@ export class Offer extends Followers implements SourcePort {
     if (!replica) return { ok: true, source: { ...common, revision: index(0), members: [] } };
     if (isNewest && !(await whenCurrent(replica)).ok) return noLeader;
     const members = memberInfos(replica.configurations.committed);
-    const source = { ...common, revision: replica.appliedIndex, members };
+    const atMs = isNewest ? replica.conditions.timeOfDayMs() : null;
+    const source = {
+      ...common,
+      revision: replica.appliedIndex,
+      members,
+      ...(atMs !== null && { atMs }),
+    };
     if (!withState) return { ok: true, source };
     const state = sourceStateOf(replica, this.#options.catalog?.() ?? null, {
       clusterId: common.clusterId,
