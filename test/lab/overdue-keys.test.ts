@@ -91,6 +91,12 @@ for (const role of ["leader", "follower"]) {
     }));
 }
 
+test("an update and a get of a dot key, which read a range of one key, find it missing", () =>
+  behindBacklog(putEach("code ."), async (lab) => {
+    assert.is(await lab.kv.update("code", () => undefined), undefined);
+    assert.is(await lab.kv.get("."), undefined);
+  }));
+
 test("the history has the expiry before the write that has named the key", () =>
   behindBacklog(putEach("n"), async (lab, cluster) => {
     await lab.kv.incr("n");

@@ -358,9 +358,9 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
     name: "listings: a local one is of what its node had before it was asked to wait",
     aim: "pages",
     file: ranges,
-    find: "const ready = await this.#options.read(nothing, recency);",
+    find: "const ready = await this.#options.read(first, recency);",
     replace:
-      "const { minRevision: __, ...now } = recency;\n    const ready = await this.#options.read(nothing, now);",
+      "const { minRevision: __, ...now } = recency;\n    const ready = await this.#options.read(first, now);",
   },
   {
     name: "leases: one that is revoked by whoever leaves a queue keeps its keys",

@@ -11,7 +11,8 @@
 
 import { Buffer } from "node:buffer";
 import type { ListQuery, Query, QueryResult } from "../../state/commands/command.ts";
-import { compareKeys, type KeyRange } from "../../state/commands/key-range.ts";
+import { afterKey, compareKeys, type KeyRange } from "../../state/commands/key-range.ts";
+import { transactionOf } from "../../state/commands/transaction.ts";
 import type { Row } from "../../state/commands/row.ts";
 import { placeBefore } from "../../state/keys/page-place.ts";
 import type { Limits } from "../../limits.ts";
@@ -72,6 +73,12 @@ const abortedRead: Failure = { ok: false, code: "timeout", detail: "the client h
 /** A query that reads nothing: no key has a NUL. */
 const nothing: Query = { type: "get", key: "\0" };
 
+/** A range of one key names that key, so an overdue row is deleted first. `update` of every released client reads such a range. */
+function firstQueryOf({ start, end }: KeyRange, { revision }: ReadOptions): Query {
+  if (end !== afterKey(start) || revision !== undefined) return nothing;
+  return { type: "transaction", reads: transactionOf([], { op: "revision", key: start }) };
+}
+
 export class RangeReads {
   readonly #options: RangeReadsOptions;
   readonly #slots: Semaphore;
@@ -93,8 +100,11 @@ export class RangeReads {
     const groups = delimiter === undefined ? null : { prefix, delimiter };
     const shape = { after, reverse, limit, keysOnly, bytesMax, groups };
     const query = { type: "list", range: rangeOf(options), ...shape } as const;
-    return this.#inSlot(options, (local) =>
-      this.#list(query, { ...local, ...(signal && { signal }), ...(earlyEnd && { earlyEnd }) }),
+    return this.#inSlot(
+      options,
+      (local) =>
+        this.#list(query, { ...local, ...(signal && { signal }), ...(earlyEnd && { earlyEnd }) }),
+      firstQueryOf(query.range, options),
     );
   }
 
@@ -178,13 +188,14 @@ export class RangeReads {
   async #inSlot<T extends Result<ReadMeta>>(
     options: ReadOptions,
     run: (local: ReadOptions) => Promise<T>,
+    first: Query = nothing,
   ): Promise<T | Failure> {
     const { revision, ...recency } = options;
     // This node may not have the revision yet. A linearizable read brings it up to date, and a local read waits for it.
     if (revision !== undefined && options.level === "local") {
       recency.minRevision = Math.max(revision, options.minRevision ?? 0);
     }
-    const ready = await this.#options.read(nothing, recency);
+    const ready = await this.#options.read(first, recency);
     if (!ready.ok) return ready;
     const { clock } = this.#options;
     const arrivedMs = clock.monotonicMs();
