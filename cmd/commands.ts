@@ -14,6 +14,7 @@ import type { Subcommand, Subcommands } from "./command-line/subcommand.ts";
 import { completionCommand } from "./completion.ts";
 import { operatorCommands } from "./operator-commands.ts";
 import { helpCommand } from "./help.ts";
+import { licensesCommand } from "./licenses.ts";
 import { callCommand } from "./requests/call.ts";
 import { requestCommands } from "./requests/client-commands.ts";
 import { healthCommand } from "./requests/health.ts";
@@ -39,6 +40,7 @@ const declared: readonly Subcommand[] = [
   certCommand,
   secretCommand,
   completionCommand,
+  licensesCommand,
   helpCommand,
 ];
 

@@ -6,7 +6,7 @@ WORKDIR /source
 COPY package.json package-lock.json ./
 COPY scripts/ready.js scripts/build-inputs.js scripts/
 RUN npm run ready
-COPY tsconfig.json bunfig.toml ./
+COPY LICENSE tsconfig.json bunfig.toml ./
 COPY scripts scripts
 COPY client client
 COPY cmd cmd

@@ -35,8 +35,11 @@ function unneededOfSqlite(): string[] {
 const excluded = [...installed().filter((path) => !needed.has(path)), ...unneededOfSqlite()];
 // Deno has no flag that defines a constant.
 const directory = mkdtempSync(".build-");
-const preload = `./${directory}/commit.js`;
-writeFileSync(preload, `${commitGlobal} = ${JSON.stringify(gitCommitOf("."))};\n`);
+const preload = `./${directory}/constants.js`;
+writeFileSync(
+  preload,
+  `${commitGlobal} = ${JSON.stringify(gitCommitOf("."))};\nglobalThis.kvEmbeddedRuntime = "deno";\n`,
+);
 const result = spawnSync(
   "node_modules/.bin/deno",
   [

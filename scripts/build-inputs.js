@@ -22,6 +22,7 @@ export const bundledPackages = [
 
 /** The folders and files that `package.ts` reads, besides `package.json`. */
 export const packageSources = [
+  "LICENSE",
   "client",
   "cmd",
   "console",

@@ -26,13 +26,30 @@ export function bundledFolders(): Set<string> {
   return homes;
 }
 
+export const sectionBreak = `\n${"-".repeat(80)}\n\n`;
+
+/** These packages have their notices only in the first comment of source files. */
+const noticesInSource: Readonly<Record<string, readonly string[]>> = {
+  "@bufbuild/protobuf": ["dist/esm/index.js", "dist/esm/wire/varint.js"],
+};
+
+const firstComment = (source: string): string =>
+  (/^(?:\/\/.*\n)+/.exec(source)?.[0] ?? "").replaceAll(/^\/\/ ?/gm, "").trim();
+
+function licenseTextOf(home: string, name: string): string {
+  const read = (file: string): string => readFileSync(`${home}/${file}`, "utf8").trim();
+  const files = readdirSync(home).filter((file) => /^(?:licen[cs]e|notice)/i.test(file));
+  const notices = (noticesInSource[name] ?? []).map(read).map(firstComment);
+  const texts = [...files.sort().map(read), ...notices];
+  return texts.join("\n\n") || "These packages name their license, and have no file with its text.";
+}
+
 /** Each text of a license stands once, after the packages that have it. */
 export function bundledLicenses(): string {
   const packagesByText = new Map<string, string[]>();
   for (const home of [...bundledFolders()].sort()) {
     const { license, name, version } = manifestOf(home);
-    const files = readdirSync(home).filter((file) => /^(?:licen[cs]e|notice)/i.test(file));
-    const text = files.map((file) => readFileSync(`${home}/${file}`, "utf8").trim()).join("\n\n");
+    const text = licenseTextOf(home, name);
     packagesByText.set(text, [
       ...(packagesByText.get(text) ?? []),
       `${name} ${version}: ${license}`,
@@ -42,5 +59,5 @@ export function bundledLicenses(): string {
     packagesByText,
     ([text, names]) => `${names.join("\n")}\n\n${text}\n`,
   );
-  return sections.join(`\n${"-".repeat(80)}\n\n`);
+  return sections.join(sectionBreak);
 }

@@ -5,8 +5,9 @@
  */
 
 import { createHash } from "node:crypto";
-import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { brotliCompressSync } from "node:zlib";
+import { writeModule } from "./built-module.ts";
 
 const target = "console/page.js";
 
@@ -73,9 +74,4 @@ const html = readFileSync("console/page.html", "utf8")
 const packed = brotliCompressSync(html).toString("base64");
 const fields = { packed, policy: policyOf(js, css), tag: digestOf(html).slice(0, 16) };
 const module = `/** Made by scripts/console.ts. */\nexport const consolePage = ${JSON.stringify(fields)};\n`;
-// Another process may read the module now, so it is replaced as a whole, and only if it differs.
-if (!existsSync(target) || readFileSync(target, "utf8") !== module) {
-  const temporary = `${target}.${process.pid}`;
-  writeFileSync(temporary, module);
-  renameSync(temporary, target);
-}
+writeModule(target, module);

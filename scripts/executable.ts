@@ -58,6 +58,7 @@ export function buildExecutable(file: string, options: BuildOptions = {}): strin
         "--splitting",
         "--sourcemap=inline",
         commitFlag(),
+        '--define=globalThis.kvEmbeddedRuntime="bun"',
         ...ignoredFiles.map((kind) => `--no-compile-autoload-${kind}`),
         "--compile-exec-argv=--smol",
         "--outfile",

@@ -225,8 +225,9 @@ function build(): void {
   const text = readFileSync(manifestPath, "utf8");
   const source = JSON.parse(text) as SourceManifest;
   rmSync("dist", { recursive: true, force: true });
-  // The program contains the console. In a package that is installed from a git URL, nothing has built it before.
+  // The program contains the console and the license texts. In an install from a git URL, nothing has built them before.
   run("bun", ["scripts/console.ts"]);
+  run("bun", ["scripts/licenses.ts"]);
   buildClient("import", nodeDeclarations());
   buildClient("require");
   buildProgram();

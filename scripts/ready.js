@@ -1,6 +1,6 @@
 /**
- * Prepares a checkout for every other script: installs the tools if the lock file has changed, and builds the console.
- * This is JavaScript, because any version of Node.js may run it, in any shell.
+ * Prepares a checkout for every other script: installs the tools if the lock file has changed, and builds the console
+ * and the license texts. This is JavaScript, because any version of Node.js may run it, in any shell.
  */
 
 import { spawnSync } from "node:child_process";
@@ -35,4 +35,5 @@ if (!existsSync(mark) || statSync(mark).mtimeMs <= statSync("package-lock.json")
 // The image of `deploy/Dockerfile` installs the tools before it has the source.
 if (existsSync("console")) {
   requireSuccess(spawnSync(installedBun, ["scripts/console.ts"], { stdio: "inherit" }));
+  requireSuccess(spawnSync(installedBun, ["scripts/licenses.ts"], { stdio: "inherit" }));
 }

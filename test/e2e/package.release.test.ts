@@ -76,6 +76,13 @@ scenario(
   },
 );
 
+scenario("the installed program prints its licenses, without a runtime", async (scope) => {
+  const command = ["node", "node_modules/.bin/kv", "licenses"];
+  const printed = await mustRun(scope, installed().project, command);
+  assert.ok(printed.startsWith("kv: MIT\n") && printed.includes("\nhono "));
+  assert.not.ok(printed.includes("JavaScriptCore"));
+});
+
 /** `KvError` comes from another copy of the client than the error. */
 const embedding = `
 import { startNode } from "kv/node";

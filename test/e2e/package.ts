@@ -13,8 +13,8 @@ import { inTime } from "./wait.ts";
 /** What the package is made from. */
 const sourceNames = [
   ...packageSources,
-  ...[".gitignore", "docs", "LICENSE", "README.md", "package.json", "package-lock.json"],
-  ...["CHANGELOG.md", "CONTRIBUTING.md"],
+  ...[".gitignore", "docs", "README.md", "package.json", "package-lock.json"],
+  ...["CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"],
 ];
 
 /** The development tools that build the package, and the packages that become a part of it. */

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { packageSources } from "../../scripts/build-inputs.js";
 import { root } from "../e2e/executable.ts";
 
 const textOf = (path: string): string => readFileSync(join(root, path), "utf8");
@@ -57,6 +58,16 @@ test("one service of the compose file builds the image", () => {
   const [common = "", services = ""] = textOf("deploy/compose.yaml").split(/^services:$/m);
   assert.not.match(common, /build:/);
   assert.is(services.match(/build:/g)?.length, 1);
+});
+
+test("the build of the image copies the sources of the program, and the license", () => {
+  const lines = textOf("deploy/Dockerfile").match(/^COPY .*/gm) ?? [];
+  const copied = lines.flatMap((line) => line.split(" ").slice(1, -1));
+  // Only the package has `kv/testing`.
+  assert.equal(
+    packageSources.filter((name) => !copied.includes(name)),
+    ["lab"],
+  );
 });
 
 test("the manifest for Kubernetes hides the secret from other users", () => {

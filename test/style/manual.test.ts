@@ -14,7 +14,10 @@ const readmeLinesMax = 200;
 
 const pages = manualPages();
 /** The changelog has names that are gone, so only the tests of links read these pages. */
-const linkedPages = [...pages, ...["CHANGELOG.md", "CONTRIBUTING.md"].map((path) => pageAt(path))];
+const linkedPages = [
+  ...pages,
+  ...["CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"].map((path) => pageAt(path)),
+];
 
 /** The ids that GitHub gives to headings. */
 function anchorsOf({ text }: ManualPage): Set<string> {

@@ -28,7 +28,7 @@ const leftOut = new Set([
   // The output of these commands depends on the node, the clock, chance, or earlier programs.
   ...["status", "health", "trace", "series get", "token list", "cert", "secret"],
   // These commands print text for people, which grows with each version.
-  ...["help", "completion"],
+  ...["help", "completion", "licenses"],
 ]);
 
 /** These flags name files with certificates or secrets. The node of a run has none. */

@@ -1,0 +1,18 @@
+/**
+ * Writes the texts of `kv licenses` as a module, which every form of the program loads in one way. The texts of the
+ * runtimes are copies in `scripts/licenses`, because the packages of the runtimes lack most of them.
+ */
+
+import { readFileSync } from "node:fs";
+import { writeModule } from "./built-module.ts";
+import { bundledLicenses, sectionBreak } from "./bundled.ts";
+
+const texts = {
+  program: `kv: MIT\n\n${readFileSync("LICENSE", "utf8")}${sectionBreak}${bundledLicenses()}`,
+  bun: sectionBreak + readFileSync("scripts/licenses/bun.txt", "utf8"),
+  deno: sectionBreak + readFileSync("scripts/licenses/deno.txt", "utf8"),
+};
+writeModule(
+  "cmd/license-texts.js",
+  `/** Made by scripts/licenses.ts. */\nexport const licenseTexts = ${JSON.stringify(texts)};\n`,
+);
