@@ -1,0 +1,90 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  tests:
+    if: github.event_name != 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [1, 2, 3, 4]
+    # .ci/run installs packages of Debian. Tests of faults need root, mounts, loop devices and ptrace.
+    # Some tests keep their data in /dev/shm, which comes from the host with the loop devices.
+    container:
+      image: node:24-bookworm
+      options: --privileged --init --volume /dev:/dev
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # Tests build the released versions from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Let git read the checkout, which another user owns
+        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
+      - name: Install micromamba, with which .ci/run installs SeaweedFS
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: .ci/run --part ${{ matrix.part }}/${{ strategy.job-total }}
+
+  # The seeds of .ci/run are fixed. Each of these commands draws new ones.
+  new-seeds:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        command:
+          - sim -- nodes --minutes 20
+          - sim -- client --minutes 10
+          - sim -- keyspaces --minutes 10
+          - sim -- shards --minutes 10
+          - sim -- standby --minutes 10
+          - sim -- standby-keyspaces --minutes 10
+          - sim -- recovery --minutes 10
+          - sim -- repair --minutes 10
+          - sim -- guard --minutes 10
+          - sim -- deadlines --minutes 10
+          - sim -- archive --minutes 10
+          - fuzz -- --minutes 20
+          - soak -- faults --minutes 20
+          - soak -- keyspaces --minutes 20
+          - soak -- releases
+    container:
+      image: node:24-bookworm
+      options: --privileged --init --volume /dev:/dev
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Let git read the checkout, which another user owns
+        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Install the programs that cause faults
+        if: startsWith(matrix.command, 'soak')
+        run: |
+          apt-get update -qq
+          apt-get install -qq --no-install-recommends e2fsprogs faketime mount procps strace
+      - run: npm run ${{ matrix.command }}
