@@ -45,6 +45,7 @@ import type {
   StateMachine,
 } from "../../server/state/keys/port.ts";
 import { closeQuietly } from "../disk/closing-on-error.ts";
+import { deferringSyncs } from "../disk/deferred-syncs.ts";
 import { DiskError } from "../disk/disk.ts";
 import type { SqliteDriver } from "../sqlite/port.ts";
 import { KeyValueStore, StateDamaged } from "../state/key-value-store.ts";
@@ -348,10 +349,15 @@ export function recoverGroup(
   });
 }
 
-/** Creates the files of a founder of a shard. They are equal on all founders. */
+/**
+ * Creates the files of a founder of a shard. They are equal on all founders, and durable when this returns. If this is
+ * interrupted, the caller must discard the files.
+ */
 export function foundGroup(options: Omit<NewClusterOptions, "wallMs">, start: ShardStart): void {
-  createGroup(options);
-  using(options, (files) => beginLogAfter(files, foundingEntry(options, start)));
+  deferringSyncs(options.disk, (disk) => {
+    createGroup({ ...options, disk });
+    using({ ...options, disk }, (files) => beginLogAfter(files, foundingEntry(options, start)));
+  });
 }
 
 export const foundingEntry = (

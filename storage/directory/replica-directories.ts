@@ -1,6 +1,20 @@
 /**
  * The directories `group-G` of the replicas on one node. Each has an `identity` of its own, which is written first without a
  * cluster, and again after the files of the group. So a crash leaves a directory that is either empty or complete.
+ *
+ * The syncs of a founder of a shard, until it runs:
+ *
+ * | syncs | of | reason |
+ * |---|---|---|
+ * | 3 | the first identity, its directory, the parent | the catalog will name this incarnation |
+ * | 14 | the new database | SQLite orders its own writes, and the simulated disk cannot test another order |
+ * | 5 | `hard-state`, `synced`, the segment, both directories | the second identity says that they are complete |
+ * | 2 | the second identity and its name | `form` would otherwise delete votes and entries after a power loss |
+ * | 8 | the files again, when they are opened | every start assumes that a process has ended before its syncs |
+ * | 2 | `members` and its name | a repair of the state needs the members |
+ *
+ * Nothing relies on the files before the second identity, so `foundGroup` defers its syncs. A replica that joins later, and
+ * group 0 of a new node, create each file in one step, so deferring would save them only one sync.
  */
 
 import type { ReplicaDirectories, ReplicaDirectory, ReplicaForming } from "../../server/ports.ts";

@@ -6,20 +6,12 @@ import type { Disk, DiskFile } from "./disk.ts";
 export function closingOnError<T>(disk: Disk, run: (disk: Disk) => T): T {
   let opened: DiskFile[] | null = [];
   const watched: Disk = {
+    ...forwardingTo(disk),
     open(path, mode) {
       const file = disk.open(path, mode);
       opened?.push(file);
       return file;
     },
-    exists: (path) => disk.exists(path),
-    list: (path) => disk.list(path),
-    makeDirectory: (path) => disk.makeDirectory(path),
-    rename: (from, to) => disk.rename(from, to),
-    remove: (path) => disk.remove(path),
-    removeLarge: (path) => disk.removeLarge(path),
-    syncDirectory: (path) => disk.syncDirectory(path),
-    syncDirectoryInBackground: (path, done) => disk.syncDirectoryInBackground(path, done),
-    space: (path) => disk.space(path),
   };
   try {
     return run(watched);
@@ -30,6 +22,20 @@ export function closingOnError<T>(disk: Disk, run: (disk: Disk) => T): T {
     opened = null;
   }
 }
+
+/** The methods of `disk` in a plain object, so that the caller can replace some. */
+export const forwardingTo = (disk: Disk): Disk => ({
+  open: (path, mode) => disk.open(path, mode),
+  exists: (path) => disk.exists(path),
+  list: (path) => disk.list(path),
+  makeDirectory: (path) => disk.makeDirectory(path),
+  rename: (from, to) => disk.rename(from, to),
+  remove: (path) => disk.remove(path),
+  removeLarge: (path) => disk.removeLarge(path),
+  syncDirectory: (path) => disk.syncDirectory(path),
+  syncDirectoryInBackground: (path, done) => disk.syncDirectoryInBackground(path, done),
+  space: (path) => disk.space(path),
+});
 
 /** Closes each part after an error. Some of them may be in an invalid state. */
 export function closeQuietly(parts: readonly { close(): void }[]): void {

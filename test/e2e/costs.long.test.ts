@@ -10,6 +10,7 @@ import { AwaitedConnection } from "../bench/http-connection.ts";
 import { skipped } from "../harness/skipped.ts";
 import { Cluster, type ClusterNode } from "./cluster.ts";
 import { Tracing, whyNoInjection } from "./injection.ts";
+import { createKeyspaceAt } from "./keyspaces.ts";
 import { watchMachine } from "./machine-stalls.ts";
 import { scenario } from "./scope.ts";
 import { until } from "./wait.ts";
@@ -129,5 +130,23 @@ scenario("system calls per put on the leader and on a follower", async (scope) =
     assertWithin("follower", countsOf(ofFollower?.text ?? "", follower), seconds);
   });
 });
+
+scenario(
+  "syncs until the files of a new replica are complete, with SQLite's own",
+  async (scope) => {
+    const why = whyNoInjection();
+    if (why !== null) return skipped(why);
+    const node = (await Cluster.start(scope, { size: 1 })).node(1);
+    const tracing = await Tracing.attach(scope, node, ["-y", "-e", "trace=fsync,fdatasync"]);
+    await createKeyspaceAt(node, { name: "mail", replicas: 1 });
+    const paths = await until("the identity names the cluster", 15_000, () => {
+      const synced: string[] = tracing.text.match(/group-1\b[^>]*/g) ?? [];
+      const end = synced.indexOf("group-1/identity.new");
+      return end < 0 ? null : synced.slice(0, end);
+    });
+    await tracing.detach();
+    assert.ok(paths.length <= 21, `${paths.length} syncs: ${paths.join(" ")}`);
+  },
+);
 
 test.run();
