@@ -1,0 +1,22 @@
+/** A node whose data directory was deleted gets its data from the other nodes. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { Cluster } from "./cluster.ts";
+import { scenario } from "./scope.ts";
+import { healed } from "./wipe.ts";
+
+scenario("a wiped node becomes a voter again, and has the data", async (scope) => {
+  const cluster = await Cluster.start(scope);
+  const node = cluster.node(1);
+  await node.mustPut("kept", "value");
+  await cluster.assertSameState();
+  await node.kill();
+  node.wipe();
+  node.start();
+  await healed(cluster, node);
+  assert.is((await node.get("kept")).text, "value");
+  await cluster.assertSameState();
+});
+
+test.run();
