@@ -8,11 +8,12 @@ import { existsSync, statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { parseArgs } from "node:util";
 import { isLongForm } from "./faults/form.ts";
+import { itemsOfPart, wholeRun } from "./harness/parts.ts";
 import { killAll, type Runtime, runtimes } from "./harness/run-file.ts";
-import { closingLine, findTests, TestRun } from "./harness/run-files.ts";
+import { closingLine, findTests, type TestFile, TestRun } from "./harness/run-files.ts";
 import { runTasks, type RunTask, type TaskQueues } from "./harness/schedule.ts";
 import { isEndToEnd, isLong, type TestGroup } from "./harness/selection.ts";
-import { readTimes, timesKey, type TimesTable } from "./harness/times.ts";
+import { recordedTimes, timesKey, type TimesTable } from "./harness/times.ts";
 
 /** Against hangs alone: on a busy machine the longest file takes four times as long as on a free one. */
 const unitTimeoutMs = 600_000;
@@ -61,17 +62,21 @@ function queueOf(path: string): keyof TaskQueues {
   return isEndToEnd(path) || inRealTime.test(path) ? "waiting" : "computing";
 }
 
-/** A task for each file of the groups. */
-export function testTasks(groups: readonly TestGroup[], run: TestRun): TaskQueues {
-  const queues: Record<keyof TaskQueues, RunTask[]> = { waiting: [], computing: [], alone: [] };
+/** The files of the groups that belong to `part`, the longest first. */
+export function testFiles(groups: readonly TestGroup[], part = wholeRun): TestFile[] {
   const files = groups.flatMap(({ paths, ...group }) => paths.map((path) => ({ path, ...group })));
-  const times = readTimes(new URL("harness/times.tsv", import.meta.url));
-  for (const { path, runtime, environmentOf } of longestFirst(files, times)) {
+  const sorted = longestFirst(files, recordedTimes());
+  return itemsOfPart(sorted, part).map(({ path, runtime, environmentOf }) => {
     const timeoutMs = isEndToEnd(path) ? endToEndTimeoutMs : unitTimeoutMs;
     const environment = { ...directoryFor(path), ...environmentOf?.(path) };
-    const options = { runtime, timeoutMs, environment };
-    queues[queueOf(path)].push(() => run.run(path, options));
-  }
+    return { path, options: { runtime, timeoutMs, environment } };
+  });
+}
+
+/** A task for each file. */
+export function testTasks(files: readonly TestFile[], run: TestRun): TaskQueues {
+  const queues: Record<keyof TaskQueues, RunTask[]> = { waiting: [], computing: [], alone: [] };
+  for (const { path, options } of files) queues[queueOf(path)].push(() => run.run(path, options));
   return queues;
 }
 
@@ -111,9 +116,9 @@ async function main(): Promise<void> {
   const chosen = findTests("test").filter(isChosen);
   if (chosen.length === 0) usage("no test file has such a path");
   endChildrenOnSignals();
-  const run = new TestRun({ repeats: false, print: console.log });
+  const run = new TestRun({ print: console.log });
   for (const runtime of chosenRuntimes(values.runtime)) {
-    const tasks = testTasks([{ runtime, paths: chosen }], run);
+    const tasks = testTasks(testFiles([{ runtime, paths: chosen }]), run);
     // Two more for end-to-end tests, because they mostly wait.
     await runTasks(tasks, chosen.some(isEndToEnd) ? jobs + 2 : jobs);
   }

@@ -2,26 +2,31 @@
  * Runs the npm script that the argument names. `harness/selection.ts` says which files each has.
  *
  *   check         types, lint, format, unit tests
- *   test          the build, unit tests, end-to-end tests
+ *   test          the build, the cheap unit tests, a simulation, the main end-to-end tests
+ *   test:medium   the build, and the other files `NAME.test.ts`
  *   test:long     the build, types, lint, format, the other runtimes, the long tests
  *   test:release  the build, and the files `NAME.release.test.ts`
- *   test:rest     `test:long` and `test:release` in one run: every file that `test` leaves out
+ *   test:rest     `test:medium`, `test:long` and `test:release` in one run: every file that `test` leaves out
  *
  * The builds come first. `harness/schedule.ts` says what runs at the same time after them.
- * A file that only ran out of time is repeated once at the end, alone. A file without a result is a failure.
+ * `--part K/N` runs one of N parts of the files and checks. A file without a result is a failure.
+ * With `KV_CHECK_SKIPS=1`, a skip is a failure unless `harness/allowed-skips.ts` has it.
  * The last line is `N passed, N failed`. Each check and each build count as one.
  */
 
 import { execFile } from "node:child_process";
+import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
-import { endChildrenOnSignals, testTasks } from "./harness.ts";
+import { endChildrenOnSignals, testFiles, testTasks } from "./harness.ts";
+import { itemsOfPart, parsePart } from "./harness/parts.ts";
 import { closingLine, findTests, seconds, TestRun, timesText } from "./harness/run-files.ts";
-import { runTasks } from "./harness/schedule.ts";
-import { testGroups, testScripts } from "./harness/selection.ts";
-import { addTimes, usedProcessorMs } from "./harness/times.ts";
+import { jobsFor, runTasks } from "./harness/schedule.ts";
+import { testScripts, testStages } from "./harness/selection.ts";
+import { startWitness } from "./harness/stalls.ts";
+import { addTimes, recordedTimes, usedProcessorMs } from "./harness/times.ts";
 
-/** Tasks that keep two cores busy. More would slow down the tests that have deadlines. */
-const jobs = 4;
+/** The longest election timeout. The load of the tests themselves causes shorter delays. */
+const stallMs = 2_000;
 
 const packageDirectory = fileURLToPath(
   new URL("../node_modules/.cache/test-package", import.meta.url),
@@ -40,7 +45,9 @@ type CommandName = keyof typeof commands;
 
 const checks = ["types", "lint", "format"] as const;
 
-const run = new TestRun({ repeats: true, print: console.log });
+const witness = await startWitness(stallMs);
+const checksSkips = process.env["KV_CHECK_SKIPS"] === "1";
+const run = new TestRun({ stalls: witness.stalls, checksSkips, print: console.log });
 const { tally } = run;
 
 function runCommand(name: CommandName): Promise<void> {
@@ -57,10 +64,24 @@ function runCommand(name: CommandName): Promise<void> {
   });
 }
 
+function leftOutText(scripts: ReturnType<typeof testStages>): string {
+  const files = (script: keyof typeof scripts): string =>
+    `${new Set(scripts[script].flat().flatMap(({ paths }) => paths)).size} files`;
+  return [
+    "--- left out; `npm run test:rest` runs all of it:",
+    `  npm run test:medium   ${files("test:medium")}: slower and new unit tests, each feature on real processes`,
+    `  npm run test:long     ${files("test:long")}: Node.js and Deno, faults, released versions; also types, lint and format`,
+    `  npm run test:release  ${files("test:release")}: the package, the browser, generated clients, more variants`,
+  ].join("\n");
+}
+
 async function main(): Promise<void> {
   const script = testScripts.find((name) => name === process.argv[2]);
-  if (script === undefined) {
-    console.error(`use: test/run.ts ${testScripts.join("|")}`);
+  const part = parsePart(process.argv.slice(3));
+  if (script === undefined || part === null) {
+    console.error(
+      `use: test/run.ts ${testScripts.join("|")} [--part K/N], with 1 <= K <= N <= 999`,
+    );
     process.exit(2);
   }
   process.chdir(fileURLToPath(new URL("..", import.meta.url)));
@@ -68,21 +89,28 @@ async function main(): Promise<void> {
   // The compiler and the linter are Go programs, and tests start the compiler too. Fewer collections make them faster.
   process.env["GOGC"] ??= "300";
   if (script !== "check") await runCommand("build");
-  if (script.startsWith("test:")) {
+  if (script.startsWith("test:") && script !== "test:medium") {
     await Promise.all([runCommand("package"), runCommand("releases")]);
     process.env["PACKED_DIRECTORY"] = packageDirectory;
   }
-  const groups = testGroups(findTests("test"))[script];
-  const tests = testTasks(groups, run);
-  const hasChecks = script !== "test" && script !== "test:release";
-  const checkTasks = hasChecks ? checks.map((name) => () => runCommand(name)) : [];
-  await runTasks({ ...tests, computing: [...checkTasks, ...tests.computing] }, jobs);
+  const scripts = testStages(findTests("test"), recordedTimes());
+  const stages = scripts[script].map((groups) => testFiles(groups, part));
+  const hasChecks = ["check", "test:long", "test:rest"].includes(script);
+  for (const files of stages) {
+    const tests = testTasks(files, run);
+    const names = hasChecks && files === stages.at(-1) ? itemsOfPart(checks, part) : [];
+    const computing = [...names.map((name) => () => runCommand(name)), ...tests.computing];
+    await runTasks({ ...tests, computing }, jobsFor(availableParallelism()));
+  }
   await run.repeatLateFiles();
-  run.requireResults([...new Set(groups.flatMap(({ paths }) => paths))]);
+  await witness.stop();
+  run.requireResults([...new Set(stages.flat().map(({ path }) => path))]);
   console.log(`--- slowest files:\n${run.slowestFiles(10)}`);
   addTimes("test-times.tsv", run.times);
   const total = { durationMs: performance.now(), processorMs: usedProcessorMs() };
   console.log(`--- time: ${timesText(total)}`);
+  if (script === "test") console.log(leftOutText(scripts));
+  for (const line of run.summary) console.log(line);
   console.log(closingLine(tally));
   process.exitCode = tally.failed === 0 ? 0 : 1;
 }

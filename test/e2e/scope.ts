@@ -7,6 +7,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "uvu";
+import { withTimeOfMiss } from "../harness/timeouts.ts";
 import { inTime } from "./wait.ts";
 
 /** A single test that takes longer than this hangs. */
@@ -76,7 +77,7 @@ export function scopedTest(name: string, run: (scope: Scope) => Promise<void>): 
       await run(scope);
     } catch (error) {
       for (const { testimony } of open) console.log(testimony);
-      throw error;
+      throw withTimeOfMiss(error);
     } finally {
       await scope.end();
     }
@@ -92,6 +93,7 @@ export function shared<T>(create: (scope: Scope) => Promise<T>): () => T {
     try {
       value = await create(scope);
     } catch (error) {
+      withTimeOfMiss(error);
       console.log(scope.testimony);
       await scope.end();
       throw error;

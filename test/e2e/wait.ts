@@ -1,6 +1,7 @@
 /** Waiting for conditions with deadlines, and watching that something stays true for a while. */
 
 import { patience } from "../faults/form.ts";
+import { withTimeOfMiss } from "../harness/timeouts.ts";
 
 /** How often a condition is looked at. */
 const lookEveryMs = 15;
@@ -49,9 +50,10 @@ export async function until<T>(
     const now = performance.now();
     if (now > deadline) {
       const seen = last instanceof Error ? last.message : JSON.stringify(last);
-      // The harness repeats a file that has only missed a deadline, but never a failed assertion.
+      // After a stall of the machine, the harness repeats a file that has only missed a deadline, but never a failed assertion.
       const verdict = isAssertion(last) ? "still wrong after" : "not within";
-      throw new Error(`${verdict} ${patience * within} ms: ${what} (last seen: ${seen})`);
+      const message = `${verdict} ${patience * within} ms: ${what} (last seen: ${seen})`;
+      throw withTimeOfMiss(new Error(message));
     }
     await pauseFor(pauseAfter(now - lookStart, now - start));
   }
@@ -71,7 +73,8 @@ export async function inTime<T>(what: string, within: number, promise: Promise<T
   const withinMs = patience * within;
   let timer: ReturnType<typeof setTimeout> | undefined;
   const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`not within ${withinMs} ms: ${what}`)), withinMs);
+    const message = `not within ${withinMs} ms: ${what}`;
+    timer = setTimeout(() => reject(withTimeOfMiss(new Error(message))), withinMs);
   });
   try {
     return await Promise.race([promise, late]);

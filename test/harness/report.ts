@@ -1,12 +1,14 @@
 /** What a worker writes about its file, one JSON object a line, as it happens. */
 
+import { periodBefore, type TimePeriod } from "./timeouts.ts";
+
 export type ReportLine =
   | { kind: "started"; test: string }
   | { kind: "skipped"; why: string }
   /** uvu reports the error of a test only after the last test, which a file that hangs never reaches. */
   | { kind: "test-failed"; test: string }
-  /** `isTimeout`: nothing went wrong except that deadlines were missed. */
-  | { kind: "failure"; text: string; isTimeout?: boolean }
+  /** `missedWaits` has items only if nothing went wrong except that these waits ran out of time. */
+  | { kind: "failure"; text: string; missedWaits?: TimePeriod[] }
   /** The last line of every run that came to its end. `passed` counts skipped tests too. */
   | { kind: "counts"; total: number; passed: number; processorMs?: number };
 
@@ -20,6 +22,8 @@ export interface FileOutcome {
   skips: string[];
   /** The file has failed, but only by missing deadlines. No assertion has failed. */
   ranOutOfTime: boolean;
+  /** The waits that ran out of time, including the wait for the whole file. */
+  missedWaits: TimePeriod[];
   /** 0 if the worker has not come to its end. */
   processorMs: number;
 }
@@ -51,6 +55,7 @@ export function judge(reportText: string, ending: WorkerEnding): FileOutcome {
   const failures: string[] = [];
   const skips: string[] = [];
   const failedTests: string[] = [];
+  const missedWaits: TimePeriod[] = [];
   let timeouts = 0;
   for (const line of parse(reportText)) {
     if (line.kind === "started") started = line.test;
@@ -58,7 +63,9 @@ export function judge(reportText: string, ending: WorkerEnding): FileOutcome {
     else if (line.kind === "test-failed") failedTests.push(line.test);
     else if (line.kind === "failure") {
       failures.push(line.text);
-      if (line.isTimeout === true) timeouts += 1;
+      const waits = line.missedWaits ?? [];
+      missedWaits.push(...waits);
+      if (waits.length > 0) timeouts += 1;
     } else {
       counts = { ...counts, ...line };
       ended = true;
@@ -66,6 +73,7 @@ export function judge(reportText: string, ending: WorkerEnding): FileOutcome {
   }
   if (ending.timedOutAfterMs !== undefined) {
     failures.push(`still running after ${ending.timedOutAfterMs / 1000} s, at "${started}"`);
+    missedWaits.push(periodBefore(Date.now(), ending.timedOutAfterMs));
     timeouts += 1;
   } else if (failures.length === 0 && !(ended && isOrderly(ending))) {
     const how = ending.signal ?? `exit code ${ending.exitCode}`;
@@ -79,5 +87,14 @@ export function judge(reportText: string, ending: WorkerEnding): FileOutcome {
   const failed = failures.length === 0 ? 0 : Math.max(1, missing);
   const ranOutOfTime = failed > 0 && timeouts === failures.length;
   const { processorMs } = counts;
-  return { passed, failed, skipped: skips.length, failures, skips, ranOutOfTime, processorMs };
+  return {
+    passed,
+    failed,
+    skipped: skips.length,
+    failures,
+    skips,
+    ranOutOfTime,
+    missedWaits,
+    processorMs,
+  };
 }

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { runTasks } from "./schedule.ts";
+import { jobsFor, runTasks } from "./schedule.ts";
 
 /** Runs tasks that end in the order of their start. Returns, for each start, the kinds of the tasks under way. */
 async function starts(counts: { w: number; c: number; a: number }): Promise<string[]> {
@@ -32,6 +32,10 @@ test("all jobs take waiting tasks when the computing ones have ended", async () 
 
 test("a task that has to be alone runs after all others", async () => {
   assert.equal(await starts({ w: 1, c: 1, a: 2 }), ["c", "cw", "a", "a"]);
+});
+
+test("each core gets two jobs, up to a limit", () => {
+  assert.equal([1, 2, 4, 64].map(jobsFor), [2, 4, 8, 16]);
 });
 
 test.run();

@@ -6,7 +6,7 @@
  *   other jobs   the waiting tasks, then the computing ones that are left
  *
  * The longest files begin first, by the times in `times.tsv`. Copy `test-times.tsv` over it after `.ci/run` if they have changed
- * much. The package and the released executables are built once for a run. `npm test` and `test/recorded` turn off the
+ * much. The package and the released executables are built once for a run. Short files and `test/recorded` turn off the
  * optimizing compilers of Bun, which do not pay in a short process.
  */
 
@@ -19,6 +19,12 @@ export interface TaskQueues {
   /** These run at the end, while no other task does. */
   readonly alone: readonly RunTask[];
 }
+
+/**
+ * Two tasks keep a core busy. More would slow down the tests that have deadlines.
+ * The upper limit is for the disk and the memory, which all tasks share.
+ */
+export const jobsFor = (cores: number): number => Math.min(2 * cores, 16);
 
 async function drain(...queues: RunTask[][]): Promise<void> {
   for (const queue of queues) {

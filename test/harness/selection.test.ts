@@ -2,15 +2,37 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { testFiles } from "../harness.ts";
 import { codeOnly, projectFiles } from "../style/source.ts";
 import { findTests } from "./run-files.ts";
-import { testGroups } from "./selection.ts";
+import { isEndToEnd, isLong, mainFiles, type TestGroup, testStages } from "./selection.ts";
+import { recordedTimes, timesKey, type TimesTable } from "./times.ts";
+
+const timesOf = (
+  paths: readonly string[],
+  processorMs: number,
+  durationMs = processorMs,
+): TimesTable => new Map(paths.map((path) => [timesKey("bun", path), { durationMs, processorMs }]));
+
+const cheapStages = (paths: readonly string[]) => testStages(paths, timesOf(paths, 1));
+
+/** The groups of `.ci/run`. */
+const groupsOfCi = (stages: ReturnType<typeof testStages>): TestGroup[] =>
+  [...stages.test, ...stages["test:rest"]].flat();
+
+const runsIn = (groups: readonly TestGroup[]): string[] =>
+  groups
+    .flatMap(({ runtime, paths, environmentOf }) =>
+      paths.map((path) => `${runtime} ${path} ${JSON.stringify(environmentOf?.(path))}`),
+    )
+    .sort();
 
 /** Each run of a file, as its script, its runtime and its share of the seeds. */
 function runsOf(path: string): string[] {
-  const groups = testGroups([path]);
-  return (["test", "test:long", "test:release"] as const).flatMap((script) =>
+  const groups = cheapStages([path]);
+  return (["test", "test:medium", "test:long", "test:release"] as const).flatMap((script) =>
     groups[script]
+      .flat()
       .filter(({ paths }) => paths.includes(path))
       .map(({ runtime, environmentOf }) => {
         return `${script} ${runtime} ${environmentOf?.(path)["KV_SHARE"] ?? "all"}`;
@@ -21,7 +43,7 @@ function runsOf(path: string): string[] {
 test("the name of a file says which script runs it", () => {
   assert.equal(runsOf("test/raft/a.test.ts"), ["test bun all"]);
   assert.equal(runsOf("test/raft/a.long.test.ts"), ["test:long bun all"]);
-  assert.equal(runsOf("test/e2e/a.test.ts"), ["test node all"]);
+  assert.equal(runsOf("test/e2e/a.test.ts"), ["test:medium node all"]);
   assert.equal(runsOf("test/e2e/a.long.test.ts"), ["test:long node all"]);
   assert.equal(runsOf("test/e2e/a.release.test.ts"), ["test:release node all"]);
 });
@@ -44,39 +66,91 @@ test("only short unit tests and simulations run without the last compiler tier o
     "test/e2e/a.test.ts",
     "test/sim/a.long.test.ts",
   ];
-  const groups = testGroups(all);
-  const changed = [...groups.test, ...groups["test:long"]].flatMap(({ paths, environmentOf }) =>
+  const groups = cheapStages(all);
+  const changed = groupsOfCi(groups).flatMap(({ paths, environmentOf }) =>
     paths.filter((path) => environmentOf?.(path)["BUN_JSC_useFTLJIT"] === "0"),
   );
   assert.equal(changed, ["test/raft/a.test.ts", "test/sim/a.long.test.ts"]);
 });
 
 test("long end-to-end tests run the executable with its optimizing compilers", () => {
-  const groups = testGroups([
+  const groups = cheapStages([
     "test/e2e/a.test.ts",
     "test/e2e/a.long.test.ts",
     "test/faults/a.long.test.ts",
   ]);
-  const changed = [...groups.test, ...groups["test:long"]].flatMap(({ paths, environmentOf }) =>
+  const changed = groupsOfCi(groups).flatMap(({ paths, environmentOf }) =>
     paths.filter((path) => environmentOf?.(path)["BUN_JSC_useDFGJIT"] === "0"),
   );
   assert.equal(changed, ["test/e2e/a.test.ts"]);
 });
 
-test("test and test:rest have each run of a file once", () => {
-  const groups = testGroups(findTests("test"));
-  const runsIn = (script: keyof typeof groups): string[] =>
-    groups[script].flatMap(({ runtime, paths, environmentOf }) =>
-      paths.map((path) => `${runtime} ${path} ${JSON.stringify(environmentOf?.(path))}`),
+test("npm test has the main files, and the cheapest unit tests that fit", () => {
+  const dear = Array.from({ length: 40 }, (_, number) => `test/${number}.test.ts`);
+  const [cheap, waiting] = ["test/cheap.test.ts", "test/waiting.test.ts"];
+  const times = new Map([
+    ...timesOf(dear, 50_000),
+    ...timesOf([cheap], 100),
+    ...timesOf([waiting], 1, 400_000),
+  ]);
+  const stages = testStages([...findTests("test"), ...dear, waiting, cheap], times);
+  const chosen = stages.test.flat().flatMap(({ paths }) => paths);
+  assert.equal(chosen.sort(), [...mainFiles, cheap, ...dear.slice(0, 3)].sort());
+});
+
+test("test and test:rest have each run of a file once, with the same variables, whatever the times are", () => {
+  const all = findTests("test");
+  const expected = all.flatMap((path) => {
+    if (isEndToEnd(path)) return [`node ${path}`];
+    const runtimes = /^test\/runtime\/|\.seeds\.test/.test(path)
+      ? ["bun", "node", "deno"]
+      : ["bun"];
+    return runtimes.map((runtime) => `${runtime} ${path}`);
+  });
+  const runs = runsIn(groupsOfCi(cheapStages(all)));
+  assert.equal(
+    runs.map((run) => run.replace(/ \{.*/, "")),
+    expected.sort(),
+  );
+  for (const times of [recordedTimes(), timesOf([], 0), timesOf(all, 1_000), timesOf(all, NaN)]) {
+    const stages = testStages(all, times);
+    assert.equal(runsIn(groupsOfCi(stages)), runs);
+    const single = [
+      stages.test,
+      stages["test:medium"],
+      stages["test:long"],
+      stages["test:release"],
+    ];
+    assert.equal(runsIn(single.flat(2)), runs);
+  }
+});
+
+test("test:rest runs the short files before the long ones, and not beside them", () => {
+  const stages = cheapStages(["test/e2e/a.test.ts", "test/e2e/a.long.test.ts"])["test:rest"];
+  assert.equal(
+    stages.map((groups) => groups.flatMap(({ paths }) => paths.map(isLong))),
+    [[false], [true]],
+  );
+});
+
+test("the parts of a run are disjoint and complete", () => {
+  const groups = groupsOfCi(testStages(findTests("test"), recordedTimes()));
+  const whole = groups.flatMap(({ runtime, paths }) =>
+    paths.map((path) => timesKey(runtime, path)),
+  );
+  for (const count of [1, 2, 7]) {
+    const parts = Array.from({ length: count }, (_, at) =>
+      testFiles(groups, { number: at + 1, count }),
     );
-  const all = [...runsIn("test"), ...runsIn("test:rest")];
-  assert.equal(all, [...runsIn("test"), ...runsIn("test:long"), ...runsIn("test:release")]);
-  assert.is(new Set(all).size, all.length);
+    const runs = parts.flat().map(({ path, options }) => timesKey(options.runtime, path));
+    assert.equal(runs.sort(), whole.toSorted());
+    assert.ok(parts.every(({ length }) => Math.abs(length - whole.length / count) < 1));
+  }
 });
 
 test("test and test:rest have every file that is named like a test or runs tests", () => {
-  const groups = testGroups(findTests("test"));
-  const chosen = new Set([...groups.test, ...groups["test:rest"]].flatMap(({ paths }) => paths));
+  const groups = cheapStages(findTests("test"));
+  const chosen = new Set(groupsOfCi(groups).flatMap(({ paths }) => paths));
   const tests = projectFiles()
     .filter(({ path }) => /\.[jt]s$/.test(path))
     .filter(

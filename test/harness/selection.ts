@@ -1,13 +1,14 @@
 /**
- * Which command runs a test file, and on which runtime. The path alone decides:
+ * Which command runs a test file, and on which runtime:
  *
- *   path                npm test                     npm run test:long
- *   NAME.test.ts        runs it
- *   NAME.long.test.ts                                runs it
- *   NAME.seeds.test.ts  a third of its seeds         the other thirds, on Node.js and on Deno
- *   test/runtime/       as its name says             repeats it on Node.js and on Deno
+ *   NAME.test.ts          `npm test` if it is a main file or a cheap unit test, otherwise `test:medium`
+ *   NAME.long.test.ts     `test:long`
+ *   NAME.release.test.ts  `test:release`
+ *   NAME.seeds.test.ts    a third of its seeds like `NAME.test.ts`; `test:long` has the other thirds, on Node.js and on Deno
+ *   test/runtime/         as its name says; `test:long` repeats it on Node.js and on Deno
  *
- * `npm run test:release` runs the files `NAME.release.test.ts`. `npm run test:rest` has the files of `test:long` and `test:release`.
+ * `npm run test:rest` has the files of `test:medium`, `test:long` and `test:release`. The recorded times only move a file
+ * between `npm test` and `test:medium`. The path alone decides its runtimes, its seeds and its variables.
  *
  * End-to-end tests run on Node.js and start the executable. All others are unit tests, and run on Bun, because the
  * executable does.
@@ -15,6 +16,7 @@
 
 import type { Runtime } from "./run-file.ts";
 import { shareOf } from "./share.ts";
+import { timesKey, type TimesTable } from "./times.ts";
 
 /** Test files that run on one runtime. */
 export interface TestGroup {
@@ -24,8 +26,15 @@ export interface TestGroup {
   readonly environmentOf?: (path: string) => Readonly<Record<string, string>>;
 }
 
-export const testScripts = ["check", "test", "test:long", "test:release", "test:rest"] as const;
-type Script = (typeof testScripts)[number];
+export const testScripts = [
+  "check",
+  "test",
+  "test:medium",
+  "test:long",
+  "test:release",
+  "test:rest",
+] as const;
+type TestScript = (typeof testScripts)[number];
 
 const endToEndFolders = ["test/e2e/", "test/faults/", "test/recorded/", "test/released/"];
 /** In the order of their shares of the seeds. */
@@ -72,22 +81,63 @@ function endToEndGroup(paths: readonly string[]): TestGroup {
   };
 }
 
-/** The groups that each npm script runs, given all test files. */
-export function testGroups(all: readonly string[]): Record<Script, TestGroup[]> {
+const stageOf = (paths: readonly string[]): TestGroup[] => [
+  unitGroup("bun", paths),
+  endToEndGroup(paths),
+];
+
+/** `npm test` has these files, whatever they cost: three nodes and HTTP, the prompt, a killed leader, a wiped node, a simulation. */
+export const mainFiles: readonly string[] = [
+  "test/e2e/basics.test.ts",
+  "test/e2e/client.test.ts",
+  "test/e2e/terminal.test.ts",
+  "test/e2e/kill-leader.test.ts",
+  "test/e2e/wipe.test.ts",
+  "test/e2e/snapshots.test.ts",
+  "test/sim/nodes.seeds.test.ts",
+];
+
+/** Two cores have 360 s in three minutes. The build and the main files take about 70 s, and the remainder is a margin. */
+const cheapFilesMsMax = 170_000;
+
+/** The cheapest unit tests that fit into `cheapFilesMsMax` together. A file without a recorded time is not among them. */
+function cheapFiles(paths: readonly string[], times: TimesTable): string[] {
+  const files = paths.flatMap((path) => {
+    const time = times.get(timesKey("bun", path));
+    if (time === undefined || isEndToEnd(path) || mainFiles.includes(path)) return [];
+    // A file that only waits still occupies one of the two jobs of a core.
+    return [{ path, costMs: Math.max(time.processorMs, time.durationMs / 2) }];
+  });
+  const cheap: string[] = [];
+  let totalMs = 0;
+  for (const { path, costMs } of files.toSorted((a, b) => a.costMs - b.costMs)) {
+    totalMs += costMs;
+    if (totalMs <= cheapFilesMsMax) cheap.push(path);
+  }
+  return cheap;
+}
+
+/**
+ * What each npm script runs, given all test files. A stage is a list of groups, and begins when the stage before it has ended.
+ * Short files never share a stage with long ones, which load the machine more and write builds into the checkout.
+ */
+export function testStages(
+  all: readonly string[],
+  times: TimesTable,
+): Record<TestScript, TestGroup[][]> {
   const short = all.filter((path) => !isLong(path));
+  const quick = new Set([...mainFiles, ...cheapFiles(short, times)]);
   const long = all.filter((path) => isLong(path) && !isForRelease(path));
   const release = all.filter(isForRelease);
   const repeated = all.filter((path) => path.startsWith("test/runtime/") || sharesSeeds(path));
-  const parts = {
-    test: [unitGroup("bun", short), endToEndGroup(short)],
-    "test:long": [
-      unitGroup("node", repeated),
-      unitGroup("deno", repeated),
-      unitGroup("bun", long),
-      endToEndGroup(long),
-    ],
-    "test:release": [unitGroup("bun", release), endToEndGroup(release)],
+  const mediumStage = stageOf(short.filter((path) => !quick.has(path)));
+  const longStage = [unitGroup("node", repeated), unitGroup("deno", repeated), ...stageOf(long)];
+  return {
+    check: [[unitGroup("bun", short)]],
+    test: [stageOf(short.filter((path) => quick.has(path)))],
+    "test:medium": [mediumStage],
+    "test:long": [longStage],
+    "test:release": [stageOf(release)],
+    "test:rest": [mediumStage, [...longStage, ...stageOf(release)]],
   };
-  const rest = [...parts["test:long"], ...parts["test:release"]];
-  return { ...parts, check: [unitGroup("bun", short)], "test:rest": rest };
 }

@@ -1,4 +1,4 @@
-/** How a test says that it cannot run here: `if (reason) return skipped(reason);`. */
+/** How a test says that it cannot run here: `if (reason) return skipped(reason);`. `.ci/run` accepts only the skips of `allowed-skips.ts`. */
 
 import { appendFileSync } from "node:fs";
 import type { ReportLine } from "./report.ts";
@@ -12,11 +12,7 @@ export function skipped(why: string): void {
   if (reportPath?.endsWith(".report")) appendFileSync(reportPath, `${JSON.stringify(line)}\n`);
 }
 
-/**
- * Skips the running test because a program is not installed. With `KV_ALL_PROGRAMS=1` it fails the test instead:
- * `.ci/run` sets that variable after it has installed the programs.
- */
+/** Skips the running test because a program is not installed. */
 export function lacksProgram(why: string): void {
-  if (process.env["KV_ALL_PROGRAMS"] !== "1") return skipped(why);
-  throw new Error(`${why}, although KV_ALL_PROGRAMS is set; let .ci/run install the program`);
+  skipped(`a program is missing: ${why}`);
 }

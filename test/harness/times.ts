@@ -1,6 +1,7 @@
 /**
  * The wall time and the processor time of each test file. Every npm script of the tests adds its times to `test-times.tsv`.
- * `times.tsv` beside this file is a copy, which decides the order of the files. A stale copy only makes a run longer.
+ * `times.tsv` beside this file is a copy, which decides the order of the files, and which are cheap enough for `npm test`.
+ * `.ci/run` runs every file, whatever the copy says.
  */
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -25,6 +26,8 @@ export function readTimes(file: string | URL): TimesTable {
     }),
   );
 }
+
+export const recordedTimes = (): TimesTable => readTimes(new URL("times.tsv", import.meta.url));
 
 /** The other files keep their rows. */
 export function addTimes(file: string, times: TimesTable): void {

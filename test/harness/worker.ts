@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 import { inspect } from "node:util";
 import type { Callback, Test } from "uvu";
 import type { ReportLine } from "./report.ts";
-import { areTimeouts, isTimeout } from "./timeouts.ts";
+import { missedWaitsOf } from "./timeouts.ts";
 import { usedProcessorMs } from "./times.ts";
 
 /** What uvu gives back for one `run()`: errors or true, passed, skipped or hidden by `only`, total. */
@@ -35,7 +35,7 @@ function fail(what: string, error?: unknown): void {
   report({
     kind: "failure",
     text: error === undefined ? what : `${what}: ${detail}`,
-    isTimeout: typeof error === "string" ? areTimeouts(error) : isTimeout(error),
+    missedWaits: missedWaitsOf(error),
   });
 }
 

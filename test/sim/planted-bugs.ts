@@ -2,7 +2,7 @@
  * Mistakes that have been made in other systems, or nearly in this one, each as a change of a few words
  * to the source. The simulator has to notice every one.
  *
- * `npm test` checks that every bug can still be planted. `npm run test:long` plants a sample for each simulator. A seed counts
+ * `npm run check` tests that every bug can still be planted. `npm run test:long` plants a sample for each simulator. A seed counts
  * only if it passes without the bug. `planted-bugs.md` has the seed that found each bug, and `npm run sim -- bugs --write` renews
  * it. `--only TEXT` selects bugs by name, and `--seeds N` limits each search.
  */
