@@ -104,7 +104,10 @@ async function main(): Promise<void> {
   }
   await run.repeatLateFiles();
   await witness.stop();
-  run.requireResults([...new Set(stages.flat().map(({ path }) => path))]);
+  // A whole run is compared with the selection itself, so a mistake in the division cannot drop a file.
+  const selected = scripts[script].flat().flatMap(({ paths }) => paths);
+  const expected = part.count === 1 ? selected : stages.flat().map(({ path }) => path);
+  run.requireResults([...new Set(expected)]);
   console.log(`--- slowest files:\n${run.slowestFiles(10)}`);
   addTimes("test-times.tsv", run.times);
   const total = { durationMs: performance.now(), processorMs: usedProcessorMs() };
