@@ -30,7 +30,7 @@ const inRealTime = /^test\/(?:client|cmd|harness|node|runtime)\//;
 const busyEndToEnd = /^test\/released\/differential\/differential\.long/;
 
 /**
- * The nodes of these tests share one thread, and each new replica syncs about 50 times. On a slow disk or a busy machine, that
+ * The nodes of these tests share one thread, and each new replica syncs about 40 times. On a slow disk or a busy machine, that
  * stops all nodes until requests time out. So their files are in memory, if there is room. Other folders test the disk.
  */
 function directoryFor(path: string): Record<string, string> {
