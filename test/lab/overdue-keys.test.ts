@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import type { FullLab } from "../../lab/lab.ts";
 import type { StoryCluster } from "../../lab/story-cluster.ts";
 import { must } from "../../server/base/assert.ts";
+import { transactionOf } from "../../server/state/commands/transaction.ts";
 import { withCluster as withStory } from "./cold-disks.ts";
 
 const backlogMs = 20_000;
@@ -149,6 +150,19 @@ test("a touch with a date as a number or a text asks for a Date", () =>
   withCluster(async (lab) => {
     for (const end of [Date.now(), new Date().toISOString()])
       assert.match(await lab.kv.touch("k", end).then(String, String), "pass `new Date");
+  }));
+
+test("a node that starts reports a hold, even without a dated key", () =>
+  withCluster(async (lab, cluster) => {
+    await lab.kv.put("k", "");
+    const node = followerOf(lab);
+    assert.ok(
+      (await storeOf(cluster, node.id).transact(transactionOf([], { op: "holdDates" }))).ok,
+    );
+    node.kill();
+    node.start();
+    await lab.sleep("15s");
+    assert.is(cluster.serverOf(node.id)?.process.replica?.expiryState.dates, "held");
   }));
 
 test("an idle cluster tells the time that is left now", () =>

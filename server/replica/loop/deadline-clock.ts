@@ -11,7 +11,7 @@ import type { ReplicaParts } from "./replica-options.ts";
 export interface ExpiryState {
   /** The age of the oldest overdue deadline. 0 if no row is overdue. */
   readonly lateMs: number;
-  /** `none`: no row has a date. `held`: see `heldDatesKey`. `waiting`: the time of day is unknown. */
+  /** `none`: no row has a date, and there is no hold. `held`: see `heldDatesKey`. `waiting`: the time of day is unknown. */
   readonly dates: "none" | "running" | "held" | "waiting";
 }
 
@@ -32,6 +32,7 @@ export type DeadlineClockOptions = Pick<
 export class DeadlineClock {
   readonly #options: DeadlineClockOptions;
   #earliest: Earliest = { appliedIndex: -1, ttlMs: null, dateMs: null, isHeld: false };
+  #term = -1;
 
   constructor(options: DeadlineClockOptions) {
     this.#options = options;
@@ -40,10 +41,13 @@ export class DeadlineClock {
   /** Reads the earliest deadlines if the state has changed. It throws if the state is damaged. No other member reads data. */
   update(): void {
     const { machine } = this.#options;
-    const { appliedIndex } = machine.applied;
+    const { appliedIndex, appliedTerm } = machine.applied;
     if (appliedIndex === this.#earliest.appliedIndex) return;
     const { nextDeadlineMs: ttlMs, nextDateMs } = machine;
-    const isHeld = nextDateMs !== null && machine.readRows(areDatesHeld);
+    // A hold begins before the first term of a restored or promoted group. Without dated rows, one look in each term finds it.
+    const mayBeHeld = nextDateMs !== null || this.#earliest.isHeld || appliedTerm !== this.#term;
+    this.#term = appliedTerm;
+    const isHeld = mayBeHeld && machine.readRows(areDatesHeld);
     this.#earliest = { appliedIndex, ttlMs, dateMs: isHeld ? null : nextDateMs, isHeld };
   }
 

@@ -30,6 +30,7 @@ class Scene {
           return nextDeadlineMs();
         },
         nextDateMs: null,
+        readRows: () => false,
         applied: this.#applied,
       },
       raft: { role: { kind: "leader", transfer: null, logTimeMs: 10 } },
