@@ -117,15 +117,25 @@ export class Following implements StandbyPort {
       // A node that discards its data may follow any cluster.
       clusterId: () => this.clusterId,
       rateBytes: () => this.#settings?.rateBytes ?? null,
-      toldHttps: (https) => {
+      responded: (https) => {
         const settings = this.#settings;
-        if (settings !== null && settings.https !== https)
-          directory()?.saveStandby({ ...settings, https });
+        const isAhead = this.#isAhead;
+        if (
+          settings !== null &&
+          (settings.https !== https || (settings.isAhead ?? false) !== isAhead)
+        )
+          directory()?.saveStandby({ ...settings, https, isAhead });
       },
       refused: () => this.#close(),
       isLearned: (address) =>
         this.#standby !== null && this.#settings?.addresses.includes(address) !== true,
     });
+  }
+
+  /** After a restart, the stored result counts until the source responds. A needless hold can be ended, but a deletion is final. */
+  get #isAhead(): boolean {
+    const { isCompared, side } = this.#sourceClock;
+    return isCompared ? side === "ahead of" : this.#settings?.isAhead === true;
   }
 
   /** Null if this node is not a standby. */
@@ -226,6 +236,7 @@ export class Following implements StandbyPort {
       addresses: given ?? standby?.addresses ?? [],
       rest: (isDiscarded ? null : standby?.rest) ?? null,
       https: standby?.https ?? false,
+      ...(standby?.isAhead === true && { isAhead: true }),
       rateBytes: followRate === null ? (standby?.rateBytes ?? null) : parseRate(followRate),
       keyspaces: followKeyspaces === null ? (standby?.keyspaces ?? null) : followKeyspaces.names,
     };
@@ -455,7 +466,7 @@ export class Following implements StandbyPort {
       ? `${lack.text}; stop the source, and keep its data directories`
       : lagWarning(standby.status.sourceIndex - log.lastIndex, shards.infos);
     const { messageWarning } = shards;
-    const holdsDates = this.#sourceClock.side === "ahead of";
+    const holdsDates = this.#isAhead;
     const dated = [
       ...(replica.expiryState.dates === "none" ? [] : [defaultKeyspace]),
       ...shards.dated,

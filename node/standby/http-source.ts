@@ -27,8 +27,8 @@ export interface HttpSourceOptions {
   readonly rateBytes: () => number | null;
   /** Whether the address is from the list of members, and not from an operator. Another program may listen there. */
   readonly isLearned: (address: string) => boolean;
-  /** Called when the source has said whether the addresses of its members are for HTTPS. */
-  readonly toldHttps: (https: boolean) => void;
+  /** Called with each description of the source, after the comparison of the clocks. `https` says whether the addresses of its members are for HTTPS. */
+  readonly responded: (https: boolean) => void;
   /** Called when the source refuses requests without the right token. */
   readonly refused: () => void;
   /** Returns an access token, or null. It is read for each connection, because it may be replaced. */
@@ -157,7 +157,7 @@ export class HttpSource implements Source {
       this.#through = directories;
       if (this.#shard === null && typeof info.atMs === "number") toldTime?.(info.atMs);
       // While the source changes to HTTPS, the nodes that answer for its shards disagree.
-      if (this.#shard === null) this.#options.toldHttps(https);
+      if (this.#shard === null) this.#options.responded(https);
       return {
         clusterId,
         revision,

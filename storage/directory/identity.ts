@@ -45,6 +45,8 @@ export interface StandbySettings {
   readonly rateBytes: number | null;
   /** The names of the keyspaces to follow besides `default`. Null: all. */
   readonly keyspaces: readonly string[] | null;
+  /** Whether the last comparison has found the clock of this node ahead of the source. Default: false. */
+  readonly isAhead?: boolean;
 }
 
 export type ReadIdentity =
@@ -146,6 +148,6 @@ function identityOf(value: unknown): Identity | null {
 function standbyIn(value: unknown): StandbySettings {
   // Earlier versions did not store `https` and `keyspaces`.
   type Stored = Omit<StandbySettings, "https" | "keyspaces"> & Partial<StandbySettings>;
-  const { addresses, https = false, rest, rateBytes, keyspaces = null } = value as Stored;
-  return { addresses, https, rest, rateBytes, keyspaces };
+  const { addresses, https = false, rest, rateBytes, keyspaces = null, isAhead } = value as Stored;
+  return { addresses, https, rest, rateBytes, keyspaces, ...(isAhead === true && { isAhead }) };
 }

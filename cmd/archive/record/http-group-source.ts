@@ -66,7 +66,7 @@ export class HttpGroupSource implements GroupSource {
       directory: () => null,
       rateBytes: () => null,
       isLearned: () => false,
-      toldHttps: () => {},
+      responded: () => {},
       refused: () => {},
     });
     return new HttpGroupSource({ endpoints, id: clusterId }, http, null);

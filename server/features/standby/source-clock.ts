@@ -9,6 +9,8 @@ export class SourceClock {
   /** By how much this node was at least ahead, or at least behind, and its `#offsetMs` at that time. */
   #last = { aheadMs: 0, behindMs: 0, offsetMs: 0 };
   #isLogged = false;
+  /** Whether the source has told its time since this process has started. */
+  isCompared = false;
 
   constructor(clock: Pick<Clock, "monotonicMs" | "wallMs">, warn: (text: string) => void) {
     this.#clock = clock;
@@ -22,6 +24,7 @@ export class SourceClock {
       const nowMs = this.#clock.wallMs();
       const aheadMs = Math.min(askedMs, nowMs) - sourceMs;
       this.#last = { aheadMs, behindMs: sourceMs - nowMs, offsetMs: this.#offsetMs };
+      this.isCompared = true;
       // A difference near the limit must not fill the log.
       if (Math.abs(aheadMs) < clockSkewMsMax / 2) this.#isLogged = false;
       const { warning } = this;

@@ -28,7 +28,7 @@ async function withSource(
       rateBytes: () => null,
       token: () => null,
       isLearned: () => false,
-      toldHttps: () => {},
+      responded: () => {},
       refused: () => {},
       ...more,
     },
@@ -135,7 +135,7 @@ test("the scheme of the members does not change with the node that answers for a
     await source.info(address);
     assert.is(await new Promise((resolve) => shard.newest(address, resolve)), described.revision);
   };
-  await withSource(answer, run, { toldHttps: (https) => void told.push(https) });
+  await withSource(answer, run, { responded: (https) => void told.push(https) });
   assert.equal(told, [true]);
 });
 
