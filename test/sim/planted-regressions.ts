@@ -1,4 +1,4 @@
-/** Bugs that the product has had, each with the scripted test that fails if the bug comes back. */
+/** Bugs that the product has had or that tests have missed, each with the scripted test that fails if the bug comes back. */
 
 import { plantedBug, type PlantedBug } from "./planted-bugs.ts";
 
@@ -140,6 +140,30 @@ export const regressions: readonly Regression[] = [
     replace: "    if (this.#sync.isComplete) this.#apply();\n",
     testFile: "test/server/replica/loop/pending-sync.test.ts",
     testName: "the history catches up during the sync, because watchers poll until it has",
+  },
+  {
+    name: "a take keeps fields of a job that replicas of 1.0.0 drop",
+    file: "server/state/keys/next-jobs.ts",
+    find: "hasJobOptions ? jobStateIn(row.value) : releasedStateIn(row.value)",
+    replace: "jobStateIn(row.value)",
+    testFile: "test/server/features/jobs/job-rows.test.ts",
+    testName: "beside members of 1.0.0, a take drops the error of a job, because their replicas do",
+  },
+  {
+    name: "a retry overwrites a job with the same id",
+    file: "server/features/jobs/job-moves.ts",
+    find: "[...conditions, isFree]",
+    replace: "conditions",
+    testFile: "test/server/features/jobs/job-rows.test.ts",
+    testName: "a retry does not overwrite a job that gets the same id just before its write",
+  },
+  {
+    name: "jobs follow the later of two clocks",
+    file: "server/replica/condition/wall-clocks.ts",
+    find: "[times.length >> 1]",
+    replace: "[(times.length - 1) >> 1]",
+    testFile: "test/server/replica/condition/wall-clocks.test.ts",
+    testName: "the earlier of two clocks is the estimate, before and after they count as agreed",
   },
   {
     ...plantedBug("client: one lost job ends the worker"),

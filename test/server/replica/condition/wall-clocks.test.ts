@@ -125,6 +125,13 @@ for (const errorMs of [hourMs, -hourMs]) {
   });
 }
 
+test("the earlier of two clocks is the estimate, before and after they count as agreed", () => {
+  const { start, errors, estimateError } = cluster([hourMs, 0, 0]);
+  start(1, 2);
+  assert.equal([errors(1, 900), estimateError(1), estimateError(2)], [[null], 0, 0]);
+  assert.equal([errors(1, 2_000), estimateError(1), estimateError(2)], [[null, 0], 0, 0]);
+});
+
 test("a clock that is slightly ahead is outvoted too, but stays the estimate of its node", () => {
   const { errors, estimateError } = running([600, 0, 0]);
   assert.equal([errors(1), estimateError(1)], [[0], 600]);
