@@ -59,6 +59,11 @@ export class Tracing {
     this.#tracer.signal("SIGINT");
     await this.#tracer.endsWithin(5_000);
   }
+
+  /** A killed node cannot end while the tracer delays one of its calls. */
+  kill(): Promise<void> {
+    return this.#tracer.kill();
+  }
 }
 
 /** System calls of a running node that do as they are told. */

@@ -12,6 +12,7 @@ import {
   openSync,
   readdirSync,
   readFileSync,
+  realpathSync,
   rmSync,
   rmdirSync,
   statfsSync,
@@ -111,6 +112,15 @@ export class Volume {
   wipe(): void {
     const paths = readdirSync(this.point).map((name) => join(this.point, name));
     for (const path of paths) if (path !== this.#witness) rmSync(path, { recursive: true });
+  }
+
+  /** Writes all other files to the disk, as the system may do at any time. `paths` have no symbolic links. */
+  syncAllExcept(paths: readonly string[]): void {
+    const others = readdirSync(realpathSync(this.point), { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map(({ parentPath, name }) => join(parentPath, name))
+      .filter((path) => !paths.includes(path));
+    run("sync", ...others);
   }
 
   /** Nothing of what was not synced is there after `restorePower`; nobody may use it any more. */
