@@ -25,7 +25,12 @@ export class Pace {
 
   /** Call it at each look at the progress of the load. It also ends the long pauses that have begun. */
   hurry(): void {
-    this.#fastUntilMs = performance.now() + hurryMs;
+    this.#fastUntilMs = Math.max(this.#fastUntilMs, performance.now() + hurryMs);
+  }
+
+  /** The load never slows down again. */
+  stayFast(): void {
+    this.#fastUntilMs = Infinity;
   }
 
   async pause(): Promise<void> {

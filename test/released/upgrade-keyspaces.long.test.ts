@@ -45,6 +45,9 @@ const releasedFeatures = withKeyspaces.features;
 const newFeatures = knownFeatures.filter((name) => !releasedFeatures.includes(name)).toSorted();
 const manual = readFileSync(join(root, "docs/operate/upgrades.md"), "utf8");
 
+/** Only the upgrade from this release runs at full load, because that takes much processor time. */
+const fullyLoaded: Release = "6755b4cf";
+
 const shardCounts = { default: 1, mail: 1, [objectsKeyspace]: objectsLayout.shards };
 const allShards = Object.entries(shardCounts).flatMap(([keyspace, length]) =>
   Array.from({ length }, (_, shard) => [keyspace, shard] as const),
@@ -159,7 +162,9 @@ function whileServing(
     return new UpgradeClient({ module, endpoints, name, keyspace: "mail", hasJobsAndSeries: true });
   });
   const programs = [...callers, ...inMail];
-  return underLoad(scope, scene, { name, seed, keyspaces: [objectsKeyspace], programs }, steps);
+  const isFull = scene.release === fullyLoaded;
+  const load = { name, seed, keyspaces: [objectsKeyspace], programs, isFull };
+  return underLoad(scope, scene, load, steps);
 }
 
 /** Each key of each keyspace, with its value and its revision. */
@@ -320,11 +325,13 @@ scopedTest(
 );
 
 scopedTest(
-  "a service of 6755b4cf is upgraded under load, keeps its deadlines, and gets dates after the last node",
+  "a service of 6755b4cf is upgraded at full load, keeps its deadlines, and gets dates after the last node",
   async (scope) => {
     const scene = await startScene(scope, "6755b4cf");
     if (scene === null) return skipped(whyNoHistory("6755b4cf") ?? "");
     const { cluster, standby, oldStandby } = scene;
+    // The first start of the standbys is no part of the upgrade.
+    for (const each of [standby, oldStandby]) await assertFollows(each, cluster);
     await whileServing(scope, scene, 6, [
       () => upgradeStandby(scene),
       () => replace(scope, scene, 1, "new").then(() => lead(cluster, cluster.node(1))),

@@ -19,7 +19,7 @@ const turnsBetween = 2;
 /** Clients whose answers are checked for one order. Each asks some hundred times a second. */
 const checkedClients = 3;
 /** Between two requests of such a client if there are keyspaces, because each shard syncs a log of its own. */
-const keyspacePauseMs = 500;
+const keyspacePausesMs = { paced: 500, full: 200 };
 
 /** A program that checks each response, and continues until `stop`. */
 type CheckingProgram = Pick<UpgradeClient, "turns" | "failure" | "pace" | "stop">;
@@ -32,6 +32,8 @@ interface LoadOptions {
   readonly keyspaces?: readonly string[];
   /** Further programs, which run already. The load waits for their turns, and stops them. */
   readonly programs?: readonly CheckingProgram[];
+  /** All clients keep their full rate, also while a node returns. Default: they leave the cores to that node. */
+  readonly isFull?: boolean;
 }
 
 export interface Released {
@@ -104,7 +106,7 @@ export async function lead(cluster: Cluster, node: ClusterNode): Promise<void> {
 export async function underLoad(
   scope: Scope,
   { release, cluster, modules }: Released,
-  { name, seed, keyspaces = [], programs: more = [] }: LoadOptions,
+  { name, seed, keyspaces = [], programs: more = [], isFull = false }: LoadOptions,
   steps: readonly (() => Promise<void>)[],
 ): Promise<void> {
   const endpoints = cluster.nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`);
@@ -113,7 +115,9 @@ export async function underLoad(
     return new UpgradeClient({ module, endpoints, name: `${name}-${at}`, hasJobsAndSeries });
   });
   const programs = [...inDefault, ...more];
-  const pace = keyspaces.length === 0 ? {} : { pauseMs: keyspacePauseMs };
+  if (isFull) for (const program of programs) program.pace.stayFast();
+  const pauseMs = keyspacePausesMs[isFull ? "full" : "paced"];
+  const pace = keyspaces.length === 0 ? {} : { pauseMs };
   const common = { seed, clients: checkedClients, prefix: `${name}/`, ...pace };
   const checked = [
     FaultClients.start(cluster, common),
