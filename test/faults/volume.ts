@@ -35,6 +35,7 @@ fd = os.open(sys.argv[1], os.O_RDONLY)
 fcntl.ioctl(fd, 0x8004587D, struct.pack("I", 2))
 `;
 const witnessBytes = 4_096;
+const busyMsMax = 10_000;
 /** With the id of the process that made it, so that what a killed one left behind can be found. */
 const prefix = "kv-volume-";
 
@@ -42,6 +43,13 @@ function run(program: string, ...args: string[]): string {
   const { status, stdout, stderr, error } = spawnSync(program, args, { encoding: "utf8" });
   if (status === 0) return stdout;
   throw new Error(`${program} ${args.join(" ")}: ${error?.message ?? stderr.trim()}`);
+}
+
+/** A file system is busy while any program looks at it, such as `mkfs` of another test. */
+function unmount(point: string): void {
+  const endMs = performance.now() + busyMsMax;
+  while (performance.now() < endMs) if (spawnSync("umount", [point]).status === 0) return;
+  run("umount", point);
 }
 
 function look(): string | null {
@@ -131,7 +139,7 @@ export class Volume {
 
   /** Holds an unsynced write to be gone: otherwise this was no power loss. */
   restorePower(): void {
-    run("umount", this.point);
+    unmount(this.point);
     run("mount", "-o", "loop", this.#image, this.point);
     assert.is(readFileSync(this.#witness, "utf8"), "a".repeat(witnessBytes));
   }
