@@ -117,7 +117,7 @@ function drawnCommand(random: Random, timeMs: number, leases: readonly number[])
       { ...put, keepsDeadline: true },
     ]);
   };
-  return transaction(Array.from({ length: 1 + random.below(80) }, operation));
+  return transaction(Array.from({ length: 1 + random.below(160) }, operation));
 }
 
 /** Compares only some answers, so that others are first needed in the middle of a flush. */
