@@ -22,7 +22,7 @@ const ownOptions = new Map<string, readonly [name: string, usage?: string]>([
   ["duration", ["per"]],
 ]);
 
-/** What to use in place of `foreignName`. Undefined unless it is among the `names` of a call. */
+/** The option to use in place of `foreignName`. Undefined unless it is among the `names` of a call. */
 export function ownOptionFor(foreignName: string, names: readonly string[]): string | undefined {
   const [name = "", usage = `\`${name}\``] = ownOptions.get(foreignName.toLowerCase()) ?? [];
   return names.includes(name) ? usage : undefined;
