@@ -118,7 +118,7 @@ function cheapFiles(paths: readonly string[], times: TimesTable): string[] {
 }
 
 /**
- * What each npm script runs, given all test files. A stage is a list of groups, and begins when the stage before it has ended.
+ * The stages of each npm script, given all test files. A stage is a list of groups, and begins when the stage before it has ended.
  * Short files never share a stage with long ones, which load the machine more and write builds into the checkout.
  */
 export function testStages(

@@ -1,4 +1,4 @@
-/** What health says about clocks and expiry. The nodes are simulated. */
+/** The findings of health about clocks and expiry. The nodes are simulated. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";

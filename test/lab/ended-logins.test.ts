@@ -1,4 +1,4 @@
-/** What the adapters return after all nodes were stopped for longer than a login lasts. The nodes are simulated. */
+/** The results of the adapters after all nodes were stopped for longer than a login lasts. The nodes are simulated. */
 
 import { promisify } from "node:util";
 import * as library from "@deno/kv";

@@ -56,7 +56,7 @@ const replicasShape = v.object({
   ofDefault: v.optional(replicaShape),
   /** The members to which the node has no connection, or whose disks have stalled. An earlier version leaves it out. */
   unreachable: v.optional(v.array(count)),
-  /** The members whose wall clocks are ahead of this node. Left out if there is none, and by versions up to 1.1.0. */
+  /** The members whose wall clocks are ahead of this node. An empty list is left out. Versions up to 1.1.0 lack the field. */
   clocksAhead: v.optional(v.array(count)),
   /** The free space above the watermark. 0 if the disk is low. An earlier version leaves it out. */
   spareBytes: v.optional(count),

@@ -48,7 +48,7 @@ interface Shown {
   readonly expiresAtMs: number | undefined;
 }
 
-/** What a result says about the key before the call. */
+/** The state of the key before a call, as far as the result shows it. */
 export type Found = "unseen" | "missing" | { readonly value?: number; readonly shown?: Shown };
 
 /** How far the clocks of the nodes may be behind the true time during a span. Infinity if kv promises nothing. */
