@@ -502,10 +502,22 @@ export class ReplicaStore implements Store, DenoBase {
     return this.#isActive("job-options");
   }
 
-  async jobOptionsObstacle(): Promise<Failure | null> {
-    if (this.hasJobOptions) return null;
+  get hasJobTurns(): boolean {
+    return this.#isActive("job-turns");
+  }
+
+  jobOptionsObstacle(): Promise<Failure | null> {
+    return this.#jobObstacle("job-options");
+  }
+
+  jobTurnsObstacle(): Promise<Failure | null> {
+    return this.#jobObstacle("job-turns");
+  }
+
+  async #jobObstacle(feature: Feature): Promise<Failure | null> {
+    if (this.#isActive(feature)) return null;
     const failure =
-      (await this.refresh()) ?? this.#obstacleOf("job-options", "support this request about jobs");
+      (await this.refresh()) ?? this.#obstacleOf(feature, "support this request about jobs");
     return failure && notApplied(failure);
   }
 

@@ -88,6 +88,7 @@ const keys: Machine = {
       hasExactLeases,
       joinsResults: isActive(configuration, "joined-results"),
       hasJobOptions: isActive(configuration, "job-options"),
+      hasJobTurns: isActive(configuration, "job-turns"),
     });
   },
   isNewer: isNewerCommand,

@@ -12,12 +12,16 @@ export interface JobReplica extends Pick<Store, "get" | "list"> {
   readonly hasJobSteps: boolean;
   /** Whether the feature `job-options` is in force. */
   readonly hasJobOptions: boolean;
+  /** Whether the feature `job-turns` is in force. */
+  readonly hasJobTurns: boolean;
   /** The time of day on which most members agree. `ownMs` is the wall clock of this node. */
   agreedWallMs(ownMs: number): number;
   /** Whether this node has yet to hear the clocks of the other members. Default: false. */
   readonly awaitsClocks?: boolean;
   /** Why the cluster does not have the feature `job-options` now. Null if it has. */
   jobOptionsObstacle(): Promise<Failure | null>;
+  /** Why the cluster does not have the feature `job-turns` now. Null if it has. */
+  jobTurnsObstacle(): Promise<Failure | null>;
 }
 
 export interface JobSurroundings {

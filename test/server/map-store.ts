@@ -20,8 +20,10 @@ export class MapStore extends RowsClient implements Store {
       },
       hasJobSteps: this.hasJobSteps,
       hasJobOptions: this.hasJobOptions,
+      hasJobTurns: this.hasJobTurns,
       agreedWallMs: (ownMs) => ownMs,
       jobOptionsObstacle: () => this.jobOptionsObstacle(),
+      jobTurnsObstacle: () => this.jobTurnsObstacle(),
       get: (key, options) => this.get(key, options),
       list: (options) => this.list(options),
     };

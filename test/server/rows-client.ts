@@ -82,6 +82,13 @@ import { transactionOf, type TransactionCommand } from "../../server/state/comma
 import { MapRequests } from "../../lab/state/map-requests.ts";
 import { MapRows } from "../../lab/state/map-rows.ts";
 
+const tooOld: Failure = {
+  ok: false,
+  code: "conflict",
+  detail: "these nodes are too old",
+  outcome: "not_applied",
+};
+
 export class RowsClient implements DenoBase {
   readonly rows = new Map<string, Row>();
   readonly #reader = new MapRows(this.rows);
@@ -90,6 +97,7 @@ export class RowsClient implements DenoBase {
   /** Whether the feature `job-steps` is in force. Without it, `job-options` is not either. */
   hasJobSteps = true;
   knowsJobOptions = true;
+  knowsJobTurns = true;
   #revision = 0;
   readonly #history = memoryHistory(this.#reader, () => ({
     revision: this.#revision,
@@ -295,11 +303,16 @@ export class RowsClient implements DenoBase {
     return this.hasJobSteps && this.knowsJobOptions;
   }
 
+  get hasJobTurns(): boolean {
+    return this.hasJobOptions && this.knowsJobTurns;
+  }
+
   async jobOptionsObstacle(): Promise<Failure | null> {
-    const detail = "these nodes are too old";
-    return this.hasJobOptions
-      ? null
-      : { ok: false, code: "conflict", detail, outcome: "not_applied" };
+    return this.hasJobOptions ? null : tooOld;
+  }
+
+  async jobTurnsObstacle(): Promise<Failure | null> {
+    return this.hasJobTurns ? null : tooOld;
   }
 
   denoObstacle(): null {
@@ -375,6 +388,7 @@ export class RowsClient implements DenoBase {
       keepsKeys: true,
       joinsResults: true,
       hasJobOptions: this.hasJobOptions,
+      hasJobTurns: this.hasJobTurns,
     });
     this.#history.recorder.applied(entry.index);
     this.#watches?.applied(entry.index);

@@ -32,6 +32,8 @@ export interface Execution {
   readonly joinsResults?: boolean;
   /** The feature `job-options` is in force. Default: false. */
   readonly hasJobOptions?: boolean;
+  /** The feature `job-turns` is in force. Default: false. */
+  readonly hasJobTurns?: boolean;
 }
 
 export function execute(rows: Rows, requests: RequestStore, execution: Execution): CommandResult {
@@ -52,6 +54,7 @@ function executeOn(
     hasExactLeases = false,
     joinsResults = false,
     hasJobOptions = false,
+    hasJobTurns = false,
   }: Execution,
 ): CommandResult {
   const { index: revision, timeMs } = entry;
@@ -62,11 +65,23 @@ function executeOn(
     return swept === 0 ? expired : { ...expired, requests: swept };
   }
   if (command.op !== "once")
-    return executePlain(rows, command, { revision, isOnce: false, hasExactLeases, hasJobOptions });
+    return executePlain(rows, command, {
+      revision,
+      isOnce: false,
+      hasExactLeases,
+      hasJobOptions,
+      hasJobTurns,
+    });
   const run = (plain: PlainCommand): CommandResult => {
     const result =
       failedAfterLarge(requests, plain, timeMs) ??
-      executePlain(rows, plain, { revision, isOnce: true, hasExactLeases, hasJobOptions });
+      executePlain(rows, plain, {
+        revision,
+        isOnce: true,
+        hasExactLeases,
+        hasJobOptions,
+        hasJobTurns,
+      });
     return remembersCodes ? result : withSentence(result);
   };
   const after = linkOf(command.command)?.after ?? null;
@@ -122,12 +137,13 @@ interface PlainExecution {
   readonly isOnce: boolean;
   readonly hasExactLeases: boolean;
   readonly hasJobOptions: boolean;
+  readonly hasJobTurns: boolean;
 }
 
 export function executePlain(
   rows: Rows,
   command: PlainCommand,
-  { revision, isOnce, hasExactLeases, hasJobOptions }: PlainExecution,
+  { revision, isOnce, hasExactLeases, hasJobOptions, hasJobTurns }: PlainExecution,
 ): CommandResult {
   switch (command.op) {
     case "put":
@@ -142,6 +158,7 @@ export function executePlain(
         countsKeys: isOnce,
         hasExactLeases,
         hasJobOptions,
+        hasJobTurns,
       });
     case "batch": {
       const options = {
@@ -150,6 +167,7 @@ export function executePlain(
         countsKeys: true,
         hasExactLeases,
         hasJobOptions,
+        hasJobTurns,
       };
       const results = command.transactions.map((each) => transact(rows, each, options));
       return { op: "batch", results };

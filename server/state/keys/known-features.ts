@@ -40,6 +40,8 @@ export const knownFeatures = [
   "job-options",
   /** A deadline may be a date, a put may keep it, and `touch` may remove it. `expire` may name its keys. */
   "deadlines",
+  /** The state machine orders new jobs, counts their lost leases, and decides when a job or a schedule has its turn. */
+  "job-turns",
   /** The log may have commands of the catalog, the cluster more than 16 members, and the peer port frames of shards. */
   "keyspaces",
   /** A keyspace may have several shards. An earlier version would take the first one for the whole keyspace. */

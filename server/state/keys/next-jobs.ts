@@ -40,6 +40,8 @@ interface Step {
   readonly revision: Index;
   /** The feature `job-options` is in force. */
   readonly hasJobOptions: boolean;
+  /** The feature `job-turns` is in force. */
+  readonly hasJobTurns: boolean;
 }
 
 export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): NextJobsResult {

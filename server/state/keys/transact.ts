@@ -164,6 +164,8 @@ interface RunOptions {
   readonly hasExactLeases?: boolean;
   /** The feature `job-options` is in force. Default: false. */
   readonly hasJobOptions?: boolean;
+  /** The feature `job-turns` is in force. Default: false. */
+  readonly hasJobTurns?: boolean;
 }
 
 /** Runs the operations of one transaction, and counts what is left of its limits. */
@@ -175,6 +177,7 @@ class Run {
   readonly #countsKeys: boolean;
   readonly #leaseProblem: typeof putProblem;
   readonly #hasJobOptions: boolean;
+  readonly #hasJobTurns: boolean;
   #deletesLeft = rangeRowsMax;
   #readsLeft = rangeRowsMax;
 
@@ -187,6 +190,7 @@ class Run {
     this.#countsKeys = countsKeys;
     this.#leaseProblem = hasExactLeases ? putProblem : attachProblem;
     this.#hasJobOptions = hasJobOptions;
+    this.#hasJobTurns = options.hasJobTurns ?? false;
   }
 
   do(operation: TransactionOperation): TransactionOperationResult | Failed {
@@ -242,6 +246,7 @@ class Run {
         return nextJobs(this.#rows, operation, {
           revision: this.#revision,
           hasJobOptions: this.#hasJobOptions,
+          hasJobTurns: this.#hasJobTurns,
         });
       case "putJob":
         return putJob(this.#rows, operation, this.#revision);

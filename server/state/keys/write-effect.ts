@@ -139,6 +139,7 @@ class Trial {
       isOnce,
       hasExactLeases: isActive(configuration, "exact-lease-counts"),
       hasJobOptions: isActive(configuration, "job-options"),
+      hasJobTurns: isActive(configuration, "job-turns"),
     });
     this.#note(plain, result);
     if (!isOnce) return;
