@@ -137,6 +137,7 @@ export type { FinishOptions, GiveBackOptions, Job } from "./jobs/job.ts";
 export type { JobInfo, JobListOptions, JobResultOptions } from "./jobs/job-info.ts";
 export type { JobState, ListedJobState } from "./jobs/job-info.ts";
 export type { JobOccurrence } from "./jobs/job-port.ts";
+export type { JobCancelOptions } from "./jobs/cancelling.ts";
 export type { AddOptions, JobId } from "./requests/new-job.ts";
 export type { AddedJob, Jobs, TakeOptions, TypedJobs, WorkOptions } from "./jobs/jobs.ts";
 export type { QueueRate, QueueStatus, RetryFailedOptions } from "./jobs/queue-control.ts";

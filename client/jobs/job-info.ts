@@ -125,7 +125,7 @@ export async function awaitResult(
 ): Promise<unknown> {
   const { wait = Infinity } = requests.options;
   const waitMs = wait === Infinity ? wait : pauseMsOf(wait, "wait");
-  const name = `the job ${JSON.stringify(id)}`;
+  let name = `the job ${JSON.stringify(id)}`;
   let wasSeen = false;
   // The node holds the first request only for a moment, so that the call does not wait for a job that keeps no result.
   const firstHoldMs = 1;
@@ -136,6 +136,8 @@ export async function awaitResult(
       if (job === null) throw new KvError("not_found", `${name} ${wasSeen ? isGone : isUnknown}`);
       wasSeen = true;
       const json = checked(job);
+      // The call may have used the id in the token of the job.
+      name = `the job ${JSON.stringify(json.id)}`;
       if (json.state === "failed")
         throw new KvError("refused", `${name} has failed: ${json.error ?? "no reason is known"}`);
       if (json.keepsResult === false)

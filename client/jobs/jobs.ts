@@ -40,6 +40,7 @@ import { idInToken, type JobPort } from "./job-port.ts";
 import type { JobListener, JobRunOptions } from "./job-run.ts";
 import { Job } from "./job.ts";
 import { withNewerMembers } from "./newer-members.ts";
+import { cancelJob, type JobCancelOptions } from "./cancelling.ts";
 import { fetchStatus, putLimit, retryFailedJobs } from "./queue-control.ts";
 import type { QueueRate, QueueStatus, RetryFailedOptions } from "./queue-control.ts";
 import { QueueRequests } from "./queue-requests.ts";
@@ -143,8 +144,10 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
     };
     // A plain job leaves nothing when it finishes, so the nodes could only say that it is unknown.
     const hasNoResult = token !== null && job["keepResult"] === undefined;
+    // With `idUntil`, a later job may get the same id. The id in the token names only this job.
+    const own = token !== null && job["idUntil"] !== undefined ? idInToken(token) : id;
     const result = (asked?: JobResultOptions): Promise<R> =>
-      hasNoResult ? Promise.reject(keepsNoResult(id)) : this.result(id, asked);
+      hasNoResult ? Promise.reject(keepsNoResult(id)) : this.result(own, asked);
     return withNewerMembers({ revision, cancel }, { id, added: token !== null, result });
   }
 
@@ -274,11 +277,9 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
     return (await awaitResult(requests, this.#codecs, jobIdText(id))) as R;
   }
 
-  /** Deletes a job that is due, delayed or failed. Resolves to false if the job is taken, finished or unknown. */
-  async cancel(id: JobId, options: CallOptions = {}): Promise<boolean> {
-    const query = { id: jobIdText(id, "not_applied") };
-    const request = { method: "DELETE", action: "job", query } as const;
-    return this.#requests("jobs.cancel", options).verdict(request, "cancelled");
+  /** Deletes a job that is due, delayed or failed. Resolves to false if the job is unknown, or needs `running` or `finished`. */
+  async cancel(id: JobId, options: JobCancelOptions = {}): Promise<boolean> {
+    return cancelJob(this.#requests("jobs.cancel", options), jobIdText(id, "not_applied"));
   }
 
   /** Moves failed jobs back to the queue, with their options and all their attempts. Resolves to their number. */

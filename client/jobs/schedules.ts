@@ -25,7 +25,7 @@ export type ScheduleTimes =
     };
 
 export interface ScheduleOptions
-  extends CallOptions, Omit<AddOptions, "id" | "delay" | "at" | "keepId"> {
+  extends CallOptions, Omit<AddOptions, "id" | "idUntil" | "delay" | "at" | "keepId"> {
   /** Whether each missed occurrence gets a job. By default, all missed occurrences together get one job. */
   readonly catchUp?: boolean;
 }

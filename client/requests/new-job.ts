@@ -18,6 +18,11 @@ export interface AddOptions {
    * job waits, runs or has failed, and for `keepId` after the job has finished. Cancelling the job frees the id.
    */
   readonly id?: JobId;
+  /**
+   * Frees the id earlier. With `taken`, the id is free once a worker has the job, so an add during the run adds one more job.
+   * With `ended`, it is free once the job has finished or failed. Use it in all adds of the id, and without `keepId`.
+   */
+  readonly idUntil?: "taken" | "ended";
   /** A whole number from -100 to 100. Of the jobs that are due, those with a higher priority are taken first. Default: 0. */
   readonly priority?: number;
   /** The wall time from which the job can be taken, as a `Date` or in milliseconds since 1970. Not together with `delay`. */
@@ -79,6 +84,7 @@ export function newJobJson(value: Value, options: AddOptions): NewJobJson {
     ...(delay === undefined ? {} : { delay: pauseJson(delay, "delay") }),
     retry: retry?.map((each: Duration) => pauseJson(each, "retry")),
     id: ifSet(id, (given) => jobIdText(given, "not_applied")),
+    idUntil: options.idUntil ?? undefined,
     priority: ifSet(priority, checkedPriority),
     at: ifSet(at, wallMsOf),
     keepId: ifSet(keepId, (time) => pauseJson(time, "keepId")),

@@ -17,6 +17,7 @@ import {
 } from "./commands/transaction.ts";
 import { heldDatesKey, leaseKey, leaseOfKey, placeKey, queuePrefix } from "./keys/hidden-rows.ts";
 import { indexKeyOf } from "./keys/job-index.ts";
+import { rangesOfStem } from "./keys/reused-ids.ts";
 import { keysOfId } from "./keys/single-jobs.ts";
 import { decodedCommandOf } from "./keys/newer-entry.ts";
 import type { KeyNeed, Need, PlannedRow, RangeNeed } from "./keys/prefetch.ts";
@@ -182,9 +183,12 @@ class NeedList {
       case "putJob": {
         const { queue, token, state, value } = operation;
         for (const key of keysOfId(queue, partsOfToken(token)?.id ?? "")) this.#key(key, "read");
+        for (const range of rangesOfStem(queue, partsOfToken(token)?.id ?? ""))
+          this.needs.push(rangeNeed(range, 1, "read"));
         this.#key(valueKeyOfJob(queue, token), this.#row(value.byteLength));
         return this.#key(dueKey(queue, token), this.#row(state.byteLength));
       }
+      case "cancelJob":
       case "finishJob":
         return this.#finishedJob(operation.queue, operation.token);
       default:

@@ -2,6 +2,7 @@
 
 import * as v from "valibot";
 import type { Row } from "../state/commands/row.ts";
+import type { IdUntil } from "../state/keys/reused-ids.ts";
 import type { Index } from "../raft/entry.ts";
 import type { Failure, Result } from "./failure.ts";
 import { documented, natural, optionalField, type ValueOf } from "./field.ts";
@@ -21,6 +22,8 @@ export interface NewJob {
 export interface JobOptions {
   /** Without it, the node makes one. */
   readonly id?: string | undefined;
+  /** Frees the id early. It needs the feature `job-turns`. */
+  readonly idUntil?: IdUntil | undefined;
   readonly priority?: number | undefined;
   /** The wall time at which the job is due, in place of `delayMs`. */
   readonly atMs?: number | undefined;

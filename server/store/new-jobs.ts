@@ -12,6 +12,7 @@ import {
   type JobState,
 } from "../state/commands/job-rows.ts";
 import type { PutJobOperation, TransactionOperation } from "../state/commands/transaction.ts";
+import { firstReusedId, stemOfHash } from "../state/keys/reused-ids.ts";
 import { shownValue } from "./failure.ts";
 import type { NewJob } from "./jobs.ts";
 
@@ -58,10 +59,19 @@ export const hashedId = (text: string): string =>
 export const idInKeys = (id: string): string =>
   /^[A-Za-z0-9][\w-]{0,63}$/.test(id) ? id : hashedId(`job ${id}`);
 
+/** The start of the ids in the keys of all jobs that have this `id` and `idUntil`. */
+export const stemOf = (id: string): string => stemOfHash(hashedId(`job ${id}`).slice(1));
+
+function firstIdOf({ options }: NewJob, id: string): string {
+  return options?.idUntil === undefined ? idInKeys(id) : firstReusedId(stemOf(id), options.idUntil);
+}
+
+export const hasIdUntil = ({ options }: NewJob): boolean => options?.idUntil !== undefined;
+
 /** The token of a new job. */
 export function firstTokenOf(job: NewJob, nowMs: number, ids: Pick<JobIds, "next">): string {
   const { id, priority = 0, atMs } = job.options ?? {};
-  const own = id === undefined ? ids.next() : idInKeys(id);
+  const own = id === undefined ? ids.next() : firstIdOf(job, id);
   if (atMs !== undefined) return jobToken(atMs, own, wallLane(priority));
   return jobToken(nowMs + job.delayMs, own, logLane(priority));
 }
@@ -72,7 +82,7 @@ export function firstStateOf({ retryMs, keysIfFailed, options }: NewJob): JobSta
   const { id, keepIdMs, keepResultMs, schedule } = options;
   return {
     ...state,
-    id: id === undefined || idInKeys(id) === id ? undefined : id,
+    id: id === undefined || (idInKeys(id) === id && !options.idUntil) ? undefined : id,
     keepIdMs: keepIdMs || undefined,
     keepResultMs,
     schedule: schedule?.name,

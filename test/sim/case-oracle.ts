@@ -244,6 +244,7 @@ class Trial {
         return { op, revision };
       }
       case "nextJobs":
+      case "cancelJob":
       case "putJob":
       case "finishJob":
         throw new Error("no case has jobs");

@@ -245,6 +245,7 @@ const operationNeeds: {
     onRange(finish.length === 0 ? "read" : "write")({ prefix: jobValueKey(queue, "") }),
   ],
   putJob: onJobs,
+  cancelJob: onJobs,
   finishJob: onJobs,
   holdDates: one("admin"),
   resumeDates: one("admin"),

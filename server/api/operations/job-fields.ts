@@ -9,6 +9,7 @@ import {
   retryMsDefault,
 } from "../../state/commands/job-rows.ts";
 import { valueBytesMax } from "../../state/commands/row.ts";
+import { idEnds } from "../../state/keys/reused-ids.ts";
 import { badRequest, invalidValue, type Failure } from "../../store/failure.ts";
 import {
   countField,
@@ -120,6 +121,10 @@ export const newJobFields = {
     "The id stays taken for this time after the job has ended. Default with `id`: 1d.",
   ),
   keepResult: jobContentFields.keepResult,
+  idUntil: optionalField(
+    withTraits(v.picklist(idEnds, idEnds.join(" or ")), { label: "EVENT" }),
+    "The id is free again when a worker has `taken` the job, or when the job has `ended`, also by a failure.",
+  ),
 };
 
 /** Checks the fields of a job against each other. `prefix` leads to them within the body, such as `jobs[2].`. */
@@ -132,6 +137,14 @@ export function newJobOf(
   if (at !== undefined && delay !== undefined) {
     const detail = `\`${prefix}at\` and \`${prefix}delay\` are both given; give one of them`;
     return badRequest(detail, `${prefix}at`);
+  }
+  const { id, idUntil, priority, keepResult } = fields;
+  if (idUntil !== undefined && (id === undefined || (fields.keepId ?? 0) > 0)) {
+    const advice = id === undefined ? "give an `id` too" : "leave out `keepId`";
+    return badRequest(
+      `\`${prefix}idUntil\` frees the id of the job; ${advice}`,
+      `${prefix}idUntil`,
+    );
   }
   const field = `${prefix}keysIfFailed`;
   const keys = keysIfFailed ?? [];
@@ -147,10 +160,10 @@ export function newJobOf(
   const retryMs = retry === undefined ? retryMsDefault : (retry ?? []);
   const delayMs = delay ?? 0;
   const job = { value, contentType: contentType ?? null, delayMs, retryMs, keysIfFailed: keys };
-  const { id, priority, keepResult, keepId = id === undefined ? id : keepIdMsDefault } = fields;
+  const { keepId = id === undefined || idUntil ? undefined : keepIdMsDefault } = fields;
   if ((id ?? at ?? keepId ?? keepResult) === undefined && !priority) return job;
   return {
     ...job,
-    options: { id, priority, atMs: at, keepIdMs: keepId, keepResultMs: keepResult },
+    options: { id, idUntil, priority, atMs: at, keepIdMs: keepId, keepResultMs: keepResult },
   };
 }

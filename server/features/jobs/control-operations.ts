@@ -3,7 +3,7 @@
 import * as v from "valibot";
 import { writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand } from "../../api/operations/command.ts";
-import { durationField } from "../../api/operations/common-fields.ts";
+import { booleanField, durationField } from "../../api/operations/common-fields.ts";
 import { jobIdField } from "../../api/operations/job-fields.ts";
 import type { HttpOperation } from "../../api/operations/operation.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
@@ -18,7 +18,6 @@ import {
 } from "../../store/field.ts";
 import { counted } from "../../store/format/counted.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";
-import { idInKeys } from "../../store/new-jobs.ts";
 import { ofQueue } from "./fields.ts";
 import { cancelJob, retryJobs, setLimit, setPause } from "./job-control.ts";
 import { limitText, olderNodeText, withOlderNodes } from "./job-text.ts";
@@ -42,17 +41,28 @@ export const cancelJobOperation = operation({
   summary: "Deletes a job that is due, delayed or failed, and frees its id",
   route: "DELETE /v1/jobs/{queue}/job",
   path: ofQueue,
-  query: { id: jobIdField },
+  query: {
+    id: jobIdField,
+    running: optionalField(booleanField, "Also cancels a job that a worker has."),
+    finished: optionalField(
+      booleanField,
+      "Also frees the id of a finished job, and deletes its result.",
+    ),
+  },
   answer: writtenKind(
-    "`cancelled` is false if a worker has the job, if it has finished, or if the id is unknown.",
+    "`cancelled` is false if the id is unknown, or if the job needs `running` or `finished`.",
     namedObject("CancelledJob", { cancelled: v.boolean(), revision: natural }),
   ),
-  run: (_, { queue, id }, call) => cancelJob(accessTo(queue, call), idInKeys(id), call.once),
+  run: (_, { queue, ...asked }, call) => cancelJob(accessTo(queue, call), asked, call.once),
   command: {
     name: "job cancel",
     help: "Delete a job that is due, delayed or failed",
     example: "job cancel mail welcome-7",
     words: ["queue", "id"],
+    flags: {
+      running: "also cancel a job that a worker has",
+      finished: "also free the id of a finished job, and delete its result",
+    },
     explain: olderNodeText,
     reply: (answer) =>
       answer.cancelled
@@ -83,7 +93,7 @@ export const retryJobsOperation = operation({
     namedObject("RetriedJobs", { retried: natural, more: v.boolean(), before: natural }),
   ),
   run: (_, { queue, id, before }, call) =>
-    retryJobs(accessTo(queue, call), { id: id && idInKeys(id), beforeMs: before }, call.once),
+    retryJobs(accessTo(queue, call), { id, beforeMs: before }, call.once),
 });
 
 /** The command sends as many requests as the failed jobs need. */

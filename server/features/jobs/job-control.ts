@@ -14,6 +14,7 @@ import {
   operationsMax,
   type TransactionCommand,
   type TransactionOperation,
+  type TransactionOperationResult,
 } from "../../state/commands/transaction.ts";
 import { limitKey, pausedKey, usedKey, type RateLimit } from "../../state/keys/job-gate.ts";
 import { jobStateIn } from "../../state/keys/job-state.ts";
@@ -21,8 +22,9 @@ import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { recentClocks } from "../../store/job-surroundings.ts";
 import type { JobWrite } from "../../store/jobs.ts";
 import { stateInQueue } from "./job-info.ts";
-import { findJob, type StoredJob } from "./job-lookup.ts";
-import { finishOf, remove, retryOf } from "./job-moves.ts";
+import type { StoredJob } from "./job-lookup.ts";
+import { cancellationOf, finishOf, forgettingOf, remove, retryOf } from "./job-moves.ts";
+import { findFailedJob, findJobsToCancel } from "./named-jobs.ts";
 import type { QueueAccess } from "./queue-access.ts";
 import { local } from "./queue-lanes.ts";
 
@@ -36,17 +38,16 @@ const together = (parts: readonly TransactionCommand[]): TransactionCommand => (
 });
 
 /**
- * Executes all parts or none, and counts the operations that have run. Without parts it writes too, because the idempotency
+ * Executes all parts or none. Without parts it writes too, because the idempotency
  * key may have the result of an earlier try. No job has the empty token, so that write changes nothing.
  */
-async function runAll(
+function runAll(
   { store, queue }: QueueAccess,
   parts: readonly TransactionCommand[],
   once: JobWrite,
-): Written<{ readonly operations: number }> {
+): Written<{ readonly results: readonly TransactionOperationResult[] }> {
   const nothing = finishOf(queue, "");
-  const done = await store.transact(together(parts.length > 0 ? parts : [nothing]), once);
-  return done.ok ? { ok: true, operations: done.results.length, revision: done.revision } : done;
+  return store.transact(together(parts.length > 0 ? parts : [nothing]), once);
 }
 
 /** Null if the job has ended, or if a taker has it. */
@@ -61,20 +62,36 @@ function unheld(
     : job;
 }
 
-/** `id` is the id in the keys. A job that moves meanwhile was taken, so it is not cancelled. */
+interface Cancelling {
+  readonly id: string;
+  /** Also cancels a job that a worker has. */
+  readonly running?: boolean | undefined;
+  /** Also deletes the record and the result of a job that has ended. */
+  readonly finished?: boolean | undefined;
+}
+
 export async function cancelJob(
   access: QueueAccess,
-  id: string,
+  asked: Cancelling,
   once: JobWrite,
 ): Written<{ readonly cancelled: boolean }> {
-  const found = await findJob(access, id);
-  if (!found.ok) return notApplied(found);
+  const obstacle = asked.running === true ? await access.node.replica.jobTurnsObstacle() : null;
+  const jobs = obstacle ?? (await findJobsToCancel(access, asked.id));
+  if ("ok" in jobs) return notApplied(jobs);
   const clocks = await recentClocks(access.store, access.node);
   if ("ok" in clocks) return clocks;
-  const job = unheld(found.job, clocks);
-  const queue = job?.place === "failed" ? failedQueue(access.queue) : access.queue;
-  const done = await runAll(access, job === null ? [] : [finishOf(queue, job.token)], once);
-  return done.ok ? { ...done, cancelled: done.operations > 0 } : done;
+  const { queue } = access;
+  const parts = jobs.flatMap((job) => {
+    if (job.place === "done") return asked.finished === true ? forgettingOf(job) : [];
+    if (asked.running === true) return cancellationOf(queue, job.token);
+    // A job that moves meanwhile was taken, so it is not cancelled.
+    if (unheld(job, clocks) === null) return [];
+    return finishOf(job.place === "failed" ? failedQueue(queue) : queue, job.token);
+  });
+  const done = await runAll(access, parts, once);
+  if (!done.ok) return done;
+  const cancelled = done.results.some((each) => each.op === "delete" && each.deleted > 0);
+  return { ok: true, cancelled, revision: done.revision };
 }
 
 // ------------------------------------------------------------------ failed jobs
@@ -84,7 +101,7 @@ const operationsPerRetry = 4;
 const retriesMax = operationsMax / operationsPerRetry;
 
 interface Retrying {
-  /** The id in the keys. Without it, the oldest failed jobs are retried. */
+  /** Without an id, the oldest failed jobs are retried. */
   readonly id: string | undefined;
   /** Only jobs that have failed until this log time are retried, so that a job that fails again is not. Default: now. */
   readonly beforeMs: number | undefined;
@@ -105,15 +122,15 @@ export async function retryJobs(
   if ("ok" in moves) return notApplied(moves);
   const done = await runAll(access, moves.parts, once);
   if (!done.ok) return done;
-  const retried = done.operations / operationsPerRetry;
+  const retried = done.results.length / operationsPerRetry;
   const more = id === undefined && moves.parts.length > 0;
-  return { ...done, retried, more, before: moves.beforeMs };
+  return { ok: true, revision: done.revision, retried, more, before: moves.beforeMs };
 }
 
 type Retries = { readonly parts: TransactionCommand[]; readonly beforeMs: number } | Failure;
 
 async function retryById(access: QueueAccess, id: string, clocks: JobClocks): Promise<Retries> {
-  const found = await findJob(access, id);
+  const found = await findFailedJob(access, id);
   if (!found.ok) return found;
   const job = unheld(found.job, clocks);
   if (job?.place !== "failed") return { parts: [], beforeMs: clocks.logMs };

@@ -154,13 +154,12 @@ async function readJob(
   return found({ place: "failed", token: failedToken, state: failedState, value: failedValue });
 }
 
-/** Finds the job when it has left its queue, or when the wait ends. */
+/** Finds the job again when it has left its queue, or when the wait ends. */
 export async function awaitJobEnd(
   access: QueueAccess,
-  id: string,
+  found: FoundJob,
   { waitMs, gone }: Waiting,
 ): Promise<FoundJob> {
-  const found = await findJob(access, id);
   if (!found.ok || found.job?.place !== "queue" || waitMs === 0) return found;
   const { key } = found.job.value;
   const watch = await access.store.watch({
@@ -176,5 +175,5 @@ export async function awaitJobEnd(
     if (over?.failure) return over.failure;
     if (batch.some(({ type }) => type === "delete")) break;
   }
-  return findJob(access, id);
+  return findJob(access, partsOfToken(found.job.token)?.id ?? "");
 }

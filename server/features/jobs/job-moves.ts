@@ -77,6 +77,21 @@ export const lastingFinishOf = (queue: string, token: string): TransactionComman
 export const finishOf = (queue: string, token: string): TransactionCommand =>
   asHolder(queue, token, [remove(valueKeyOfJob(queue, token))]);
 
+/** Deletes a job whatever its worker does meanwhile, unless the worker finishes it. It needs the feature `job-turns`. */
+export function cancellationOf(queue: string, token: string): TransactionCommand {
+  const queues = [queue, failedQueue(queue)];
+  const then = queues.map((each) => ({ op: "cancelJob", queue: each, token }) as const);
+  return { op: "transaction", conditions: [], then, otherwise: [] };
+}
+
+/** Deletes the rows that a job has left after its end. */
+export function forgettingOf(rows: { state: Row; result: Row | null }): TransactionCommand {
+  const { key, revision } = rows.state;
+  const conditions = [{ kind: "revision", key, revision, not: false } as const];
+  const then = rows.result === null ? [remove(key)] : [remove(key), remove(rows.result.key)];
+  return { op: "transaction", conditions, then, otherwise: [] };
+}
+
 /** Deletes a job if a program has deleted its value. */
 export function removalOf(queue: string, token: string): TransactionCommand {
   const removal = asHolder(queue, token, []);

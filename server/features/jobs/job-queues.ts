@@ -16,6 +16,7 @@
  *
  *   job-search.ts    waits until a job can be taken
  *   job-lookup.ts    finds a job by its id
+ *   named-jobs.ts    chooses among the jobs that share an id
  *   queue-survey.ts  counts and lists the jobs of a queue
  *   queue-monitor.ts keeps the numbers of all queues for the metrics
  *   job-control.ts   cancels jobs, retries failed jobs, and sets the pause and the rate limit
@@ -49,7 +50,7 @@ import {
   type TakenJob,
   type Taking,
 } from "../../store/jobs.ts";
-import { firstTokenOf, idOfJob, jobIdsOf, putJobOf } from "../../store/new-jobs.ts";
+import { firstTokenOf, hasIdUntil, idOfJob, jobIdsOf, putJobOf } from "../../store/new-jobs.ts";
 import type { Store } from "../../store/store.ts";
 import { JobExchange } from "./job-exchange.ts";
 import {
@@ -117,7 +118,8 @@ export class JobQueues {
   /** Adds all jobs whose ids are free, or none. Jobs with equal delays are due in the order of the list, unless they have ids. */
   async add(queue: string, jobs: readonly NewJob[], once: JobWrite): Promise<AddedAnswer> {
     const hasOptions = jobs.some(({ options }) => options !== undefined);
-    const obstacle = hasOptions ? await this.#node.replica.jobOptionsObstacle() : null;
+    let obstacle = hasOptions ? await this.#node.replica.jobOptionsObstacle() : null;
+    if (jobs.some(hasIdUntil)) obstacle ??= await this.#node.replica.jobTurnsObstacle();
     const clocks = obstacle ?? (await recentClocks(this.#store, this.#node));
     if ("ok" in clocks) return clocks;
     if (hasOptions) return this.#addWithOptions(queue, jobs, once);

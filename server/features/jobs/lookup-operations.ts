@@ -9,11 +9,11 @@ import type { HttpOperation } from "../../api/operations/operation.ts";
 import { documented, namedObject, natural, optionalField } from "../../store/field.ts";
 import { renderTime } from "../../store/format/time-text.ts";
 import { clocksOf } from "../../store/job-surroundings.ts";
-import { idInKeys } from "../../store/new-jobs.ts";
 import { cursorField, nextCursor, ofQueue } from "./fields.ts";
 import { infoOf, jobInfo, listedStates } from "./job-info.ts";
 import { awaitJobEnd } from "./job-lookup.ts";
 import { factsReply, limitText, olderNodeText } from "./job-text.ts";
+import { findNewestJob } from "./named-jobs.ts";
 import { accessTo } from "./queue-access.ts";
 import { listJobs, statusOf } from "./queue-survey.ts";
 
@@ -39,7 +39,8 @@ export const getJob = operation({
   ),
   async run(_, { queue, id, wait = 0 }, call) {
     const waiting = { waitMs: wait, gone: call.requester.disconnectSignal() };
-    const found = await awaitJobEnd(accessTo(queue, call), idInKeys(id), waiting);
+    const access = accessTo(queue, call);
+    const found = await awaitJobEnd(access, await findNewestJob(access, id), waiting);
     if (!found.ok) return found;
     return { ok: true, job: found.job && infoOf(found.job, id, clocksOf(call.node.jobs)) };
   },

@@ -86,6 +86,7 @@ const addJob = operation({
       at: "the job can be taken from this date, such as 2027-01-31T12:00Z",
       keepId: "the id stays taken for this time after the job has ended (default: 1d)",
       keepResult: contentFlags.keepResult,
+      idUntil: "free the id when the job is taken, or has ended: taken or ended",
     },
     explain: olderNodeText,
     reply(added, { id }) {

@@ -11,7 +11,7 @@ import { jobValueKey } from "../../state/commands/job-rows.ts";
 import { shownValue, type Failure, type Result } from "../../store/failure.ts";
 import { resultJson } from "../../store/format/transaction-json.ts";
 import { recentClocks, type JobSurroundings } from "../../store/job-surroundings.ts";
-import { idOfJob, jobIdsOf, queueWithoutShardKey } from "../../store/new-jobs.ts";
+import { hasIdUntil, idOfJob, jobIdsOf, queueWithoutShardKey } from "../../store/new-jobs.ts";
 import type { OnceOptions } from "../../store/options.ts";
 import type { Store } from "../../store/store.ts";
 import { firstKeyOf } from "../../store/transaction-keys.ts";
@@ -32,8 +32,10 @@ export async function transactWithJobs(
   sent: RequestedTransaction,
   { store, once, jobs }: { store: Store; once: OnceOptions; jobs: JobSurroundings },
 ): Promise<JsonAnswer> {
-  const needsOptions = [...sent.then, ...sent.otherwise].some(needsJobOptions);
-  const obstacle = needsOptions ? await jobs.replica.jobOptionsObstacle() : null;
+  const all = [...sent.then, ...sent.otherwise];
+  let obstacle = all.some(needsJobOptions) ? await jobs.replica.jobOptionsObstacle() : null;
+  if (all.some((each) => each.op === "addJob" && hasIdUntil(each)))
+    obstacle ??= await jobs.replica.jobTurnsObstacle();
   const clocks = obstacle ?? (await recentClocks(store, jobs));
   if ("ok" in clocks) return clocks;
   const done = await store.transact(withPutsOfJobs(sent, clocks.logMs, jobIdsOf(jobs)), once);

@@ -60,9 +60,9 @@ export function operationJson(operation: RequestedOperation): object {
       const { queue, value, contentType, delayMs, retryMs, keysIfFailed } = operation;
       const job = { valueBase64: inBase64(value), contentType: contentType ?? undefined };
       const times = { delay: `${delayMs}ms`, retry: retryMs.map((ms) => `${ms}ms`) };
-      const { id, priority, atMs, keepIdMs, keepResultMs } = operation.options ?? {};
+      const { id, idUntil, priority, atMs, keepIdMs, keepResultMs } = operation.options ?? {};
       const at = atMs === undefined ? {} : { delay: undefined, at: new Date(atMs).toISOString() };
-      const kept = { keepId: msText(keepIdMs), keepResult: msText(keepResultMs) };
+      const kept = { idUntil, keepId: msText(keepIdMs), keepResult: msText(keepResultMs) };
       return { op, queue, ...job, ...times, keysIfFailed, id, priority, ...at, ...kept };
     }
     case "finishJob": {

@@ -68,6 +68,7 @@ const operationCodes = [
   "touchWithNone",
   "holdDates",
   "resumeDates",
+  "cancelJob",
 ] as const;
 
 // ------------------------------------------------------------------ writing
@@ -120,6 +121,7 @@ function jobOperationBytes(operation: Extract<TransactionOperation, { queue: str
   const bytes = operation.queue.length * bytesPerUnit;
   if (operation.op === "nextJobs") return bytes + jobTokensBytes(operation.finish);
   const named = bytes + jobTokensBytes([operation.token]);
+  if (operation.op === "cancelJob") return named;
   if (operation.op === "putJob") return named + operation.state.byteLength;
   const { value, contentType } = operation.result ?? {};
   return named + (value?.byteLength ?? 0) + (contentType?.length ?? 0) * bytesPerUnit;
@@ -230,6 +232,9 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
       writer.text(queue).text(token).bytes(state).bytes(value).textOrNil(contentType);
       return;
     }
+    case "cancelJob":
+      writer.text(operation.queue).text(operation.token);
+      return;
     case "finishJob": {
       const { queue, token, result } = operation;
       writer.text(queue).text(token);
@@ -432,6 +437,8 @@ function readOperation(reader: Reader): TransactionOperation | null {
       const [queue, token, state] = [readKey(reader), readJobToken(reader), readValue(reader)];
       return { op, queue, token, state, ...readContent(reader) };
     }
+    case "cancelJob":
+      return { op, queue: readKey(reader), token: readJobToken(reader) };
     case "finishJob": {
       const [queue, token] = [readKey(reader), readJobToken(reader)];
       return { op, queue, token, result: reader.boolean() ? readContent(reader) : null };

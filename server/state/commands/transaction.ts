@@ -90,6 +90,13 @@ export interface FinishJobOperation {
   readonly result: Pick<Row, "value" | "contentType"> | null;
 }
 
+/** Deletes a job, even if it has got another token since. Its result is the result of a delete. It needs the feature `job-turns`. */
+export interface CancelJobOperation {
+  readonly op: "cancelJob";
+  readonly queue: string;
+  readonly token: string;
+}
+
 export interface NextJobsResult {
   readonly op: "nextJobs";
   /** For each token to finish: false if no job had it. */
@@ -175,6 +182,7 @@ export type TransactionOperation =
   | { readonly op: "holdDates" | "resumeDates" }
   | NextJobsOperation
   | PutJobOperation
+  | CancelJobOperation
   | FinishJobOperation;
 
 export interface TransactionCommand {

@@ -1,5 +1,5 @@
 /**
- * Executes the operations `putJob` and `finishJob`. An id is taken while its job is in the queue or in the queue of failed jobs,
+ * Executes the operations `putJob`, `finishJob` and `cancelJob`. An id is taken while its job is in the queue or in the queue of failed jobs,
  * and while the job is remembered after its end (`commands/job-rows.ts`).
  */
 
@@ -13,11 +13,13 @@ import {
   partsOfToken,
 } from "../commands/job-rows.ts";
 import type {
+  CancelJobOperation,
   FinishJobOperation,
   PutJobOperation,
   TransactionOperation,
   TransactionOperationResult,
 } from "../commands/transaction.ts";
+import { indexKeyOf, tokenInIndex } from "./job-index.ts";
 import { jobStateIn, keptMsOf } from "./job-state.ts";
 import type { Rows } from "./rows.ts";
 
@@ -67,5 +69,15 @@ export function finishJob(
   if (result === null || keepResultMs === 0) return true;
   const expiresMs = rows.timeMs + keepResultMs;
   rows.put({ key: jobResultKey(queue, id), ...result, expiresMs }, revision);
+  return true;
+}
+
+/** Returns false if the queue does not have the job. */
+export function cancelJob(rows: Rows, { queue, token }: CancelJobOperation): boolean {
+  const id = partsOfToken(token)?.id ?? "";
+  // A job that is not in the index has not moved.
+  const indexed = rows.get(indexKeyOf(queue, id));
+  if (rows.remove(dueKey(queue, indexed ? tokenInIndex(indexed) : token)) === null) return false;
+  rows.remove(jobValueKey(queue, id));
   return true;
 }

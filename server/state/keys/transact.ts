@@ -27,7 +27,8 @@ import {
 } from "./lease-operations.ts";
 import { nextJobs } from "./next-jobs.ts";
 import { Overlay, type RowReader, type Rows } from "./rows.ts";
-import { finishesLostJob, finishJob, putJob } from "./single-jobs.ts";
+import { tokenToAdd } from "./reused-ids.ts";
+import { cancelJob, finishesLostJob, finishJob, putJob } from "./single-jobs.ts";
 import {
   isReadOperation,
   rangeRowsMax,
@@ -59,13 +60,23 @@ export function transact(
   const overlay = needsOverlay(operations, options) ? new Overlay(rows) : null;
   const run = new Run(overlay ?? rows, options);
   const results: TransactionOperationResult[] = [];
+  const finished = options.hasJobTurns === true ? finishFirst(run, operations) : null;
   for (const operation of operations) {
-    const result = run.do(operation);
+    const result = finished?.[results.length] ?? run.do(operation);
     if (result.op === "failed") return { ...result, position: results.length };
     results.push(result);
   }
   overlay?.applyChanges(revision);
   return { op: "transaction", succeeded, results, revision };
+}
+
+/** Finishes jobs before others are added, so that a job can pass its id to its successor. Returns the results by position. */
+function finishFirst(
+  run: Run,
+  operations: readonly TransactionOperation[],
+): (TransactionOperationResult | Failed | null)[] | null {
+  if (!operations.some(({ op }) => op === "putJob")) return null;
+  return operations.map((each) => (each.op === "finishJob" ? run.do(each) : null));
 }
 
 /** Operations that can fail only before their first change. */
@@ -248,8 +259,13 @@ class Run {
           hasJobOptions: this.#hasJobOptions,
           hasJobTurns: this.#hasJobTurns,
         });
-      case "putJob":
-        return putJob(this.#rows, operation, this.#revision);
+      case "putJob": {
+        const token = this.#hasJobTurns ? tokenToAdd(this.#rows, operation) : operation.token;
+        if (token === null) return { op, token: operation.token, isAdded: false };
+        return putJob(this.#rows, { ...operation, token }, this.#revision);
+      }
+      case "cancelJob":
+        return { op: "delete", deleted: cancelJob(this.#rows, operation) ? 1 : 0 };
       case "finishJob":
         return finishJob(this.#rows, operation, this.#revision)
           ? { op }

@@ -309,6 +309,7 @@ const transaction: TransactionCommand = {
     },
     { op: "holdDates" },
     { op: "resumeDates" },
+    { op: "cancelJob", queue: "q", token: "00000000000001-a" },
     { op: "finishJob", queue: "q", token: "00000000000001-a", result: null },
     {
       op: "finishJob",

@@ -1,0 +1,91 @@
+/**
+ * Finds the jobs that a program means by an id. With `idUntil`, an id may have several jobs (`state/keys/reused-ids.ts`).
+ *
+ * Each lookup begins with a linearizable read of the job without `idUntil`. So the local reads after it are recent enough.
+ */
+
+import { failedQueue, jobValueKey } from "../../state/commands/job-rows.ts";
+import { operationsMax } from "../../state/commands/transaction.ts";
+import { indexKeyOf } from "../../state/keys/job-index.ts";
+import { reusedIdIn } from "../../state/keys/reused-ids.ts";
+import type { Failure } from "../../store/failure.ts";
+import { idInKeys, stemOf } from "../../store/new-jobs.ts";
+import { findJob, type FoundJob, type StoredJob } from "./job-lookup.ts";
+import type { QueueAccess } from "./queue-access.ts";
+import { local } from "./queue-lanes.ts";
+
+/** Maximum number of jobs that one request cancels. Each needs two operations. */
+const cancelledMax = operationsMax / 2;
+
+/** The ids in the first keys with this prefix: the newest job comes first. */
+async function idsBelow(
+  { node }: QueueAccess,
+  prefix: string,
+  limit: number,
+): Promise<string[] | Failure> {
+  const listed = await node.replica.list({ prefix, limit, keysOnly: true, ...local });
+  return listed.ok ? listed.rows.flatMap(({ key }) => reusedIdIn(key) ?? []) : listed;
+}
+
+/** The newest job that has a key with one of the prefixes. Null if there is none. */
+async function newestBelow(
+  access: QueueAccess,
+  prefixes: readonly string[],
+): Promise<FoundJob | null> {
+  for (let tried: string | undefined; ;) {
+    const ids: string[] = [];
+    for (const prefix of prefixes) {
+      const first = await idsBelow(access, prefix, 1);
+      if ("ok" in first) return first;
+      ids.push(...first);
+    }
+    const [newest] = ids.sort();
+    if (newest === undefined || newest === tried) return null;
+    const found = await findJob(access, newest);
+    if (!found.ok || found.job !== null) return found;
+    tried = newest;
+  }
+}
+
+const failedPrefix = (queue: string, id: string): string =>
+  indexKeyOf(failedQueue(queue), stemOf(id));
+
+export async function findNewestJob(access: QueueAccess, id: string): Promise<FoundJob> {
+  const plain = await findJob(access, idInKeys(id));
+  if (!plain.ok || plain.job?.place === "queue") return plain;
+  const own = jobValueKey(access.queue, stemOf(id));
+  // A retry may move the job back between two reads, so the queue is read twice.
+  return (await newestBelow(access, [own, failedPrefix(access.queue, id), own])) ?? plain;
+}
+
+/** If no job with the id has failed, the result may have another job. */
+export async function findFailedJob(access: QueueAccess, id: string): Promise<FoundJob> {
+  const plain = await findJob(access, idInKeys(id));
+  if (!plain.ok) return plain;
+  return (await newestBelow(access, [failedPrefix(access.queue, id)])) ?? plain;
+}
+
+/** The jobs with the id that wait or run. Without such jobs, the newest failed job and the newest finished job. */
+export async function findJobsToCancel(
+  access: QueueAccess,
+  id: string,
+): Promise<StoredJob[] | Failure> {
+  const plain = await findJob(access, idInKeys(id));
+  if (!plain.ok) return plain;
+  const jobs: StoredJob[] = plain.job?.place === "queue" ? [plain.job] : [];
+  const prefix = indexKeyOf(access.queue, stemOf(id));
+  const queued = await idsBelow(access, prefix, cancelledMax - jobs.length);
+  if ("ok" in queued) return queued;
+  for (const found of await Promise.all(queued.map((each) => findJob(access, each)))) {
+    if (!found.ok) return found;
+    if (found.job !== null) jobs.push(found.job);
+  }
+  if (jobs.length > 0) return jobs;
+  const failed = await newestBelow(access, [failedPrefix(access.queue, id)]);
+  const done = await newestBelow(access, [jobValueKey(access.queue, stemOf(id))]);
+  for (const found of [plain, failed, done]) {
+    if (found?.ok === false) return found;
+    if (found?.job) jobs.push(found.job);
+  }
+  return jobs;
+}

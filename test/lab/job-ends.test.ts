@@ -1,0 +1,105 @@
+/** When the id of a job is free again, and how a running job is cancelled. The nodes are simulated. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { story, taken } from "./job-scene.ts";
+import { rejection } from "./relayed-client.ts";
+
+const untilEnded = { id: "sync:7", idUntil: "ended" } as const;
+const untilTaken = { id: "sync", idUntil: "taken" } as const;
+
+story("an id that ends with its job keeps each failed job", async ({ kv }) => {
+  const jobs = kv.jobs("q");
+  for (const value of ["a", "b"]) {
+    assert.ok((await jobs.add(value, untilEnded)).added);
+    const job = await taken(jobs);
+    assert.equal([job.id, (await jobs.add("dropped", untilEnded)).added], ["sync:7", false]);
+    await job.fail(value);
+    assert.is((await jobs.get("sync:7"))?.error, value);
+  }
+  await jobs.add("c", untilEnded);
+  assert.is((await jobs.get("sync:7"))?.state, "due");
+  assert.ok(await jobs.cancel("sync:7"));
+  assert.is((await jobs.status()).failed, 2);
+  assert.is(await jobs.retryFailed({ id: "sync:7" }), 1);
+  const retried = await taken(jobs);
+  assert.is(retried.text(), "b");
+  await retried.finish();
+  assert.equal([await jobs.cancel("sync:7"), await kv.count({ prefix: "q/" })], [true, 0]);
+});
+
+story("adds during the run add one more job, which has its own result", async ({ kv }) => {
+  const jobs = kv.jobs("q");
+  const add = () => jobs.add("", { ...untilTaken, keepResult: "1m" });
+  const [first, twin] = [await add(), await add()];
+  const running = await taken(jobs);
+  const [second, third] = [await add(), await add()];
+  assert.equal([first.added, twin.added, second.added, third.added], [true, false, true, false]);
+  await running.finish({ result: 1 });
+  assert.equal([await first.result(), (await add()).added], [1, false]);
+  const awaited = third.result();
+  await (await taken(jobs)).finish({ result: 2 });
+  assert.equal([await awaited, await jobs.result("sync"), await first.result()], [2, 2, 1]);
+});
+
+story("one transaction adds one job of an id", async ({ kv }) => {
+  const addition = { op: "addJob", queue: "q", value: "", ...untilTaken } as const;
+  for (let round = 0; round < 3; round++) {
+    const { results } = await kv.txn().do(addition, addition).commit();
+    assert.equal([results[0].id, results[0].added, results[1].added], ["sync", true, false]);
+    await taken(kv.jobs("q"));
+  }
+});
+
+story("invalid options of ids are rejected by name", async ({ kv }) => {
+  const jobs = kv.jobs("q");
+  const invalid = [
+    { idUntil: "taken" },
+    { id: 1, idUntil: "done" },
+    { ...untilEnded, keepId: "1s" },
+  ];
+  for (const options of invalid)
+    assert.is((await rejection(jobs.add("", options as never))).field, "idUntil");
+  assert.is((await rejection(jobs.cancel("a", { running: "yes" as never }))).field, "running");
+});
+
+for (const options of [{ id: "poll", keepId: 0 }, untilEnded]) {
+  story(`the job ${options.id} passes its id to its successor`, async ({ kv }) => {
+    const jobs = kv.jobs("q");
+    await jobs.add("0", options);
+    for (let round = 0; round < 3; round++) {
+      const job = await taken(jobs);
+      const next = { op: "addJob", queue: "q", value: `${round + 1}`, ...options } as const;
+      const { results } = await job.commit(kv.txn().do(next));
+      assert.equal([job.text(), results[0].added], [`${round}`, true]);
+      assert.is((await jobs.get(options.id))?.state, "due");
+    }
+  });
+}
+
+story("the id of a finished job is freed only with `finished`", async ({ kv }) => {
+  const jobs = kv.jobs("q");
+  await jobs.add("", { id: "a", keepResult: "1h" });
+  await (await taken(jobs)).finish({ result: 1 });
+  assert.equal([await jobs.cancel("a"), await jobs.cancel("a", { running: true })], [false, false]);
+  assert.ok(await jobs.cancel("a", { finished: true }));
+  assert.is(await kv.count({ prefix: "q/" }), 0);
+});
+
+story("a running job that is cancelled cannot commit, and its result ends", async (lab) => {
+  const { kv } = lab;
+  const jobs = kv.jobs("q");
+  const added = await jobs.add("", { ...untilTaken, keepResult: "1h" });
+  const result = rejection(added.result());
+  const job = await taken(jobs, "3s");
+  assert.not(await jobs.cancel("sync"));
+  await jobs.add("", untilTaken);
+  assert.ok(await jobs.cancel("sync", { running: true }));
+  const commit = job.commit(kv.txn().do({ op: "incr", key: "q/n" }));
+  assert.is((await rejection(commit)).code, "conflict");
+  assert.match((await result).message, 'the job "sync" was cancelled');
+  await lab.sleep("1200ms");
+  assert.equal([job.signal.aborted, await kv.count({ prefix: "q/" })], [true, 0]);
+});
+
+test.run();
