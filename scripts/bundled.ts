@@ -36,12 +36,21 @@ const noticesInSource: Readonly<Record<string, readonly string[]>> = {
 const firstComment = (source: string): string =>
   (/^(?:\/\/.*\n)+/.exec(source)?.[0] ?? "").replaceAll(/^\/\/ ?/gm, "").trim();
 
+function standardTextOf({ name, license }: Manifest): string {
+  const path = `scripts/licenses/${license.toLowerCase()}.txt`;
+  if (!existsSync(path)) {
+    throw new Error(`${name} has no license file; save the standard text of ${license} as ${path}`);
+  }
+  const text = readFileSync(path, "utf8").trim();
+  return `These packages have no license file. The standard text of ${license} follows.\n\n${text}`;
+}
+
 function licenseTextOf(home: string, name: string): string {
   const read = (file: string): string => readFileSync(`${home}/${file}`, "utf8").trim();
   const files = readdirSync(home).filter((file) => /^(?:licen[cs]e|notice)/i.test(file));
   const notices = (noticesInSource[name] ?? []).map(read).map(firstComment);
   const texts = [...files.sort().map(read), ...notices];
-  return texts.join("\n\n") || "These packages name their license, and have no file with its text.";
+  return texts.join("\n\n") || standardTextOf(manifestOf(home));
 }
 
 /** Each text of a license stands once, after the packages that have it. */

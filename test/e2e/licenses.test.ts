@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import manifest from "../../package.json" with { type: "json" };
+import { bundledLicenses, sectionBreak } from "../../scripts/bundled.ts";
 import { cleanEnvironment, commandLineOf, type ProgramForm, root } from "./executable.ts";
 
 const textOf = (path: string): string => readFileSync(join(root, path), "utf8").trim();
@@ -58,6 +59,42 @@ test("the copied texts are for the installed runtimes", () => {
   for (const name of ["deno", "better-sqlite3"]) {
     assert.ok(ofDeno.includes(textOf(`node_modules/${name}/LICENSE`)), `${name}: ${advice}`);
   }
+});
+
+/** Words that a license has, and that a mere reference to a license lacks. */
+const terms =
+  /permission (?:is|to)|redistribution and use|terms and conditions|hereby grants|disclaims copyright|statement of purpose|free to copy/i;
+
+/** A section lists components, and then has their text. A component can be in several sections. */
+function withoutText(sections: readonly string[], required: readonly string[] = []): string[] {
+  const listed = sections.flatMap((section) => {
+    const [list = "", ...text] = section.split("\n\n");
+    const hasTerms = terms.test(text.join(" ").replaceAll(/\s+/g, " "));
+    const lines = list.split("\n").filter((line) => !line.startsWith(" "));
+    return lines.map((line) => ({ name: line.replace(/ \(.*/, ""), hasTerms }));
+  });
+  const covered = new Set(listed.filter(({ hasTerms }) => hasTerms).map(({ name }) => name));
+  return [...required, ...listed.map(({ name }) => name)].filter((name) => !covered.has(name));
+}
+
+test("every bundled package has a text", () => {
+  assert.equal(withoutText(bundledLicenses().split(sectionBreak)), []);
+});
+
+test("every component of Bun has a text, including all that the installed notice names", () => {
+  const rows = textOf("node_modules/bun-types/docs/project/license.mdx").matchAll(
+    /^\|[^[|\n]*\[`?([^\]`]+)/gm,
+  );
+  const named = Array.from(rows, ([, name = ""]) => name);
+  assert.ok(named.includes("boringssl"));
+  // The introduction and the notice come first.
+  const sections = textOf("scripts/licenses/bun.txt").split(sectionBreak).slice(2);
+  assert.equal(withoutText(sections, [...named, "Bun", "JavaScriptCore", "esbuild", "bstr"]), []);
+});
+
+test("every component of Deno has a text", () => {
+  const sections = textOf("scripts/licenses/deno.txt").split(sectionBreak).slice(1);
+  assert.equal(withoutText(sections, ["Deno", "V8", "deno_core", "tokio"]), []);
 });
 
 test.run();
