@@ -17,6 +17,7 @@ import type { Call, Reply } from "../requests/call.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonHeaders, jsonPost } from "../requests/request-parts.ts";
 import { thisMoment } from "../values/time.ts";
+import { AddOrder } from "./add-order.ts";
 import type { HeldJob, JobPort, JobWriteCall } from "./job-port.ts";
 import { gaveBack, heldJobOf } from "./taking.ts";
 
@@ -73,7 +74,7 @@ class NamedCalls<T, R> {
     this.#timeoutMs = timeoutMs;
   }
 
-  async call(name: string, item: T, senderOf: () => JobSender<T, R>): Promise<R> {
+  async call(name: string, item: T, senderOf: () => JobSender<T, R>, lane?: string): Promise<R> {
     const known = this.#queues.get(name) ?? {
       queue: new CallQueue({
         ...senderOf(),
@@ -86,7 +87,7 @@ class NamedCalls<T, R> {
     this.#queues.set(name, known);
     known.calls++;
     try {
-      return await known.queue.call(item, undefined);
+      return await known.queue.call(item, undefined, lane);
     } finally {
       if (--known.calls === 0) this.#queues.delete(name);
     }
@@ -103,6 +104,7 @@ export class JobBatches {
   readonly #returns: NamedCalls<HeldJob, boolean>;
   /** Sends the adds that need revisions of their own. Null if adds may share a revision. */
   readonly #ownAdds: KeyedWrites | null;
+  readonly #addOrder = new AddOrder();
 
   constructor(port: JobBatchPort, keys: KeyedWritesPort & { readonly sharedRevisions: boolean }) {
     this.#port = port;
@@ -119,18 +121,27 @@ export class JobBatches {
 
   /** `job` is the JSON of the job, and `path` that of its queue. */
   add(path: string, job: string): Promise<AddedJob> {
-    if (this.#ownAdds !== null || job.length > jobUnitsMax || !this.isOn)
-      return this.#addOne(path, job);
-    return this.#adds.call(path, job, () => ({
+    const isShared =
+      this.#ownAdds?.canShare({ path, body: job }) ?? (job.length <= jobUnitsMax && this.isOn);
+    return this.#addOrder.add(path, isShared, (lane) =>
+      isShared && this.#ownAdds === null
+        ? this.#addWithOthers(path, job, lane)
+        : this.#addOne(path, job, lane),
+    );
+  }
+
+  #addWithOthers(path: string, job: string, lane: string): Promise<AddedJob> {
+    const senderOf = (): JobSender<string, AddedJob> => ({
       newRequest: () => roomOf(() => 1),
       together: (jobs) => this.#unlessRejected(this.#addAll(path, jobs)),
       alone: (each) => this.#addOne(path, each),
-    }));
+    });
+    return this.#adds.call(path, job, senderOf, lane);
   }
 
-  async #addOne(path: string, body: string): Promise<AddedJob> {
+  async #addOne(path: string, body: string, lane?: string): Promise<AddedJob> {
     const call = { method: "POST", path, headers: jsonHeaders, body } as const;
-    const adding = this.#ownAdds?.request(call, { idempotencyKey: this.#port.newKey() });
+    const adding = this.#ownAdds?.request(call, { idempotencyKey: this.#port.newKey() }, lane);
     const { token, revision } = jsonOf(await (adding ?? this.#port.add(call)));
     return addedJobOf(token, revision);
   }

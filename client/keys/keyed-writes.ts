@@ -64,25 +64,32 @@ export class KeyedWrites {
 
   /**
    * Sends a put, a delete, an `incr`, a new job, or a small transaction whose results have no values. It shares a request if it has an
-   * idempotency key of the caller. Of the headers of its answer, only `X-KV-Revision` is certain.
+   * idempotency key of the caller. Of the headers of its answer, only `X-KV-Revision` is certain. Shared writes of one `lane` are sent in their order.
    */
-  request(request: RawRequest, options: RequestOptions): Promise<Reply> {
+  request(
+    request: RawRequest,
+    options: RequestOptions,
+    lane: string | null = null,
+  ): Promise<Reply> {
     const { idempotencyKey, signal } = options;
     const alone = (): Promise<Reply> => this.#port.request(request, options);
     if (typeof idempotencyKey !== "string") return alone();
     const { method, path } = request;
     const headers = { ...request.headers, "Idempotency-Key": idempotencyKey };
     const isShared =
-      !this.#support.isRefused &&
-      this.#port.sharesRequests() &&
-      path.length <= pathLengthMax &&
-      (request.body?.length ?? 0) <= sharedBytesMax &&
+      this.canShare(request) &&
       Object.values(headers).every((value) => plainHeaderForm.test(value));
     if (!isShared) return alone();
     const body = bytesOf(request.body ?? "");
     const item = JSON.stringify([method, path, body.length, headers]);
     const write = { request, idempotencyKey, item, body, alone, isDoubted: false };
-    return this.#queues.current.call(write, signal);
+    return this.#queues.current.call(write, signal, lane);
+  }
+
+  /** Whether the write can share a request at this moment, if its headers are plain. */
+  canShare({ path, body }: Pick<RawRequest, "path" | "body">): boolean {
+    const isSmall = path.length <= pathLengthMax && (body?.length ?? 0) <= sharedBytesMax;
+    return isSmall && !this.#support.isRefused && this.#port.sharesRequests();
   }
 
   async #send(

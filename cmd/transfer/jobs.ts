@@ -1,7 +1,7 @@
 /**
  * Jobs in an export and an import. The key of a job has the time at which it is due (`server/state/commands/job-rows.ts`). That
  * is the time of the log, which differs between clusters, because it stands still while all nodes are down. So an export
- * adds the time that remains, and an import makes a new key of it, in the same lane. Dates and schedules have wall times, which
+ * adds the time that remains, and an import makes a new key of it, with the same lane and turn. Dates and schedules have wall times, which
  * stay unchanged.
  */
 
@@ -13,8 +13,8 @@ import {
   dueKey,
   isWallLane,
   jobOfKey,
-  jobToken,
   jobValueKey,
+  tokenOf,
   type TokenParts,
 } from "../../server/state/commands/job-rows.ts";
 import { queueOfGateRow, usedKey } from "../../server/state/keys/job-gate.ts";
@@ -156,7 +156,9 @@ export class JobWriter implements Batches {
       }
       ids.add(job.id);
       const dueMs = Math.max(0, Math.min(dueMsMax, await this.#dueMsOf(job, wallMs)));
-      const key = dueKey(job.queue, jobToken(dueMs, job.id, job.lane));
+      // An older cluster would never give out a job with a turn.
+      const turn = job.turn > 0 && (await this.#target.hasTurns(job.queue)) ? job.turn : 0;
+      const key = dueKey(job.queue, tokenOf({ ...job, dueMs, turn }));
       await this.#batches.add({ ...job.entry, key }, job.line);
     }
     await this.#batches.flush();

@@ -8,6 +8,7 @@ import {
   jobOfKey,
   jobToken,
   jobValueKey,
+  tokenOf,
 } from "../../server/state/commands/job-rows.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
@@ -23,6 +24,7 @@ export class TargetQueues {
   readonly #store: JobStore;
   readonly #takenIds = new Map<string, ReadonlySet<string>>();
   #hasOptions = false;
+  #hasTurns: boolean | null = null;
 
   constructor(store: JobStore) {
     this.#store = store;
@@ -61,16 +63,29 @@ export class TargetQueues {
 
   /** Throws a `StoreRefused` unless the cluster has the feature `job-options`. Without it, workers miss lanes and ignore a pause. */
   async requireOptions(queue: string): Promise<void> {
+    this.#hasOptions ||= await this.#accepts(queue, jobToken(0, "_"));
     if (this.#hasOptions) return;
-    // The status needs the right `monitor`. This transaction needs the feature, and changes nothing, because `else` does not run.
-    const finish = { op: "finishJob", queue, token: jobToken(0, "_") };
-    const done = await sendTransaction(this.#store, { then: [], else: [finish] });
-    this.#hasOptions = done.ok;
-    if (done.ok) return;
-    if (done.code !== "conflict" && done.code !== "bad_request") throw new StoreRefused(done);
     const has = `the queue ${renderKey(queue)} has a priority, a date, a schedule, a pause or a rate limit`;
     const detail = `${has}, which this cluster would ignore; upgrade all nodes to version 1.1.0 or later first`;
     throw new StoreRefused({ ok: false, code: "conflict", detail, outcome: "not_applied" });
+  }
+
+  /** Whether the cluster has the feature `job-turns`. Throws a `StoreRefused`. */
+  async hasTurns(queue: string): Promise<boolean> {
+    this.#hasTurns ??= await this.#accepts(
+      queue,
+      tokenOf({ lane: "", dueMs: 0, turn: 1, id: "_" }),
+    );
+    return this.#hasTurns;
+  }
+
+  /** Whether the cluster has the features to finish a job with this token. The status would need the right `monitor`. */
+  async #accepts(queue: string, token: string): Promise<boolean> {
+    // The transaction changes nothing, because `else` does not run.
+    const finish = { op: "finishJob", queue, token };
+    const done = await sendTransaction(this.#store, { then: [], else: [finish] });
+    if (done.ok || done.code === "conflict" || done.code === "bad_request") return done.ok;
+    throw new StoreRefused(done);
   }
 
   async *#keysBelow(prefix: string): AsyncGenerator<string> {

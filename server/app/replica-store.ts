@@ -84,6 +84,7 @@ import type {
   TransactEachAnswer,
   TransactionAnswer,
 } from "../store/store.ts";
+import { namesJobTurn } from "../store/transaction-keys.ts";
 import type { TraceAnswer } from "../store/trace.ts";
 import type { WatchAnswer, WatchOptions } from "../store/watching.ts";
 import { ReplicaSeries } from "../features/series/replica-series.ts";
@@ -281,7 +282,8 @@ export class ReplicaStore implements Store, DenoBase {
       assert(found.answer.type === "transaction", "the result is that of a transaction");
       return this.#timeLeft.inTransaction(transactionAnswer(found.answer.result));
     }
-    const answer = await this.#writeTransaction(transaction, options);
+    const obstacle = namesJobTurn(transaction) ? await this.jobTurnsObstacle() : null;
+    const answer = obstacle ?? (await this.#writeTransaction(transaction, options));
     return answer.ok
       ? this.#timeLeftAtWrite.inTransaction(transactionAnswer(answer.result))
       : answer;

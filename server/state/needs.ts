@@ -181,8 +181,9 @@ class NeedList {
         return;
       }
       case "putJob": {
-        const { queue, token, state, value } = operation;
-        for (const key of keysOfId(queue, partsOfToken(token)?.id ?? "")) this.#key(key, "read");
+        const { queue, token, state, value, placing } = operation;
+        if (placing?.hasNewId !== true)
+          for (const key of keysOfId(queue, partsOfToken(token)?.id ?? "")) this.#key(key, "read");
         for (const range of rangesOfStem(queue, partsOfToken(token)?.id ?? ""))
           this.needs.push(rangeNeed(range, 1, "read"));
         this.#key(valueKeyOfJob(queue, token), this.#row(value.byteLength));

@@ -13,7 +13,8 @@ import {
 } from "../state/commands/job-rows.ts";
 import type { PutJobOperation, TransactionOperation } from "../state/commands/transaction.ts";
 import { firstReusedId, stemOfHash } from "../state/keys/reused-ids.ts";
-import { shownValue } from "./failure.ts";
+import { shownValue, type Failure } from "./failure.ts";
+import type { JobReplica } from "./job-surroundings.ts";
 import type { NewJob } from "./jobs.ts";
 
 /** The detail of an error. `segments` says how many the name needs, such as "2 segments". */
@@ -27,7 +28,7 @@ interface RandomBytes {
 const runBytes = 6;
 const countDigits = 8;
 
-/** Makes ids. Jobs that one node adds in the same millisecond are taken in the order of their ids. */
+/** Makes ids. They rise, so the jobs that one node adds in the same millisecond need no turns. */
 export class JobIds {
   /** Different for each start of a node, so that ids are unique. */
   readonly #run: string;
@@ -66,7 +67,15 @@ function firstIdOf({ options }: NewJob, id: string): string {
   return options?.idUntil === undefined ? idInKeys(id) : firstReusedId(stemOf(id), options.idUntil);
 }
 
-export const hasIdUntil = ({ options }: NewJob): boolean => options?.idUntil !== undefined;
+const hasIdUntil = ({ options }: NewJob): boolean => options?.idUntil !== undefined;
+
+/** Why the cluster cannot add these jobs with their options now. Null if it can. */
+export const additionObstacle = async (
+  replica: JobReplica,
+  jobs: readonly NewJob[],
+): Promise<Failure | null> =>
+  (await replica.jobOptionsObstacle()) ??
+  (jobs.some(hasIdUntil) ? replica.jobTurnsObstacle() : null);
 
 /** The token of a new job. */
 export function firstTokenOf(job: NewJob, nowMs: number, ids: Pick<JobIds, "next">): string {
@@ -104,6 +113,12 @@ export function putJobOf(queue: string, token: string, job: NewJob): PutJobOpera
   const { value, contentType } = job;
   const state = jobStateBytes(firstStateOf(job));
   return { op: "putJob", queue, token, state, value, contentType };
+}
+
+/** The operation that adds a job after all earlier jobs with its priority and its time. It needs the feature `job-turns`. */
+export function putJobInTurn(queue: string, token: string, job: NewJob): PutJobOperation {
+  const placing = { delayMs: job.delayMs, hasNewId: job.options?.id === undefined };
+  return Object.assign(putJobOf(queue, token, job), { placing });
 }
 
 /** The id by which programs know a job. */

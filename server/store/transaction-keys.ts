@@ -1,8 +1,8 @@
 /** The keys, ranges and leases that a transaction names, on both of its sides. A lock or an election counts as the key of its name. */
 
-import { duePrefix } from "../state/commands/job-rows.ts";
+import { dueKey, duePrefix, hasTurn, valueKeyOfJob } from "../state/commands/job-rows.ts";
 import type { KeyRange } from "../state/commands/key-range.ts";
-import type { TransactionCommand } from "../state/commands/transaction.ts";
+import type { TransactionCommand, TransactionOperation } from "../state/commands/transaction.ts";
 
 export interface NamedInTransaction {
   readonly keys: readonly string[];
@@ -25,12 +25,23 @@ export function namedIn({ conditions, then, otherwise }: TransactionCommand): Na
   for (const { kind, key } of conditions) add(key, kind === "holder");
   for (const each of [...then, ...otherwise]) {
     if ("key" in each) add(each.key, each.op === "join" || "token" in each);
-    if ("queue" in each) keys.push(duePrefix(each.queue));
+    if (each.op === "putJob")
+      keys.push(valueKeyOfJob(each.queue, each.token), dueKey(each.queue, each.token));
+    else if ("queue" in each) keys.push(duePrefix(each.queue));
     if ("range" in each) ranges.push(each.range);
     if ("lease" in each && typeof each.lease === "number") leases.push(each.lease);
   }
   return { keys, ranges, leases };
 }
+
+const finishesTurn = (each: TransactionOperation): boolean =>
+  each.op === "nextJobs"
+    ? each.finish.some(hasTurn)
+    : each.op === "finishJob" && hasTurn(each.token);
+
+/** Whether the transaction has a token that needs the feature `job-turns`. */
+export const namesJobTurn = ({ then, otherwise }: TransactionCommand): boolean =>
+  then.some(finishesTurn) || otherwise.some(finishesTurn);
 
 /** Undefined if the transaction has neither a key nor a range. */
 export function firstKeyOf(transaction: TransactionCommand): string | undefined {

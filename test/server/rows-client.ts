@@ -23,6 +23,7 @@ import type {
   PutAnswer,
   TransactionAnswer,
 } from "../../server/store/store.ts";
+import { namesJobTurn } from "../../server/store/transaction-keys.ts";
 import {
   type AtomicOperation,
   type DeleteRowsOptions,
@@ -184,6 +185,7 @@ export class RowsClient implements DenoBase {
     transaction: TransactionCommand,
     options: WriteOptions = {},
   ): Promise<TransactionAnswer> {
+    if (!this.hasJobTurns && namesJobTurn(transaction)) return tooOld;
     return this.#write(transaction, options, transactionAnswer);
   }
 

@@ -1,7 +1,7 @@
 /**
  * A transaction as `POST /v1/txn` and the command `txn` take it. It may have the operation `addJob`, which no log entry has:
- * the node that gets the request turns it into the two puts of a job, which nodes of older versions know, or into `putJob` if
- * the job has options. A repeated request makes other keys, but its idempotency key is bound to the body, so it adds no job.
+ * the node that gets the request turns it into `putJob`. Until the feature `job-turns` is in force, a job without options becomes
+ * two puts, which all versions know. A repeated request makes other keys, but its idempotency key is bound to the body, so it adds no job.
  */
 
 import * as v from "valibot";
@@ -21,7 +21,13 @@ import {
   type TransactionWith,
 } from "../../store/format/transaction-json.ts";
 import type { NewJob } from "../../store/jobs.ts";
-import { firstTokenOf, putJobOf, putsOfJob, type JobIds } from "../../store/new-jobs.ts";
+import {
+  firstTokenOf,
+  putJobInTurn,
+  putJobOf,
+  putsOfJob,
+  type JobIds,
+} from "../../store/new-jobs.ts";
 import { objectValues } from "./input.ts";
 import { newJobFields, newJobOf } from "./job-fields.ts";
 
@@ -91,21 +97,25 @@ export const concernsNoJob = (
 export const needsJobOptions = (each: RequestedOperation): boolean =>
   each.op === "finishJob" || (each.op === "addJob" && each.options !== undefined);
 
-/** The transaction for the log. The delays of its jobs begin at `nowMs`. */
+/** The transaction for the log. `nowMs` is the log time, as this node knows it. */
 export function withPutsOfJobs(
   transaction: RequestedTransaction,
-  nowMs: number,
-  ids: Pick<JobIds, "next">,
+  { nowMs, ids, hasJobTurns }: { nowMs: number; ids: Pick<JobIds, "next">; hasJobTurns: boolean },
 ): TransactionCommand {
   const side = (operations: readonly RequestedOperation[]): TransactionOperation[] =>
     operations.flatMap((each) => {
       if (each.op !== "addJob") return each;
-      const put = needsJobOptions(each) ? putJobOf : putsOfJob;
+      const put = hasJobTurns ? putJobInTurn : needsJobOptions(each) ? putJobOf : putsOfJob;
       return put(each.queue, firstTokenOf(each, nowMs, ids), each);
     });
   return { ...transaction, then: side(transaction.then), otherwise: side(transaction.otherwise) };
 }
 
 /** For each operation of a side in the log, its position in the request. */
-export const requestedPositions = (side: readonly RequestedOperation[]): number[] =>
-  side.flatMap((each, at) => (each.op === "addJob" && !needsJobOptions(each) ? [at, at] : at));
+export const requestedPositions = (
+  side: readonly RequestedOperation[],
+  hasJobTurns: boolean,
+): number[] =>
+  side.flatMap((each, at) =>
+    each.op === "addJob" && !hasJobTurns && !needsJobOptions(each) ? [at, at] : at,
+  );

@@ -50,7 +50,14 @@ import {
   type TakenJob,
   type Taking,
 } from "../../store/jobs.ts";
-import { firstTokenOf, hasIdUntil, idOfJob, jobIdsOf, putJobOf } from "../../store/new-jobs.ts";
+import {
+  additionObstacle,
+  firstTokenOf,
+  idOfJob,
+  jobIdsOf,
+  putJobInTurn,
+  putJobOf,
+} from "../../store/new-jobs.ts";
 import type { Store } from "../../store/store.ts";
 import { JobExchange } from "./job-exchange.ts";
 import {
@@ -115,40 +122,40 @@ export class JobQueues {
     return this.#node.replica.logTime.ms;
   }
 
-  /** Adds all jobs whose ids are free, or none. Jobs with equal delays are due in the order of the list, unless they have ids. */
+  /** Adds all jobs whose ids are free, or none. With the feature `job-turns`, they keep the order of the list and of the calls. */
   async add(queue: string, jobs: readonly NewJob[], once: JobWrite): Promise<AddedAnswer> {
+    const { replica } = this.#node;
     const hasOptions = jobs.some(({ options }) => options !== undefined);
-    let obstacle = hasOptions ? await this.#node.replica.jobOptionsObstacle() : null;
-    if (jobs.some(hasIdUntil)) obstacle ??= await this.#node.replica.jobTurnsObstacle();
+    // With the feature, all calls wait equally long, so that no call overtakes another one.
+    const obstacle =
+      hasOptions && !replica.hasJobTurns ? await additionObstacle(replica, jobs) : null;
     const clocks = obstacle ?? (await recentClocks(this.#store, this.#node));
     if ("ok" in clocks) return clocks;
-    if (hasOptions) return this.#addWithOptions(queue, jobs, once);
-    const first = jobToken(clocks.logMs + (jobs[0]?.delayMs ?? 0), jobIdsOf(this.#node).next());
-    const added = await this.#moved(queue, additionOf(queue, jobs, tokensFrom(first, jobs)), once);
-    if (!added.ok) return added;
-    const tokens = tokensFrom(added.token ?? first, jobs);
-    return { ...added, jobs: tokens.map((token) => ({ token, id: idOfJob(token) })) };
+    const done = await this.#store.transact(this.#additionOf(queue, jobs, hasOptions), once);
+    if (!done.ok) return failedOperationIn(done)?.cause ?? done;
+    // A repeated request gets the results of its first try, which may have had the other form.
+    const first = tokenInResults(queue, done.results);
+    const results =
+      first === null
+        ? done.results.filter((result) => result.op === "putJob")
+        : tokensFrom(first, jobs).map((token) => ({ token, isAdded: true }));
+    const added = results.map(({ token, isAdded }, at) => ({
+      token: isAdded ? token : null,
+      id: idOfJob(token, jobs[at]?.options),
+    }));
+    return { ok: true, jobs: added, revision: done.revision };
   }
 
-  async #addWithOptions(
-    queue: string,
-    jobs: readonly NewJob[],
-    once: JobWrite,
-  ): Promise<AddedAnswer> {
+  #additionOf(queue: string, jobs: readonly NewJob[], hasOptions: boolean): TransactionCommand {
+    const { hasJobTurns } = this.#node.replica;
     const [nowMs, ids] = [this.#logMs, jobIdsOf(this.#node)];
-    const then = jobs.map((job) => putJobOf(queue, firstTokenOf(job, nowMs, ids), job));
-    const done = await this.#store.transact(
-      { op: "transaction", conditions: [], then, otherwise: [] },
-      once,
-    );
-    if (!done.ok) return done;
-    const added = done.results
-      .filter((result) => result.op === "putJob")
-      .map(({ token, isAdded }, at) => ({
-        token: isAdded ? token : null,
-        id: idOfJob(token, jobs[at]?.options),
-      }));
-    return { ok: true, jobs: added, revision: done.revision };
+    if (!hasJobTurns && !hasOptions) {
+      const first = jobToken(nowMs + (jobs[0]?.delayMs ?? 0), ids.next());
+      return additionOf(queue, jobs, tokensFrom(first, jobs));
+    }
+    const put = hasJobTurns ? putJobInTurn : putJobOf;
+    const then = jobs.map((job) => put(queue, firstTokenOf(job, nowMs, ids), job));
+    return { op: "transaction", conditions: [], then, otherwise: [] };
   }
 
   /** Resolves to null if no job is due within `waitMs`. */

@@ -11,7 +11,7 @@ import { jobValueKey } from "../../state/commands/job-rows.ts";
 import { shownValue, type Failure, type Result } from "../../store/failure.ts";
 import { resultJson } from "../../store/format/transaction-json.ts";
 import { recentClocks, type JobSurroundings } from "../../store/job-surroundings.ts";
-import { hasIdUntil, idOfJob, jobIdsOf, queueWithoutShardKey } from "../../store/new-jobs.ts";
+import { additionObstacle, idOfJob, jobIdsOf, queueWithoutShardKey } from "../../store/new-jobs.ts";
 import type { OnceOptions } from "../../store/options.ts";
 import type { Store } from "../../store/store.ts";
 import { firstKeyOf } from "../../store/transaction-keys.ts";
@@ -19,7 +19,11 @@ import { failedOperationIn, ofOperation } from "../../store/failure-reason.ts";
 
 /** The id and the time of a job are no part of its shard key. */
 export const firstKeyWithJobs = (sent: RequestedTransaction): string | undefined =>
-  firstKeyOf(concernsNoJob(sent) ? sent : withPutsOfJobs(sent, 0, { next: () => "0" }));
+  firstKeyOf(
+    concernsNoJob(sent)
+      ? sent
+      : withPutsOfJobs(sent, { nowMs: 0, ids: { next: () => "0" }, hasJobTurns: false }),
+  );
 
 type JsonAnswer = Result<{
   readonly succeeded: boolean;
@@ -33,23 +37,27 @@ export async function transactWithJobs(
   { store, once, jobs }: { store: Store; once: OnceOptions; jobs: JobSurroundings },
 ): Promise<JsonAnswer> {
   const all = [...sent.then, ...sent.otherwise];
-  let obstacle = all.some(needsJobOptions) ? await jobs.replica.jobOptionsObstacle() : null;
-  if (all.some((each) => each.op === "addJob" && hasIdUntil(each)))
-    obstacle ??= await jobs.replica.jobTurnsObstacle();
+  const added = all.filter((each) => each.op === "addJob");
+  const mayLackFeature = !jobs.replica.hasJobTurns && all.some(needsJobOptions);
+  const obstacle = mayLackFeature ? await additionObstacle(jobs.replica, added) : null;
   const clocks = obstacle ?? (await recentClocks(store, jobs));
   if ("ok" in clocks) return clocks;
-  const done = await store.transact(withPutsOfJobs(sent, clocks.logMs, jobIdsOf(jobs)), once);
+  const { hasJobTurns } = jobs.replica;
+  const logged = withPutsOfJobs(sent, { nowMs: clocks.logMs, ids: jobIdsOf(jobs), hasJobTurns });
+  const done = await store.transact(logged, once);
   if (!done.ok) {
     const detail = splitQueueIn(done, sent);
-    return detail === undefined ? renumbered(done, sent) : { ...done, detail };
+    return detail === undefined ? renumbered(done, sent, hasJobTurns) : { ...done, detail };
   }
   const side = done.succeeded ? sent.then : sent.otherwise;
-  const positions = requestedPositions(side);
+  // A repeated request gets the results of its first try, which may have had the other form.
+  const positions = requestedPositions(side, done.results.length === side.length);
   const results = done.results
     .filter((_, at) => positions[at] !== positions[at - 1])
     .map((result, at) => {
       const asked = side[at];
       if (result.op !== "putJob" || asked?.op !== "addJob") return resultJson(result);
+      if (asked.options === undefined) return { revision: done.revision };
       const id = idOfJob(result.token, asked.options);
       return { revision: done.revision, id, added: result.isAdded };
     });
@@ -76,10 +84,13 @@ function splitQueueIn(
 function renumbered(
   failure: Failure,
   { conditions, then, otherwise }: RequestedTransaction,
+  hasJobTurns: boolean,
 ): Failure {
   const failed = failedOperationIn(failure);
   if (failed === null) return failure;
   const sides = conditions.length === 0 ? [then] : [then, otherwise];
-  const [at, other = at] = sides.flatMap((side) => requestedPositions(side)[failed.position] ?? []);
+  const [at, other = at] = sides.flatMap(
+    (side) => requestedPositions(side, hasJobTurns)[failed.position] ?? [],
+  );
   return at !== undefined && at === other ? ofOperation(failed.cause, at) : failed.cause;
 }

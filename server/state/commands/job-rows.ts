@@ -21,6 +21,9 @@
  * | `_rRANK.` | another priority. RANK is 000 for the highest one | clock of the log |
  * | `_rRANKw.` | not taken yet, and due at a date | wall clock |
  * | `_s.` | schedules. They have the rows of a job, but are never taken | wall clock |
+ *
+ * With the feature `job-turns`, the first token of a job is `TIME.TURN-ID` if its id alone would sort it before an earlier job of
+ * the same millisecond (`keys/job-turn.ts`). The *turn* has 14 digits too, because released clients find the id after 14 digits.
  */
 
 import type { KeyRange } from "./key-range.ts";
@@ -76,7 +79,8 @@ export const retriesMax = 64;
 
 /** Enough digits for every log time. With a fixed length, the keys are in the order of the times. */
 const timeDigits = 14;
-const tokenForm = /^(?:_s\.|_r(?:[01]\d\d|200)w?\.)?\d{14}-[\w-]{1,64}$/;
+const tokenForm = /^(?:_s\.|_r(?:[01]\d\d|200)w?\.)?\d{14}(?:\.(?!0{14})\d{14})?-[\w-]{1,64}$/;
+export const turnMax = 10 ** timeDigits - 1;
 
 /** Priorities are whole numbers from its negative to it. One step may look at the first job of each. */
 export const priorityMax = 100;
@@ -96,13 +100,20 @@ export const isWallLane = (lane: string): boolean => lane === scheduleLane || la
 export const priorityOf = (lane: string): number =>
   lane.startsWith("_r") ? priorityMax - Number(lane.slice(2, 5)) : 0;
 
+const digitsOf = (number: number): string => String(number).padStart(timeDigits, "0");
+
 export const jobToken = (dueMs: number, id: string, lane = ""): string =>
-  `${lane}${String(dueMs).padStart(timeDigits, "0")}-${id}`;
+  `${lane}${digitsOf(dueMs)}-${id}`;
+
+export const tokenOf = ({ lane, dueMs, turn, id }: TokenParts): string =>
+  turn === 0 ? jobToken(dueMs, id, lane) : `${lane}${digitsOf(dueMs)}.${digitsOf(turn)}-${id}`;
 
 export interface TokenParts {
   readonly lane: string;
   /** On the clock of the lane. */
   readonly dueMs: number;
+  /** Sorts the jobs of one millisecond. 0 if the token has no turn. */
+  readonly turn: number;
   /** The id in the keys of the job. */
   readonly id: string;
 }
@@ -112,16 +123,34 @@ export function partsOfToken(token: string): TokenParts | null {
   // Groups in the expression would take twice as long.
   if (!tokenForm.test(token)) return null;
   const dash = token.indexOf("-");
-  let dueMs = 0;
-  for (let at = dash - timeDigits; at < dash; at++) dueMs = 10 * dueMs + token.charCodeAt(at) - 48;
-  return { lane: token.slice(0, dash - timeDigits), dueMs, id: token.slice(dash + 1) };
+  const start = token.startsWith("_") ? token.indexOf(".") + 1 : 0;
+  const turn = dash === start + timeDigits ? 0 : numberAt(token, dash - timeDigits);
+  return {
+    lane: token.slice(0, start),
+    dueMs: numberAt(token, start),
+    turn,
+    id: token.slice(dash + 1),
+  };
 }
+
+function numberAt(token: string, start: number): number {
+  let number = 0;
+  for (let at = start; at < start + timeDigits; at++)
+    number = 10 * number + token.charCodeAt(at) - 48;
+  return number;
+}
+
+/** Members without the feature `job-turns` cannot read an entry that names such a token. */
+export const hasTurn = (token: string): boolean =>
+  token.includes(".") && (partsOfToken(token)?.turn ?? 0) > 0;
 
 /** The queue and the token in the key of a job's state. Null for all other keys. */
 export function jobOfKey(key: string): (TokenParts & { readonly queue: string }) | null {
   const at = key.lastIndexOf("/due/");
   const parts = at > 0 ? partsOfToken(key.slice(at + "/due/".length)) : null;
-  return parts && { queue: key.slice(0, at), lane: parts.lane, dueMs: parts.dueMs, id: parts.id };
+  if (parts === null) return null;
+  const { lane, dueMs, turn, id } = parts;
+  return { queue: key.slice(0, at), lane, dueMs, turn, id };
 }
 
 /** The token of the same job with the same priority, due at a time of the log. */

@@ -69,6 +69,7 @@ const operationCodes = [
   "holdDates",
   "resumeDates",
   "cancelJob",
+  "putJobInTurn",
 ] as const;
 
 // ------------------------------------------------------------------ writing
@@ -117,12 +118,15 @@ function operationBytes(operation: TransactionOperation): number {
   return bytes;
 }
 
+/** Maximum bytes of an encoded `JobPlacing`. */
+const placingBytes = 10;
+
 function jobOperationBytes(operation: Extract<TransactionOperation, { queue: string }>): number {
   const bytes = operation.queue.length * bytesPerUnit;
   if (operation.op === "nextJobs") return bytes + jobTokensBytes(operation.finish);
   const named = bytes + jobTokensBytes([operation.token]);
   if (operation.op === "cancelJob") return named;
-  if (operation.op === "putJob") return named + operation.state.byteLength;
+  if (operation.op === "putJob") return named + operation.state.byteLength + placingBytes;
   const { value, contentType } = operation.result ?? {};
   return named + (value?.byteLength ?? 0) + (contentType?.length ?? 0) * bytesPerUnit;
 }
@@ -228,8 +232,9 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
       if (operation.wallMs !== undefined) writer.count(operation.wallMs);
       return;
     case "putJob": {
-      const { queue, token, state, value, contentType } = operation;
+      const { queue, token, state, value, contentType, placing } = operation;
       writer.text(queue).text(token).bytes(state).bytes(value).textOrNil(contentType);
+      if (placing !== undefined) writer.count(placing.delayMs).boolean(placing.hasNewId);
       return;
     }
     case "cancelJob":
@@ -260,6 +265,7 @@ function codeNameOf(operation: TransactionOperation): (typeof operationCodes)[nu
   if (op === "touch" && operation.ttlMs === undefined)
     return operation.expiresAtMs === undefined ? "touchWithNone" : "touchWithDate";
   if (op === "nextJobs" && operation.wallMs !== undefined) return "nextJobsAt";
+  if (op === "putJob" && operation.placing !== undefined) return "putJobInTurn";
   return op;
 }
 
@@ -433,9 +439,13 @@ function readOperation(reader: Reader): TransactionOperation | null {
       const step = { op: "nextJobs", queue, finish, take, leaseMs: readTtl(reader) } as const;
       return op === "nextJobs" ? step : { ...step, wallMs: reader.count() };
     }
-    case "putJob": {
+    case "putJob":
+    case "putJobInTurn": {
       const [queue, token, state] = [readKey(reader), readJobToken(reader), readValue(reader)];
-      return { op, queue, token, state, ...readContent(reader) };
+      const { value, contentType } = readContent(reader);
+      if (op === "putJob") return { op, queue, token, state, value, contentType };
+      const placing = { delayMs: reader.count(ttlMsMax), hasNewId: reader.boolean() };
+      return { op: "putJob", queue, token, state, value, contentType, placing };
     }
     case "cancelJob":
       return { op, queue: readKey(reader), token: readJobToken(reader) };

@@ -79,6 +79,15 @@ export interface PutJobOperation {
   readonly state: Uint8Array;
   readonly value: Uint8Array;
   readonly contentType: string | null;
+  /** With it, `token` is only an estimate, and the result has the true token. It needs the feature `job-turns`. */
+  readonly placing?: JobPlacing;
+}
+
+export interface JobPlacing {
+  /** The job is due this long after the entry's log time. A job of a wall lane keeps the time in its token. */
+  readonly delayMs: number;
+  /** A node has made the id, so it cannot be taken. */
+  readonly hasNewId: boolean;
 }
 
 /** Finishes a job, and fails if no job has the token. It needs the feature `job-options`. */

@@ -32,11 +32,13 @@ export class DueJobs {
   readonly #rows: RowReader;
   readonly #queue: string;
   readonly #clocks: JobClocks;
+  readonly #hasJobTurns: boolean;
 
-  constructor(rows: RowReader, queue: string, clocks: JobClocks) {
+  constructor(rows: RowReader, queue: string, at: JobClocks & { readonly hasJobTurns: boolean }) {
     this.#rows = rows;
     this.#queue = queue;
-    this.#clocks = clocks;
+    this.#clocks = at;
+    this.#hasJobTurns = at.hasJobTurns;
   }
 
   /** False if the queue has only the empty lane, and neither a pause nor a rate limit. */
@@ -67,7 +69,7 @@ export class DueJobs {
     if (count === 0) return jobs;
     let [scannedRows, scannedBytes] = [0, 0];
     for (const row of this.#scan(rangesOfLane(this.#queue, lane, this.#clocks).due)) {
-      const parts = partsOfToken(tokenOfDueKey(this.#queue, row.key));
+      const parts = this.#partsOf(row.key);
       if (parts !== null) jobs.push({ row, parts });
       scannedBytes += parts === null ? 0 : row.value.byteLength;
       if (jobs.length === count || ++scannedRows === scannedRowsMax) break;
@@ -81,13 +83,19 @@ export class DueJobs {
     const end = dueKey(this.#queue, scheduleLane);
     for (let priority = priorityMax; priority >= -priorityMax; priority--) {
       const key = this.#firstKey({ start: dueKey(this.#queue, rankOf(priority)), end });
-      const parts = key === null ? null : partsOfToken(tokenOfDueKey(this.#queue, key));
+      const parts = key === null ? null : this.#partsOf(key);
       // A key of a program tells nothing about the next priority.
       const found = key === null ? -Infinity : parts === null ? priority : priorityOf(parts.lane);
       // The empty lane is not among the others.
       priority = priority >= 0 ? Math.max(0, found) : found;
       if (priority !== -Infinity) yield priority;
     }
+  }
+
+  /** For older members, a key with a turn is no job. */
+  #partsOf(key: string): TokenParts | null {
+    const parts = partsOfToken(tokenOfDueKey(this.#queue, key));
+    return this.#hasJobTurns || parts?.turn === 0 ? parts : null;
   }
 
   #firstKey(range: KeyRange): string | null {

@@ -37,7 +37,8 @@ export interface Execution {
 }
 
 export function execute(rows: Rows, requests: RequestStore, execution: Execution): CommandResult {
-  const indexed = execution.hasJobOptions === true ? new IndexedJobs(rows) : null;
+  const indexed =
+    execution.hasJobOptions === true ? new IndexedJobs(rows, execution.hasJobTurns === true) : null;
   const result = executeOn(indexed ?? rows, requests, execution);
   indexed?.finish();
   return result;

@@ -30,16 +30,24 @@ const encoder = new TextEncoder();
 /** The rows of one entry, which keep the index. Call `finish` after the last change. */
 export class IndexedJobs implements Rows {
   readonly #rows: Rows;
+  readonly #hasJobTurns: boolean;
   /** The keys in the index whose jobs have lost their state. Most of these jobs get another state, and a replaced row costs less than a new one. */
   #removed: Set<string> | null = null;
 
-  constructor(rows: Rows) {
+  constructor(rows: Rows, hasJobTurns: boolean) {
     this.#rows = rows;
+    this.#hasJobTurns = hasJobTurns;
+  }
+
+  /** For older members, a key with a turn is no job. */
+  #jobOf(key: string): ReturnType<typeof jobOfKey> {
+    const job = jobOfKey(key);
+    return this.#hasJobTurns || job?.turn === 0 ? job : null;
   }
 
   put(row: NewRow, revision: Index): RowRevisions | null {
     const before = this.#rows.put(row, revision);
-    const job = jobOfKey(row.key);
+    const job = this.#jobOf(row.key);
     if (job === null) return before;
     const key = indexKeyOf(job.queue, job.id);
     this.#removed?.delete(key);
@@ -50,7 +58,7 @@ export class IndexedJobs implements Rows {
 
   remove(key: string, why?: "delete" | "expire"): RowRevisions | null {
     const before = this.#rows.remove(key, why);
-    const job = before === null ? null : jobOfKey(key);
+    const job = before === null ? null : this.#jobOf(key);
     if (job !== null) (this.#removed ??= new Set()).add(indexKeyOf(job.queue, job.id));
     return before;
   }

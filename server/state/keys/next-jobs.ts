@@ -101,9 +101,9 @@ interface Chosen {
 function choose(
   rows: Rows,
   { queue, take, wallMs = -1 }: NextJobsOperation,
-  { hasJobOptions }: Step,
+  { hasJobOptions, hasJobTurns }: Step,
 ): Chosen {
-  const due = new DueJobs(rows, queue, { logMs: rows.timeMs, wallMs });
+  const due = new DueJobs(rows, queue, { logMs: rows.timeMs, wallMs, hasJobTurns });
   if (take === 0 || !hasJobOptions || !due.hasMoreThanPlainJobs)
     return { jobs: due.inLane("", take), schedules: [], gate: null };
   const gate = new JobGate(queue, (key) => rows.get(key), rows.timeMs);

@@ -21,6 +21,7 @@ import type {
 } from "../commands/transaction.ts";
 import { indexKeyOf, tokenInIndex } from "./job-index.ts";
 import { jobStateIn, keptMsOf } from "./job-state.ts";
+import { placedToken } from "./job-turn.ts";
 import type { Rows } from "./rows.ts";
 
 const json = "application/json";
@@ -34,11 +35,14 @@ export const keysOfId = (queue: string, id: string): string[] => [
 
 export function putJob(
   rows: Rows,
-  { queue, token, state, value, contentType }: PutJobOperation,
+  operation: PutJobOperation,
   revision: Index,
 ): TransactionOperationResult {
+  const { queue, state, value, contentType, placing } = operation;
+  const token = placedToken(rows, operation);
   const id = partsOfToken(token)?.id ?? "";
-  const isAdded = keysOfId(queue, id).every((key) => rows.revisions(key) === null);
+  const isAdded =
+    placing?.hasNewId === true || keysOfId(queue, id).every((key) => rows.revisions(key) === null);
   if (isAdded) {
     rows.put({ key: jobValueKey(queue, id), value, contentType }, revision);
     rows.put({ key: dueKey(queue, token), value: state, contentType: json }, revision);

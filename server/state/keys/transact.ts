@@ -98,6 +98,8 @@ function needsOverlay(operations: readonly TransactionOperation[], options: RunO
   // Only the overlay turns a put and the deletion of its row into one change.
   if (operations.some((each) => each.op === "put" && each.hasPassed === true)) return true;
   if (first === operations.length - 1) return !failingEarly.has(op);
+  // Jobs with new ids cannot fail, and have different keys.
+  if (operations.every((each) => each.op === "putJob" && each.placing?.hasNewId)) return false;
   return !endsWithOwnRow(operations, options);
 }
 

@@ -300,9 +300,27 @@ test("a node whose time is ahead of the log does not try to take a job again and
     random,
   });
   const job = { value: new Uint8Array(1), contentType: null, retryMs: [], keysIfFailed: [] };
-  await queues.add("mail", [{ ...job, delayMs: 0 }], {});
+  await queues.add("mail", [{ ...job, delayMs: 5_000 }], {});
   const asked = { leaseMs: 1_000, waitMs: 0, gone: new AbortController().signal };
   assert.equal([await queues.take("mail", asked), store.writes], [{ ok: true, job: null }, 2]);
+});
+
+test("jobs keep their order and are due at once, whatever time their nodes estimate", async () => {
+  const scene = new JobScene();
+  const random = { bytes: (n: number) => new Uint8Array(n).fill(scene.store.writes) };
+  const job = { contentType: null, retryMs: [], keysIfFailed: [], delayMs: 0 };
+  for (const offMs of [5, 0, -5]) {
+    const replica = scene.store.withLogTime(() => ({
+      ms: scene.store.timeMs + offMs,
+      isRecent: true,
+    }));
+    const queues = new JobQueues(scene.store, { replica, wallMs: () => 0, random });
+    await queues.add("mail", [{ ...job, value: new TextEncoder().encode(String(offMs)) }], {});
+  }
+  assert.equal(
+    (await scene.drain("mail")).map(({ value }) => value),
+    ["5", "0", "-5"],
+  );
 });
 
 test("the largest value fits into a request, whatever its bytes become in JSON", () => {

@@ -1,0 +1,45 @@
+/**
+ * Keeps the order of a *burst*: the calls of `add` on one queue without an `await` between them, as in `Promise.all`.
+ *
+ * Requests can overtake each other, so only one request of a burst is in flight. Calls that share requests have one lane
+ * (`keys/call-queue.ts`). A call with a request of its own waits for the earlier calls, and the later calls wait for it.
+ * Bursts do not wait for each other, so the independent calls of a server stay concurrent.
+ */
+
+import { notSent } from "../requests/last-answer.ts";
+import { isPassing, KvError } from "../values/error.ts";
+import { afterRunningCode } from "../values/event-loop.ts";
+
+interface LastCall {
+  readonly lane: string;
+  readonly isShared: boolean;
+  /** Resolves when the call may be sent. Null if it was sent at once. */
+  readonly ready: Promise<unknown> | null;
+  readonly result: Promise<unknown>;
+}
+
+export class AddOrder {
+  /** By the path of the queue. */
+  readonly #bursts = new Map<string, LastCall>();
+  #burstCount = 0;
+
+  add<R>(path: string, isShared: boolean, send: (lane: string) => Promise<R>): Promise<R> {
+    if (this.#bursts.size === 0) afterRunningCode(() => this.#bursts.clear());
+    const last = this.#bursts.get(path);
+    const lane = last?.lane ?? String(this.#burstCount++);
+    const ready = last === undefined ? null : isShared && last.isShared ? last.ready : endOf(last);
+    const result = ready === null ? send(lane) : ready.then(() => send(lane), rejectUnsent);
+    this.#bursts.set(path, { lane, isShared, ready, result });
+    return result;
+  }
+}
+
+/** Rejects if the cluster is unavailable. Otherwise each call would wait for the timeouts of all earlier calls. */
+const endOf = ({ result }: LastCall): Promise<unknown> =>
+  result.catch((error: unknown) => {
+    if (KvError.is(error) && isPassing(error)) throw isPassing(error.cause) ? error.cause : error;
+  });
+
+function rejectUnsent(cause: KvError): never {
+  throw notSent(cause, "not_applied");
+}

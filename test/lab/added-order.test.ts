@@ -1,0 +1,79 @@
+/** First attempts are taken in the order of the calls of `add`. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import type { Jobs } from "../../client/client.ts";
+import { must } from "../../server/base/assert.ts";
+import { story } from "./job-scene.ts";
+import { rejection, relayedClient, type ClientRelay } from "./relayed-client.ts";
+
+const numbers = (length: number): number[] => Array.from({ length }, (_, at) => at);
+const mixed = (at: number) =>
+  [{ id: `order:${at}` }, {}, { keepResult: "1m" }, { retry: [] }][at % 4];
+const dueIn = (jobs: Jobs): Promise<number[]> =>
+  Array.fromAsync(jobs.list("due"), (job) => Number(new TextDecoder().decode(job.value)));
+
+for (const [how, count, options] of [
+  ["that share requests", 300, { sharesRequests: true }],
+  ["that share revisions", 150, { sharesRequests: true, sharedRevisions: true }],
+  ["with requests of their own", 12, {}],
+] as const) {
+  story(
+    `concurrent adds ${how} keep their order, although later requests are faster`,
+    async (lab) => {
+      let requests = 0;
+      const relay: ClientRelay = (_, send) =>
+        lab.sleep(Math.max(1, 100 - 10 * requests++)).then(send);
+      const jobs = relayedClient(lab, relay, options).kv.jobs("q");
+      const valueOf = (at: number): string => String(at).padEnd(at === 5 ? 100_000 : 0);
+      await Promise.all(numbers(count).map((at) => jobs.add(valueOf(at), mixed(at))));
+      assert.ok(requests <= 12, `${requests} requests`);
+      assert.equal(await dueIn(jobs), numbers(count));
+    },
+  );
+}
+
+story(
+  "a rejected add holds up no other one, and a slow add holds up no later caller",
+  async (lab) => {
+    const relay: ClientRelay = ({ body }, send) =>
+      typeof body === "string" && body.includes('"2"') ? lab.sleep("1s").then(send) : send();
+    const jobs = relayedClient(lab, relay).kv.jobs("q");
+    await Promise.all([rejection(jobs.add("9", { priority: 999 })), jobs.add("0")]);
+    await Promise.all([jobs.add("2"), lab.sleep(1).then(() => jobs.add("1"))]);
+    assert.equal(await dueIn(jobs), [0, 1, 2]);
+  },
+);
+
+story("in an outage, the adds that wait fail with the first one", async (lab) => {
+  const jobs = relayedClient(lab, () => Promise.reject(new TypeError("down"))).kv.jobs("q");
+  const [, second, third] = await Promise.all(numbers(3).map(() => rejection(jobs.add("a"))));
+  assert.match(second?.message ?? "", "not sent, because earlier calls had no result");
+  assert.equal([third?.outcome, third?.message], ["not_applied", second?.message]);
+});
+
+story(
+  "adds through each node keep their order, in turn and in batches",
+  async (lab) => {
+    const through = (at: number) => must(lab.nodes[at % 3], "there are three nodes").kv.jobs("q");
+    for (const at of numbers(30)) await through(at).add(String(at), mixed(at));
+    for (const from of [30, 40, 50])
+      await Promise.all(
+        numbers(10).map((at) => through(from).add(String(from + at), mixed(from + at))),
+      );
+    assert.equal(await dueIn(through(0)), numbers(60));
+  },
+  3,
+);
+
+story("2,000 jobs with one date keep their order", async (lab) => {
+  const jobs = relayedClient(lab, undefined, {
+    sharesRequests: true,
+    sharedRevisions: true,
+  }).kv.jobs("q");
+  const at = Date.now() - 1_000;
+  await Promise.all(numbers(2_000).map((nth) => jobs.add(String(nth), { ...mixed(nth), at })));
+  assert.equal(await dueIn(jobs), numbers(2_000));
+});
+
+test.run();
