@@ -14,6 +14,7 @@ export const stateOf = { due: "due", later: "delayed", taken: "taken", failed: "
 export interface QueueStatus extends Readonly<Record<(typeof stateOf)[JobStage], number>> {
   readonly paused: boolean;
   readonly limit: { readonly max: number; readonly perMs: number } | null;
+  readonly concurrency?: number;
 }
 
 export type JobValue = Pick<JsonEntry, "value" | "valueBase64">;

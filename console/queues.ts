@@ -41,12 +41,13 @@ import { confirmed, go, trail, viewAddress, type OpenView, type View } from "./v
 const stages = Object.keys(jobStages) as JobStage[];
 
 /** Such as `paused and limited to 5 jobs in 1 s`. Empty if nothing holds back the jobs. */
-const gateText = ({ paused, limit }: QueueStatus): string =>
+const gateText = ({ paused, limit, concurrency }: QueueStatus): string =>
   [
     ...(paused ? ["paused"] : []),
     ...(limit
       ? [`limited to ${amountText(limit.max, "job")} in ${durationText(limit.perMs)}`]
       : []),
+    ...(concurrency ? [`limited to ${amountText(concurrency, "job")} at a time`] : []),
   ].join(" and ");
 
 export function queuesView(view: OpenView): View {

@@ -41,7 +41,7 @@ import type { JobListener, JobRunOptions } from "./job-run.ts";
 import { Job } from "./job.ts";
 import { withNewerMembers } from "./newer-members.ts";
 import { cancelJob, type JobCancelOptions } from "./cancelling.ts";
-import { fetchStatus, putLimit, retryFailedJobs } from "./queue-control.ts";
+import { fetchStatus, putConcurrency, putLimit, retryFailedJobs } from "./queue-control.ts";
 import type { QueueRate, QueueStatus, RetryFailedOptions } from "./queue-control.ts";
 import { QueueRequests } from "./queue-requests.ts";
 import { listSchedules, putSchedule } from "./schedules.ts";
@@ -299,6 +299,14 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
   /** Sets the rate limit for all workers of the queue together. Null removes the limit. */
   async limit(rate: QueueRate | null, options: CallOptions = {}): Written {
     return putLimit(this.#requests("jobs.limit", options), rate);
+  }
+
+  /**
+   * Lets all workers together have at most `max` jobs at a time, from 1 to 10,000. Jobs that are already taken count, and keep
+   * running. Null removes the limit.
+   */
+  async concurrency(max: number | null, options: CallOptions = {}): Written {
+    return putConcurrency(this.#requests("jobs.concurrency", options), max);
   }
 
   /**

@@ -1,4 +1,4 @@
-/** The state of a whole queue, its rate limit, and the retry of its failed jobs. */
+/** The state of a whole queue, its limits, and the retry of its failed jobs. */
 
 import { jobIdText, type JobId } from "../requests/new-job.ts";
 import { checkOptions } from "../requests/option-names.ts";
@@ -17,6 +17,8 @@ export interface QueueStatus {
   readonly oldestDueMs: number;
   readonly paused: boolean;
   readonly limit: { readonly max: number; readonly perMs: number } | null;
+  /** Maximum number of taken jobs. Missing if the queue has no such limit. */
+  readonly concurrency?: number;
 }
 
 /** All workers together take at most `max` jobs in any period of the length `per`. */
@@ -33,9 +35,18 @@ export interface RetryFailedOptions extends CallOptions {
 export async function fetchStatus(requests: QueueRequests): Promise<QueueStatus> {
   const json = await requests.send({ method: "GET", action: "status" });
   if (typeof json["delayed"] !== "number") throw notOfNode();
-  const { due, delayed, taken, failed, oldestDueMs, paused, limit } =
+  const { due, delayed, taken, failed, oldestDueMs, paused, limit, concurrency } =
     json as unknown as QueueStatus;
-  return { due, delayed, taken, failed, oldestDueMs, paused, limit };
+  return {
+    due,
+    delayed,
+    taken,
+    failed,
+    oldestDueMs,
+    paused,
+    limit,
+    ...(concurrency !== undefined && { concurrency }),
+  };
 }
 
 export function putLimit(
@@ -46,6 +57,14 @@ export function putLimit(
   const { max, per } = checkOptions("the rate of jobs.limit", rate);
   const body = { max, per: `${millisecondsOf(per, "per", "not_applied")}ms` };
   return requests.write({ method: "PUT", action: "limit", body });
+}
+
+export function putConcurrency(
+  requests: QueueRequests,
+  max: number | null,
+): Promise<{ readonly revision: number }> {
+  if (max === null) return requests.write({ method: "DELETE", action: "concurrency" });
+  return requests.write({ method: "PUT", action: "concurrency", body: { max } });
 }
 
 /** One request moves a limited number of jobs. `before` keeps a job that fails again meanwhile out of the later requests. */

@@ -43,6 +43,10 @@ export class QueueRequests<O extends CallOptions = CallOptions> {
     return jsonOf(await sending.catch(explainOlderNodes(this.#name)));
   }
 
+  warn(message: string): void {
+    this.#port.warn(message);
+  }
+
   /** Sends a write whose response has only a revision. */
   async write(request: QueueRequest): Promise<{ readonly revision: number }> {
     const { revision } = await this.send(request);

@@ -9,7 +9,7 @@ import { millisecondsOf, type Duration } from "../values/time.ts";
 import type { JobCodecs, StoredJson } from "./job-codecs.ts";
 import type { QueueRequests } from "./queue-requests.ts";
 
-export type ScheduleTimes =
+export type ScheduleTimes = (
   | {
       /** A cron expression, such as `0 9 * * MON-FRI`. */
       readonly cron: string;
@@ -22,7 +22,11 @@ export type ScheduleTimes =
       readonly every: Duration;
       readonly cron?: undefined;
       readonly timeZone?: undefined;
-    };
+    }
+) & {
+  /** If false, an occurrence waits until the last one has finished or failed for good. Default: true. */
+  readonly overlap?: boolean;
+};
 
 export interface ScheduleOptions
   extends CallOptions, Omit<AddOptions, "id" | "idUntil" | "delay" | "at" | "keepId"> {
@@ -36,6 +40,8 @@ export interface JobSchedule<T = Uint8Array> {
   readonly timeZone?: string;
   readonly everyMs?: number;
   readonly catchUp: boolean;
+  /** Missing unless it is false. */
+  readonly overlap?: boolean;
   readonly nextAt: Date;
   readonly priority: number;
   /** Reading it throws `undecodable` if the codec cannot decode it. */
@@ -48,17 +54,21 @@ export async function putSchedule(
   codecs: JobCodecs,
   { name, times, value }: { name: string; times: ScheduleTimes; value: unknown },
 ): Promise<{ readonly nextAt: Date; readonly revision: number }> {
-  const { cron, timeZone, every } = checkOptions("the times of jobs.schedule", times);
+  const { cron, timeZone, every, overlap } = checkOptions("the times of jobs.schedule", times);
   const body = {
     ...newJobJson(...codecs.encoded(value, requests.options)),
     cron,
     timeZone,
     ...(every !== undefined && { every: `${millisecondsOf(every, "every", "not_applied")}ms` }),
     catchUp: requests.options.catchUp,
+    // Older nodes reject the field.
+    overlap: overlap === true ? undefined : overlap,
   };
   const request = { method: "PUT", action: "schedule", query: { name }, body } as const;
-  const { nextAtMs, revision } = await requests.send(request);
+  const { nextAtMs, revision, warning } = await requests.send(request);
   if (typeof nextAtMs !== "number" || typeof revision !== "number") throw notOfNode("unknown");
+  if (typeof warning === "string")
+    requests.warn(`kv: in the schedule ${JSON.stringify(name)}, ${warning}`);
   return { nextAt: new Date(nextAtMs), revision };
 }
 
@@ -77,6 +87,7 @@ export async function* listSchedules(
       ...(timeZone !== undefined && { timeZone }),
       ...(everyMs !== undefined && { everyMs }),
       catchUp,
+      ...(json.overlap === false && { overlap: false }),
       nextAt: new Date(nextAtMs),
       priority,
       value: undefined,

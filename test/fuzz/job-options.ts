@@ -57,6 +57,7 @@ const strayKeys = [
   "due/~paused",
   "due/~limit",
   "due/~used",
+  "due/_concurrency",
   "due/~s.",
   "due/~r100.x",
   "due/~s.00000000000001-a",
@@ -165,11 +166,17 @@ class Requests {
       () => ["GET", tape.once(2) ? "q/status" : `q/schedules?${after()}`],
       () => ["POST", "q/retry", this.#some(3, { id: ids, before: [0, 2_000_000] })],
       () => ["POST", tape.pick(["q/pause", "q/resume", "q/resume"]), {}],
+      () => ["PUT", "q/concurrency", this.#some(1, { max: [1, 5] })],
       () => ["PUT", "q/limit", this.#some(1, { max: [1, 5], per: ["1ms", "1s"] })],
       () => [
         "PUT",
         `q/schedule?name=${id()}`,
-        { ...this.#content(), ...this.#timing(), catchUp: this.#mostly([true, false]) },
+        {
+          ...this.#content(),
+          ...this.#timing(),
+          overlap: [true, false],
+          catchUp: this.#mostly([true, false]),
+        },
       ],
       () => ["DELETE", tape.once(2) ? "q/limit" : `q/schedule?name=${id()}`],
     ])();

@@ -122,6 +122,8 @@ interface SendingCommand<
 > extends CommandText<Set & More> {
   /** Fields that only the command has, or that it reads in another way. `idempotencyKey` becomes the header. */
   readonly fields?: More;
+  /** Fields of the request that follow from the fields that only the command has. */
+  derived?(values: ValuesOf<Set & More>): Partial<ValuesOf<Set>>;
   reply(answer: v.InferOutput<Answer>, values: ValuesOf<Set & More>): ReplyForms;
   /** A better sentence for a failure, such as one of an older node. Null keeps the node's own. */
   explain?(failure: Failure): string | null;
@@ -157,7 +159,8 @@ function commandOf(
     isWrite: methodOf(sent) !== "GET",
     async run(store, values, signal) {
       const idempotencyKey = values["idempotencyKey"] as string | undefined;
-      const result = await sendOperation(store, sent, values, { signal, idempotencyKey });
+      const all = { ...values, ...command.derived?.(values) };
+      const result = await sendOperation(store, sent, all, { signal, idempotencyKey });
       if (result.ok) return command.reply(result.answer, values);
       return { ...result, detail: command.explain?.(result) ?? result.detail };
     },

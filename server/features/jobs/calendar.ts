@@ -11,9 +11,38 @@ export type Timing =
 const cronForm =
   'five fields, such as "30 2 * * *" for 02:30 each day, or six with the seconds first';
 
+/** The highest value of each field, from the seconds to the day of the week. */
+const fieldMaxima = [59, 59, 23, 31, 12, 7];
+
+const fieldsOf = (cron: string): string[] => cron.trim().split(/\s+/);
+
+/** Writes each `N/step` as `N-MAX/step`, which is its meaning in cron-parser. Nodes of version 1.1.0 read only the second form. */
+export function withRanges(cron: string): string {
+  const fields = fieldsOf(cron);
+  const ranged = fields.map((field, at) =>
+    field.replaceAll(/(?<=^|,)\w+(?=\/)/g, `$&-${fieldMaxima.at(at - fields.length)}`),
+  );
+  return ranged.every((field, at) => field === fields[at]) ? cron : ranged.join(" ");
+}
+
+/** AWS has six fields with the year last, so its `?` for the day of the week is the month here. */
+export function cronWarning(cron: string): string | undefined {
+  const fields = fieldsOf(cron);
+  if (fields.at(-2) !== "?") return undefined;
+  const advice =
+    fields.length === 6
+      ? "six fields begin with the seconds, so leave out the last field if it is a year, as at AWS"
+      : "check the order of the fields, and write * for each month";
+  return `\`cron\` is ${shownValue(cron)}, which has ? as its month; ${advice}`;
+}
+
 /** As in Vixie cron, a list of hours is a list of fixed times, of which a change of summer time skips and repeats none. */
 const calendarOf = (cron: string, timeZone: string): Cron =>
-  new Cron(cron, { timezone: timeZone, mode: "5-or-6-parts", fixedTimeRule: "no-wildcard" });
+  new Cron(withRanges(cron), {
+    timezone: timeZone,
+    mode: "5-or-6-parts",
+    fixedTimeRule: "no-wildcard",
+  });
 
 /** The first occurrence after a wall time. Null if the timing never occurs again. Throws if the timing is invalid. */
 export function occurrenceAfter(timing: Timing, afterMs: number): number | null {

@@ -1,4 +1,4 @@
-/** Requests that cancel or retry jobs, pause a queue, or limit its rate (`job-control.ts`). */
+/** Requests that cancel or retry jobs, pause a queue, or limit it (`job-control.ts`, `job-concurrency.ts`). */
 
 import * as v from "valibot";
 import { writtenKind } from "../../api/operations/answer-kinds.ts";
@@ -7,6 +7,7 @@ import { booleanField, durationField } from "../../api/operations/common-fields.
 import { jobIdField } from "../../api/operations/job-fields.ts";
 import type { HttpOperation } from "../../api/operations/operation.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
+import { concurrencyMax } from "../../state/keys/job-gate.ts";
 import { partlyApplied } from "../../store/failure.ts";
 import {
   countField,
@@ -19,8 +20,9 @@ import {
 import { counted } from "../../store/format/counted.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { ofQueue } from "./fields.ts";
+import { setConcurrency } from "./job-concurrency.ts";
 import { cancelJob, retryJobs, setLimit, setPause } from "./job-control.ts";
-import { limitText, olderNodeText, withOlderNodes } from "./job-text.ts";
+import { limitText, nodeWithoutTurnsText, olderNodeText, withOlderNodes } from "./job-text.ts";
 import { accessTo } from "./queue-access.ts";
 
 const changed = writtenKind(
@@ -183,6 +185,57 @@ export const unlimitQueue = operation({
   command: changing("job unlimit", "Remove the rate limit", "no limit"),
 });
 
+const takenMax = countField(1, concurrencyMax);
+
+export const limitConcurrency = operation({
+  id: "limitConcurrency",
+  summary: "Limits the number of jobs that all workers of a queue together have at a time",
+  description: "Jobs that are already taken count, and keep running.",
+  route: "PUT /v1/jobs/{queue}/concurrency",
+  path: ofQueue,
+  body: {
+    component: "Concurrency",
+    fields: { max: documented(takenMax, "Maximum number of taken jobs.") },
+  },
+  answer: changed,
+  run: (_, { queue, max }, call) => setConcurrency(accessTo(queue, call), max, call.once),
+});
+
+export const unlimitConcurrency = operation({
+  id: "unlimitConcurrency",
+  summary: "Removes the limit on the taken jobs of a queue",
+  route: "DELETE /v1/jobs/{queue}/concurrency",
+  path: ofQueue,
+  answer: changed,
+  run: (_, { queue }, call) => setConcurrency(accessTo(queue, call), null, call.once),
+});
+
+const isMaxWord = (word: string): boolean =>
+  word === "none" || (/^\d+$/.test(word) && v.is(takenMax, Number(word)));
+
+const maxWord = v.message(
+  v.pipe(v.string(), v.check(isMaxWord)),
+  `a whole number from 1 to ${concurrencyMax}, or none`,
+);
+
+export const concurrencyCommand = ownCommand({
+  name: "job concurrency",
+  help: "Let at most MAX jobs run at a time; none removes this limit",
+  example: "job concurrency mail 5",
+  fields: { ...ofQueue, max: withTraits(maxWord, { label: "MAX" }) },
+  words: ["queue", "max"],
+  isWrite: true,
+  async run(store, { queue, max: word }, signal) {
+    const max = word === "none" ? null : Number(word);
+    const done = await (max === null
+      ? sendOperation(store, unlimitConcurrency, { queue }, { signal })
+      : sendOperation(store, limitConcurrency, { queue, max }, { signal }));
+    if (!done.ok) return { ...done, detail: nodeWithoutTurnsText(done) ?? done.detail };
+    const jobs = max === null ? "any number of jobs" : `at most ${counted(max, "job", "jobs")}`;
+    return reply(`${jobs} at a time, revision ${done.answer.revision}`, done.answer);
+  },
+});
+
 export const controlOperations: readonly HttpOperation[] = [
   cancelJobOperation,
   retryJobsOperation,
@@ -190,4 +243,6 @@ export const controlOperations: readonly HttpOperation[] = [
   resumeQueue,
   limitQueue,
   unlimitQueue,
+  limitConcurrency,
+  unlimitConcurrency,
 ];

@@ -20,6 +20,7 @@
  *   queue-survey.ts  counts and lists the jobs of a queue
  *   queue-monitor.ts keeps the numbers of all queues for the metrics
  *   job-control.ts   cancels jobs, retries failed jobs, and sets the pause and the rate limit
+ *   job-concurrency.ts sets the limit on taken jobs
  *   schedules.ts     adds a job for each occurrence of a schedule
  */
 
@@ -38,6 +39,7 @@ import {
 import type { Row } from "../../state/commands/row.ts";
 import type { TransactionCommand } from "../../state/commands/transaction.ts";
 import { isUsedUp, jobStateIn, triedState, untriedState } from "../../state/keys/job-state.ts";
+import { isLeased } from "../../state/keys/taken-jobs.ts";
 import { failedOperationIn } from "../../store/failure-reason.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { clocksOf, recentClocks, type JobSurroundings } from "../../store/job-surroundings.ts";
@@ -230,7 +232,7 @@ export class JobQueues {
     if ("ok" in stored) return stored;
     const state = error === undefined ? stored : { ...stored, error };
     const move = (to: string, next: JobState): Promise<MovedAnswer> => {
-      const marked: JobState = isSuspect ? { ...next, isTaken: true } : next;
+      const marked: JobState = isSuspect ? { ...next, isTaken: true, isGivenBack: true } : next;
       return this.#moved(queue, moveOf(queue, { from: token, to, state: marked }), once);
     };
     if (!wasTried) {
@@ -306,7 +308,9 @@ export class JobQueues {
     if ("ok" in clocks) return clocks;
     const answer = await this.#store.get(dueKey(queue, token));
     if (!answer.ok) return notApplied(answer);
-    return answer.row === null ? { attempt: 0 } : jobStateIn(answer.row.value);
+    if (answer.row === null) return { attempt: 0 };
+    const state = jobStateIn(answer.row.value);
+    return state.isTaken && !isLeased(answer.row.value) ? { ...state, isGivenBack: true } : state;
   }
 
   async #fail(queue: string, token: string, state: JobState, once: JobWrite): Promise<MovedAnswer> {
@@ -321,7 +325,8 @@ export class JobQueues {
     const failed = await this.#fail(queue, token, state, {});
     if (failed.ok || failed.code !== "no_space") return failed;
     const to = this.#tokenAfter(token, pauseMsDefault);
-    return this.#moved(queue, moveOf(queue, { from: token, to, state }), {});
+    const move = { from: token, to, state: { ...state, isGivenBack: true } } as const;
+    return this.#moved(queue, moveOf(queue, move), {});
   }
 
   async #moved(

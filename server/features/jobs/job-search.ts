@@ -4,6 +4,7 @@
  *   1. A *look* lists the first rows of each lane, and the rows of the pause and the rate limit.
  *   2. If one of these jobs is due, and no other taker of this node is claiming it, the caller tries to take a job.
  *   3. Otherwise the search sleeps until the first job is due. A watch wakes it for an earlier job, or if the gate changes.
+ *      If the queue is at its limit of taken jobs, the search sleeps until a lease ends, or until a job moves.
  *
  * A due schedule counts as a due job, because the taker adds its occurrence (`schedules.ts`).
  */
@@ -26,6 +27,7 @@ import { clocksOf, recentClocks, type JobSurroundings } from "../../store/job-su
 import type { Taking } from "../../store/jobs.ts";
 import type { Store } from "../../store/store.ts";
 import type { WatchBatches } from "../../store/watching.ts";
+import { fullUntilMs } from "./job-concurrency.ts";
 import { gateIn, lanesOf, local } from "./queue-lanes.ts";
 import { noteQueue } from "./queue-names.ts";
 
@@ -45,6 +47,8 @@ type Look = Result<{
   /** Whether the queue has further rows. */
   readonly more: boolean;
   readonly gate: JobGate;
+  /** The end of the first lease, if the queue is at its limit of taken jobs. */
+  readonly fullMs?: number;
   readonly revision: number;
 }>;
 
@@ -91,7 +95,8 @@ export class JobSearch {
       if (gone.aborted) return null;
       const nowMs = clocks.logMs;
       endMs ??= nowMs + waitMs;
-      const { openMs } = look.gate;
+      const { fullMs = 0 } = look;
+      const openMs = Math.max(look.gate.openMs, fullMs);
       const takenMsOf = (key: string): number => Math.max(openMs, dueMsOf(queue, key, clocks));
       const allDue = look.rows.filter(({ key }) => takenMsOf(key) <= nowMs);
       const free = allDue.filter(({ key }) => !this.claiming.has(key));
@@ -119,7 +124,7 @@ export class JobSearch {
       const failure = await this.#sleep(
         queue,
         { since: look.revision, untilMs },
-        { takenMsOf, gone },
+        { takenMsOf, isFull: fullMs > nowMs, gone },
       );
       if (failure !== null) return notApplied(failure);
     }
@@ -153,7 +158,9 @@ export class JobSearch {
       found.hasSchedules ? [scheduleLane, ...found.lanes] : found.lanes,
     );
     if ("ok" in others) return others;
-    return { ...plain, rows: [...others, ...plain.rows], gate: found.gate };
+    const fullMs = await fullUntilMs(this.#node.replica, queue, found.gate.concurrency);
+    if (typeof fullMs !== "number") return fullMs;
+    return { ...plain, rows: [...others, ...plain.rows], gate: found.gate, fullMs };
   }
 
   /** The first rows of these lanes without the empty one, until a lane has a job to take. */
@@ -176,7 +183,7 @@ export class JobSearch {
   async #sleep(
     queue: string,
     first: Sleep,
-    { takenMsOf, gone }: { readonly takenMsOf: TakenMsOf; readonly gone: AbortSignal },
+    { gone, ...waking }: Waking & { readonly gone: AbortSignal },
   ): Promise<Failure | null> {
     for (let { since, untilMs } = first; ;) {
       const forMs = untilMs - this.#node.replica.logTime.ms;
@@ -189,15 +196,19 @@ export class JobSearch {
       });
       // Without the history, the jobs have to be read again.
       if (!watch.ok) return watch.code === "compacted" ? null : watch;
-      const heard = await earlierIn(watch.batches, untilMs, takenMsOf);
+      const heard = await earlierIn(watch.batches, untilMs, waking);
       if (heard === null || "ok" in heard) return heard;
       ({ since, untilMs } = heard);
     }
   }
 }
 
-/** The log time from which the job with a key may be taken. */
-type TakenMsOf = (key: string) => number;
+interface Waking {
+  /** The log time from which the job with a key may be taken. */
+  readonly takenMsOf: (key: string) => number;
+  /** The queue is at its limit of taken jobs, so a deleted key may free a place. */
+  readonly isFull: boolean;
+}
 
 interface Sleep {
   /** The revision at which the known jobs were read. */
@@ -209,12 +220,13 @@ interface Sleep {
 async function earlierIn(
   batches: WatchBatches,
   untilMs: number,
-  takenMsOf: TakenMsOf,
+  { takenMsOf, isFull }: Waking,
 ): Promise<Sleep | Failure | null> {
   for await (const batch of batches) {
     for (const event of batch) {
       if (event.type === "over") return event.failure;
       if ("key" in event && isGateKey(event.key)) return null;
+      if (isFull && "key" in event && event.type !== "put") return null;
       if (event.type !== "put" || takenMsOf(event.key) >= untilMs) continue;
       // Other jobs may have the same revision, so the next watch begins before it.
       return { untilMs: takenMsOf(event.key), since: event.revision - 1 };

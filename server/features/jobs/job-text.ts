@@ -18,6 +18,10 @@ export const olderNodeText = ({ code, detail }: Failure): string | null =>
     ? "this command or one of its flags needs nodes of version 1.1.0 or later; upgrade the nodes"
     : null;
 
+/** Does what `olderNodeText` does, for a request that nodes of version 1.1.0 reject too. */
+export const nodeWithoutTurnsText = (failure: Failure): string | null =>
+  olderNodeText(failure)?.replace("1.1.0", "1.2.0") ?? null;
+
 export const withOlderNodes = (failure: Failure): Failure => ({
   ...failure,
   detail: olderNodeText(failure) ?? failure.detail,

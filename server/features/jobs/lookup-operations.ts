@@ -84,6 +84,7 @@ export const queueStatus = operation({
       ),
       paused: v.boolean(),
       limit: v.nullable(v.object({ max: natural, perMs: natural })),
+      concurrency: optionalField(natural, "Maximum number of taken jobs, if the queue has one."),
     }),
   ),
   run: async (_, { queue }, call) => ({ ...(await statusOf(accessTo(queue, call))), queue }),
@@ -101,6 +102,7 @@ export const queueStatus = operation({
         oldest: oldestDueMs === 0 ? "" : `due for ${renderTime(oldestDueMs)}`,
         paused: paused ? "yes" : "no",
         limit: limit === null ? "none" : limitText(limit),
+        "at once": status.concurrency === undefined ? "" : `at most ${status.concurrency}`,
       };
       return factsReply(facts, status);
     },

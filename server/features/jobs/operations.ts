@@ -21,7 +21,7 @@ import { renderKey, renderValue } from "../../store/format/terminal-text.ts";
 import { jobCounts } from "../../store/jobs.ts";
 import { queueWithoutShardKey } from "../../store/new-jobs.ts";
 import { jobBatchOperations } from "./batch-operations.ts";
-import { controlOperations, retryCommand } from "./control-operations.ts";
+import { concurrencyCommand, controlOperations, retryCommand } from "./control-operations.ts";
 import {
   contentFlags,
   delayHelp,
@@ -231,6 +231,7 @@ export const jobDeclarations: readonly Declaration[] = [
   ...[renewJob, giveJobBack].map(onShardOfQueue),
   backCommand,
   failCommand,
+  concurrencyCommand,
   retryCommand,
   ...lookupCommands,
   ...[countJobs, ...lookupOperations, ...controlOperations, ...scheduleOperations].map(

@@ -31,6 +31,8 @@ export interface QueueStatus extends Readonly<Record<ListedState, number>> {
   readonly oldestDueMs: number;
   readonly paused: boolean;
   readonly limit: RateLimit | null;
+  /** Missing if the number of taken jobs has no limit. */
+  readonly concurrency?: number | undefined;
 }
 
 /** The part of `QueueAccess` that a count needs. */
@@ -99,6 +101,7 @@ export async function statusOf(
     oldestDueMs,
     paused: survey.gate.isPaused,
     limit: survey.gate.limit,
+    concurrency: survey.gate.concurrency ?? undefined,
   };
 }
 

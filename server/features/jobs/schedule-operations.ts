@@ -20,10 +20,17 @@ import {
 import { counted } from "../../store/format/counted.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { renderKey, renderLine } from "../../store/format/terminal-text.ts";
-import { checkCron, type Timing } from "./calendar.ts";
+import { checkCron, cronWarning, type Timing } from "./calendar.ts";
 import { contentFlags, cursorField, nextCursor, ofQueue } from "./fields.ts";
 import { contentJson, contentProperties } from "./job-info.ts";
-import { contentText, dateText, olderNodeText, periodText, withOlderNodes } from "./job-text.ts";
+import {
+  contentText,
+  dateText,
+  nodeWithoutTurnsText,
+  olderNodeText,
+  periodText,
+  withOlderNodes,
+} from "./job-text.ts";
 import { accessTo } from "./queue-access.ts";
 import { changeSchedule, listSchedules } from "./schedules.ts";
 
@@ -73,8 +80,11 @@ function timingOf(
 
 const nextAtMs = documented(
   natural,
-  "The wall time of the next occurrence. It has passed if no worker has asked since.",
+  "The wall time of the next occurrence. It has passed if no worker has asked since, or if the schedule waits for its last job.",
 );
+
+const droppedWarning =
+  "the times have changed, so the missed occurrences of the old times get no jobs";
 
 export const putSchedule = operation({
   id: "putSchedule",
@@ -92,33 +102,47 @@ export const putSchedule = operation({
         booleanField,
         "If true, each missed occurrence becomes a job. Default: one job stands for all.",
       ),
+      overlap: optionalField(
+        booleanField,
+        "If false, an occurrence waits until the last one has finished or failed. Default: true.",
+      ),
       ...jobContentFields,
     },
   },
   answer: writtenKind(
     "The schedule is stored.",
-    namedObject("DeclaredSchedule", { nextAtMs, revision: natural }),
+    namedObject("DeclaredSchedule", {
+      nextAtMs,
+      revision: natural,
+      warning: v.optional(v.string()),
+    }),
   ),
   errors: { 413: "The value is too large." },
-  async run(_, { queue, name, catchUp = false, ...fields }, call) {
+  async run(_, { queue, name, catchUp = false, overlap = true, ...fields }, call) {
     const timing = timingOf(fields, call.node.wallMs());
     if ("ok" in timing) return timing;
     const job = newJobOf(queue, fields);
     if ("ok" in job) return job;
-    const wanted = { name, timing, catchUp, job };
+    const wanted = { name, timing, catchUp, overlap, job };
     const done = await changeSchedule(accessTo(queue, call), { name, wanted }, call.once);
-    return done.ok ? { ...done, nextAtMs: done.nextMs } : done;
+    if (!done.ok) return done;
+    const warnings = [cronWarning(fields.cron ?? ""), catchUp && done.dropsDue && droppedWarning];
+    const warning = warnings.filter(Boolean).join("; ") || undefined;
+    return { ...done, nextAtMs: done.nextMs, warning };
   },
   command: {
     name: "job schedule",
     help: "Add a job again and again, by --cron or --every",
     example: "job schedule mail digest 'to all' --cron '0 8 * * *'",
+    fields: { noOverlap: v.optional(booleanField) },
+    derived: ({ noOverlap }) => (noOverlap === true ? { overlap: false } : {}),
     words: ["queue", "name", "value"],
     flags: {
       cron: "the times of the jobs, such as '30 2 * * *'",
       timeZone: "the time zone of --cron, such as Europe/Berlin (default: UTC)",
       every: "the time between two jobs",
       catchUp: "add a job for each missed time (default: one for all)",
+      noOverlap: "add no job until the last one has ended",
       ...contentFlags,
     },
     check({ cron, every, timeZone }) {
@@ -131,9 +155,14 @@ export const putSchedule = operation({
       ] as const;
       return { at: "timeZone", problem };
     },
-    explain: olderNodeText,
+    explain: (failure) =>
+      (failure.field === "overlap" ? nodeWithoutTurnsText : olderNodeText)(failure),
     reply: (answer) =>
-      reply(`scheduled, next at ${dateText(answer.nextAtMs)}, revision ${answer.revision}`, answer),
+      reply(
+        `scheduled, next at ${dateText(answer.nextAtMs)}, revision ${answer.revision}`,
+        answer,
+        answer.warning === undefined ? {} : { remark: `warning: ${renderLine(answer.warning)}` },
+      ),
   },
 });
 
@@ -170,6 +199,7 @@ const scheduleInfo = namedObject("ScheduleInfo", {
   timeZone: v.optional(v.string()),
   everyMs: v.optional(natural),
   catchUp: v.boolean(),
+  overlap: optionalField(v.boolean(), "Missing unless it is false."),
   nextAtMs,
   priority: v.number(),
   ...contentProperties,
@@ -188,10 +218,11 @@ export const listSchedulesOperation = operation({
   async run(_, { queue, after }, call) {
     const listed = await listSchedules(accessTo(queue, call), after);
     if (!listed.ok) return listed;
-    const schedules = listed.schedules.map(({ name, timing, catchUp, nextMs, job }) => ({
+    const schedules = listed.schedules.map(({ name, timing, catchUp, overlap, nextMs, job }) => ({
       name,
       ...timing,
       catchUp,
+      overlap: overlap ? undefined : false,
       nextAtMs: nextMs,
       priority: job.options?.priority ?? 0,
       ...contentJson(job),
@@ -207,6 +238,7 @@ function cellsOf(schedule: ScheduleInfo): string[] {
   const times = [
     everyMs === undefined ? renderLine(`${cron} in ${timeZone}`) : `every ${periodText(everyMs)}`,
     ...(catchUp ? ["catches up"] : []),
+    ...(schedule.overlap === false ? ["no overlap"] : []),
     ...(priority === 0 ? [] : [`priority ${priority}`]),
   ];
   return [renderKey(name), times.join(", "), dateText(schedule.nextAtMs), contentText(schedule)];

@@ -8,7 +8,13 @@
  *      try, one succeeds. If a node fails before that, the next step reports the schedule again.
  *
  * While no taker asks, a schedule stays due. Then its next occurrence stands for all that have passed, unless it has `catchUp`.
- * A schedule never moves back, because it would then add an occurrence twice.
+ * The next occurrence never moves back, because it would then be added twice.
+ *
+ * A schedule that may add no job moves too, so that it keeps no taker busy and hides no other schedule:
+ *
+ * - If its last occurrence awaits its first attempt, that job stands for the due occurrence, unless the schedule has `catchUp`.
+ * - Without `overlap`, it is held while its last occurrence is in the queue (`state/keys/held-schedules.ts`).
+ * - If there is no space for the job, it is held for `noSpaceMs`, or until its last occurrence ends.
  */
 
 import * as v from "valibot";
@@ -32,13 +38,19 @@ import type {
   TransactionCondition,
   TransactionOperation,
 } from "../../state/commands/transaction.ts";
+import {
+  neverMs,
+  progressIn,
+  scheduleIdOf,
+  type ScheduleProgress,
+} from "../../state/keys/held-schedules.ts";
 import { jobStateIn } from "../../state/keys/job-state.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { countField } from "../../store/field.ts";
 import { clocksOf } from "../../store/job-surroundings.ts";
 import type { JobWrite, NewJob } from "../../store/jobs.ts";
-import { firstStateOf, firstTokenOf, hashedId, jobIdsOf, putJobOf } from "../../store/new-jobs.ts";
-import { occurrenceAfter, type Timing } from "./calendar.ts";
+import { firstStateOf, firstTokenOf, idInKeys, jobIdsOf, putJobOf } from "../../store/new-jobs.ts";
+import { occurrenceAfter, withRanges, type Timing } from "./calendar.ts";
 import { findJob } from "./job-lookup.ts";
 import { remove } from "./job-moves.ts";
 import type { QueueAccess } from "./queue-access.ts";
@@ -49,10 +61,12 @@ export interface Schedule {
   readonly timing: Timing;
   /** Each occurrence that has passed becomes a job. */
   readonly catchUp: boolean;
+  /** An occurrence may be added while the last one is in the queue. */
+  readonly overlap: boolean;
   readonly job: NewJob;
 }
 
-export interface StoredSchedule extends Schedule {
+export interface StoredSchedule extends Schedule, Pick<ScheduleProgress, "lastId"> {
   /** The wall time of the next occurrence. */
   readonly nextMs: number;
 }
@@ -65,20 +79,23 @@ const ownFields = v.object({
     v.object({ everyMs: countField(1) }),
   ]),
   catchUp: v.boolean(),
+  overlap: v.optional(v.boolean(), true),
   priority: countField(-priorityMax, priorityMax),
 });
 
 /** A node that cannot read a schedule leaves it for this time. */
 const unreadableMs = 60_000;
+/** An occurrence for which there is no space is tried again after this time. */
+const noSpaceMs = 10_000;
 /** Maximum number of tries of a change while other requests change the schedule too. */
 const roundsMax = 20;
 const pageRowsMax = 100;
 
-const idOf = (name: string): string => hashedId(`schedule ${name}`);
-
-function stateBytesOf({ name, timing, catchUp, job }: Schedule): Uint8Array {
+function stateBytesOf(schedule: StoredSchedule, heldMs: number | undefined): Uint8Array {
+  const { name, timing, catchUp, overlap, lastId, job } = schedule;
   const own = { schedule: name, timing, catchUp, priority: job.options?.priority ?? 0 };
-  const state: JobState = { ...firstStateOf(job), ...own };
+  const turns = { overlap: overlap ? undefined : false, lastId, heldMs };
+  const state: JobState = { ...firstStateOf(job), ...own, ...turns };
   return jobStateBytes(state);
 }
 
@@ -86,7 +103,7 @@ function stateBytesOf({ name, timing, catchUp, job }: Schedule): Uint8Array {
 function scheduleIn(token: string, state: Row, { value, contentType }: Row): StoredSchedule | null {
   const own = v.safeParse(ownFields, decodeJson(state.value));
   if (!own.success) return null;
-  const { schedule: name, timing, catchUp, priority } = own.output;
+  const { schedule: name, timing, catchUp, overlap, priority } = own.output;
   const { retryMs = [], keysIfFailed = [], keepResultMs } = jobStateIn(state.value);
   const job = {
     value,
@@ -96,7 +113,9 @@ function scheduleIn(token: string, state: Row, { value, contentType }: Row): Sto
     keysIfFailed,
     options: { priority, keepResultMs },
   };
-  return { name, timing, catchUp, job, nextMs: partsOfToken(token)?.dueMs ?? 0 };
+  const { lastId, heldMs } = progressIn(state.value);
+  const nextMs = heldMs ?? partsOfToken(token)?.dueMs ?? 0;
+  return { name, timing, catchUp, overlap, job, lastId, nextMs };
 }
 
 const isUnchanged = (key: string, row: Row | null): TransactionCondition => ({
@@ -118,33 +137,79 @@ const stateAt = (
   contentType: "application/json",
 });
 
-/** Steps 2 and 3. Above a quota the schedule stays due, and the takers go on with the jobs that exist. */
-export async function addOccurrence(
-  { store, node, queue }: QueueAccess,
-  token: string,
-): Promise<Result<object>> {
+/** Stores the state of a schedule. With `heldUntilMs`, the schedule is not due before that wall time, unless it is released. */
+function stateOf(
+  queue: string,
+  schedule: StoredSchedule,
+  heldUntilMs?: number,
+): TransactionOperation {
+  const { name, nextMs } = schedule;
+  const state = stateBytesOf(schedule, heldUntilMs === undefined ? undefined : nextMs);
+  return stateAt(queue, scheduleIdOf(name), heldUntilMs ?? nextMs, state);
+}
+
+/** `state` is null unless the last occurrence is in the queue. */
+async function lastOccurrence(
+  access: QueueAccess,
+  { lastId, catchUp, overlap }: StoredSchedule,
+): Promise<Result<{ readonly state: JobState | null }>> {
+  if (lastId === undefined || (catchUp && overlap)) return { ok: true, state: null };
+  const found = await findJob(access, lastId);
+  if (!found.ok) return notApplied(found);
+  const state = found.job?.place === "queue" ? jobStateIn(found.job.state.value) : null;
+  // A program may have given the id to a job of its own.
+  return { ok: true, state: state?.schedule === undefined ? null : state };
+}
+
+/** Steps 2 and 3. */
+export async function addOccurrence(access: QueueAccess, token: string): Promise<Result<object>> {
+  const { store, node, queue } = access;
   const state = await store.get(dueKey(queue, token), local);
   if (!state.ok || state.row === null) return state;
   const value = await store.get(valueKeyOfJob(queue, token), local);
   if (!value.ok) return value;
-  const { id = "", dueMs = 0 } = partsOfToken(token) ?? {};
-  const { logMs, wallMs } = clocksOf(node);
-  const schedule = value.row && scheduleIn(token, state.row, value.row);
-  const nextMs =
-    schedule && followingOf(schedule, schedule.catchUp ? dueMs : Math.max(dueMs, wallMs));
-  const then = [remove(state.row.key)];
-  // If a program has deleted the value, the schedule is deleted too.
-  if (value.row !== null)
-    then.push(stateAt(queue, id, nextMs ?? wallMs + unreadableMs, state.row.value));
-  if (schedule !== null && nextMs !== null) {
-    const { name, job } = schedule;
-    const own = { id: `${name}@${new Date(dueMs).toISOString()}`, schedule: { name, atMs: dueMs } };
-    const added = { ...job, options: { ...job.options, ...own } };
-    then.push(putJobOf(queue, firstTokenOf(added, logMs, jobIdsOf(node)), added));
-  }
   const conditions = [isUnchanged(state.row.key, state.row)];
-  const done = await store.transact({ op: "transaction", conditions, then, otherwise: [] });
-  return !done.ok && done.code === "no_space" ? { ok: true } : done;
+  const removal = remove(state.row.key);
+  const replaceBy = (...puts: TransactionOperation[]) =>
+    store.transact({ op: "transaction", conditions, then: [removal, ...puts], otherwise: [] });
+  // If a program has deleted the value, the schedule is deleted too.
+  if (value.row === null) return replaceBy();
+  const { wallMs } = clocksOf(node);
+  const schedule = scheduleIn(token, state.row, value.row);
+  const nextMs =
+    schedule && followingOf(schedule, Math.max(schedule.nextMs, schedule.catchUp ? 0 : wallMs));
+  if (schedule === null || nextMs === null) {
+    const { id = "" } = partsOfToken(token) ?? {};
+    return replaceBy(stateAt(queue, id, wallMs + unreadableMs, state.row.value));
+  }
+  const turn = await turnOf(access, schedule, nextMs);
+  const done = "ok" in turn ? turn : await replaceBy(...turn);
+  if (done.ok || done.code !== "no_space") return done;
+  // Nodes of version 1.1.0 would take the time of a held schedule for an occurrence.
+  if (!node.replica.hasJobTurns) return { ok: true };
+  return replaceBy(stateOf(queue, schedule, wallMs + noSpaceMs));
+}
+
+/** The new state of a due schedule, and its job if it may add one. `nextMs` is the occurrence after the due one. */
+async function turnOf(
+  access: QueueAccess,
+  schedule: StoredSchedule,
+  nextMs: number,
+): Promise<TransactionOperation[] | Failure> {
+  const { node, queue } = access;
+  const { name, job, overlap, catchUp, nextMs: dueMs } = schedule;
+  const last = await lastOccurrence(access, schedule);
+  if (!last.ok) return last;
+  const isAlone = !overlap && node.replica.hasJobTurns;
+  if (isAlone && last.state !== null) return [stateOf(queue, schedule, neverMs)];
+  if (!catchUp && last.state?.attempt === 0) return [stateOf(queue, { ...schedule, nextMs })];
+  const own = { id: `${name}@${new Date(dueMs).toISOString()}`, schedule: { name, atMs: dueMs } };
+  const added = { ...job, options: { ...job.options, ...own } };
+  const moved = { ...schedule, nextMs, lastId: idInKeys(own.id) };
+  return [
+    stateOf(queue, moved, isAlone ? neverMs : undefined),
+    putJobOf(queue, firstTokenOf(added, node.replica.logTime.ms, jobIdsOf(node)), added),
+  ];
 }
 
 /** Null if this node cannot tell, for example because its runtime lacks the time zone. */
@@ -158,6 +223,8 @@ function followingOf({ timing }: Schedule, afterMs: number): number | null {
 
 type Changed = Result<{
   readonly existed: boolean;
+  /** Whether other times have replaced occurrences that `catchUp` had yet to add. */
+  readonly dropsDue: boolean;
   readonly nextMs: number;
   readonly revision: number;
 }>;
@@ -172,15 +239,19 @@ export async function changeSchedule(
   once: JobWrite,
 ): Promise<Changed> {
   const { store, node, queue } = access;
-  const obstacle = await node.replica.jobOptionsObstacle();
+  const obstacle = await (wanted !== null && needsTurns(wanted)
+    ? node.replica.jobTurnsObstacle()
+    : node.replica.jobOptionsObstacle());
   if (obstacle !== null) return obstacle;
-  const id = idOf(name);
+  const id = scheduleIdOf(name);
   for (let round = 0; round < roundsMax; round++) {
     const found = await findJob(access, id);
     if (!found.ok) return notApplied(found);
     const rows = found.job?.place === "queue" ? found.job : null;
     const stored = rows && scheduleIn(rows.token, rows.state, rows.value);
-    const nextMs = wanted === null ? 0 : nextMsOf(wanted, stored, clocksOf(node).wallMs);
+    const { wallMs } = clocksOf(node);
+    const nextMs = wanted === null ? 0 : nextMsOf(wanted, stored, wallMs);
+    const dropsDue = stored?.catchUp === true && stored.nextMs <= wallMs && nextMs > wallMs;
     const key = jobValueKey(queue, id);
     const own = await store.get(key, local);
     if (!own.ok) return notApplied(own);
@@ -192,19 +263,32 @@ export async function changeSchedule(
     if (wanted === null) then.push(remove(key));
     else {
       const { value, contentType } = wanted.job;
+      const declared = { ...wanted, nextMs, lastId: stored?.lastId };
+      const last = wanted.overlap ? null : await lastOccurrence(access, declared);
+      if (last?.ok === false) return last;
       then.push(
         { op: "put", key, value, contentType },
-        stateAt(queue, id, nextMs, stateBytesOf(wanted)),
+        stateOf(queue, declared, last?.state ? neverMs : undefined),
       );
     }
     const change: TransactionCommand = { op: "transaction", conditions, then, otherwise: [] };
     const done = await store.transact(change, scopedTo(`round ${round}`, once));
     if (!done.ok) return done;
     const existed = done.results.some((each) => each.op === "delete" && each.deleted === 1);
-    if (done.succeeded) return { ok: true, existed, nextMs, revision: done.revision };
+    if (done.succeeded) return { ok: true, existed, dropsDue, nextMs, revision: done.revision };
   }
   return contended;
 }
+
+/** Whether nodes of version 1.1.0 would misread the schedule. */
+const needsTurns = ({ overlap, timing }: Schedule): boolean =>
+  !overlap || ("cron" in timing && withRanges(timing.cron) !== timing.cron);
+
+/** Whether a schedule is due, and its next two occurrences are also successive occurrences of `timing`. */
+const isContinuedBy = (timing: Timing, stored: StoredSchedule, wallMs: number): boolean =>
+  stored.nextMs <= wallMs &&
+  occurrenceAfter(timing, stored.nextMs - 1) === stored.nextMs &&
+  occurrenceAfter(timing, stored.nextMs) === followingOf(stored, stored.nextMs);
 
 const contended: Failure = {
   ok: false,
@@ -215,11 +299,14 @@ const contended: Failure = {
 };
 
 function nextMsOf({ timing }: Schedule, stored: StoredSchedule | null, wallMs: number): number {
-  const isEqual = stored !== null && JSON.stringify(stored.timing) === JSON.stringify(timing);
+  const isEqual =
+    stored !== null &&
+    (JSON.stringify(stored.timing) === JSON.stringify(timing) ||
+      isContinuedBy(timing, stored, wallMs));
   return isEqual ? stored.nextMs : (occurrenceAfter(timing, wallMs) ?? wallMs);
 }
 
-/** One page, by the time of the next occurrence. `after` and `next` are tokens. */
+/** One page, by the time of the next occurrence, with held schedules last. `after` and `next` are tokens. */
 export async function listSchedules(
   { store, queue }: QueueAccess,
   after: string | undefined,

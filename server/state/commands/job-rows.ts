@@ -7,7 +7,7 @@
  * | `QUEUE/job/ID` | the value of the job |
  * | `QUEUE/job/ID.done` | the last state of a job that has ended. It has a time to live, and keeps the id taken |
  * | `QUEUE/job/ID.result` | the result of a job, with a time to live |
- * | `QUEUE/due/_paused`, `_limit`, `_used` | the pause and the rate limit of the queue (`keys/job-gate.ts`) |
+ * | `QUEUE/due/_paused`, `_limit`, `_used`, `_concurrency` | the pause and the limits of the queue (`keys/job-gate.ts`) |
  *
  * TIME is the log time from which a program may take the job. The first row is due first. A job that is taken moves to
  * the end of its lease, so it is due again if its taker dies. `TIME-ID` is the *token* of the job: it changes whenever
@@ -37,6 +37,8 @@ export interface JobState {
    * ended, and when a suspect is given back without a try (`isSuspect`).
    */
   readonly isTaken?: true | undefined;
+  /** No taker has the job, although it has `isTaken`. Only `isLeased` reads this field, so the next take drops it. */
+  readonly isGivenBack?: true;
   /** Pauses after a failed try, in milliseconds. After the last one, the job fails for good. Without them, it never does. */
   readonly retryMs?: readonly number[];
   /**

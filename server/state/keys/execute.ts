@@ -40,7 +40,7 @@ export function execute(rows: Rows, requests: RequestStore, execution: Execution
   const indexed =
     execution.hasJobOptions === true ? new IndexedJobs(rows, execution.hasJobTurns === true) : null;
   const result = executeOn(indexed ?? rows, requests, execution);
-  indexed?.finish();
+  indexed?.finish(execution.entry.index);
   return result;
 }
 

@@ -1,11 +1,12 @@
 /**
- * Decides how many jobs of a queue may be taken, by its pause and its rate limit. The state machine enforces both, so they
+ * Decides how many jobs of a queue may be taken, by its pause and its limits. The state machine enforces them, so they
  * hold for all workers together. A node reads the same rows to know how long its takers have to wait.
  *
  * | key | value |
  * |---|---|
  * | `QUEUE/due/_paused` | empty |
  * | `QUEUE/due/_limit` | a `RateLimit` |
+ * | `QUEUE/due/_concurrency` | `{"max":N}`: the limit on taken jobs, which `taken-jobs.ts` counts |
  * | `QUEUE/due/_used` | the takes of the last window, the oldest first: `[[log time, count], …]` |
  *
  * Takes that are close together share an element with the time of the last one. So the row stays small, and no window of the
@@ -19,13 +20,15 @@ import type { NewRow } from "./rows.ts";
 
 export const pausedKey = (queue: string): string => dueKey(queue, "_paused");
 export const limitKey = (queue: string): string => dueKey(queue, "_limit");
+export const concurrencyKey = (queue: string): string => dueKey(queue, "_concurrency");
 export const usedKey = (queue: string): string => dueKey(queue, "_used");
 
-/** The queue of any of the three keys. Null for all other keys. */
+/** The queue of any of these keys. Null for all other keys. */
 export const queueOfGateRow = (key: string): string | null =>
-  /^(.+)\/due\/_(?:paused|limit|used)$/s.exec(key)?.[1] ?? null;
+  /^(.+)\/due\/_(?:paused|limit|concurrency|used)$/s.exec(key)?.[1] ?? null;
 
-export const isGateKey = (key: string): boolean => /\/due\/_(?:paused|limit)$/.test(key);
+export const isGateKey = (key: string): boolean =>
+  /\/due\/_(?:paused|limit|concurrency)$/.test(key);
 
 export interface RateLimit {
   /** Maximum number of takes in any window of `perMs`. */
@@ -45,12 +48,22 @@ function limitIn(row: Row | null): RateLimit | null {
   return isCount(max) && isCount(perMs) && max > 0 && perMs > 0 ? { max, perMs } : null;
 }
 
+/** The highest limit on taken jobs. A step reads one small row for each taken job. */
+export const concurrencyMax = 10_000;
+
+function concurrencyIn(row: Row | null): number | null {
+  const { max } = ((row && decodeJson(row.value)) ?? {}) as Record<string, unknown>;
+  return isCount(max) && max > 0 && max <= concurrencyMax ? max : null;
+}
+
 const isTakes = (json: unknown): json is Takes =>
   Array.isArray(json) && json.length === 2 && json.every(isCount);
 
 export class JobGate {
   readonly isPaused: boolean;
   readonly limit: RateLimit | null;
+  /** Maximum number of taken jobs. `room` and `openMs` do not include this limit. */
+  readonly concurrency: number | null;
   readonly #queue: string;
   readonly #nowMs: number;
   readonly #used: readonly Takes[] = [];
@@ -61,6 +74,7 @@ export class JobGate {
     this.#nowMs = nowMs;
     this.isPaused = get(pausedKey(queue)) !== null;
     this.limit = limitIn(get(limitKey(queue)));
+    this.concurrency = concurrencyIn(get(concurrencyKey(queue)));
     const row = this.limit && get(usedKey(queue));
     const json = row && decodeJson(row.value);
     if (this.limit === null || !Array.isArray(json)) return;

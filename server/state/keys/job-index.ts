@@ -10,16 +10,19 @@
 
 import { Buffer } from "node:buffer";
 import type { Index } from "../../raft/entry.ts";
-import { jobOfKey, tokenOfDueKey } from "../commands/job-rows.ts";
+import { dueKey, jobOfKey, tokenOfDueKey } from "../commands/job-rows.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
+import { HeldSchedules } from "./held-schedules.ts";
 import type { NewRow, Rows, ScanOptions } from "./rows.ts";
+import { takenIndexPrefix, TakenJobs } from "./taken-jobs.ts";
 
 /** The name of a queue follows, and then a NUL. */
 export const jobIndexPrefix = "\0job/";
 
 /** The index is read only at the newest revision, and is never watched. So the histories leave its rows out. */
-export const isInJobIndex = (key: string): boolean => key.startsWith(jobIndexPrefix);
+export const isInJobIndex = (key: string): boolean =>
+  key.startsWith(jobIndexPrefix) || key.startsWith(takenIndexPrefix);
 
 export const indexKeyOf = (queue: string, id: string): string => `${jobIndexPrefix}${queue}\0${id}`;
 
@@ -33,10 +36,15 @@ export class IndexedJobs implements Rows {
   readonly #hasJobTurns: boolean;
   /** The keys in the index whose jobs have lost their state. Most of these jobs get another state, and a replaced row costs less than a new one. */
   #removed: Set<string> | null = null;
+  /** Both are null without the feature `job-turns`. */
+  readonly #taken: TakenJobs | null;
+  readonly #held: HeldSchedules | null;
 
   constructor(rows: Rows, hasJobTurns: boolean) {
     this.#rows = rows;
     this.#hasJobTurns = hasJobTurns;
+    this.#taken = hasJobTurns ? new TakenJobs(rows) : null;
+    this.#held = hasJobTurns ? new HeldSchedules(this) : null;
   }
 
   /** For older members, a key with a turn is no job. */
@@ -48,7 +56,13 @@ export class IndexedJobs implements Rows {
   put(row: NewRow, revision: Index): RowRevisions | null {
     const before = this.#rows.put(row, revision);
     const job = this.#jobOf(row.key);
-    if (job === null) return before;
+    if (job === null) {
+      this.#taken?.afterOtherChange(row.key);
+      return before;
+    }
+    if (before !== null) this.#taken?.afterRemoval(job);
+    this.#taken?.afterPut(job, row, revision);
+    this.#held?.afterPut(job);
     const key = indexKeyOf(job.queue, job.id);
     this.#removed?.delete(key);
     const value = encoder.encode(tokenOfDueKey(job.queue, row.key));
@@ -57,13 +71,26 @@ export class IndexedJobs implements Rows {
   }
 
   remove(key: string, why?: "delete" | "expire"): RowRevisions | null {
+    const job = this.#jobOf(key);
+    if (job !== null) this.#held?.beforeRemoval(job, key);
     const before = this.#rows.remove(key, why);
-    const job = before === null ? null : this.#jobOf(key);
-    if (job !== null) (this.#removed ??= new Set()).add(indexKeyOf(job.queue, job.id));
+    if (before === null) return null;
+    if (job === null) this.#taken?.afterOtherChange(key);
+    else {
+      this.#taken?.afterRemoval(job);
+      (this.#removed ??= new Set()).add(indexKeyOf(job.queue, job.id));
+    }
     return before;
   }
 
-  finish(): void {
+  /** The state of the job with this id. Null if the index does not lead to it. */
+  stateOf(queue: string, id: string): Row | null {
+    const hint = this.#rows.get(indexKeyOf(queue, id));
+    return hint && this.#rows.get(dueKey(queue, tokenInIndex(hint)));
+  }
+
+  finish(revision: Index): void {
+    this.#held?.release(revision);
     for (const key of this.#removed ?? []) this.#rows.remove(key);
   }
 

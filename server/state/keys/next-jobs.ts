@@ -32,6 +32,7 @@ import { JobGate } from "./job-gate.ts";
 import { isSuspect, isUsedUp, jobStateIn, releasedStateIn, takenState } from "./job-state.ts";
 import type { Rows } from "./rows.ts";
 import { finishJob } from "./single-jobs.ts";
+import { freePlaces, revokeEndedLeases } from "./taken-jobs.ts";
 
 /** Maximum number of due schedules that one operation reports. */
 const schedulesMax = 16;
@@ -87,6 +88,8 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): 
   }
   const used = gate?.rowAfter(taken.length);
   if (used) rows.put(used, revision);
+  const max = step.hasJobTurns && taken.length > 0 ? gate?.concurrency : null;
+  if (max) revokeEndedLeases(rows, { queue, max }, revision);
   const result = { op: "nextJobs", finished, taken, usedUp } as const;
   return suspects.length === 0 ? result : { ...result, suspects };
 }
@@ -107,8 +110,10 @@ function choose(
   if (take === 0 || !hasJobOptions || !due.hasMoreThanPlainJobs)
     return { jobs: due.inLane("", take), schedules: [], gate: null };
   const gate = new JobGate(queue, (key) => rows.get(key), rows.timeMs);
-  if (gate.room === 0) return { jobs: [], schedules: [], gate };
+  const max = hasJobTurns ? gate.concurrency : null;
+  const room = Math.min(gate.room, max === null ? Infinity : freePlaces(rows, queue, max));
+  if (room === 0) return { jobs: [], schedules: [], gate };
   const schedules = due.inLane(scheduleLane, schedulesMax);
-  const count = Math.min(take, gate.room, stepJobsMax - schedules.length);
+  const count = Math.min(take, room, stepJobsMax - schedules.length);
   return { jobs: due.first(count), schedules, gate };
 }

@@ -19,6 +19,7 @@ import {
   type TransactionOperation,
 } from "../commands/transaction.ts";
 import { executePlain } from "./execute.ts";
+import { addsSoleOccurrence } from "./held-schedules.ts";
 import { isGateKey } from "./job-gate.ts";
 import { findRequest } from "./joined-results.ts";
 import { isActive } from "./known-features.ts";
@@ -223,6 +224,8 @@ class Trial {
 
   /** `keptBytes` is the size of idempotency keys and their results. */
   #purpose(changes: SizeChanges, rowGrowth: number, keptBytes: number): WritePurpose {
+    // A scheduled job may be the work that frees space.
+    if (addsSoleOccurrence(this.#rows, this.#done)) return "neutral";
     if (rowGrowth > 0) return purposeOfGrowth(changes, rowGrowth);
     // Without its key, such a transaction is a read, and needs no space.
     if (this.#reads && !this.#writes && keptBytes > 0) return "adds";

@@ -172,6 +172,7 @@ const jobWrites: WriteCases = {
   "jobs.pause": onQueue(pauseQueue),
   "jobs.resume": onQueue((jobs) => jobs.resume(), pauseQueue),
   "jobs.limit": onQueue((jobs) => jobs.limit({ max: 1, per: "1s" })),
+  "jobs.concurrency": onQueue((jobs) => jobs.concurrency(1)),
   "jobs.schedule": onQueue(addSchedule),
   "jobs.unschedule": onQueue((jobs) => jobs.unschedule("s"), addSchedule),
 };

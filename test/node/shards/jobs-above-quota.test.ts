@@ -11,7 +11,7 @@ import { queueOf, takeFrom } from "./sample-queue.ts";
 const maxBytes = 1_000_000;
 
 scenario(
-  "a queue above its quota is worked off, and its schedule waits for room",
+  "a queue above its quota is worked off, and its schedule adds one job at a time",
   async (scope) => {
     const nodes = await keyspaceNodes(scope);
     await nodes.create({ name: "full", on: [1], maxBytes });
@@ -21,13 +21,14 @@ scenario(
     for (const [at, id] of ids.entries())
       await jobs.add(id, { id, priority: -at, keepResult: "1h", retry: ["1h"] });
     await jobs.limit({ max: 100, per: "1h" });
-    await jobs.schedule("tick", { every: "100ms" }, "tick", { priority: 9 });
+    await jobs.schedule("tick", { every: "100ms" }, "tick", { priority: -9, catchUp: true });
     await kv.put("large", new Uint8Array(maxBytes));
     assert.is((await rejection(jobs.add("new"))).code, "no_space");
-    await until("the schedule is due", settleMs, async () => {
+    const isOverdue = async (): Promise<boolean> => {
       const [schedule] = await Array.fromAsync(jobs.schedules());
       return Number(schedule?.nextAt) < Date.now();
-    });
+    };
+    await until("the schedule is due", settleMs, isOverdue);
 
     await jobs.pause();
     assert.is(await jobs.take(), undefined);
@@ -60,10 +61,15 @@ scenario(
     assert.is(retried.id, "fails");
     await retried.finish();
     await jobs.limit(null);
+    await (await takeFrom(jobs)).finish();
+    const held = await takeFrom(jobs);
+    assert.is(held.schedule?.name, "tick");
+    await until("the next occurrence has passed", settleMs, isOverdue);
     assert.is(await jobs.take(), undefined);
     assert.is((await rejection(jobs.add("new"))).code, "no_space");
 
     await kv.delete("large");
+    await held.finish();
     const occurrence = await until("there is room", settleMs, () => jobs.take());
     assert.is(occurrence.schedule?.name, "tick");
     await occurrence.finish();

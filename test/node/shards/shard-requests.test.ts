@@ -126,6 +126,8 @@ const ofShardOne: Record<string, readonly [request: string, body?: Body]> = {
   pauseQueue: [`POST ${queue}/pause`],
   resumeQueue: [`POST ${queue}/resume`],
   limitQueue: [`PUT ${queue}/limit`, { max: 1, per: "1s" }],
+  limitConcurrency: [`PUT ${queue}/concurrency`, { max: 5 }],
+  unlimitConcurrency: [`DELETE ${queue}/concurrency`],
   unlimitQueue: [`DELETE ${queue}/limit`],
   putSchedule: [`PUT ${queue}/schedule?name=a`, { every: "1h", value: "a" }],
   listSchedules: [`GET ${queue}/schedules`],

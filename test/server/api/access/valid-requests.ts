@@ -86,6 +86,8 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   resumeQueue: { right: writes },
   limitQueue: { right: writes, body: { max: 1, per: "1s" } },
   unlimitQueue: { right: writes },
+  limitConcurrency: { right: writes, body: { max: 5 } },
+  unlimitConcurrency: { right: writes },
   putSchedule: { right: writes, query: "?name=a", body: { every: "1h", value: "v" } },
   deleteSchedule: { right: writes, query: "?name=a" },
   listSchedules: { right: reads },

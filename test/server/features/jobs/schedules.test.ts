@@ -139,6 +139,45 @@ test("a schedule whose rows a program has overwritten holds up no job", async ()
   );
 });
 
+test("a step may follow a single number", async () => {
+  const nexts = {
+    "0/5 * * * *": "01-01T00:05",
+    "0 0/15 * * * *": "01-01T00:15",
+    "0 0 1/1 * *": "01-02T00:00",
+    "50,7/20 * * * *": "01-01T00:07",
+    "0 0 1 FEB/3 *": "02-01T00:00",
+    "0 0 * * 1/2": "01-03T00:00",
+    "10-20/5 * * * *": "01-01T00:10",
+  };
+  for (const [cron, next] of Object.entries(nexts))
+    assert.is(await declare(sceneAt("2027-01-01T00:01Z"), { cron }), `2027-${next}`, cron);
+});
+
+const warningOf = async (scene: JobScene, body: object) =>
+  (await scene.ok("PUT", "q/schedule?name=n", { value: "v", ...body }))["warning"];
+
+test("a question mark as the month gets a warning", async () => {
+  const scene = sceneAt("2027-01-01T00:00Z");
+  assert.match(String(await warningOf(scene, { cron: "0 12 * * ? *" })), "? as its month");
+  for (const cron of ["0 12 * * ?", "0 0 12 ? * *"])
+    assert.is(await warningOf(scene, { cron }), undefined);
+});
+
+test("due occurrences stay if the times are only written in another way, and are otherwise dropped with a warning", async () => {
+  const cron = "0 * * * *";
+  for (const [timing, count] of [
+    [{ cron, timeZone: "Etc/UTC" }, 3],
+    [{ every: "1h" }, 3],
+    [{ every: "1m" }, 0],
+  ] as const) {
+    const scene = sceneAt("2027-01-01T00:20Z");
+    await declare(scene, { cron, catchUp: true });
+    scene.setWall("2027-01-01T03:20Z");
+    const warning = await warningOf(scene, { ...timing, catchUp: true });
+    assert.equal([(await occurrences(scene)).length, warning === undefined], [count, count > 0]);
+  }
+});
+
 test("wrong times are rejected by name", async () => {
   const scene = sceneAt("2027-01-01T00:00Z");
   const cron = "0 0 * * *";
@@ -147,6 +186,9 @@ test("wrong times are rejected by name", async () => {
       "",
       "daily",
       "61 * * * *",
+      "61/5 * * * *",
+      "0/0 * * * *",
+      "/5 * * * *",
       "* * * *",
       "0 0 30 2 *",
       "2027-06-01T00:00:00",
