@@ -54,6 +54,7 @@ import { errorWith, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
 import { JobBatches, type JobBatchPort } from "./jobs/job-batches.ts";
 import { JobCodecs } from "./jobs/job-codecs.ts";
+import { BatchSupport } from "./requests/batch-support.ts";
 import { Jobs, type TypedJobs } from "./jobs/jobs.ts";
 import type { Lease } from "./locks/lease.ts";
 import { leaderIn, Leadership, Lock, lockPath } from "./locks/lock.ts";
@@ -606,7 +607,8 @@ export class Client {
     const always = { write: true, repeatable: true } as const;
     return {
       enter: (call) => {
-        const headers = { ...call.headers, "Idempotency-Key": this.#sender.newKey(call) };
+        const key = call.headers?.["Idempotency-Key"] ?? this.#sender.newKey(call);
+        const headers = { ...call.headers, "Idempotency-Key": key };
         return this.#requests.ask({ ...call, ...always, headers });
       },
       repeat: (call) => this.#requests.ask({ ...call, ...always }),
@@ -629,6 +631,7 @@ export class Client {
       timeoutMs: this.#timeoutMs,
       isInProcess: this.#connections.isInProcess,
       workers: this.#connections.workers,
+      support: new BatchSupport(),
       isolation: this.#connections.isolation,
       sharesRequests,
       batch: (call) => this.#locks.enter({ ...call, isBatch: true }),

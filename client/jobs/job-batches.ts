@@ -12,14 +12,13 @@
 
 import { CallQueue, type Sender } from "../keys/call-queue.ts";
 import { KeyedWrites, type KeyedWritesPort } from "../keys/keyed-writes.ts";
-import { BatchSupport } from "../requests/batch-support.ts";
 import type { Call, Reply } from "../requests/call.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonHeaders, jsonPost } from "../requests/request-parts.ts";
-import { thisMoment } from "../values/time.ts";
 import { AddOrder } from "./add-order.ts";
 import type { HeldJob, JobPort, JobWriteCall } from "./job-port.ts";
-import { gaveBack, heldJobOf } from "./taking.ts";
+import { gaveBack, hasAged } from "./handover.ts";
+import { requestNext } from "./next-request.ts";
 
 /** The maximum number of jobs in a request is that of the nodes. */
 export const jobsPerRequestMax = 60;
@@ -35,8 +34,6 @@ export interface JobBatchPort extends JobPort {
   readonly sharesRequests: () => boolean;
   /** Does what `write` does, for a batch. */
   readonly batch: (call: JobWriteCall & Pick<Call, "isUncut" | "signal">) => Promise<Reply>;
-  /** Makes an idempotency key. */
-  readonly newKey: () => string;
   /** Does what `add` does, for a batch. */
   readonly addBatch: JobPort["add"];
 }
@@ -96,7 +93,6 @@ class NamedCalls<T, R> {
 
 export class JobBatches {
   readonly #port: JobBatchPort;
-  readonly #support = new BatchSupport();
   /** Each call has the JSON of its job. */
   readonly #adds: NamedCalls<string, AddedJob>;
   /** The result is false if the job is not finished yet. */
@@ -116,7 +112,7 @@ export class JobBatches {
 
   /** Whether batches are sent at this moment. */
   get isOn(): boolean {
-    return !this.#support.isRefused && this.#port.sharesRequests();
+    return !this.#port.support.isRefused && this.#port.sharesRequests();
   }
 
   /** `job` is the JSON of the job, and `path` that of its queue. */
@@ -202,20 +198,25 @@ export class JobBatches {
     { path, ttlMs }: JobTerms,
     { finish, take, signal }: { finish: readonly string[]; take: number; signal: AbortSignal },
   ): Promise<{ readonly finished: boolean[]; readonly jobs: HeldJob[] }> {
-    const from = thisMoment();
-    const call = jsonPost(`${path}/next`, { finish, take, ttl: `${ttlMs}ms` });
-    const reply = await this.#port.batch(take === 0 ? call : { ...call, isUncut: true, signal });
-    const { finished, jobs } = jsonOf(reply);
-    if (!Array.isArray(jobs) || jobs.length > take) throw notOfNode("unknown");
-    return {
-      finished: oneEach(finished, finish).map((each) => each === true),
-      jobs: jobs.map((job) => heldJobOf(job, { path, ttlMs, from })),
-    };
+    const port = this.#port;
+    const { finished, jobs } = await requestNext(port, {
+      path,
+      ttlMs,
+      finish,
+      take,
+      signal,
+      send: (call, until) =>
+        port.batch(take === 0 ? call : { ...call, isUncut: true, signal: until }),
+      // A call of `finish` keeps its time limit.
+      endMs: finish.length === 0 ? Infinity : 0,
+    });
+    return { finished: oneEach(finished, finish).map((each) => each === true), jobs };
   }
 
   /** Gives back a job that no program has seen. Resolves to false if this client may still have the job. */
   giveBack(job: HeldJob): Promise<boolean> {
-    if (!this.isOn || job.isSuspect === true) return gaveBack(this.#port, job);
+    const mayHaveFailed = job.attemptsLeft === 0 && hasAged(job);
+    if (!this.isOn || job.isSuspect === true || mayHaveFailed) return gaveBack(this.#port, job);
     return this.#returns
       .call(job.path, job, () => ({
         newRequest: () => roomOf(() => 1),
@@ -237,7 +238,7 @@ export class JobBatches {
     try {
       return await batch;
     } catch (error) {
-      if (this.#support.isForSome(error)) return null;
+      if (this.#port.support.isForSome(error)) return null;
       throw error;
     }
   }

@@ -12,8 +12,9 @@
 import { Lease } from "../locks/lease.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonPost } from "../requests/request-parts.ts";
+import { CallEffect } from "../values/call-effect.ts";
 import { KvError, type KvErrorFields } from "../values/error.ts";
-import type { HeldJob, JobPort } from "./job-port.ts";
+import { withKey, type HeldJob, type JobPort } from "./job-port.ts";
 
 /** Sends a request about the job with this token. */
 export type JobStep<T = unknown> = (token: string) => Promise<T>;
@@ -37,13 +38,18 @@ export function explainLoss(error: unknown): never {
 /** The step that gives a job back. `reasons` has the fields that nodes before 1.1.0 reject, so these nodes get only `terms`. */
 export function givingBack({ port, held }: JobHold, terms: object, reasons?: object): JobStep {
   return async (token) => {
-    const send = (body: object) => port.write(jsonPost(`${held.path}/${token}/back`, body));
+    const effect = new CallEffect();
+    const send = (body: object) =>
+      effect.of(port.write(jsonPost(`${held.path}/${token}/back`, body)));
     try {
       return await send({ ...terms, ...reasons });
     } catch (error) {
       if (reasons === undefined || !KvError.is(error, "bad_request")) throw error;
-      return send(terms);
     }
+    // A newer node may have executed the first request before an older node rejected its retry.
+    return send(terms).catch((error: unknown) => {
+      throw effect.errorFor(error);
+    });
   };
 }
 
@@ -55,6 +61,8 @@ export class JobHold {
   readonly #timeout: AbortSignal | undefined;
   #signal: AbortSignal | undefined;
   #token: string;
+  /** The idempotency key of a renewal that may have changed the token. Only its retry tells the new token. */
+  #renewalKey: string | undefined;
   /** Resolves when no request with the token is in flight or waits. It never rejects. */
   #turn: Promise<unknown> = settled;
   #isOver = false;
@@ -67,13 +75,14 @@ export class JobHold {
     this.held = held;
     this.#timeout = timeout;
     this.#token = held.token;
+    this.#renewalKey = held.renewalKey;
     this.#lease = new Lease({
       title: "the lease of the job",
       id: 0,
       ttlMs: held.ttlMs,
       from: held.from,
       closing: port.closing,
-      renew: () => this.#inTurn((token) => this.#renew(token)),
+      renew: () => this.#inTurn(() => this.#renew()),
       end: () => settled,
     });
   }
@@ -99,7 +108,7 @@ export class JobHold {
     this.drop();
     await this.#turn;
     if (this.#verdict === "unknown") throw notHeld("the outcome of an earlier call is unknown");
-    if (this.#verdict === null) await step(this.#token);
+    if (this.#verdict === null) await this.#withToken(step);
   }
 
   /** `hasEnded` tells from the result of `step` whether the job has ended. */
@@ -142,15 +151,39 @@ export class JobHold {
   }
 
   #inTurn<T>(step: JobStep<T>): Promise<T> {
-    const result = this.#turn.then(() => step(this.#token));
+    const result = this.#turn.then(() => this.#withToken(step));
     this.#turn = result.catch(nothing);
     return result;
   }
 
-  async #renew(token: string): Promise<void> {
+  #withToken<T>(step: JobStep<T>): Promise<T> {
+    if (this.#renewalKey === undefined) return step(this.#token);
+    return this.#sendRenewal()
+      .catch(nothing)
+      .then(() => step(this.#token));
+  }
+
+  async #renew(): Promise<void> {
     if (this.#isOver) return;
+    // A retry may get the token of a renewal that is long ago, so a new renewal follows.
+    if (this.#renewalKey !== undefined) await this.#sendRenewal();
+    await this.#sendRenewal();
+  }
+
+  async #sendRenewal(): Promise<void> {
     const { path, ttlMs } = this.held;
-    this.#token = await renewedToken(this.port.write, { path, token, ttlMs });
+    const isRetry = this.#renewalKey !== undefined;
+    const key = (this.#renewalKey ??= this.port.newKey());
+    const write: JobPort["write"] = (call) => this.port.write(withKey(call, key));
+    try {
+      this.#token = await renewedToken(write, { path, token: this.#token, ttlMs });
+      this.#renewalKey = undefined;
+    } catch (error) {
+      const isOpen =
+        KvError.is(error) && error.code !== "not_found" && (isRetry || error.outcome === "unknown");
+      if (!isOpen) this.#renewalKey = undefined;
+      throw error;
+    }
   }
 }
 

@@ -1,6 +1,7 @@
 /** The parts of a client that jobs use, and a job as a node hands it over. */
 
 import type { CommitVerdict, PreparableCommit } from "../keys/transaction.ts";
+import type { BatchSupport } from "../requests/batch-support.ts";
 import type { Call, Reply } from "../requests/call.ts";
 import type { JobIsolation } from "../requests/job-isolation.ts";
 import type { LocalWorkers } from "../requests/local-workers.ts";
@@ -13,11 +14,13 @@ export type JobWriteCall = Pick<Call, "method" | "path" | "headers" | "body">;
 export interface JobPort {
   /** Does what `write` does. Many calls at once wait for their turn, which a lease could not bear. */
   readonly add: JobPort["write"];
-  /** Sends a write with a new idempotency key. */
+  /** Sends a write with a new idempotency key, unless the call has a key. */
   readonly write: (call: JobWriteCall) => Promise<Reply>;
   /** Does what `write` does, also after the client was closed. */
   readonly writeUncut: JobPort["write"];
-  /** Sends a write that may be executed twice. `signal` prevents further tries, but does not cut one off. */
+  /** Makes an idempotency key. */
+  readonly newKey: () => string;
+  /** Sends a write that is retried even without an idempotency key. `signal` prevents further tries, but does not cut one off. */
   readonly claim: (
     call: JobWriteCall & Pick<Call, "onDoubt">,
     signal: AbortSignal,
@@ -36,10 +39,23 @@ export interface JobPort {
   readonly isInProcess?: boolean;
   /** Set if the node runs in this process. */
   readonly workers?: LocalWorkers | undefined;
+  /** Knows whether the nodes accept `next` and the other batches of jobs. */
+  readonly support: BatchSupport;
   readonly isolation: JobIsolation;
   readonly warn: (message: string) => void;
   readonly closing: AbortSignal;
 }
+
+export type TakingPort = Pick<
+  JobPort,
+  "claim" | "wait" | "writeUncut" | "newKey" | "support" | "warn" | "closing"
+>;
+
+/** Gives the call an idempotency key, unless it has one. */
+export const withKey = (call: JobWriteCall, key: string): JobWriteCall => ({
+  ...call,
+  headers: { "Idempotency-Key": key, ...call.headers },
+});
 
 /** The occurrence of a schedule for which a job was added. */
 export interface JobOccurrence {
@@ -62,6 +78,10 @@ export interface HeldJob {
   readonly schedule?: JobOccurrence | undefined;
   /** Whether the job may have killed its earlier takers. */
   readonly isSuspect?: boolean;
+  /** The number of its leases that have run out. Undefined if there is none, or if the nodes do not count them. */
+  readonly lostLeases?: number | undefined;
+  /** The idempotency key of a renewal that may have changed the token. */
+  readonly renewalKey?: string | undefined;
   readonly value: Uint8Array;
   readonly contentType: string | undefined;
   readonly ttlMs: number;

@@ -58,7 +58,10 @@ export class JobRun {
   abandon(): Promise<void> {
     const { held } = this.#hold;
     this.#cancelTimer?.();
-    return this.#hold.end((token) => this.#options.batches.giveBack({ ...held, token }));
+    // The job has run. So if it has failed meanwhile, it is not restored as an unbegun last attempt would be.
+    return this.#hold.end((token) =>
+      this.#options.batches.giveBack({ ...held, token, attemptsLeft: undefined }),
+    );
   }
 
   /** Never rejects. The request that finishes a job without a result also takes the next job for `place`. */

@@ -12,6 +12,9 @@
  *   job.ts              a job that was taken
  *   job-hold.ts         its token and its lease
  *   taking.ts           waits for one job, and takes it
+ *   next-request.ts     the request that takes jobs, and its retries
+ *   handover.ts         a job that was taken, but not begun
+ *   parking.ts          a job that waits for its turn after lost leases
  *   worker.ts           `work`: keeps its places busy
  *   job-run.ts          one attempt of a worker: the handler, its timeout and its result
  *   job-batches.ts      calls that share a request
@@ -85,6 +88,11 @@ export interface WorkOptions<T = Uint8Array, R = unknown> extends Pick<
    * worker takes another job even if the handler never returns. Default: no limit.
    */
   readonly timeout?: Duration;
+  /**
+   * Protects other jobs from a job that kills its process. With `last-attempt`, the default, a last attempt after two lost leases
+   * runs beside no other job that has lost a lease. With `client`, all workers of the client pause for each suspect.
+   */
+  readonly isolation?: "last-attempt" | "client";
   /** Is called with each error of the handler. Default: `console.error`. */
   readonly onError?: (error: unknown, job: Job<T, R>) => void;
   /** Is called if a job cannot be finished or given back, so that it may run again. Default: a message to `warn` of the client, and a call of `onError`. */
@@ -199,6 +207,10 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
     if (!Number.isSafeInteger(concurrency) || concurrency < 1) {
       throw badArgument("`concurrency` is a whole number from 1 on", "concurrency");
     }
+    const isolation = options.isolation ?? "last-attempt";
+    if (!["last-attempt", "client"].includes(isolation)) {
+      throw badArgument('`isolation` is "last-attempt" or "client"', "isolation");
+    }
     if (typeof handler !== "function") {
       throw badArgument("`handler` is not a function; use one that does a job", "handler");
     }
@@ -212,6 +224,7 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
       path: this.#path,
       ttlMs,
       concurrency,
+      pausesClient: isolation === "client",
       signal,
       codecs: this.#codecs,
       timeoutMs:

@@ -1,27 +1,25 @@
 /**
- * Takes one job. If the answer to a request that takes a job is lost, the job has used up a try and no program has
- * seen it. So waiting and taking are different requests:
+ * Takes one job. Waiting and taking are different requests, so that an idle worker writes nothing, and can stop at any moment:
  *
- *   1. A claim takes the job that is due first, and does not wait. An abort waits for its answer.
- *   2. If no job is due, a read waits until there is one. It can be aborted at any moment. Then 1 follows again.
+ *   1. A read waits until a job is due.
+ *   2. A *claim* takes the job that is due first (`next-request.ts`). An abort waits for its response. If another client was
+ *      faster, 1 follows again.
  *   3. If the caller has aborted during a claim, the job is given back, and the try does not count.
  *
- * Nodes of older versions know neither 2 nor 3. With them, the client claims twice a second, and a job that it has taken
- * goes to the caller even after an abort.
+ * The oldest nodes know none of these requests. With them, the client sends `take` twice a second, a lost response uses up an
+ * attempt, and a job that the client has taken goes to the caller even after an abort.
  */
 
 import { CallEffect } from "../values/call-effect.ts";
 import { abortedBy } from "../requests/limit.ts";
-import { waitInParts, type WaitPart } from "../requests/long-wait.ts";
+import { waitInParts, waitPartOf, type WaitPart } from "../requests/long-wait.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonPost } from "../requests/request-parts.ts";
-import { bytesOfJson } from "../values/entry.ts";
 import { isOutage, KvError } from "../values/error.ts";
-import { elapsedMs, pause, thisMoment } from "../values/time.ts";
-import { renewedToken } from "./job-hold.ts";
-import { occurrenceOf, queueOfPath, type HeldJob, type JobPort } from "./job-port.ts";
-
-export type TakingPort = Pick<JobPort, "claim" | "wait" | "writeUncut" | "warn">;
+import { pause, thisMoment } from "../values/time.ts";
+import { gaveBack, heldJobOf, withFreshLease } from "./handover.ts";
+import type { HeldJob, TakingPort } from "./job-port.ts";
+import { requestNext } from "./next-request.ts";
 
 interface Taking {
   /** The path of the queue. */
@@ -30,7 +28,9 @@ interface Taking {
   readonly waitMs: number;
   /** Aborts when the caller aborts or the client is closed. */
   readonly signal: AbortSignal;
-  /** Is called whenever a claim has got no job. */
+  /** A job is probably due, so the first claim needs no read. */
+  readonly expectsJob?: boolean;
+  /** Is called whenever the queue has no job to take. */
   readonly onNone?: () => void;
   /** Set if the call of the program takes many jobs. */
   readonly effect?: CallEffect;
@@ -38,6 +38,8 @@ interface Taking {
 
 /** The time between two claims, if the first has failed or the node cannot wait for a job without taking it. */
 const pollMs = 500;
+/** After this number of claims in a row that get no job although one is due, the client pauses. */
+const emptyClaimsMax = 8;
 
 /** Resolves to undefined if no job is due in time. */
 export async function takeJob(port: TakingPort, taking: Taking): Promise<HeldJob | undefined> {
@@ -54,7 +56,13 @@ export async function takeJob(port: TakingPort, taking: Taking): Promise<HeldJob
 /** A job may lose a try if the response to its claim is lost, or if the client can neither renew it nor give it back. */
 const markingLosses = (port: TakingPort, effect: CallEffect): TakingPort => ({
   ...port,
-  claim: (call, signal) => port.claim({ ...call, onDoubt: () => effect.mark() }, signal),
+  claim(call, signal) {
+    const onDoubt = (): void => {
+      effect.mark();
+      call.onDoubt?.();
+    };
+    return port.claim({ ...call, onDoubt }, signal);
+  },
   writeUncut: (call) =>
     port.writeUncut(call).catch((error: unknown) => {
       effect.mark();
@@ -62,13 +70,21 @@ const markingLosses = (port: TakingPort, effect: CallEffect): TakingPort => ({
     }),
 });
 
+/** The result of a read. `unknown` if the node is too old to tell. */
+type DueSign = "due" | "unknown" | undefined;
+
 async function takeInTime(port: TakingPort, taking: Taking): Promise<HeldJob | undefined> {
   const endMs = performance.now() + taking.waitMs;
-  for (;;) {
+  for (let sign: DueSign = taking.expectsJob === true ? "due" : undefined; ;) {
     try {
-      const job = await claim(port, taking);
-      if (job !== undefined) return job;
-      taking.onNone?.();
+      for (let claims = 0; claims < emptyClaimsMax; claims++) {
+        if (sign === undefined || claims > 0) sign = await awaitDue(port, taking, waitPartOf(0));
+        const job = sign && (await claim(port, taking, { sign, endMs }));
+        if (job !== undefined) return job;
+        taking.onNone?.();
+        if (sign !== "due") break;
+      }
+      if (sign === "due" && performance.now() < endMs) await pause(pollMs, taking.signal);
     } catch (error) {
       // The wait lasts until a node serves again.
       if (!isOutage(error) || performance.now() >= endMs) throw error;
@@ -76,8 +92,8 @@ async function takeInTime(port: TakingPort, taking: Taking): Promise<HeldJob | u
     }
     const leftMs = endMs - performance.now();
     if (leftMs <= 0) return undefined;
-    const mayBeDue = await waitInParts(leftMs, (part) => awaitDue(port, taking, part));
-    if (mayBeDue === undefined) return undefined;
+    sign = await waitInParts(leftMs, (part) => awaitDue(port, taking, part));
+    if (sign === undefined) return undefined;
   }
 }
 
@@ -86,92 +102,56 @@ async function awaitDue(
   port: TakingPort,
   { path, signal }: Taking,
   part: WaitPart,
-): Promise<true | undefined> {
+): Promise<DueSign> {
   try {
     const { isDue } = jsonOf(await port.wait({ path: `${path}/due`, ...part }, signal));
-    return isDue === true || undefined;
+    if (typeof isDue !== "boolean") throw notOfNode();
+    return isDue ? "due" : undefined;
   } catch (error) {
     if (!KvError.is(error, "method_not_allowed")) throw error;
     await pause(Math.min(pollMs, part.holdMs), signal);
-    return true;
+    return "unknown";
   }
+}
+
+interface JobClaim {
+  readonly sign: DueSign;
+  readonly endMs: number;
+}
+
+async function requestJob(
+  port: TakingPort,
+  { path, ttlMs, signal }: Taking,
+  { sign, endMs }: JobClaim,
+): Promise<HeldJob | undefined> {
+  try {
+    const request = { path, ttlMs, finish: [], take: 1, send: port.claim, signal, endMs };
+    if (sign === "due" && !port.support.isRefused)
+      return (await requestNext(port, request)).jobs[0];
+  } catch (error) {
+    // The node may be older, or a proxy may admit only the paths that it knows.
+    if (isOutage(error) || !port.support.isForSome(error)) throw error;
+  }
+  const from = thisMoment();
+  const { job } = jsonOf(await port.claim(jsonPost(`${path}/take`, { ttl: `${ttlMs}ms` }), signal));
+  return job === null ? undefined : heldJobOf(job, { path, ttlMs, from });
 }
 
 async function claim(
   port: TakingPort,
-  { path, ttlMs, signal }: Taking,
+  taking: Taking,
+  terms: JobClaim,
 ): Promise<HeldJob | undefined> {
+  const { signal } = taking;
   const throwIfAborted = (): void => {
     if (signal.aborted) throw abortedBy(signal);
   };
   throwIfAborted();
-  const from = thisMoment();
-  const call = jsonPost(`${path}/take`, { ttl: `${ttlMs}ms` });
-  const answer = jsonOf(await port.claim(call, signal));
-  if (answer["job"] === null) return undefined;
-  const taken = heldJobOf(answer["job"], { path, ttlMs, from });
+  const taken = await requestJob(port, taking, terms);
+  if (taken === undefined) return undefined;
   const held = signal.aborted ? taken : await withFreshLease(port, taken);
   if (held === undefined || !signal.aborted) return held;
   if (!(await gaveBack(port, held))) return held;
   throwIfAborted();
   return undefined;
-}
-
-/** Reads a job in an answer. */
-export function heldJobOf(json: unknown, terms: Pick<HeldJob, "path" | "ttlMs" | "from">): HeldJob {
-  const job = (json ?? {}) as Readonly<Record<string, unknown>>;
-  const { token, attempt, contentType, id, attemptsLeft } = job;
-  if (typeof token !== "string" || typeof attempt !== "number") throw notOfNode("unknown");
-  const type = typeof contentType === "string" ? contentType : undefined;
-  const { path, ttlMs, from } = terms;
-  const isSuspect = job["suspect"] === true;
-  return {
-    path,
-    token,
-    attempt,
-    id: typeof id === "string" ? id : undefined,
-    attemptsLeft: typeof attemptsLeft === "number" ? attemptsLeft : undefined,
-    wantsResult: job["wantsResult"] === true,
-    schedule: occurrenceOf(job["schedule"]),
-    isSuspect,
-    ttlMs,
-    from,
-    value: bytesOfJson(job),
-    contentType: type,
-  };
-}
-
-/** Whether the lease has to be renewed before a program begins the job. */
-export const hasAged = ({ from, ttlMs }: HeldJob): boolean => elapsedMs(from) > ttlMs / 3;
-
-/** After a slow claim, the age of the lease is unknown. Resolves to undefined if another client has the job by now. */
-export async function withFreshLease(port: TakingPort, job: HeldJob): Promise<HeldJob | undefined> {
-  if (!hasAged(job)) return job;
-  const from = thisMoment();
-  try {
-    return { ...job, token: await renewedToken(port.writeUncut, job), from };
-  } catch (error) {
-    if (!KvError.is(error, "not_found")) return job;
-    const what = `a job of ${queueOfPath(job.path)} was lost before this program could begin it`;
-    port.warn(`kv: ${what}, which has used up a try; use a \`ttl\` above ${job.ttlMs} ms`);
-    return undefined;
-  }
-}
-
-/** Gives back a job that no program has seen. Resolves to false if this client may still have the job. */
-export async function gaveBack(
-  port: TakingPort,
-  job: HeldJob,
-  terms: { readonly tried?: boolean; readonly delay?: string } = {},
-): Promise<boolean> {
-  const body = { tried: false, ...terms, ...(job.isSuspect === true && { suspect: true }) };
-  try {
-    await port.writeUncut(jsonPost(`${job.path}/${job.token}/back`, body));
-    return true;
-  } catch (error) {
-    // Nodes of older versions know no suspects.
-    if (job.isSuspect === true && KvError.is(error, "bad_request"))
-      return gaveBack(port, { ...job, isSuspect: false }, terms);
-    return KvError.is(error, "conflict");
-  }
 }

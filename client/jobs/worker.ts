@@ -1,14 +1,15 @@
 /**
  * One call of `work`. It has a *place* for each job that may be done at the same time, and takes jobs only for free places.
  *
- *   1. A *taker* reserves one free place, and waits for a single job (`taking.ts`). So an idle worker writes nothing.
+ *   1. A *taker* reserves one free place, and waits for a single job (`taking.ts`). Only one taker waits, because a wait
+ *      is a watcher of the node. The other takers help while jobs are due.
  *   2. If the takers get two jobs in a row, more may be due. The taker of the second one takes batches for the other free
  *      places, until one is not full. A single job is no reason for that, because an empty batch is a write too.
  *   3. The request that finishes the job of a place also takes its next job. If no job is due, the place is free.
  *   4. A job of a batch may have to wait for the handlers before it. Just before its own handler, it gets a new lease if
  *      the old one has aged, or is given back if the worker has stopped.
- *   5. A job that may have killed its earlier workers runs alone (`job-isolation.ts`). In the process of a node, a job that
- *      blocks another node does not run (`JobGuard`).
+ *   5. A job that may have killed its earlier workers is isolated (`last-attempts.ts` or `job-isolation.ts`). In the process
+ *      of a node, a job that blocks another node does not run (`JobGuard`).
  */
 
 import { CallEffect } from "../values/call-effect.ts";
@@ -19,7 +20,10 @@ import { jobsPerRequestMax, type JobPlace } from "./job-batches.ts";
 import { idInToken, type HeldJob } from "./job-port.ts";
 import { JobRun, type JobListener, type JobRunOptions } from "./job-run.ts";
 import type { LocalWorker } from "../requests/local-workers.ts";
-import { gaveBack, hasAged, takeJob, withFreshLease } from "./taking.ts";
+import type { AttemptKind } from "../requests/last-attempts.ts";
+import { gaveBack, hasAged, withFreshLease } from "./handover.ts";
+import { attemptKindOf, park } from "./parking.ts";
+import { takeJob } from "./taking.ts";
 
 /** `onError` and `onLost` may throw here. */
 export interface JobWorkerOptions extends JobRunOptions {
@@ -27,6 +31,8 @@ export interface JobWorkerOptions extends JobRunOptions {
   readonly path: string;
   readonly ttlMs: number;
   readonly concurrency: number;
+  /** Whether all workers of the client pause for a suspect of this worker. */
+  readonly pausesClient: boolean;
   readonly signal: AbortSignal | undefined;
   /** Is called when a wait for a job has ended without an error. */
   readonly onTaken: () => void;
@@ -40,6 +46,8 @@ const takersMax = 4;
 const againMs = 1_000;
 /** A job that may not run now is due again after this time. */
 const laterDelay = "2s";
+/** The jobs of a dead process return together. An isolated last attempt gives the workers this time to park the other jobs. */
+const parkingMs = 500;
 /** Errors that another try would get too, unless they come from a proxy without a node behind it. */
 const lasting = [
   ...(["bad_request", "unauthorized", "forbidden", "not_found", "protocol"] as const),
@@ -62,6 +70,8 @@ export class JobWorker implements LocalWorker {
   #taking: { readonly pausing: AbortSignal; readonly signal: AbortSignal } | null = null;
   /** One promise for each place that has a job. They never reject. */
   readonly #running = new Set<Promise<void>>();
+  /** One promise for each parked job. They never reject. */
+  readonly #parked = new Set<Promise<void>>();
   /** Places without a job that no taker has reserved. */
   #free: number;
   /** Continues the takers that wait for a free place. */
@@ -70,6 +80,8 @@ export class JobWorker implements LocalWorker {
   #begun = 0;
   /** The number of jobs that the takers have got since one of them found none. */
   #inRow = 0;
+  /** Whether a taker is in a call that waits for a job. */
+  #isWaiting = false;
 
   constructor(options: JobWorkerOptions) {
     const { port, signal, concurrency } = options;
@@ -96,6 +108,7 @@ export class JobWorker implements LocalWorker {
     };
     await Promise.all(Array.from({ length }, () => this.#keepTaking().catch(failed)));
     await Promise.all(this.#running);
+    await Promise.all(this.#parked);
     // Another taker may have got a job since the error.
     if (takeErrors.includes(this.#over.signal.reason)) throw this.#effect.errorFor(takeErrors[0]);
     this.#over.signal.throwIfAborted();
@@ -133,7 +146,7 @@ export class JobWorker implements LocalWorker {
         await isolation.pause;
         continue;
       }
-      if (this.#free === 0) {
+      if (this.#free === 0 || (this.#isWaiting && this.#inRow < 2)) {
         await new Promise<void>((resolve) => this.#waiting.push(resolve));
         continue;
       }
@@ -179,12 +192,15 @@ export class JobWorker implements LocalWorker {
   async #awaitJob(): Promise<HeldJob[]> {
     const { port, path, ttlMs, onTaken, onTakeError } = this.#options;
     const signal = this.#takingSignal;
+    const waits = !this.#isWaiting;
+    this.#isWaiting = true;
     try {
       const onNone = (): void => void (this.#inRow = 0);
       const job = await takeJob(port, {
         path,
         ttlMs,
-        waitMs: outageMsMax,
+        waitMs: waits ? outageMsMax : 0,
+        expectsJob: this.#inRow > 1,
         signal,
         onNone,
         effect: this.#effect,
@@ -195,9 +211,12 @@ export class JobWorker implements LocalWorker {
       if (KvError.is(error, ...lasting) && !isOutage(error)) throw error;
       // The program of a node starts before its keyspace can be created, and an error would end that node.
       if (KvError.is(error, "no_keyspace") && this.#options.port.isInProcess !== true) throw error;
-      if (!signal.aborted) onTakeError(error);
+      this.#inRow = 0;
+      if (waits && !signal.aborted) onTakeError(error);
       await pause(againMs, signal);
       return [];
+    } finally {
+      if (waits) this.#isWaiting = false;
     }
   }
 
@@ -235,8 +254,10 @@ export class JobWorker implements LocalWorker {
     const { isolation, workers } = port;
     if (job.attempt > 1 && workers !== undefined && (await this.#wasConfined(job)))
       return undefined;
+    const kind = this.#options.pausesClient ? null : attemptKindOf(job);
     if (isolation.pause !== null) await gaveBack(port, job);
-    else if (job.isSuspect !== true) return this.#do(job);
+    else if (kind !== null) return this.#doInTurn(job, kind);
+    else if (job.isSuspect !== true || !this.#options.pausesClient) return this.#do(job);
     else if (isolation.hasSuspect) await gaveBack(port, job, { delay: laterDelay });
     else {
       // If a running handler kills the process during the wait, the suspect must not lose an attempt.
@@ -247,6 +268,37 @@ export class JobWorker implements LocalWorker {
       );
     }
     return undefined;
+  }
+
+  /** Does a job that has lost a lease, or parks it. */
+  async #doInTurn(taken: HeldJob, kind: AttemptKind): Promise<HeldJob | undefined> {
+    const { port, queue, ttlMs } = this.#options;
+    const { lastAttempts } = port.isolation;
+    // The last attempts of the same batch come first, because this job may kill the process before they are parked.
+    if (kind === "shared") await pause(0, this.#until);
+    if (!lastAttempts.enter(kind)) {
+      const parked = park(port, taken, { kind, stopping: this.#until }).finally(() =>
+        this.#parked.delete(parked),
+      );
+      this.#parked.add(parked);
+      return undefined;
+    }
+    try {
+      if (kind === "alone") await pause(Math.min(parkingMs, ttlMs / 4), this.#until);
+      while (lastAttempts.returns.size > 0) await Promise.all(lastAttempts.returns);
+      const job = await withFreshLease(port, taken);
+      if (job === undefined || (this.#until.aborted && (await gaveBack(port, job))))
+        return undefined;
+      if (kind === "alone") {
+        const name = `the job ${job.id ?? idInToken(job.token)} of ${queue}`;
+        port.warn(
+          `kv: the last attempt of ${name} is isolated, because its earlier workers have died or hung`,
+        );
+      }
+      return await this.#do(job);
+    } finally {
+      lastAttempts.leave(kind);
+    }
   }
 
   /** Gives the job back if it may be blocking another node. */

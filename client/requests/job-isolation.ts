@@ -1,6 +1,6 @@
 /**
  * A job that kills its process costs every job of that process an attempt. The nodes cannot tell which job it was, so they call a job a
- * *suspect* if its leases keep running out. The workers of one client run a suspect alone:
+ * *suspect* if its leases keep running out. If a worker with `isolation: "client"` takes a suspect, the workers of its client run it alone:
  *
  *   1. They *pause*: they take no jobs, and give all suspects back without using an attempt.
  *   2. When the other handlers have returned and no job is on its way, one place takes a suspect again, and runs it.
@@ -10,10 +10,13 @@
  */
 
 import { after } from "../values/time.ts";
+import { LastAttempts } from "./last-attempts.ts";
 
 const stepMsMax = 10_000;
 
 export class JobIsolation {
+  /** The default isolation, which needs no pause. */
+  readonly lastAttempts: LastAttempts = new LastAttempts();
   /** Null unless the workers pause. */
   #pause: Promise<void> | null = null;
   #pausing = new AbortController();

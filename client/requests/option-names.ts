@@ -116,7 +116,7 @@ export const optionNames = {
   remote: write,
   open: call,
   follow: call,
-  "jobs.work": [...call, "ttl", "concurrency", "timeout", "onError", "onLost"],
+  "jobs.work": [...call, "ttl", "concurrency", "timeout", "isolation", "onError", "onLost"],
   "jobs.get": call,
   "jobs.list": [...call, "limit"],
   "jobs.result": [...call, "wait"],

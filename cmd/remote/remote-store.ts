@@ -15,7 +15,10 @@ import { Buffer } from "node:buffer";
 import { Client } from "../../client/client.ts";
 import type { Fetch, KvError, RawRequest, Reply } from "../../client/client.ts";
 import type { LocalPort } from "../../client/keyspaces/connections.ts";
-import { takeJob, type TakingPort } from "../../client/jobs/taking.ts";
+import type { TakingPort } from "../../client/jobs/job-port.ts";
+import { takeJob } from "../../client/jobs/taking.ts";
+import { BatchSupport } from "../../client/requests/batch-support.ts";
+import { newIdempotencyKey } from "../../client/requests/idempotency-key.ts";
 import { errorOf } from "../../client/values/error.ts";
 import { headerOf, jsonOf, notOfNode } from "../../client/requests/reply.ts";
 import { headerText, timingOf } from "../../client/requests/request-parts.ts";
@@ -287,10 +290,22 @@ function takeRemoteJob(kv: Client, queue: string, { leaseMs, waitMs, gone }: Tak
   // Two nodes that are asked at a time could both give a job.
   const alone = { isExclusive: true, isUncut: true };
   const port: TakingPort = {
-    claim: (call, signal) => kv.request({ ...call, ...alone }, { idempotencyKey: false, signal }),
+    claim: (call, signal) =>
+      kv.request(
+        { ...call, ...alone },
+        { idempotencyKey: call.headers?.["Idempotency-Key"] ?? false, signal },
+      ),
     wait: (call, signal) =>
       kv.request({ method: "GET", ...call, timing: timingOf(call.path, {}, true) }, { signal }),
-    writeUncut: (call) => kv.request({ ...call, ...alone }),
+    writeUncut: (call) =>
+      kv.request(
+        { ...call, ...alone },
+        { idempotencyKey: call.headers?.["Idempotency-Key"] ?? port.newKey() },
+      ),
+    support: new BatchSupport(),
+    newKey: () => newIdempotencyKey(waitMs),
+    // A command that has ended sends no further request.
+    closing: AbortSignal.abort(),
     warn: console.warn,
   };
   return answered(async () => {

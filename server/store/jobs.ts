@@ -59,6 +59,7 @@ export interface TakenJob {
   readonly schedule?: JobSchedule | undefined;
   /** The job may have killed its earlier takers. */
   readonly isSuspect?: true;
+  readonly lostLeases?: number | undefined;
   readonly value: Pick<Row, "value" | "contentType">;
 }
 

@@ -44,11 +44,12 @@ test("a long wait for a lock names the lease of its place", async () => {
   assertPartly(await sendEntering(store, { kind: "lock", name: "a", wait: 3_600_000 }), /lease 7/);
 });
 
+const handover = [{ isDue: true }, { jobs: [{ token: "t", attempt: 1, value: "" }] }].map((json) =>
+  rawAnswer(200, JSON.stringify(json)),
+);
+
 test("job take says that the command has run if the job cannot be finished", async () => {
-  const job = JSON.stringify({ job: { token: "t", attempt: 1, value: "" } });
-  const server = new RawServer((_, turn) =>
-    turn === 1 ? rawAnswer(200, job) : rawProblem(403, "forbidden"),
-  );
+  const server = new RawServer((_, turn) => handover[turn - 1] ?? rawProblem(403, "forbidden"));
   const target = { endpoints: [`http://${await server.listen()}`], keyspace: "default" };
   try {
     const failure = await runJob({ queue: "mail", ttl: 600_000, wait: 0 }, ["true"], target);
@@ -59,14 +60,13 @@ test("job take says that the command has run if the job cannot be finished", asy
 });
 
 test("job take gives a job back without its error if an older node rejects that field", async () => {
-  const job = JSON.stringify({ job: { token: "t", attempt: 1, value: "" } });
-  const answers = [rawAnswer(200, job), rawProblem(400, "bad_request"), rawAnswer(200, "{}")];
+  const answers = [...handover, rawProblem(400, "bad_request"), rawAnswer(200, "{}")];
   let count = 0;
   const server = new RawServer(() => answers[count++] ?? rawProblem(403, "forbidden"));
   const target = { endpoints: [`http://${await server.listen()}`], keyspace: "default" };
   try {
     assert.is(await runJob({ queue: "mail", ttl: 600_000, wait: 0 }, ["false"], target), 1);
-    assert.is(count, 3);
+    assert.is(count, answers.length);
   } finally {
     await server.close();
   }

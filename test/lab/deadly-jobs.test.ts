@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { Job } from "../../client/client.ts";
+import type { Job, WorkOptions } from "../../client/client.ts";
 import { simulate, type Lab } from "../../lab/simulate.ts";
 import { relayedClient } from "./relayed-client.ts";
 
@@ -10,17 +10,22 @@ const queues = ["mail", "post"];
 const never = new Promise<never>(() => {});
 
 /** Runs a process with a worker for each queue, and restarts it whenever a handler calls `die`. */
-function supervise(lab: Lab, handler: (job: Job, die: () => Promise<never>) => unknown): void {
+function supervise(
+  lab: Lab,
+  handler: (job: Job, die: () => Promise<never>) => unknown,
+  options: WorkOptions = {},
+): void {
   let isDead = false;
   const die = (): Promise<never> => {
-    if (!isDead) setTimeout(() => supervise(lab, handler), 4_000 * lab.random());
+    if (!isDead) setTimeout(() => supervise(lab, handler, options), 4_000 * lab.random());
     isDead = true;
     return never;
   };
   const sharing = { sharesRequests: lab.seed % 2 === 0 };
   const { kv } = relayedClient(lab, (_request, send) => (isDead ? never : send()), sharing);
   const work = (job: Job) => (isDead ? never : handler(job, die));
-  for (const queue of queues) void kv.jobs(queue).work(work, { concurrency: 8, ttl: "2s" });
+  for (const queue of queues)
+    void kv.jobs(queue).work(work, { concurrency: 8, ttl: "2s", ...options });
 }
 
 const leftIn = async (lab: Lab): Promise<string[]> =>
@@ -28,12 +33,14 @@ const leftIn = async (lab: Lab): Promise<string[]> =>
     .filter(({ key }) => key.includes("/job/"))
     .map((each) => `${each.key.split("/job/")[0]}: ${each.text()}`);
 
-for (const [retries, deathMs] of [
-  [5, 400],
-  [5, 0],
-  [1, 400],
+for (const [retries, deathMs, isolation] of [
+  [5, 400, "last-attempt"],
+  [5, 0, "last-attempt"],
+  [5, 400, "client"],
+  [5, 0, "client"],
+  [1, 400, "client"],
 ] as const) {
-  test(`only the job that kills after ${deathMs} ms fails, if others have ${retries} retries`, () =>
+  test(`only the job that kills after ${deathMs} ms fails, if others have ${retries} retries (${isolation})`, () =>
     simulate({ nodes: 1, seeds: 4 }, async (lab) => {
       const deadly = Math.floor(8 * lab.random());
       for (let at = 0; at < 10; at++) {
@@ -42,10 +49,14 @@ for (const [retries, deathMs] of [
           .jobs(at < 8 ? "mail" : "post")
           .add(at === deadly ? "deadly" : "fine", { retry });
       }
-      supervise(lab, (job, die) => {
-        if (job.text() === "fine") return lab.sleep("2s");
-        return deathMs === 0 ? die() : lab.sleep(deathMs).then(die);
-      });
+      supervise(
+        lab,
+        (job, die) => {
+          if (job.text() === "fine") return lab.sleep("2s");
+          return deathMs === 0 ? die() : lab.sleep(deathMs).then(die);
+        },
+        { isolation },
+      );
       await lab.sleep("70s");
       assert.equal(await leftIn(lab), ["mail/failed: deadly"]);
     }));
@@ -67,12 +78,16 @@ test("a suspect that waits for a later job does not stop the workers for good", 
   simulate({ nodes: 1, seeds: 2 }, async (lab) => {
     const child = Promise.withResolvers<void>();
     await lab.kv.jobs("mail").add("parent");
-    supervise(lab, async (job, die) => {
-      if (job.text() === "child") return child.resolve();
-      if (job.attempt < 3) return die();
-      await lab.kv.jobs("post").add("child");
-      return child.promise;
-    });
+    supervise(
+      lab,
+      async (job, die) => {
+        if (job.text() === "child") return child.resolve();
+        if (job.attempt < 3) return die();
+        await lab.kv.jobs("post").add("child");
+        return child.promise;
+      },
+      { isolation: "client" },
+    );
     await lab.sleep("30s");
     assert.equal(await leftIn(lab), []);
   }));

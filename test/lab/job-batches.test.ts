@@ -199,9 +199,9 @@ story("the batch of a worker that dies returns after its lease, and not earlier"
 
 story("a worker that stalls with a batch begins only the jobs that it still has", async (lab) => {
   let others: string[] | undefined;
-  const { kv, warnings } = sharing(lab, async ({ path }, send) => {
+  const { kv, warnings } = sharing(lab, async ({ body }, send) => {
     const response = await send();
-    if (!path.endsWith("/next") || others !== undefined) return response;
+    if (!/"take":([2-9]|\d\d)/.test(String(body)) || others !== undefined) return response;
     others = [];
     await lab.sleep("1500ms");
     others = await worked(lab.kv, 3, 1);
@@ -228,6 +228,7 @@ story("a job that is lost fails its own `finish` only", async (lab) => {
   for (const _ of numbers(3)) jobs.push(await kv.jobs("mail").take());
   const keys = await Array.fromAsync(lab.kv.keys({ prefix: "mail/due/" }));
   await lab.kv.delete(keys[1] ?? "");
+  requests.length = 0;
   const ends = await Promise.allSettled(jobs.map(async (job) => job?.finish()));
   const isLost = (error: unknown) => KvError.is(error, "conflict") && error.outcome;
   assert.equal(

@@ -14,7 +14,7 @@ const handingOver =
   (meanwhile: () => unknown): ClientRelay =>
   async ({ path }, send) => {
     const response = await send();
-    const hasJob = path.endsWith("/take") && (await response.clone().text()).includes("token");
+    const hasJob = /\/(take|next)$/.test(path) && (await response.clone().text()).includes("token");
     if (hasJob) await meanwhile();
     return response;
   };

@@ -20,9 +20,9 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "one lost job ends the worker",
     aim: "late-workers",
-    file: "client/jobs/taking.ts",
-    find: `if (!KvError.is(error, "not_found")) return job;`,
-    replace: `if (!KvError.is(error, "not_found")) return job;\n    throw error;`,
+    file: "client/jobs/handover.ts",
+    find: `if (!KvError.is(error, "not_found")) return { ...job, renewalKey };`,
+    replace: `if (!KvError.is(error, "not_found")) return { ...job, renewalKey };\n    throw error;`,
   },
   {
     name: "a mirror goes on in another cluster",

@@ -107,7 +107,14 @@ const exchangeJobs = operation({
   },
   answer: jsonKind(
     "The result of each job to finish, and the jobs that were taken, in their order.",
-    namedObject("ExchangedJobs", { finished: perToken("finished"), jobs: v.array(takenJob) }),
+    namedObject("ExchangedJobs", {
+      finished: perToken("finished"),
+      jobs: v.array(takenJob),
+      failed: documented(
+        v.optional(v.array(v.string())),
+        "The ids of jobs that this request has taken, and that have failed since because their lease has ended.",
+      ),
+    }),
   ),
   errors: tooMany,
   async run(_, { queue, finish = [], take, ttl }, call) {

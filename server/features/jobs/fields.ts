@@ -64,6 +64,10 @@ export const takenJob = v.object({
     v.optional(v.boolean()),
     "If true, the job may have killed its earlier takers. Run it without other jobs.",
   ),
+  lostLeases: optionalField(
+    natural,
+    "The number of its leases that have run out. Missing if there is none.",
+  ),
   ...valueProperties,
   contentType: v.optional(v.string()),
   id: v.optional(v.string()),
@@ -82,6 +86,7 @@ export const takenJobJson = ({
   token,
   attempt,
   isSuspect,
+  lostLeases,
   value: { value, contentType },
   id,
   attemptsLeft,
@@ -97,4 +102,5 @@ export const takenJobJson = ({
   attemptsLeft,
   wantsResult,
   schedule,
+  lostLeases,
 });

@@ -3,8 +3,9 @@
  *
  *   1. The operation `nextJobs` finishes the jobs and chooses the next ones (`server/state/keys/next-jobs.ts`).
  *   2. The node reads the taken jobs from its own data. A repeated request gets the stored result, and leaves out the jobs
- *      that have moved since.
- *   3. The node ends the due jobs that have no try left, and adds the occurrences of due schedules.
+ *      that have moved since. It names the jobs that have failed with their lease, so that the client can restore them.
+ *   3. The node ends the due jobs that have no try left, and adds the occurrences of due schedules. A request for a single
+ *      job that has got none then begins again, in another round.
  *
  * Until the feature `job-steps` is in force, step 1 is a transaction with conditions (`listed-claims.ts`). If a condition
  * fails, another *round* follows, without the jobs to finish that are lost. Each round has an idempotency key that follows
@@ -32,10 +33,15 @@ import {
   type JobExchangePort,
   type JobRound,
 } from "./listed-claims.ts";
+import { findJob } from "./job-lookup.ts";
 import { local } from "./queue-lanes.ts";
 
-/** `finished` has an element for each token to finish: false if the job is lost. */
-type Exchanged = Result<{ readonly finished: boolean[]; readonly jobs: TakenJob[] }>;
+/** `finished` has an element for each token to finish: false if the job is lost. `failed` has ids, and is missing if it is empty. */
+type Exchanged = Result<{
+  readonly finished: boolean[];
+  readonly jobs: TakenJob[];
+  readonly failed?: string[];
+}>;
 
 /** After this number of rounds a request takes no jobs, so that other takers cannot keep it from finishing its own. */
 const takingRoundsMax = 3;
@@ -56,8 +62,15 @@ export class JobExchange {
     const obstacle = hasLanes ? await this.#port.node.replica.jobOptionsObstacle() : null;
     if (obstacle !== null) return obstacle;
     let wasSlower = false;
+    const isSingle = asked.count === 1 && finish.length === 0;
+    /** The tokens that the last round had to settle, as text. */
+    let settled = "";
     for (let number = 0; ; number++) {
-      const left = { ...asked, finish, count: number < takingRoundsMax ? asked.count : 0 };
+      const left = {
+        ...asked,
+        finish,
+        count: number < takingRoundsMax || settled !== "" ? asked.count : 0,
+      };
       const key = number === 0 ? once : scopedTo(`round ${number}`, once);
       const round: JobRound = this.#port.node.replica.hasJobSteps
         ? await this.#step(left, key)
@@ -65,6 +78,11 @@ export class JobExchange {
       const { answer } = round;
       if (!answer.ok || answer.succeeded) {
         const done = await this.#outcomeOf(left, round);
+        const usedUp = isSingle ? obstaclesIn(round) : "";
+        if (done.ok && usedUp !== "" && usedUp !== settled) {
+          settled = usedUp;
+          continue;
+        }
         if (!done.ok || finish === asked.finish) return done;
         const ended = new Set(finish.filter((_, at) => done.finished[at]));
         return { ...done, finished: asked.finish.map((token) => ended.has(token)) };
@@ -106,13 +124,18 @@ export class JobExchange {
     const [first] = answer.results;
     const step = first?.op === "nextJobs" ? first : null;
     const tokens = step?.taken ?? (await this.#listed.tokensOf(queue, answer, chosen));
-    const jobs = "ok" in tokens ? tokens : await this.#jobsWith(queue, tokens, step?.suspects);
+    if ("ok" in tokens) return { ...tokens, outcome: "unknown" };
+    const jobs = await this.#jobsWith(queue, tokens, step?.suspects);
     if ("ok" in jobs) return { ...jobs, outcome: "unknown" };
+    const failed = jobs.length < tokens.length ? await this.#failedAmong(queue, tokens) : [];
+    if ("ok" in failed) return { ...failed, outcome: "unknown" };
     const finished = finish.map((_, at) => step?.finished[at] ?? answer.succeeded);
     const failure = step?.usedUp.length ? await this.#settleAll(queue, step.usedUp) : null;
     // The client must learn what was done. A later request meets the jobs without a try again.
-    const hasMoved = jobs.length > 0 || finished.includes(true);
-    return failure === null || hasMoved ? { ok: true, finished, jobs } : failure;
+    const hasMoved = jobs.length + failed.length > 0 || finished.includes(true);
+    return failure === null || hasMoved
+      ? { ok: true, finished, jobs, ...(failed.length > 0 && { failed }) }
+      : failure;
   }
 
   /** The jobs that still have these tokens. */
@@ -136,6 +159,20 @@ export class JobExchange {
     return jobs;
   }
 
+  /** The ids of the jobs that have failed because a lease has ended. */
+  async #failedAmong(queue: string, tokens: readonly string[]): Promise<string[] | Failure> {
+    const { store, node } = this.#port;
+    const ids: string[] = [];
+    for (const token of tokens) {
+      const found = await findJob({ store, node, queue }, partsOfToken(token)?.id ?? "");
+      if (!found.ok) return found;
+      if (found.job?.place !== "failed") continue;
+      const state = jobStateIn(found.job.state.value);
+      if (state.failure?.hasLeaseEnded === true) ids.push(idOfJob(token, state));
+    }
+    return ids;
+  }
+
   /** Step 3. Another node may be faster. */
   async #settleAll(queue: string, tokens: readonly string[]): Promise<Failure | null> {
     const { store, settle } = this.#port;
@@ -150,9 +187,16 @@ export class JobExchange {
   }
 }
 
+/** The tokens that a step has met instead of a job to take, as text. They are stored, so a retry goes through the same rounds. */
+function obstaclesIn({ answer }: JobRound): string {
+  const step = answer.ok ? answer.results[0] : undefined;
+  return step?.op === "nextJobs" && step.taken.length === 0 ? step.usedUp.join() : "";
+}
+
 const takenJobOf = (token: string, state: JobState, value: Row): TakenJob => ({
   token,
   attempt: state.attempt,
+  lostLeases: state.lostLeases,
   id: idOfJob(token, state),
   attemptsLeft: state.retryMs && Math.max(0, state.retryMs.length + 1 - state.attempt),
   wantsResult: state.keepResultMs ? true : undefined,

@@ -172,7 +172,7 @@ export function lastMoveOf(
     priority: priorityOf(lane),
     retryMs,
   };
-  const failed = { attempt: 0, ...kept, failure };
+  const failed = { attempt: 0, ...kept, lostLeases: undefined, failure };
   // The row of the job is an ordinary one, so it may name any key.
   const keys = keysIfFailed.filter((key) => isOfQueue(queue, key));
   if (keys.length === 0) {
@@ -192,7 +192,14 @@ export function retryOf(
 ): TransactionCommand {
   const { id = "" } = partsOfToken(token) ?? {};
   const { priority = 0, retryMs = retryMsDefault } = state.failure ?? {};
-  const again = { ...state, attempt: 0, isTaken: undefined, retryMs, failure: undefined };
+  const again = {
+    ...state,
+    attempt: 0,
+    isTaken: undefined,
+    lostLeases: undefined,
+    retryMs,
+    failure: undefined,
+  };
   const key = jobValueKey(queue, id);
   const { conditions, then } = asHolder(failedQueue(queue), token, [
     remove(found.key),

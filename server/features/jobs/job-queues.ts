@@ -38,8 +38,14 @@ import {
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
 import type { TransactionCommand } from "../../state/commands/transaction.ts";
-import { isUsedUp, jobStateIn, triedState, untriedState } from "../../state/keys/job-state.ts";
 import { isLeased } from "../../state/keys/taken-jobs.ts";
+import {
+  isUsedUp,
+  jobStateIn,
+  suspectState,
+  triedState,
+  untriedState,
+} from "../../state/keys/job-state.ts";
 import { failedOperationIn } from "../../store/failure-reason.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { clocksOf, recentClocks, type JobSurroundings } from "../../store/job-surroundings.ts";
@@ -232,7 +238,7 @@ export class JobQueues {
     if ("ok" in stored) return stored;
     const state = error === undefined ? stored : { ...stored, error };
     const move = (to: string, next: JobState): Promise<MovedAnswer> => {
-      const marked: JobState = isSuspect ? { ...next, isTaken: true, isGivenBack: true } : next;
+      const marked: JobState = isSuspect ? suspectState(next, wasTried) : next;
       return this.#moved(queue, moveOf(queue, { from: token, to, state: marked }), once);
     };
     if (!wasTried) {

@@ -39,6 +39,8 @@ export interface JobState {
   readonly isTaken?: true | undefined;
   /** No taker has the job, although it has `isTaken`. Only `isLeased` reads this field, so the next take drops it. */
   readonly isGivenBack?: true;
+  /** The number of leases that had run out when the job was last taken. It needs the feature `job-turns`. */
+  readonly lostLeases?: number | undefined;
   /** Pauses after a failed try, in milliseconds. After the last one, the job fails for good. Without them, it never does. */
   readonly retryMs?: readonly number[];
   /**

@@ -59,7 +59,8 @@ export function jobStateIn(bytes: Uint8Array): JobState {
 
 function parsedState(bytes: Uint8Array): JobState {
   const fields = fieldsOf(decodeJson(bytes));
-  const state = firstFields(fields);
+  const lostLeases = countOf(fields["lostLeases"]);
+  const state = lostLeases ? { ...firstFields(fields), lostLeases } : firstFields(fields);
   // Most jobs have no further fields.
   if (!laterFields.some((name) => name in fields)) return state;
   return {
@@ -92,10 +93,22 @@ export const keptMsOf = ({ keepIdMs = 0, keepResultMs = 0 }: JobState): number =
   Math.max(keepIdMs, keepResultMs);
 
 /** The state of a job that a taker gets. */
-export const takenState = (state: JobState): JobState => ({
+export const takenState = (state: JobState, hasJobTurns = false): JobState => ({
   ...state,
   attempt: state.attempt + 1,
   isTaken: true,
+  lostLeases: hasJobTurns ? lostLeasesOf(state) : undefined,
+});
+
+const lostLeasesOf = ({ isTaken, lostLeases }: JobState): number | undefined =>
+  isTaken === true ? (lostLeases ?? 0) + 1 : lostLeases;
+
+/** The state of a job that is given back as a suspect. The next take counts a lost lease, which a job without a try has counted before. */
+export const suspectState = (state: JobState, wasTried: boolean): JobState => ({
+  ...state,
+  isTaken: true,
+  isGivenBack: true,
+  lostLeases: wasTried ? state.lostLeases : (state.lostLeases ?? 1) - 1 || undefined,
 });
 
 /** The state of a job that its taker has tried and gives back. */
@@ -113,7 +126,8 @@ export const isUsedUp = ({ attempt, retryMs }: JobState): boolean =>
 
 /**
  * Whether a due job may be killing its takers: its lease has run out, and that was not its first try, or only one try is left. After a
- * first try, the usual cause is a lost machine, whose jobs must not slow down the other workers.
+ * first try, the usual cause is a lost machine, whose jobs must not slow down the other workers. Workers of 1.1.0 and workers with
+ * `isolation: "client"` act on it. The other workers use `lostLeases`.
  */
 export const isSuspect = (state: JobState): boolean =>
   state.isTaken === true && (state.attempt > 1 || isUsedUp(takenState(state)));

@@ -71,7 +71,8 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): 
     valueBytes += value.byteLength;
     if (valueBytes > valueBytesMax) break;
     const before = hasJobOptions ? jobStateIn(row.value) : releasedStateIn(row.value);
-    if (last?.before !== before) last = { before, state: jobStateBytes(takenState(before)) };
+    if (last?.before !== before)
+      last = { before, state: jobStateBytes(takenState(before, step.hasJobTurns)) };
     const { state } = last;
     if (isUsedUp(before) || state.byteLength > valueBytesMax) {
       usedUp.push(tokenOfDueKey(queue, row.key));

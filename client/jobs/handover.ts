@@ -1,0 +1,136 @@
+/** A job between the response that hands it over and the program. It has not run, so it must keep its attempt. */
+
+import { jsonOf, notOfNode } from "../requests/reply.ts";
+import { jsonPost } from "../requests/request-parts.ts";
+import { bytesOfJson } from "../values/entry.ts";
+import { isOutage, KvError } from "../values/error.ts";
+import { elapsedMs, quietPause, thisMoment } from "../values/time.ts";
+import { renewedToken } from "./job-hold.ts";
+import { idInToken, occurrenceOf, queueOfPath, withKey } from "./job-port.ts";
+import type { HeldJob, TakingPort } from "./job-port.ts";
+
+const againMs = 200;
+
+/** Reads a job in an answer. */
+export function heldJobOf(json: unknown, terms: Pick<HeldJob, "path" | "ttlMs" | "from">): HeldJob {
+  const job = (json ?? {}) as Readonly<Record<string, unknown>>;
+  const { token, attempt, contentType, id, attemptsLeft, lostLeases } = job;
+  if (typeof token !== "string" || typeof attempt !== "number") throw notOfNode("unknown");
+  const type = typeof contentType === "string" ? contentType : undefined;
+  const { path, ttlMs, from } = terms;
+  const isSuspect = job["suspect"] === true;
+  return {
+    path,
+    token,
+    attempt,
+    id: typeof id === "string" ? id : undefined,
+    attemptsLeft: typeof attemptsLeft === "number" ? attemptsLeft : undefined,
+    wantsResult: job["wantsResult"] === true,
+    schedule: occurrenceOf(job["schedule"]),
+    isSuspect,
+    lostLeases: typeof lostLeases === "number" ? lostLeases : undefined,
+    ttlMs,
+    from,
+    value: bytesOfJson(job),
+    contentType: type,
+  };
+}
+
+/** Whether the lease has to be renewed before a program begins the job. */
+export const hasAged = ({ from, ttlMs }: HeldJob): boolean => elapsedMs(from) > ttlMs / 3;
+
+/** After a slow claim, the age of the lease is unknown. Resolves to undefined if another client has the job by now. */
+export async function withFreshLease(port: TakingPort, job: HeldJob): Promise<HeldJob | undefined> {
+  if (!hasAged(job)) return job;
+  const from = thisMoment();
+  const { renewalKey = port.newKey() } = job;
+  try {
+    const token = await renewedToken((call) => port.writeUncut(withKey(call, renewalKey)), job);
+    // A retry may get the token of a renewal that is long ago.
+    if (job.renewalKey !== undefined)
+      return await withFreshLease(port, { ...job, token, renewalKey: undefined });
+    return { ...job, token, from };
+  } catch (error) {
+    if (!KvError.is(error, "not_found")) return { ...job, renewalKey };
+    if (job.attemptsLeft === 0) await restoreFailed(port, job, job.id ?? idInToken(job.token));
+    else warnOfLoss(port, job);
+    return undefined;
+  }
+}
+
+type LeaseTerms = Pick<HeldJob, "path" | "ttlMs">;
+
+function warnOfLoss(port: TakingPort, { path, ttlMs }: LeaseTerms): void {
+  const what = `a job of ${queueOfPath(path)} was lost before this program could begin it`;
+  port.warn(`kv: ${what}, which has used up a try; use a \`ttl\` above ${ttlMs} ms`);
+}
+
+/** Moves a job back from the failed jobs, because the lease of its last attempt has ended before the job could begin. */
+export async function restoreFailed(
+  port: TakingPort,
+  terms: LeaseTerms,
+  id: string,
+): Promise<void> {
+  warnOfLoss(port, terms);
+  const call = withKey(jsonPost(`${terms.path}/retry`, { id }), port.newKey());
+  try {
+    await port.writeUncut(call);
+  } catch (error) {
+    if (isOutage(error))
+      persistent(port)
+        .writeUncut(call)
+        .catch(() => {});
+  }
+}
+
+/** A port whose writes outlast outages, until `signal` aborts. A program that has nothing else to do ends in a pause. */
+export const persistent = (port: TakingPort, signal: AbortSignal = port.closing): TakingPort => ({
+  ...port,
+  async writeUncut(write) {
+    const call = withKey(write, port.newKey());
+    for (;;) {
+      try {
+        return await port.writeUncut(call);
+      } catch (error) {
+        if (!isOutage(error)) throw error;
+        await quietPause(againMs, signal);
+        if (signal.aborted) throw error;
+      }
+    }
+  },
+});
+
+interface ReturnTerms {
+  readonly tried?: boolean;
+  readonly delay?: string;
+}
+
+/** Gives back a job that no program has seen. Resolves to false if this client may still have the job. */
+export const gaveBack = async (
+  port: TakingPort,
+  job: HeldJob,
+  terms: ReturnTerms = {},
+): Promise<boolean> => (await returnedToken(port, job, terms)) !== undefined;
+
+/** Gives a job back, and resolves to its new token. Null if the job is lost or has failed, undefined if this client may still have it. */
+export async function returnedToken(
+  port: TakingPort,
+  job: HeldJob,
+  terms: ReturnTerms,
+): Promise<string | null | undefined> {
+  const body = { tried: false, ...terms, ...(job.isSuspect === true && { suspect: true }) };
+  try {
+    const { token } = jsonOf(
+      await port.writeUncut(jsonPost(`${job.path}/${job.token}/back`, body)),
+    );
+    return typeof token === "string" ? token : null;
+  } catch (error) {
+    // Nodes of older versions know no suspects.
+    if (job.isSuspect === true && KvError.is(error, "bad_request"))
+      return returnedToken(port, { ...job, isSuspect: false }, terms);
+    if (!KvError.is(error, "conflict")) return undefined;
+    if (job.attemptsLeft === 0 && !body.tried && hasAged(job))
+      await restoreFailed(port, job, job.id ?? idInToken(job.token));
+    return null;
+  }
+}
