@@ -28,12 +28,14 @@ test("with each node asked once, a frozen node costs one turn, and its request g
 });
 
 test("with each node asked once, a frozen node does not keep a job from its taker", async () => {
-  const noJob = () => new Response('{"job":null}');
-  const { kv, asked } = fakeClient((each) => (isFirst(each) ? silent() : noJob()), {
+  const jobs = [{ token: "t", attempt: 1, value: "one" }];
+  const oneJob = () => Response.json({ isDue: true, jobs });
+  const { kv, asked } = fakeClient((each) => (isFirst(each) ? silent() : oneJob()), {
     ...once,
     timeout: "5s",
   });
-  assert.is(await kv.jobs("q").take(), undefined);
+  assert.is((await kv.jobs("q").take())?.text(), "one");
+  kv.close();
   const claims = asked.filter(({ method }) => method === "POST");
   assert.equal(
     claims.map(({ origin }) => origin),
