@@ -1,14 +1,16 @@
 /** The metrics `kv_jobs_*`, of the queues in all replicas of a node. */
 
-import { gauge, type Metric, type Sample } from "../../server/api/metrics/metrics.ts";
+import { counter, gauge, type Metric, type Sample } from "../../server/api/metrics/metrics.ts";
 import type { QueueFigures, ScrapedQueues } from "../../server/features/jobs/queue-monitor.ts";
 
-export function jobMetrics({ queues, ageMs }: ScrapedQueues): Metric[] {
+export function jobMetrics({ queues, ended, ageMs }: ScrapedQueues): Metric[] {
   const samples = (valueOf: (figures: QueueFigures) => number): Sample[] =>
     queues.map((figures) => {
       const { keyspace, queue } = figures;
       return { labels: { keyspace, queue }, value: valueOf(figures) };
     });
+  const totals = (end: "finished" | "failed"): Sample[] =>
+    ended.map(({ keyspace, queue, [end]: value }) => ({ labels: { keyspace, queue }, value }));
   return [
     gauge(
       "kv_jobs_due",
@@ -40,6 +42,8 @@ export function jobMetrics({ queues, ageMs }: ScrapedQueues): Metric[] {
       "1 if the queue is paused.",
       samples(({ paused }) => Number(paused)),
     ),
+    counter("kv_jobs_finished_total", "Jobs that workers have finished.", totals("finished")),
+    counter("kv_jobs_failures_total", "Jobs that have failed for good.", totals("failed")),
     gauge("kv_jobs_survey_age_seconds", "Age of the numbers of jobs.", Math.round(ageMs) / 1_000),
   ];
 }

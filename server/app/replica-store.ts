@@ -488,6 +488,10 @@ export class ReplicaStore implements Store, DenoBase {
     return this.#formed?.replica.logTime ?? { ms: 0, isRecent: false };
   }
 
+  get jobEnds(): Watches["jobEnds"] | undefined {
+    return this.#watches?.jobEnds;
+  }
+
   get hasJobSteps(): boolean {
     return this.#isActive("job-steps");
   }

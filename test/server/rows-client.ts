@@ -82,6 +82,7 @@ import type { SeriesPort } from "../../server/store/series.ts";
 import { transactionOf, type TransactionCommand } from "../../server/state/commands/transaction.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";
 import { MapRows } from "../../lab/state/map-rows.ts";
+import { JobEndTally } from "../../server/state/keys/job-ends.ts";
 
 const tooOld: Failure = {
   ok: false,
@@ -99,6 +100,7 @@ export class RowsClient implements DenoBase {
   hasJobSteps = true;
   knowsJobOptions = true;
   knowsJobTurns = true;
+  readonly jobEnds = new JobEndTally();
   #revision = 0;
   readonly #history = memoryHistory(this.#reader, () => ({
     revision: this.#revision,
@@ -112,6 +114,7 @@ export class RowsClient implements DenoBase {
       this.#watches?.changed(change);
     },
     touched: (row) => this.#history.recorder.touched(row),
+    jobEnded: (queue, end) => this.jobEnds.add(queue, end),
     flushing() {},
     applied() {},
     replaced() {},

@@ -153,7 +153,7 @@ interface MovedJob {
   readonly clocks: JobClocks;
 }
 
-/** Ends a job that has failed for good. Jobs in the queue of failed jobs have no limit of tries. */
+/** Ends a job that has failed for good. Jobs in the queue of failed jobs have no limit of tries. `queueOfFailure` recognizes the first three operations. */
 export function lastMoveOf(
   queue: string,
   { token, state, found, clocks }: MovedJob,

@@ -12,9 +12,11 @@
 import { within } from "../../base/delay.ts";
 import type { Clock, Timer } from "../../ports.ts";
 import { duePrefix, failedQueue } from "../../state/commands/job-rows.ts";
+import type { JobEndTally } from "../../state/keys/job-ends.ts";
 import type { JobReplica } from "../../store/job-surroundings.ts";
 import type { Store } from "../../store/store.ts";
 import { shardKeyOf } from "../../../client/values/shard-key.ts";
+import { EndedJobs, type EndedFigures } from "./ended-jobs.ts";
 import { local } from "./queue-lanes.ts";
 import { indexedQueues, isIndexed, requestedQueues } from "./queue-names.ts";
 import { statusOf, type QueueStatus } from "./queue-survey.ts";
@@ -23,7 +25,7 @@ export interface MonitoredReplica {
   readonly keyspace: string;
   /** Missing or 0 if the keyspace has no shards. */
   readonly shardDepth?: number | undefined;
-  readonly store: JobReplica & Pick<Store, "count">;
+  readonly store: JobReplica & Pick<Store, "count"> & { readonly jobEnds?: JobEndTally | undefined };
 }
 
 export interface QueueMonitorOptions {
@@ -43,6 +45,7 @@ export interface QueueFigures extends QueueNumbers {
 
 export interface ScrapedQueues {
   readonly queues: readonly QueueFigures[];
+  readonly ended: readonly EndedFigures[];
   /** The age of the oldest numbers. 0 without queues. */
   readonly ageMs: number;
 }
@@ -104,6 +107,7 @@ function ownerOf(name: string, depth = 0): string {
 export class QueueMonitor {
   readonly #options: QueueMonitorOptions;
   readonly #rounds = new Map<MonitoredReplica["store"], ReplicaRound>();
+  readonly #ended = new EndedJobs(namedQueuesMax);
   #state: "idle" | "running" | "stopped" = "idle";
   #timer: Timer | null = null;
   #scrapedMs = -Infinity;
@@ -133,7 +137,21 @@ export class QueueMonitor {
         ageMs = Math.max(ageMs, clock.monotonicMs() - round.startMs);
       }
     }
-    return { queues: [...series.values()], ageMs };
+    const queues = [...series.values()];
+    return { queues, ended: this.#countEnded(queues), ageMs };
+  }
+
+  #countEnded(queues: readonly QueueFigures[]): EndedFigures[] {
+    const nowMs = this.#scrapedMs;
+    for (const { keyspace, store } of this.#options.replicas()) {
+      for (const [queue, counts] of store.jobEnds?.drain() ?? [])
+        this.#ended.add({ keyspace, queue, ...counts }, nowMs);
+    }
+    // A counter begins at zero, so that its first increase is seen.
+    for (const { keyspace, queue } of queues)
+      this.#ended.add({ keyspace, queue, finished: 0, failed: 0 }, nowMs);
+    this.#ended.makeRoom(nowMs - emptyShownMs);
+    return this.#ended.figures;
   }
 
   stop(): void {

@@ -20,6 +20,7 @@ import { Watches, type Opened, type SharedByWatches, type WatchLimits } from "..
 import type { Watched } from "../watch/watch-index.ts";
 import type { WatchAnswer, WatchBatches, WatchOptions } from "../../store/watching.ts";
 import type { WatchEnd, Watcher } from "../watch/watcher.ts";
+import type { JobEnd } from "../../state/keys/job-ends.ts";
 
 function watchedOf(options: WatchOptions): Watched {
   const { key, prefix = "", start, end } = options;
@@ -83,6 +84,10 @@ class FollowedSink implements ChangeSink {
 
   touched(row: Row): void {
     this.#watches.touched(row);
+  }
+
+  jobEnded(queue: string, end: JobEnd): void {
+    this.#watches.jobEnded(queue, end);
   }
 
   flushing(): void {

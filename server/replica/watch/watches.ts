@@ -26,6 +26,7 @@ import { index, type Index } from "../../raft/entry.ts";
 import type { Row, RowRevisions } from "../../state/commands/row.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
 import type { ChangeSink, RowChanged } from "../../state/keys/changes.ts";
+import { JobEndTally, type JobEnd } from "../../state/keys/job-ends.ts";
 import { isInJobIndex } from "../../state/keys/job-index.ts";
 import { ResponseBudget } from "../../store/response-budget.ts";
 import { ChangeHistory } from "./change-history.ts";
@@ -107,6 +108,7 @@ export interface KeyFollower {
 export class Watches implements ChangeSink {
   readonly followers = new Set<KeyFollower>();
   readonly keys: KeyCount;
+  readonly jobEnds = new JobEndTally();
   readonly stored: HistoryStore | null;
   readonly #options: WatchesOptions;
   readonly #history: ChangeHistory;
@@ -301,6 +303,10 @@ export class Watches implements ChangeSink {
   touched(row: Row): void {
     this.stored?.touched(row);
     for (const each of this.followers) each.changed(row.key, row);
+  }
+
+  jobEnded(queue: string, end: JobEnd): void {
+    this.jobEnds.add(queue, end);
   }
 
   flushing(): void {

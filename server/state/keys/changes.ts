@@ -4,6 +4,7 @@ import type { Index } from "../../raft/entry.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import type { BeforeChange, NewRow, Rows, ScanOptions, MachineRows } from "./rows.ts";
+import type { JobEnd } from "./job-ends.ts";
 
 /** `expire`: the row was deleted because its deadline, or that of its lease, had passed. */
 export type ChangeType = "put" | "delete" | "expire";
@@ -35,6 +36,8 @@ export interface ChangeSink {
   changed(change: RowChanged): void;
   /** This row gets a new deadline. That is no change, because its value and its revision stay. */
   touched(row: Row): void;
+  /** The entry that is being applied has ended a job. */
+  jobEnded?(queue: string, end: JobEnd): void;
   /** The entry is applied completely. Also called for entries that changed no row. */
   applied(index: Index): void;
   /** A flush of the applied entries begins. After a crash, the node may start with this state. */
@@ -100,6 +103,10 @@ export class WatchedRows implements Rows {
     if (row === null) return;
     this.#sink.touched(row);
     this.#rows.touch(key, expiresMs);
+  }
+
+  jobEnded(queue: string, end: JobEnd): void {
+    this.#sink.jobEnded?.(queue, end);
   }
 
   get leased(): Rows["leased"] {

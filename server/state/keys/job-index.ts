@@ -16,6 +16,7 @@ import type { Row, RowRevisions } from "../commands/row.ts";
 import { HeldSchedules } from "./held-schedules.ts";
 import type { NewRow, Rows, ScanOptions } from "./rows.ts";
 import { takenIndexPrefix, TakenJobs } from "./taken-jobs.ts";
+import type { JobEnd } from "./job-ends.ts";
 
 /** The name of a queue follows, and then a NUL. */
 export const jobIndexPrefix = "\0job/";
@@ -108,6 +109,10 @@ export class IndexedJobs implements Rows {
 
   touch(key: string, expiresMs: number | undefined): void {
     this.#rows.touch(key, expiresMs);
+  }
+
+  jobEnded(queue: string, end: JobEnd): void {
+    this.#rows.jobEnded?.(queue, end);
   }
 
   get deadlines(): Rows["deadlines"] {

@@ -9,6 +9,7 @@ import type { Row, RowRevisions } from "../commands/row.ts";
 import type { DeadlinesReader } from "./deadlines.ts";
 import { compareKeys, type KeyRange } from "../commands/key-range.ts";
 import type { LeasedKeysReader } from "./leased-keys.ts";
+import type { JobEnd } from "./job-ends.ts";
 
 export interface ScanOptions {
   /** Begin with the greatest key. */
@@ -110,6 +111,8 @@ export interface Rows extends RowReader {
    * change.
    */
   touch(key: string, expiresMs: number | undefined): void;
+  /** Counts a job for the metrics. */
+  jobEnded?(queue: string, end: JobEnd): void;
   readonly deadlines: DeadlinesReader;
   readonly leased: LeasedKeysReader;
   /** Log time of the entry that is being applied. */
@@ -194,6 +197,7 @@ export function* mergeRows(
 export class Overlay implements Rows {
   readonly #base: Rows;
   readonly #changes = new Map<string, Row | null>();
+  #jobEnds: [queue: string, end: JobEnd][] | null = null;
   #newDeadlines = 0;
   #newLeased = 0;
 
@@ -239,6 +243,10 @@ export class Overlay implements Rows {
     this.#newDeadlines++;
   }
 
+  jobEnded(queue: string, end: JobEnd): void {
+    (this.#jobEnds ??= []).push([queue, end]);
+  }
+
   get timeMs(): number {
     return this.#base.timeMs;
   }
@@ -275,6 +283,7 @@ export class Overlay implements Rows {
 
   /** Applies the changes to the rows below. `revision` is the revision of the transaction. */
   applyChanges(revision: Index): void {
+    for (const [queue, end] of this.#jobEnds ?? []) this.#base.jobEnded?.(queue, end);
     for (const [key, row] of this.#changes) {
       if (row !== null && row.revision !== revision) {
         this.#base.touch(key, row.expiresMs);

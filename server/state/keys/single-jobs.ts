@@ -65,6 +65,7 @@ export function finishJob(
   rows.remove(row.key);
   rows.remove(jobValueKey(queue, id));
   const state = jobStateIn(row.value);
+  if (state.isTaken === true) rows.jobEnded?.(queue, "finished");
   const keptMs = keptMsOf(state);
   if (keptMs === 0 || state.isTaken !== true) return true;
   const done = { key: jobDoneKey(queue, id), value: row.value, contentType: json };

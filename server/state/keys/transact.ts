@@ -25,6 +25,7 @@ import {
   tooManyDeadlines,
   type Failed,
 } from "./lease-operations.ts";
+import { queueOfFailure } from "./job-ends.ts";
 import { nextJobs } from "./next-jobs.ts";
 import { Overlay, type RowReader, type Rows } from "./rows.ts";
 import { tokenToAdd } from "./reused-ids.ts";
@@ -55,6 +56,7 @@ export function transact(
   const { revision } = options;
   if (areInfallible(operations)) {
     const done = operations.map((operation) => write(rows, operation, revision));
+    countFailure(rows, operations);
     return { op: "transaction", succeeded, results: done, revision };
   }
   const overlay = needsOverlay(operations, options) ? new Overlay(rows) : null;
@@ -67,7 +69,13 @@ export function transact(
     results.push(result);
   }
   overlay?.applyChanges(revision);
+  countFailure(rows, operations);
   return { op: "transaction", succeeded, results, revision };
+}
+
+function countFailure(rows: Rows, operations: readonly TransactionOperation[]): void {
+  const queue = queueOfFailure(operations);
+  if (queue !== null) rows.jobEnded?.(queue, "failed");
 }
 
 /** Finishes jobs before others are added, so that a job can pass its id to its successor. Returns the results by position. */

@@ -193,4 +193,40 @@ test("the name of a queue is escaped in its label", async () => {
   assert.ok(text.includes(String.raw`kv_jobs_paused{keyspace="default",queue="a\"\\\nb"} 1`), text);
 });
 
+test("each job that finishes or fails counts once", async () => {
+  const scene = new Monitored();
+  const takeOne = async (options = {}) => {
+    await scene.add("mail", "a", options);
+    return String((await scene.take("mail"))?.["token"]);
+  };
+  const step = { finish: [await takeOne()], take: 0 };
+  for (let round = 0; round < 2; round++)
+    await scene.ok("POST", "mail/next", step, { "idempotency-key": "k" });
+  await scene.monitor.scrape();
+  const finish = { op: "finishJob", queue: "mail", token: await takeOne() };
+  const commit = (max: number) =>
+    scene.ask("POST", "/v1/txn", { then: [finish, { op: "incr", key: "n", max }] });
+  assert.equal([(await commit(0)).status, (await commit(1)).status], [409, 200]);
+  await scene.ok("DELETE", `mail/${await scene.add("mail", "cancelled")}`);
+  await scene.ok("POST", `mail/${await takeOne()}/back`, { delay: "1h" });
+  const intoKey = await takeOne({ id: "a", keysIfFailed: ["mail/lost"] });
+  await scene.ok("POST", `mail/${intoKey}/back`, { retry: false });
+  await scene.fail("mail");
+  await scene.ok("POST", "mail/retry", {});
+  const { ended } = await scene.monitor.scrape();
+  assert.equal(ended, [{ keyspace: "default", queue: "mail", finished: 2, failed: 2 }]);
+});
+
+test("the counters of many queues have a limited number of series", async () => {
+  const scene = new Monitored();
+  for (const round of [1, 2]) {
+    for (let at = 0; at < 150; at++) scene.store.jobEnds.add(`${round}-${at}`, "finished");
+    const { ended } = await scene.monitor.scrape();
+    const total = ended.reduce((sum, { finished }) => sum + finished, 0);
+    assert.equal([ended.length, total], [namedQueuesMax + 1, round * 150]);
+  }
+  await scene.pass(2 * emptyShownMs, emptyShownMs);
+  assert.equal((await scene.monitor.scrape()).ended, []);
+});
+
 test.run();
