@@ -303,6 +303,7 @@ export class Client {
     this.#jobPort = this.#newJobPort(sharesRequests);
     const keysPort: KeyCallsPort = {
       ...port,
+      keyspace: this.#keyspace,
       hasIdempotencyKeys: connections.idempotencyKeys,
       timeoutMs,
       sharesRequests,
@@ -648,6 +649,7 @@ export class Client {
         this.#locks.repeat({ ...call, signal, isUncut: true, isExclusive: this.#eachNodeOnce }),
       request: this.#port.request,
       txn: () => this.txn(),
+      keyspace: this.#keyspace,
       read: (path) => this.request({ method: "GET", path }),
       wait: (call, signal) => this.#sender.read({ ...call, isWaiting: true }, { signal }),
       warn: this.#warn,

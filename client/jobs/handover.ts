@@ -25,6 +25,8 @@ export function heldJobOf(json: unknown, terms: Pick<HeldJob, "path" | "ttlMs" |
     attempt,
     id: typeof id === "string" ? id : undefined,
     attemptsLeft: typeof attemptsLeft === "number" ? attemptsLeft : undefined,
+    error: typeof job["error"] === "string" ? job["error"] : undefined,
+    errorDetail: typeof job["errorDetail"] === "string" ? job["errorDetail"] : undefined,
     wantsResult: job["wantsResult"] === true,
     schedule: occurrenceOf(job["schedule"]),
     isSuspect,

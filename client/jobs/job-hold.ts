@@ -14,10 +14,15 @@ import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonPost } from "../requests/request-parts.ts";
 import { CallEffect } from "../values/call-effect.ts";
 import { KvError, type KvErrorFields } from "../values/error.ts";
+import { elapsedMs, thisMoment, type Moment } from "../values/time.ts";
+import { sendReason } from "./failure-reason.ts";
 import { withKey, type HeldJob, type JobPort } from "./job-port.ts";
+import { UnmetCommit } from "./unmet-commit.ts";
 
 /** Sends a request about the job with this token. */
 export type JobStep<T = unknown> = (token: string) => Promise<T>;
+
+export const cancelledText = "the job was cancelled or deleted while it ran";
 
 const nothing = (): void => {};
 const settled = Promise.resolve();
@@ -29,10 +34,14 @@ const notHeld = (why: string, fields?: KvErrorFields): KvError =>
   });
 
 /** The error of the node names the operation that finishes the job, which the caller has not written. */
-export function explainLoss(error: unknown): never {
+export function explainLoss(error: unknown, keyspace: string, ofCommit = keyspace): never {
   if (!KvError.is(error, "conflict") || !/\btoken$/.test(error.field ?? "")) throw error;
   const { status, outcome } = error;
-  throw notHeld("its lease has ended, or it was deleted", { status, outcome, cause: error });
+  const fields = { status, outcome, cause: error };
+  if (ofCommit === keyspace)
+    throw notHeld("it was cancelled, its lease has ended, or it was deleted", fields);
+  const detail = `the job is in the keyspace ${keyspace}, but the transaction is for the keyspace ${ofCommit}; use \`txn()\` of the client that has taken the job`;
+  throw new KvError("conflict", detail, fields);
 }
 
 /** The step that gives a job back. `reasons` has the fields that nodes before 1.1.0 reject, so these nodes get only `terms`. */
@@ -42,7 +51,7 @@ export function givingBack({ port, held }: JobHold, terms: object, reasons?: obj
     const send = (body: object) =>
       effect.of(port.write(jsonPost(`${held.path}/${token}/back`, body)));
     try {
-      return await send({ ...terms, ...reasons });
+      return await sendReason(send, { ...terms, ...reasons });
     } catch (error) {
       if (reasons === undefined || !KvError.is(error, "bad_request")) throw error;
     }
@@ -56,7 +65,11 @@ export function givingBack({ port, held }: JobHold, terms: object, reasons?: obj
 export class JobHold {
   readonly port: JobPort;
   readonly held: HeldJob;
+  readonly unmet = new UnmetCommit();
   readonly #lease: Lease;
+  /** A moment at which the lease of the token had its whole time. */
+  #from: Moment;
+  #isCancelled = false;
   /** Aborts when the handler has exceeded its `timeout`. */
   readonly #timeout: AbortSignal | undefined;
   #signal: AbortSignal | undefined;
@@ -73,6 +86,7 @@ export class JobHold {
   constructor(port: JobPort, held: HeldJob, timeout?: AbortSignal) {
     this.port = port;
     this.held = held;
+    this.#from = held.from;
     this.#timeout = timeout;
     this.#token = held.token;
     this.#renewalKey = held.renewalKey;
@@ -82,8 +96,9 @@ export class JobHold {
       ttlMs: held.ttlMs,
       from: held.from,
       closing: port.closing,
-      renew: () => this.#inTurn(() => this.#renew()),
+      renew: () => this.#inTurn(() => this.#follow(this.#renew())),
       end: () => settled,
+      whyGone: () => (this.#isCancelled ? cancelledText : undefined),
     });
   }
 
@@ -95,6 +110,16 @@ export class JobHold {
 
   get isOver(): boolean {
     return this.#isOver;
+  }
+
+  /** Whether a renewal has found the job cancelled. */
+  get isCancelled(): boolean {
+    return this.#isCancelled;
+  }
+
+  /** A lease never ends early. So if this is true and no job has the token, the job was cancelled or deleted. */
+  get hasLease(): boolean {
+    return this.#verdict === null && this.#renewalKey === undefined && elapsedMs(this.#from) < this.held.ttlMs;
   }
 
   /** The last call of `tryToEnd`, until it has settled. */
@@ -143,6 +168,18 @@ export class JobHold {
       throw error;
     } finally {
       if (this.#verdict !== null) this.drop();
+    }
+  }
+
+  /** Notes what the outcome of a renewal tells about the lease. */
+  async #follow(renewal: Promise<void>): Promise<void> {
+    const from = thisMoment();
+    try {
+      await renewal;
+      if (!this.#isOver) this.#from = from;
+    } catch (error) {
+      if (KvError.is(error, "not_found")) this.#isCancelled ||= this.hasLease;
+      throw error;
     }
   }
 

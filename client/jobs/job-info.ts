@@ -9,6 +9,7 @@ import { badArgument, KvError } from "../values/error.ts";
 import { pauseMsOf, type Duration } from "../values/time.ts";
 import { setDecoded, type JobCodecs, type StoredJson } from "./job-codecs.ts";
 import { occurrenceOf, type JobOccurrence } from "./job-port.ts";
+import { withNewerMembers } from "./newer-members.ts";
 import type { JsonFields, QueueRequests } from "./queue-requests.ts";
 
 const listedStates = ["due", "delayed", "taken", "failed"] as const;
@@ -28,6 +29,8 @@ export interface JobInfo<T = Uint8Array, R = unknown> {
   readonly dueInMs?: number;
   /** The reason why the last attempt has failed. */
   readonly error?: string;
+  /** The code, the causes and the first stack frames of `error`. It is not enumerable. */
+  readonly errorDetail?: string;
   /** When the job has failed. */
   readonly endedAt?: Date;
   readonly schedule?: JobOccurrence;
@@ -80,7 +83,8 @@ function infoOf(json: JobInfoJson, codecs: JobCodecs): JobInfo<unknown> {
   if ((json.value ?? json.valueBase64) !== undefined)
     codecs.setValue(info, bytesOfJson(json), () => id);
   if (result !== undefined) setDecoded(info, "result", () => codecs.resultOf(result, id));
-  return info;
+  const { errorDetail } = json;
+  return errorDetail === undefined ? info : withNewerMembers(info, { errorDetail });
 }
 
 export async function fetchJob(

@@ -29,6 +29,7 @@ export interface JobPort {
   readonly request: RequestPort["request"];
   /** Starts an empty transaction. */
   readonly txn: () => PreparableCommit<CommitVerdict>;
+  readonly keyspace: string;
   readonly read: (path: string) => Promise<Reply>;
   /** Sends a read that the node holds for at most `holdMs`. */
   readonly wait: (
@@ -73,6 +74,9 @@ export interface HeldJob {
   /** Undefined if the node does not tell it. The token has the id then. */
   readonly id?: string | undefined;
   readonly attemptsLeft?: number | undefined;
+  /** Set in a queue of failed jobs. */
+  readonly error?: string | undefined;
+  readonly errorDetail?: string | undefined;
   /** Whether the nodes keep a result of the job. */
   readonly wantsResult?: boolean;
   readonly schedule?: JobOccurrence | undefined;

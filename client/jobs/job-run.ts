@@ -3,17 +3,19 @@
  *
  *   the handler returns               finish, with the returned value if the job keeps a result
  *   it throws, or its result is bad   give back, with the error as the reason
+ *   the nodes reject its result       give back for the time of a lease, with the rejection as the reason
  *   it exceeds `timeout`              give back and abort `job.signal`. The handler may go on, but can no longer end the job
  *   the value cannot be decoded       fail without calling the handler, because another attempt would get the same value
  */
 
 import { currentContext } from "../values/call-context.ts";
-import { errorWith, KvError } from "../values/error.ts";
+import { errorWith, isOutage, KvError } from "../values/error.ts";
+import { attempt } from "../values/read-back.ts";
 import { after } from "../values/time.ts";
-import { reasonText } from "./failure-reason.ts";
+import { reasonOf } from "./failure-reason.ts";
 import type { JobBatches, JobPlace } from "./job-batches.ts";
 import { asErrorOfResult, type JobCodecs } from "./job-codecs.ts";
-import { givingBack, JobHold } from "./job-hold.ts";
+import { cancelledText, givingBack, JobHold } from "./job-hold.ts";
 import type { HeldJob, JobPort } from "./job-port.ts";
 import { Job } from "./job.ts";
 
@@ -33,6 +35,9 @@ export interface JobRunOptions {
 }
 
 const timedOut = Symbol("timed out");
+
+/** The workers that have warned of an unmet commit. */
+const warned = new WeakSet<JobRunOptions>();
 
 export class JobRun {
   readonly #options: JobRunOptions;
@@ -81,6 +86,7 @@ export class JobRun {
     }
     if (result === timedOut) return this.#endAfterTimeout();
     if (hold.isOver) return;
+    if (hold.unmet.isUnnoticed) this.#warnOfUnmetCommit();
     if (result !== undefined && hold.held.wantsResult === true) return this.#finishWith(result);
     try {
       await hold.end((token) => batches.finish(hold.held, token, place));
@@ -101,6 +107,15 @@ export class JobRun {
     // If the handler has not awaited a `commit` that fails, the job must not count as done.
     if (this.#hold.trying !== null) await this.#hold.trying;
     return result;
+  }
+
+  #warnOfUnmetCommit(): void {
+    if (warned.has(this.#options)) return;
+    warned.add(this.#options);
+    const { port, queue } = this.#options;
+    port.warn(
+      `kv: the job ${this.#job.id} of ${queue} is finished without the writes of its \`commit\`, because a condition was not met; check \`succeeded\`, and commit again or throw`,
+    );
   }
 
   /** The race also handles a rejection of the handler that comes after the timeout. */
@@ -129,20 +144,37 @@ export class JobRun {
     } catch (error) {
       const isOfResult = KvError.is(error, "bad_request", "too_large") && !this.#hold.isOver;
       if (isOfResult) return this.#endAfter(asErrorOfResult(error));
-      this.#hold.drop();
       this.#reportLost(error, notFinished);
+      const isHeld = KvError.is(error) && error.code !== "conflict" && !this.#hold.isOver;
+      if (isHeld && !isOutage(error)) await this.#storeRejection(error);
+      this.#hold.drop();
     }
+  }
+
+  /** The job waits as long as a lease lasts, because short pauses would use up its attempts before there is space again. */
+  async #storeRejection({ message }: KvError): Promise<void> {
+    const hold = this.#hold;
+    const reason = reasonOf(`the handler has returned, but its result was rejected: ${message}`);
+    // If this fails too, the job returns after its lease, which `onLost` has reported.
+    await hold.end(givingBack(hold, { delay: `${hold.held.ttlMs}ms` }, reason)).catch(() => {});
+  }
+
+  /** Whether the handler has only obeyed `job.signal` of a cancelled job. */
+  #isOfCancellation(error: unknown): boolean {
+    if (!this.#hold.isCancelled) return false;
+    const reason: unknown = this.#hold.signal.reason;
+    return error === reason || attempt(() => (error as Error).cause)?.value === reason;
   }
 
   /** Reports an error of the attempt, and gives the job back with it. */
   async #endAfter(error: unknown, terms: { readonly retry?: false } = {}): Promise<void> {
-    this.#options.onError(error, this.#job);
+    if (!this.#isOfCancellation(error)) this.#options.onError(error, this.#job);
     if (this.#hold.isOver) return;
     await this.#giveBack(error, terms);
   }
 
   async #giveBack(reason: unknown, terms: { readonly retry?: false } = {}): Promise<void> {
-    const send = givingBack(this.#hold, {}, { error: reasonText(reason), ...terms });
+    const send = givingBack(this.#hold, {}, { ...reasonOf(reason), ...terms });
     try {
       await this.#hold.end(send);
     } catch (lost) {
@@ -154,6 +186,9 @@ export class JobRun {
     const { reason } = this.#hold.signal as { readonly reason: unknown };
     const isLeaseLost = KvError.is(reason) && reason !== this.#timeout?.signal.reason;
     const explained = (cause: KvError): KvError => {
+      const isGone = cause.code === "conflict" && cause.outcome === "not_applied";
+      if (this.#hold.isCancelled || (isGone && this.#hold.hasLease))
+        return errorWith(cause, { message: cancelledText });
       const { message } = isLeaseLost ? reason : cause;
       return errorWith(cause, { message: `the job could not be ${what}: ${message}` });
     };

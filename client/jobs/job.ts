@@ -1,6 +1,11 @@
 /** A job that this client has taken. The client renews its lease until the job is finished or given back. */
 
-import { prepareCommit, type CommitVerdict, type PreparableCommit } from "../keys/transaction.ts";
+import {
+  keyspaceOfCommit,
+  prepareCommit,
+  type CommitVerdict,
+  type PreparableCommit,
+} from "../keys/transaction.ts";
 import { explainOlderNodes } from "../requests/older-nodes.ts";
 import { checkOptions } from "../requests/option-names.ts";
 import type { CallOptions } from "../requests/options.ts";
@@ -8,7 +13,7 @@ import { jsonPost, pauseJson } from "../requests/request-parts.ts";
 import { strictTextOf, textOf } from "../values/bytes.ts";
 import { badArgument, decoded } from "../values/error.ts";
 import type { Duration } from "../values/time.ts";
-import { reasonText } from "./failure-reason.ts";
+import { reasonOf, sendReason } from "./failure-reason.ts";
 import type { JobCodecs } from "./job-codecs.ts";
 import { explainLoss, givingBack, type JobHold, type JobStep } from "./job-hold.ts";
 import { idInToken, queueOfPath, type JobOccurrence } from "./job-port.ts";
@@ -79,9 +84,27 @@ export class Job<T = Uint8Array, R = unknown> {
     assignOwn(this, "schedule", own);
   }
 
+  /** Why the job has failed. Undefined unless it was taken from a queue of failed jobs. */
+  get error(): string | undefined {
+    return this.#hold.held.error;
+  }
+
+  set error(own: string | undefined) {
+    assignOwn(this, "error", own);
+  }
+
+  /** The code, the causes and the first stack frames of `error`. */
+  get errorDetail(): string | undefined {
+    return this.#hold.held.errorDetail;
+  }
+
+  set errorDetail(own: string | undefined) {
+    assignOwn(this, "errorDetail", own);
+  }
+
   /**
-   * Aborts when the job is lost, because no node has renewed its lease in time, or because its handler has exceeded the
-   * `timeout` of `work`. Another client may have the job then.
+   * Aborts when the job is cancelled or lost. It is lost if no node has renewed its lease in time, or if its handler has exceeded
+   * the `timeout` of `work`. Another client may have the job then.
    */
   get signal(): AbortSignal {
     return this.#hold.signal;
@@ -89,6 +112,7 @@ export class Job<T = Uint8Array, R = unknown> {
 
   /** `finish` or `giveBack` was called, or another call has ended the job or may have. */
   get isOver(): boolean {
+    this.#hold.unmet.isUnnoticed = false;
     return this.#hold.isOver;
   }
 
@@ -115,6 +139,7 @@ export class Job<T = Uint8Array, R = unknown> {
   /**
    * Commits a transaction of `txn()`, and finishes the job together with the operations of `do`. So these count once, however
    * often the job runs. If a condition is not met, the operations of `otherwise` are executed, and this client still has the job.
+   * `work` finishes that job when the handler returns, so check `succeeded`.
    *
    * Rejects with `conflict` and writes nothing if the job is lost. After the outcome `unknown`, this client no longer has the
    * job: the job is finished and the transaction is executed, or the job returns after its lease.
@@ -135,9 +160,15 @@ export class Job<T = Uint8Array, R = unknown> {
     const isKept = result !== undefined && held.wantsResult === true;
     const queue = queueOfPath(held.path);
     const finish = { op: "finishJob", queue, ...(isKept && this.#codecs.resultJson(result)) };
+    const explain = (error: unknown) =>
+      explainLoss(error, port.keyspace, transaction[keyspaceOfCommit]);
     return this.#hold.tryToEnd(
-      (token) => send(signal ? { signal } : {}, { ...finish, token }).catch(explainLoss),
-      ({ succeeded }) => succeeded,
+      (token) => send(signal ? { signal } : {}, { ...finish, token }).catch(explain),
+      (done) => {
+        const { succeeded } = done;
+        this.#hold.unmet.observe(done);
+        return succeeded;
+      },
     );
   }
 
@@ -150,16 +181,18 @@ export class Job<T = Uint8Array, R = unknown> {
       ...(delay !== undefined && { delay: pauseJson(delay, "delay") }),
       ...(tried === false && { tried }),
     };
-    const reasons = error === undefined ? undefined : { error: reasonText(error) };
+    const reasons = error === undefined ? undefined : reasonOf(error);
     return this.#hold.end(givingBack(this.#hold, body, reasons));
   }
 
   /** Makes the job fail now, without its other attempts. `reason` is a text or an error. The nodes keep its first 1 KiB. */
   async fail(reason: unknown = "the worker has called `fail`"): Promise<void> {
     const { port, held } = this.#hold;
-    const body = { error: reasonText(reason), retry: false };
+    const body = { ...reasonOf(reason), retry: false };
     const send: JobStep = (token) =>
-      port.write(jsonPost(`${held.path}/${token}/back`, body)).catch(explainOlderNodes("job.fail"));
+      sendReason((sent) => port.write(jsonPost(`${held.path}/${token}/back`, sent)), body).catch(
+        explainOlderNodes("job.fail"),
+      );
     await this.#hold.tryToEnd(send, () => true);
   }
 }

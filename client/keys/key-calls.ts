@@ -73,7 +73,10 @@ import type { RequestPort } from "../requests/port.ts";
 const keysAtOnceMax = 128;
 
 export type KeyCallsPort = RequestPort &
-  Omit<TogetherPort, "read"> & { readonly startWait: (key: string) => WaitStart };
+  Omit<TogetherPort, "read"> & {
+    readonly keyspace: string;
+    readonly startWait: (key: string) => WaitStart;
+  };
 
 type ReadOptions = GetOptions & Partial<WaitOptions>;
 
@@ -274,7 +277,7 @@ export class KeyCalls {
         const options = optionsAtCall(checkOptions(method, given, warn));
         return this.#commit(json, options, partsOfTxn);
       },
-      { ...view, operation },
+      { ...view, operation, keyspace: this.#port.keyspace },
     );
   }
 

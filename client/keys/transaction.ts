@@ -135,6 +135,8 @@ export interface TransactionView<V, E> {
   readonly condition: (condition: Condition<V>) => Condition;
   readonly operation: (operation: Operation<V>) => Operation;
   readonly entry: (entry: Entry) => E;
+  /** The name of the keyspace, for errors. */
+  readonly keyspace?: string;
 }
 
 export const plainView: TransactionView<Value, Entry> = {
@@ -160,10 +162,13 @@ export interface TransactionJson {
 /** Names the method that `job.commit` uses. It is the same in all copies of this library that a program has. */
 export const prepareCommit: unique symbol = Symbol.for("kv.prepareCommit");
 
+export const keyspaceOfCommit: unique symbol = Symbol.for("kv.keyspaceOfCommit");
+
 export type CommitVerdict = Pick<TransactionResult, "succeeded">;
 
 /** A transaction whose `commit` resolves to `Done`. */
 export interface PreparableCommit<Done> {
+  readonly [keyspaceOfCommit]?: string | undefined;
   /**
    * Copies the transaction as it is now. The returned function commits the copy. `last` is the JSON of one more operation
    * of `do`, which gets no result.
@@ -233,6 +238,10 @@ export class Transaction<
    */
   async commit(options: WriteCallOptions = {}): Promise<Committed<Then, Else, Conditional, E>> {
     return this[prepareCommit]()(options);
+  }
+
+  get [keyspaceOfCommit](): string | undefined {
+    return this.#view.keyspace;
   }
 
   [prepareCommit](): (

@@ -19,6 +19,8 @@ export interface LeaseOptions {
   readonly from: Moment;
   /** Rejects with `not_found` if the lease has ended. */
   readonly renew: (signal: AbortSignal) => Promise<unknown>;
+  /** The reason if `renew` has rejected with `not_found`. Default: the lease has expired or was revoked. */
+  readonly whyGone?: () => string | undefined;
   /** Ends the lease on the nodes. */
   readonly end: () => Promise<unknown>;
   /** Aborts when the client is closed. The lease is lost then, because the client cannot renew it. */
@@ -104,7 +106,7 @@ export class Lease {
 
   async #renew(): Promise<void> {
     const { signal } = (this.#renewal = new AbortController());
-    const { renew } = this.#options;
+    const { renew, whyGone } = this.#options;
     while (!signal.aborted) {
       const began = thisMoment();
       try {
@@ -112,7 +114,8 @@ export class Lease {
         this.#from = began;
         break;
       } catch (error) {
-        if (KvError.is(error, "not_found")) this.#lose("it has expired or was revoked");
+        if (KvError.is(error, "not_found"))
+          this.#lose(whyGone?.() ?? "it has expired or was revoked");
         if (KvError.is(error, "no_keyspace")) this.#lose("its keyspace was deleted", error.code);
         // A program that has nothing else to do can end here.
         await quietPause(againMs, signal);

@@ -55,6 +55,9 @@ export interface TakenJob {
   readonly id?: string | undefined;
   /** The number of further tries. Missing if there is no limit. */
   readonly attemptsLeft?: number | undefined;
+  /** Set in a queue of failed jobs. */
+  readonly error?: string | undefined;
+  readonly errorDetail?: string | undefined;
   readonly wantsResult?: true | undefined;
   readonly schedule?: JobSchedule | undefined;
   /** The job may have killed its earlier takers. */

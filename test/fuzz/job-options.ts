@@ -42,6 +42,7 @@ const stateFields = [
   "keysIfFailed",
   "id",
   "error",
+  "errorDetail",
   "keepIdMs",
   "keepResultMs",
   "schedule",
@@ -107,7 +108,7 @@ class Requests {
   }
 
   #job(): object {
-    const rare = this.#some(4, { at: dates, keepId: [0, "1s"] });
+    const rare = this.#some(4, { at: dates, keepId: [0, "1s"], idUntil: ["taken", "ended"] });
     return { ...this.#content(), id: this.#mostly(ids), ...rare };
   }
 

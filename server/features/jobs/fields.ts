@@ -80,6 +80,8 @@ export const takenJob = v.object({
     "If true, `finishJob` in a transaction stores the result.",
   ),
   schedule: v.optional(jobSchedule),
+  error: optionalField(v.string(), "In a queue of failed jobs: why the job has failed."),
+  errorDetail: optionalField(v.string(), "The causes and the place of `error`."),
 });
 
 export const takenJobJson = ({
@@ -92,6 +94,8 @@ export const takenJobJson = ({
   attemptsLeft,
   wantsResult,
   schedule,
+  error,
+  errorDetail,
 }: TakenJob) => ({
   token,
   attempt,
@@ -103,4 +107,6 @@ export const takenJobJson = ({
   wantsResult,
   schedule,
   lostLeases,
+  error,
+  errorDetail,
 });

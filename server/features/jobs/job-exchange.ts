@@ -27,6 +27,7 @@ import type { Failure, Result } from "../../store/failure.ts";
 import { clocksOf } from "../../store/job-surroundings.ts";
 import type { JobWrite, TakenJob } from "../../store/jobs.ts";
 import { idOfJob } from "../../store/new-jobs.ts";
+import { reasonIn } from "./job-info.ts";
 import {
   ListedClaims,
   type AskedJobs,
@@ -201,5 +202,6 @@ const takenJobOf = (token: string, state: JobState, value: Row): TakenJob => ({
   attemptsLeft: state.retryMs && Math.max(0, state.retryMs.length + 1 - state.attempt),
   wantsResult: state.keepResultMs ? true : undefined,
   schedule: scheduleIn(state),
+  ...(state.failure && reasonIn(state, state.failure.hasLeaseEnded)),
   value,
 });

@@ -38,6 +38,7 @@ export const jobInfo = namedObject("JobInfo", {
     "The time until the job is due, or until its lease ends. Negative if it has been due for some time.",
   ),
   error: optionalField(v.string(), "The last error."),
+  errorDetail: optionalField(v.string(), "The causes and the place of `error`."),
   endedAtMs: optionalField(natural, "The wall time at which the job has failed."),
   schedule: v.optional(jobSchedule),
   ...contentProperties,
@@ -51,6 +52,10 @@ export const jobInfo = namedObject("JobInfo", {
 export type JobInfo = ValueOf<typeof jobInfo>;
 
 const leaseEnded = "the lease has ended, because the worker has died, hung or lost its connection";
+
+/** The stored error is from an earlier attempt if the lease of the last attempt has ended. */
+export const reasonIn = ({ error, errorDetail }: JobState, hasLeaseEnded: boolean) =>
+  hasLeaseEnded ? { error: leaseEnded, errorDetail: undefined } : { error, errorDetail };
 
 export const contentJson = ({ value, contentType }: Pick<Row, "value" | "contentType">) => ({
   ...valueJson(value),
@@ -70,13 +75,13 @@ function keepsResult(job: StoredJob, state: JobState): boolean | undefined {
 /** `idInKeys` is the id of the job, unless its state has another one. */
 export function infoOf(job: StoredJob, idInKeys: string, clocks: JobClocks): JobInfo {
   const state = jobStateIn(job.state.value);
-  const { failure, error } = state;
+  const { failure } = state;
   const common = {
     id: state.id ?? idInKeys,
     state: "finished",
     attempts: state.attempt,
     priority: 0,
-    error,
+    ...reasonIn(state, false),
     schedule: scheduleIn(state),
     keepsResult: keepsResult(job, state),
     ...(job.place === "done"
@@ -90,13 +95,13 @@ export function infoOf(job: StoredJob, idInKeys: string, clocks: JobClocks): Job
     const priority = priorityOf(parts.lane);
     const shown = {
       state: stateInQueue(state, dueInMs),
-      error: hasLeaseEnded ? leaseEnded : error,
+      ...reasonIn(state, hasLeaseEnded),
     };
     return { ...common, ...shown, priority, dueInMs };
   }
   // Older versions have stored nothing about a failure.
   if (failure === undefined) return job.place === "done" ? common : { ...common, state: "failed" };
   const { attempts, priority, atMs, hasLeaseEnded } = failure;
-  const ending = { error: hasLeaseEnded ? leaseEnded : error, endedAtMs: atMs };
+  const ending = { ...reasonIn(state, hasLeaseEnded), endedAtMs: atMs };
   return { ...common, state: "failed", attempts, priority, ...ending };
 }

@@ -88,6 +88,7 @@ interface GivingBack {
   /** The job fails for good, even if it has tries left. */
   readonly isFinal?: boolean;
   readonly error?: string | undefined;
+  readonly errorDetail?: string | undefined;
   readonly once: JobWrite;
 }
 
@@ -232,11 +233,19 @@ export class JobQueues {
   async giveBack(
     queue: string,
     token: string,
-    { delayMs, wasTried = true, isSuspect = false, isFinal = false, error, once }: GivingBack,
+    {
+      delayMs,
+      wasTried = true,
+      isSuspect = false,
+      isFinal = false,
+      error,
+      errorDetail,
+      once,
+    }: GivingBack,
   ): Promise<MovedAnswer> {
     const stored = await this.#stateOf(queue, token);
     if ("ok" in stored) return stored;
-    const state = error === undefined ? stored : { ...stored, error };
+    const state = error === undefined ? stored : { ...stored, error, errorDetail };
     const move = (to: string, next: JobState): Promise<MovedAnswer> => {
       const marked: JobState = isSuspect ? suspectState(next, wasTried) : next;
       return this.#moved(queue, moveOf(queue, { from: token, to, state: marked }), once);

@@ -80,6 +80,7 @@ export const jobFacts = (job: JobInfo) => ({
   priority: job.priority === 0 ? "" : String(job.priority),
   schedule: job.schedule === undefined ? "" : renderKey(job.schedule.name),
   error: renderLine(job.error ?? ""),
+  detail: renderLine(job.errorDetail?.replaceAll("\n", "; ") ?? ""),
   value: contentText(job),
   result: contentText(job.result),
 });

@@ -110,12 +110,18 @@ export const giveJobBack = operation({
         `Why the try has failed. The first ${errorBytesMax} bytes are kept.`,
       ),
       retry: documented(v.nullish(booleanField), "If false, the job fails for good now."),
+      errorDetail: optionalField(
+        errorField,
+        `The causes and the place of \`error\`. The first ${errorBytesMax} bytes are kept.`,
+      ),
     },
     isOptional: true,
   },
   answer: writtenKind("The new token, or `null` if the job has failed.", movedJob),
   errors: lost,
-  async run(_, { queue, token, delay, tried, suspect, error, retry }, call) {
+  async run(_, { queue, token, delay, tried, suspect, error, errorDetail, retry }, call) {
+    if (errorDetail !== undefined && error === undefined)
+      return badRequest("`errorDetail` describes an error; give `error` too", "errorDetail");
     if (retry === false && (delay !== undefined || tried === false))
       return badRequest(
         "`retry` is false, so the job is not tried again; leave out `delay` and `tried`",
@@ -127,6 +133,7 @@ export const giveJobBack = operation({
       isSuspect: suspect === true,
       isFinal: retry === false,
       error,
+      errorDetail,
       once: call.once,
     });
   },

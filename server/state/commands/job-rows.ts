@@ -52,6 +52,8 @@ export interface JobState {
   readonly id?: string | undefined;
   /** The last error that a taker has reported. */
   readonly error?: string | undefined;
+  /** The code, the causes and the first stack frames of `error`. Without the feature `job-turns`, the next take drops it. */
+  readonly errorDetail?: string | undefined;
   /** The id stays taken for this time after the end of the job. */
   readonly keepIdMs?: number | undefined;
   /** The result is kept for this time. */

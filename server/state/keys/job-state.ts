@@ -67,6 +67,7 @@ function parsedState(bytes: Uint8Array): JobState {
     ...state,
     id: textOf(fields["id"]),
     error: textOf(fields["error"]),
+    errorDetail: textOf(fields["errorDetail"]),
     keepIdMs: countOf(fields["keepIdMs"], ttlMsMax),
     keepResultMs: countOf(fields["keepResultMs"], ttlMsMax),
     schedule: textOf(fields["schedule"]),
@@ -97,6 +98,7 @@ export const takenState = (state: JobState, hasJobTurns = false): JobState => ({
   ...state,
   attempt: state.attempt + 1,
   isTaken: true,
+  errorDetail: hasJobTurns ? state.errorDetail : undefined,
   lostLeases: hasJobTurns ? lostLeasesOf(state) : undefined,
 });
 
