@@ -21,6 +21,8 @@ export type JobValue = Pick<JsonEntry, "value" | "valueBase64">;
 
 export interface ListedJob extends JobValue {
   readonly id: string;
+  /** Set if other jobs may have the same `id`. */
+  readonly uniqueId?: string;
   readonly attempts: number;
   readonly priority: number;
   /** The time until it is due, or until its lease ends. Negative if that has passed. Missing for a failed job. */

@@ -170,14 +170,14 @@ function oneQueue({ query, signal }: OpenView, name: string): View {
   );
   const [parts, gate] = [new LiveParts(signal), h("p.warn", { hidden: true })];
 
-  const buttons = ({ id }: ListedJob): HTMLElement => {
+  const buttons = ({ id, uniqueId = id }: ListedJob): HTMLElement => {
     const subject = `job ${keyText(id)}`;
     const retry = async () =>
-      (await retryJob(name, id, signal)) && `Job ${keyText(id)} is due again.`;
+      (await retryJob(name, uniqueId, signal)) && `Job ${keyText(id)} is due again.`;
     const remove = async () => {
       const text = "It will not be done. This cannot be undone.";
       if (!(await confirmed({ title: `Delete ${subject}?`, text, action: "Delete" }))) return null;
-      return (await deleteJob(name, id, signal)) && `Deleted ${subject}.`;
+      return (await deleteJob(name, uniqueId, signal)) && `Deleted ${subject}.`;
     };
     return h(
       "span",

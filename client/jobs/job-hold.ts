@@ -119,7 +119,11 @@ export class JobHold {
 
   /** A lease never ends early. So if this is true and no job has the token, the job was cancelled or deleted. */
   get hasLease(): boolean {
-    return this.#verdict === null && this.#renewalKey === undefined && elapsedMs(this.#from) < this.held.ttlMs;
+    return (
+      this.#verdict === null &&
+      this.#renewalKey === undefined &&
+      elapsedMs(this.#from) < this.held.ttlMs
+    );
   }
 
   /** The last call of `tryToEnd`, until it has settled. */

@@ -21,6 +21,8 @@ export type JobState = ListedJobState | "finished";
 /** A job as it was when it was read. `T` is the type of the value, and `R` is the type of the result. */
 export interface JobInfo<T = Uint8Array, R = unknown> {
   readonly id: string;
+  /** Set if the job has `idUntil`. Other jobs may have its `id`, so pass this id to `cancel` or `retryFailed` to name only this job. */
+  readonly uniqueId?: string;
   readonly state: JobState;
   /** The number of attempts that have begun. */
   readonly attempts: number;
@@ -74,6 +76,7 @@ function infoOf(json: JobInfoJson, codecs: JobCodecs): JobInfo<unknown> {
     state,
     attempts,
     priority,
+    ...(json.uniqueId !== undefined && { uniqueId: json.uniqueId }),
     ...(dueInMs !== undefined && { dueInMs }),
     ...(error !== undefined && { error }),
     ...(endedAtMs !== undefined && { endedAt: new Date(endedAtMs) }),

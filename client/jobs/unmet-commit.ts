@@ -17,7 +17,8 @@ export class UnmetCommit {
         this.isUnnoticed = false;
         return plain[name];
       };
-      Object.defineProperty(done, name, { get, set: (own) => assignOwn(done, name, own) });
+      const set = (own: unknown): void => assignOwn(done, name, own);
+      Object.defineProperty(done, name, { get, set });
     }
     // Without this, `console.log` would show getters in place of the values.
     const inspect = Symbol.for("nodejs.util.inspect.custom");

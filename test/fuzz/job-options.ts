@@ -163,6 +163,10 @@ class Requests {
       () => ["POST", "q/next", { finish: tape.once(2) ? [token] : [], take: 3 }],
       () => ["POST", `q/${token}/back`, this.#some(2, back)],
       () => [tape.pick(["GET", "GET", "DELETE"]), `q/job?id=${id()}`],
+      () => [
+        "DELETE",
+        `q/job?id=${id()}&${tape.pick(["running", "finished"])}=${this.#query([true])}`,
+      ],
       () => ["GET", `q/list?state=${this.#query(states)}&limit=${this.#query([1, 9])}&${after()}`],
       () => ["GET", tape.once(2) ? "q/status" : `q/schedules?${after()}`],
       () => ["POST", "q/retry", this.#some(3, { id: ids, before: [0, 2_000_000] })],

@@ -42,6 +42,16 @@ story("adds during the run add one more job, which has its own result", async ({
   assert.equal([await awaited, await jobs.result("sync"), await first.result()], [2, 2, 1]);
 });
 
+story("`uniqueId` names one of the jobs of an id", async ({ kv }) => {
+  const jobs = kv.jobs("q");
+  await jobs.add("old", untilEnded);
+  await (await taken(jobs)).fail();
+  await jobs.add("new", untilEnded);
+  for await (const { id, uniqueId } of jobs.list("failed")) await jobs.cancel(uniqueId ?? id);
+  const { due, failed } = await jobs.status();
+  assert.equal([due, failed], [1, 0]);
+});
+
 story("one transaction adds one job of an id", async ({ kv }) => {
   const addition = { op: "addJob", queue: "q", value: "", ...untilTaken } as const;
   for (let round = 0; round < 3; round++) {

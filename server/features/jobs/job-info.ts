@@ -11,6 +11,7 @@ import {
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
 import { jobStateIn, keptMsOf, scheduleIn } from "../../state/keys/job-state.ts";
+import { reusedIdIn } from "../../state/keys/reused-ids.ts";
 import {
   documented,
   namedObject,
@@ -30,6 +31,10 @@ export const contentProperties = { ...valueProperties, contentType: v.optional(v
 
 export const jobInfo = namedObject("JobInfo", {
   id: v.string(),
+  uniqueId: optionalField(
+    v.string(),
+    "Set if the job has `idUntil`. As `id` of a request, it names only this job.",
+  ),
   state: v.picklist([...listedStates, "finished"]),
   attempts: documented(natural, "The number of times that the job was taken."),
   priority: v.number(),
@@ -78,6 +83,7 @@ export function infoOf(job: StoredJob, idInKeys: string, clocks: JobClocks): Job
   const { failure } = state;
   const common = {
     id: state.id ?? idInKeys,
+    uniqueId: state.id && (reusedIdIn(job.state.key) ?? undefined),
     state: "finished",
     attempts: state.attempt,
     priority: 0,

@@ -75,6 +75,7 @@ export function factsReply(
 
 export const jobFacts = (job: JobInfo) => ({
   id: renderKey(job.id),
+  unique: job.uniqueId ?? "",
   state: stateText(job),
   tries: String(job.attempts),
   priority: job.priority === 0 ? "" : String(job.priority),

@@ -25,7 +25,8 @@ export interface MonitoredReplica {
   readonly keyspace: string;
   /** Missing or 0 if the keyspace has no shards. */
   readonly shardDepth?: number | undefined;
-  readonly store: JobReplica & Pick<Store, "count"> & { readonly jobEnds?: JobEndTally | undefined };
+  readonly store: JobReplica &
+    Pick<Store, "count"> & { readonly jobEnds?: JobEndTally | undefined };
 }
 
 export interface QueueMonitorOptions {

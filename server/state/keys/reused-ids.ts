@@ -42,7 +42,7 @@ export const rangesOfStem = (queue: string, id: string): KeyRange[] =>
       )
     : [];
 
-/** The id in the key of a value, a result or a row of the index. Null if the key is not of a job with `idUntil`. */
+/** The id in the key of a state, a value, a result or a row of the index. Null if the key is not of a job with `idUntil`. */
 export function reusedIdIn(key: string): string | null {
   const id = key.replace(/\.(?:done|result)$/, "").slice(-idLength);
   return idForm.test(id) ? id : null;
