@@ -12,10 +12,13 @@ import { isFullDisk, writeFully, type DiskFile } from "../disk/disk.ts";
 const longWriteBytes = 128 << 10;
 
 /**
- * Space after the last record that is kept for elections. Commands never use it. A new leader answers reads
+ * Space after the last record that is kept for elections. A new leader answers reads
  * only after an entry of its own term is committed (Raft thesis, section 6.4). After a restart on a full
  * disk, that entry has no other space. An empty entry takes about 40 bytes, so this is enough for hundreds
  * of elections.
+ *
+ * A follower can store that entry only after the commands that it has missed. So commands that arrive with
+ * the entry may use half of the space. Other commands never use it.
  */
 const electionBytes = 16 << 10;
 
@@ -42,19 +45,24 @@ export class GrowingFile {
   }
 
   /**
-   * Writes records at `offset`, the end of the last record. If `hasCommands` is true, the space for
+   * Writes records at `offset`, the end of the last record. If `keepsRoom` is true, the space for
    * elections stays free. If this throws, the file may have any length.
    */
   append(
     file: DiskFile,
-    { offset, data, hasCommands }: { offset: number; data: Uint8Array; hasCommands: boolean },
+    { offset, data, keepsRoom }: { offset: number; data: Uint8Array; keepsRoom: boolean },
   ): void {
     const end = offset + data.byteLength;
-    const needed = hasCommands ? end + this.keptBytes : end;
+    const needed = keepsRoom ? end + this.keptBytes : end;
     if (data.byteLength < longWriteBytes) this.#extend(file, needed);
     writeFully(file, offset, data);
     this.bytes = Math.max(this.bytes, end);
     this.#fill(file, needed);
+  }
+
+  /** Whether records up to `end` leave half of the space for elections. */
+  canSpare(end: number): boolean {
+    return end + this.keptBytes / 2 <= this.bytes;
   }
 
   /** Writes the zeros for elections after `offset`, if the disk has space. */

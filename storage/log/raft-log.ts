@@ -211,19 +211,10 @@ export class RaftLog implements LogReader {
     assert(first >= this.firstIndex && first <= this.#lastIndex + 1, "an append leaves no gap");
     if (first <= this.#lastIndex || this.#isRotating) this.#assertReplaceable();
     return this.#breakOnError(() => {
-      let kept = this.#lastIndex;
-      try {
-        if (first <= kept) this.#truncate(first);
-        kept = index(first - 1);
-        for (let start = 0; start < entries.length;) start = this.#writeRun(entries, start);
-      } catch (error) {
-        if (!isFullDisk(error)) throw error;
-        // This syncs too. Otherwise the rejected entries could be found and replicated after a crash.
-        this.#verifyBefore(index(kept + 1));
-        this.#removeFrom(index(kept + 1));
-        return "full";
-      }
-      return "written";
+      const outcome = this.#write(entries, false);
+      return outcome === "full" && this.#fitsElection(entries)
+        ? this.#write(entries, true)
+        : outcome;
     });
   }
 
@@ -468,11 +459,38 @@ export class RaftLog implements LogReader {
     }
   }
 
+  /** If `isElection` is true, commands may use the space for elections too. */
+  #write(entries: readonly LogEntry[], isElection: boolean): "written" | "full" {
+    const first = must(entries[0], "an append has entries").index;
+    let kept = this.#lastIndex;
+    try {
+      if (first <= kept) this.#truncate(first);
+      kept = index(first - 1);
+      for (let start = 0; start < entries.length;)
+        start = this.#writeRun(entries, start, isElection);
+    } catch (error) {
+      if (!isFullDisk(error)) throw error;
+      // This syncs too. Otherwise the rejected entries could be found and replicated after a crash.
+      this.#verifyBefore(index(kept + 1));
+      this.#removeFrom(index(kept + 1));
+      return "full";
+    }
+    return "written";
+  }
+
+  /** Whether the entries continue the log, include the first entry of a leader, and are small enough for the space for elections. */
+  #fitsElection(entries: readonly LogEntry[]): boolean {
+    if (entries[0]?.index !== this.#lastIndex + 1) return false;
+    if (!entries.some(({ kind }) => kind === "noop")) return false;
+    const bytes = entries.reduce((sum, { data }) => sum + recordBytes(data.byteLength), 0);
+    return this.#growing.canSpare(this.#end + bytes);
+  }
+
   /**
    * Writes the entries from `start` on that fit into the last segment. Returns the position of the next
    * entry.
    */
-  #writeRun(entries: readonly LogEntry[], start: number): number {
+  #writeRun(entries: readonly LogEntry[], start: number, isElection: boolean): number {
     // A background sync begins the next segment without blocking, so the segment may grow until then.
     const slack = this.#usesBackground ? 2 : 1;
     const segmentBytes = slack * this.#segmentSize.segmentBytes;
@@ -489,7 +507,7 @@ export class RaftLog implements LogReader {
       // Only a command begins a new segment. On a full disk there is no space for one, and a new leader
       // must still write its first entry.
       const isFull = isLong || own.offsets.length + end - start >= segmentEntries;
-      if (kind === "command" && isFull && !this.#isSyncing) break;
+      if (kind === "command" && isFull && !this.#isSyncing && !isElection) break;
       bytes += size;
     }
     if (end === start) {
@@ -498,8 +516,8 @@ export class RaftLog implements LogReader {
     }
     const run = start === 0 && end === entries.length ? entries : entries.slice(start, end);
     const { table, data } = this.#encode(run, bytes);
-    const hasCommands = run.some(({ kind }) => kind === "command");
-    this.#growing.append(this.#activeFile, { offset, data, hasCommands });
+    const keepsRoom = !isElection && run.some(({ kind }) => kind === "command");
+    this.#growing.append(this.#activeFile, { offset, data, keepsRoom });
     for (let i = 0; i < run.length; i++) {
       const entry = must(run[i], "the entry exists");
       own.offsets.push(must(table.offsets[i], "each record has an offset"));

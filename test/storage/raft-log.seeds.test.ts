@@ -424,6 +424,27 @@ test("a full disk has room for the entries of new leaders, after refused command
   }
 });
 
+test("on a full disk, missed commands may use half of the room for elections, also in a full segment", () => {
+  for (const segmentBytes of [100_000, 1 << 20]) {
+    const sizes = { segmentBytes, preallocateBytes: 4 << 10 };
+    const { disk, log } = created(sizes);
+    const noop = (at: number): LogEntry => ({
+      ...entry(at, { data: new Uint8Array(0) }),
+      kind: "noop",
+    });
+    const missed = (at: number): LogEntry => entry(at, { data: new Uint8Array(1_500).fill(3) });
+    log.append([entry(1, { data: new Uint8Array(200_000).fill(3) })]);
+    log.sync();
+    disk.capacityBytes = disk.usedBytes;
+    assert.is(log.append([missed(2)]), "full");
+    assert.is(log.append([missed(2), noop(3)]), "written");
+    assert.is(log.append([missed(4), noop(5)]), "full");
+    assert.is(log.append([noop(4)]), "written");
+    log.sync();
+    assert.equal(all(opened(disk, sizes)).slice(1), [missed(2), noop(3), noop(4)]);
+  }
+});
+
 test("a full disk leaves the log as it was, and it goes on when there is room", () => {
   const { disk, log } = created(small);
   fill(log, 10);

@@ -483,6 +483,34 @@ test("all disks full: reads are answered after each restart, nothing is lost, an
   );
 });
 
+/** Fills the disks of `poor`, and writes until their logs have rejected a command. */
+function missCommand(nodes: SimulatedNodes, leader: NodeId, poor: readonly NodeId[]): void {
+  for (const id of poor) fill(nodes, id, 0);
+  const stableOf = (id: NodeId): number => nodes.replica(id).info.stableLogIndex;
+  for (let count = 0; poor.some((id) => stableOf(id) === stableOf(leader)); count++) {
+    assert.ok(count < 100, "a log rejects a command");
+    nodes.put(leader, "b", "2");
+    nodes.time.run(10);
+  }
+}
+
+for (const count of [1, 2]) {
+  test(`all disks full, and ${count} of 3 logs lack a small command: every node reads after a restart`, () => {
+    const { nodes, leader } = started({ diskReserveBytes: 0 });
+    missCommand(nodes, leader, nodes.ids.filter((id) => id !== leader).slice(0, count));
+    // Only the node with the longest log campaigns.
+    nodes.onMessage = (from, _, { type }) => (type === "preVote" && from !== leader ? "lost" : 1);
+    for (const id of nodes.ids) {
+      nodes.crash(id);
+      fill(nodes, id, 0);
+    }
+    for (const id of nodes.ids) nodes.start(id);
+    nodes.time.run(5 * defaultLimits.electionTimeoutMs);
+    for (const id of nodes.ids) assert.is(read(nodes, id, "a"), "1", `node ${id}`);
+    assertAlive(nodes);
+  });
+}
+
 test("room that is kept lets a delete pass on a disk that others have filled", () => {
   const { nodes, leader } = started({ diskReserveBytes: 4_096 });
   nodes.time.run(reportMs);
