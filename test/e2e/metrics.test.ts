@@ -42,6 +42,7 @@ async function metricsOf(node: ClusterNode): Promise<Map<string, number>> {
 scenario("the figures are those of the node's status", async () => {
   const leader = await cluster().leader();
   await leader.mustPut("k", "v");
+  await cluster().assertSameState();
   for (const node of cluster().nodes) {
     const { status, metrics } = await until("a moment without news", electionMs, async () => {
       const before = await node.status();
@@ -155,8 +156,15 @@ scenario("the dashboard and the alert rules name only metrics of a node", async 
 
 scenario("writes and syncs are timed", async () => {
   const node = cluster().node(2);
+  const syncs = async (): Promise<number> =>
+    (await metricsOf(node)).get("kv_log_sync_duration_seconds_count") ?? 0;
   const before = await metricsOf(node);
-  for (let turn = 0; turn < 5; turn++) await node.mustPut("timed", String(turn));
+  for (let turn = 0; turn < 5; turn++) {
+    const count = await syncs();
+    await node.mustPut("timed", String(turn));
+    // The other nodes may commit a write first. One sync of this node could then cover two writes.
+    await until("the node has synced", electionMs, async () => (await syncs()) > count);
+  }
   const after = await metricsOf(node);
   const grown = (name: string): number => (after.get(name) ?? 0) - (before.get(name) ?? 0);
   assert.is(grown("kv_raft_commit_duration_seconds_count"), 5);
