@@ -10,7 +10,7 @@ import { type ReceivedAnswer, askPort, type HttpQuestion } from "./http.ts";
 import { freePorts } from "./ports.ts";
 import { type Ending, type Input, KvProcess } from "./process.ts";
 import type { Scope } from "./scope.ts";
-import { until } from "./wait.ts";
+import { suspectedCauses, until } from "./wait.ts";
 
 /** `GET /v1/status`, as far as the tests look at it. */
 interface Status {
@@ -68,6 +68,9 @@ export const kvPath = (key: string): string => `/v1/kv/${encodeURIComponent(key)
 export const memberSpecOf = ({ id, raftPort, httpPort }: ClusterNode): string =>
   `${id}=127.0.0.1:${raftPort}/127.0.0.1:${httpPort}`;
 
+const summaryOf = ({ nodeId, term, leaderId, appliedIndex }: Status): string =>
+  `node ${nodeId}: term ${term}, leader ${leaderId}, applied ${appliedIndex}`;
+
 export class ClusterNode {
   readonly id: number;
   readonly httpPort: number;
@@ -108,6 +111,9 @@ export class ClusterNode {
     this.raftPort = options.raftPort;
     this.raftListenPort = options.raftListenPort;
     this.form = options.form;
+    const cause = (): string | null => this.#process?.ownEnding ?? null;
+    suspectedCauses.add(cause);
+    scope.onEnd(() => void suspectedCauses.delete(cause));
   }
 
   /** The last process of this node. */
@@ -343,9 +349,11 @@ export class Cluster {
         ({ leaderId, term }) => leaderId === first?.leaderId && term === first.term,
       );
       const leaderId = first?.leaderId ?? null;
-      if (!agree || leaderId === null) return null;
+      if (!agree || leaderId === null) throw new Error(states.map(summaryOf).join("; "));
       const ready = await Promise.all(this.nodes.map((node) => node.isReady()));
-      return ready.every(Boolean) ? this.node(leaderId) : null;
+      if (ready.every(Boolean)) return this.node(leaderId);
+      const lines = states.map((each, at) => summaryOf(each) + (ready[at] ? "" : ", not ready"));
+      throw new Error(lines.join("; "));
     });
   }
 

@@ -82,6 +82,7 @@ export class KvProcess {
   readonly #input: Input;
   /** It was started to print a new secret, or has a prompt at which a test may do so. */
   readonly #makesSecrets: boolean;
+  #wasToldToEnd = false;
 
   constructor(scope: Scope, options: KvProcessOptions) {
     this.name = options.name;
@@ -130,6 +131,13 @@ export class KvProcess {
     return this.ending === null;
   }
 
+  /** Says how the process has ended. Null if it runs, or if the test has sent it a signal to end. */
+  get ownEnding(): string | null {
+    if (this.ending === null || this.#wasToldToEnd) return null;
+    const how = this.ending.signal ?? `code ${this.ending.code}`;
+    return `${this.name} has ended by itself (${how}): ${this.errorLines.at(-1) ?? "no message"}`;
+  }
+
   /** Lines on standard error that are not empty. */
   get errorLines(): string[] {
     return this.stderr.split("\n").filter((line) => line.trim() !== "");
@@ -149,7 +157,9 @@ export class KvProcess {
   }
 
   signal(name: NodeJS.Signals): void {
-    if (this.isRunning) process.kill(this.pid, name);
+    if (!this.isRunning) return;
+    this.#wasToldToEnd ||= ["SIGINT", "SIGTERM", "SIGKILL"].includes(name);
+    process.kill(this.pid, name);
   }
 
   /** Waits for `pattern` in what comes on standard output after the first `from` characters. */
@@ -170,7 +180,7 @@ export class KvProcess {
   async kill(): Promise<void> {
     if (!this.isRunning) return;
     try {
-      process.kill(this.pid, "SIGKILL");
+      this.signal("SIGKILL");
     } catch {
       // It has just ended by itself, or never begun.
     }

@@ -22,6 +22,15 @@ type Truthy<T> = Exclude<T, false | null | undefined | 0 | "">;
 const isAssertion = (error: unknown): boolean =>
   error instanceof Error && error.name.startsWith("Assertion");
 
+/** Each function returns a likely cause of a missed deadline, or null. CI shows only the first lines of a failure. */
+export const suspectedCauses = new Set<() => string | null>();
+
+function missedDeadline(message: string): Error {
+  const causes = [...suspectedCauses].flatMap((cause) => cause() ?? []);
+  const [first, ...rest] = message.split("\n");
+  return withTimeOfMiss(new Error([[first, ...causes].join("; "), ...rest].join("\n")));
+}
+
 export function pauseFor(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
@@ -53,7 +62,7 @@ export async function until<T>(
       // After a stall of the machine, the harness repeats a file that has only missed a deadline, but never a failed assertion.
       const verdict = isAssertion(last) ? "still wrong after" : "not within";
       const message = `${verdict} ${patience * within} ms: ${what} (last seen: ${seen})`;
-      throw withTimeOfMiss(new Error(message));
+      throw missedDeadline(message);
     }
     await pauseFor(pauseAfter(now - lookStart, now - start));
   }
@@ -74,7 +83,7 @@ export async function inTime<T>(what: string, within: number, promise: Promise<T
   let timer: ReturnType<typeof setTimeout> | undefined;
   const late = new Promise<never>((_, reject) => {
     const message = `not within ${withinMs} ms: ${what}`;
-    timer = setTimeout(() => reject(withTimeOfMiss(new Error(message))), withinMs);
+    timer = setTimeout(() => reject(missedDeadline(message)), withinMs);
   });
   try {
     return await Promise.race([promise, late]);
