@@ -7,7 +7,14 @@ import { machineIn, machineNumbers, type MachineNumber } from "./commands/comman
 import type { ExpireCommand, Query } from "./commands/command.ts";
 import { expiresMsOf, storedDate, type NewDeadline } from "./commands/dates.ts";
 import { denoPrefix, type DenoWriteCommand } from "./commands/deno-write.ts";
-import { dueKey, duePrefix, jobOfKey, partsOfToken, valueKeyOfJob } from "./commands/job-rows.ts";
+import {
+  dueKey,
+  jobOfKey,
+  jobValueKey,
+  partsOfToken,
+  rangesOfLane,
+  valueKeyOfJob,
+} from "./commands/job-rows.ts";
 import { prefixRange } from "./commands/key-range.ts";
 import {
   rangeRowsMax,
@@ -73,6 +80,16 @@ function rangeNeed(range: RangeNeed["range"], limit: number, use: RangeNeed["use
 
 /** A row with a number. */
 const smallRow: PlannedRow = { valueBytes: 20 };
+
+/** The value of a job and its row in the index are sorted by the id, so they may be far from the rows of the next job. */
+function needsOfTakenJob(key: string): KeyNeed[] {
+  const job = jobOfKey(key);
+  if (job === null) return [];
+  return [
+    { kind: "key", key: jobValueKey(job.queue, job.id), use: "read" },
+    { kind: "key", key: indexKeyOf(job.queue, job.id), use: smallRow },
+  ];
+}
 
 class NeedList {
   readonly needs: Need[] = [];
@@ -177,7 +194,7 @@ class NeedList {
       case "nextJobs": {
         const { queue, finish, take } = operation;
         for (const token of finish) this.#finishedJob(queue, token);
-        if (take > 0) this.needs.push(rangeNeed(prefixRange(duePrefix(queue)), take, "delete"));
+        if (take > 0) this.#dueJobs(queue, take);
         return;
       }
       case "putJob": {
@@ -195,6 +212,13 @@ class NeedList {
       default:
         return unreachable(operation);
     }
+  }
+
+  /** The first due jobs of the empty lane, and the first jobs with a priority or a date. */
+  #dueJobs(queue: string, count: number): void {
+    const { due } = rangesOfLane(queue, "", { logMs: this.#timeMs, wallMs: 0 });
+    for (const range of [due, prefixRange(dueKey(queue, "_r"))])
+      this.needs.push({ ...rangeNeed(range, count, "delete"), related: needsOfTakenJob });
   }
 
   #finishedJob(queue: string, token: string): void {

@@ -148,7 +148,7 @@ export class NeedWalk {
       this.#touchBoth("kv_lease", [lease, key], 0);
   }
 
-  #range({ range, limit, use, reverse, bytesMax }: RangeNeed): void {
+  #range({ range, limit, use, reverse, bytesMax, related }: RangeNeed): void {
     const hasRowids = this.#state.rootOf(keyIndex) !== 0;
     const [from, to] = [[columnOfKey(range.start)], [columnOfKey(range.end)]];
     // The leaves at the ends of a deleted range are balanced with their neighbours, like a leaf that overflows.
@@ -159,7 +159,13 @@ export class NeedWalk {
       limit: limit + extraScanRows,
       reverse,
       bytesMax,
-      found: use === "count" ? null : (key, rowid) => this.#row(key, hasRowids ? rowid : key, use),
+      found:
+        use === "count"
+          ? null
+          : (key, rowid) => {
+              this.#row(key, hasRowids ? rowid : key, use);
+              for (const need of related?.(keyOfColumn(key)) ?? []) this.add(need);
+            },
     });
   }
 

@@ -11,6 +11,7 @@ import type { Command, Query } from "../../server/state/commands/command.ts";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
 import type { Need } from "../../server/state/keys/prefetch.ts";
 import { needsOfCommand, needsOfQuery } from "../../server/state/needs.ts";
+import { firstTokenOf, putJobInTurn } from "../../server/store/new-jobs.ts";
 import type { WalkedState } from "../../storage/prefetch/need-walk.ts";
 import { pointerMapOf } from "../../storage/prefetch/tree-page.ts";
 import type { RowTable } from "../../storage/rows/row-table.ts";
@@ -35,14 +36,20 @@ const request = (nth: number): Command => ({
   command: { op: "delete", key: "missing" },
 });
 
-test.before(() =>
+function storeFile(fill: (scene: Scene) => void): void {
   withScene((scene) => {
-    fillScattered(scene, 3_000);
-    for (let nth = 0; nth < 500; nth++) scene.do(request(nth));
+    fill(scene);
     scene.store.close();
     file = readFileSync(scene.path);
     state = walkedState(scene.path);
     scene.store = openedStore(scene.path);
+  });
+}
+
+test.before(() =>
+  storeFile((scene) => {
+    fillScattered(scene, 3_000);
+    for (let nth = 0; nth < 500; nth++) scene.do(request(nth));
   }),
 );
 
@@ -143,5 +150,44 @@ test("a row is found in a table without rowids", () =>
 
 test("a read of a page that was not fetched fails", () =>
   withOnly([], 0, (scene) => assert.throws(() => scene.get(scatteredKey(1_234)))));
+
+for (const priority of [0, 5]) {
+  test(`a take of jobs with ids and priority ${priority} reads only fetched pages`, () => {
+    const before = { file, state };
+    storeFile((scene) => {
+      scene.bringIntoForce(["twin-indexes", "job-steps", "job-options", "job-turns"]);
+      const plain = {
+        value: new Uint8Array(500),
+        contentType: null,
+        delayMs: 0,
+        retryMs: [],
+        keysIfFailed: [],
+      };
+      for (let nth = 0; nth < 2_000; nth++) {
+        const job = { ...plain, options: { id: `order:${nth}`, priority } };
+        scene.do(
+          transactionOf([], putJobInTurn("q", firstTokenOf(job, 0, { next: () => "" }), job)),
+        );
+      }
+      scene.store.sync();
+    });
+    const take = transactionOf([], {
+      op: "nextJobs",
+      queue: "q",
+      finish: [],
+      take: 10,
+      leaseMs: 1,
+    });
+    try {
+      withOnly(needsOfCommand(take, 2_500), 150, (scene) => {
+        const done = scene.do(take, 2_500);
+        const [step] = done.op === "transaction" ? done.results : [];
+        assert.is(step?.op === "nextJobs" && step.taken.length, 10);
+      });
+    } finally {
+      ({ file, state } = before);
+    }
+  });
+}
 
 test.run();

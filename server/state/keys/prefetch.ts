@@ -38,6 +38,8 @@ export interface RangeNeed {
   readonly reverse?: boolean;
   /** The caller stops after about this many bytes of values. */
   readonly bytesMax?: number;
+  /** The other rows that the caller needs for a key of the range. */
+  readonly related?: (key: string) => readonly KeyNeed[];
 }
 
 export type Need =
