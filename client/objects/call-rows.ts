@@ -20,6 +20,7 @@
  */
 
 import type { AnyOperation, Condition, Operation, Transaction } from "../keys/transaction.ts";
+import type { AddOptions } from "../requests/new-job.ts";
 import type { CallOptions } from "../requests/options.ts";
 import type { Entry } from "../values/entry.ts";
 import { objectIn } from "../values/error.ts";
@@ -38,15 +39,18 @@ export interface CallPlace {
   readonly name: string;
 }
 
-export type CallTarget =
-  | { readonly kind: string; readonly id: string }
-  | {
-      readonly queue: string;
-      /** JSON. */
-      readonly value: string;
-      readonly delayMs: number;
-      readonly retryMs?: readonly number[];
-    };
+export type CallTarget = { readonly kind: string; readonly id: string } | JobTarget;
+
+export interface JobTarget {
+  readonly queue: string;
+  /** JSON. */
+  readonly value: string;
+  /** With `options`, it is `delayForOlderNodes`. */
+  readonly delayMs: number | string;
+  readonly retryMs?: readonly number[];
+  /** All options, if the job has more than a delay and pauses. */
+  readonly options?: AddOptions;
+}
 
 export interface StoredCall {
   /** Milliseconds since 1970: the time of the next try, or of the failure. */

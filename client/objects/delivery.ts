@@ -40,6 +40,7 @@ import {
 } from "./call-rows.ts";
 import type { Kind } from "./kind.ts";
 import { idProblem } from "./object-id.ts";
+import { additionOfTarget } from "./outgoing-jobs.ts";
 
 const [open, done] = ['"open"', '"done"'];
 const contentType = "application/json";
@@ -49,11 +50,16 @@ const openTtl = "1h";
 const rejections = ["bad_request", "cross_shard", "key_too_long", "too_large"] as const;
 const nameForm = /^[0-9a-f]{32}$/;
 
+/** Runs step 3 of a job when the job is next. `write` resolves to null if the receipt has changed. */
+export type JobArrival = (write: () => Promise<number | null>) => Promise<number | null>;
+const atOnce: JobArrival = (write) => write();
+
 /** Rejects if a shard is not available. The call is not lost then, and a later try continues its delivery. */
 export async function deliverOutgoing(
   kv: PlanClient,
   kind: Pick<Kind, "name" | "sendsTo">,
   place: CallPlace,
+  jobArrival: JobArrival = atOnce,
 ): Promise<Fired> {
   const { call, isDelayed } = await recordAt(kv, place);
   if (call === null || call.isFailed) return { is: "gone" };
@@ -70,7 +76,8 @@ export async function deliverOutgoing(
     return { is: "lacking", call, lack: `${receiver} is not in the sendsTo of ${kind.name}` };
   }
   try {
-    const { isRemoved } = await deliver(kv, call, { to, writes: arrivalWrites(call, to) });
+    const arrive = "queue" in to ? jobArrival : atOnce;
+    const { isRemoved } = await deliver(kv, call, { to, arrive, writes: arrivalWrites(call, to) });
     return { is: isRemoved ? "done" : "gone" };
   } catch (error) {
     if (!KvError.is(error, ...rejections)) throw error;
@@ -104,6 +111,7 @@ interface Delivery {
   readonly to: CallTarget;
   /** The writes of step 3 besides the receipt. */
   readonly writes: readonly AnyOperation<string>[];
+  readonly arrive?: JobArrival;
   readonly options?: CallOptions;
   readonly effect?: CallEffect;
 }
@@ -112,7 +120,7 @@ interface Delivery {
 async function deliver(
   kv: PlanClient,
   first: PendingCall,
-  { to, writes, options = {}, effect = new CallEffect() }: Delivery,
+  { to, writes, arrive = atOnce, options = {}, effect = new CallEffect() }: Delivery,
 ): Promise<{ hasWritten: boolean; isRemoved: boolean }> {
   const commit = (plan: CallPlan) => effect.of(commitPlan(kv, plan, options));
   let hasWritten = false;
@@ -127,7 +135,7 @@ async function deliver(
       when: [{ key, revision: receipt.revision }],
       do: [{ op: "put", key, value: done, contentType }, ...writes],
     };
-    if (!receipt.isDone && (await commit(arrival)) === null) continue;
+    if (!receipt.isDone && (await arrive(() => commit(arrival))) === null) continue;
     hasWritten ||= !receipt.isDone;
     const delivered: StoredCall = { ...call, isDelivered: true };
     const revision: number | null = await commit(replacingCall(call, delivered));
@@ -173,10 +181,7 @@ const receiptKey = (to: CallTarget, name: string): string =>
   `${"queue" in to ? `${to.queue}/` : recordPrefix(to.kind, to.id)}receipt/${name}`;
 
 function arrivalWrites(call: PendingCall, to: CallTarget): AnyOperation<string>[] {
-  if ("queue" in to) {
-    const { queue, value, delayMs: delay, retryMs: retry } = to;
-    return [{ op: "addJob", queue, value, contentType, delay, ...(retry && { retry }) }];
-  }
+  if ("queue" in to) return [additionOfTarget(to)];
   const { at, method, args, name, isUnchecked } = call;
   const place = { kind: to.kind, id: to.id, type: "message", name } as const;
   return callWrites(place, {

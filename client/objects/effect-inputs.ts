@@ -3,12 +3,15 @@
  * so a mistake has to fail the method that makes it.
  */
 
+import type { AddOptions } from "../requests/new-job.ts";
+import { optionNames } from "../requests/option-names.ts";
 import { warnOnce } from "../values/warning.ts";
 import { KvError } from "../values/error.ts";
 import { shardKeyOfPrefix, type ShardLayout } from "../values/shard-key.ts";
 import { livesMsMax, pauseMsOf, type Duration } from "../values/time.ts";
 import { callError } from "./call-error.ts";
 import { argumentsJson, checkedArguments } from "./checked-arguments.ts";
+import { checkedJobOptions } from "./job-options.ts";
 import type { AnyKind } from "./kind.ts";
 import { idProblem, kindForm, methodForm, remoteIdProblem } from "./object-id.ts";
 import { shardFitProblem } from "./shard-fit.ts";
@@ -78,7 +81,9 @@ export class EffectInputs {
     if (!isRecord(options)) throw this.#bad('options are an object, such as { delay: "10m" }');
     const other = Object.keys(options).find((name) => !names.includes(name));
     if (other === undefined) return options;
-    throw this.#bad(`there is no option \`${other}\`; use ${names.join(" or ")}`);
+    throw this.#bad(
+      `there is no option \`${other}\`; use ${names.join(names.length > 2 ? ", " : " or ")}`,
+    );
   }
 
   /** A kind that is only known by its name stays a name. */
@@ -142,7 +147,21 @@ export class EffectInputs {
     return json;
   }
 
-  pausesMs(retry: unknown): number[] {
+  /** `others` has the options besides `delay` and `retry`. */
+  jobOptions(
+    queue: string,
+    value: string,
+    options: unknown,
+  ): { delayMs: number; retryMs: number[] | undefined; others: AddOptions } {
+    const { delay, retry, ...given } = this.options(options, optionNames["jobs.add"]);
+    const others = this.#labeled(() => checkedJobOptions(queue, value, given));
+    if (delay !== undefined && others.at !== undefined)
+      throw this.#bad("`at` and `delay` are both given; give one of them");
+    const retryMs = retry === undefined ? undefined : this.#pausesMs(retry);
+    return { delayMs: delay === undefined ? 0 : this.delayMs(delay), retryMs, others };
+  }
+
+  #pausesMs(retry: unknown): number[] {
     if (Array.isArray(retry) && retry.length <= jobPausesMax) {
       return Array.from(retry, (pause) => this.delayMs(pause, "retry"));
     }

@@ -10,13 +10,14 @@ import type { AnyOperation } from "../keys/transaction.ts";
 import { shardKeyOfPrefix, type ShardLayout } from "../values/shard-key.ts";
 import { callError } from "./call-error.ts";
 import { deletionPlace, isUnreadableCall, recordKey } from "./call-rows.ts";
-import type { CallChange, CallPlace, PendingCall, StoredCall } from "./call-rows.ts";
+import type { CallChange, CallPlace, JobTarget, PendingCall, StoredCall } from "./call-rows.ts";
 import { accepts } from "./checked-arguments.ts";
 import { dueAfter, EffectInputs } from "./effect-inputs.ts";
 import type { PendingAlarm, FullSelf, AnyKind } from "./kind.ts";
 import type { NotedReads } from "./noted-reads.ts";
 import type { OnLoss } from "./stored-json.ts";
 import type { ObjectHost } from "./object-host.ts";
+import { additionOfTarget, delayForOlderNodes, jobNameStart } from "./outgoing-jobs.ts";
 
 /** Each alarm that a call reads is a condition of its transaction, which has at most 128. */
 const alarmsPerCallMax = 100;
@@ -34,6 +35,8 @@ export interface CallEffect extends CallChange {
 export interface EffectScope {
   readonly kind: AnyKind;
   readonly id: string;
+  /** The revision of the stored state. 0 if the object has no state. */
+  readonly revision: number;
   readonly nowMs: number;
   readonly layout: ShardLayout | null;
   readonly reads: NotedReads;
@@ -208,19 +211,31 @@ export class MethodEffects {
 
   addJob(name: unknown, given: unknown, options: unknown): void {
     const inputs = this.#inputs("addJob");
-    const { kind, id, layout, nowMs } = this.#scope;
+    const { kind, id, layout } = this.#scope;
     const queue = inputs.queue(name, kind, layout);
     const value = inputs.jobValue(given);
-    const { delay = 0, retry } = inputs.options(options, ["delay", "retry"]);
-    const delayMs = inputs.delayMs(delay);
-    const retryMs = retry === undefined ? undefined : inputs.pausesMs(retry);
-    if (layout !== null && shardKeyOfPrefix(`${queue}/`, layout.depth) !== `${kind.name}/${id}`) {
-      const to = { queue, value, delayMs, ...(retryMs && { retryMs }) };
-      return this.#addOutgoing({ at: dueAfter(0, nowMs).at, method: "", args: [], to }, 0);
-    }
+    const { delayMs, retryMs, others } = inputs.jobOptions(queue, value, options);
     const timing = { ...(delayMs > 0 && { delay: delayMs }), ...(retryMs && { retry: retryMs }) };
-    this.jobs.push({ op: "addJob", queue, value, contentType: "application/json", ...timing });
-    this.#characters += value.length;
+    const to: JobTarget =
+      Object.keys(others).length === 0
+        ? { queue, value, delayMs, ...(retryMs && { retryMs }) }
+        : { queue, value, delayMs: delayForOlderNodes, options: { ...timing, ...others } };
+    if (layout !== null && shardKeyOfPrefix(`${queue}/`, layout.depth) !== `${kind.name}/${id}`)
+      return this.#addOutgoingJob(to);
+    this.jobs.push(additionOfTarget(to));
+    this.#characters += value.length + (others.keysIfFailed?.join().length ?? 0);
+  }
+
+  #addOutgoingJob(to: JobTarget): void {
+    const { kind, id, nowMs, revision, kept } = this.#scope;
+    const earlier = [...kept.values(), ...this.calls.values()].filter(
+      ({ place }) => place.type === "outgoing",
+    );
+    const name = this.#newName(
+      jobNameStart(`${kind.name}/${id}/${to.queue}`, revision, earlier.length),
+    );
+    const after = { at: dueAfter(0, nowMs).at, method: "", args: [], to };
+    this.#note({ place: { kind: kind.name, id, type: "outgoing", name }, before: null, after });
   }
 
   #addOutgoing(call: StoredCall, delayMs: number): void {
@@ -229,9 +244,14 @@ export class MethodEffects {
   }
 
   #add(where: Omit<CallPlace, "name">, after: StoredCall, delayMs: number): void {
+    this.#note({ place: { ...where, name: this.#newName() }, before: null, after, delayMs });
+  }
+
+  /** Random digits follow `start`. */
+  #newName(start = ""): string {
     const bytes = this.#scope.randomBytes(messageNameBytes);
-    const name = Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
-    this.#note({ place: { ...where, name }, before: null, after, delayMs });
+    const digits = Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+    return start + digits.slice(start.length);
   }
 
   // ------------------------------------------------------------------ records

@@ -70,6 +70,7 @@ export class ObjectRun {
       kind,
       id,
       key: this.key,
+      revision: this.revision,
       nowMs: this.nowMs,
       reads: this.reads,
       written: this.#written,

@@ -47,6 +47,30 @@ for (const [how, shiftMs] of [
   );
 }
 
+for (const [knowsJobTurns, order] of [
+  [true, "cba"],
+  [false, "abc"],
+] as const) {
+  scenario(
+    `the jobs of one millisecond are imported ${knowsJobTurns ? "in their order" : "into an older cluster"}`,
+    async (scope) => {
+      const [source, target] = [await shell(scope), await shell(scope)];
+      source.store.timeMs = 100 * hourMs;
+      target.store.timeMs = 95 * hourMs;
+      target.store.knowsJobTurns = knowsJobTurns;
+      using from = connect(`127.0.0.1:${source.port}`, { discover: false });
+      using to = connect(`127.0.0.1:${target.port}`, { discover: false });
+      for (const id of "cba") await from.jobs("mail").add(id, { id });
+      await target.run(`$kv export --endpoints 127.0.0.1:${source.port} | $kv import`);
+      for (const id of order) {
+        const job = await to.jobs("mail").take({ wait: 0 });
+        await job?.finish();
+        assert.is(job?.id, id);
+      }
+    },
+  );
+}
+
 scenario("a queue keeps all its options, and a second import doubles nothing", async (scope) => {
   const [source, target] = [await shell(scope), await shell(scope)];
   source.store.timeMs = 100 * hourMs;

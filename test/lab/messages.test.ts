@@ -2,9 +2,11 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import type { AddOptions } from "../../client/client.ts";
 import { object, Refusal } from "../../client/objects/object.ts";
 import { simulate, type Lab, type Story } from "../../lab/simulate.ts";
 import { must } from "../../server/base/assert.ts";
+import { taken, until } from "./job-scene.ts";
 
 const invoice = object(
   "invoice",
@@ -24,6 +26,9 @@ const order = object(
   {
     bill({ send }, id: string, cents: number, delay: number = 0) {
       send<typeof invoice>("invoice", id, { delay }).write(cents);
+    },
+    add({ addJob }, jobs: AddOptions[]) {
+      for (const options of jobs) addJob("{mail}", 0, options);
     },
     mail({ addJob }, to: string) {
       addJob("{mail}", { to }, { delay: "500ms", retry: [] });
@@ -76,5 +81,67 @@ onShards(
     assert.is(await lab.kv.count({ prefix: "order///" }), 0);
   },
 );
+
+const idsIn = (lab: Lab): Promise<string[]> =>
+  Array.fromAsync(lab.kv.jobs("{mail}").list("due"), ({ id }) => id);
+const delivered = (lab: Lab): Promise<void> =>
+  until(lab, async () => (await lab.kv.count({ prefix: "order///" })) === 0);
+const withoutShards = (name: string, story: Story): void =>
+  test(name, () => simulate({ objects: [order, invoice], nodes: 1, seeds: 1 }, story));
+
+for (const [where, story] of [
+  ["on shards", onShards],
+  ["without shards", withoutShards],
+] as const) {
+  story(`${where}, a job has all options of add`, async (lab) => {
+    const mails = lab.kv.jobs("{mail}");
+    const again = { id: "again", idUntil: "taken", priority: 2 } as const;
+    await lab
+      .get(order, "7")
+      .add([
+        { id: "dated", at: Date.now() + 3_600_000 },
+        { id: "delayed", delay: "1h" },
+        { id: "failing", retry: [], keysIfFailed: ["{mail}/lost"], contentType: "a/b" },
+        { id: 7, priority: 1, keepResult: "1h", keepId: "2h" },
+        again,
+        again,
+      ]);
+    await delivered(lab);
+    assert.equal(await mails.count(), { due: 3, later: 2 });
+    await (await taken(mails)).finish();
+    await (await taken(mails)).finish({ result: "sent" });
+    await (await taken(mails)).giveBack();
+    assert.ok((await mails.get(7))?.result);
+    assert.is((await lab.kv.get("{mail}/lost"))?.contentType, "a/b");
+    await lab.get(order, "7").add([{ id: 7 }, again]);
+    await delivered(lab);
+    assert.equal(await idsIn(lab), ["again"]);
+  });
+
+  story(`${where}, the jobs of an object keep their order`, async (lab) => {
+    const jobs = Array.from({ length: 30 }, (_, at) => ({ id: `step:${at}` }));
+    await lab.get(order, "7").add(jobs.slice(0, 20));
+    for (const job of jobs.slice(20)) await lab.get(order, "7").add([job]);
+    await delivered(lab);
+    assert.equal(
+      await idsIn(lab),
+      jobs.map(({ id }) => id),
+    );
+  });
+}
+
+onShards("the jobs of an object keep their order through an outage of their queue", async (lab) => {
+  const sender = lab.get(order, apartFrom(lab, "{mail}/", "order"));
+  const ids = Array.from({ length: 12 }, (_, at) => `step:${at}`);
+  const { leader } = lab.shardOf("{mail}/");
+  leader.kill();
+  for (const [at, id] of ids.entries()) {
+    if (at === 8) leader.start();
+    await sender.add([{ id }]);
+    await lab.sleep(at < 8 ? "2s" : "200ms");
+  }
+  await delivered(lab);
+  assert.equal(await idsIn(lab), ids);
+});
 
 test.run();

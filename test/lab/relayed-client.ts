@@ -7,10 +7,16 @@ export type ClientRelay = (request: RawRequest, send: () => Promise<Response>) =
 
 const statuses = Array.from({ length: 300 }, (_, at) => 300 + at);
 
+interface RelayedOptions extends ConnectOptions {
+  readonly sharesRequests?: boolean;
+  /** The class of another version. */
+  readonly ClientClass?: typeof Client;
+}
+
 export function relayedClient(
   lab: Pick<Lab, "kv">,
   relay: ClientRelay = (_request, send) => send(),
-  { sharesRequests = false, ...given }: ConnectOptions & { readonly sharesRequests?: boolean } = {},
+  { sharesRequests = false, ClientClass = Client, ...given }: RelayedOptions = {},
 ) {
   const warnings: string[] = [];
   // The paths of a client with a keyspace have their prefix already.
@@ -35,7 +41,7 @@ export function relayedClient(
     },
   };
   // A client with its own `fetch` shares requests only if it has a way to a node in its process. This one takes none.
-  const kv = new Client("relay:80", options, sharesRequests ? { ask: () => null } : null);
+  const kv = new ClientClass("relay:80", options, sharesRequests ? { ask: () => null } : null);
   return { kv, warnings };
 }
 

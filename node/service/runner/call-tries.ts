@@ -38,7 +38,7 @@ const moveMsMin = 100;
 const stoppedPauseMs = 60_000;
 
 export interface TriesOptions extends Pick<ObjectHost, "layout"> {
-  readonly kv: Pick<Client, "get" | "txn">;
+  readonly kv: Pick<Client, "get" | "list" | "txn">;
   readonly objects: Pick<ObjectsInUse, "fire">;
   readonly timeOfDay: TimeOfDay;
   readonly counts: CallCounts;

@@ -14,27 +14,32 @@ import { deliverOutgoing } from "../../../client/objects/delivery.ts";
 import type { AnyKind } from "../../../client/objects/kind.ts";
 import { keyOfObject } from "../../../client/objects/object-run.ts";
 import { shardOfKey, type ShardLayout } from "../../../client/values/shard-key.ts";
+import { JobLines } from "./job-lines.ts";
 
 export class Deliveries {
   readonly #kv: Pick<Client, "get" | "txn">;
+  readonly #lines: JobLines;
   readonly #layout: () => ShardLayout | null;
   /** The shards whose last delivery has failed. True while another one is tried. */
   readonly #down = new Map<number | null, boolean>();
 
   /** `layout` returns null for a keyspace without shards. */
-  constructor(kv: Pick<Client, "get" | "txn">, layout: () => ShardLayout | null) {
+  constructor(kv: Pick<Client, "get" | "list" | "txn">, layout: () => ShardLayout | null) {
     this.#kv = kv;
+    this.#lines = new JobLines(kv);
     this.#layout = layout;
   }
 
-  /** Resolves to null if the call has to wait for its receiver. Rejects in an outage. */
+  /** Resolves to null if the call has to wait for its receiver, or for an earlier job. Rejects in an outage. */
   async run(kind: AnyKind, place: CallPlace): Promise<Fired | null> {
     const shard = this.#down.size === 0 ? null : await this.#receiverOf(place);
     if (this.#down.get(shard) === true) return null;
     const isProbe = this.#down.has(shard);
     if (isProbe) this.#down.set(shard, true);
     try {
-      const fired = await deliverOutgoing(this.#kv, kind, place);
+      const fired = await this.#lines.run(place, (arrival) =>
+        deliverOutgoing(this.#kv, kind, place, arrival),
+      );
       this.#down.delete(shard);
       return fired;
     } catch (error) {
