@@ -118,7 +118,8 @@ export function putJobOf(queue: string, token: string, job: NewJob): PutJobOpera
 /** The operation that adds a job after all earlier jobs with its priority and its time. It needs the feature `job-turns`. */
 export function putJobInTurn(queue: string, token: string, job: NewJob): PutJobOperation {
   const placing = { delayMs: job.delayMs, hasNewId: job.options?.id === undefined };
-  return Object.assign(putJobOf(queue, token, job), { placing });
+  const { op, state, value, contentType } = putJobOf(queue, token, job);
+  return { op, queue, token, state, value, contentType, placing };
 }
 
 /** The id by which programs know a job. */

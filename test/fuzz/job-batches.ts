@@ -40,7 +40,7 @@ export async function checkJobBatches(tape: Tape): Promise<void> {
       assert.ok(status === 400 || status === 413, JSON.stringify(json));
       assert.equal([typeof json["field"], scene.store.writes], ["string", writes]);
     }
-    known.push(...(JSON.stringify(json).match(/\d{14}-\w+/g) ?? []));
+    known.push(...(JSON.stringify(json).match(/\d{14}(?:\.\d{14})?-\w+/g) ?? []));
     const keys = [...scene.store.rows.keys()];
     const idsOf = (form: RegExp) => keys.flatMap((key) => form.exec(key)?.[1] ?? []).sort();
     assert.equal(idsOf(/^q\/due\/\d+-(.*)/), idsOf(/^q\/job\/(.*)/));

@@ -199,7 +199,9 @@ export async function checkJobOptions(tape: Tape): Promise<void> {
     const shown = JSON.stringify([request, json]);
     assert.ok(status < 300 || [400, 409, 413].includes(status), shown);
     if (status === 400) assert.is(scene.store.writes, writes, shown);
-    requests.tokens.push(...(JSON.stringify(json).match(/(?:~\w+\.)?\d{14}-[\w-]+/g) ?? []));
+    requests.tokens.push(
+      ...(JSON.stringify(json).match(/(?:~\w+\.)?\d{14}(?:\.\d{14})?-[\w-]+/g) ?? []),
+    );
     scene.store.timeMs += tape.pick([0, 1, 1_000, 40_000]);
     scene.store.expire();
   }

@@ -43,7 +43,7 @@ const tokenNames = Object.keys(rightsOfTokens);
 const tokenIdOf = (name: string): string => `aaaaaaaaaaa${tokenNames.indexOf(name)}`;
 const tokenOf = (name: string): string => `kv_${tokenIdOf(name)}_${name.padEnd(43, "x")}`;
 
-const jobToken = /(?:_r\d{3}w?\.|\b)\d{14}-(?:[0-9a-f]{20}|[a-z]+)\b/g;
+const jobToken = /(?:_r\d{3}w?\.|\b)\d{14}(?:\.\d{14})?-(?:[0-9a-f]{20}|[a-z]+)\b/g;
 
 /** What differs between runs, in JSON and in text. */
 const varying: readonly (readonly [RegExp, string])[] = [

@@ -24,20 +24,29 @@ const scannedKeysMax = 16;
 const lastKeysFirst = { reverse: true, keysOnly: true, indexOnly: true } as const;
 
 /** The keys of the jobs of a lane that are due in one millisecond. */
-export function rangeOfMoment(queue: string, { lane, dueMs }: TokenParts): KeyRange {
+function rangeOfMoment(queue: string, lane: string, dueMs: number): KeyRange {
   const start = dueKey(queue, jobToken(dueMs, "", lane));
   // The slash follows the dash and the dot.
   return { start, end: `${start.slice(0, -1)}/` };
 }
 
-export function placedToken(rows: Rows, { queue, token, placing }: PutJobOperation): string {
-  const asked = partsOfToken(token);
-  if (placing === undefined || asked === null) return token;
-  const { lane, id } = asked;
-  const dueMs = isWallLane(lane) ? asked.dueMs : rows.timeMs + placing.delayMs;
-  const last = lastJobIn(rows, queue, rangeOfMoment(queue, { lane, dueMs, turn: 0, id }));
-  const turn = last === null ? 0 : Math.min(turnMax, last.turn + (id > last.id ? 0 : 1));
-  return tokenOf({ lane, dueMs, turn, id });
+/** Places the jobs of successive operations. No other operation may run between them, because the last job is remembered. */
+export class JobTurns {
+  #last: (TokenParts & { readonly queue: string }) | null = null;
+
+  /** The token of a job that the caller stores. `asked` has the parts of the token in the operation. */
+  next(rows: Rows, { queue, token, placing }: PutJobOperation, asked: TokenParts): string {
+    const known = this.#last;
+    this.#last = null;
+    if (placing === undefined) return token;
+    const { lane, id } = asked;
+    const dueMs = isWallLane(lane) ? asked.dueMs : rows.timeMs + placing.delayMs;
+    const isKnown = known?.queue === queue && known.lane === lane && known.dueMs === dueMs;
+    const last = isKnown ? known : lastJobIn(rows, queue, rangeOfMoment(queue, lane, dueMs));
+    const turn = last === null ? 0 : Math.min(turnMax, last.turn + (id > last.id ? 0 : 1));
+    this.#last = { queue, lane, dueMs, turn, id };
+    return tokenOf(this.#last);
+  }
 }
 
 function lastJobIn(rows: Rows, queue: string, range: KeyRange): TokenParts | null {

@@ -3,6 +3,7 @@
  * and while the job is remembered after its end (`commands/job-rows.ts`).
  */
 
+import { must } from "../../base/assert.ts";
 import type { Index } from "../../raft/entry.ts";
 import {
   dueKey,
@@ -21,7 +22,7 @@ import type {
 } from "../commands/transaction.ts";
 import { indexKeyOf, tokenInIndex } from "./job-index.ts";
 import { jobStateIn, keptMsOf } from "./job-state.ts";
-import { placedToken } from "./job-turn.ts";
+import type { JobTurns } from "./job-turn.ts";
 import type { Rows } from "./rows.ts";
 
 const json = "application/json";
@@ -36,18 +37,18 @@ export const keysOfId = (queue: string, id: string): string[] => [
 export function putJob(
   rows: Rows,
   operation: PutJobOperation,
-  revision: Index,
+  { revision, turns }: { readonly revision: Index; readonly turns: JobTurns },
 ): TransactionOperationResult {
-  const { queue, state, value, contentType, placing } = operation;
-  const token = placedToken(rows, operation);
-  const id = partsOfToken(token)?.id ?? "";
-  const isAdded =
-    placing?.hasNewId === true || keysOfId(queue, id).every((key) => rows.revisions(key) === null);
-  if (isAdded) {
-    rows.put({ key: jobValueKey(queue, id), value, contentType }, revision);
-    rows.put({ key: dueKey(queue, token), value: state, contentType: json }, revision);
-  }
-  return { op: "putJob", token, isAdded };
+  const { op, queue, state, value, contentType, placing } = operation;
+  const asked = must(partsOfToken(operation.token), "the codec has checked the token");
+  const isFree =
+    placing?.hasNewId === true ||
+    keysOfId(queue, asked.id).every((key) => rows.revisions(key) === null);
+  if (!isFree) return { op, token: operation.token, isAdded: false };
+  const token = turns.next(rows, operation, asked);
+  rows.put({ key: jobValueKey(queue, asked.id), value, contentType }, revision);
+  rows.put({ key: dueKey(queue, token), value: state, contentType: json }, revision);
+  return { op, token, isAdded: true };
 }
 
 export const finishesLostJob = (rows: Rows, operation: TransactionOperation): boolean =>

@@ -15,6 +15,7 @@ import { areEqualBytes, valueBytesMax, type Row } from "../commands/row.ts";
 import { heldDatesKey, holderToken } from "./hidden-rows.ts";
 import { areDatesHeld } from "./expire.ts";
 import { integerBytes, integerOfBytes, isInteger } from "../commands/integer.ts";
+import { JobTurns } from "./job-turn.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import {
   attachProblem,
@@ -199,6 +200,8 @@ class Run {
   readonly #leaseProblem: typeof putProblem;
   readonly #hasJobOptions: boolean;
   readonly #hasJobTurns: boolean;
+  /** Null unless the last operation was `putJob`. */
+  #turns: JobTurns | null = null;
   #deletesLeft = rangeRowsMax;
   #readsLeft = rangeRowsMax;
 
@@ -216,6 +219,7 @@ class Run {
 
   do(operation: TransactionOperation): TransactionOperationResult | Failed {
     const { op } = operation;
+    if (op !== "putJob") this.#turns = null;
     switch (op) {
       case "put":
         return this.#put(operation);
@@ -270,9 +274,12 @@ class Run {
           hasJobTurns: this.#hasJobTurns,
         });
       case "putJob": {
-        const token = this.#hasJobTurns ? tokenToAdd(this.#rows, operation) : operation.token;
+        const step = { revision: this.#revision, turns: (this.#turns ??= new JobTurns()) };
+        if (!this.#hasJobTurns || operation.placing?.hasNewId)
+          return putJob(this.#rows, operation, step);
+        const token = tokenToAdd(this.#rows, operation);
         if (token === null) return { op, token: operation.token, isAdded: false };
-        return putJob(this.#rows, { ...operation, token }, this.#revision);
+        return putJob(this.#rows, { ...operation, token }, step);
       }
       case "cancelJob":
         return { op: "delete", deleted: cancelJob(this.#rows, operation) ? 1 : 0 };

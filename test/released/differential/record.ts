@@ -40,7 +40,7 @@ export type ProgramRecord = readonly (readonly StepRecord[])[];
 
 /** What depends on the clock or on chance. */
 const unsteadyTexts: readonly (readonly [RegExp, string])[] = [
-  [/\b(?:\d{14}-)?[\da-f]{20}\b/g, "JOB"],
+  [/\b(?:\d{14}(?:\.\d{14})?-)?[\da-f]{20}\b/g, "JOB"],
   // A backup counts what earlier programs have left, such as leases.
   [/\d+ rows of cluster/g, "N rows of cluster"],
   [/\bkv_[\da-f]{12}_[\w-]+/g, "SECRET"],
