@@ -3,7 +3,7 @@
  * operation or a condition that is missing here does not compile.
  */
 
-import { duePrefix, jobValueKey } from "../../state/commands/job-rows.ts";
+import { duePrefix, jobValueKey, valueKeyOfJob } from "../../state/commands/job-rows.ts";
 import type {
   TransactionCondition,
   TransactionOperation,
@@ -244,7 +244,14 @@ const operationNeeds: {
     onRange("write")({ prefix: duePrefix(queue) }),
     onRange(finish.length === 0 ? "read" : "write")({ prefix: jobValueKey(queue, "") }),
   ],
-  putJob: onJobs,
+  // A job with a new id reads no other value. The state machine chooses the key of its state.
+  putJob: ({ queue, token, placing }) =>
+    placing?.hasNewId === true
+      ? [
+          onKey("write")(valueKeyOfJob(queue, token)),
+          onRange("write")({ prefix: duePrefix(queue) }),
+        ]
+      : onJobs({ queue }),
   cancelJob: onJobs,
   finishJob: onJobs,
   holdDates: one("admin"),
