@@ -80,6 +80,20 @@ for (const how of ["lost", "late"]) {
   });
 }
 
+story(
+  "a job runs although another job has got its place while a response was lost",
+  async (lab) => {
+    const mail = lab.kv.jobs("mail");
+    await mail.concurrency(1);
+    for (const id of ["one", "two"]) await mail.add(id, { id, retry: [] });
+    const worker = startWorker(losing(lab, takes, 3_000).jobs, () => {}, { ttl: "1s" });
+    await lab.sleep("2s");
+    await (await taken(mail)).finish();
+    await until(lab, () => hasState(mail, "one", "finished"));
+    await worker.stop();
+  },
+);
+
 story("a job keeps its lease if the response to a renewal is lost", async (lab) => {
   await lab.kv.jobs("mail").add("one", { retry: [] });
   const { jobs, hasLost } = losing(lab, ({ path }) => path.endsWith("/renew"), 5_000);

@@ -90,7 +90,10 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): 
   const used = gate?.rowAfter(taken.length);
   if (used) rows.put(used, revision);
   const max = step.hasJobTurns && taken.length > 0 ? gate?.concurrency : null;
-  if (max) revokeEndedLeases(rows, { queue, max }, revision);
+  if (max) {
+    const revoked = revokeEndedLeases(rows, { queue, max }, revision);
+    usedUp.push(...revoked.slice(0, stepJobsMax - taken.length - usedUp.length));
+  }
   const result = { op: "nextJobs", finished, taken, usedUp } as const;
   return suspects.length === 0 ? result : { ...result, suspects };
 }

@@ -22,7 +22,7 @@ import {
 import { prefixRange, type KeyRange } from "../commands/key-range.ts";
 import type { Row } from "../commands/row.ts";
 import { concurrencyKey } from "./job-gate.ts";
-import { jobStateIn } from "./job-state.ts";
+import { isUsedUp, jobStateIn } from "./job-state.ts";
 import { ScanEffort, type NewRow, type Rows } from "./rows.ts";
 
 export type QueuedJob = TokenParts & { readonly queue: string };
@@ -65,23 +65,29 @@ export const freePlaces = (rows: Rows, queue: string, max: number): number =>
 /**
  * A worker can renew an ended lease while its job keeps the token. So if another job has got its place, the job gets
  * another token. Call it after a take.
+ *
+ * Returns the new tokens of the jobs without a try left. They must fail now, so that a worker that has not begun them can restore them.
  */
 export function revokeEndedLeases(
   rows: Rows,
   { queue, max }: { readonly queue: string; readonly max: number },
   revision: Index,
-): void {
+): string[] {
   const range = { start: leasesPrefix(queue), end: runningLeases(queue, rows.timeMs).start };
   const ended = firstRows(rows, range, Infinity);
-  if (ended.length === 0) return;
+  if (ended.length === 0) return [];
+  const usedUp: string[] = [];
   for (const lease of ended.slice(freePlaces(rows, queue, max))) {
     const token = decoder.decode(lease.value);
     const state = rows.get(dueKey(queue, token));
     if (state === null) continue;
     rows.remove(state.key);
-    const key = dueKey(queue, tokenAt(token, leaseEndMsOf(queue, lease.key) - 1));
+    const revoked = tokenAt(token, leaseEndMsOf(queue, lease.key) - 1);
+    const key = dueKey(queue, revoked);
     rows.put({ key, value: state.value, contentType: state.contentType }, revision);
+    if (isUsedUp(jobStateIn(state.value))) usedUp.push(revoked);
   }
+  return usedUp;
 }
 
 /** Keeps the hidden rows during one entry. */
