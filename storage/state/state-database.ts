@@ -9,6 +9,8 @@
  * Applied writes are flushed after 4 MiB, after 1,000 changed pages, after 40,000 changes or after 15 seconds. Small rows
  * wait for three times as many bytes and pages, because more of them then share a page. A key that is written many times in
  * between costs one row. Each node uses slightly different thresholds, so that the disks are not busy at the same moment.
+ *
+ * If writes overtake the checkpoints and the write-ahead log exceeds 64 MiB, the next flush waits for a checkpoint.
  */
 
 import type { CommandResult } from "../../server/state/commands/command.ts";

@@ -2,6 +2,8 @@
  * The long form, `npm run soak -- faults --minutes M [--seed N]`: first every directed scenario with its
  * long timings, then round after round of mixed faults, each with a cluster and a seed of its own. The
  * first failure ends it; `--rounds 1 --seed N` plays the round of that seed again, and nothing else.
+ *
+ * Each fault must prove that it happened. After a round, every key is read from every node, and the history must be linearizable.
  */
 
 import { spawnSync } from "node:child_process";

@@ -8,6 +8,9 @@
  *
  * A sick follower must not slow the cluster down. So the brake is not used for a follower that is silent, that is too slow even for
  * half the rate, or whose return has failed repeatedly. And all followers together get it for a bounded time.
+ *
+ * The brake begins if the log after the snapshot has reached half of its limit, or if the follower has the snapshot and does not
+ * gain on the leader. Writes then wait for a few ticks.
  */
 
 import type { ReplicaPorts } from "../../ports.ts";

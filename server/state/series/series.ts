@@ -13,6 +13,9 @@
  * root is full, the command also moves the values of one full part down to its children. A full leaf has about 70 values for
  * each of 30 series. They are merged into one row with the newest bucket of each level, and pages of up to 100 earlier
  * buckets. A merge that begins a page deletes expired pages.
+ *
+ * A value changes no row of its own, because a row costs as much processor time as dozens of values. Blocks and pages are
+ * ordinary rows. So checksums, snapshots, backups and the comparison of nodes cover them, and a start rebuilds nothing.
  */
 
 import { afterKey, prefixRange } from "../commands/key-range.ts";
