@@ -651,7 +651,10 @@ export class Client {
       txn: () => this.txn(),
       keyspace: this.#keyspace,
       read: (path) => this.request({ method: "GET", path }),
-      wait: (call, signal) => this.#sender.read({ ...call, isWaiting: true }, { signal }),
+      wait: (call, signal) => {
+        const read = call.waitMs === 0 ? { path: call.path } : { ...call, isWaiting: true };
+        return this.#sender.read(read, { signal });
+      },
       warn: this.#warn,
       closing: this.#signal,
     };

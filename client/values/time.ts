@@ -85,7 +85,7 @@ export function afterQuietly(ms: number, run: () => void): () => void {
 function startTimer(ms: number, run: () => void, started: (timer: unknown) => void): () => void {
   let timer: ReturnType<typeof setTimeout>;
   const wait = (leftMs: number): void => {
-    const stepMs = Math.min(leftMs, timerMsMax);
+    const stepMs = Math.max(0, Math.min(leftMs, timerMsMax));
     const fire = (_mark: string): void => (leftMs > stepMs ? wait(leftMs - stepMs) : run());
     timer = setTimeout(fire, stepMs, libraryTimer);
     started(timer);

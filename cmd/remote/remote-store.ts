@@ -295,8 +295,10 @@ function takeRemoteJob(kv: Client, queue: string, { leaseMs, waitMs, gone }: Tak
         { ...call, ...alone },
         { idempotencyKey: call.headers?.["Idempotency-Key"] ?? false, signal },
       ),
-    wait: (call, signal) =>
-      kv.request({ method: "GET", ...call, timing: timingOf(call.path, {}, true) }, { signal }),
+    wait({ path, ...part }, signal) {
+      const held = part.waitMs > 0 && { ...part, timing: timingOf(path, {}, true) };
+      return kv.request({ method: "GET", path, ...held }, { signal });
+    },
     writeUncut: (call) =>
       kv.request(
         { ...call, ...alone },
