@@ -1,4 +1,4 @@
-/** Recognizes how nodes before 1.1.0 reject the newer requests about jobs. Their own errors would blame the caller. */
+/** Recognizes how older nodes reject the newer requests about jobs. Their own errors would blame the caller. */
 
 import { KvError } from "../values/error.ts";
 
@@ -8,6 +8,7 @@ const olderTexts = [
   /^the path does not name a job/,
   /^`(?:\w+\[\d+\]\.)?(?:id|priority|at|keepId|keepResult|error|retry)` is not a known field here; the fields are (?:delay, tried|(?:op, queue, )?value, contentType, delay, retry, keysIfFailed$)/,
   /^`\w+\[\d+\]\.op` is "finishJob"; use one of/,
+  /^`overlap` is not a known field here/,
 ];
 
 const isOfOlderNode = (error: KvError): boolean =>
@@ -17,7 +18,9 @@ const isOfOlderNode = (error: KvError): boolean =>
 /** Returns `not_implemented` in place of the error of an older node. `subject` is the feature that the program has used. */
 export function withOlderNodes(error: unknown, subject: string): unknown {
   if (!KvError.is(error) || !isOfOlderNode(error)) return error;
-  const detail = `${subject} needs nodes of version 1.1.0 or later; upgrade the nodes`;
+  const what = error.field === "overlap" ? "`overlap`" : subject;
+  const version = what === "`overlap`" || what === "jobs.concurrency" ? "1.2.0" : "1.1.0";
+  const detail = `${what} needs nodes of version ${version} or later; upgrade the nodes`;
   const { status, outcome } = error;
   return new KvError("not_implemented", detail, { status, outcome, cause: error });
 }

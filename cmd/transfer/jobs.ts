@@ -7,6 +7,7 @@
 
 import { shardKeyOfPrefix, type ShardLayout } from "../../client/values/shard-key.ts";
 import { countJobs } from "../../server/features/jobs/operations.ts";
+import { isNewerSchedule } from "../../server/features/jobs/schedules.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import {
@@ -14,10 +15,11 @@ import {
   isWallLane,
   jobOfKey,
   jobValueKey,
+  scheduleLane,
   tokenOf,
   type TokenParts,
 } from "../../server/state/commands/job-rows.ts";
-import { queueOfGateRow, usedKey } from "../../server/state/keys/job-gate.ts";
+import { concurrencyKey, queueOfGateRow, usedKey } from "../../server/state/keys/job-gate.ts";
 import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { StoreRefused, type Batches } from "./batches.ts";
@@ -37,7 +39,7 @@ export function jobIn(key: string): JobKey | null {
   return job === null || queueNameProblem(job.queue) !== null ? null : job;
 }
 
-/** The queue whose pause or rate limit is in this key. Null for all other keys. */
+/** The queue whose pause or limit is in this key. Null for all other keys. */
 export function queueOfGate(key: string): string | null {
   const queue = queueOfGateRow(key);
   return queue === null || queueNameProblem(queue) !== null ? null : queue;
@@ -134,6 +136,11 @@ export class JobWriter implements Batches {
     // The recent takes have the times of another log, and must not replace the takes of this cluster.
     if (entry.key === usedKey(queue)) return;
     this.#checkedLine = line;
+    const isNewer =
+      job?.lane === scheduleLane
+        ? isNewerSchedule(entry.value)
+        : entry.key === concurrencyKey(queue);
+    if (isNewer) await this.#target.requireTurns(queue);
     if (job?.lane !== "") await this.#target.requireOptions(queue);
     if (job !== null && (await this.#target.takenIdsOf(queue)).has(job.id))
       this.#keptValueKeys.add(jobValueKey(queue, job.id));

@@ -70,6 +70,14 @@ export class TargetQueues {
     throw new StoreRefused({ ok: false, code: "conflict", detail, outcome: "not_applied" });
   }
 
+  /** Throws a `StoreRefused` unless the cluster has the feature `job-turns`. */
+  async requireTurns(queue: string): Promise<void> {
+    if (await this.hasTurns(queue)) return;
+    const has = `the queue ${renderKey(queue)} has a limit on its concurrency or a schedule`;
+    const detail = `${has} that this cluster would misread; upgrade all nodes to version 1.2.0 or later first`;
+    throw new StoreRefused({ ok: false, code: "conflict", detail, outcome: "not_applied" });
+  }
+
   /** Whether the cluster has the feature `job-turns`. Throws a `StoreRefused`. */
   async hasTurns(queue: string): Promise<boolean> {
     this.#hasTurns ??= await this.#accepts(

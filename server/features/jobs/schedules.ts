@@ -49,7 +49,14 @@ import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { countField } from "../../store/field.ts";
 import { clocksOf } from "../../store/job-surroundings.ts";
 import type { JobWrite, NewJob } from "../../store/jobs.ts";
-import { firstStateOf, firstTokenOf, idInKeys, jobIdsOf, putJobOf } from "../../store/new-jobs.ts";
+import {
+  firstStateOf,
+  firstTokenOf,
+  idInKeys,
+  jobIdsOf,
+  putJobInTurn,
+  putJobOf,
+} from "../../store/new-jobs.ts";
 import { occurrenceAfter, withRanges, type Timing } from "./calendar.ts";
 import { findJob } from "./job-lookup.ts";
 import { remove } from "./job-moves.ts";
@@ -205,10 +212,11 @@ async function turnOf(
   if (!catchUp && last.state?.attempt === 0) return [stateOf(queue, { ...schedule, nextMs })];
   const own = { id: `${name}@${new Date(dueMs).toISOString()}`, schedule: { name, atMs: dueMs } };
   const added = { ...job, options: { ...job.options, ...own } };
+  const put = node.replica.hasJobTurns ? putJobInTurn : putJobOf;
   const moved = { ...schedule, nextMs, lastId: idInKeys(own.id) };
   return [
     stateOf(queue, moved, isAlone ? neverMs : undefined),
-    putJobOf(queue, firstTokenOf(added, node.replica.logTime.ms, jobIdsOf(node)), added),
+    put(queue, firstTokenOf(added, node.replica.logTime.ms, jobIdsOf(node)), added),
   ];
 }
 
@@ -281,8 +289,14 @@ export async function changeSchedule(
 }
 
 /** Whether nodes of version 1.1.0 would misread the schedule. */
-const needsTurns = ({ overlap, timing }: Schedule): boolean =>
+const needsTurns = ({ overlap, timing }: Pick<Schedule, "overlap" | "timing">): boolean =>
   !overlap || ("cron" in timing && withRanges(timing.cron) !== timing.cron);
+
+/** Whether nodes of version 1.1.0 would misread the schedule with this state. */
+export function isNewerSchedule(state: Uint8Array): boolean {
+  const own = v.safeParse(ownFields, decodeJson(state));
+  return own.success && (needsTurns(own.output) || progressIn(state).heldMs !== undefined);
+}
 
 /** Whether a schedule is due, and its next two occurrences are also successive occurrences of `timing`. */
 const isContinuedBy = (timing: Timing, stored: StoredSchedule, wallMs: number): boolean =>

@@ -5,6 +5,7 @@ import type { Client } from "../../../client/client.ts";
 import { must } from "../../../server/base/assert.ts";
 
 const queue = "{mail}";
+const limitedQueue = "{mail}limited";
 const at = Date.UTC(2999, 0, 31);
 const leapDays = { cron: "30 2 29 2 *", timeZone: "Europe/Berlin" };
 
@@ -27,9 +28,16 @@ export async function fillSampleQueue(source: Client): Promise<(copy: Client) =>
   await jobs.add("dated", { id: "dated", at });
   await jobs.schedule("leap", leapDays, "report");
   await jobs.pause();
+  const limited = source.jobs(limitedQueue);
+  for (const value of ["taken", "due"]) await limited.add(value);
+  await limited.concurrency(1);
+  await takeFrom(limited);
   const schedules = await Array.fromAsync(jobs.schedules());
   const dateKeys = await keysOfDates(source);
   return async (kv) => {
+    assert.is(await kv.jobs(limitedQueue).take(), undefined);
+    await kv.jobs(limitedQueue).concurrency(2);
+    assert.is((await takeFrom(kv.jobs(limitedQueue))).text(), "due");
     const copy = queueOf(kv);
     const { oldestDueMs: _, ...status } = await copy.status();
     const limit = { max: 50, perMs: 3_600_000 };

@@ -39,6 +39,7 @@ const releases: Record<string, (scene: JobScene, token: string) => Promise<unkno
   "the give-back of a suspect": (scene, token) =>
     scene.ok("POST", `q/${token}/back`, { delay: "1h", tried: false, suspect: true }),
   "a failure": (scene, token) => scene.ok("POST", `q/${token}/back`, { retry: false }),
+  "a cancel": (scene, token) => scene.ok("DELETE", `q/job?id=${token.split("-")[1]}&running=true`),
   "a deleted row": (scene, token) =>
     scene.ok("POST", "/v1/txn", { then: [{ op: "delete", key: `q/due/${token}` }] }),
   "the end of the lease": (scene) => scene.run(2_000),
