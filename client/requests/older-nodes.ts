@@ -4,12 +4,15 @@ import { KvError } from "../values/error.ts";
 
 /** A path such as `QUEUE/status` looks like `QUEUE/TOKEN` to these nodes. Released versions send these texts. */
 const olderTexts = [
-  /^there is no parameter `(?:id|name)` here/,
+  /^there is no parameter `(?:id|name|running|finished)` here/,
   /^the path does not name a job/,
   /^`(?:\w+\[\d+\]\.)?(?:id|priority|at|keepId|keepResult|error|retry)` is not a known field here; the fields are (?:delay, tried|(?:op, queue, )?value, contentType, delay, retry, keysIfFailed$)/,
   /^`\w+\[\d+\]\.op` is "finishJob"; use one of/,
-  /^`overlap` is not a known field here/,
+  /^`(?:\w+\[\d+\]\.)?(?:overlap|idUntil)` is not a known field here/,
 ];
+
+/** The options that nodes of 1.1.0 reject too. */
+const newestOptions = /\b(?:overlap|idUntil|running|finished)$/;
 
 const isOfOlderNode = (error: KvError): boolean =>
   error.code === "method_not_allowed" ||
@@ -18,8 +21,9 @@ const isOfOlderNode = (error: KvError): boolean =>
 /** Returns `not_implemented` in place of the error of an older node. `subject` is the feature that the program has used. */
 export function withOlderNodes(error: unknown, subject: string): unknown {
   if (!KvError.is(error) || !isOfOlderNode(error)) return error;
-  const what = error.field === "overlap" ? "`overlap`" : subject;
-  const version = what === "`overlap`" || what === "jobs.concurrency" ? "1.2.0" : "1.1.0";
+  const option = newestOptions.exec(error.field ?? "")?.[0];
+  const what = option === undefined ? subject : `\`${option}\``;
+  const version = option !== undefined || what === "jobs.concurrency" ? "1.2.0" : "1.1.0";
   const detail = `${what} needs nodes of version ${version} or later; upgrade the nodes`;
   const { status, outcome } = error;
   return new KvError("not_implemented", detail, { status, outcome, cause: error });

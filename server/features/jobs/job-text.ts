@@ -12,10 +12,12 @@ import type { JobInfo } from "./job-info.ts";
 const olderTexts =
   /^`\w+` is not a known field here|^there is no parameter|^the path does not name a job|^`then\[0\]\.op` is "finishJob"/;
 
+const newestFields: ReadonlySet<unknown> = new Set(["idUntil", "running", "finished"]);
+
 /** Null unless the node has rejected the request because its version is older. */
-export const olderNodeText = ({ code, detail }: Failure): string | null =>
+export const olderNodeText = ({ code, detail, field }: Failure): string | null =>
   code === "method_not_allowed" || (code === "bad_request" && olderTexts.test(detail))
-    ? "this command or one of its flags needs nodes of version 1.1.0 or later; upgrade the nodes"
+    ? `this command or one of its flags needs nodes of version ${newestFields.has(field) ? "1.2.0" : "1.1.0"} or later; upgrade the nodes`
     : null;
 
 /** Does what `olderNodeText` does, for a request that nodes of version 1.1.0 reject too. */
