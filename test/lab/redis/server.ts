@@ -21,28 +21,40 @@ export interface Redis {
   setClock(ms: number): void;
 }
 
-export function whyNoRedis(): string | null {
+export function whyNoRedisServer(): string | null {
   const { stdout } = spawnSync("redis-server", ["--version"], { encoding: "utf8" });
   const major = Number(/ v=(\d+)/.exec(stdout)?.[1]);
-  return major >= 7 ? whyNoFakeTime() : "no Redis 7 or later (Debian package redis-server)";
+  return major >= 7 ? null : "no Redis 7 or later (Debian package redis-server)";
+}
+
+export const whyNoRedis = (): string | null => whyNoRedisServer() ?? whyNoFakeTime();
+
+/** Resolves to the path of the server's socket. Without `environment`, the server has the real clock. */
+export async function startRedisServer(
+  scope: Scope,
+  environment: Readonly<Record<string, string>> = {},
+): Promise<string> {
+  const directory = scope.temporaryDirectory();
+  const socket = join(directory, "socket");
+  const server = new KvProcess(scope, {
+    name: "redis-server",
+    command: ["redis-server", "--port", "0", "--unixsocket", socket, "--save", ""],
+    directory,
+    environment,
+  });
+  await until("Redis listens", startMs, () => /ready to accept/i.test(server.stdout));
+  return socket;
 }
 
 export async function startRedis(scope: Scope): Promise<Redis> {
-  const directory = scope.temporaryDirectory();
-  const [clock, socket] = [join(directory, "clock"), join(directory, "socket")];
+  const clock = join(scope.temporaryDirectory(), "clock");
   const setClock = (ms: number): void => {
     // libfaketime rounds the fraction down, so half a millisecond is added. Redis must never read half a file.
     writeFileSync(`${clock}.new`, new Date(ms).toISOString().replace("T", " ").replace("Z", "5\n"));
     renameSync(`${clock}.new`, clock);
   };
   setClock(Date.now());
-  const server = new KvProcess(scope, {
-    name: "redis-server",
-    command: ["redis-server", "--port", "0", "--unixsocket", socket, "--save", ""],
-    directory,
-    environment: stoppedClock(scope, clock),
-  });
-  await until("Redis listens", startMs, () => /ready to accept/i.test(server.stdout));
+  const socket = await startRedisServer(scope, stoppedClock(scope, clock));
 
   const client = spawn("redis-cli", ["-s", socket, "--json"], {
     stdio: ["pipe", "pipe", "inherit"],
