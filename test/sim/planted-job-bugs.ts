@@ -1,4 +1,4 @@
-/** Mistakes in the ids, schedules, rate limit and commits of jobs. The programs in `test/lab/client/programs/queues` have to notice every one. */
+/** Mistakes in the ids, order, attempts, schedules, limits and commits of jobs. The programs in `test/lab/client/programs/queues` have to notice every one. */
 
 import type { PlantedBug } from "./planted-bugs.ts";
 
@@ -64,6 +64,41 @@ const bugs: readonly PlantedBug[] = [
     file: "server/state/keys/transact.ts",
     find: ': rejected("jobLost", null);',
     replace: ": { op };",
+  },
+  {
+    name: "jobs of one millisecond are sorted by their ids",
+    aim: "turn-losses",
+    file: "server/state/keys/job-turn.ts",
+    find: "(id > last.id ? 0 : 1)",
+    replace: "0",
+  },
+  {
+    name: "one job more runs than the concurrency allows",
+    aim: "turn-losses",
+    file: "server/state/keys/taken-jobs.ts",
+    find: "max - firstRows(",
+    replace: "1 + max - firstRows(",
+  },
+  {
+    name: "a lost response uses up an attempt",
+    aim: "turn-losses",
+    file: "client/jobs/next-request.ts",
+    find: "...withKey(post, port.newKey())",
+    replace: "...post",
+  },
+  {
+    name: "occurrences pile up behind a backlog",
+    aim: "turn-losses",
+    file: "server/features/jobs/schedules.ts",
+    find: "!catchUp && last.state?.attempt === 0",
+    replace: "false",
+  },
+  {
+    name: "occurrences overlap although their schedule forbids it",
+    aim: "turn-losses",
+    file: "server/features/jobs/schedules.ts",
+    find: "!overlap && node.replica.hasJobTurns",
+    replace: "false",
   },
 ];
 

@@ -6,6 +6,7 @@
 import type { ClientFault } from "./faults.ts";
 
 const queues = ["job-ids", "job-schedules", "job-gate"];
+const turns = ["job-order", "job-turns"];
 
 export const clientAims = {
   workers: { programs: ["workers"], faults: [] },
@@ -17,6 +18,9 @@ export const clientAims = {
   "queue-crashes": { programs: queues, faults: ["outage", "kill"] },
   "queue-partitions": { programs: queues, faults: ["isolate", "freeze"] },
   "queue-losses": { programs: queues, faults: ["silence", "stall"] },
+  "turn-losses": { programs: turns, faults: ["lose"] },
+  "turn-crashes": { programs: turns, faults: ["kill", "outage"] },
+  "turn-partitions": { programs: turns, faults: ["isolate", "freeze"] },
 } satisfies Record<string, { programs: string[]; faults: ClientFault[] }>;
 
 export type ClientAim = keyof typeof clientAims;

@@ -26,6 +26,7 @@ export interface DialEvents {
 /** Mean time of a message. */
 const latencyMs = 0.5;
 export const stallMsMax = 3_000;
+const lostShare = 0.3;
 
 export class SimConnections {
   readonly time: SimTime;
@@ -36,6 +37,8 @@ export class SimConnections {
   readonly open = new Set<SimConnection>();
   /** Until this time, some messages stall their connection for at most `stallMsMax`. */
   stallsUntilMs = 0;
+  /** Until this time, some responses are lost with their connections. */
+  losesUntilMs = 0;
 
   constructor(time: SimTime, random: RandomStreams) {
     this.time = time;
@@ -115,6 +118,9 @@ export class SimConnection {
     };
     return {
       write: (bytes) => {
+        const { time, losesUntilMs, random } = this.#all;
+        if (time.nowMs < losesUntilMs && random.stream("losses").float() < lostShare)
+          return this.fail("ECONNRESET");
         for (const part of this.#partsOf(bytes)) this.#toClient(() => this.#client.data(part));
       },
       end,

@@ -7,8 +7,8 @@ import type { Site } from "./site.ts";
 /** Faults of one node. A client needs the other nodes to go on. */
 export const nodeFaults = ["freeze", "kill", "isolate"] as const;
 export const clientFaults = [...nodeFaults, "silence", "stall", "replace"] as const;
-/** In an outage, all nodes lose their power at once. Only aims have it. */
-export type ClientFault = (typeof clientFaults)[number] | "outage";
+/** Only aims have `outage`, in which all nodes lose their power at once, and `lose`, in which responses are lost. */
+export type ClientFault = (typeof clientFaults)[number] | "outage" | "lose";
 
 /** Every wait goes on within this time after a new leader stands. */
 const resumeMs = 5_000;
@@ -28,7 +28,7 @@ export class ClientFaults {
   #standing: { readonly leader: SimProcess | null; readonly sinceMs: number };
   /** The last time at which a node fault began, or a stall ended. */
   #strikeMs = -Infinity;
-  /** The last time at which a node was away, no node led, or connections stalled. */
+  /** The last time at which a node was away, no node led, or connections stalled or lost responses. */
   #troubleMs = -Infinity;
   #longOutageMs = -Infinity;
   /** The last time at which a node has started again, without its history of changes. */
@@ -79,6 +79,9 @@ export class ClientFaults {
       case "stall":
         this.#connections.stallsUntilMs = this.#nowMs + ms;
         this.#strikeMs = this.#troubleMs = this.#nowMs + ms + stallMsMax;
+        break;
+      case "lose":
+        this.#connections.losesUntilMs = this.#strikeMs = this.#troubleMs = this.#nowMs + ms;
         break;
       case "replace":
         this.#site.replace();

@@ -51,8 +51,29 @@ test("the ids, schedules, rate limit and commits of jobs agree with the model un
   });
 });
 
+const turnAims = clientAimNames.filter((aim) => aim.startsWith("turn-"));
+
+test("jobs run in their order and within their limits, and a lost response costs no attempt", async () => {
+  await searchSeeds({
+    simulate: (seed) => simulateClients(seed, turnAims[seed % turnAims.length]),
+    describe: describeClientRun,
+    hashOf: null,
+    states: [
+      ...["lose", "kill", "isolate"].map((fault) => `fault: ${fault}`),
+      ...["a job waits behind another of its entry", "the response with a job is lost"],
+      ...["a queue reaches its concurrency", "a job is taken after a lease has ended"],
+      ...[
+        "an occurrence waits for longer than its period",
+        "an occurrence runs for longer than its period",
+      ],
+    ],
+    seedsMin: turnAims.length,
+    seedsMax: 60,
+  });
+});
+
 test("the first seed of every other aim holds", async () => {
-  for (const aim of clientAimNames.filter((each) => !queueAims.includes(each))) {
+  for (const aim of clientAimNames.filter((each) => ![...queueAims, ...turnAims].includes(each))) {
     const run = await simulateClients(1, aim);
     if (run.failure !== null) assert.unreachable(describeClientRun(run, 30));
   }

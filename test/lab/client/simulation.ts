@@ -22,7 +22,8 @@
  *   - Every wait goes on within 5 s after a new leader stands, and within 20 s after its connection has died.
  *
  * The aims `queue-…` check the ids, schedules, rate limit and commits of jobs against a model (`programs/queues`). There, all
- * nodes also fail at once, and workers die or stall for longer than their leases.
+ * nodes also fail at once, and workers die or stall for longer than their leases. The aims `turn-…` also lose responses. They check
+ * the order, the limit on running jobs, the overlap of schedules, and that no job fails unrun while its worker lives.
  *
  * TLS, tokens, nodes of older versions and the connection pool of `fetch` are not simulated. The simulator runs on Bun. On
  * another runtime a seed is another run, because promises of streams settle in another order.
@@ -43,7 +44,9 @@ import { mirrorReader } from "./programs/mirrors.ts";
 import { objectCallers, tagList } from "./programs/objects.ts";
 import { jobGate } from "./programs/queues/gate.ts";
 import { jobIds } from "./programs/queues/ids.ts";
+import { jobOrder } from "./programs/queues/order.ts";
 import { jobSchedules } from "./programs/queues/schedules.ts";
+import { jobTurns } from "./programs/queues/turns.ts";
 import { seriesCounters } from "./programs/series.ts";
 import { waitingGets } from "./programs/waits.ts";
 import { watchFollower } from "./programs/watches.ts";
@@ -66,6 +69,8 @@ const aimedPrograms: Readonly<Record<string, Program>> = {
   "job-ids": jobIds,
   "job-schedules": jobSchedules,
   "job-gate": jobGate,
+  "job-order": jobOrder,
+  "job-turns": jobTurns,
 };
 
 /** New faults begin for this time. */

@@ -23,6 +23,8 @@ interface WorkerProcess {
 export interface WorkerTerms {
   /** The share of the runs in which the handler makes its job fail. */
   readonly failingShare: number;
+  /** The maximum time of a handler. Default: 100 ms. */
+  readonly handlerMs?: number;
   readonly isDone: () => boolean;
 }
 
@@ -89,7 +91,7 @@ export class CommittingWorkers {
   async #handle({ kv, faults }: WorkerProcess, job: Job): Promise<void> {
     const scene = this.#scene;
     scene.note(`${job.text()} is handled, attempt ${job.attempt}`);
-    await scene.rest(100);
+    await scene.rest(this.#terms.handlerMs ?? 100);
     if (!scene.isOver) {
       if (faults && scene.chance(0.08)) {
         scene.coverage.add("a worker dies with a job");

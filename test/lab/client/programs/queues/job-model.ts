@@ -20,6 +20,7 @@ import {
 } from "../../../../../server/state/commands/job-rows.ts";
 import { jobIndexPrefix, tokenInIndex } from "../../../../../server/state/keys/job-index.ts";
 import { jobStateIn } from "../../../../../server/state/keys/job-state.ts";
+import { isLeased } from "../../../../../server/state/keys/taken-jobs.ts";
 import type { ClientScene } from "../../scene.ts";
 
 export interface JobLife {
@@ -32,10 +33,17 @@ export interface JobLife {
   endedAt: number;
   isFinished: boolean;
   attempt: number;
+  /** Whether a worker has ever taken the job. */
+  wasTaken: boolean;
+  /** The end of the lease, on the clock of the log. 0 after the worker has ended the job or given it back. */
+  leaseEndMs: number;
 }
+
+type QueuedState = JobState & Pick<JobLife, "leaseEndMs">;
 
 export interface ModelListeners {
   readonly added?: (life: JobLife, previous: JobLife | undefined) => void;
+  /** Is called when the model has followed the whole entry. */
   readonly taken?: (life: JobLife, index: number) => void;
   /** Without this listener, no job may end without its effect. */
   readonly cancelled?: (life: JobLife) => void;
@@ -83,16 +91,21 @@ export class JobModel {
   #follow(changes: readonly CommittedChange[]): void {
     const queues = [this.queue, failedQueue(this.queue)];
     /** The new state of each job that the entry has moved. Null if the queue no longer has the job. */
-    const states = new Map<string, JobState | null>();
+    const states = new Map<string, QueuedState | null>();
     for (const { key, after } of changes) {
       const job = jobOfKey(key);
       if (job === null || !queues.includes(job.queue) || job.lane === scheduleLane) continue;
-      if (after !== null && job.queue === this.queue) states.set(job.id, jobStateIn(after.value));
+      if (after !== null && job.queue === this.queue)
+        states.set(job.id, {
+          ...jobStateIn(after.value),
+          leaseEndMs: isLeased(after.value) ? job.dueMs : 0,
+        });
       else if (!states.has(job.id)) states.set(job.id, null);
     }
     const effects = changes.filter(({ key }) => key.startsWith(`${this.queue}/effects/`));
     const finished = effects.map((effect) => this.#finish(effect));
-    for (const [id, state] of states) this.#move(id, state);
+    const taken = [...states].flatMap(([id, state]) => this.#move(id, state) ?? []);
+    for (const life of taken) this.#listeners.taken?.(life, this.#index);
     for (const { text, endedAt } of finished)
       claim(
         endedAt === this.#index,
@@ -109,7 +122,8 @@ export class JobModel {
     return life;
   }
 
-  #move(id: string, state: JobState | null): void {
+  /** Returns the job if the entry has taken it. */
+  #move(id: string, state: QueuedState | null): JobLife | null {
     const index = this.#index;
     const queued = this.#textAt(this.queue, id, index);
     const failed = this.#textAt(failedQueue(this.queue), id, index);
@@ -117,14 +131,26 @@ export class JobModel {
     const text = queued ?? failed;
     let life = this.#newest.get(id);
     if (life?.endedAt === Infinity && life.text !== text) this.#end(life);
-    if (text === null || state === null) return;
+    if (life !== undefined) life.leaseEndMs = 0;
+    if (text === null || state === null) return null;
     if (life?.endedAt !== Infinity) life = this.#add({ id, text, firstState: state });
-    if (state.attempt > life.attempt) this.#listeners.taken?.(life, index);
+    const isTake = state.attempt > life.attempt;
     life.attempt = state.attempt;
+    life.wasTaken ||= isTake;
+    life.leaseEndMs = state.leaseEndMs;
+    return isTake ? life : null;
   }
 
   #add(job: Pick<JobLife, "id" | "text" | "firstState">): JobLife {
-    const life = { ...job, addedAt: this.#index, endedAt: Infinity, isFinished: false, attempt: 0 };
+    const life = {
+      ...job,
+      addedAt: this.#index,
+      endedAt: Infinity,
+      isFinished: false,
+      attempt: 0,
+      wasTaken: false,
+      leaseEndMs: 0,
+    };
     this.#listeners.added?.(life, this.#newest.get(job.id));
     this.#newest.set(job.id, life);
     this.lives.push(life);

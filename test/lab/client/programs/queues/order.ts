@@ -1,0 +1,124 @@
+/**
+ * A client adds bursts of jobs with one attempt and mixed options. The workers stay alive, and their handlers never fail.
+ *
+ * - First attempts are taken in the order in which the jobs were added, if priority and delay are equal.
+ * - No job fails or ends without having run, whichever responses are lost.
+ */
+
+import type { Client } from "../../../../../client/client.ts";
+import { claim } from "../../../../../lab/world/trace.ts";
+import type { ClientScene, Program } from "../../scene.ts";
+import { JobModel, type JobLife } from "./job-model.ts";
+
+const queue = "order";
+
+/** Jobs with equal terms keep their order. */
+const allTerms = [{}, { priority: 3 }, { delay: 300 }] as const;
+
+export const jobOrder: Program = (scene) => new Order(scene).run();
+
+class Order {
+  readonly #scene: ClientScene;
+  readonly #model: JobModel;
+  /** The terms of each job. Its text is its position here. */
+  readonly #terms: object[] = [];
+  /** The texts of the jobs that a handler has got. */
+  readonly #ran = new Set<string>();
+
+  constructor(scene: ClientScene) {
+    this.#scene = scene;
+    this.#model = new JobModel(scene, queue, {
+      taken: (life) => this.#checkTake(life),
+      // These workers commit no effect, so that they finish jobs with the requests that take the next jobs.
+      cancelled: ({ text }) => claim(this.#ran.has(text), () => `job ${text} has ended unrun`),
+    });
+    scene.onCommit(`${queue}/failed/`, () => this.#checkFailures());
+  }
+
+  async run(): Promise<void> {
+    const [scene, model] = [this.#scene, this.#model];
+    const stop = new AbortController();
+    const working = [scene.connect(), this.#losingClient()].map((kv) =>
+      this.#work(kv, stop.signal),
+    );
+    const adding = async (kv: Client): Promise<void> => {
+      await scene.repeat(4_000, () => this.#addBurst(kv));
+      await scene.until(() => !model.lives.some((life) => model.isPending(life)));
+      stop.abort();
+    };
+    await Promise.all([adding(scene.connect()), ...working]);
+  }
+
+  /** Loses some of the responses that have a job, besides the faults of the run. */
+  #losingClient(): Client {
+    const scene = this.#scene;
+    return scene.connect({
+      async fetch(url, init) {
+        const response = await fetch(url, init);
+        if (!/\/(take|next)$/.test(url) || !scene.chance(0.2)) return response;
+        const body = await response.text();
+        if (!body.includes('"token"')) return new Response(body, response);
+        scene.coverage.add("the response with a job is lost");
+        throw new TypeError("terminated");
+      },
+    });
+  }
+
+  #work(kv: Client, signal: AbortSignal): Promise<void> {
+    const scene = this.#scene;
+    return kv.jobs(queue).work(
+      async (job) => {
+        this.#ran.add(job.text());
+        await scene.rest(100);
+      },
+      { concurrency: scene.random.pick([1, 1, 3]), signal },
+    );
+  }
+
+  async #addBurst(kv: Client): Promise<void> {
+    const scene = this.#scene;
+    const { random } = scene;
+    const usual = random.pick(allTerms);
+    const jobs = Array.from({ length: random.pick([1, 3, 8]) }, () => {
+      const terms = scene.chance(0.8) ? usual : random.pick(allTerms);
+      const value = String(this.#terms.push(terms) - 1);
+      const id = `${random.below(100)}-${value}`;
+      // The keys have a hash of an id with a colon.
+      const others = random.pick([{}, { id }, { id: `order:${id}` }, { keepResult: 1_000 }]);
+      return { value, retry: [], ...terms, ...others };
+    });
+    const calls: Promise<unknown>[] = scene.chance(0.5)
+      ? jobs.map(({ value, ...options }) => kv.jobs(queue).add(value, options))
+      : [
+          kv
+            .txn()
+            .do(...jobs.map((job) => ({ op: "addJob", queue, ...job }) as const))
+            .commit(),
+        ];
+    await Promise.all(calls.map((call) => scene.ending("adding jobs", call)));
+  }
+
+  #checkTake({ text, addedAt }: JobLife): void {
+    for (const other of this.#model.lives) {
+      if (other.wasTaken || this.#terms[Number(other.text)] !== this.#terms[Number(text)]) continue;
+      const isLater = (other.addedAt - addedAt || Number(other.text) - Number(text)) > 0;
+      claim(
+        isLater,
+        () =>
+          `job ${text} of entry ${addedAt} is taken before job ${other.text} of entry ${other.addedAt}`,
+      );
+      if (other.addedAt === addedAt)
+        this.#scene.coverage.add("a job waits behind another of its entry");
+    }
+  }
+
+  #checkFailures(): void {
+    for (const life of this.#model.lives) {
+      if (!this.#model.isFailedAt(life, this.#scene.revision)) continue;
+      claim(
+        this.#ran.has(life.text),
+        () => `job ${life.text} has failed unrun, although its worker lives`,
+      );
+    }
+  }
+}
