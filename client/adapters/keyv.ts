@@ -31,7 +31,7 @@ import type { Client } from "../client.ts";
 import { asOneWrite } from "../values/call-effect.ts";
 import { encodedBy, json } from "../values/codec.ts";
 import type { Entry } from "../values/entry.ts";
-import { badArgument } from "../values/error.ts";
+import { badArgument, KvError } from "../values/error.ts";
 import { ttlWithin } from "../values/time.ts";
 import { clearPrefix } from "./clear.ts";
 import { unexpired } from "./unexpired.ts";
@@ -71,6 +71,8 @@ export class KeyvStore {
   #hasPrefixedKeys = false;
   #isOfKeyv6 = false;
   #hasWarned = false;
+  /** The codes of the errors of `set` that were printed. */
+  readonly #warnedCodes = new Set<string>();
 
   constructor(kv: Client, prefix: string) {
     this.#kv = kv;
@@ -127,12 +129,17 @@ export class KeyvStore {
     }
     if (!this.#isInNamespace(key) && isValueOfKeyv(value)) this.#hasBareKeys = true;
     const lives = ttl === undefined || ttl === 0 ? {} : { ttl: ttlWithin(ttl) };
-    await (typeof value === "string"
-      ? this.#kv.put(this.#keyOf(key), value, lives)
-      : this.#kv.put(this.#keyOf(key), encodedBy(anyJson, value), {
-          contentType: jsonType,
-          ...lives,
-        }));
+    try {
+      await (typeof value === "string"
+        ? this.#kv.put(this.#keyOf(key), value, lives)
+        : this.#kv.put(this.#keyOf(key), encodedBy(anyJson, value), {
+            contentType: jsonType,
+            ...lives,
+          }));
+    } catch (error) {
+      if (KvError.is(error)) this.#warnOfSet(error);
+      throw error;
+    }
     return true;
   }
 
@@ -166,6 +173,15 @@ export class KeyvStore {
       if (unexpired(entry) === undefined) continue;
       yield [entry.key.slice(this.#prefix.length), valueOf(entry) as Value];
     }
+  }
+
+  /** Keyv drops the error of `set` unless the program listens for errors. */
+  #warnOfSet({ code, message }: KvError): void {
+    if (this.#warnedCodes.has(code)) return;
+    this.#warnedCodes.add(code);
+    console.warn(
+      `kv: \`set\` of Keyv has failed, so \`get\` may return the earlier value: ${message}`,
+    );
   }
 
   #keyOf(key: string): string {

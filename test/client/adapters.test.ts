@@ -60,6 +60,23 @@ test("Better Auth: a code or a counter whose time is over is gone before the clu
     assert.equal([await storage.increment("a", 10), await storage.increment("a", 10)], [1, 2]);
   }));
 
+test("Keyv: a value that is too large gives one warning, because Keyv drops the error", () =>
+  withStore(async (kv) => {
+    const [warn, warnings] = [console.warn.bind(console), [] as string[]];
+    console.warn = (text: string) => void warnings.push(text);
+    try {
+      const store = keyvStore(kv);
+      const [keyv, large] = [new Keyv({ store }), "x".repeat(1024 * 1024 + 1)];
+      await keyv.set("page", "old");
+      assert.equal([await keyv.set("page", large), await keyv.get("page")], [false, "old"]);
+      assert.is((await kvErrorOf(store.set("page", large))).code, "too_large");
+    } finally {
+      console.warn = warn;
+    }
+    assert.is(warnings.length, 1);
+    assert.match(warnings.join(), /earlier value.*1048576/);
+  }));
+
 test("Keyv 5: `clear` is refused if the store cannot know the keys of its caller", () =>
   withStore(async (kv, { rows }) => {
     const [store, options] = [keyvStore(kv), { throwOnErrors: true }];
