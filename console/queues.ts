@@ -98,8 +98,7 @@ function allQueues({ query, signal }: OpenView): View {
     };
   };
   const columns = ["Queue", ...Object.values(jobStages), "Held back"];
-  const empty =
-    "There are no queues here. A queue exists as long as it has jobs, schedules, a pause or a limit.";
+  const empty = "There are no queues here.";
   return {
     title: "Queues",
     body: [
@@ -109,6 +108,10 @@ function allQueues({ query, signal }: OpenView): View {
         searchField("Only queues that begin with", begin, (text) => go("queues", { begin: text })),
       ),
       new LiveParts(signal).table({ label: "Queues", columns, empty, read }),
+      h(
+        "p.quiet",
+        "A queue is listed while it has unfinished jobs, schedules, a pause or a limit. Waiting workers do not count.",
+      ),
     ],
   };
 }
@@ -125,9 +128,10 @@ function valueCell(content: JobValue): HTMLElement {
 /** The value of a job and, below it, the error of its last try. */
 const jobCell = (job: ListedJob): HTMLElement =>
   h(
-    "div",
+    "div.job",
     valueCell(job),
-    job.error && h("div.error.bad", keyText(job.error.replaceAll(/\s+/g, " "))),
+    job.error &&
+      h("div.error.bad", job.error.replaceAll(/[^\S\n]/g, " ").replaceAll(/.+/g, keyText)),
   );
 
 /** The keys of a job have a hash of every other id, so only such an id links to the key of the value. */

@@ -177,6 +177,21 @@ function scenarios(path: string): void {
     );
   });
 
+  scenario("a failed job keeps the lines of its error, and its buttons in view", async (scope) => {
+    const jobs = scene().kv.jobs("long/eu");
+    const error = Array.from({ length: 30 }, (_, at) => `at step ${at}`).join("\n");
+    await jobs.add("W".repeat(200), { id: "order-".repeat(40) });
+    await (await jobs.take({ wait: "10s" }))?.fail(`${"W".repeat(200)}\n${error}`);
+    const page = await opened(scope, "#queues?keyspace=shop&name=long/eu&show=failed");
+    for (const width of [1280, 940, 400]) {
+      await page.setViewportSize({ width, height: 720 });
+      const button = await page.getByRole("button", { name: /^Delete/ }).boundingBox();
+      const frame = await page.getByRole("region", { name: "Jobs" }).boundingBox();
+      assert.ok(button && frame && button.x + button.width <= frame.x + frame.width, `${width} px`);
+    }
+    assert.match(await page.locator("td .error").innerText(), error);
+  });
+
   scenario(
     "a token that may only read sees its queues and objects, and no button",
     async (scope) => {
