@@ -13,7 +13,7 @@ import { inTime } from "./wait.ts";
 /** What the package is made from. */
 const sourceNames = [
   ...packageSources,
-  ...[".gitignore", "docs", "README.md", "package.json", "package-lock.json"],
+  ...[".gitignore", "docs", "examples", "README.md", "package.json", "package-lock.json"],
   ...["CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"],
 ];
 

@@ -1,4 +1,4 @@
-/** Python uses a node with its standard library, and with the client that `openapi-python-client` generates. */
+/** Python uses a node with the client that `openapi-python-client` generates. */
 
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
@@ -52,12 +52,6 @@ function generatedScenarios(): void {
     assert.is(await python(scope, ["-c", code]), output);
   });
 }
-
-scenario("the manual's program with the standard library prints what it says", async (scope) => {
-  if (!commandSucceeds("python3", "--version")) return lacksProgram("there is no python3");
-  const { code, output } = languageExample("Python", "python", await startLoneNode(scope));
-  assert.is(await mustRun(scope, scope.temporaryDirectory(), ["python3", "-c", code]), output);
-});
 
 if (commandSucceeds("python3", "-c", "import ensurepip, sys; assert sys.version_info >= (3, 11)"))
   generatedScenarios();
