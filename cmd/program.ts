@@ -36,7 +36,7 @@ import { reportFatal } from "../node/process/fatal-error.ts";
 import { type LogFormat, printMessage } from "../node/process/log.ts";
 import { write } from "../node/process/output.ts";
 import { versionLine } from "../node/process/version.ts";
-import { nearestCommand } from "../repl/parse/misspellings.ts";
+import { equivalentLines, nearestCommand } from "../repl/parse/misspellings.ts";
 import { switchWordWarning } from "../repl/parse/switch-words.ts";
 import {
   knownFlagsOf,
@@ -142,9 +142,13 @@ function asUsageError(
 function unknownCommand(word: string): UsageError {
   if (word === "version") return new UsageError('there is no command "version"; use kv --version');
   const meant = nearestCommand(word);
+  // A shell needs quotes around JSON.
+  const example = equivalentLines.get(word.toLowerCase())?.replace(/\{.*/, "'$&'");
+  const more =
+    example === undefined ? "kv --help lists all commands" : `for example: kv ${example}`;
   const advice =
     meant !== null && commands.has(meant)
-      ? `did you mean kv ${meant}? kv --help lists all commands`
+      ? `did you mean kv ${meant}? ${more}`
       : "kv --help lists the commands";
   return new UsageError(`there is no command "${word}"; ${advice}`);
 }

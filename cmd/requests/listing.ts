@@ -6,6 +6,7 @@ import {
   listingJson,
   listingPages,
   pageRenderer,
+  patternWarning,
   type ListPage,
 } from "../../repl/execute/listing.ts";
 import { renderCounts } from "../../repl/render/answers.ts";
@@ -31,7 +32,10 @@ export async function runList(
     if (!next.ok) return next;
     const text = textOf(next);
     if (text !== "" && !(await write(process.stdout, text))) return null;
-    if (next.isLast && mode !== "json") printStderr(renderCounts(next.listed));
+    if (!next.isLast || mode === "json") continue;
+    const warning = patternWarning(options, next.listed);
+    if (warning !== undefined) printStderr(`kv: ${warning}`);
+    printStderr(renderCounts(next.listed));
   }
   return null;
 }

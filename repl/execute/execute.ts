@@ -102,7 +102,9 @@ async function executeCommand(
         : refusedIn(mode, answer, command);
       const tookMs = monotonicMs() - startMs;
       const timed = settings.showsTime ? `${text}\n(${tookMs.toFixed(1)} ms)` : text;
-      return answer.ok ? print(timed) : failed(timed, answer.code, mode);
+      if (!answer.ok) return failed(timed, answer.code, mode);
+      const { warning } = answer;
+      return warning === undefined || mode === "json" ? print(timed) : { ...print(timed), warning };
     }
   }
 }

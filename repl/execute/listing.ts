@@ -12,6 +12,7 @@ import type { Mode } from "../../server/store/format/mode.ts";
 import { reply, type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { keyJson, rowJson } from "../../server/store/format/json-row.ts";
 import { tableOf } from "../../server/store/format/row-text.ts";
+import { renderKey } from "../../server/store/format/terminal-text.ts";
 import { TableLines } from "../render/table.ts";
 import type { ExecuteOptions } from "./options.ts";
 
@@ -97,6 +98,17 @@ export function pageRenderer(mode: Exclude<Mode, "json">, form: ListForm) {
   };
 }
 
+/** Explains an empty listing whose prefix looks like a pattern. */
+export function patternWarning(
+  { prefix = "" }: ListRowsOptions,
+  { rows, prefixes }: ListPage["listed"],
+): string | undefined {
+  if (rows + prefixes > 0 || !prefix.includes("*")) return undefined;
+  const start = prefix.slice(0, prefix.indexOf("*"));
+  const line = start === "" ? "list" : `list ${renderKey(start)}`;
+  return `warning: a prefix is the start of a key, and * is no wildcard; try: ${line}`;
+}
+
 export interface PrintPagesOptions extends ExecuteOptions {
   readonly mode: Exclude<Mode, "json">;
   readonly print: (text: string) => Promise<void>;
@@ -114,7 +126,10 @@ export async function printPages(
     if (!next.ok) return next;
     if (isSearching(next.page)) continue;
     const text = textOf(next.page, !next.isLast);
-    if (next.isLast) return reply(() => text, null, { remark: renderCounts(next.listed) });
+    if (next.isLast) {
+      const warning = patternWarning(options, next.listed);
+      return reply(() => text, null, { remark: renderCounts(next.listed), warning });
+    }
     if (signal?.aborted === true) break;
     if (text !== null) await print(text);
   }
@@ -145,5 +160,6 @@ export function listReply(options: PagedListOptions, answer: ListedPage): ReplyF
   return reply((columns) => renderList(answer, { columns, keysOnly }), json, {
     table: () => tableOf(rows, { keysOnly, prefixes }),
     remark: renderCounts(shown),
+    warning: patternWarning(options, shown),
   });
 }

@@ -13,13 +13,12 @@ const synonyms: ReadonlyMap<string, string> = new Map([
   ["rm", "del"],
   ["remove", "del"],
   ["ls", "list"],
-  ["keys", "list"],
-  ["scan", "list"],
-  ["decr", "incr"],
   ["pop", "getdel"],
-  ["expire", "touch"],
-  ["ttl", "get"],
-  ["select", "use"],
+  ["pttl", "ttl"],
+  ["incrby", "incr"],
+  ["dbsize", "count"],
+  ["publish", "put"],
+  ["ping", "status"],
   ["mode", ".mode"],
   ["timing", ".timing"],
   ["multi", "txn"],
@@ -43,6 +42,28 @@ const synonyms: ReadonlyMap<string, string> = new Map([
   ["bye", "exit"],
 ]);
 
+/** Commands of Redis that need other arguments here, each with a line that does the same. */
+export const equivalentLines: ReadonlyMap<string, string> = new Map([
+  ["keys", "list user/ --keys-only"],
+  ["scan", "list user/ --keys-only"],
+  ["decr", "incr stock -1"],
+  ["decrby", "incr stock -5"],
+  ["expire", "touch code 60s"],
+  ["persist", "touch code none"],
+  ["setex", "put code 4938 --ttl 60s"],
+  ["setnx", "put owner Ada --if-none-match '*'"],
+  ["select", "use default"],
+  ["mget", 'txn {"then":[{"op":"get","key":"a"},{"op":"get","key":"b"}]}'],
+  ["mset", 'txn {"then":[{"op":"put","key":"a","value":"1"},{"op":"put","key":"b","value":"2"}]}'],
+  ["hset", "put user/7/name Ada"],
+  ["hget", "get user/7/name"],
+  ["hdel", "del user/7/name"],
+  ["hgetall", "list user/7/"],
+]);
+
+/** Commands for data types of Redis that kv lacks. A command with a similar name does something else. */
+const ofOtherType = /^(?:hm|[hlsxz])(?:set|get|del|len|count)$/;
+
 /** Maximum length of a word that is compared with the commands. */
 const misspelledLengthMax = 12;
 
@@ -50,8 +71,9 @@ const misspelledLengthMax = 12;
 export function nearestCommand(word: string): string | null {
   if (word.length > misspelledLengthMax) return null;
   const lower = word.toLowerCase();
-  const synonym = synonyms.get(lower);
+  const synonym = synonyms.get(lower) ?? equivalentLines.get(lower)?.split(" ")[0];
   if (synonym !== undefined) return synonym;
+  if (ofOtherType.test(lower)) return null;
   let nearest: string | null = null;
   let least = 3;
   for (const name of commandNames) {

@@ -17,7 +17,7 @@ import {
   type RequestedTransaction,
 } from "../../server/api/operations/requested-transaction.ts";
 import { parseDeclared, type DeclaredQuestion } from "./declared-words.ts";
-import { nearestCommand } from "./misspellings.ts";
+import { equivalentLines, nearestCommand } from "./misspellings.ts";
 import { endOfJson, transactionText } from "./transaction-line.ts";
 import { commandNames, usageOf } from "./usage.ts";
 import { WordArguments, type GivenFlags } from "./word-arguments.ts";
@@ -190,11 +190,11 @@ function unknownCommand(line: string, word: Word): Problem {
     ]);
   }
   const nearest = nearestCommand(text);
+  const example = equivalentLines.get(text.toLowerCase());
+  const more = example === undefined ? "help lists all commands" : `for example: ${example}`;
   return problemAt(line, word.start, [
     `there is no command ${renderKey(shorten(textIfUtf8(word.bytes) ?? "\ufffd"))}`,
-    nearest === null
-      ? "help lists the commands"
-      : `did you mean ${nearest}? help lists all commands`,
+    nearest === null ? "help lists the commands" : `did you mean ${nearest}? ${more}`,
   ]);
 }
 
@@ -204,13 +204,20 @@ const isTabOrLineBreak = (byte: number): boolean => byte === 0x09 || byte === 0x
 
 /** The problem if a word certainly is not what the user means. Otherwise null. */
 function slipProblem(line: string, words: readonly Word[]): Problem | null {
-  const word = words.find(({ slip }) => slip?.isCertain === true);
-  if (word === undefined) return null;
-  const typed = line.slice(word.start, word.end);
-  const isShown = !typed.includes("'") && shorten(typed) === typed;
+  const slipped = words.find(({ slip }) => slip?.isCertain === true);
+  if (slipped === undefined) return null;
+  // JSON with spaces may begin in an earlier word, and end in a later one.
+  const isJson = slipped.slip?.what === "quotes";
+  const endOf = ({ start }: Word): number => start + (endOfJson(line.slice(start)) ?? Infinity);
+  const opening = isJson ? words.find(({ start }) => "[{".includes(line.charAt(start))) : undefined;
+  const word = opening !== undefined && endOf(opening) > slipped.start ? opening : slipped;
+  const jsonEnd = endOf(word);
+  const last = isJson ? words.find(({ end }) => end >= jsonEnd) : slipped;
+  const typed = line.slice(word.start, last?.end);
+  const isShown = last !== undefined && !typed.includes("'") && shorten(typed) === typed;
   const advice = `put single quotes around it${isShown ? `: '${renderLine(typed)}'` : ""}`;
   return problemAt(line, word.start, [
-    `the word would lose its ${word.slip?.what}`,
+    `the word would lose its ${slipped.slip?.what}`,
     `the line was not executed; ${advice}`,
   ]);
 }

@@ -1,5 +1,5 @@
 /**
- * `put`, `get` and `del`. They call the methods of the store, which import, export and bench call too: a value is not
+ * `put`, `get`, `ttl` and `del`. They call the methods of the store, which import, export and bench call too: a value is not
  * JSON, and a get that waits needs several requests.
  */
 
@@ -197,15 +197,35 @@ async function askWaiting(
 
 function getReply(key: string, { row }: { readonly row: Row | null }): ReplyForms {
   if (row === null) return keyNotFound(key);
-  const { ttlMs } = row;
-  const dateMs = dateOf(row.expiresMs);
-  const date = dateMs === undefined ? "" : `, at ${dateText(dateMs)}`;
   // A program that reads the output would take the time for a part of the value.
-  const expiry = ttlMs === undefined ? "" : `\n(expires in ${renderTime(ttlMs)}${date})`;
+  const expiry = row.ttlMs === undefined ? "" : `\n(${expiryText(row)})`;
   const text: ReplyForms["text"] = (columns) =>
     renderValue(row.value) + (columns === null ? "" : expiry);
   return reply(text, rowJson(row), { table: () => tableOf([row]), bytes: row.value });
 }
+
+function expiryText({ ttlMs, expiresMs, lease }: Row): string {
+  if (ttlMs === undefined)
+    return lease === undefined ? "does not expire" : `expires with lease ${lease}`;
+  const dateMs = dateOf(expiresMs);
+  return `expires in ${renderTime(ttlMs)}${dateMs === undefined ? "" : `, at ${dateText(dateMs)}`}`;
+}
+
+export const ttlCommand = keyCommand({
+  name: "ttl",
+  help: "Show when a key expires",
+  example: "ttl job/7",
+  fields: { key: keyWord },
+  words: ["key"],
+  isWrite: false,
+  async run(store, { key }, signal) {
+    const answer = await store.get(key, definedIn({ signal }));
+    if (!answer.ok) return answer;
+    if (answer.row === null) return keyNotFound(key);
+    const { ttlMs, expiresMs, lease } = answer.row;
+    return reply(expiryText(answer.row), { key, ttlMs, expiresAtMs: dateOf(expiresMs), lease });
+  },
+});
 
 export const delCommand = keyCommand({
   name: "del",

@@ -6,7 +6,7 @@ import { changeOperation, inPlaceOperations } from "./atomic.ts";
 import { callBatch, queryBatch, readBatch, requestBatch, writeBatch } from "./batches.ts";
 import { deleteBelow, keysBelow } from "./folder.ts";
 import { inPlaceCommand } from "./in-place.ts";
-import { delCommand, getCommand, putCommand } from "./key-commands.ts";
+import { delCommand, getCommand, putCommand, ttlCommand } from "./key-commands.ts";
 import { historyCommand, keyHistory } from "./key-history.ts";
 import { deleteOperation, getOperation, putOperation } from "./key.ts";
 import { countCommand, delrangeCommand, listCommand, watchCommand } from "./range-commands.ts";
@@ -37,5 +37,5 @@ export const keyDeclarations = (addJob: HttpOperation): readonly Declaration[] =
   keyHistory,
   ...[putCommand, getCommand, delCommand, listCommand, countCommand].flat(),
   ...inPlaceOperations.flatMap(inPlaceCommand),
-  ...[delrangeCommand, watchCommand, historyCommand, txnCommand].flat(),
+  ...[ttlCommand, delrangeCommand, watchCommand, historyCommand, txnCommand].flat(),
 ];

@@ -15,6 +15,8 @@ export interface ReplyForms {
    * below the data. A shell command writes it to standard error.
    */
   readonly remark: string | null;
+  /** Says that the user may have meant another request. Without a terminal, it goes to standard error. */
+  readonly warning?: string | undefined;
   readonly json: unknown;
   /** Present if the answer consists of rows. */
   readonly table?: () => Table;
@@ -28,7 +30,7 @@ export interface ReplyForms {
 export const reply = (
   text: string | null | ReplyForms["text"],
   json: unknown,
-  more: Partial<Pick<ReplyForms, "table" | "bytes" | "isNo" | "remark">> = {},
+  more: Partial<Pick<ReplyForms, "table" | "bytes" | "isNo" | "remark" | "warning">> = {},
 ): ReplyForms => ({
   ok: true,
   text: typeof text === "function" ? text : () => text,
