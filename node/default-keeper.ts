@@ -17,6 +17,7 @@ import type { NodeDirectory } from "./directory/node-directory.ts";
 import { ReplicaKeeper, type GroupWiring } from "./running/replica-keeper.ts";
 import type { RunningReplica } from "./running/running-replica.ts";
 import type { Replacements } from "./running/server-options.ts";
+import { otherMembersError } from "./single/sole-member.ts";
 import type { Following } from "./standby/following.ts";
 import type { NodeContext } from "./running/node-context.ts";
 
@@ -92,10 +93,17 @@ export class DefaultKeeper extends ReplicaKeeper {
     const { incarnation } = this.#directory.identity;
     const [self, { clusterId }] = [config.nodeId, running.formed];
     const { configurations } = running.replica;
+    // The log may have a member that the file `members` lacks.
+    const error = config.isSingle && otherMembersError(config, configurations.current.members);
+    if (error) {
+      running.stop();
+      throw error;
+    }
     hooks?.members(configurations.committed);
     if (following.link === null) peers.joined({ self, incarnation, clusterId, configurations });
     http.gate.restarted();
     super.serve(running);
+    if (config.isSingle) running.replica.campaignNow();
   }
 
   /** Makes this standby a cluster of its own. Its replicas must be closed. Returns the id of the new cluster. */

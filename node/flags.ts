@@ -15,7 +15,11 @@ import { printStderr } from "./process/output.ts";
 import { hookNames, type HookName } from "../server/replica/trace/hooks.ts";
 import type { NodeObserver } from "../server/replica/trace/observer.ts";
 import type { NodeSetup } from "./prepare-node.ts";
-import type { EmbeddedNodeOptions, ProgramFlags } from "./options.ts";
+import type { EmbeddedNodeOptions, NodeOptions, ProgramFlags } from "./options.ts";
+import { realTime } from "./process/real-time.ts";
+import { checkSingle } from "./single/single-options.ts";
+import { skippingClock } from "./single/skipping-clock.ts";
+import { TemporaryDirectory } from "./single/temporary-directory.ts";
 
 type CamelCase<Name> = Name extends `${infer First}-${infer Rest}`
   ? `${First}${Capitalize<CamelCase<Rest>>}`
@@ -39,6 +43,7 @@ const otherOptions: readonly Exclude<keyof EmbeddedNodeOptions, FlagOption>[] = 
   "network",
   "logStore",
   "clock",
+  "single",
 ];
 
 const optionNames: readonly string[] = [
@@ -55,14 +60,24 @@ function checkNames(options: object, names: readonly string[]): void {
 /** A node in another program has no prompt, so `--no-repl` changes nothing. */
 const noPrompt = { KV_NO_REPL: "1" };
 
-export function setupOf(options: EmbeddedNodeOptions): NodeSetup {
+export function setupOf(options: NodeOptions): NodeSetup {
   const { http, log = printStderr, secret, observe, network, logStore, clock } = options;
+  const isSingle = options.single === true;
+  const temporary = isSingle && options.dataDir === undefined ? new TemporaryDirectory() : null;
+  const defaults: NodeFlagValues = {
+    ...(isSingle && { nodeid: "1", "log-level": "warn" }),
+    ...(temporary && { "data-dir": temporary.path }),
+  };
   return {
     config: () => {
       if (observe) checkObserver(observe);
-      return nodeConfig(flagsOf(options), { KV_SECRET: secret, ...noPrompt });
+      checkSingle({ ...options });
+      const flags = { ...defaults, ...flagsOf(options) };
+      return nodeConfig(flags, { KV_SECRET: secret, ...noPrompt }, isSingle);
     },
-    hasHttp: http !== false,
+    hasHttp: http !== false && (http !== undefined || !isSingle),
+    ...(isSingle && { ownClock: skippingClock(realTime) }),
+    ...(temporary && { temporary }),
     print: log,
     ...(observe && { observe }),
     replace: { network, logStore, clock },
@@ -143,16 +158,16 @@ export function setupOfService(options: EmbeddedNodeOptions, own: readonly strin
       throw new UsageError(`${cause}; remove \`programFlags\`, or the options of the node`);
     }
     checkNames(options, [...optionNames, ...own]);
-    if (options.id !== undefined) return setup.config();
+    if (options.id !== undefined || options.single) return setup.config();
     const advice =
-      "add `id`, or use only the options `keyspace` and `programFlags`, and the options for methods";
+      "add `id` or `single: true`, or use only the options `keyspace` and `programFlags`, and the options for methods";
     throw new UsageError(`id is missing; ${cause}; ${advice}`);
   };
   return { ...setup, config };
 }
 
 /** The values of the flags that mean the same as `options`. Throws if an option does not exist. */
-function flagsOf(options: EmbeddedNodeOptions): NodeFlagValues {
+function flagsOf(options: NodeOptions): NodeFlagValues {
   checkNames(options, optionNames);
   const flags: Record<string, string | true> = {};
   for (const { flag, option, isSwitch } of flagOptions) {

@@ -53,6 +53,7 @@ import { gitCommit, version } from "./process/version.ts";
 import { removedAdvice } from "../server/replica/shards/kept-advice.ts";
 import { SharedResources } from "../server/replica/sharing/shared-resources.ts";
 import type { NodeContext } from "./running/node-context.ts";
+import { requireNoNeighbor, requireOwnCluster } from "./single/sole-member.ts";
 import { BlockedNodes } from "./watchdog/blocked-nodes.ts";
 import type { Contacts } from "./watchdog/watchdog-thread.ts";
 
@@ -99,8 +100,8 @@ export class NodeServer {
    * - A standby opens the replicas of shards, and they take their entries from it.
    */
   constructor(options: NodeServerOptions) {
-    const { config, failed, observe, print, replace } = options;
-    const clock = replace?.clock?.(systemClock) ?? systemClock;
+    const { config, failed, observe, print, replace, ownClock = systemClock } = options;
+    const clock = replace?.clock?.(ownClock) ?? ownClock;
     this.#options = options;
     this.#config = config;
     this.id = config.nodeId;
@@ -162,6 +163,7 @@ export class NodeServer {
       store: {
         ...ofStores,
         plan: this.#config.plan,
+        isSingle: this.#config.isSingle,
         formationObstacle: () => this.#peers.obstacle,
         isDiskLow: () => this.shards.disk.isLow,
         lowDisks: () => this.shards.keyspaces.checks.lowDisksOf(0),
@@ -300,12 +302,14 @@ export class NodeServer {
 
   /** The ports are opened before the directory is created, so that a failed start leaves no files behind. */
   async start(): Promise<void> {
+    if (this.#config.isSingle) requireNoNeighbor(this.#config);
     const opened = await NodeDirectory.open({
       path: this.#config.directory,
       nodeId: this.#config.nodeId,
       beforeCreation: () => this.#openPorts(),
     });
     this.#directory = opened;
+    if (this.#config.isSingle) requireOwnCluster(this.#config, opened);
     this.#directoryCheck = this.clock.every(directoryCheckMs, () => {
       const deletion = opened.deletionError();
       if (deletion) this.#options.failed(deletion);
@@ -411,6 +415,11 @@ export class NodeServer {
     return this.#peers.contacts;
   }
 
+  /** Whether the shutdown has begun, or an error has ended the node. */
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
   get config(): NodeConfig {
     return this.#config;
   }
@@ -456,9 +465,11 @@ export class NodeServer {
   }
 
   async #openPorts(): Promise<void> {
-    await this.#peers.transport.listen().catch((error: unknown) => {
-      throw portError(error, formatAddress(this.#config.raftListen), "peers (--raft)");
-    });
+    if (!this.#config.isSingle) {
+      await this.#peers.transport.listen().catch((error: unknown) => {
+        throw portError(error, formatAddress(this.#config.raftListen), "peers (--raft)");
+      });
+    }
     if (this.#options.hasHttp) await this.http.open();
   }
 

@@ -1,6 +1,7 @@
 /** A node in another program, and its options. Each flag of `kv --nodeid` has an option. */
 
 import type { Client } from "../client/client.ts";
+import type { OfAnyRelease } from "../client/values/released-type.ts";
 import type { Clock, LogStore, Network } from "../server/ports.ts";
 import type { NodeObserver } from "../server/replica/trace/observer.ts";
 
@@ -40,7 +41,25 @@ export type ProgramFlags = Readonly<
   >
 >;
 
+/** The options of a node that is a cluster by itself. Options that concern other nodes, such as `cluster`, are rejected. */
+export interface SingleNodeOptions extends Partial<EmbeddedNodeOptions> {
+  readonly single: true;
+  /** A number. Default: 1. */
+  readonly id?: OfAnyRelease;
+  /**
+   * The node replaces a single node of this process that has the same directory. Default: a temporary directory, which is removed
+   * when the node stops or the process exits.
+   */
+  readonly dataDir?: string;
+  /** Listen for HTTP at this address. Default: the node opens no port. */
+  readonly http?: string | false;
+}
+
+export type NodeOptions = EmbeddedNodeOptions | SingleNodeOptions;
+
 export interface EmbeddedNodeOptions {
+  /** Run a cluster of one node, for tests and development. It needs no other option: see `SingleNodeOptions`. */
+  readonly single?: boolean;
   /** Which member of the cluster this node is. */
   readonly id: number;
   /** The members as `ID=RAFT/HTTP,…`, for the first start. Default: three nodes on 127.0.0.1. */
@@ -94,7 +113,7 @@ export interface EmbeddedNodeOptions {
   readonly clock?: (own: Clock) => Clock;
   /** Gets each line of the log. Default: the lines go to standard error. */
   readonly log?: (line: string) => void;
-  /** Default: `info`. */
+  /** Default: `info`, and `warn` with `single`. */
   readonly logLevel?: "debug" | "info" | "warn" | "error";
   /** Default: `text`. */
   readonly logFormat?: "text" | "json";

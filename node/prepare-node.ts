@@ -15,6 +15,10 @@ import type { NodeServerOptions } from "./running/server-options.ts";
 import type { EmbeddedNode } from "./options.ts";
 import { loggedBlockMs } from "../server/protocol/block-notice.ts";
 import { printStderr } from "./process/output.ts";
+import { keepingAlive } from "./process/real-time.ts";
+import type { SkippingClock } from "./single/skipping-clock.ts";
+import type { TemporaryDirectory } from "./single/temporary-directory.ts";
+import { skippables } from "./single/time-skips.ts";
 import { jobGuard } from "./watchdog/job-guard.ts";
 import { ThreadWatchdog, type Watchdog } from "./watchdog/watchdog.ts";
 
@@ -28,6 +32,10 @@ export interface NodeSetup extends Pick<
   readonly worded: (sentence: string) => string;
   /** Whether the runtime shows errors to a user of the program, who needs a sentence and no stack. */
   readonly isForUser: boolean;
+  /** Set for a single node. */
+  readonly ownClock?: SkippingClock;
+  /** Set for a single node without `dataDir`. */
+  readonly temporary?: TemporaryDirectory;
 }
 
 export interface PreparedNode {
@@ -72,6 +80,8 @@ export function prepareNode(
     { discover: false, fetch: (url, init) => withTurns(ask(url, init)) },
     local,
   );
+  const { ownClock, temporary } = setup;
+  if (ownClock && temporary) skippables.set(kv, { clock: ownClock, server });
   const stopping = new AbortController();
   const shutDown = async (): Promise<void> => {
     stopping.abort();
@@ -90,7 +100,8 @@ export function prepareNode(
   };
   // A second signal must not let the program end before the first stop is complete.
   let stopped: Promise<void> | undefined;
-  const stop = (): Promise<void> => (stopped ??= shutDown());
+  const stop = (): Promise<void> =>
+    (stopped ??= keepingAlive(shutDown()).finally(() => temporary?.remove()));
   const endAfterRemoval = async (): Promise<void> => {
     await server.removed;
     isRemoved = true;
@@ -108,20 +119,24 @@ export function prepareNode(
     [Symbol.asyncDispose]: stop,
   };
   let started = Promise.resolve();
-  const { directory, raftListen } = server.config;
+  const { directory, httpListen, isSingle, raftListen } = server.config;
+  const { host, port } = isSingle ? httpListen : raftListen;
   const own: OwnNode = {
     directory: resolve(directory),
-    address: `${raftListen.host}:${raftListen.port}`,
+    address: isSingle && !setup.hasHttp ? null : `${host}:${port}`,
+    isSingle,
     stop: () => started.then(stop, () => {}),
   };
   const open = async (): Promise<void> => {
     try {
       await replaceEarlier(own);
+      temporary?.create();
       await server.start();
     } catch (error) {
       await server.abandon();
       await watchdog.stop();
       forgetNode(own);
+      temporary?.remove();
       const isUsedHere = error instanceof DirectoryInUse && sharesDirectory(own);
       throw publicError(isUsedHere ? new DirectoryInUse(usedHere(directory)) : error);
     }

@@ -8,19 +8,38 @@
  * the sentence that `kv` prints.
  */
 
+import type { Duration } from "../client/values/time.ts";
 import { setupOf } from "./flags.ts";
 import { prepareNode } from "./prepare-node.ts";
-import type { EmbeddedNode, EmbeddedNodeOptions } from "./options.ts";
+import type { EmbeddedNode, EmbeddedNodeOptions, SingleNodeOptions } from "./options.ts";
+import { skipOn } from "./single/time-skips.ts";
 
-export type { Clock, EmbeddedNode, EmbeddedNodeOptions } from "./options.ts";
+export type { Clock, EmbeddedNode, EmbeddedNodeOptions, SingleNodeOptions } from "./options.ts";
 export type { NodeObserver, ObservedEntry, Timer } from "./options.ts";
 
 /**
  * Starts a node. Resolves when its ports are open. The cluster may need other nodes before it is `ready`. Rejects with
  * an `Error` if the options are wrong, or if a port or the directory cannot be used.
  */
-export async function startNode(options: EmbeddedNodeOptions): Promise<EmbeddedNode> {
+export function startNode(options: EmbeddedNodeOptions | SingleNodeOptions): Promise<EmbeddedNode>;
+// Released programs read the last signature with `Parameters<>`, and expect an `id`.
+export function startNode(options: EmbeddedNodeOptions): Promise<EmbeddedNode>;
+export async function startNode(
+  options: EmbeddedNodeOptions | SingleNodeOptions,
+): Promise<EmbeddedNode> {
   const { node, start } = prepareNode(setupOf(options));
   await start();
   return node;
+}
+
+/**
+ * Moves the clocks of a node or a service ahead in one leap, so that keys expire, and jobs and alarms become due. It does not
+ * wait for handlers, and does not move the clocks of the program. Resolves to the time of the node in milliseconds since 1970.
+ * Rejects unless the node has `single: true` and no `dataDir`.
+ */
+export async function skipTime(
+  node: Pick<EmbeddedNode, "kv">,
+  duration: Duration,
+): Promise<number> {
+  return skipOn(node.kv, duration);
 }

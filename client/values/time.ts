@@ -62,7 +62,7 @@ export const livesMsMax: number = 3_650 * 86_400_000;
 export const ttlWithin = (ms: number): number => Math.min(ms, livesMsMax);
 
 /** The longest time of a timer, almost 25 days. On every runtime, a longer one fires at once. */
-const timerMsMax = 2 ** 31 - 1;
+export const timerMsMax: number = 2 ** 31 - 1;
 
 /** The argument of each timer of the library. `lab.skip` stops for the timers of a program, but not for these. */
 export const libraryTimer = "a timer of kv";

@@ -7,7 +7,7 @@ import { isIP } from "node:net";
 import { join } from "node:path";
 import type { Http1Limits } from "../../server/api/http/http-limits.ts";
 import { defaultLimits, flushLimitsOf, type Limits } from "../../server/limits.ts";
-import type { NodeId } from "../../server/raft/entry.ts";
+import { nodeId, type NodeId } from "../../server/raft/entry.ts";
 import type { PlannedMember } from "../../server/replica/members/formation.ts";
 import { formatAddress, parseAddress } from "../../server/socket/address.ts";
 import type { SocketAddress } from "../../server/socket/socket.ts";
@@ -32,8 +32,10 @@ export interface NodeConfig extends SettingsBy<"field"> {
   readonly directory: string;
   /** The members for the first start. */
   readonly plan: readonly PlannedMember[];
-  /** Whether `--cluster` or `KV_CLUSTER` names the members. Otherwise they are the built-in cluster. */
+  /** Whether `--cluster`, `KV_CLUSTER` or `single` names the members. Otherwise they are the built-in cluster. */
   readonly isPlanGiven: boolean;
+  /** The node is the only member of its cluster, and does not listen at `raftListen`. */
+  readonly isSingle: boolean;
   readonly raftListen: SocketAddress;
   readonly httpListen: SocketAddress;
   /** The files for HTTPS. Null serves plain HTTP. */
@@ -46,17 +48,21 @@ export interface NodeConfig extends SettingsBy<"field"> {
   readonly httpLimits: Http1Limits;
 }
 
-export function nodeConfig(flags: NodeFlagValues, environment: Environment): NodeConfig {
+export function nodeConfig(
+  flags: NodeFlagValues,
+  environment: Environment,
+  isSingle = false,
+): NodeConfig {
   const settings = new NodeSettings(flags, environment);
   // A wrong variable of a switch is reported first, also if `--nodeid` is missing.
   const prompt = !settings.value("no-repl");
   for (const name of ["bootstrap", "open"] as const) settings.value(name);
-  const plan = settings.value("cluster");
+  const plan = isSingle ? singlePlan(settings) : settings.value("cluster");
   const own = memberOf(settings.value("nodeid"), plan);
   const { id } = own;
   const raftListen = settings.value("raft") ?? addressOf(own.raft, "--cluster");
   const httpListen = settings.value("http") ?? addressOf(own.http, "--cluster");
-  const isPlanGiven = settings.given("cluster") !== null;
+  const isPlanGiven = isSingle || settings.given("cluster") !== null;
   // After its promotion, a standby is the only member of its cluster.
   const isAlone = !isPlanGiven && settings.given("follow") !== null;
   const alone = [{ id, raft: formatAddress(raftListen), http: formatAddress(httpListen) }];
@@ -66,6 +72,7 @@ export function nodeConfig(flags: NodeFlagValues, environment: Environment): Nod
     directory: join(settings.value("data-dir").text, `node-${id}`),
     plan: isAlone ? alone : plan,
     isPlanGiven,
+    isSingle,
     raftListen,
     httpListen,
     tls: tlsFiles(settings),
@@ -87,6 +94,16 @@ export function nodeConfig(flags: NodeFlagValues, environment: Environment): Nod
   requireSecret(config);
   requireOwnPorts(config);
   return config;
+}
+
+/** Each member needs two addresses. Ports 1 and 2 stand for closed ports, because a usual port could lead clients to another cluster. */
+function singlePlan(settings: NodeSettings): PlannedMember[] {
+  const id = settings.text("nodeid") ?? "";
+  if (!/^[1-9]\d*$/.test(id) || Number(id) >= 2 ** 32)
+    throw new UsageError(`--nodeid ${id} is not a whole number from 1 to ${2 ** 32 - 1}`);
+  const listen = settings.value("http");
+  const http = listen === null ? "127.0.0.1:2" : formatAddress(listen);
+  return [{ id: nodeId(Number(id)), raft: "127.0.0.1:1", http }];
 }
 
 function tlsFiles(settings: NodeSettings): TlsFiles | null {

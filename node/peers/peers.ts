@@ -142,6 +142,8 @@ export class Peers {
   seek(incarnation: string): void {
     const { config, log } = this.#options;
     this.#formation = new Formation({ self: config.nodeId, incarnation, plan: config.plan });
+    // No member of an existing cluster can connect to a single node.
+    if (config.isSingle) return this.#mayForm();
     const { missing } = this.#formation;
     const waitMs = config.bootstrap ? bootstrapWaitMs : formationListenMs;
     this.#options.clock.after(waitMs, () => this.#mayForm());
@@ -167,7 +169,7 @@ export class Peers {
     const roster = new Roster({ ...options, address, given: isPlanGiven ? plan : [] });
     this.#roster = roster;
     this.#advice?.cancel();
-    this.#moves.compare(options.configurations.current);
+    if (!this.#options.config.isSingle) this.#moves.compare(options.configurations.current);
     this.#dialMembers(roster);
     this.#moves.follow();
   }

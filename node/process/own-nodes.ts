@@ -2,13 +2,16 @@
  * The nodes that run in this process, for programs that are reloaded. `bun --hot` evaluates all modules again, also
  * those of kv, and keeps the process with its ports and file locks. So the list is a global, and a node of an earlier
  * evaluation is stopped before its successor starts. That also ends its methods, alarms, workers and watches.
+ *
+ * Vite evaluates only the modules of the program again. So a single node also replaces a single node of its own evaluation.
  */
 
 export interface OwnNode {
   /** An absolute path. */
   readonly directory: string;
-  /** The address for peers. */
-  readonly address: string;
+  /** The address for peers, or the HTTP address of a single node. Null if the node opens no port. */
+  readonly address: string | null;
+  readonly isSingle: boolean;
   /** Also waits for a start that is in progress. */
   readonly stop: () => Promise<void>;
 }
@@ -22,9 +25,10 @@ const ownNodes = (): Map<OwnNode, object> => (holder[listKey] ??= new Map());
 
 /** Adds the node to the list. Resolves when the nodes that it replaces have stopped. */
 export async function replaceEarlier(node: OwnNode): Promise<void> {
-  const earlier = [...ownNodes()].filter(
-    ([{ directory, address }, its]) =>
-      its !== evaluation && (directory === node.directory || address === node.address),
+  const earlier = [...ownNodes()].filter(([{ directory, address, isSingle }, its]) =>
+    its === evaluation
+      ? directory === node.directory && isSingle && node.isSingle
+      : directory === node.directory || (address !== null && address === node.address),
   );
   ownNodes().set(node, evaluation);
   await Promise.all(earlier.map(([each]) => each.stop()));

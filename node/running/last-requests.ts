@@ -5,7 +5,7 @@ import type { KeyspaceRequests } from "../../server/app/keyspaces/keyspace-reque
 import type { ReplicaStore } from "../../server/app/replica-store.ts";
 import type { Replica } from "../../server/replica/loop/replica.ts";
 import type { Log } from "../process/log.ts";
-import { systemClock } from "../process/system.ts";
+import { keepingAlive, realTime } from "../process/real-time.ts";
 
 /** Maximum time for the transfer of the leadership, and for the answers to pending requests. */
 const transferMs = 1_000;
@@ -56,21 +56,22 @@ async function finishWrites(
   }
   // New requests are sent to other nodes. Clients do not retry here before the port is closed.
   replica.rejectNewRequests();
-  const endMs = systemClock.monotonicMs() + (listener?.hasClients ? lingerMs : 0);
+  const endMs = realTime.monotonicMs() + (listener?.hasClients ? lingerMs : 0);
   await untilTrue(
-    () => replica.pendingWriteCount === 0 && systemClock.monotonicMs() >= endMs,
+    () => replica.pendingWriteCount === 0 && realTime.monotonicMs() >= endMs,
     drainMs,
   );
 }
 
 /** Waits for a condition, but at most `limitMs` of real time, whatever clock the node has. */
 export function untilTrue(condition: () => boolean, limitMs: number): Promise<void> {
-  const endMs = systemClock.monotonicMs() + limitMs;
-  return new Promise((resolve) => {
+  const endMs = realTime.monotonicMs() + limitMs;
+  const waiting = new Promise<void>((resolve) => {
     const look = (): void => {
-      if (condition() || systemClock.monotonicMs() >= endMs) resolve();
-      else setTimeout(look, pollMs);
+      if (condition() || realTime.monotonicMs() >= endMs) resolve();
+      else realTime.after(pollMs, look);
     };
     look();
   });
+  return keepingAlive(waiting);
 }

@@ -25,6 +25,8 @@ export interface NodeServerOptions {
   readonly programLimits: Readonly<Record<string, number>>;
   /** Functions that hear of each step of the node. */
   readonly observe?: NodeObserver;
+  /** The clock that `replace.clock` gets. Default: `systemClock`. */
+  readonly ownClock?: Clock;
   readonly replace?: Replacements;
   /** Called when the role of this node or the leader has changed. */
   readonly leadershipChanged: () => void;

@@ -27,7 +27,12 @@ import { setupOfCommandLine, setupOfService } from "../flags.ts";
 import { prepareNode } from "../prepare-node.ts";
 import { exitCodes } from "../process/exit.ts";
 import { report } from "../process/output.ts";
-import type { EmbeddedNode, EmbeddedNodeOptions, ProgramFlags } from "../options.ts";
+import type {
+  EmbeddedNode,
+  EmbeddedNodeOptions,
+  ProgramFlags,
+  SingleNodeOptions,
+} from "../options.ts";
 import { changesOf, type ChangesOptions, type ObjectChange } from "./changes.ts";
 import { guardSettings, methodVariables, type MethodOptions } from "./guard/guard-settings.ts";
 import { noCaller } from "./guard/method-guard.ts";
@@ -57,7 +62,7 @@ export type { DefinedKind, FullSelf, PendingAlarm } from "../../client/objects/o
 export type { KindAlarms, KindSelf } from "../../client/objects/object.ts";
 export type { RefusalFields, RefusalOptions, Sending } from "../../client/objects/object.ts";
 export type { ChangesOptions, ObjectChange } from "./changes.ts";
-export type { EmbeddedNodeOptions, ProgramFlags } from "../options.ts";
+export type { EmbeddedNodeOptions, ProgramFlags, SingleNodeOptions } from "../options.ts";
 export type { MethodOptions } from "./guard/guard-settings.ts";
 
 export interface ServiceKeyspace {
@@ -85,6 +90,14 @@ interface WithProgramFlags extends Partial<EmbeddedNodeOptions>, ServiceKeyspace
 type OnlyForMethods = Partial<OnlyKeyspace> &
   { [Name in keyof MethodOptions]-?: Required<Pick<MethodOptions, Name>> }[keyof MethodOptions];
 
+type OfMember =
+  | (EmbeddedNodeOptions & ServiceKeyspace & MethodOptions)
+  | OnlyKeyspace
+  | WithProgramFlags
+  | OnlyForMethods;
+
+type OfSingle = SingleNodeOptions & ServiceKeyspace & MethodOptions;
+
 /** A node that is ready, with the objects that it serves. */
 export interface Service extends Omit<EmbeddedNode, "ready"> {
   /**
@@ -110,13 +123,12 @@ export interface FullService extends Service {
  * `options`, or with only `keyspace`, `programFlags` and `MethodOptions`, the program takes the flags and environment variables of
  * `kv --nodeid`, and ends if the node fails and nothing handles `failed`.
  */
+export function serve(kinds: readonly Kind[], options?: OfMember | OfSingle): Promise<FullService>;
+// Released programs read the last signature with `Parameters<>`.
+export function serve(kinds: readonly Kind[], options?: OfMember): Promise<FullService>;
 export async function serve(
   kinds: readonly Kind[],
-  options?:
-    | (EmbeddedNodeOptions & ServiceKeyspace & MethodOptions)
-    | OnlyKeyspace
-    | WithProgramFlags
-    | OnlyForMethods,
+  options?: OfMember | OfSingle,
 ): Promise<FullService> {
   const { keyspace = defaultKeyspace, programFlags, ofNode } = separated(options);
   const help = ofNode === undefined ? askedHelp(programFlags) : null;

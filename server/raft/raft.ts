@@ -501,6 +501,11 @@ export class Raft {
     this.#hardStateChanged = true;
   }
 
+  /** Campaigns without waiting for the election timeout. */
+  campaignNow(): void {
+    if (this.role.kind === "follower" && this.mayCampaign()) campaign(this, "pre");
+  }
+
   /** Begins a new term, to campaign in it. */
   raiseTerm(): void {
     this.#setTerm(term(this.#term + 1));

@@ -313,6 +313,12 @@ export class Replica {
     this.#schedule();
   }
 
+  /** For the only member of a cluster, which need not wait for another leader. */
+  campaignNow(): void {
+    this.#raft.campaignNow();
+    this.#schedule();
+  }
+
   /** Takes a message of an authenticated peer. `incarnation` names the data directory of the peer. */
   receive(from: NodeId, message: PeerMessage, incarnation: string): void {
     if (this.#isStopped) {

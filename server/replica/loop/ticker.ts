@@ -29,7 +29,7 @@ export interface TickerOptions {
 /** A longer time without a tick is a pause of the process. */
 const pauseMsMin = 60_000;
 /** After a pause, the node has read the requests that waited in its sockets within this time. */
-const backlogMs = 2_000;
+export const backlogMs = 2_000;
 
 /** A timer may fire this much before its time. */
 const earlyMs = 2;

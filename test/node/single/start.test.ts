@@ -1,0 +1,129 @@
+/** `single: true`: its options, its directory, reloads, and the way to a cluster of three. */
+
+import { existsSync, readdirSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { connect } from "../../../client/client.ts";
+import { startNode } from "../../../node/start-node.ts";
+import { freePorts } from "../../e2e/ports.ts";
+import { scenario } from "../../e2e/scope.ts";
+import { until } from "../../e2e/wait.ts";
+import { freeCluster } from "../embedded-nodes.ts";
+import { limitMs, rejectsWith, startSingle } from "./single-nodes.ts";
+
+const log = (): void => {};
+
+scenario("each node has a temporary directory of its own, until it stops", async (scope) => {
+  const listeners = process.listenerCount("exit");
+  const lines: string[] = [];
+  const one = await startSingle(scope, { logLevel: "info", log: (line) => void lines.push(line) });
+  const other = await startSingle(scope);
+  await one.kv.put("a", "1");
+  assert.is(await other.kv.get("a"), undefined);
+  const directory = dirname(/stores its data in (.*)/.exec(lines.join("\n"))?.[1] ?? "");
+  assert.equal(readdirSync(directory), ["node-1"]);
+  await one.stop();
+  assert.not.ok(existsSync(directory));
+  await other.kv.put("a", "2");
+  await other.stop();
+  assert.is(process.listenerCount("exit"), listeners);
+});
+
+scenario("a node replaces the single node of its directory, and keeps the data", async (scope) => {
+  const [port] = await freePorts(1);
+  const options = { dataDir: scope.temporaryDirectory(), http: `127.0.0.1:${port}` };
+  const first = await startSingle(scope, options);
+  await first.kv.put("a", "1");
+  const [, last] = await Promise.all([startSingle(scope, options), startSingle(scope, options)]);
+  await rejectsWith(first.kv.get("a"), "aborted");
+  await first.stop();
+  const kv = connect(options.http);
+  scope.onEnd(() => kv.close());
+  assert.is((await kv.get("a"))?.text(), "1");
+  await last.stop();
+  assert.equal(readdirSync(options.dataDir), ["node-1"]);
+});
+
+scenario("options that contradict `single` are rejected by name", async (scope) => {
+  const names = "cluster raft bootstrap network follow followKeyspaces followRate discard";
+  for (const name of names.split(" "))
+    await rejectsWith(startSingle(scope, { [name]: "x" }), `\`${name}\` contradicts \`single\``);
+  for (const name of ["plainHttp", "tlsCert", "tlsKey", "tlsClientCa"])
+    await rejectsWith(startSingle(scope, { [name]: "x" }), `\`${name}\` needs a port`);
+  await rejectsWith(startSingle(scope, { dataDir: ":memory:" }), "remove the option");
+  await rejectsWith(startSingle(scope, { dataDir: "" }), "dataDir is empty");
+  await rejectsWith(startSingle(scope, { id: 0 }), "id 0 is not a whole number");
+  await rejectsWith(startNode({ single: "yes" } as never), "`single` is invalid");
+  await rejectsWith(startNode({ single: false } as never), "id is missing");
+});
+
+scenario("no cluster is made beside the directory of another node", async (scope) => {
+  const dataDir = scope.temporaryDirectory();
+  await (await startSingle(scope, { dataDir, id: 2 })).stop();
+  await rejectsWith(startSingle(scope, { dataDir }), "another node in node-2");
+  assert.equal(readdirSync(dataDir), ["node-2"]);
+});
+
+scenario("the directory of a standby is rejected", async (scope) => {
+  const [follow = "", raft = "", http = ""] = (await freePorts(3)).map(
+    (port) => `127.0.0.1:${port}`,
+  );
+  const source = await startSingle(scope, { http: follow });
+  await source.kv.put("a", "1");
+  const dataDir = scope.temporaryDirectory();
+  const standby = await startNode({ id: 1, dataDir, follow, raft, http, log });
+  scope.onEnd(() => standby.stop());
+  await until("the copy", limitMs, () => standby.kv.get("a", { level: "local" }));
+  await standby.stop();
+  await rejectsWith(startSingle(scope, { dataDir }), "belongs to a standby");
+});
+
+scenario(
+  "the steps of the manual make a cluster of three, which `single` rejects",
+  async (scope) => {
+    const [dataDir, cluster] = [scope.temporaryDirectory(), await freeCluster()];
+    const addressesOf = (id: number) => {
+      const [, raft = "", http = ""] = cluster.split(",")[id - 1]?.split(/[=/]/) ?? [];
+      return { raft, http };
+    };
+    const start = async (id: number) => {
+      const node = await startNode({ id, cluster, dataDir, log });
+      scope.onEnd(() => node.stop());
+      return node;
+    };
+    const single = await startSingle(scope, { dataDir });
+    await single.kv.put("a", "1");
+    await rejectsWith(single.kv.cluster.add({ id: 2, ...addressesOf(2) }), "instead of `single`");
+    await single.stop();
+
+    const first = await start(1);
+    await rejectsWith(startSingle(scope, { dataDir }), "in use by another node of this process");
+    await until("the new addresses of node 1", limitMs, async () => {
+      const { members } = await first.kv.cluster.members();
+      return members[0]?.raft === addressesOf(1).raft;
+    });
+    const add = async (id: number) => {
+      await first.kv.cluster.add({ id, ...addressesOf(id) });
+      const node = await start(id);
+      await until(`the vote of node ${id}`, limitMs, async () => {
+        await first.kv.cluster.promote(id).catch(() => {});
+        const { members } = await first.kv.cluster.members();
+        return members[id - 1]?.role === "voter";
+      });
+      return node;
+    };
+    const [second, third] = [await add(2), await add(3)];
+    await first.stop();
+    await until("a write without node 1", limitMs, () => second.kv.put("b", "2"));
+    assert.is((await third.kv.get("a"))?.text(), "1");
+
+    await rejectsWith(startSingle(scope, { dataDir }), "the members 1, 2, 3");
+    rmSync(join(dataDir, "node-1/group-0/members"));
+    await rejectsWith(startSingle(scope, { dataDir }), "the members 1, 2, 3");
+    const again = await start(1);
+    assert.is((await until("node 1 is back", limitMs, () => again.kv.get("b"))).text(), "2");
+  },
+);
+
+test.run();
