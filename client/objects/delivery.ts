@@ -50,16 +50,15 @@ const openTtl = "1h";
 const rejections = ["bad_request", "cross_shard", "key_too_long", "too_large"] as const;
 const nameForm = /^[0-9a-f]{32}$/;
 
-/** Runs step 3 of a job when the job is next. `write` resolves to null if the receipt has changed. */
-export type JobArrival = (write: () => Promise<number | null>) => Promise<number | null>;
-const atOnce: JobArrival = (write) => write();
+/** Commits step 3 of a job when the job is next. Resolves to null if the receipt has changed. */
+export type JobArrival = (plan: CallPlan) => Promise<number | null>;
 
 /** Rejects if a shard is not available. The call is not lost then, and a later try continues its delivery. */
 export async function deliverOutgoing(
   kv: PlanClient,
   kind: Pick<Kind, "name" | "sendsTo">,
   place: CallPlace,
-  jobArrival: JobArrival = atOnce,
+  jobArrival?: JobArrival,
 ): Promise<Fired> {
   const { call, isDelayed } = await recordAt(kv, place);
   if (call === null || call.isFailed) return { is: "gone" };
@@ -76,7 +75,7 @@ export async function deliverOutgoing(
     return { is: "lacking", call, lack: `${receiver} is not in the sendsTo of ${kind.name}` };
   }
   try {
-    const arrive = "queue" in to ? jobArrival : atOnce;
+    const arrive = "queue" in to ? jobArrival : undefined;
     const { isRemoved } = await deliver(kv, call, { to, arrive, writes: arrivalWrites(call, to) });
     return { is: isRemoved ? "done" : "gone" };
   } catch (error) {
@@ -111,7 +110,7 @@ interface Delivery {
   readonly to: CallTarget;
   /** The writes of step 3 besides the receipt. */
   readonly writes: readonly AnyOperation<string>[];
-  readonly arrive?: JobArrival;
+  readonly arrive?: JobArrival | undefined;
   readonly options?: CallOptions;
   readonly effect?: CallEffect;
 }
@@ -120,7 +119,7 @@ interface Delivery {
 async function deliver(
   kv: PlanClient,
   first: PendingCall,
-  { to, writes, arrive = atOnce, options = {}, effect = new CallEffect() }: Delivery,
+  { to, writes, arrive, options = {}, effect = new CallEffect() }: Delivery,
 ): Promise<{ hasWritten: boolean; isRemoved: boolean }> {
   const commit = (plan: CallPlan) => effect.of(commitPlan(kv, plan, options));
   let hasWritten = false;
@@ -135,7 +134,7 @@ async function deliver(
       when: [{ key, revision: receipt.revision }],
       do: [{ op: "put", key, value: done, contentType }, ...writes],
     };
-    if (!receipt.isDone && (await arrive(() => commit(arrival))) === null) continue;
+    if (!receipt.isDone && (await (arrive ?? commit)(arrival)) === null) continue;
     hasWritten ||= !receipt.isDone;
     const delivered: StoredCall = { ...call, isDelivered: true };
     const revision: number | null = await commit(replacingCall(call, delivered));

@@ -144,4 +144,15 @@ onShards("the jobs of an object keep their order through an outage of their queu
   assert.equal(await idsIn(lab), ids);
 });
 
+onShards("successive jobs of an object share the commits of their queue", async (lab) => {
+  const ids = Array.from({ length: 60 }, (_, at) => `step:${at}`);
+  for (const part of [ids.slice(0, 30), ids.slice(30)])
+    await lab.get(order, "7").add(part.map((id) => ({ id })));
+  await delivered(lab);
+  assert.equal(await idsIn(lab), ids);
+  const rows = await Array.fromAsync(lab.kv.list({ prefix: "{mail}/due/" }));
+  const commits = new Set(rows.map(({ revision }) => revision)).size;
+  assert.ok(commits <= 15, `${commits} commits`);
+});
+
 test.run();
