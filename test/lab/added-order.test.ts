@@ -76,4 +76,60 @@ story("2,000 jobs with one date keep their order", async (lab) => {
   assert.equal(await dueIn(jobs), numbers(2_000));
 });
 
+for (const [how, count, options] of [
+  ["with requests of their own", 30, {}],
+  ["that share requests", 200, { sharesRequests: true, sharedRevisions: true }],
+] as const) {
+  story(`adds ${how} may wait beyond the timeout, and keep their arguments`, async (lab) => {
+    const relay: ClientRelay = (_, send) => lab.sleep("400ms").then(send);
+    const jobs = relayedClient(lab, relay, { ...options, timeout: "1s" }).kv.jobs("q");
+    const [value, reused] = [new Uint8Array(3), { id: 0 }];
+    const adds = numbers(count).map((at) => {
+      new TextEncoder().encodeInto(String(at).padEnd(3), value);
+      reused.id = at;
+      return jobs.add(value, reused);
+    });
+    await Promise.all(adds);
+    assert.equal(await dueIn(lab.kv.jobs("q")), numbers(count));
+  });
+
+  story(`close rejects the waiting adds ${how} at once`, async (lab) => {
+    const { kv } = relayedClient(lab, undefined, options);
+    const adds = numbers(2_000).map(() => kv.jobs("q").add("a"));
+    const ended = Promise.allSettled(adds);
+    await adds[0];
+    const closedMs = Date.now();
+    kv.close();
+    await ended;
+    assert.is(Date.now(), closedMs);
+    const { code, outcome } = await rejection(must(adds.at(-1), "there are adds"));
+    assert.equal([code, outcome], ["aborted", "not_applied"]);
+  });
+}
+
+story(
+  "of racing adds with one id, exactly one wins, and in a burst the first one",
+  async (lab) => {
+    const clients = [{}, { sharesRequests: true }, { sharesRequests: true, sharedRevisions: true }]
+      .map((options) => relayedClient(lab, undefined, options).kv)
+      .concat(lab.kv);
+    for (const idUntil of ["taken", "ended"] as const) {
+      for (const [nth, kv] of clients.entries()) {
+        const jobs = kv.jobs(`${idUntil}${nth}`);
+        const adds = await Promise.all(
+          numbers(12).map((at) => jobs.add(String(at), { id: at % 6, idUntil })),
+        );
+        assert.ok(adds.every(({ added }, at) => added === at < 6));
+        assert.equal(await dueIn(jobs), numbers(6));
+      }
+      const raced = await Promise.all(
+        lab.nodes.map(({ kv }, at) => kv.jobs(idUntil).add(String(at), { id: "a", idUntil })),
+      );
+      const winners = numbers(3).filter((at) => raced[at]?.added);
+      assert.equal([winners.length, await dueIn(lab.kv.jobs(idUntil))], [1, winners]);
+    }
+  },
+  3,
+);
+
 test.run();
