@@ -20,6 +20,7 @@ import {
   type TokenParts,
 } from "../../server/state/commands/job-rows.ts";
 import { concurrencyKey, queueOfGateRow, usedKey } from "../../server/state/keys/job-gate.ts";
+import { heldIdOf } from "../../server/state/keys/reused-ids.ts";
 import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { StoreRefused, type Batches } from "./batches.ts";
@@ -104,6 +105,8 @@ export class JobWriter implements Batches {
   #held: HeldJob[] = [];
   /** The keys of the values of the jobs whose ids are taken. An export has a value after the state of its job. */
   readonly #keptValueKeys = new Set<string>();
+  /** The time of the exported log, by queue. An export of 1.1.0 tells it only with the jobs that have no turn. */
+  readonly #sourceTimesMs = new Map<string, number>();
   /** The line about which the cluster is being asked. An import that fails then continues with it. */
   #checkedLine: number | null = null;
   /** Jobs that the cluster had already, and jobs whose remaining time is not known. */
@@ -142,12 +145,18 @@ export class JobWriter implements Batches {
         : entry.key === concurrencyKey(queue);
     if (isNewer) await this.#target.requireTurns(queue);
     if (job?.lane !== "") await this.#target.requireOptions(queue);
-    if (job !== null && (await this.#target.takenIdsOf(queue)).has(job.id))
+    if (job !== null && (await this.#isTaken(job, entry)))
       this.#keptValueKeys.add(jobValueKey(queue, job.id));
     this.#checkedLine = null;
     if (job === null) return this.#batches.add(entry, line);
+    if (entry.dueInMs !== undefined) this.#sourceTimesMs.set(queue, job.dueMs - entry.dueInMs);
     // The value is a view of a larger buffer, which must not stay in memory.
     this.#held.push({ ...job, entry: { ...entry, value: Uint8Array.from(entry.value) }, line });
+  }
+
+  async #isTaken({ queue, id }: JobKey, { value }: Exported): Promise<boolean> {
+    const taken = await this.#target.takenIdsOf(queue);
+    return taken.has(id) || taken.has(heldIdOf(queue, id, value));
   }
 
   async flush(): Promise<void> {
@@ -179,13 +188,15 @@ export class JobWriter implements Batches {
     return [...(kept > 0 ? [keeps] : []), ...(untimed > 0 ? [late] : [])];
   }
 
-  async #dueMsOf({ queue, lane, dueMs, entry }: HeldJob, wallMs: number): Promise<number> {
+  async #dueMsOf({ queue, lane, dueMs, turn, entry }: HeldJob, wallMs: number): Promise<number> {
     if (isWallLane(lane)) return dueMs;
     const timeMs = await this.#clock.timeMs(queue);
     if (timeMs !== null && entry.dueInMs !== undefined) return timeMs + entry.dueInMs;
+    const sourceMs = this.#sourceTimesMs.get(queue);
+    if (timeMs !== null && sourceMs !== undefined && turn > 0) return timeMs + dueMs - sourceMs;
     // An older export does not say what remains. The wall clock is the best guess for the time of its cluster.
-    if (timeMs !== null && dueMs <= wallMs) return Math.min(dueMs, timeMs);
-    this.#counts.untimed++;
-    return dueMs;
+    const seemsDue = timeMs !== null && dueMs <= wallMs;
+    if (!seemsDue || turn > 0) this.#counts.untimed++;
+    return seemsDue ? Math.min(dueMs, timeMs) : dueMs;
   }
 }

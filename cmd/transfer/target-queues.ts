@@ -10,6 +10,7 @@ import {
   jobValueKey,
   tokenOf,
 } from "../../server/state/commands/job-rows.ts";
+import { heldIdOf } from "../../server/state/keys/reused-ids.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
 import { StoreRefused } from "./batches.ts";
@@ -30,10 +31,13 @@ export class TargetQueues {
     this.#store = store;
   }
 
-  /** The ids of the jobs and schedules that the queue has now. Throws a `StoreRefused`. */
+  /** The ids of the jobs and schedules that the queue has now, and the stems that they hold. Throws a `StoreRefused`. */
   async idsIn(queue: string): Promise<Set<string>> {
     const ids = new Set<string>();
-    for await (const key of this.#keysBelow(duePrefix(queue))) ids.add(jobOfKey(key)?.id ?? "");
+    for await (const { key, value } of this.#rowsBelow(duePrefix(queue), { keysOnly: false })) {
+      const id = jobOfKey(key)?.id ?? "";
+      ids.add(id).add(heldIdOf(queue, id, value));
+    }
     return ids;
   }
 
@@ -50,7 +54,7 @@ export class TargetQueues {
     try {
       for (const id of await this.idsIn(origin === queue ? failedQueue(queue) : origin))
         ids.add(id);
-      for await (const key of this.#keysBelow(valuePrefix)) {
+      for await (const { key } of this.#rowsBelow(valuePrefix, { keysOnly: true })) {
         if (key.endsWith(".done")) ids.add(key.slice(valuePrefix.length, -".done".length));
       }
     } catch (error) {
@@ -96,12 +100,15 @@ export class TargetQueues {
     throw new StoreRefused(done);
   }
 
-  async *#keysBelow(prefix: string): AsyncGenerator<string> {
+  async *#rowsBelow(
+    prefix: string,
+    { keysOnly }: { readonly keysOnly: boolean },
+  ): AsyncGenerator<{ readonly key: string; readonly value: Uint8Array }> {
     let after: string | null = null;
     do {
-      const page = await this.#store.list({ prefix, limit: pageRowsMax, keysOnly: true, after });
+      const page = await this.#store.list({ prefix, limit: pageRowsMax, keysOnly, after });
       if (!page.ok) throw new StoreRefused(page);
-      for (const { key } of page.rows) yield key;
+      yield* page.rows;
       after = page.more ? page.last : null;
     } while (after !== null);
   }

@@ -71,6 +71,50 @@ for (const [knowsJobTurns, order] of [
   );
 }
 
+scenario("jobs with turns keep their times in an export of 1.1.0", async (scope) => {
+  const [source, target] = [await shell(scope), await shell(scope)];
+  source.store.timeMs = 100 * hourMs;
+  target.store.timeMs = 95 * hourMs;
+  using from = connect(`127.0.0.1:${source.port}`, { discover: false });
+  for (const queue of ["mail", "rest"])
+    for (const id of "cba") await from.jobs(queue).add(id, { id, delay: "1h" });
+  await from.jobs("rest").cancel("c");
+  // That version takes a key with a turn for a plain key.
+  const older = `sed -E '/[0-9][.][0-9]{14}-/s/,"dueInMs":[0-9]+//'`;
+  const { out, err } = await target.run(
+    `$kv export --endpoints 127.0.0.1:${source.port} | ${older} | $kv import; $kv job show mail`,
+  );
+  assert.match(out, "0 due, 3 later");
+  assert.match(err, "2 jobs may be due early or late");
+});
+
+scenario("an import adds no job whose id is held with idUntil", async (scope) => {
+  const [source, target] = [await shell(scope), await shell(scope)];
+  using from = connect(`127.0.0.1:${source.port}`, { discover: false });
+  using to = connect(`127.0.0.1:${target.port}`, { discover: false });
+  const options = { id: "a", idUntil: "taken" } as const;
+  for (const queue of ["held", "free"]) {
+    // The second job has another id in its keys than the job of the target.
+    await from.jobs(queue).add("first", options);
+    const first = await from.jobs(queue).take();
+    await from.jobs(queue).add("second", options);
+    await first?.finish();
+    await to.jobs(queue).add("own", options);
+  }
+  const running = await to.jobs("free").take();
+  for (const kept of ["1 job was", "2 jobs were"]) {
+    const { err } = await target.run(
+      `$kv export --endpoints 127.0.0.1:${source.port} | $kv import`,
+    );
+    assert.match(err, `${kept} not imported`);
+    assert.equal(await to.jobs("held").count(), { due: 1, later: 0 });
+    assert.equal(await to.jobs("free").count(), { due: 1, later: 1 });
+  }
+  await running?.finish();
+  for (const queue of ["held", "free"])
+    assert.is((await to.jobs(queue).add("third", options)).added, false);
+});
+
 scenario("a queue keeps all its options, and a second import doubles nothing", async (scope) => {
   const [source, target] = [await shell(scope), await shell(scope)];
   source.store.timeMs = 100 * hourMs;

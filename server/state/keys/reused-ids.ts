@@ -48,6 +48,13 @@ export function reusedIdIn(key: string): string | null {
   return idForm.test(id) ? id : null;
 }
 
+/** The stem if the job with this state holds an id with `idUntil`. Otherwise `id`, which is the id in its keys. */
+export function heldIdOf(queue: string, id: string, state: Uint8Array): string {
+  if (!idForm.test(id) || queue.endsWith(failedQueue(""))) return id;
+  const { attempt, id: given } = jobStateIn(state);
+  return given !== undefined && (id.endsWith("e") || attempt === 0) ? id.slice(0, stemLength) : id;
+}
+
 /** The token with which a job is added. Null if the job has `idUntil`, and the id is taken. */
 export function tokenToAdd(
   rows: RowReader,
