@@ -45,8 +45,7 @@ export interface JobTarget {
   readonly queue: string;
   /** JSON. */
   readonly value: string;
-  /** With `options`, it is `delayForOlderNodes`. */
-  readonly delayMs: number | string;
+  readonly delayMs: number;
   readonly retryMs?: readonly number[];
   /** All options, if the job has more than a delay and pauses. */
   readonly options?: AddOptions;
@@ -171,13 +170,22 @@ export function placeOfIndexKey(key: string): (CallPlace & { readonly at: number
   return parts?.time === undefined ? null : { ...parts.place, at: Number(parts.time) };
 }
 
+/** A deliverer of 1.1.0 would ignore the `options` of a job. So their record has this `delayMs`, which that deliverer rejects. */
+const delayForOlderNodes = "this job needs nodes of a version after 1.1.0";
+
+const hasOptions = (to: unknown): to is JobTarget =>
+  typeof to === "object" && to !== null && "options" in to;
+
 /** Null if the value is not a record. */
 export function storedCallIn(json: string): StoredCall | null {
   const fields = objectIn(json);
-  const { at, method, args } = fields;
+  const { at, method, args, to } = fields;
   const isTime = Number.isInteger(at) && Number(at) >= 0 && Number(at) < 10 ** timeDigits;
   if (!isTime || typeof method !== "string" || !Array.isArray(args)) return null;
-  return fields as unknown as StoredCall;
+  const call = fields as unknown as StoredCall;
+  if (!hasOptions(to)) return call;
+  const delay = to.options?.delay;
+  return { ...call, to: { ...to, delayMs: typeof delay === "number" ? delay : 0 } };
 }
 
 /** Takes the place of a value that is no record, so that it can be shown, failed, replaced and removed. */
@@ -208,7 +216,7 @@ function recordJson(call: StoredCall): string {
     attempt,
     error,
     isFailed,
-    to,
+    to: hasOptions(to) ? { ...to, delayMs: delayForOlderNodes } : to,
     isDelivered,
     isUnchecked,
   });

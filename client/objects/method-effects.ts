@@ -17,7 +17,7 @@ import type { PendingAlarm, FullSelf, AnyKind } from "./kind.ts";
 import type { NotedReads } from "./noted-reads.ts";
 import type { OnLoss } from "./stored-json.ts";
 import type { ObjectHost } from "./object-host.ts";
-import { additionOfTarget, delayForOlderNodes, jobNameStart } from "./outgoing-jobs.ts";
+import { additionOfTarget, jobNameStart } from "./outgoing-jobs.ts";
 
 /** Each alarm that a call reads is a condition of its transaction, which has at most 128. */
 const alarmsPerCallMax = 100;
@@ -219,7 +219,7 @@ export class MethodEffects {
     const to: JobTarget =
       Object.keys(others).length === 0
         ? { queue, value, delayMs, ...(retryMs && { retryMs }) }
-        : { queue, value, delayMs: delayForOlderNodes, options: { ...timing, ...others } };
+        : { queue, value, delayMs, options: { ...timing, ...others } };
     if (layout !== null && shardKeyOfPrefix(`${queue}/`, layout.depth) !== `${kind.name}/${id}`)
       return this.#addOutgoingJob(to);
     this.jobs.push(additionOfTarget(to));

@@ -22,9 +22,6 @@ const hex = (number: number, digits: number): string => number.toString(16).padS
 export const jobNameStart = (line: string, revision: number, position: number): string =>
   hex(shardHash(line) >>> 0, lineDigits) + hex(revision % revisionsOfShard, 12) + hex(position, 2);
 
-/** A deliverer of 1.1.0 would ignore `options`. It rejects this delay, and the record stays. */
-export const delayForOlderNodes = "this job needs nodes of a version after 1.1.0";
-
 export function additionOfTarget(to: JobTarget): AnyOperation<string> {
   const { queue, value, delayMs: delay, retryMs: retry } = to;
   const { options = { delay, ...(retry && { retry }) } } = to;

@@ -6,7 +6,6 @@ import * as assert from "uvu/assert";
 import type { Client } from "../../client/client.ts";
 import { callWrites, commitPlan } from "../../client/objects/call-rows.ts";
 import type { deliverOutgoing } from "../../client/objects/delivery.ts";
-import { delayForOlderNodes } from "../../client/objects/outgoing-jobs.ts";
 import { simulate, type Lab } from "../../lab/simulate.ts";
 import { shared } from "../e2e/scope.ts";
 import { skipped } from "../harness/skipped.ts";
@@ -70,7 +69,7 @@ withReleased(
 withReleased("1.1.0 does not deliver the job of an object without its options", (old) =>
   simulate(alone, async (lab) => {
     const place = { kind: "order", id: "7", type: "outgoing", name: "0".repeat(32) } as const;
-    const to = { queue: "q", value: "1", delayMs: delayForOlderNodes, options: { id: "a" } };
+    const to = { queue: "q", value: "1", delayMs: 0, options: { id: "a" } };
     const after = { at: 0, method: "", args: [], to };
     await commitPlan(lab.kv, { when: [], do: callWrites(place, { before: null, after }) });
     const fired = await old.deliverOutgoing(
