@@ -647,6 +647,7 @@ export class Client {
       // With `eachNodeOnce` there is no second round, so the claim goes to a node that has just answered.
       claim: (call, signal) =>
         this.#locks.repeat({ ...call, signal, isUncut: true, isExclusive: this.#eachNodeOnce }),
+      doubtMs: this.#eachNodeOnce ? this.#timeoutMs : 0,
       request: this.#port.request,
       txn: () => this.txn(),
       keyspace: this.#keyspace,

@@ -25,6 +25,8 @@ export interface JobPort {
     call: JobWriteCall & Pick<Call, "onDoubt">,
     signal: AbortSignal,
   ) => Promise<Reply>;
+  /** A claim with an unknown outcome is retried for at least this time. Only a client that asks each node once needs that. */
+  readonly doubtMs?: number;
   /** Sends a request as `request` of the client does. */
   readonly request: RequestPort["request"];
   /** Starts an empty transaction. */
@@ -49,7 +51,7 @@ export interface JobPort {
 
 export type TakingPort = Pick<
   JobPort,
-  "claim" | "wait" | "writeUncut" | "newKey" | "support" | "warn" | "closing"
+  "claim" | "wait" | "writeUncut" | "newKey" | "support" | "warn" | "closing" | "doubtMs"
 >;
 
 /** Gives the call an idempotency key, unless it has one. */

@@ -38,7 +38,8 @@ interface NextResponse {
 const againMs = 200;
 
 export async function requestNext(port: TakingPort, request: NextRequest): Promise<NextResponse> {
-  const { path, ttlMs, finish, take, send, signal, endMs } = request;
+  const { path, ttlMs, finish, take, send, signal } = request;
+  const endMs = Math.max(request.endMs, performance.now() + (port.doubtMs ?? 0));
   const from = thisMoment();
   const effect = new CallEffect();
   const post = jsonPost(`${path}/next`, { finish, take, ttl: `${ttlMs}ms` });

@@ -304,6 +304,8 @@ function takeRemoteJob(kv: Client, queue: string, { leaseMs, waitMs, gone }: Tak
         { ...call, ...alone },
         { idempotencyKey: call.headers?.["Idempotency-Key"] ?? port.newKey() },
       ),
+    // Long enough for an election.
+    doubtMs: 10_000,
     support: new BatchSupport(),
     newKey: () => newIdempotencyKey(waitMs),
     // A command that has ended sends no further request.

@@ -102,7 +102,8 @@ export async function runJob(
     variables: { KV_JOB_ID: job.id, KV_JOB_ATTEMPT: String(job.attempt) },
     input: job.value,
     lost: job.signal,
-    why: () => "the job is lost, and another client may do it; the command is stopped",
+    why: () =>
+      "the job is lost, and another client may do it unless it was cancelled; the command is stopped",
   });
   const ended = await answered(async () => {
     await (code === 0 ? job.finish() : job.giveBack({ error: `the command ${how}` }));

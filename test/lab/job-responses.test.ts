@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError, type RawRequest } from "../../client/client.ts";
+import { RemoteStore } from "../../cmd/remote/remote-store.ts";
 import type { Lab } from "../../lab/simulate.ts";
 import { hasState, startWorker, story, taken, until } from "./job-scene.ts";
 import { refusal, rejection, relayedClient, type ClientRelay } from "./relayed-client.ts";
@@ -11,7 +12,12 @@ const cutOff = (): Promise<never> => Promise.reject(new Error("the connection wa
 const takes = ({ path }: RawRequest): boolean => /\/(take|next)$/.test(path);
 
 /** A client that loses the first response with a token to such a request, and reaches no node for `outageMs` afterwards. */
-function losing(lab: Lab, isLost: (request: RawRequest) => boolean, outageMs: number) {
+function losing(
+  lab: Lab,
+  isLost: (request: RawRequest) => boolean,
+  outageMs: number,
+  options = {},
+) {
   let endMs: number | undefined;
   const relay: ClientRelay = async (request, send) => {
     if (lab.now < (endMs ?? 0)) return cutOff();
@@ -21,8 +27,8 @@ function losing(lab: Lab, isLost: (request: RawRequest) => boolean, outageMs: nu
     endMs = lab.now + outageMs;
     return cutOff();
   };
-  const { kv } = relayedClient(lab, relay, { sharesRequests: true, timeout: "3s" });
-  return { jobs: kv.jobs("mail"), hasLost: () => endMs !== undefined };
+  const { kv } = relayedClient(lab, relay, { sharesRequests: true, timeout: "3s", ...options });
+  return { kv, jobs: kv.jobs("mail"), hasLost: () => endMs !== undefined };
 }
 
 for (const [what, concurrency, isLost] of [
@@ -51,6 +57,15 @@ for (const [what, concurrency, isLost] of [
 story("`take` gets the job of a lost response", async (lab) => {
   await lab.kv.jobs("mail").add("one", { retry: [] });
   assert.is((await losing(lab, takes, 0).jobs.take())?.attempt, 1);
+});
+
+story("the commands, which ask each node once, get the job of a lost response", async (lab) => {
+  await lab.times(2, () => lab.kv.jobs("mail").add("one", { retry: [] }));
+  const client = () => losing(lab, takes, 1_000, { eachNodeOnce: true });
+  assert.is((await client().jobs.take())?.attempt, 1);
+  const taking = { leaseMs: 30_000, waitMs: 0, gone: new AbortController().signal };
+  const answer = await new RemoteStore([], { client: client().kv }).takeJob("mail", taking);
+  assert.is(answer.ok && answer.job?.attempt, 1);
 });
 
 story("a `take` that has failed gives its job back after the outage", async (lab) => {
