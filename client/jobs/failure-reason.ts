@@ -7,6 +7,8 @@ import { attempt } from "../values/read-back.ts";
 
 /** The nodes keep at most 1 KiB, and each UTF-16 code unit needs at least one byte. */
 const unitsMax = 1_024;
+/** The detail gets this much room even beside a long message. */
+const detailUnitsMin = 256;
 const causesMax = 5;
 const causeUnitsMax = 160;
 const framesMax = 5;
@@ -26,7 +28,7 @@ const fitted = (text: string): string => textOf(bytesOf(text.slice(0, unitsMax))
 export function reasonOf(thrown: unknown): FailureReason {
   const error = reasonText(thrown);
   const lines = attempt(() => detailLines(thrown))?.value ?? [];
-  const detail = lines.join("\n").slice(0, unitsMax - error.length);
+  const detail = lines.join("\n").slice(0, Math.max(detailUnitsMin, unitsMax - error.length));
   return { error, errorDetail: detail ? fitted(detail) : undefined };
 }
 

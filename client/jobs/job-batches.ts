@@ -50,6 +50,8 @@ interface AddedJob {
   /** Null if the id of the job was taken. */
   readonly token: string | null;
   readonly revision: number;
+  /** With `idUntil`, a later job may get the same id. This names the added job, or the job that holds the id. */
+  readonly uniqueId: string | undefined;
 }
 
 interface Finishing {
@@ -138,15 +140,16 @@ export class JobBatches {
   async #addOne(path: string, body: string, lane?: string): Promise<AddedJob> {
     const call = { method: "POST", path, headers: jsonHeaders, body } as const;
     const adding = this.#ownAdds?.request(call, { idempotencyKey: this.#port.newKey() }, lane);
-    const { token, revision } = jsonOf(await (adding ?? this.#port.add(call)));
-    return addedJobOf(token, revision);
+    const { token, revision, uniqueId } = jsonOf(await (adding ?? this.#port.add(call)));
+    return addedJobOf(token, revision, uniqueId);
   }
 
   async #addAll(path: string, jobs: readonly string[]): Promise<AddedJob[]> {
     const body = `{"jobs":[${jobs.join()}]}`;
     const call = { method: "POST", path: `${path}/add`, headers: jsonHeaders, body } as const;
-    const { tokens, revision } = jsonOf(await this.#port.addBatch(call));
-    return oneEach(tokens, jobs).map((token) => addedJobOf(token, revision));
+    const { tokens, revision, uniqueIds } = jsonOf(await this.#port.addBatch(call));
+    const ids = uniqueIds === undefined ? [] : oneEach(uniqueIds, jobs);
+    return oneEach(tokens, jobs).map((token, at) => addedJobOf(token, revision, ids[at]));
   }
 
   /** Rejects with `conflict` if the job is lost. A free `place` gets its next job even then. */
@@ -256,8 +259,8 @@ function oneEach(list: unknown, calls: readonly unknown[]): readonly unknown[] {
   return list;
 }
 
-function addedJobOf(token: unknown, revision: unknown): AddedJob {
+function addedJobOf(token: unknown, revision: unknown, uniqueId: unknown): AddedJob {
   if ((typeof token !== "string" && token !== null) || typeof revision !== "number")
     throw notOfNode("unknown");
-  return { token, revision };
+  return { token, revision, uniqueId: typeof uniqueId === "string" ? uniqueId : undefined };
 }

@@ -144,7 +144,7 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
   async add(value: Given, options: AddOptions = {}): Promise<PlainAddedJob> {
     options = checkOptions("jobs.add", options, this.#port.warn);
     const job = newJobJson(...this.#codecs.encoded(value, options));
-    const { token, revision } = await this.#add(job);
+    const { token, revision, uniqueId } = await this.#add(job);
     const id = job.id ?? idInToken(token ?? "");
     const cancel = async (): Promise<void> => {
       if (token === null) throw notAdded(id);
@@ -152,10 +152,8 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
     };
     // A plain job leaves nothing when it finishes, so the nodes could only say that it is unknown.
     const hasNoResult = token !== null && job["keepResult"] === undefined;
-    // With `idUntil`, a later job may get the same id. The id in the token names only this job.
-    const own = token !== null && job["idUntil"] !== undefined ? idInToken(token) : id;
     const result = (asked?: JobResultOptions): Promise<R> =>
-      hasNoResult ? Promise.reject(keepsNoResult(id)) : this.result(own, asked);
+      hasNoResult ? Promise.reject(keepsNoResult(id)) : this.result(uniqueId ?? id, asked);
     return withNewerMembers({ revision, cancel }, { id, added: token !== null, result });
   }
 

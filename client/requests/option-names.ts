@@ -274,6 +274,9 @@ function adviceFor(method: Method, unknownName = ""): string {
   const all = `its options are ${names.join(", ")}`;
   const meant = ownOptionFor(unknownName, names);
   if (meant !== undefined) return `use ${meant}; ${all}`;
+  const times: readonly string[] = optionNames["the times of jobs.schedule"];
+  if (method === "jobs.schedule" && times.includes(unknownName))
+    return `it belongs in the second argument, with the times; ${all}`;
   // BullMQ takes the name of a job first, and then its data.
   return method === "jobs.add" ? `${all}; the data of a job belongs in the first argument` : all;
 }

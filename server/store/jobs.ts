@@ -84,6 +84,8 @@ export type MovedAnswer = Result<{ readonly token: string | null; readonly revis
 export interface AddedJob {
   readonly token: string | null;
   readonly id: string;
+  /** With `idUntil`: names the added job, or the job that holds the id. */
+  readonly uniqueId?: string | undefined;
 }
 
 export type AddedAnswer = Result<{ readonly jobs: AddedJob[]; readonly revision: Index }>;

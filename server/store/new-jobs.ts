@@ -31,15 +31,19 @@ const countDigits = 8;
 /** Makes ids. They rise, so the jobs that one node adds in the same millisecond need no turns. */
 export class JobIds {
   /** Different for each start of a node, so that ids are unique. */
-  readonly #run: string;
+  #run: string;
+  readonly #newRun: () => string;
   #count = 0;
 
   constructor(random: RandomBytes) {
-    this.#run = Buffer.from(random.bytes(runBytes)).toString("hex");
+    this.#newRun = () => Buffer.from(random.bytes(runBytes)).toString("hex");
+    this.#run = this.#newRun();
   }
 
   next(): string {
     this.#count++;
+    // The ids have a fixed length.
+    if (this.#count === 16 ** countDigits) [this.#run, this.#count] = [this.#newRun(), 1];
     return this.#count.toString(16).padStart(countDigits, "0") + this.#run;
   }
 }
@@ -63,8 +67,10 @@ export const idInKeys = (id: string): string =>
 /** The start of the ids in the keys of all jobs that have this `id` and `idUntil`. */
 export const stemOf = (id: string): string => stemOfHash(hashedId(`job ${id}`).slice(1));
 
-function firstIdOf({ options }: NewJob, id: string): string {
-  return options?.idUntil === undefined ? idInKeys(id) : firstReusedId(stemOf(id), options.idUntil);
+function firstIdOf({ options }: NewJob, id: string, ids: Pick<JobIds, "next">): string {
+  return options?.idUntil === undefined
+    ? idInKeys(id)
+    : firstReusedId(stemOf(id), ids.next(), options.idUntil);
 }
 
 const hasIdUntil = ({ options }: NewJob): boolean => options?.idUntil !== undefined;
@@ -80,7 +86,7 @@ export const additionObstacle = async (
 /** The token of a new job. */
 export function firstTokenOf(job: NewJob, nowMs: number, ids: Pick<JobIds, "next">): string {
   const { id, priority = 0, atMs } = job.options ?? {};
-  const own = id === undefined ? ids.next() : firstIdOf(job, id);
+  const own = id === undefined ? ids.next() : firstIdOf(job, id, ids);
   if (atMs !== undefined) return jobToken(atMs, own, wallLane(priority));
   return jobToken(nowMs + job.delayMs, own, logLane(priority));
 }

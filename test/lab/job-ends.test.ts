@@ -42,6 +42,54 @@ story("adds during the run add one more job, which has its own result", async ({
   assert.equal([await awaited, await jobs.result("sync"), await first.result()], [2, 2, 1]);
 });
 
+story("an add that is kept out gets the result of the job that had the id", async ({ kv }) => {
+  const jobs = kv.jobs("q");
+  const add = () => jobs.add("", { ...untilTaken, keepResult: "1m" });
+  const early = [...(await Promise.all([add(), add(), add()])), await add()];
+  const running = await taken(jobs);
+  await add();
+  await running.finish({ result: 1 });
+  await (await taken(jobs)).finish({ result: 2 });
+  assert.equal(await Promise.all(early.map((each) => each.result())), [1, 1, 1, 1]);
+});
+
+story("cancelling a finished id uncovers no older result", async ({ kv }) => {
+  const jobs = kv.jobs("q");
+  for (const result of [1, 2, 3]) {
+    await jobs.add("", { ...untilEnded, keepResult: "1m" });
+    await (await taken(jobs)).finish({ result });
+  }
+  assert.ok(await jobs.cancel("sync:7", { finished: true }));
+  assert.is(await kv.count({ prefix: "q/" }), 0);
+});
+
+story("`overlap` among the options of a schedule is told its place", async ({ kv }) => {
+  const options = { catchUp: true, overlap: false };
+  const { message } = await rejection(kv.jobs("q").schedule("s", { every: "1s" }, "", options));
+  assert.match(message, "belongs in the second argument");
+});
+
+story("a later job never gets the `uniqueId` of a job that is gone", async ({ kv }) => {
+  const jobs = kv.jobs("q");
+  await jobs.add("old", untilEnded);
+  const gone = await jobs.get("sync:7");
+  assert.ok(gone?.uniqueId);
+  await (await taken(jobs)).finish();
+  await jobs.add("new", untilEnded);
+  assert.not(await jobs.cancel(gone.uniqueId));
+});
+
+story("failed jobs are retried in the order in which they have failed", async (lab) => {
+  const jobs = lab.kv.jobs("q");
+  for (const value of "abc") {
+    await jobs.add(value, untilEnded);
+    await (await taken(jobs)).fail();
+    await lab.sleep(10);
+  }
+  await jobs.retryFailed();
+  for (const value of "abc") assert.is((await taken(jobs)).text(), value);
+});
+
 story("`uniqueId` names one of the jobs of an id", async ({ kv }) => {
   const jobs = kv.jobs("q");
   await jobs.add("old", untilEnded);

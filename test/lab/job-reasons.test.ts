@@ -107,4 +107,11 @@ test("a commit in another keyspace names both keyspaces", () =>
     assert.ok((await job.commit(kv.txn())).succeeded);
   }));
 
+story("a long message leaves room for the cause", async ({ kv }) => {
+  const jobs = kv.jobs("q");
+  await jobs.add("", { id: "a" });
+  await (await taken(jobs)).fail(new Error("x".repeat(2_000), { cause: "no route" }));
+  assert.match((await jobs.get("a"))?.errorDetail ?? "", "no route");
+});
+
 test.run();

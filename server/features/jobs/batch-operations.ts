@@ -17,6 +17,7 @@ import {
   natural,
   refusedIf,
   withTraits,
+  optionalField,
 } from "../../store/field.ts";
 import type { NewJob } from "../../store/jobs.ts";
 import { jobLease, ofQueue, takenJob, takenJobJson } from "./fields.ts";
@@ -44,7 +45,14 @@ const addJobs = operation({
   },
   answer: writtenKind(
     "The jobs are added. Each has a token, in the order of the request. It is `null` if the id was taken.",
-    namedObject("AddedJobs", { tokens: v.array(v.nullable(v.string())), revision: natural }),
+    namedObject("AddedJobs", {
+      tokens: v.array(v.nullable(v.string())),
+      revision: natural,
+      uniqueIds: optionalField(
+        v.array(v.nullable(v.string())),
+        "If a job has `idUntil`: the `uniqueId` of each job, as in `AddedJob`.",
+      ),
+    }),
     201,
   ),
   errors: { 413: `There are more than ${jobBatchMax} jobs, or their values are too large.` },
@@ -58,7 +66,10 @@ const addJobs = operation({
       jobs.push(job);
     }
     const added = await jobsOf(call).add(queue, jobs, call.once);
-    return added.ok ? { ...added, tokens: added.jobs.map((each) => each.token) } : added;
+    if (!added.ok) return added;
+    const tokens = added.jobs.map((each) => each.token);
+    const uniqueIds = added.jobs.map((each) => each.uniqueId ?? null);
+    return { ...added, tokens, ...(uniqueIds.some(Boolean) && { uniqueIds }) };
   },
 });
 

@@ -69,7 +69,10 @@ export const cancelJobOperation = operation({
     reply: (answer) =>
       answer.cancelled
         ? reply(`cancelled, revision ${answer.revision}`, answer)
-        : nothing("not cancelled: the job is taken or has finished, or the id is unknown", answer),
+        : nothing(
+            "not cancelled: the job is taken or has finished, or the id is unknown; see --running and --finished",
+            answer,
+          ),
   },
 });
 

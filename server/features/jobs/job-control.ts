@@ -164,7 +164,8 @@ async function oldestRetries(
       if (value.row === null || twin.row !== null) continue;
       bytes += value.row.value.byteLength + row.value.byteLength;
       if (parts.length > 0 && bytes > valueBytesMax) return { parts, beforeMs };
-      parts.push(retryOf(queue, { token, state: jobStateIn(row.value), found: value.row, clocks }));
+      const job = { token, state: jobStateIn(row.value), found: value.row, clocks };
+      parts.push(retryOf(queue, job, node.replica.hasJobTurns ? parts.length : 0));
       if (parts.length === retriesMax) return { parts, beforeMs };
     }
     ({ last: after, more } = listed);

@@ -15,6 +15,7 @@ import {
   partsOfToken,
   priorityOf,
   retryMsDefault,
+  tokenOf,
   tokenOfDueKey,
   valueKeyOfJob,
   type JobClocks,
@@ -189,6 +190,7 @@ export function lastMoveOf(
 export function retryOf(
   queue: string,
   { token, state, found, clocks }: MovedJob & { readonly found: Row },
+  turn = 0,
 ): TransactionCommand {
   const { id = "" } = partsOfToken(token) ?? {};
   const { priority = 0, retryMs = retryMsDefault } = state.failure ?? {};
@@ -204,7 +206,7 @@ export function retryOf(
   const { conditions, then } = asHolder(failedQueue(queue), token, [
     remove(found.key),
     { op: "put", key, value: found.value, contentType: found.contentType },
-    stateRow(queue, jobToken(clocks.logMs, id, logLane(priority)), again),
+    stateRow(queue, tokenOf({ lane: logLane(priority), dueMs: clocks.logMs, turn, id }), again),
   ]);
   const isFree = { kind: "exists", key, not: true } as const;
   return { op: "transaction", conditions: [...conditions, isFree], then, otherwise: [] };

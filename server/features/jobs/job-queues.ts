@@ -151,6 +151,7 @@ export class JobQueues {
     const added = results.map(({ token, isAdded }, at) => ({
       token: isAdded ? token : null,
       id: idOfJob(token, jobs[at]?.options),
+      uniqueId: jobs[at]?.options?.idUntil && idOfJob(token),
     }));
     return { ok: true, jobs: added, revision: done.revision };
   }

@@ -65,7 +65,7 @@ export async function findFailedJob(access: QueueAccess, id: string): Promise<Fo
   return (await newestBelow(access, [failedPrefix(access.queue, id)])) ?? plain;
 }
 
-/** The jobs with the id that wait or run. Without such jobs, the newest failed job and the newest finished job. */
+/** The jobs with the id that wait or run. Without such jobs, the newest failed job and the finished jobs. */
 export async function findJobsToCancel(
   access: QueueAccess,
   id: string,
@@ -82,8 +82,11 @@ export async function findJobsToCancel(
   }
   if (jobs.length > 0) return jobs;
   const failed = await newestBelow(access, [failedPrefix(access.queue, id)]);
-  const done = await newestBelow(access, [jobValueKey(access.queue, stemOf(id))]);
-  for (const found of [plain, failed, done]) {
+  const kept = await idsBelow(access, jobValueKey(access.queue, stemOf(id)), operationsMax);
+  if ("ok" in kept) return kept;
+  const ids = [...new Set(kept)].slice(0, cancelledMax - 2);
+  const done = await Promise.all(ids.map((each) => findJob(access, each)));
+  for (const found of [plain, failed, ...done]) {
     if (found?.ok === false) return found;
     if (found?.job) jobs.push(found.job);
   }

@@ -54,6 +54,10 @@ const addedJob = namedObject("AddedJob", {
   // Older versions leave out both.
   id: v.optional(v.string()),
   added: optionalField(v.boolean(), "False if the id is taken."),
+  uniqueId: optionalField(
+    v.string(),
+    "With `idUntil`: names the added job, or the job that holds the id.",
+  ),
 });
 const addJob = operation({
   id: "addJob",
@@ -70,8 +74,8 @@ const addJob = operation({
     const job = newJobOf(queue, fields);
     const done = "ok" in job ? job : await jobsOf(call).add(queue, [job], call.once);
     if (!done.ok) return done;
-    const { token = null, id } = done.jobs[0] ?? {};
-    return { ok: true, token, revision: done.revision, id, added: token !== null };
+    const { token = null, id, uniqueId } = done.jobs[0] ?? {};
+    return { ok: true, token, revision: done.revision, id, added: token !== null, uniqueId };
   },
   command: {
     name: "job add",

@@ -2,11 +2,12 @@
  * Ids with `idUntil`. Such an id is free again while its job still has rows, so several jobs may share it. Each of these
  * jobs has another id in its keys:
  *
- *     STEM-NUMBERt    the id is taken until a worker takes the job
- *     STEM-NUMBERe    the id is taken until the job has ended
+ *     STEM-NUMBER-UNIQUEt    the id is taken until a worker takes the job
+ *     STEM-NUMBER-UNIQUEe    the id is taken until the job has ended
  *
  * The *stem* is a hash of the program's id. The state machine counts NUMBER down, so the first key with the stem belongs to the
- * newest job. Only that job can hold the id. No further row is needed, so none can be left behind.
+ * newest job. Only that job can hold the id. No further row is needed, so none can be left behind. A NUMBER is
+ * used again after its job is gone, and in other clusters. So the node adds UNIQUE, which it makes like the id of a plain job.
  *
  * This needs the feature `job-turns`.
  */
@@ -24,15 +25,16 @@ export type IdUntil = (typeof idEnds)[number];
 const stemLength = 27;
 const numberDigits = 12;
 const numberMax = 10 ** numberDigits - 1;
-const idLength = stemLength + numberDigits + 1;
-const idForm = /^u[\w-]{25}-\d{12}[te]$/;
+const numberEnd = stemLength + numberDigits;
+const idLength = 61;
+const idForm = /^u[\w-]{25}-\d{12}-[\da-f]{20}[te]$/;
 
 /** `hash` is in base64url. The stem includes its dash. */
 export const stemOfHash = (hash: string): string => `u${hash.slice(0, stemLength - 2)}-`;
 
 /** The id in the keys of the first job with this stem. */
-export const firstReusedId = (stem: string, until: IdUntil): string =>
-  `${stem}${numberMax}${until.charAt(0)}`;
+export const firstReusedId = (stem: string, unique: string, until: IdUntil): string =>
+  `${stem}${numberMax}-${unique}${until.charAt(0)}`;
 
 /** The ranges with the values and results of all jobs that share the stem of `id`. Empty for other ids. */
 export const rangesOfStem = (queue: string, id: string): KeyRange[] =>
@@ -55,11 +57,8 @@ export function heldIdOf(queue: string, id: string, state: Uint8Array): string {
   return given !== undefined && (id.endsWith("e") || attempt === 0) ? id.slice(0, stemLength) : id;
 }
 
-/** The token with which a job is added. Null if the job has `idUntil`, and the id is taken. */
-export function tokenToAdd(
-  rows: RowReader,
-  { queue, token, state }: PutJobOperation,
-): string | null {
+/** The token with which a job is added. If another job holds the id, the token has the id in the keys of that job, so `putJob` adds nothing. */
+export function tokenToAdd(rows: RowReader, { queue, token, state }: PutJobOperation): string {
   const id = partsOfToken(token)?.id ?? "";
   // A program may choose a plain id of this form. The state of that job has no `id`.
   if (!idForm.test(id) || jobStateIn(state).id === undefined) return token;
@@ -67,10 +66,10 @@ export function tokenToAdd(
     .flatMap((range) => firstIdIn(rows, range) ?? [])
     .sort();
   if (newest === undefined) return token;
-  if (holdsId(rows, queue, newest)) return null;
-  const number = Math.max(0, Number(newest.slice(stemLength, -1)) - 1);
+  if (holdsId(rows, queue, newest)) return token.slice(0, -idLength) + newest;
+  const number = Math.max(0, Number(newest.slice(stemLength, numberEnd)) - 1);
   const digits = String(number).padStart(numberDigits, "0");
-  return token.slice(0, -numberDigits - 1) + digits + token.slice(-1);
+  return token.slice(0, stemLength - idLength) + digits + id.slice(numberEnd);
 }
 
 function firstIdIn(rows: RowReader, range: KeyRange): string | null {

@@ -278,7 +278,6 @@ class Run {
         if (!this.#hasJobTurns || operation.placing?.hasNewId)
           return putJob(this.#rows, operation, step);
         const token = tokenToAdd(this.#rows, operation);
-        if (token === null) return { op, token: operation.token, isAdded: false };
         return putJob(this.#rows, { ...operation, token }, step);
       }
       case "cancelJob":
