@@ -4,15 +4,29 @@
  * Requests can overtake each other, so only one request of a burst is in flight. Calls that share requests have one lane
  * (`keys/call-queue.ts`). A call with a request of its own waits for the earlier calls, and the later calls wait for it.
  * Bursts do not wait for each other, so the independent calls of a server stay concurrent.
+ *
+ * If the client cannot share requests at all, the order costs a round trip for each job. A program of 1.1.0 may not have that
+ * time. So after `roundTripsMax` calls, the rest of such a burst is concurrent.
  */
 
 import { notSent } from "../requests/last-answer.ts";
 import { isPassing, KvError } from "../values/error.ts";
 import { afterRunningCode } from "../values/event-loop.ts";
 
-interface LastCall {
-  readonly lane: string;
+const roundTripsMax = 32;
+
+interface Sharing {
   readonly isShared: boolean;
+  /** False if the client shares no requests, as with a `fetch` of the program. */
+  readonly canShare: boolean;
+}
+
+interface LastCall {
+  /** The number of calls in the burst. */
+  readonly count: number;
+  readonly lane: string;
+  /** Successive calls with this sign do not wait for each other here. */
+  readonly isGrouped: boolean;
   /** Resolves when the call may be sent. Null if it was sent at once. */
   readonly ready: Promise<unknown> | null;
   readonly result: Promise<unknown>;
@@ -23,13 +37,20 @@ export class AddOrder {
   readonly #bursts = new Map<string, LastCall>();
   #burstCount = 0;
 
-  add<R>(path: string, isShared: boolean, send: (lane: string) => Promise<R>): Promise<R> {
+  add<R>(
+    path: string,
+    { isShared, canShare }: Sharing,
+    send: (lane: string) => Promise<R>,
+  ): Promise<R> {
     if (this.#bursts.size === 0) afterRunningCode(() => this.#bursts.clear());
     const last = this.#bursts.get(path);
     const lane = last?.lane ?? String(this.#burstCount++);
-    const ready = last === undefined ? null : isShared && last.isShared ? last.ready : endOf(last);
+    const count = (last?.count ?? 0) + 1;
+    const isGrouped = isShared || (!canShare && count > roundTripsMax);
+    const ready =
+      last === undefined ? null : isGrouped && last.isGrouped ? last.ready : endOf(last);
     const result = ready === null ? send(lane) : ready.then(() => send(lane), rejectUnsent);
-    this.#bursts.set(path, { lane, isShared, ready, result });
+    this.#bursts.set(path, { lane, count, isGrouped, ready, result });
     return result;
   }
 }

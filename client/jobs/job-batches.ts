@@ -121,7 +121,7 @@ export class JobBatches {
   add(path: string, job: string): Promise<AddedJob> {
     const isShared =
       this.#ownAdds?.canShare({ path, body: job }) ?? (job.length <= jobUnitsMax && this.isOn);
-    return this.#addOrder.add(path, isShared, (lane) =>
+    return this.#addOrder.add(path, { isShared, canShare: this.isOn }, (lane) =>
       isShared && this.#ownAdds === null
         ? this.#addWithOthers(path, job, lane)
         : this.#addOne(path, job, lane),

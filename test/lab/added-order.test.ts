@@ -34,6 +34,17 @@ for (const [how, count, options] of [
 }
 
 story(
+  "a long burst through a `fetch` of the program needs no round trip for each job",
+  async (lab) => {
+    const jobs = relayedClient(lab, (_, send) => lab.sleep("1s").then(send)).kv.jobs("q");
+    const beganMs = lab.now;
+    await Promise.all(numbers(100).map((at) => jobs.add(String(at))));
+    assert.ok(lab.now - beganMs < 40_000);
+    assert.equal((await dueIn(lab.kv.jobs("q"))).slice(0, 32), numbers(32));
+  },
+);
+
+story(
   "a rejected add holds up no other one, and a slow add holds up no later caller",
   async (lab) => {
     const relay: ClientRelay = ({ body }, send) =>
