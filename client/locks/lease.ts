@@ -1,5 +1,6 @@
 /** Leases that the client keeps alive. A lease signals when it is lost. */
 
+import { onAbort } from "../values/abort-listeners.ts";
 import { KvError } from "../values/error.ts";
 import { afterQuietly, elapsedMs, quietPause, thisMoment, type Moment } from "../values/time.ts";
 
@@ -45,6 +46,7 @@ export class Lease {
   #isEnded = false;
   /** Null unless a renewal is in flight. Most leases of jobs and locks end before their first one, and an abort is slow. */
   #renewal: AbortController | null = null;
+  #stopListening: () => void = () => {};
   #cancel: () => void = () => {};
 
   constructor(options: LeaseOptions) {
@@ -54,7 +56,7 @@ export class Lease {
     this.#options = options;
     this.#from = from;
     if (closing.aborted) this.#lose("the client was closed");
-    closing.addEventListener("abort", this.#close);
+    else this.#stopListening = onAbort(closing, this.#close);
     this.#check();
   }
 
@@ -136,6 +138,6 @@ export class Lease {
     this.#isEnded = true;
     this.#renewal?.abort(ended);
     this.#cancel();
-    this.#options.closing.removeEventListener("abort", this.#close);
+    this.#stopListening();
   }
 }

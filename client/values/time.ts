@@ -1,5 +1,6 @@
 /** Durations, timers and clocks that behave alike on every runtime. */
 
+import { onAbort } from "./abort-listeners.ts";
 import { badArgument, type Outcome } from "./error.ts";
 
 /**
@@ -100,11 +101,11 @@ export function pause(ms: number, signal: AbortSignal, start = after): Promise<v
     if (signal.aborted) return resolve();
     const done = (): void => {
       cancel();
-      signal.removeEventListener("abort", done);
+      stopListening();
       resolve();
     };
     const cancel = start(ms, done);
-    signal.addEventListener("abort", done);
+    const stopListening = onAbort(signal, done);
   });
 }
 
