@@ -44,6 +44,7 @@ import { rowChecksum, type RowVersion, type StateHash } from "../tables/state-ha
 import type { Statements } from "../tables/statements.ts";
 import { ExpiryIndex } from "./expiry-index.ts";
 import { LeaseIndex } from "./lease-index.ts";
+import { LastKey } from "./last-key.ts";
 import { RowBuffer, writeOrder, type WaitingRow } from "./row-buffer.ts";
 import { RowCache } from "./row-cache.ts";
 import type { IndexedRows } from "./row-index-view.ts";
@@ -73,6 +74,7 @@ export class RowTable implements MachineRows {
   #left: Iterator<[string, WaitingRow]> | null = null;
   readonly #versions = new RowVersions();
   readonly #cache = new RowCache();
+  readonly #lastKey = new LastKey();
   readonly #sparse = new SparseRanges();
   readonly #backgroundCheck: BackgroundCheck;
   #hash: StateHash;
@@ -160,7 +162,10 @@ export class RowTable implements MachineRows {
     } else {
       this.#buffer.replace(waiting, after, checksum);
     }
-    if (before === null || after === null) this.#sparse.changed(key, after !== null);
+    if (before === null || after === null) {
+      this.#sparse.changed(key, after !== null);
+      this.#lastKey.changed(key, after !== null);
+    }
     this.#deadlines.changed(key, before, after);
     this.#leased.changed(key, before, after);
   }
@@ -229,6 +234,10 @@ export class RowTable implements MachineRows {
   scan(range: KeyRange, options: ScanOptions): Generator<Row> {
     const { reverse, keysOnly, effort } = options;
     const scan = (part: KeyRange): Generator<Row> => this.#scanWithTtl(part, options);
+    if (reverse && options.indexOnly === true && effort === undefined) {
+      const get = (key: string): Row => asScanned(must(this.get(key), "the last key exists"), true);
+      return this.#lastKey.scan(range, { get, scan });
+    }
     // A kept range reads whole rows, and learns from the effort how many rows are deleted.
     if (reverse || keysOnly || effort === undefined) return scan(range);
     return this.#sparse.scan(range, { get: (key) => this.get(key), scan }, effort);
@@ -371,6 +380,7 @@ export class RowTable implements MachineRows {
     this.#left = null;
     // The deleted rows are gone, and a range that is no longer listed must not slow down writes.
     this.#sparse.clear();
+    this.#lastKey.clear();
     this.#deadlines.flushed();
     this.#leased.flushed();
     this.#keyScatter.flushed();
