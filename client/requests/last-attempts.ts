@@ -41,7 +41,7 @@ export class LastAttempts {
   }
 
   /** The result aborts when the job is called. The caller aborts it if the job no longer waits. */
-  wait(kind: AttemptKind): AbortController {
+  wait(kind: AttemptKind): { readonly signal: AbortSignal; abort(): void } {
     const turn = new AbortController();
     this.#waiting[kind].add(turn);
     turn.signal.addEventListener("abort", () => {
