@@ -79,6 +79,16 @@ story("a later job never gets the `uniqueId` of a job that is gone", async ({ kv
   assert.not(await jobs.cancel(gone.uniqueId));
 });
 
+story("a cancelled job does not get the result of a later job with its id", async ({ kv }) => {
+  const jobs = kv.jobs("q");
+  const add = () => jobs.add("", { ...untilEnded, keepResult: "1h" });
+  const cancelled = await add();
+  await jobs.cancel("sync:7");
+  await add();
+  await (await taken(jobs)).finish({ result: 2 });
+  assert.is((await rejection(cancelled.result())).code, "not_found");
+});
+
 story("failed jobs are retried in the order in which they have failed", async (lab) => {
   const jobs = lab.kv.jobs("q");
   for (const value of "abc") {
