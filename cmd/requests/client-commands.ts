@@ -183,6 +183,7 @@ async function runClientCommand(
     throw isLost ? error.afterWrite(answer.text(null) ?? answer.remark ?? "") : error;
   }
   if (mode !== "json" && answer.remark !== null) printStderr(answer.remark);
+  if (mode !== "json" && answer.warning !== undefined) printStderr(answer.warning);
   process.exit(answer.isNo ? exitCodes.refused : exitCodes.done);
 }
 

@@ -85,6 +85,8 @@ export type TokenJson = ValueOf<typeof tokenJson>;
 export type TokenInfo = Omit<TokenJson, "usedMs"> & { readonly usedMs: number | null };
 
 export interface CreatedToken {
+  /** The ids of the other tokens with this name, if there are any. */
+  readonly sameName?: readonly string[];
   readonly token: TokenInfo;
   /** The token itself, which is shown only here. Null if the caller has made it. */
   readonly text: string | null;

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { ask } from "../../repl/execute/execute.ts";
+import { ask, executeLine } from "../../repl/execute/execute.ts";
 import { parseLine } from "../../repl/parse/parser.ts";
 import { MemoryStore } from "./memory-store.ts";
 
@@ -16,6 +16,17 @@ test("a token is also revoked by its text, which is not repeated", async () => {
   assert.ok(answer.ok);
   assert.is(store.tokenTable.count, 0);
   assert.not.match(JSON.stringify(answer), made.text.slice(16));
+});
+
+test("a second token of a name tells how to revoke only the first", async () => {
+  const store = new MemoryStore();
+  const made = { id: "a".repeat(12), sha256: "a".repeat(64) };
+  await store.tokens.create({ name: "mail", rights: { admin: true }, made });
+  const options = { columns: null };
+  const { warning = "" } = await executeLine(store, "token create mail --admin", options);
+  assert.match(warning, /: kv token revoke a{12}$/);
+  const revoked = await executeLine(store, "token revoke mail", options);
+  assert.match(revoked.warning ?? "", "all 2 tokens with this name");
 });
 
 test.run();

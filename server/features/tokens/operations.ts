@@ -28,8 +28,10 @@ import {
   namedObject,
   natural,
   needsWord,
+  optionalField,
   withTraits,
 } from "../../store/field.ts";
+import { counted } from "../../store/format/counted.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { renderKey, renderLine } from "../../store/format/terminal-text.ts";
 import {
@@ -109,6 +111,10 @@ const createToken = operation({
       ...tokenJson.entries,
       token: v.optional(v.string()),
       waitingFor: unconfirmed,
+      sameName: optionalField(
+        frozenList(v.string()),
+        "The ids of the other tokens with this name.",
+      ),
     }),
     201,
   ),
@@ -177,16 +183,25 @@ const createCommand = ownCommand({
     const asked = { name, ttl, rights, ...own };
     const sent = await sendOperation(store, createToken, asked);
     if (!sent.ok) return sent;
-    const { waitingFor, ...token } = sent.answer;
+    const { waitingFor, sameName = [], ...token } = sent.answer;
     const remarks = [
       `made token ${tokenLine(token)}`,
       ...waitingLines(waitingFor),
       ...wideLines(token.rights),
     ];
     const json = { ...printed(token), token: text, waitingFor };
-    return reply(text, json, { remark: remarks.join("\n") });
+    return reply(text, json, { remark: remarks.join("\n"), warning: replacementAdvice(sameName) });
   },
 });
+
+/** Names ids, because a revocation by name would end the new token too. */
+function replacementAdvice(ids: readonly string[]): string | undefined {
+  if (ids.length === 0) return undefined;
+  const commands = ids.slice(0, 3).map((id) => `kv token revoke ${id}`);
+  const more = ids.length > commands.length ? " (kv token list has the others)" : "";
+  const older = counted(ids.length, "older token has", "older tokens have");
+  return `${older} this name; if the new one is a replacement, put it to use, and then run: ${commands.join("; ")}${more}`;
+}
 
 function keyspaceProblem(
   names: readonly string[],
@@ -276,12 +291,17 @@ const revokeToken = operation({
   ignoresKey: true,
   answer: jsonKind(
     "The token is revoked.",
-    namedObject("RevokedToken", { revoked: tokenJson, waitingFor: unconfirmed }),
+    namedObject("RevokedToken", {
+      revoked: tokenJson,
+      waitingFor: unconfirmed,
+      open: optionalField(v.boolean(), "True if requests without a token now have all rights."),
+    }),
   ),
   errors: { 404: "There is no such token." },
-  async run({ store }, { id }) {
+  async run({ store }, { id }, { node }) {
     const done = await store.tokens.revoke(id);
-    return done.ok ? { ...done, revoked: inAnswer(done.token) } : done;
+    if (!done.ok) return done;
+    return { ...done, revoked: inAnswer(done.token), ...(node.gate.isOpen && { open: true }) };
   },
 });
 
@@ -298,17 +318,30 @@ const revokeCommand = ownCommand({
       return nothing(`no token has the name ${renderKey(which)}`, { revoked: [] });
     const lines: string[] = [];
     const waiting = new Set<number>();
+    let isOpen = false;
     for (const id of ids) {
       const sent = await sendOperation(store, revokeToken, { id }, { idempotencyKey: false });
       if (!sent.ok) return lines.length === 0 ? sent : partlyApplied(sent, lines.join(", "));
       lines.push(`revoked token ${id} "${sent.answer.revoked.name}"`);
       for (const node of sent.answer.waitingFor) waiting.add(node);
+      isOpen = sent.answer.open === true;
     }
     const waitingFor = [...waiting];
     const text = [...lines, ...waitingLines(waitingFor)].join("\n");
-    return reply(text, { revoked: ids, waitingFor });
+    return reply(
+      text,
+      { revoked: ids, waitingFor },
+      { warning: revocationWarning(ids.length, isOpen) },
+    );
   },
 });
+
+function revocationWarning(count: number, isOpen: boolean): string | undefined {
+  const all = `warning: all ${count} tokens with this name were revoked; an id revokes only one`;
+  const open = "warning: the cluster is open: a request without a token has all rights";
+  const lines = [...(count > 1 ? [all] : []), ...(isOpen ? [open] : [])];
+  return lines.length === 0 ? undefined : lines.join("\n");
+}
 
 /**
  * `which` is an id, or else a name, which may have several tokens. The text of a token has its id: after a slip, the token

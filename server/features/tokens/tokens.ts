@@ -110,7 +110,10 @@ export class StoreTokens implements TokenPort {
     const waitingFor = await barrier(answer.revision);
     const { expiresMs } = stored;
     const info = token?.info ?? { id, name, rights, madeMs, expiresMs, usedMs: null };
-    return { ok: true, token: info, text, waitingFor };
+    const sameName = [...table.all]
+      .filter((each) => each.stored.name === name && each.id !== id)
+      .map((each) => each.id);
+    return { ok: true, token: info, text, waitingFor, ...(sameName.length > 0 && { sameName }) };
   }
 
   /** Makes the cluster ask for tokens before there is one. Repeated calls do nothing. */

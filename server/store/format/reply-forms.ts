@@ -15,7 +15,7 @@ export interface ReplyForms {
    * below the data. A shell command writes it to standard error.
    */
   readonly remark: string | null;
-  /** Says that the user may have meant another request. Without a terminal, it goes to standard error. */
+  /** Advice, such as that the user may have meant another request. Without a terminal, it goes to standard error. */
   readonly warning?: string | undefined;
   readonly json: unknown;
   /** Present if the answer consists of rows. */
