@@ -22,7 +22,7 @@ test("each action asks for its change of the members as they are", async () => {
   await said("member add 4=127.0.0.1:63004/127.0.0.1:8004", store);
   await said("member promote 4", store);
   const replaced = await said("member replace 4=[::1]:63004/localhost:8004", store);
-  assert.match(replaced, /\nnow start node 4 with an empty data directory/);
+  assert.match(replaced, /\nnow start node 4 with an empty data directory.* of a proxy/);
   await said("member update 4=localhost:63004/localhost:8004", store);
   await said("member remove 4", store);
   const kinds = ["add", "promote", "replace", "update", "remove"];

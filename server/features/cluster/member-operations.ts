@@ -344,7 +344,7 @@ export const memberDeclarations: readonly Declaration[] = [
     help: "Replace a lost member by a new machine",
     // The response has the members after the removal, and the leader adds the new one next.
     advice: (id) =>
-      `now start node ${id} with an empty data directory; the cluster adds it, and gives it the role of the old one; put a new address into the --endpoints of an archiver`,
+      `now start node ${id} with an empty data directory; the cluster adds it, and gives it the role of the old one; put a new address into the --endpoints of an archiver, the --follow of a standby, and the servers of a proxy`,
   }),
   changeCommand("update", updateMember, {
     word: byPlace,

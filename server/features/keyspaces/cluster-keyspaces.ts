@@ -245,9 +245,18 @@ export class ClusterKeyspaces implements KeyspacePort {
     if (!this.#hasFeature) return ["the cluster has no keyspaces, so nothing was changed"];
     const { committed } = this.#cluster.replica.configurations;
     if (memberOf(committed, id)?.role === "learner") return [];
-    const learner = this.topology().nodes.find(
-      (node) => node.isUp && !node.isDrained && memberOf(committed, node.id)?.role === "learner",
+    const staying = this.topology().nodes.filter(
+      (node) => node.id !== id && node.isUp && !node.isDrained,
     );
+    const withRole = (role: string) =>
+      staying.filter((node) => memberOf(committed, node.id)?.role === role);
+    const voters = withRole("voter").length;
+    // An even number of voters survives no more failures than the odd number below it.
+    if (voters >= 3 && voters % 2 === 1)
+      return [
+        `node ${id} also votes for the keyspace default, which keeps ${voters} running voters after kv member remove ${id}`,
+      ];
+    const [learner] = withRole("learner");
     const step = learner ? `run kv member promote ${learner.id}` : "add and promote another node";
     return [`node ${id} also votes for the keyspace default; before you remove it, ${step}`];
   }

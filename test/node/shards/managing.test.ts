@@ -297,4 +297,18 @@ scenario("a long poll learns that its keyspace was deleted", async (scope) => {
     assert.equal([poll.status, poll.json()["code"]], [404, "no_keyspace"], poll.text);
 });
 
+scenario("a drain asks for no further voter if three remain", async (scope) => {
+  const { join, type } = await managedNodes(scope);
+  await type("keyspace create mail --replicas 1");
+  await join("add", 4);
+  await until(
+    "node 4 votes",
+    settleMs,
+    async () => !(await type("member promote 4")).startsWith("error"),
+  );
+  await until("the drain counts node 4", settleMs, async () =>
+    (await type("member drain 3")).endsWith("keeps 3 running voters after kv member remove 3"),
+  );
+});
+
 test.run();
