@@ -86,6 +86,8 @@ export interface EmbeddedNodeOptions {
   readonly allowedHosts?: readonly string[];
   /** Web origins whose pages may use the HTTP interface. */
   readonly allowedOrigins?: readonly string[];
+  /** IP addresses or networks, such as `10.0.0.0/24`, of proxies whose `X-Forwarded-For` names the client. */
+  readonly trustedProxies?: readonly string[];
   /** The zone of this node, such as its rack. The replicas of a keyspace are spread over zones. */
   readonly zone?: string;
   /** Copy the data of another cluster, whose nodes have these HTTP addresses, until the node is promoted. */

@@ -245,8 +245,10 @@ export function errorOf({ status, headers, body }: ErrorAnswer, write: boolean):
   const isUndecided = status === 409 && said === "unknown";
   const ofOther = lacksKeyspace ? "no_keyspace" : isUndecided ? "timeout" : "protocol";
   const codeOfText = asksForToken ? "unauthorized" : isOtherCluster ? "wrong_host" : ofOther;
+  // An address that has sent many wrong tokens gets 429 in place of 401.
+  const isWrongToken = status === 429 && field === "authorization";
   return new KvError(
-    known.has(code) ? (code as KvErrorCode) : codeOfText,
+    isWrongToken ? "unauthorized" : known.has(code) ? (code as KvErrorCode) : codeOfText,
     typeof detail === "string"
       ? detail
       : `the server answered with status ${status}${sentenceIn(headers, body)}`,

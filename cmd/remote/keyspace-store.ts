@@ -29,12 +29,12 @@ export const keyspaceOpener =
 
 /** Null if the keyspace exists, and the token has any right in it. */
 async function absenceIn(store: RemoteStore, signal?: AbortSignal): Promise<Failure | null> {
-  // A local read needs no leader.
-  const path = "/v1/kv?keys=true&limit=1&level=local";
+  // A local read needs no leader. This one needs no right on keys, so the audit log gets no refusal.
+  const path = "/v1/series/levels?level=local";
   const read = await store.send({ method: "GET", path, also: [403] }, { signal });
-  // One shard that is down does not keep a user from the others.
+  // With shards, the failure has the layout. One shard that is down does not keep a user from the others.
   if (!read.ok) return store.layout === null ? read : null;
-  // The token may have rights on only some keys. Without any, the node does not say whether the keyspace exists.
+  // If the token has no rights in the keyspace, the node does not say whether the keyspace exists.
   if (read.status !== 403 || read.headers.get(keyspaceHeader) !== null) return null;
   const { detail } = objectIn(new TextDecoder().decode(read.bytes));
   return {

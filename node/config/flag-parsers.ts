@@ -1,6 +1,7 @@
 /** Parsers for the values of flags. Each throws a `UsageError` that names the flag or variable of a wrong value. */
 
 import { isIP } from "node:net";
+import { subnetIn } from "../../server/api/http/trusted-proxies.ts";
 import { zoneNamed } from "../../server/protocol/peer-identity.ts";
 import { parseAddress } from "../../server/socket/address.ts";
 import type { SocketAddress } from "../../server/socket/socket.ts";
@@ -41,6 +42,11 @@ export function addressOf(text: string, from: string): SocketAddress {
   if (address !== null) return address;
   throw new UsageError(`${from}: "${text}" is not HOST:PORT with a port from 1 to 65535`);
 }
+
+export const parseSubnet: Parser<string> = ({ text, from }) => {
+  if (subnetIn(text) !== null) return text;
+  throw new UsageError(`${from}: "${text}" is not an IP address, or a network such as 10.0.0.0/24`);
+};
 
 export const parseListen: Parser<SocketAddress> = ({ text, from }) => addressOf(text, from);
 

@@ -17,6 +17,7 @@ import {
   parseExitCode,
   parseListen,
   parseOrigin,
+  parseSubnet,
   parseZone,
   wholeNumber,
 } from "./flag-parsers.ts";
@@ -171,6 +172,13 @@ export const nodeFlags = {
     value: "LIST",
     help: "Web origins whose pages may use the HTTP API, separated by commas",
     parse: listOf(parseOrigin),
+  },
+  "trusted-proxies": {
+    value: "LIST",
+    help: "IP addresses or networks of proxies whose X-Forwarded-For names the client, separated by commas",
+    parse: listOf(parseSubnet),
+    ignoresEmptyVariable: true,
+    field: "trustedProxies",
   },
   "plain-http": {
     value: "ADDR",

@@ -253,6 +253,7 @@ export class HttpService {
           replicas: shards.replicas.count,
           members: keeper.replica?.configuration.members.length ?? 0,
         }),
+      trustedProxies: config.trustedProxies,
       hostname: httpListen.host,
       port: httpListen.port,
       ...(certificates === null ? {} : { tls: () => certificates.current }),

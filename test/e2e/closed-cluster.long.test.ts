@@ -106,7 +106,10 @@ scenario(
       before.join(""),
       / AUDIT tokens\.create ok by=master-key\(secret\) from=127\.0\.0\.1/,
     );
-    assert.match(before.join(""), / AUDIT put ok by=ops\([0-9a-f]{12}\) key=k\n/);
+    assert.match(
+      before.join(""),
+      / AUDIT put ok by=ops\([0-9a-f]{12}\) key=k from=127\.0\.0\.1 revision=\d+\n/,
+    );
     start(["--open"]);
     await until("all nodes are ready again", 15_000, ready);
     cluster.token = null;

@@ -33,6 +33,7 @@ import { checkReport } from "./reports.ts";
 import { checkMarks, checkOverlap } from "./standby.ts";
 import { Tape } from "./tape.ts";
 import type { Target } from "./target.ts";
+import { checkProxies } from "./proxies.ts";
 import { checkTokenRow } from "./tokens.ts";
 import { checkTraceRecord } from "./traces.ts";
 import { checkTreePages } from "./tree-pages.ts";
@@ -71,6 +72,7 @@ export const targets: readonly Target[] = [
   onTape("backup-contents", { tapeBytesMax: 64, testRuns: 1_000 }, checkArchiveContents),
   onTape("archive-segment", { tapeBytesMax: 128, testRuns: 300 }, checkArchiveSegment),
   onTape("archive-texts", { tapeBytesMax: 64, testRuns: 1_000 }, checkArchiveTexts),
+  onTape("proxies", { tapeBytesMax: 128, testRuns: 500 }, checkProxies),
   onTape("token-row", { tapeBytesMax: 128, testRuns: 2_000 }, checkTokenRow),
   onTape("trace-record", { tapeBytesMax: 128, testRuns: 2_000 }, checkTraceRecord),
   onTape("standby-marks", { tapeBytesMax: 128, testRuns: 2_000 }, checkMarks),

@@ -180,6 +180,13 @@ test("an empty variable counts as unset, unless 2b670db5 rejected it too", () =>
   assertRefused(() => config({ zone: "" }), "--zone is empty");
 });
 
+test("trusted proxies are IP addresses or networks", () => {
+  const { trustedProxies } = config({ "trusted-proxies": "10.0.0.9, 10.1.0.0/16,fd00::/64" });
+  assert.equal(trustedProxies, ["10.0.0.9", "10.1.0.0/16", "fd00::/64"]);
+  for (const text of ["proxy", "*", "10.0.0.9:80", "10.0.0.0/33", "10.0.0.0/", "::1/8/8", "::1,"])
+    assertRefused(() => config({ "trusted-proxies": text }), "--trusted-proxies: ");
+});
+
 test("every value of a Kubernetes label is a zone", () => {
   for (const label of ["EU-FRANKFURT-1-AD-1", "0", "a_B.c", "Z".repeat(63)])
     assert.is(config({}, { KV_ZONE: label }).zone, label.toLowerCase());

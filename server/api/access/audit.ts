@@ -4,11 +4,13 @@
  * are: events have the public id of a token, not its text.
  */
 
+import type { BatchedResult } from "../../state/commands/batch.ts";
 import { afterEveryKey, afterPrefix, firstKey } from "../../state/commands/key-range.ts";
 import type { TransactionCommand } from "../../state/commands/transaction.ts";
 
 import type { Clock } from "../../ports.ts";
 import { withoutTokens, type Failure } from "../../store/failure.ts";
+import type { TransactEachAnswer } from "../../store/store.ts";
 import type { GuardedCall } from "./guard.ts";
 import { needsOfOperation } from "./needs.ts";
 import type { Need } from "./rights.ts";
@@ -18,7 +20,17 @@ import type { KnownToken } from "./token-table.ts";
 export type AuditScope = "admin" | "all";
 
 /** The answer to a call. A transaction also says which side ran. */
-export type AuditedAnswer = { readonly ok: true; readonly succeeded?: boolean } | Failure;
+export type AuditedAnswer =
+  | { readonly ok: true; readonly succeeded?: boolean; readonly revision?: number }
+  | Failure;
+
+interface Caller {
+  readonly token: KnownToken;
+  /** The address of the client. */
+  readonly from: string;
+  /** Undefined for `default`. */
+  readonly keyspace: string | undefined;
+}
 
 export interface AuditEvent {
   /** Such as `tokens.create`. */
@@ -60,18 +72,37 @@ export class Audit {
     return method === revokeLease || listOf(needs).some(isWrite);
   }
 
-  /** `keyspace` is undefined for `default`. */
-  answered(token: KnownToken, call: GuardedCall, answer: AuditedAnswer, keyspace?: string): void {
-    const { method, needs, given } = call;
+  get scope(): AuditScope {
+    return this.#options.scope;
+  }
+
+  answered(caller: Caller, call: GuardedCall, answer: AuditedAnswer): void {
+    const { token, from, keyspace } = caller;
+    const { method, needs, given, isRead = false } = call;
     const who = { by: nameOf(token), ...(keyspace !== undefined && { keyspace }) };
     const outcome = answer.ok ? "ok" : answer.outcome === "unknown" ? "unknown" : "failed";
+    const revision = answer.ok && !isRead ? answer.revision : undefined;
+    const at = typeof revision === "number" && { revision };
     if ("kind" in needs && needs.kind === "admin") {
-      this.#write(method, outcome, { ...who, from: token.address, ...givenText(given) });
+      this.#write(method, outcome, { ...who, from, ...givenText(given), ...at });
       return;
     }
-    // Programs on several machines may share a token, so its last address may be that of another request.
+    if (method === "transactEach" && answer.ok) {
+      const { results } = answer as Extract<TransactEachAnswer, { readonly ok: true }>;
+      for (const [position, each] of (given[0] as readonly TransactionCommand[]).entries()) {
+        const item = itemOf(each, results[position]);
+        for (const need of item.writes)
+          this.#write(method, item.at ? "ok" : "failed", {
+            ...who,
+            ...keysOf(need),
+            from,
+            ...item.at,
+          });
+      }
+      return;
+    }
     for (const fields of changesOf(call, answer))
-      this.#write(method, outcome, { ...who, ...fields });
+      this.#write(method, outcome, { ...who, ...fields, from, ...at });
   }
 
   /** `who` is a token or, for requests without a valid one, an address. */
@@ -125,6 +156,19 @@ function changesOf(
   const isTransaction = method === "transact" && answer.ok;
   const ran = isTransaction ? needsOfSide(given[0] as TransactionCommand, answer) : listOf(needs);
   return ran.filter(isWrite).map(keysOf);
+}
+
+/** The writes of one transaction of a batch. `at` is missing if they were not executed. */
+function itemOf(
+  transaction: TransactionCommand,
+  result: BatchedResult | undefined,
+): { readonly writes: readonly Need[]; readonly at?: { readonly revision: number } } {
+  if (result?.op === "transaction") {
+    const writes = needsOfSide(transaction, result).filter(isWrite);
+    if (writes.length > 0) return { writes, at: { revision: result.revision } };
+  }
+  const { then, otherwise } = transaction;
+  return { writes: [...then, ...otherwise].flatMap(needsOfOperation).filter(isWrite) };
 }
 
 /** Only one side of a transaction was executed. */

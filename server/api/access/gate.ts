@@ -88,6 +88,9 @@ export type GateAnswer =
 
 export type GateAdmission = Extract<GateAnswer, { readonly ok: true }>;
 
+/** Returns the port of one token for a request. */
+export type TokenAdmissions = (requester: Requester | undefined) => GateAdmission;
+
 /** The data of a keyspace other than `default`. */
 export interface KeyspaceScope extends Pick<GateOptions, "open" | "storeOf"> {
   readonly keyspace: string;
@@ -132,9 +135,9 @@ export class Gate {
   #isCurrent = false;
   readonly #known = new Map<
     string,
-    { readonly token: KnownToken; readonly admitted: GateAdmission }
+    { readonly token: KnownToken; readonly admitted: TokenAdmissions }
   >();
-  readonly #ports = new WeakMap<KnownToken, GateAdmission>();
+  readonly #ports = new WeakMap<KnownToken, TokenAdmissions>();
   #refreshes = { second: 0, count: 0 };
 
   constructor(options: GateOptions) {
@@ -217,7 +220,7 @@ export class Gate {
       const known = this.#known.get(given);
       if (known !== undefined && !known.token.isOver) {
         known.token.used(requester);
-        return known.admitted;
+        return known.admitted(requester);
       }
     }
     // Without any token, nothing depends on the headers of a request.
@@ -267,10 +270,10 @@ export class Gate {
     return this.#options.isOpen === true ? null : this.#options.table.closed;
   }
 
-  /** Makes the port of a token in a keyspace. It asks group 0 for nothing, because `enter` has done so. */
-  portIn(scope: KeyspaceScope, token: KnownToken): ClientPort {
+  /** Makes the ports of a token in a keyspace. It asks group 0 for nothing, because `enter` has done so. */
+  admissionsIn(scope: KeyspaceScope, token: KnownToken): TokenAdmissions {
     const { audit, refresh, table } = this.#options;
-    return portOf(token, { ...scope, refresh, table, ...(audit && { audit }) });
+    return admissionsOf(token, { ...scope, refresh, table, ...(audit && { audit }) });
   }
 
   // ------------------------------------------------------------------ inside
@@ -292,9 +295,10 @@ export class Gate {
     text: string,
     requester: Requester | undefined,
   ): GateAnswer | Promise<GateAnswer> {
+    if (this.#isKnownInvalid(given, text)) return this.#wrong(requester);
     const nowMs = this.#options.clock.monotonicMs();
     const waitSeconds = this.wrongTokens.blockedSeconds(addressOf(requester), nowMs);
-    if (waitSeconds !== null) return tooManyWrong(waitSeconds);
+    if (waitSeconds !== null) return tooManyWrong(waitSeconds, idIn(text) === null);
     if (idIn(text) === null) return this.#wrong(requester);
     if (!this.#mayRefresh(nowMs)) return tooManyUnknown;
     const { refresh, othersAskForTokens, isOpen } = this.#options;
@@ -304,15 +308,24 @@ export class Gate {
       // The token may be valid, though this node has no tokens yet.
       if (failure !== null && (await othersAskForTokens?.()) === true) return failure;
       if (this.isOpen && !isOpen) return this.#withoutToken(requester);
-      return failure ?? this.#wrong(requester);
+      if (failure !== null) return failure;
+      this.wrongTokens.remember(text);
+      return this.#wrong(requester);
     });
+  }
+
+  /** A token that has ended, or that was rejected before, needs no question to the leader. A node that is behind cannot tell. */
+  #isKnownInvalid(given: string, text: string): boolean {
+    const { isBehind, isOpen } = this.#options;
+    if (isBehind?.() === true || (this.isOpen && !isOpen)) return false;
+    return this.#known.get(given)?.token.isOver === true || this.wrongTokens.remembers(text);
   }
 
   #wrong(requester: Requester | undefined): Failure {
     const from = addressOf(requester);
     this.#options.audit?.refused(from, "request", { from, needs: "valid token" });
     const waitSeconds = this.wrongTokens.add(from, this.#options.clock.monotonicMs());
-    return waitSeconds === null ? notValid : tooManyWrong(waitSeconds);
+    return waitSeconds === null ? notValid : tooManyWrong(waitSeconds, true);
   }
 
   #mayRefresh(nowMs: number): boolean {
@@ -361,7 +374,7 @@ export class Gate {
     if (isLogged && !this.isOpen) audit?.used(token, addressOf(requester));
     let admitted = this.#ports.get(token);
     if (admitted === undefined) {
-      admitted = { ok: true, port: portOf(token, this.#options), hasToken: true, token };
+      admitted = admissionsOf(token, this.#options);
       this.#ports.set(token, admitted);
     }
     if (this.#known.size >= rememberedMax) this.#known.clear();
@@ -369,7 +382,7 @@ export class Gate {
     if (token.id !== masterId) this.#known.set(given, { token, admitted });
     token.firstUsed({ wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
     token.used(requester);
-    return admitted;
+    return admitted(requester);
   }
 
   /**
@@ -442,15 +455,39 @@ function masterOf(text: string): KnownToken {
 /** Without `keyspace`, the port is that of `default`. */
 type PortOptions = Omit<GateOptions, "clock"> & Partial<KeyspaceScope>;
 
-function portOf(token: KnownToken, options: PortOptions): ClientPort {
+/** Maximum number of addresses for which the ports of a token are kept. */
+const addressesMax = 64;
+
+/** Programs on several machines may share a token. So if their changes are logged, each address has its own guard. */
+function admissionsOf(token: KnownToken, options: PortOptions): TokenAdmissions {
+  const port = unguardedPortOf(token, options);
+  const admit = (from: () => string): GateAdmission => ({
+    ok: true,
+    port: guardedPort(port, guardOf(token, options, from)),
+    hasToken: true,
+    token,
+  });
+  if (options.audit?.scope !== "all") {
+    const shared = admit(() => token.address);
+    return () => shared;
+  }
+  const byAddress = new Map<string, GateAdmission>();
+  return (requester) => {
+    const address = addressOf(requester);
+    const admission = byAddress.get(address) ?? admit(() => address);
+    if (byAddress.set(address, admission).size > addressesMax) byAddress.clear();
+    return admission;
+  };
+}
+
+function unguardedPortOf(token: KnownToken, options: PortOptions): ClientPort {
   const { open, storeOf } = options;
   const { name, rights } = token.stored;
   const operations = operationsUntil(sourceFor(open.operations, rights), token.ended);
   const objects = objectsOf(open.objects, token);
   const deno = denoUntil(denoOf(open.deno, name), token.ended, notValid);
   const keyspaces = keyspacesFor(open.keyspaces, rights);
-  const port = { ...open, store: storeOf(token), objects, deno, keyspaces, operations };
-  return guardedPort(port, guardOf(token, options));
+  return { ...open, store: storeOf(token), objects, deno, keyspaces, operations };
 }
 
 /** The keyspaces that a token sees in the list. */
@@ -487,6 +524,7 @@ function sourceFor(operations: OperationsPort, rights: Rights): OperationsPort {
 function guardOf(
   token: KnownToken,
   { audit, doubt, isBehind, isStandby, keyspace, refresh, table }: PortOptions,
+  from: () => string,
 ): Guard {
   const { stored } = token;
   const rights = rightsFor(stored.rights, keyspace ?? defaultKeyspace);
@@ -519,12 +557,12 @@ function guardOf(
       }
       const about = missing.kind === "key" ? { key: missing.key } : {};
       const needed = "action" in missing ? missing.action : missing.kind;
-      audit?.refused(by, method, { by, from: token.address, ...where, ...about, needs: needed });
+      audit?.refused(by, method, { by, from: from(), ...where, ...about, needs: needed });
       return forbidden(stored.name, missing, keyspace);
     },
     checkAgain,
     hears: (call) => audit?.logs(call) === true,
-    answered: (call, answer) => audit?.answered(token, call, answer, keyspace),
+    answered: (call, answer) => audit?.answered({ token, from: from(), keyspace }, call, answer),
   };
 }
 

@@ -25,6 +25,8 @@ export interface GuardedCall {
   readonly method: string;
   readonly needs: Need | readonly Need[];
   readonly given: readonly unknown[];
+  /** The method never changes anything. */
+  readonly isRead?: boolean;
 }
 
 type Check = (call: GuardedCall) => Failure | null | Promise<Failure | null>;
@@ -67,7 +69,7 @@ function guarded<Port extends object>(
     const admitted = (call: GuardedCall): Promise<unknown> =>
       guard.hears?.(call) === true ? audited(call) : run(call);
     return (a, b, c) => {
-      const call = { method, needs: find(a, b, c), given: [a, b, c] };
+      const call = { method, needs: find(a, b, c), given: [a, b, c], isRead: effect === "read" };
       const failure = guard.check(call);
       if (failure === null) return admitted(call);
       if (!(failure instanceof Promise)) return Promise.resolve(failure);

@@ -28,11 +28,13 @@ export const tokenLease: Failure = {
   detail: "an access token ends with this lease, so it cannot be renewed; make a new token",
 };
 
-export const tooManyWrong = (retryAfterSeconds: number): Failure => ({
+/** `isInvalid`: no node would accept this token. `field` then tells the client library not to retry. */
+export const tooManyWrong = (retryAfterSeconds: number, isInvalid: boolean): Failure => ({
   ok: false,
   code: "overloaded",
   detail: "this address has sent too many wrong tokens; wait, and send a valid one",
   retryAfterSeconds,
+  ...(isInvalid && { field: "authorization" }),
 });
 
 export const tooManyUnknown: Failure = {

@@ -4,11 +4,13 @@
  */
 
 import { isIPv6 } from "node:net";
+import { hashOf } from "./token-text.ts";
 
 const wrongMax = 20;
 const periodMs = 60_000;
 /** Further addresses replace the oldest ones. */
 const addressesMax = 4_096;
+const rememberedMax = 4_096;
 
 interface Count {
   count: number;
@@ -17,6 +19,8 @@ interface Count {
 
 export class WrongTokens {
   readonly #counts = new Map<string, Count>();
+  /** The hashes of tokens that the newest state did not have. */
+  readonly #remembered = new Set<string>();
   /** All wrong tokens since the start. */
   total = 0;
 
@@ -33,6 +37,15 @@ export class WrongTokens {
     }
     known.count++;
     return known.count <= wrongMax ? null : Math.ceil((known.untilMs - nowMs) / 1_000);
+  }
+
+  remember(text: string): void {
+    if (this.#remembered.size >= rememberedMax) this.#remembered.clear();
+    this.#remembered.add(hashOf(text).toString("hex"));
+  }
+
+  remembers(text: string): boolean {
+    return this.#remembered.has(hashOf(text).toString("hex"));
   }
 
   /** The seconds to wait if the address has sent too many wrong tokens, otherwise null. */

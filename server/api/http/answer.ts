@@ -29,7 +29,7 @@ export interface RequestHead {
 export interface Requester {
   /** Aborts when the client closes the connection, or its direction of the connection. */
   disconnectSignal(): AbortSignal;
-  /** The IP address of the other side of the connection. */
+  /** The IP address of the other side of the connection, or of the client that a trusted proxy names. */
   readonly address?: string;
   /** When the request was complete, by the monotonic clock. */
   readonly receivedMs?: number;

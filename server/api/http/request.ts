@@ -42,12 +42,14 @@ import {
   type ResponseBudget,
   type ResponseHold,
 } from "../../store/response-budget.ts";
+import type { TrustedProxies } from "./trusted-proxies.ts";
 
 /** The part of the server that a request uses. */
 export interface RequestServices {
   readonly limits: Http1Limits;
   /** Null if the server admits every request. */
   readonly admission: Admission | null;
+  readonly proxies?: TrustedProxies | null;
   /** For large bodies. */
   readonly bodyMemory: Pick<SharedRoom, "reserve" | "release">;
   readonly responses: ResponseBudget;
@@ -488,7 +490,9 @@ export class HttpRequest implements Requester, RestingClient {
 
   get address(): string {
     const { remote } = this.#channel;
-    return remote.slice(0, remote.lastIndexOf(":"));
+    const peer = remote.slice(0, remote.lastIndexOf(":"));
+    const { proxies } = this.#services;
+    return proxies?.clientOf(peer, this.head?.headers.get("x-forwarded-for") ?? null) ?? peer;
   }
 
   disconnectSignal(): AbortSignal {

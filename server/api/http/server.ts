@@ -56,6 +56,7 @@ import { Http1Connection, type HttpConnection } from "./connection.ts";
 import { noPlace } from "./rejections.ts";
 import type { Rest, RestingClient } from "./request.ts";
 import { Http2Connection, type Http2Services } from "./http2-connection.ts";
+import { TrustedProxies } from "./trusted-proxies.ts";
 
 /** Facts about a request that are not in the standard `Request`. */
 export interface HttpEnv {
@@ -104,6 +105,8 @@ export interface ListenOptions {
   readonly tls?: () => TlsServer;
   /** If missing, every request is admitted. */
   readonly admission?: Admission;
+  /** Addresses and networks whose `X-Forwarded-For` names the client. Default: the header is ignored. */
+  readonly trustedProxies?: readonly string[] | null;
   readonly limits?: Partial<Http1Limits>;
   /** The budget of the whole node. Default: the server has one of its own. */
   readonly responses?: ResponseBudget;
@@ -153,6 +156,7 @@ class HttpServer implements Http2Services, Listener {
   readonly admission: Admission | null;
   readonly bodyMemory: SharedRoom;
   readonly responses: ResponseBudget;
+  readonly proxies: TrustedProxies | null;
   readonly #options: ListenOptions;
   readonly #connections = new Map<HttpConnection, RuntimeSocket>();
   /** Requests on HTTP/2 connections. */
@@ -175,6 +179,7 @@ class HttpServer implements Http2Services, Listener {
     this.#options = options;
     this.limits = { ...http1Limits, ...options.limits };
     this.admission = options.admission ?? null;
+    this.proxies = options.trustedProxies ? new TrustedProxies(options.trustedProxies) : null;
     this.bodyMemory = new SharedRoom(this.limits.readingBytesMax);
     this.responses = options.responses ?? new ResponseBudget(defaultLimits, options.clock);
     this.#streams = new SharedRoom(this.limits.connectionsMax);

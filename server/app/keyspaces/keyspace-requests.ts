@@ -324,7 +324,7 @@ export class KeyspaceRequests {
   }
 
   /** The objects as the client may use them. Null if this node has no methods for the keyspace. */
-  #objectsFor({ access, path, token }: KeyspaceRequest & ShardRequest): ObjectPort | null {
+  #objectsFor({ access, call, path, token }: KeyspaceRequest & ShardRequest): ObjectPort | null {
     const { gate, objectsIn, port } = this.#options;
     const { name: keyspace } = path;
     const objects = objectsIn(keyspace);
@@ -332,7 +332,7 @@ export class KeyspaceRequests {
     const scope = { keyspace, open: { ...port, objects }, storeOf: () => port.store };
     const own = this.#objectGates.get(keyspace) ?? new KeyspaceGate(gate, scope);
     this.#objectGates.set(keyspace, own);
-    return own.portOf(token).objects;
+    return own.portOf(token, call.requester).objects;
   }
 
   /** Null if the replicas belong to the cluster from which this one was recovered. */

@@ -106,12 +106,12 @@ export class ReplicaApi {
     });
   }
 
-  #gateFor(access: Access): HttpOptions["gate"] {
+  #gateFor(access: Access, { requester }: Arrived): HttpOptions["gate"] {
     const gate = this.#gate;
     if (access === "trusted") return passedGate(this.#open, gate);
     // The cluster may have got its first token while the request waited.
     if (access === "unchecked" || (access === null && !gate.isOpen)) return gate;
-    return passedGate(gate.portOf(access), gate);
+    return passedGate(gate.portOf(access, requester), gate);
   }
 
   /** `call` has a target without the prefix. Never rejects. */
@@ -119,7 +119,7 @@ export class ReplicaApi {
     const { place, gate, isDeleted } = this.#options;
     const contact = isLocalRead(call) ? undefined : this.#options.contact;
     const given = await whileInContact(contact, call, () =>
-      this.#dispatcher.execute(resource, call, this.#gateFor(access)),
+      this.#dispatcher.execute(resource, call, this.#gateFor(access, call)),
     );
     const doubted = access === "trusted" ? undefined : gate.doubted;
     const answer = answerUntil(given, doubted ?? contact?.doubted);

@@ -4,9 +4,10 @@ import { once } from "node:events";
 import { createServer, request as ask, type Server } from "node:http";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { connect } from "../../../client/client.ts";
-import { systemClock } from "../../../node/process/system.ts";
+import { connect, type KvError } from "../../../client/client.ts";
+import { systemClock, systemRandom } from "../../../node/process/system.ts";
 import { Audit } from "../../../server/api/access/audit.ts";
+import { newTokenText } from "../../../server/api/access/token-text.ts";
 import { listen } from "../../../server/api/http/server.ts";
 import type { HttpOptions } from "../../../server/api/operations/http-options.ts";
 import type { Rights } from "../../../server/store/tokens.ts";
@@ -46,6 +47,7 @@ interface Scene {
 async function behindProxy(
   run: (scene: Scene) => Promise<void>,
   http: Partial<HttpOptions> = {},
+  trustedProxies: readonly string[] | null = null,
 ): Promise<void> {
   const store = new MapStore();
   store.beginWatches(systemClock);
@@ -55,9 +57,10 @@ async function behindProxy(
     scope: "all",
     write: (event) => void audited.push(JSON.stringify(event)),
   });
-  const listener = await listen(
-    listenOptions(store, { http: { gate: gateOf(store, {}, { audit }), ...http } }),
-  );
+  const listener = await listen({
+    ...listenOptions(store, { http: { gate: gateOf(store, {}, { audit }), ...http } }),
+    trustedProxies,
+  });
   const proxy = proxyTo(listener.port).listen(0, "127.0.0.1");
   await once(proxy, "listening");
   const address = proxy.address();
@@ -151,6 +154,71 @@ test("wrong tokens are counted by the address of the proxy, and valid ones pass"
     assert.match(audited.join("\n"), /"from":"127\.0\.0\.1"/);
     assert.not.match(audited.join("\n"), /10\.0\.0\./);
   }));
+
+test("the address in the header counts only if a trusted proxy has added it", async () => {
+  const cases: readonly (readonly [trusted: string, header: string, from: string])[] = [
+    ["127.0.0.1", "192.0.2.7", "192.0.2.7"],
+    ["127.0.0.2", "192.0.2.7", "127.0.0.1"],
+    ["::/0", "text", "127.0.0.1"],
+    ["127.0.0.0/8", "192.0.2.1, 192.0.2.7", "192.0.2.7"],
+    ["127.0.0.1,fd00::/8", "192.0.2.1, 2001:db8::7,fd00::1", "2001:db8::7"],
+    ["127.0.0.1,10.0.0.0/8", "192.0.2.7, ::ffff:10.1.2.3", "192.0.2.7"],
+    ["127.0.0.1", "192.0.2.1, 192.0.2.7 by=ops", "127.0.0.1"],
+    ["127.0.0.1", "fe80::1%text", "127.0.0.1"],
+  ];
+  for (const [trusted, header, from] of cases) {
+    const check = async ({ token, get, audited }: Scene): Promise<void> => {
+      const { text } = await token({ read: [""] });
+      await get("/v1/kv/k", { authorization: `Bearer ${text}`, "x-forwarded-for": header });
+      assert.match(audited.join(), `"from":"${from}"`);
+    };
+    await behindProxy(check, {}, trusted.split(","));
+  }
+});
+
+const guess = (): string => newTokenText((count) => systemRandom.bytes(count));
+
+async function codeOfPut(url: string, token: string): Promise<string> {
+  const kv = connect(url, { discover: false, token });
+  const code = await kv.put("k", "v").then(
+    () => "ok",
+    (error: KvError) => error.code,
+  );
+  kv.close();
+  return code;
+}
+
+test("a program that repeats a revoked token always gets `unauthorized`", () =>
+  behindProxy(async ({ url, store, token, get }) => {
+    await token({ admin: true });
+    const { id, text } = await token({ write: [""] });
+    await store.tokens.revoke(id);
+    for (let count = 0; count < 30; count++) assert.is(await codeOfPut(url, text), "unauthorized");
+    assert.is((await get("/v1/kv/k", { authorization: `Bearer ${guess()}` })).status, 429);
+  }));
+
+test("guesses behind a trusted proxy get 429, and programs still learn that their token is invalid", () =>
+  behindProxy(
+    async ({ url, store, token, get }) => {
+      await token({ admin: true });
+      const { id, text } = await token({ write: [""] });
+      assert.is(await codeOfPut(url, text), "ok");
+      await store.tokens.revoke(id);
+      const statusOf = async (sent: string, from: string) =>
+        (await get("/v1/kv/k", { authorization: `Bearer ${sent}`, "x-forwarded-for": from }))
+          .status;
+      for (let count = 0; count < 25; count++) {
+        const sent = count % 2 === 0 ? "wrong" : text.slice(0, 16) + guess().slice(16);
+        assert.is(await statusOf(sent, `10.0.0.${count}, 192.0.2.7`), count < 20 ? 401 : 429);
+      }
+      assert.is(await statusOf("wrong", "192.0.2.8"), 401);
+      for (let count = 0; count < 25; count++)
+        assert.is(await codeOfPut(url, "typo"), "unauthorized");
+      assert.is(await codeOfPut(url, text), "unauthorized");
+    },
+    {},
+    ["127.0.0.1"],
+  ));
 
 test("a request for an unknown host is told what would be right", async () => {
   await behindProxy(async ({ token, get }) => {

@@ -21,7 +21,8 @@ async function scene(
   const events: AuditEvent[] = [];
   const clock = { after: () => ({ cancel() {} }) };
   const audit = new Audit({ clock, scope, write: (event) => events.push(event) });
-  const app = appOf(store, { gate: gateOf(store, {}, { audit, ...options }) });
+  const gate = gateOf(store, {}, { audit, ...options });
+  const app = appOf(store, { gate });
   const made = await store.tokens.create({ name: "shop", rights });
   if (!made.ok) throw new Error(made.detail);
   const by = `shop(${made.token.id})`;
@@ -36,7 +37,7 @@ async function scene(
       assert.is(who, by);
       return [`${action} ${outcome} ${JSON.stringify(fields)}`];
     });
-  return { ask, lines, store };
+  return { ask, lines, store, gate, text: made.text };
 }
 
 test("changes of keys are logged with the scope `all` only, and without values", async () => {
@@ -49,9 +50,9 @@ test("changes of keys are logged with the scope `all` only, and without values",
     assert.is((await ask("PUT", "/v1/kv/app/1", stale)).status, 412);
     assert.is((await ask("DELETE", "/v1/kv?prefix=app/")).status, 200);
     const expected = [
-      'put ok {"key":"app/1"}',
-      'put failed {"key":"app/1"}',
-      'deleteRange ok {"prefix":"app/"}',
+      'put ok {"key":"app/1","from":"unknown","revision":2}',
+      'put failed {"key":"app/1","from":"unknown"}',
+      'deleteRange ok {"prefix":"app/","from":"unknown","revision":4}',
     ];
     assert.equal(lines(), scope === "all" ? expected : []);
   }
@@ -60,7 +61,7 @@ test("changes of keys are logged with the scope `all` only, and without values",
 test("a node that has to ask for the newest tokens first logs the change too", async () => {
   const { ask, lines } = await scene("all", undefined, { isBehind: () => true });
   assert.is((await ask("PUT", "/v1/kv/app/1", { body: "hidden" })).status, 201);
-  assert.equal(lines(), ['put ok {"key":"app/1"}']);
+  assert.equal(lines(), ['put ok {"key":"app/1","from":"unknown","revision":2}']);
 });
 
 test("a transaction has a line for each key that the executed side changes", async () => {
@@ -72,7 +73,10 @@ test("a transaction has a line for each key that the executed side changes", asy
     else: [put("app/1"), { op: "get", key: "app/2" }, { op: "delete", key: "app/3" }],
   };
   assert.is((await ask("POST", "/v1/txn", asJson(transaction))).status, 200);
-  assert.equal(lines(), ['transact ok {"key":"app/1"}', 'transact ok {"key":"app/3"}']);
+  assert.equal(lines(), [
+    'transact ok {"key":"app/1","from":"unknown","revision":2}',
+    'transact ok {"key":"app/3","from":"unknown","revision":2}',
+  ]);
 });
 
 test("a revoked lease is logged, because its keys are deleted", async () => {
@@ -81,14 +85,14 @@ test("a revoked lease is logged, because its keys are deleted", async () => {
   const { id } = (await granted.json()) as { id: number };
   assert.is((await ask("POST", `/v1/leases/${id}/keepalive`)).status, 200);
   assert.is((await ask("DELETE", `/v1/leases/${id}`)).status, 200);
-  assert.equal(lines(), [`sessions.revokeLease ok {"lease":${id}}`]);
+  assert.equal(lines(), [`sessions.revokeLease ok {"lease":${id},"from":"unknown","revision":4}`]);
 });
 
 test("a change that may have happened is logged as unknown", async () => {
   const { ask, lines, store } = await scene("all");
   store.failure = { ok: false, code: "timeout", detail: "no answer", outcome: "unknown" };
   assert.is((await ask("PUT", "/v1/kv/app/1", { body: "hidden" })).status, 504);
-  assert.equal(lines(), ['put unknown {"key":"app/1"}']);
+  assert.equal(lines(), ['put unknown {"key":"app/1","from":"unknown"}']);
 });
 
 test("the text of a token that was sent in a wrong place is not logged", async () => {
@@ -133,6 +137,22 @@ test("the line of a listing of leases has the fields that released versions prin
   const given = JSON.stringify([{ ok: true, prefix: "", after: null, limit: 5 }]);
   assert.is(lines().length, 1);
   assert.ok(lines()[0]?.endsWith(`"given":${JSON.stringify(given)}}`), lines()[0]);
+});
+
+test("concurrent requests with one token are each logged with their own address", async () => {
+  const { gate, text, lines } = await scene("all");
+  const head = { method: "PUT", headers: new Headers({ authorization: `Bearer ${text}` }) };
+  const addresses = Array.from({ length: 200 }, (_, at) => `10.0.0.${at}`);
+  await Promise.all(
+    addresses.map(async (address) => {
+      const requester = { address, disconnectSignal: () => new AbortController().signal };
+      const admission = await gate.admit(head, "/", requester);
+      assert.ok(admission.ok);
+      await admission.port.store.put(`app/${address}`, new Uint8Array());
+    }),
+  );
+  assert.is(lines().length, addresses.length);
+  for (const line of lines()) assert.match(line, /"key":"app\/([\d.]+)","from":"\1"/);
 });
 
 test.run();
