@@ -1,12 +1,13 @@
-/** Collects keys and stores them: in transactions, or in a keyspace with shards in one batch of calls for each shard. */
+/** Collects keys and stores them: in transactions, or with shards or `--if-absent` in one batch of calls for each shard. */
 
 import { Buffer } from "node:buffer";
 import { shardOfKey, type ShardLayout } from "../../client/values/shard-key.ts";
 import { operationJson } from "../../server/features/keys/transaction-request.ts";
 import { sendTransaction } from "../../server/features/keys/transaction.ts";
 import { operationsMax } from "../../server/state/commands/transaction.ts";
-import { badRequest, type Failure } from "../../server/store/failure.ts";
+import { badRequest, type Failure, type Result } from "../../server/store/failure.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
+import { counted } from "../../server/store/format/counted.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
 import type { Exported } from "./entry.ts";
 
@@ -40,6 +41,9 @@ interface Part {
   bytes: number;
 }
 
+/** `skipped` is the number of keys that were not stored, because they exist. */
+type Stored = Result<{ readonly skipped: number }>;
+
 export class BatchWriter implements Batches {
   count = 0;
   line: number | null = null;
@@ -49,9 +53,16 @@ export class BatchWriter implements Batches {
   readonly #parts = new Map<number, Part>();
   /** False if a node is too old for `/v1/batch`. */
   #sendsBytes = true;
+  readonly #ifAbsent: boolean;
+  #skipped = 0;
 
   /** `layout` is null if the keyspace has one shard. */
-  constructor(store: Pick<CommandStore, "send">, layout: ShardLayout | null = null) {
+  constructor(
+    store: Pick<CommandStore, "send">,
+    layout: ShardLayout | null = null,
+    { ifAbsent = false }: { readonly ifAbsent?: boolean } = {},
+  ) {
+    this.#ifAbsent = ifAbsent;
     this.#store = store;
     this.#layout = layout;
   }
@@ -61,7 +72,9 @@ export class BatchWriter implements Batches {
     const shard = layout === null ? 0 : shardOfKey(put.key, layout);
     // The limit of a batch of calls includes its line of JSON, in which a character has at most 6 bytes.
     const textBytes =
-      layout === null ? 0 : 6 * (put.key.length + (put.contentType?.length ?? 0)) + 100;
+      layout === null && !this.#ifAbsent
+        ? 0
+        : 6 * (put.key.length + (put.contentType?.length ?? 0)) + 120;
     const size = put.value.length + textBytes;
     const { puts = [], bytes = 0 } = this.#parts.get(shard) ?? {};
     // All parts are sent together, so that `line` moves on even if one shard gets few keys.
@@ -76,9 +89,10 @@ export class BatchWriter implements Batches {
   async flush(): Promise<void> {
     const failures = await Promise.all(
       [...this.#parts].map(async ([shard, { puts }]) => {
-        const failure = await this.#send(puts);
-        if (failure !== null) return [withDatesExplained(failure, puts)];
-        this.count += puts.length;
+        const stored = await (this.#ifAbsent ? this.#sendIfAbsent(puts) : this.#send(puts));
+        if (!stored.ok) return [withDatesExplained(stored, puts)];
+        this.count += puts.length - stored.skipped;
+        this.#skipped += stored.skipped;
         this.#parts.delete(shard);
         return [];
       }),
@@ -87,12 +101,34 @@ export class BatchWriter implements Batches {
     if (failure !== undefined) throw new StoreRefused(failure);
   }
 
-  async #send(puts: readonly Exported[]): Promise<Failure | null> {
+  notes(): string[] {
+    if (this.#skipped === 0) return [];
+    return [
+      `${counted(this.#skipped, "key exists already, and was", "keys exist already, and were")} not imported`,
+    ];
+  }
+
+  async #sendIfAbsent(puts: readonly Exported[]): Promise<Stored> {
+    if (puts.length > 1) {
+      const stored = await inCalls(this.#store, puts, "*");
+      if (stored.ok || ![...lacksRoute, "not_implemented"].includes(stored.code)) return stored;
+    }
+    // A single value may be too large for a batch of calls, and an older cluster takes no such batch.
+    let skipped = 0;
+    for (const put of puts) {
+      const stored = await inTransaction(this.#store, [put], [{ key: put.key, exists: false }]);
+      if (!stored.ok) return stored;
+      skipped += stored.skipped;
+    }
+    return { ok: true, skipped };
+  }
+
+  async #send(puts: readonly Exported[]): Promise<Stored> {
     if (this.#layout !== null && puts.length > 1) return inCalls(this.#store, puts);
     const body = this.#sendsBytes ? plainBatchOf(puts) : null;
     if (body !== null) {
       const sent = await this.#store.send({ method: "POST", path: "/v1/batch", body }, {});
-      if (sent.ok) return null;
+      if (sent.ok) return { ok: true, skipped: 0 };
       if (sent.outcome === "unknown" || !lacksRoute.includes(sent.code)) return sent;
       this.#sendsBytes = false;
     }
@@ -134,28 +170,40 @@ const bodyOf = (items: readonly unknown[], puts: readonly Exported[]): Uint8Arra
 async function inTransaction(
   store: Pick<CommandStore, "send">,
   puts: readonly Exported[],
-): Promise<Failure | null> {
-  const answer = await sendTransaction(store, {
+  conditions?: readonly object[],
+): Promise<Stored> {
+  const sent = await sendTransaction(store, {
+    if: conditions,
     then: puts.map((put) => operationJson({ ...put, op: "put" })),
   });
-  return answer.ok ? null : answer;
+  if (!sent.ok) return sent;
+  return { ok: true, skipped: conditions && !sent.answer.succeeded ? puts.length : 0 };
 }
 
 /** A transaction may have only one shard key, but a batch of calls may have all keys of a shard. */
 async function inCalls(
   store: Pick<CommandStore, "send">,
   puts: readonly Exported[],
-): Promise<Failure | null> {
+  ifNoneMatch?: "*",
+): Promise<Stored> {
   const items = puts.map(({ key, value, contentType, ttlMs, expiresAtMs }) => [
     "put",
     key,
     value.length,
-    { contentType: contentType ?? undefined, ttl: ttlMs && `${ttlMs}ms`, expiresAt: expiresAtMs },
+    {
+      contentType: contentType ?? undefined,
+      ttl: ttlMs && `${ttlMs}ms`,
+      expiresAt: expiresAtMs,
+      ifNoneMatch,
+    },
   ]);
   const body = bodyOf(items, puts);
   const sent = await store.send({ method: "POST", path: "/v1/batch/calls", body }, {});
   if (!sent.ok) return sent;
   const results = JSON.parse(Buffer.from(sent.bytes).toString()) as (unknown[] | Failure)[];
-  const problem = results.find((result): result is Failure => !Array.isArray(result));
-  return problem === undefined ? null : { ...badRequest(problem.detail), code: problem.code };
+  const failures = results.filter((result): result is Failure => !Array.isArray(result));
+  const problem = failures.find(({ code }) => code !== "condition_failed");
+  return problem === undefined
+    ? { ok: true, skipped: failures.length }
+    : { ...badRequest(problem.detail), code: problem.code };
 }

@@ -39,7 +39,10 @@ export const exportCommand = subcommand({
   group: "data",
   flags: {
     after: { value: "KEY", help: "Continue an export after this key" },
-    revision: { value: "REVISION", help: "Export the keys as they were at this revision" },
+    revision: {
+      value: "REVISION",
+      help: "Export the keys as they were at this revision, or at one for each shard",
+    },
     ...keyspaceFlags,
     ...connectionFlags,
   },
@@ -156,7 +159,7 @@ async function storesToExport(
   if (isOfOne) return [store];
   if (revisions.length === 1 && after === undefined)
     throw new UsageError(
-      "--revision concerns one shard; leave it out, or use a prefix with a whole shard key",
+      `--revision concerns one shard; give a revision for each of the ${layout.shards} shards, separated by commas, or use a prefix with a whole shard key`,
     );
   const found = await store.shards();
   if (!found.ok) throw new StartError(found.detail, exitCodeOf(found));

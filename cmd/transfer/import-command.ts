@@ -24,6 +24,7 @@ export const importFlags = {
   },
   columns: { value: "LIST", help: "Names of the columns if CSV has no header, such as key,value" },
   prefix: { value: "TEXT", help: "Put this text before each key" },
+  "if-absent": { help: "Store only the keys that do not exist, so that newer values stay" },
   "from-line": { value: "N", help: "Continue an import at this line" },
   "only-calls": { help: "Continue an import that has stored all but the pending calls of objects" },
   "hold-dates": { help: "Give keys with a date the time to live that they had at the export" },

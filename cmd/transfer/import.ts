@@ -134,17 +134,19 @@ export async function runImport(
   const options = recordOptions(flags, name, () => (isUndecoded = true));
   const source = new TextSource(bytesOf(name), encodingOf(flags));
   const store = isDry ? null : (await patientStore(target)).store;
-  const batches =
-    store === null
-      ? new Printer()
-      : new JobWriter(store, new BatchWriter(store, store.layout), Date.now);
+  const ifAbsent = flags["if-absent"] === true;
+  if (isDry && ifAbsent)
+    options.note("--dry-run asks no node, so it also prints keys that --if-absent would skip");
+  const keys = store && new BatchWriter(store, store.layout, { ifAbsent });
+  const batches = store && keys ? new JobWriter(store, keys, Date.now) : new Printer();
   const calls = new PendingCallWriter(batches, flags["only-calls"] === true);
   const writer = new UnfitQueueFilter(calls, store?.layout ?? null);
   const progress = new TransferProgress(!isDry || !process.stdout.isTTY);
   const size = isStandard ? 0 : (statSync(name, { throwIfNoEntry: false })?.size ?? 0);
   const reader = new EntryReader({ ...options, holdsDates: flags["hold-dates"] === true });
   const printNotes = (): void => {
-    for (const note of [...reader.notes(), ...batches.notes()]) printStderr(`kv: ${note}`);
+    for (const note of [...reader.notes(), ...batches.notes(), ...(keys?.notes() ?? [])])
+      printStderr(`kv: ${note}`);
   };
   const keep = cleanOnSignal(() => {
     progress.end();

@@ -172,9 +172,34 @@ export const delrangeCommand = keyCommand({
     if (!answer.ok) return answer;
     const deleted = answer.parts.reduce((sum, part) => sum + part.deleted, 0);
     const { text, json } = revisionsOfParts(answer.parts);
-    return reply(() => `deleted ${deleted}${text}`, { deleted, ...json });
+    return reply(
+      () => `deleted ${deleted}${text}`,
+      { deleted, ...json },
+      { warning: deleted === 0 ? undefined : undoAdvice(answer.parts) },
+    );
   },
 });
+
+/** The deletion in one shard. */
+interface Deletion {
+  readonly deleted: number;
+  /** The revision of its last transaction. */
+  readonly revision: number;
+  /** The revision before its first transaction. */
+  readonly revisionBefore: number;
+}
+
+/** Undefined for a single transaction, because the reply has its revision. */
+function undoAdvice(parts: readonly [Deletion, ...Deletion[]]): string | undefined {
+  const before = parts.map(({ revisionBefore }) => revisionBefore).join();
+  const advice = `to undo it, export the keys with --revision ${before} and import them with --if-absent`;
+  if (parts.length > 1)
+    return `the deletion has the revisions ${parts.map(({ revision }) => revision).join()}; ${advice}`;
+  const [{ revision, revisionBefore }] = parts;
+  return revisionBefore === revision - 1
+    ? undefined
+    : `the deletion took several transactions; ${advice}`;
+}
 
 /**
  * Deletes the keys in one transaction or, if there are too many for it, in several. A `limit` is that of one transaction, and an idempotency key belongs to one request.
@@ -183,19 +208,23 @@ async function deleteAll(
   store: CommandStore,
   selection: RowSelection,
   options: DeleteRowsOptions,
-): Promise<DeleteRangeAnswer> {
+): Promise<Result<Deletion>> {
+  let revisionBefore: number | undefined;
+  const resultOf = (last: DeleteRangeAnswer): Result<Deletion> =>
+    last.ok ? { ...last, revisionBefore: revisionBefore ?? last.revision } : last;
   const deleting: Pick<Store, "deleteRange"> = {
     async deleteRange(keys, { limit, idempotencyKey, signal } = {}) {
       const values = { ...keys, ...definedIn({ limit }) };
       const sent = await sendOperation(store, deleteRange, values, { idempotencyKey, signal });
+      if (sent.ok && sent.answer.deleted > 0) revisionBefore ??= sent.answer.revision - 1;
       return sent.ok ? ({ ok: true, ...sent.answer } as DeleteRangeAnswer) : sent;
     },
   };
   const whole = await deleting.deleteRange(selection, options);
   const isOne = options.limit !== undefined || options.idempotencyKey !== undefined;
-  if (whole.ok || whole.code !== "too_large" || isOne) return whole;
+  if (whole.ok || whole.code !== "too_large" || isOne) return resultOf(whole);
   const { answer, before } = await deleteInSteps(deleting, selection, options);
-  if (answer.ok || before === 0) return answer;
+  if (answer.ok || before === 0) return resultOf(answer);
   return partlyApplied(answer, `${before} keys were deleted before`);
 }
 
