@@ -226,6 +226,7 @@ export class NodeServer {
       network: this.#peers.transport,
       ofDefault: this.#keeper,
       cluster: () => this.#member,
+      relay: () => this.http.keyspaces.relay,
       following: () => this.#following,
       programWarnings: () => [...this.blocked.warnings, ...(this.#objects.warnings?.() ?? [])],
       catalogChanged: () => this.#following.shards?.follow(),

@@ -12,6 +12,8 @@ import { admissionLimits } from "../../server/api/http/admission-limit.ts";
 import { Admission } from "../../server/api/http/admission.ts";
 import type { Http1Limits } from "../../server/api/http/http-limits.ts";
 import { listen, type Listener, type ListenOptions } from "../../server/api/http/server.ts";
+import { doubtAt } from "../../server/app/owned-store.ts";
+import { barrierMs } from "../../server/replica/members/barriers.ts";
 import { portsOfStore } from "../../server/app/replica-store.ts";
 import { assert } from "../../server/base/assert.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
@@ -155,19 +157,23 @@ export class HttpService {
       },
     };
     const local = takeLocalToken();
+    const { catalog, controlCopy } = options.shards;
+    const isBehind = (): boolean => store.isBehind && controlCopy.ageMs > barrierMs;
+    const doubt = () => (doubtAt(controlCopy.ageMs) === null ? null : store.tokenDoubt);
+    const refresh = () => (controlCopy.isNeeded ? controlCopy : store).refresh();
     this.#currency = new TokenCurrency({
       clock,
       // A standby cannot ask for the newest state. Without tokens it serves what it has, as it does for `default`.
-      isBehind: () => store.isBehind && !(store.isStandby && this.gate.isOpen),
-      doubt: () => store.tokenDoubt,
-      refresh: async () => (store.isStandby ? store.tokenDoubt : store.refresh()),
+      isBehind: () => isBehind() && !(store.isStandby && this.gate.isOpen),
+      doubt,
+      refresh: async () => (store.isStandby ? store.tokenDoubt : refresh()),
       othersHaveNewer: async () => !store.isStandby && this.#othersHaveNewerTokens(),
     });
     this.#contact = new TokenCurrency({
       clock,
       isBehind: () => options.shards.isCutOff,
       doubt: () => cutOff,
-      refresh: () => store.refresh(),
+      refresh,
       othersHaveNewer: async () => false,
     });
     this.gate = new Gate({
@@ -175,11 +181,11 @@ export class HttpService {
       table: store.tokenTable,
       open: this.#port,
       storeOf: (token) => store.ownedBy(token, notValid),
-      refresh: () => store.refresh(),
+      refresh,
       mayRefresh: () => store.mayRefresh,
-      doubt: () => store.tokenDoubt,
+      doubt,
       isStandby: () => store.isStandby,
-      isBehind: () => store.isBehind,
+      isBehind,
       othersAskForTokens: () => peers.othersAskForTokens(),
       clock,
       audit: new Audit({
@@ -197,14 +203,21 @@ export class HttpService {
       random: systemRandom,
       limits: config.limits,
       network: peers.transport,
-      catalog: options.shards.catalog,
+      catalog: {
+        table: catalog.table,
+        newest: async () => {
+          if (!controlCopy.isNeeded) return catalog.newest();
+          return (await controlCopy.refresh()) ?? { ok: true, catalog: catalog.table.current };
+        },
+      },
       replicas: options.shards.replicas,
       gate: this.gate,
       contact: this.#contact,
       isStandby: () => store.isStandby,
       objectsIn,
       defaultReplica: () => options.keeper.replica,
-      executeForNode: (request, signal) => backups.executeRelayed(request, signal),
+      executeForNode: (request, signal) =>
+        controlCopy.executeRelayed(request) ?? backups.executeRelayed(request, signal),
       port: this.#port,
       node: this.#nodeOptions(),
     });
@@ -340,14 +353,16 @@ export class HttpService {
   async report(): Promise<Uint8Array> {
     const { digest } = this.#options.keeper.store.tokenTable;
     const own = ownReport(await this.#status(), this.#requests.data);
-    return encodeReport(own, digest, this.#options.shards.report);
+    const { controlCopy, isCutOff, report } = this.#options.shards;
+    const lacksControlRows = controlCopy.isNeeded && (isCutOff || !this.gate.knowsTokens);
+    return encodeReport(own, digest, { ...report, ...(lacksControlRows && { lacksControlRows }) });
   }
 
   async #othersHaveNewerTokens(): Promise<boolean> {
     const { keeper } = this.#options;
     const told = [...((await keeper.replica?.reports.collect())?.values() ?? [])];
     const own = {
-      appliedIndex: keeper.replica?.appliedIndex ?? 0,
+      appliedIndex: this.#options.shards.controlCopy.index,
       tokens: keeper.store.tokenTable.digest,
     };
     return told.some(({ body }) => hasNewerTokens(body, own));

@@ -5,6 +5,7 @@
 
 import { relative } from "node:path";
 import type { Metric } from "../../server/api/metrics/metrics.ts";
+import { ControlCopy, type ControlCopyOptions } from "../../server/app/keyspaces/control-copy.ts";
 import type { MonitoredReplica } from "../../server/features/jobs/queue-monitor.ts";
 import { ClusterKeyspaces } from "../../server/features/keyspaces/cluster-keyspaces.ts";
 import { nameOfShard } from "../../server/features/keyspaces/catalog-views.ts";
@@ -14,7 +15,7 @@ import type { SharedNetwork } from "../../server/ports.ts";
 import { must } from "../../server/base/assert.ts";
 import type { FormedReplica } from "../../server/replica/requests/status.ts";
 import { CatalogAccess } from "../../server/replica/shards/catalog-access.ts";
-import { mayBeRemoved } from "../../server/replica/shards/last-removal.ts";
+import { cutOffMs, mayBeRemoved } from "../../server/replica/shards/last-removal.ts";
 import {
   reportOfReplicas,
   type ReplicasReport,
@@ -46,6 +47,7 @@ import { shardMetrics } from "./shard-metrics.ts";
 
 export interface NodeShardsOptions extends NodeContext, Pick<ShardKeeperOptions, "ofStores"> {
   readonly network: SharedNetwork;
+  readonly relay: ControlCopyOptions["relay"];
   /** The replica of `default`. Null until the cluster has formed, and on a standby. */
   readonly cluster: () => FormedReplica | null;
   /** It has the replica of `default` also on a standby. */
@@ -64,6 +66,7 @@ export interface NodeShardsOptions extends NodeContext, Pick<ShardKeeperOptions,
 
 export class NodeShards {
   readonly catalog: CatalogAccess;
+  readonly controlCopy: ControlCopy;
   readonly replicas: Replicas<ShardKeeper>;
   readonly keyspaces: ClusterKeyspaces;
   readonly #options: NodeShardsOptions;
@@ -84,8 +87,17 @@ export class NodeShards {
     const { nodeId: self, zone } = config;
     const warn = (text: string): void => log.warn(text);
     const member = { self, zone, clock, network, cluster, catalog: this.catalog, warn, fatal };
+    this.controlCopy = new ControlCopy({
+      ...member,
+      incarnation: () => this.#directory.identity.incarnation,
+      tokens: options.ofDefault.store.tokenTable,
+      catalog: this.catalog.table,
+      replica: () => cluster()?.replica ?? null,
+      relay: options.relay,
+    });
     this.replicas = new Replicas({
       ...member,
+      copyAgeMs: () => this.controlCopy.ageMs,
       directories: () => this.#directory.replicas,
       followedCluster: () => options.following().clusterId,
       run: (wiring) => {
@@ -168,7 +180,9 @@ export class NodeShards {
   /** Whether this member must not serve keyspaces, because the cluster may have removed it without its knowledge. */
   get isCutOff(): boolean {
     const cluster = this.#options.cluster();
-    return cluster !== null && mayBeRemoved(cluster.replica.info);
+    return (
+      cluster !== null && mayBeRemoved(cluster.replica.info) && this.controlCopy.ageMs > cutOffMs
+    );
   }
 
   metrics(relayed: number): Metric[] {
@@ -215,6 +229,7 @@ export class NodeShards {
   start(): void {
     this.#directory.replicas.removeUnfinished();
     this.replicas.start();
+    if (!this.replicas.isStopped) this.controlCopy.start();
   }
 
   #run(wiring: ReplicaWiring): ShardKeeper | null {
@@ -258,6 +273,7 @@ export class NodeShards {
   /** From now on no replica starts or is deleted. Returns those that run. */
   freeze(): ShardKeeper[] {
     this.replicas.stop();
+    this.controlCopy.stop();
     this.keyspaces.selfRepair.stop();
     return [...this.replicas.running.values()];
   }

@@ -38,7 +38,7 @@ export const tokenQueue = (id: string): Queue => `token/${id}`;
  */
 export const closedMark = "closed";
 
-const keyStart = queuePrefix(tokenQueue("")).slice(0, -1);
+export const tokenKeyStart = queuePrefix(tokenQueue("")).slice(0, -1);
 
 /** A token as it is stored. */
 export interface StoredToken {
@@ -148,6 +148,8 @@ interface StateWithTokens extends Pick<StateMachine, "lookup"> {
 }
 
 export class TokenTable {
+  /** See `RowFollower`. */
+  copiedIndex = 0;
   readonly #byId = new Map<string, KnownToken>();
   /** The places of rows that this version cannot read, by id. Their tokens are not accepted, but they exist. */
   readonly #unreadable = new Map<string, number>();
@@ -206,13 +208,18 @@ export class TokenTable {
    */
   load(machine: StateWithTokens): void {
     if (machine.applied.appliedIndex === 0) return;
+    const all = { reverse: false, keysOnly: false, groups: null, bytesMax: Infinity } as const;
+    const range = prefixRange(tokenKeyStart);
+    const found = machine.lookup({ type: "list", range, after: null, limit: Infinity, ...all });
+    this.replace(found.type === "list" ? found.rows : []);
+  }
+
+  /** Ends the tokens that `rows` lacks. */
+  replace(rows: readonly Pick<Row, "key" | "value">[]): void {
     const before = new Map(this.#byId);
     this.#byId.clear();
     this.#unreadable.clear();
-    const all = { reverse: false, keysOnly: false, groups: null, bytesMax: Infinity } as const;
-    const range = prefixRange(keyStart);
-    const found = machine.lookup({ type: "list", range, after: null, limit: Infinity, ...all });
-    for (const row of found.type === "list" ? found.rows : []) this.#put(row, before);
+    for (const row of rows) this.#put(row, before);
     for (const [id, token] of before) if (this.#byId.get(id) !== token) token.end();
     this.#counted();
   }
@@ -238,7 +245,7 @@ export class TokenTable {
 
   /** Called for each changed row, so it must be fast for all other rows. */
   changed({ key, row }: Pick<RowChanged, "key" | "row">): void {
-    if (key.charCodeAt(0) !== 0 || !key.startsWith(keyStart)) return;
+    if (key.charCodeAt(0) !== 0 || !key.startsWith(tokenKeyStart)) return;
     const id = idOfKey(key);
     const before = this.#byId.get(id);
     this.#byId.delete(id);
@@ -254,7 +261,7 @@ export class TokenTable {
   }
 
   /** Keeps the object of a token whose row is still there. */
-  #put({ key, value }: Row, before: ReadonlyMap<string, KnownToken>): void {
+  #put({ key, value }: Pick<Row, "key" | "value">, before: ReadonlyMap<string, KnownToken>): void {
     const id = idOfKey(key);
     const place = tokenOfPlace(key);
     const known = before.get(id);
@@ -267,6 +274,6 @@ export class TokenTable {
 
 /** The id of the token with this key. Null for all other keys. */
 export const tokenOfKey = (key: string): string | null =>
-  key.startsWith(keyStart) ? idOfKey(key) : null;
+  key.startsWith(tokenKeyStart) ? idOfKey(key) : null;
 
-const idOfKey = (key: string): string => key.slice(keyStart.length, key.indexOf("\0", 1));
+const idOfKey = (key: string): string => key.slice(tokenKeyStart.length, key.indexOf("\0", 1));

@@ -24,10 +24,24 @@ interface RequestForOthers extends Omit<PastRequest, "replica"> {
 /** Every keyspace has these operations, but in `default` they concern the asked node. */
 const ofAskedNode: ReadonlySet<string> = new Set(["ready", "compact", "shardMap"]);
 
+/** These operations on the cluster need the newest state of `default`, and help to empty a node. */
+const ofCluster: ReadonlySet<string> = new Set([
+  "keyspaces",
+  "keyspace",
+  "setKeyspace",
+  "deleteKeyspace",
+  "repair",
+  "setRepair",
+  "endRepair",
+]);
+
 /** Whether every replica of `default` can answer the request. */
 export function isForAnyReplica({ operations }: Resource, method: string): boolean {
   const operation = operations.get(method);
-  return operation?.scope === "keyspace" && !ofAskedNode.has(operation.id);
+  if (operation === undefined) return false;
+  return operation.scope === "keyspace"
+    ? !ofAskedNode.has(operation.id)
+    : ofCluster.has(operation.id);
 }
 
 const broken: Failure = {

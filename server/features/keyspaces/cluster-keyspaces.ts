@@ -18,6 +18,7 @@ import { delay } from "../../base/delay.ts";
 import { must } from "../../base/assert.ts";
 import { memberOf } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
+import { leftBehind } from "../../replica/requests/failures.ts";
 import type { FormedReplica } from "../../replica/requests/status.ts";
 import type { CatalogAnswer } from "../../replica/shards/catalog-access.ts";
 import { replicasReportIn, type ReplicasReport } from "../../replica/shards/replica-report.ts";
@@ -289,6 +290,7 @@ export class ClusterKeyspaces implements KeyspacePort {
   }
 
   async repair(): Promise<Result<RepairState>> {
+    if (this.#options.cluster()?.replica.info.isLeftBehind) return leftBehind;
     return (await this.#whenMember()) ?? { ok: true, ...(await this.selfRepair.state()) };
   }
 

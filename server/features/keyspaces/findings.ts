@@ -146,7 +146,7 @@ function outageOf(checked: CheckedShard): Fault | null {
   const { survey, shard } = checked;
   if (shard.clusterId !== survey.topology.clusterId) return missingOf(survey, shard);
   if (shard.revision === 0) return formingOf(survey, shard);
-  if (hasMajority(survey, shard)) return null;
+  if (hasMajority(survey, shard)) return unservedOf(survey, shard);
   const silent = silentVoters(survey, shard);
   if (2 * silent.length < shard.voters.length) {
     const running = shard.voters.map(({ node }) => node).filter((id) => !silent.includes(id));
@@ -169,6 +169,13 @@ function outageOf(checked: CheckedShard): Fault | null {
       : "";
   const text = `no majority, because the replicas of ${nodesPhrase(lost)} ${state}; ${first}${remedy}`;
   return { ...problem("lost", lost, text), down };
+}
+
+function unservedOf({ reports }: ShardSurvey, shard: Shard): Fault | null {
+  const up = shard.voters.map(({ node }) => node).filter((id) => reports.has(id));
+  if (up.length === 0 || !up.every((id) => reports.get(id)?.lacksControlRows)) return null;
+  const text = `all requests are rejected, because default has not caught up on ${nodesPhrase(up)}, and no other node sends the tokens; free space there`;
+  return problem("replica_behind", up, text);
 }
 
 /** The ids in the catalog belong to another cluster, so only a node that keeps a copy can be named. */

@@ -21,7 +21,7 @@ import {
   type PlacementNode,
 } from "./placement.ts";
 import { hasMajority, type ShardSurvey } from "./shard-survey.ts";
-import { nodeIn } from "./topology.ts";
+import { nodeIn, nodesLeftBehind, withNodesDown } from "./topology.ts";
 
 export interface RepairSources extends ClusterSurvey {
   readonly absences: Pick<Absences, "downMs" | "isOnProbation">;
@@ -60,13 +60,17 @@ export function missedNodes({
   return down.filter((id) => needed.has(id));
 }
 
+/** A node that is left behind stores nothing new, so it is repaired like a node that is down. */
 export function planRepair(sources: RepairSources): RepairPlan {
+  const behind = nodesLeftBehind(sources.shards.reports);
+  const topology = withNodesDown(sources.shards.topology, behind);
+  const missed = missedNodes({ ...sources, shards: { ...sources.shards, topology } });
   let { catalog } = sources.shards;
   let handover: VoteHandover | null = null;
   const waits: RepairWait[] = [];
   const { repairAfterMs: afterMs = null } = catalog.head;
   if (afterMs === null) return { catalog, handover, waits };
-  for (const node of missedNodes(sources)) {
+  for (const node of missed) {
     const intended = intendedWait(sources, node, afterMs);
     const obstacle = intended ?? clusterObstacle(sources, node);
     if (obstacle !== null) {
@@ -87,7 +91,8 @@ function intendedWait(sources: RepairSources, id: NodeId, afterMs: number): stri
   if (nodesInMaintenance(sources.shards.catalog).includes(id)) return "until its maintenance ends";
   // Without a leader no node counts, so the time would never pass.
   if (sources.leaderId === null || sources.absences.downMs(id) >= afterMs) return null;
-  return `until it has been down for ${stepText(afterMs)}`;
+  const state = nodeIn(sources.shards.topology, id)?.isUp ? "left behind" : "down";
+  return `until it has been ${state} for ${stepText(afterMs)}`;
 }
 
 /** Why nothing at all is done about the node. */
@@ -103,6 +108,7 @@ function clusterObstacle({ shards, leaderId }: RepairSources, id: NodeId): strin
     const advice = "start them, or drain and remove those that are lost";
     return `because more than a third of the nodes are down (${nodesPhrase(down)}); ${advice}`;
   }
+  if (nodesLeftBehind(reports).includes(id)) return null;
   const reaching = [...reports].filter(
     ([, { unreachable }]) => unreachable?.includes(id) === false,
   );

@@ -4,7 +4,7 @@
  * If `kv repair --after` is set, the cluster gives the replicas and the vote of a node that stays down to other nodes. Once a
  * second:
  *
- *   1. Every node notes which members are down (`absences.ts`).
+ *   1. Every node notes which members are down, or left behind for lack of space (`absences.ts`).
  *   2. If a needed member is down, the leader of group 0 asks all nodes for their replicas, and makes a plan (`repair-plan.ts`).
  *   3. The leader writes the new places of the replicas into the catalog, as a drain does, together with its decision.
  *   4. The leader hands over a vote in `default` (`member-change.ts`).
@@ -28,7 +28,7 @@ import { keyspacesPhrase, nodesPhrase } from "./phrases.ts";
 import type { Topology } from "./placement.ts";
 import { repairFindings, waitLine, type RepairFindings } from "./repair-findings.ts";
 import { missedNodes, planRepair, type RepairPlan } from "./repair-plan.ts";
-import { nodeIn, withSpace } from "./topology.ts";
+import { nodeIn, nodesLeftBehind, withNodesDown, withSpace } from "./topology.ts";
 import type { ClusterKeyspacesOptions } from "./cluster-keyspaces.ts";
 
 export interface SelfRepairOptions extends Pick<
@@ -49,6 +49,8 @@ export class SelfRepair {
   /** Runs only while self-repair is on, and for one tick after each change of the catalog. */
   #ticks: Timer | null = null;
   #tickedMs = 0;
+  /** As of the last survey. */
+  #leftBehind: readonly NodeId[] = [];
   #isActing = false;
   #isStopped = false;
   /** The waits of the last round, so that each is logged once. */
@@ -109,7 +111,10 @@ export class SelfRepair {
     const knownMs = replica.leadership.leaderId === null ? 0 : 2 * tickMs;
     const elapsedMs = Math.min(clock.monotonicMs() - this.#tickedMs, knownMs);
     this.#tickedMs = clock.monotonicMs();
-    const topology = this.#options.topology();
+    // A healthy cluster needs no survey.
+    if (replica.conditions.hasLowDisk) this.#findLeftBehind().catch(fatal);
+    else this.#leftBehind = [];
+    const topology = withNodesDown(this.#options.topology(), this.#leftBehind);
     this.#absences.observe(topology.nodes, { elapsedMs, afterMs });
     if (this.#isActing) return;
     const configuration = replica.configurations.committed;
@@ -117,6 +122,10 @@ export class SelfRepair {
     if (replica.leadership.role !== "leader" || missed.length === 0) return this.#logged.clear();
     this.#isActing = true;
     this.#act().then(() => (this.#isActing = false), fatal);
+  }
+
+  async #findLeftBehind(): Promise<void> {
+    this.#leftBehind = nodesLeftBehind((await this.#options.survey()).shards.reports);
   }
 
   async #act(): Promise<void> {
@@ -187,7 +196,8 @@ export class SelfRepair {
   }
 
   #decision({ head }: Catalog, node: NodeId, action: string): RepairDecision {
-    const text = `node ${node} was down for ${stepText(head.repairAfterMs ?? 0)}, so ${action}`;
+    const state = this.#leftBehind.includes(node) ? "left behind" : "down";
+    const text = `node ${node} was ${state} for ${stepText(head.repairAfterMs ?? 0)}, so ${action}`;
     const { clusterId } = this.#options.topology();
     return { clusterId, atMs: Math.floor(this.#options.clock.wallMs()), node, text };
   }

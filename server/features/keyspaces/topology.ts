@@ -3,7 +3,7 @@
 import type { Network } from "../../ports.ts";
 import { memberOf, type Configuration } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
-import type { ReplicasReport } from "../../replica/shards/replica-report.ts";
+import { hasLeftBehind, type ReplicasReport } from "../../replica/shards/replica-report.ts";
 import { parseAddress } from "../../socket/address.ts";
 import type { Catalog } from "../../state/catalog/catalog.ts";
 import type { PlacementNode, Topology } from "./placement.ts";
@@ -53,6 +53,18 @@ export function withSpace(
   });
   return { ...topology, nodes, shardBytes };
 }
+
+/** The nodes with a replica that is left behind, and that still lacks room. */
+export function nodesLeftBehind(reports: ReadonlyMap<NodeId, ReplicasReport>): NodeId[] {
+  return [...reports].flatMap(([id, report]) =>
+    hasLeftBehind(report) && report.spareBytes === 0 ? [id] : [],
+  );
+}
+
+export const withNodesDown = (topology: Topology, ids: readonly NodeId[]): Topology => ({
+  ...topology,
+  nodes: topology.nodes.map((node) => (ids.includes(node.id) ? { ...node, isUp: false } : node)),
+});
 
 export const nodeIn = ({ nodes }: Topology, id: NodeId): PlacementNode | undefined =>
   nodes.find((node) => node.id === id);

@@ -102,7 +102,8 @@ export class Offer extends Followers implements SourcePort {
     const { running, clusterId, failed } = this.#options;
     const replica = running()?.replica;
     try {
-      return replica ? archiveLagsOf(replica, clusterId()) : [];
+      // A replica that is left behind lacks the recent reports of the archivers.
+      return replica && !replica.info.isLeftBehind ? archiveLagsOf(replica, clusterId()) : [];
     } catch (error) {
       if (failed === undefined) throw error;
       failed(error);

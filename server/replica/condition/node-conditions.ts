@@ -122,6 +122,11 @@ export class NodeConditions {
     return this.#sick.get(id) === "disk_stalled";
   }
 
+  /** Whether this node or a peer lacks disk space. */
+  get hasLowDisk(): boolean {
+    return this.#lackedRoom || [...this.#peers.values()].some(({ pulse }) => pulse.lacksRoom);
+  }
+
   /** Whether a sync of this node is pending for as long as a stall, however its peers are. */
   get hasHungSync(): boolean {
     return this.vitals.figures.pendingMs >= this.#stallMs;

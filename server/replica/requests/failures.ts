@@ -18,7 +18,7 @@ const doubted: Failure = {
   retryAfterSeconds: 5,
 };
 
-const leftBehind = staleFailure(
+export const leftBehind = staleFailure(
   "this node has fallen behind, because its disk had no room; ask another node, and see kv health",
 );
 

@@ -31,6 +31,8 @@ function watchedOf(options: WatchOptions): Watched {
 
 /** Keeps a copy of some hidden rows of the state. */
 interface RowFollower {
+  /** It has copied the state after this entry from another node, so older changes and states do not reach it. 0: it has no copy. */
+  copiedIndex: number;
   load(machine: StateMachine): void;
   changed(change: RowChanged): void;
 }
@@ -61,9 +63,15 @@ export function watchesOf(
   const isFailing = (): boolean => replica.info?.isFailing === true;
   const watches = new Watches({ ...options, appliedIndex, hasLeader, isFailing });
   const followers = [options.tokens, options.catalog].filter((each) => each !== undefined);
-  for (const follower of followers) follower.load(machine);
+  for (const follower of followers) load(follower, machine);
   machine.watch(followers.length === 0 ? watches : new FollowedSink(followers, watches, machine));
   return watches;
+}
+
+function load(follower: RowFollower, machine: StateMachine): void {
+  if (machine.applied.appliedIndex < follower.copiedIndex) return;
+  follower.copiedIndex = 0;
+  follower.load(machine);
 }
 
 /** Reports changes to the followers before the watches, so that a revoked token gets no event. */
@@ -71,6 +79,8 @@ class FollowedSink implements ChangeSink {
   readonly #followers: readonly RowFollower[];
   readonly #watches: Watches;
   readonly #machine: StateMachine;
+  /** The changes of one entry, for followers with a copy. The index of the entry is known only afterwards. */
+  #held: RowChanged[] = [];
 
   constructor(followers: readonly RowFollower[], watches: Watches, machine: StateMachine) {
     this.#followers = followers;
@@ -95,16 +105,27 @@ class FollowedSink implements ChangeSink {
   }
 
   changed(change: RowChanged): void {
-    if (isHidden(change.key)) for (const follower of this.#followers) follower.changed(change);
+    if (isHidden(change.key)) {
+      for (const follower of this.#followers) {
+        if (follower.copiedIndex === 0) follower.changed(change);
+        else if (this.#held.at(-1) !== change) this.#held.push(change);
+      }
+    }
     this.#watches.changed(change);
   }
 
   applied(index: Index): void {
+    for (const follower of this.#followers) {
+      if (follower.copiedIndex === 0 || index <= follower.copiedIndex) continue;
+      follower.copiedIndex = 0;
+      for (const change of this.#held) follower.changed(change);
+    }
+    if (this.#held.length > 0) this.#held = [];
     this.#watches.applied(index);
   }
 
   replaced(index: Index): void {
-    for (const follower of this.#followers) follower.load(this.#machine);
+    for (const follower of this.#followers) load(follower, this.#machine);
     this.#watches.replaced(index);
   }
 }

@@ -63,6 +63,8 @@ const replicasShape = v.object({
   /** The node obeys an eviction of its leaders. Versions up to 1.0.0 do not, and leave it out. */
   obeysEviction: v.optional(v.boolean()),
   problems: v.array(v.string()),
+  /** The node is left behind, and serves no keyspace, because it could not copy the tokens and the catalog. */
+  lacksControlRows: v.optional(v.boolean()),
   kept: v.optional(v.array(keptShape)),
   /** See `RemovalAge`. */
   removal: v.optional(v.object({ incarnation: v.string(), ageMs: count })),

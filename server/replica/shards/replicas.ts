@@ -99,6 +99,8 @@ export interface ReplicasOptions<Running extends KeptReplica> {
   readonly directories: () => ReplicaDirectories;
   /** The replica of `default`. Null until the cluster has formed, and on a standby. */
   readonly cluster: () => FormedReplica | null;
+  /** The age of the catalog that this node has copied while it is left behind. Default: it has no copy. */
+  readonly copyAgeMs?: () => number;
   /** On a standby: the id of its source. Otherwise null. Default: null. */
   readonly followedCluster?: () => string | null;
   /** Opens the files of a replica, and starts it. Null if it has called `halted`. */
@@ -290,7 +292,7 @@ export class Replicas<Running extends KeptReplica> {
   preferred(shard: Shard): Running | null {
     const keeper = this.serving(shard.group);
     if (this.#followedCluster !== null) return keeper;
-    // Without news from group 0, this node soon may not serve the shard (`last-removal.ts`).
+    // If its copy of the catalog gets old, this node may not serve the shard (`last-removal.ts`).
     if (this.#options.cluster()?.replica.info.isLeftBehind === true) return null;
     const isCaughtUp = keeper?.replica?.info.isCaughtUp === true;
     return isCaughtUp && shard.wanted.includes(this.#options.self) ? keeper : null;
@@ -348,6 +350,11 @@ export class Replicas<Running extends KeptReplica> {
   // ------------------------------------------------------------------ following the catalog
 
   get #isRecent(): boolean {
+    return this.#followsLog || (this.#options.copyAgeMs?.() ?? Infinity) <= recentMs;
+  }
+
+  /** A node that only copies the catalog could not record a new directory. */
+  get #followsLog(): boolean {
     return this.#options.cluster()?.replica.info.isOlderThan(recentMs) === false;
   }
 
@@ -389,7 +396,7 @@ export class Replicas<Running extends KeptReplica> {
     const { group, founders, clusterId, start } = shard;
     const [held, record] = [this.#held.get(group), recordOn(shard, self)];
     if (held === undefined) {
-      if (shard.wanted.includes(self) && this.#isRecent)
+      if (shard.wanted.includes(self) && this.#followsLog)
         this.#made(group, directories().create(group));
       return;
     }

@@ -43,6 +43,8 @@ export interface LeaderPlan {
   isEvicted(id: NodeId): boolean;
 }
 
+type CatalogRow = Pick<Row, "key" | "value"> & { readonly revision: number };
+
 interface ParsedRow {
   readonly revision: number;
   readonly value: unknown;
@@ -57,6 +59,8 @@ interface Views {
 }
 
 export class CatalogTable {
+  /** See `RowFollower`. */
+  copiedIndex = 0;
   /** By the names of the rows. */
   readonly #rows = new Map<string, ParsedRow>();
   /** Null after a change. */
@@ -71,6 +75,12 @@ export class CatalogTable {
   /** It is the same object until a row changes. */
   get current(): Catalog {
     return this.#currentViews.catalog;
+  }
+
+  /** Equal on nodes with equal rows, because each change raises the newest revision or lowers the number of rows. */
+  get digest(): string {
+    const revisions = [...this.#rows.values()].map(({ revision }) => revision);
+    return `${revisions.reduce((a, b) => Math.max(a, b), 0)}/${revisions.length}`;
   }
 
   find(name: string): FoundKeyspace | null {
@@ -112,6 +122,10 @@ export class CatalogTable {
   load(machine: Pick<StateMachine, "readRows">): void {
     const whole = { reverse: false, keysOnly: false };
     const rows = machine.readRows((reader) => [...reader.scan(prefixRange(catalogPrefix), whole)]);
+    this.replace(rows);
+  }
+
+  replace(rows: readonly CatalogRow[]): void {
     this.#rows.clear();
     for (const row of rows) this.#put(row);
     this.#noteChange();
@@ -125,7 +139,7 @@ export class CatalogTable {
     this.#noteChange();
   }
 
-  #put({ key, value, revision }: Row): void {
+  #put({ key, value, revision }: CatalogRow): void {
     const parsed: unknown = JSON.parse(new TextDecoder().decode(value));
     this.#rows.set(key.slice(catalogPrefix.length), { revision, value: parsed });
   }

@@ -37,6 +37,8 @@ interface Scene {
   readonly apart?: readonly number[];
   /** A node that keeps a directory of the shard, which does not run. */
   readonly keeper?: number;
+  /** Nodes that are left behind in `default`, without a copy of the tokens. */
+  readonly uninformed?: readonly number[];
   readonly shard?: Partial<Shard>;
   readonly onlyZones?: readonly string[];
 }
@@ -79,7 +81,8 @@ function surveyOf(scene: Scene): ShardSurvey {
           : [];
         const kept =
           scene.keeper === id ? [{ group: 1, clusterId: shard.clusterId, incarnation: "a" }] : [];
-        return [id, { replicas: reportOf(id), unreachable, kept, problems: [] }];
+        const lacksControlRows = scene.uninformed?.includes(id);
+        return [id, { replicas: reportOf(id), unreachable, kept, lacksControlRows, problems: [] }];
       }),
     ),
   };
@@ -101,6 +104,13 @@ const cases: readonly (readonly [name: string, scene: Scene, asked: number, find
     1,
     /zone a .* start or replace node 4, and run/,
   ],
+  [
+    "no voter knows the tokens",
+    { uninformed: [1, 2, 3] },
+    4,
+    /^problem.*all requests are rejected/,
+  ],
+  ["one voter knows the tokens", { uninformed: [1, 2] }, 4, /^$/],
   ["a minority is down", { down: [3] }, 1, /^warning.*node 3 is down$/],
   [
     "a majority is down",
