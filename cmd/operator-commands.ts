@@ -99,6 +99,7 @@ const checkCommand = subcommand({
 
 const recoverCommand = subcommand({
   usage: "recover",
+  asksNodes: () => true,
   help: "Create a new cluster from one node after the majority is lost for good",
   group: "data",
   flags: {

@@ -19,7 +19,7 @@
 import { readFileSync } from "node:fs";
 import { cac } from "cac";
 import { readClientCertificates } from "../node/config/client-certificates.ts";
-import { readClientToken } from "../node/config/client-token.ts";
+import { readClientToken, reloadedToken } from "../node/config/client-token.ts";
 import { ignoreProxies, misspellingWarnings } from "../node/config/environment.ts";
 import {
   camelCase,
@@ -85,8 +85,10 @@ function run(command: Subcommand, given: Invocation, literal: LiteralArguments):
     misspellingWarnings(process.env, Object.keys(command.flags).map(variableOf)).forEach(warn);
   }
   for (const each of literal.switchWords) warn(switchWordWarning(each, literal.switchWordRole));
-  useCertificates(readClientCertificates(text));
-  useAccessToken(readClientToken(text("token-file")));
+  if (command.asksNodes?.(given.words) ?? (command.startsNodes || "endpoints" in command.flags)) {
+    useCertificates(readClientCertificates(text, warn));
+    useAccessToken(reloadedToken(text("token-file"), readClientToken(text("token-file")), warn));
+  }
   idleSettings(command, given, process.env).forEach(warn);
   return command.run(given);
 }

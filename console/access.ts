@@ -12,7 +12,7 @@ import { errorNote, openDialog } from "./view.ts";
 /** Key prefixes for each action, or `true`. */
 export type PlainRights = Readonly<{
   [right in "write" | "read" | "watch"]?: readonly string[];
-}> & { readonly [right in "monitor" | "admin"]?: true };
+}> & { readonly [right in "monitor" | "backup" | "admin"]?: true };
 
 export type TokenRights = PlainRights & {
   readonly keyspaces?: Readonly<Record<string, PlainRights>>;

@@ -25,7 +25,7 @@ export function grantedIn(
   const own: PlainRights =
     keyspace === nameOfDefault ? rights : (rights.keyspaces?.[keyspace] ?? {});
   const { write = [], read = [], watch = [] } = own;
-  const readable = rights.admin ? [""] : [...write, ...read];
+  const readable = rights.admin || rights.backup ? [""] : [...write, ...read];
   return { writable: rights.admin ? [""] : write, readable, watchable: [...readable, ...watch] };
 }
 
@@ -38,9 +38,9 @@ export function readablePrefixes(granted: readonly string[], begin: string): str
   return below.filter((prefix) => !isCovered(prefix)).sort(compareAsNodes);
 }
 
-/** The keyspaces in which a token can see data, `default` first. `listed` matters only for an admin. */
+/** The keyspaces in which a token can see data, `default` first. `listed` matters only with `admin` or `backup`. */
 export function usableKeyspaces(rights: TokenRights, listed: readonly string[]): string[] {
-  const names = rights.admin ? listed : Object.keys(rights.keyspaces ?? {}).sort();
+  const names = rights.admin || rights.backup ? listed : Object.keys(rights.keyspaces ?? {}).sort();
   return [nameOfDefault, ...names].filter((name) => grantedIn(rights, name).watchable.length > 0);
 }
 

@@ -21,7 +21,7 @@ export function keyspaceSelector(
     field.value = chosenKeyspace();
   };
   const list = async (): Promise<void> => {
-    if (!rights?.admin) return;
+    if (!rights?.admin && !rights?.backup) return;
     const answer = await askNode<{ keyspaces: { name: string }[] }>("/v1/keyspaces", {});
     listed = answer.keyspaces.map(({ name }) => name);
     draw();

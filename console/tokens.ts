@@ -20,12 +20,14 @@ export function tokensView({ signal, fail }: OpenView): View {
   );
   const said = h("div");
   const name = textField("Name", { placeholder: "shop", required: true });
-  const rights = ["read", "write", "watch", "monitor", "admin"].map((each) => h("option", each));
+  const rights = ["read", "write", "watch", "monitor", "backup", "admin"].map((each) =>
+    h("option", each),
+  );
   const right = h("select", { "aria-label": "Right" }, ...rights);
   const prefix = textField("Prefix", { placeholder: "all keys, or app/" });
   const keyspace = textField("Keyspace", { placeholder: "default" });
   const ttl = textField("Expires after", { placeholder: "10 years, or 90d" });
-  const isWhole = (): boolean => right.value === "admin" || right.value === "monitor";
+  const isWhole = (): boolean => ["monitor", "backup", "admin"].includes(right.value);
   const choose = (): void => {
     prefix.disabled = keyspace.disabled = isWhole();
   };

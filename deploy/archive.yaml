@@ -5,7 +5,7 @@
 # archive.env has these variables. For another server than Amazon's, add AWS_ENDPOINT_URL.
 #
 #   KV_ENDPOINTS=kv-0.kv:8001,kv-1.kv:8001,kv-2.kv:8001
-#   KV_TOKEN, which needs --admin
+#   KV_TOKEN, which needs --backup
 #   AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
 apiVersion: v1
 kind: PersistentVolumeClaim

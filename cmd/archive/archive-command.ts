@@ -58,6 +58,7 @@ export const archiveCommand = subcommand({
   example: "kv archive run s3://bucket/prod --keep 7d",
   footer:
     "S3 takes AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else a profile (AWS_PROFILE) or the role of the\nmachine or pod. It also takes AWS_REGION, AWS_ENDPOINT_URL, AWS_CA_BUNDLE, and KV_S3_SSE for encryption.\nkv restore and kv keyspace restore read an archive.",
+  asksNodes: ([action]) => action === "run" || action === "forget",
   run: ({ words: [action = "", location = ""], flags }) =>
     runAction(action, location, flags).then(report),
 });

@@ -1,7 +1,7 @@
 /** The client as the commands use it: it asks the given endpoints and no other address, by default each once. */
 
 import { connect, type Client, type ConnectOptions } from "../../client/client.ts";
-import { accessToken } from "../../node/outbound/access-token.ts";
+import { tokenOption } from "../../node/outbound/access-token.ts";
 import { HttpTransport } from "../../node/outbound/http-transport.ts";
 
 export function directClient(
@@ -12,7 +12,6 @@ export function directClient(
   > = {},
   { fetch }: Pick<HttpTransport, "fetch"> = new HttpTransport(),
 ): Client {
-  const token = accessToken();
-  const given = token === null ? options : { ...options, token };
+  const given = { ...options, ...tokenOption() };
   return connect(endpoints, { eachNodeOnce: true, ...given, discover: false, fetch });
 }

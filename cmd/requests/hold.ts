@@ -9,7 +9,7 @@ import {
 } from "../../server/features/leases/entering.ts";
 import type { QueueKind } from "../../server/store/sessions.ts";
 import type { DataTarget } from "../../node/config/endpoints.ts";
-import { accessToken } from "../../node/outbound/access-token.ts";
+import { tokenOption } from "../../node/outbound/access-token.ts";
 import { failureOf, answered } from "../../node/outbound/answers.ts";
 import { HttpTransport } from "../../node/outbound/http-transport.ts";
 import { exitCodes } from "../../node/process/exit.ts";
@@ -31,9 +31,8 @@ export async function runHolding(
   { endpoints, keyspace }: DataTarget,
 ): Promise<number | Failure> {
   const heard = untilSignalled();
-  const token = accessToken();
   const kv = connect(endpoints, {
-    ...(token === null ? {} : { token }),
+    ...tokenOption(),
     keyspace,
     warn: printStderr,
     fetch: new HttpTransport().fetch,

@@ -13,6 +13,7 @@ import type { TlsFiles } from "../config/node-config.ts";
 import { UsageError } from "../process/exit.ts";
 import type { Log } from "../process/log.ts";
 import { readGivenFile, readPrivateFile } from "../process/private-file.ts";
+import { ReloadedFiles, requireWholePem } from "../process/reloaded-files.ts";
 
 /** Time between two looks at the files. */
 const lookMs = 10_000;
@@ -29,19 +30,25 @@ export interface CertificateFilesOptions {
 export class CertificateFiles {
   readonly #options: CertificateFilesOptions;
   readonly #timers: readonly Timer[];
-  #current: TlsServer;
+  readonly #files: ReloadedFiles<TlsServer>;
   #expiresMs: number;
-  /** The content of the last files that could not be used; null if the last ones could. */
-  #refused: string | null = null;
-  /** The content at the last look, if it could not be used then. */
-  #doubtful: string | null = null;
 
   /** Throws a `UsageError` if the files cannot be used. */
   constructor(options: CertificateFilesOptions) {
     const { clock } = options;
     this.#options = options;
     const current = this.#read((text) => options.log.warn(text));
-    this.#current = current;
+    this.#files = new ReloadedFiles(current, {
+      subject: "the TLS certificate",
+      read: () => this.#read(() => {}),
+      check(next) {
+        if (checked(next) <= clock.wallMs())
+          throw new UsageError("the new certificate has expired");
+        requireWholePem(next.certificate, "--tls-cert");
+        if (next.clientCa !== undefined) requireWholePem(next.clientCa, "--tls-client-ca");
+      },
+      warn: (text) => options.log.error(text),
+    });
     this.#expiresMs = checked(current);
     this.#timers = [
       clock.every(lookMs, () => this.#look()),
@@ -52,7 +59,7 @@ export class CertificateFiles {
 
   /** For new connections. */
   get current(): TlsServer {
-    return this.#current;
+    return this.#files.current;
   }
 
   /** Time until the certificate expires; negative after that. */
@@ -62,12 +69,11 @@ export class CertificateFiles {
 
   /** Whether the files have changed, and cannot be used. */
   get hasFailed(): boolean {
-    return this.#refused !== null;
+    return this.#files.hasFailed;
   }
 
   /** Reads the files now. Call it when both are in place: it says at once if they do not fit. */
   reload(): void {
-    this.#refused = null;
     this.#look(true);
   }
 
@@ -75,39 +81,12 @@ export class CertificateFiles {
     for (const timer of this.#timers) timer.cancel();
   }
 
-  /**
-   * Certificate and key are two files, and a look may fall between the changes of the two. So files that cannot be used
-   * are refused at the second look, unless `isComplete`.
-   */
   #look(isComplete = false): void {
-    const { log, clock } = this.#options;
-    let content = "";
-    try {
-      const next = this.#read(() => {});
-      content = JSON.stringify(next);
-      if (content === JSON.stringify(this.#current)) {
-        this.#refused = null;
-        return;
-      }
-      if (content === this.#refused) return;
-      const expiresMs = checked(next);
-      if (expiresMs <= clock.wallMs()) throw new UsageError("the new certificate has expired");
-      this.#current = next;
-      this.#expiresMs = expiresMs;
-      this.#refused = null;
-      log.info(`new TLS certificate, valid until ${dateOf(expiresMs)}`);
-      this.#warnOfEnd();
-    } catch (error) {
-      if (!(error instanceof UsageError)) throw error;
-      const seen = content === "" ? error.message : content;
-      if (seen === this.#refused) return;
-      if (!isComplete && seen !== this.#doubtful) {
-        this.#doubtful = seen;
-        return;
-      }
-      this.#refused = seen;
-      log.error(`the TLS certificate was not replaced: ${error.message}; the old one stays in use`);
-    }
+    const before = this.current;
+    if (this.#files.reload(isComplete) === before) return;
+    this.#expiresMs = checked(this.current);
+    this.#options.log.info(`new TLS certificate, valid until ${dateOf(this.#expiresMs)}`);
+    this.#warnOfEnd();
   }
 
   #read(warn: (text: string) => void): TlsServer {

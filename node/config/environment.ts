@@ -90,5 +90,7 @@ const misspellingsMax = 2;
 function nearestTo(name: string): string | null {
   const distances = variables.map((known) => ({ known, distance: editDistance(name, known) }));
   const [nearest] = distances.sort((a, b) => a.distance - b.distance);
-  return nearest !== undefined && nearest.distance <= misspellingsMax ? nearest.known : null;
+  if (nearest !== undefined && nearest.distance <= misspellingsMax) return nearest.known;
+  // Other tools have many names for this setting, and a wrong one leaves the archive without its key.
+  return /^KV_S3_.*(?:KMS|SSE_KEY)/.test(name) ? "KV_S3_SSE_KMS_KEY_ID" : null;
 }

@@ -1,9 +1,19 @@
 /** The access token of all requests of this process, which `cmd/program.ts` sets. */
 
-let current: string | null = null;
+import type { ConnectOptions } from "../../client/client.ts";
+import type { Reload } from "../process/reloaded-files.ts";
 
-export const accessToken = (): string | null => current;
+let source: Reload<string | null> = () => null;
 
-export function useAccessToken(token: string | null): void {
-  current = token;
+export const accessToken: typeof source = (isComplete) => source(isComplete);
+
+export function useAccessToken(token: string | null | typeof source): void {
+  source = typeof token === "function" ? token : () => token;
+}
+
+/** A client keeps its token until a node rejects it, because its leases belong to the name of that token. */
+export function tokenOption(): Pick<ConnectOptions, "token"> {
+  const own = source;
+  const first = own();
+  return first === null ? {} : { token: () => own() ?? first };
 }

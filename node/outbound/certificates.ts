@@ -4,11 +4,14 @@
  */
 
 import type { TlsClient } from "../../server/socket/socket.ts";
+import type { Reload } from "../process/reloaded-files.ts";
 
-let current: Omit<TlsClient, "host"> = {};
+export type ClientCertificates = Omit<TlsClient, "host">;
 
-export const clientCertificates = (): Omit<TlsClient, "host"> => current;
+let source: Reload<ClientCertificates> = () => ({});
 
-export function useCertificates(given: Omit<TlsClient, "host">): void {
-  current = given;
+export const clientCertificates: typeof source = (isComplete) => source(isComplete);
+
+export function useCertificates(given: ClientCertificates | typeof source): void {
+  source = typeof given === "function" ? given : () => given;
 }

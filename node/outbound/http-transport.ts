@@ -7,7 +7,7 @@ import type * as http from "node:http";
 import type * as https from "node:https";
 import { createRequire } from "node:module";
 import type { FetchInit } from "../../client/client.ts";
-import { clientCertificates } from "./certificates.ts";
+import { clientCertificates, type ClientCertificates } from "./certificates.ts";
 import { addressOfUrl } from "../../client/sockets/origin.ts";
 
 /** The modules are slow to load, so the first request loads the one that it needs. */
@@ -18,8 +18,8 @@ const secureModule = () => load("node:https") as typeof https;
 export class HttpTransport {
   /** Created for the first HTTP request. Idle connections of an agent do not keep the process alive. */
   #agent: http.Agent | null = null;
-  /** Created for the first HTTPS request. */
-  #secureAgent: https.Agent | null = null;
+  /** The last agent has the newest certificates. The others may still have requests in flight. */
+  readonly #secureAgents: { readonly agent: https.Agent; readonly uses: ClientCertificates }[] = [];
 
   readonly fetch = (url: string, init: FetchInit): Promise<Response> =>
     new Promise((resolve, reject) => {
@@ -75,7 +75,7 @@ export class HttpTransport {
   /** Closes the idle connections. Later requests open new ones. */
   close(): void {
     this.#agent?.destroy();
-    this.#secureAgent?.destroy();
+    for (const { agent } of this.#secureAgents) agent.destroy();
   }
 
   #plain(): http.Agent {
@@ -84,13 +84,17 @@ export class HttpTransport {
   }
 
   #secured(): https.Agent {
-    const { ca, pair } = clientCertificates();
-    this.#secureAgent ??= new (secureModule().Agent)({
+    const uses = clientCertificates();
+    const { ca, pair } = uses;
+    const last = this.#secureAgents.at(-1);
+    if (last !== undefined && last.uses.ca === ca && last.uses.pair === pair) return last.agent;
+    const agent = new (secureModule().Agent)({
       keepAlive: true,
       ...(ca === undefined ? {} : { ca }),
       ...(pair === undefined ? {} : { cert: pair.certificate, key: pair.key }),
     });
-    return this.#secureAgent;
+    this.#secureAgents.push({ agent, uses });
+    return agent;
   }
 }
 
@@ -106,7 +110,8 @@ class UnsentError extends Error {
   }
 }
 
-const unknownCa = "its certificate is of an unknown CA; name the CA with --ca-file";
+const unknownCa =
+  "its certificate is of an unknown CA; name the CA with --ca-file, or on a standby in KV_CA_FILE";
 
 /** With this alert, a node ends the handshake if the client shows no certificate. It has read no request then. */
 const certificateRequired = [
@@ -123,7 +128,7 @@ const certificateProblems: ReadonlyMap<string, string> = new Map<string, string>
   // Deno has this code for an expired certificate too.
   [
     "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
-    "its certificate is of an unknown CA, or has expired; name the CA with --ca-file",
+    "its certificate is of an unknown CA, or has expired; name the CA with --ca-file, or on a standby in KV_CA_FILE",
   ],
   ["CERT_HAS_EXPIRED", "its certificate has expired; renew it on the node"],
   ["ERR_TLS_CERT_ALTNAME_INVALID", "its certificate is for other names; use one of them"],
@@ -131,7 +136,11 @@ const certificateProblems: ReadonlyMap<string, string> = new Map<string, string>
     (code) => [code, `${code}: if it does not use HTTPS, begin its address with http://`] as const,
   ),
   ...certificateRequired.map(
-    (code) => [code, "it admits only clients with a certificate; name yours with --cert"] as const,
+    (code) =>
+      [
+        code,
+        "it admits only clients with a certificate; name yours with --cert, or on a standby in KV_CERT",
+      ] as const,
   ),
 ]);
 

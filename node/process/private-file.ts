@@ -29,7 +29,7 @@ export function readPrivateFile(
 /** `kv cluster` passes the texts of its pipes to its nodes in this variable. */
 export const pipesVariable = "KV_LOCAL_PIPES";
 
-/** The texts of the pipes that were read, by path. A second read would find a pipe empty, or wait for a writer. */
+/** The texts of the pipes and terminals that were read, by path. A second read would find a pipe empty, or wait for a writer. */
 const pipeTexts = new Map<string, string>();
 
 export const pipeTextsForNodes = (): string => JSON.stringify([...pipeTexts]);
@@ -47,8 +47,7 @@ export function readGivenFile(path: string, from: string): string {
     const known = pipeTexts.get(path) ?? inheritedText(path);
     if (known !== undefined) return known;
     const text = readFileSync(path, "utf8");
-    const stats = statSync(path);
-    if (stats.isFIFO() || stats.isSocket()) pipeTexts.set(path, text);
+    if (!statSync(path).isFile()) pipeTexts.set(path, text);
     return text;
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;

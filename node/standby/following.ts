@@ -32,13 +32,13 @@ import {
   type StandbyPort,
 } from "../../server/store/standby.ts";
 import type { Identity, StandbySettings } from "../../storage/directory/identity.ts";
-import { readClientToken } from "../config/client-token.ts";
+import { reloadedToken } from "../config/client-token.ts";
 import { parseEndpoints } from "../config/endpoints.ts";
 import { parseRate } from "../config/follow-settings.ts";
 import { isLoopback, isOnNetwork } from "../config/node-config.ts";
 import type { Promotion } from "../directory/new-cluster.ts";
 import type { NodeDirectory } from "../directory/node-directory.ts";
-import { StartError, UsageError } from "../process/exit.ts";
+import { StartError } from "../process/exit.ts";
 import { HttpSource, type FormedSource, type SourceProblem } from "./http-source.ts";
 import { labelledLog } from "../process/log.ts";
 import { untilTrue } from "../running/last-requests.ts";
@@ -78,16 +78,6 @@ const heldWarning = (keyspaces: readonly string[]): string =>
   `the clock of this node was ahead of its source, so the keys of ${keyspaces.join(", ")} do not expire at their dates; ` +
   "check the clock, and then run kv dates resume --keyspace NAME";
 
-/** The token for the source. Its file is read again, so that the token can be replaced while the node runs. */
-function currentToken(): string | null {
-  try {
-    return readClientToken(undefined);
-  } catch (error) {
-    if (error instanceof UsageError) return accessToken();
-    throw error;
-  }
-}
-
 /** The entries that a source has, and its standby lacks. */
 interface SourceLead {
   readonly text: string;
@@ -98,6 +88,7 @@ interface SourceLead {
 export class Following implements StandbyPort {
   readonly #options: FollowingOptions;
   readonly #source: HttpSource;
+  readonly #token: () => string | null;
   #standby: Standby | null = null;
   #shards: FollowedShards | null = null;
   #isActive = false;
@@ -109,10 +100,11 @@ export class Following implements StandbyPort {
     this.#options = options;
     this.#pace = new SendRate(options.clock, null);
     this.#sourceClock = new SourceClock(options.clock, (text) => options.log.warn(text));
+    this.#token = reloadedToken(undefined, accessToken(), (text) => options.log.warn(text));
     this.#source = new HttpSource({
       sourceClock: this.#sourceClock,
       name: `standby-${config.nodeId}`,
-      token: currentToken,
+      token: this.#token,
       directory: () => directory()?.identity.incarnation ?? null,
       // A node that discards its data may follow any cluster.
       clusterId: () => this.clusterId,
@@ -260,7 +252,7 @@ export class Following implements StandbyPort {
         this.#options.log.info(`the data of cluster ${clusterId} is discarded`);
       }
       formed = formedBy(source);
-      const asksForTokens = source.asksForTokens || currentToken() !== null;
+      const asksForTokens = source.asksForTokens || this.#token() !== null;
       const isClosed = asksForTokens || this.#wouldExpose(source);
       const access = isClosed ? ({ asksForTokens: true } as const) : {};
       const { https } = source;

@@ -25,19 +25,19 @@ export function ownedSessions(sessions: StoreSessions, owner: TokenOwner): Owned
 
   return {
     refused,
-    grantLease: (ttlMs, options) => sessions.grantLease(ttlMs, owner.scoped(options)),
+    grantLease: (ttlMs, options) => sessions.grantLease(ttlMs, owner.scopedWrite(options)),
     keepLeaseAlive: async (lease, options) =>
-      (await refused(lease)) ?? sessions.keepLeaseAlive(lease, owner.scoped(options)),
+      (await refused(lease)) ?? sessions.keepLeaseAlive(lease, owner.scopedWrite(options)),
     lease: async (lease) => (await refused(lease)) ?? sessions.lease(lease),
     revokeLease: async (lease, options) =>
-      (await refused(lease)) ?? sessions.revokeLease(lease, owner.scoped(options)),
+      (await refused(lease)) ?? sessions.revokeLease(lease, owner.scopedWrite(options)),
 
     async enter(queue, asked, options = {}) {
       const failure = asked.lease === null ? null : await refused(asked.lease);
       if (failure !== null) return failure;
       const { ended } = owner;
       const signal = options.signal ? AbortSignal.any([options.signal, ended]) : ended;
-      const answer = await sessions.enter(queue, asked, owner.scoped({ ...options, signal }));
+      const answer = await sessions.enter(queue, asked, owner.scopedWrite({ ...options, signal }));
       return owner.endFailure() ?? answer;
     },
 
@@ -49,10 +49,10 @@ export function ownedSessions(sessions: StoreSessions, owner: TokenOwner): Owned
         const ended = owner.endFailure();
         if (ended !== null) return ended;
       }
-      return sessions.leave(queue, fencingToken, owner.scoped(options));
+      return sessions.leave(queue, fencingToken, owner.scopedWrite(options));
     },
 
-    proclaim: (name, about, options) => sessions.proclaim(name, about, owner.scoped(options)),
+    proclaim: (name, about, options) => sessions.proclaim(name, about, owner.scopedWrite(options)),
     lockHolder: (name) => sessions.lockHolder(name),
     leader: (name) => sessions.leader(name),
 

@@ -81,6 +81,11 @@ export class TokenOwner {
     return others as T;
   }
 
+  /** Replaces the idempotency key of a call that always writes. A token for backups writes reports, but no keys. */
+  scopedWrite<T extends Pick<WriteOptions, "idempotencyKey">>(options: T = {} as T): T {
+    return scopedTo(this.#name, options);
+  }
+
   /** The options of a watch that ends with the token. */
   untilEnd<T extends Abortable>(options: T): T {
     const signal = options.signal ? AbortSignal.any([options.signal, this.ended]) : this.ended;

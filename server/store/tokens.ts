@@ -43,6 +43,10 @@ export const rightsJson = namedObject("Rights", {
     "The rights in other keyspaces than `default`, by their names.",
   ),
   monitor: optionalField(v.boolean(), "To see the metrics and the members, and no keys."),
+  backup: optionalField(
+    v.boolean(),
+    "To read, back up, archive and follow all keyspaces. It includes `monitor`.",
+  ),
   admin: optionalField(v.boolean(), "To do everything."),
 });
 export type Rights = ValueOf<typeof rightsJson>;

@@ -25,7 +25,7 @@ import { OtherCluster, otherClusterAdvice, type GroupSource, type GroupState } f
 import { KeyspaceGone } from "./troubles.ts";
 
 const noState =
-  "does not let this process archive; it needs kv 1.0.0 or later, and with tokens one with --admin";
+  "does not let this process archive; it needs kv 1.0.0 or later, and with tokens one with --backup, or with --admin for nodes up to 1.1.0";
 /** A node that has no leader says so within this time. */
 const stateMs = 3_000;
 

@@ -68,7 +68,19 @@ export class LagReport {
     const { leader } = answerIn(
       await this.#ask((store) => sendOperation(store, showLeader, { name })),
     );
-    if (leader !== null) await this.#resign({ name, token: leader.token });
+    if (leader !== null) {
+      const held = { name, token: leader.token };
+      const left = await this.#ask((store) => sendOperation(store, resignElection, held));
+      // The lease belongs to a token with another name, so its place is used until it expires.
+      if (!left.ok && left.code === "forbidden") {
+        answerIn(
+          await this.#ask((store) => sendOperation(store, proclaimValue, { ...held, value })),
+        );
+        this.#place = { token: held.token, sinceMs: performance.now() };
+        return;
+      }
+      answerIn(left);
+    }
     const { token } = answerIn(
       await this.#ask((store) =>
         sendOperation(store, enterOperations.election, { name, ttl: leaseMs, value }),

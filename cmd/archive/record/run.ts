@@ -1,11 +1,13 @@
 /** `kv archive run` and `kv archive forget`. */
 
 import { after } from "../../../client/values/time.ts";
+import { accessToken } from "../../../node/outbound/access-token.ts";
+import { clientCertificates } from "../../../node/outbound/certificates.ts";
 import { exitCodes, StartError, type Report } from "../../../node/process/exit.ts";
 import { createLog } from "../../../node/process/log.ts";
 import { printStderr } from "../../../node/process/output.ts";
 import { systemClock } from "../../../node/process/system.ts";
-import { signalled } from "../../process/signals.ts";
+import { endsWithTerminal, signalled } from "../../process/signals.ts";
 import { ArchiveClock } from "./archive-clock.ts";
 import { archiveUntilStopped, type ArchiverOptions } from "./archiver.ts";
 import { HttpGroupSource } from "./http-group-source.ts";
@@ -33,6 +35,11 @@ export async function runArchiver(settings: RunSettings): Promise<Report> {
   const log = createLog({ level: "info", format: "text", wallMs: Date.now, write: printStderr });
   const clock = new ArchiveClock(machineClock);
   const server = process.env["AWS_ENDPOINT_URL_S3"] ?? process.env["AWS_ENDPOINT_URL"] ?? "";
+  const reload = (): void => {
+    log.info("SIGHUP: reading the token and the certificates again, if they are in files");
+    accessToken(true);
+    clientCertificates(true);
+  };
   await withSpoolDirectory({ location, parent, server }, async (directory) => {
     const parts = { ...settings, clock, directory, log };
     const { clusterId } = await HttpGroupSource.ofCluster(endpoints, null)
@@ -43,7 +50,7 @@ export async function runArchiver(settings: RunSettings): Promise<Report> {
       });
     const lagReport = new LagReport(endpoints, { clusterId, location });
     const stop = new AbortController();
-    void signalled(null).then(() => stop.abort());
+    void signalled(endsWithTerminal() ? null : reload).then(() => stop.abort());
     await archiveUntilStopped({
       ...parts,
       cluster: HttpGroupSource.ofCluster(endpoints, clusterId),

@@ -1,10 +1,11 @@
-/** Logs each failure once while it lasts, and retries work that has failed. */
+/** Logs each reason of a failure once while it lasts, and retries work that has failed. */
 
 import { StartError } from "../../../node/process/exit.ts";
 import type { Log } from "../../../node/process/log.ts";
 import type { ArchiveClock } from "./archive-clock.ts";
 
 const [retryMsFirst, retryMsMax] = [250, 10_000];
+const loggedMax = 16;
 const eventMs = 3_600_000;
 
 /** The keyspace was deleted. That is no trouble: its recorder ends as soon as the archiver has the new list of keyspaces. */
@@ -23,7 +24,7 @@ export class Troubles {
   readonly #log: Log;
   readonly #clock: ArchiveClock;
   /** By the subject that fails, such as "the upload". */
-  readonly #open = new Map<string, Trouble>();
+  readonly #open = new Map<string, Trouble & { readonly logged: readonly string[] }>();
   #event: Trouble | null = null;
 
   constructor(log: Log, clock: ArchiveClock) {
@@ -53,9 +54,15 @@ export class Troubles {
     if (!(error instanceof StartError)) throw error;
     if (error instanceof KeyspaceGone) return;
     const known = this.#open.get(subject);
+    // Retries go to the nodes in turn, and a reason may contain a time or an id.
+    const kind = error.message.replace(/[\da-f-]*\d[\da-f-]*/g, "");
+    const others = known?.logged.filter((each) => each !== kind) ?? [];
     if (known === undefined) this.#log.warn(`${subject} fails, and is retried: ${error.message}`);
+    else if (!known.logged.includes(kind))
+      this.#log.warn(`${subject} still fails: ${error.message}`);
+    const logged = [...others, kind].slice(-loggedMax);
     const sinceMs = known?.sinceMs ?? this.#clock.monotonicMs;
-    this.#open.set(subject, { reason: error.message, sinceMs });
+    this.#open.set(subject, { reason: error.message, sinceMs, logged });
   }
 
   succeeded(subject: string): void {

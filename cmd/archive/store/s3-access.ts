@@ -18,7 +18,7 @@ export interface S3Access {
   /** The address of the bucket, without a slash at its end. */
   readonly bucketUrl: string;
   readonly region: string;
-  readonly agent: Agent;
+  readonly agent: () => Agent;
   readonly credentials: S3Credentials;
 }
 
@@ -52,7 +52,7 @@ export async function accessOf(
   const { region } = reached;
   return {
     ...reached,
-    credentials: new ProvidedCredentials({ location, profile, region, httpsAgent }),
+    credentials: new ProvidedCredentials({ location, profile, region, httpsAgent, warn }),
   };
 }
 

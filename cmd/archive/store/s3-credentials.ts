@@ -23,7 +23,8 @@ interface ProviderOptions {
   readonly profile: Profile;
   readonly region: string;
   /** For the requests to STS and SSO. */
-  readonly httpsAgent: Agent;
+  readonly httpsAgent: () => Agent;
+  readonly warn: (text: string) => void;
 }
 
 /** The providers set no time limit for a `credential_process`. */
@@ -49,10 +50,25 @@ export async function readProfile(): Promise<Profile> {
 /** The first source that the user has set up, in the order of the providers. Null if only the role of the machine is left. */
 function chosenSource({ name, settings }: Profile): string | null {
   const credentialSetting = /^(?:aws_access_key_id|credential_|role_arn|sso_|login_session)/;
-  const isSet = (variable: string): boolean => Boolean(process.env[variable]);
   if (Object.keys(settings).some((each) => credentialSetting.test(each)))
     return `the profile ${name}`;
   if (isSet("AWS_WEB_IDENTITY_TOKEN_FILE")) return "the web identity";
+  return containerRole();
+}
+
+const isSet = (variable: string): boolean => Boolean(process.env[variable]);
+const machineRole = "the role of this machine";
+
+/** The providers note in `$source` which of them have made the keys. */
+type ProvidedKeys = S3Keys & { readonly $source?: object | undefined };
+
+function sourceOf({ $source = {} }: ProvidedKeys, { name }: Profile): string {
+  const providers = Object.keys($source).join();
+  if (/PROFILE|PROCESS|SSO|LOGIN/.test(providers)) return `the profile ${name}`;
+  return providers.includes("WEB_ID") ? "the web identity" : (containerRole() ?? machineRole);
+}
+
+function containerRole(): string | null {
   const ofContainer = ["FULL", "RELATIVE"].map((kind) => `AWS_CONTAINER_CREDENTIALS_${kind}_URI`);
   return ofContainer.some(isSet) ? "the role of the container" : null;
 }
@@ -74,7 +90,8 @@ async function adviceFor({ name, settings }: Profile): Promise<string> {
 }
 
 export class ProvidedCredentials implements S3Credentials {
-  readonly source: string;
+  source: string;
+  readonly #chosen: string;
   readonly #options: ProviderOptions;
   #provider: () => Promise<S3Keys>;
   #renewal: Promise<void> | null = null;
@@ -83,7 +100,8 @@ export class ProvidedCredentials implements S3Credentials {
 
   constructor(options: ProviderOptions) {
     const chosen = chosenSource(options.profile);
-    this.source = chosen ?? "the role of this machine";
+    this.#chosen = chosen ?? machineRole;
+    this.source = this.#chosen;
     this.#hasSource = chosen !== null;
     this.#options = options;
     // The packages are a part of kv, so their notice about future versions of Node.js does not concern the user.
@@ -96,6 +114,7 @@ export class ProvidedCredentials implements S3Credentials {
     try {
       const keys = await keysFrom(provider);
       this.#hasSource = true;
+      this.#noteSource(keys);
       return keys;
     } catch (error) {
       // A provider remembers a failure, and waits for ever for a command that hangs.
@@ -103,9 +122,23 @@ export class ProvidedCredentials implements S3Credentials {
       if (!this.#hasSource)
         throw new UsageError(`S3 needs credentials; ${await adviceFor(this.#options.profile)}`);
       throw new StoreOutage(
-        `${this.#options.location}: ${this.source} gives no credentials${reasonOf(error)}; check it with aws sts get-caller-identity`,
+        `${this.#options.location}: ${this.#chosen} gives no credentials${reasonOf(error)}; check it with aws sts get-caller-identity`,
       );
     }
+  }
+
+  /** After a source has failed, the providers silently continue with the next one. */
+  #noteSource(keys: ProvidedKeys): void {
+    const { location, profile, warn } = this.#options;
+    const source = sourceOf(keys, profile);
+    if (source !== this.source && source !== this.#chosen) {
+      const lacksRole = this.#chosen === "the web identity" && !isSet("AWS_ROLE_ARN");
+      const advice = lacksRole ? "set AWS_ROLE_ARN" : "check it with aws sts get-caller-identity";
+      warn(
+        `${location}: kv signs with ${source}, because ${this.#chosen} gives no credentials; ${advice}`,
+      );
+    }
+    this.source = source;
   }
 
   async renew(rejected: S3Keys): Promise<boolean> {
@@ -127,7 +160,11 @@ export class ProvidedCredentials implements S3Credentials {
 
   #newProvider(): () => Promise<S3Keys> {
     const { httpsAgent, region } = this.#options;
-    const requestHandler = { httpsAgent, connectionTimeout: silenceMs, socketTimeout: silenceMs };
+    const requestHandler = {
+      httpsAgent: httpsAgent(),
+      connectionTimeout: silenceMs,
+      socketTimeout: silenceMs,
+    };
     return defaultProvider({
       ignoreCache: true,
       logger,
@@ -138,15 +175,15 @@ export class ProvidedCredentials implements S3Credentials {
   }
 }
 
-async function keysFrom(provider: () => Promise<S3Keys>): Promise<S3Keys> {
+async function keysFrom(provider: () => Promise<ProvidedKeys>): Promise<ProvidedKeys> {
   const late = Promise.withResolvers<never>();
   const timer = setTimeout(() => late.reject(new DOMException("", "TimeoutError")), providerMsMax);
   const keys = await Promise.race([provider(), late.promise]).finally(() => clearTimeout(timer));
-  const { accessKeyId, secretAccessKey, sessionToken } = keys;
+  const { accessKeyId, secretAccessKey, sessionToken, $source } = keys;
   // The error of a header with another character would repeat its value.
   if (!/^[ -~]+$/.test(accessKeyId + (sessionToken ?? "")))
     throw new DOMException("", "InvalidCharacterError");
-  return { accessKeyId, secretAccessKey, sessionToken };
+  return { accessKeyId, secretAccessKey, sessionToken, $source };
 }
 
 const isSame = (a: S3Keys, b: S3Keys): boolean =>

@@ -5,6 +5,7 @@ import { readFile } from "node:fs/promises";
 import http, { type Agent, type IncomingHttpHeaders } from "node:http";
 import https from "node:https";
 import tls from "node:tls";
+import { reloadedCa } from "../../../node/config/client-certificates.ts";
 
 export interface HttpRequest {
   readonly method: string;
@@ -30,25 +31,35 @@ const bytesPerMsMin = 50;
 /** Servers close idle connections after five seconds or more. */
 const keepAlive = { keepAlive: true, timeout: 4_000 };
 
-/** The CA in `caFile` is trusted in addition to the CAs of the runtime. */
+/** The CA in `caFile` is trusted in addition to the CAs of the runtime. Each call of the result reads that file again. */
 export async function agentFor(
   url: string,
   caFile: string | undefined,
   warn: (text: string) => void,
-): Promise<Agent> {
-  if (!url.startsWith("https:")) return new http.Agent(keepAlive);
-  if (caFile === undefined) return new https.Agent(keepAlive);
+): Promise<() => Agent> {
+  const isSecure = url.startsWith("https:");
+  let agent: Agent = new (isSecure ? https : http).Agent(keepAlive);
+  if (!isSecure || caFile === undefined) return () => agent;
   const read = (path = "") => readFile(path, "utf8").catch(() => "");
   const own = await read(caFile);
-  if (!own.includes("-----BEGIN CERTIFICATE-----")) {
+  let trusted = "";
+  const isUsable = own.includes("-----BEGIN CERTIFICATE-----");
+  if (!isUsable)
     warn("AWS_CA_BUNDLE names no readable file with certificates in PEM format; correct it");
-    return new https.Agent(keepAlive);
-  }
+  const file = reloadedCa({ path: caFile, from: "AWS_CA_BUNDLE" }, isUsable ? own : "", (text) => {
+    if (trusted !== "") warn(text);
+  });
   // Node.js 20 lacks `getCACertificates`.
   const usual = tls.getCACertificates?.("default") ?? tls.rootCertificates;
   const extra = ["NODE_EXTRA_CA_CERTS", "DENO_CERT"].map((name) => read(process.env[name]));
-  const ca = [own, ...(await Promise.all(extra)), ...usual].filter((text) => text !== "");
-  return new https.Agent({ ...keepAlive, ca });
+  const others = [...(await Promise.all(extra)), ...usual].filter((text) => text !== "");
+  return () => {
+    if (file.reload() !== trusted) {
+      trusted = file.current;
+      agent = new https.Agent({ ...keepAlive, ca: [trusted, ...others] });
+    }
+    return agent;
+  };
 }
 
 /** Follows no redirect. Rejects with the error of the runtime, or with a `TimeoutError`. */

@@ -145,11 +145,16 @@ export class S3Requests {
     const headers = Object.fromEntries((await signer.sign()).headers);
     // The cache gets an entry for each day and each secret key.
     if (this.#signingKeys.size > 8) this.#signingKeys.clear();
-    const response = await exchange({ method, url, headers, body, agent, silenceMs }).catch(
-      (error: unknown) => {
-        throw errorOfSilence(location, new URL(bucketUrl).host, error);
-      },
-    );
+    const response = await exchange({
+      method,
+      url,
+      headers,
+      body,
+      agent: agent(),
+      silenceMs,
+    }).catch((error: unknown) => {
+      throw errorOfSilence(location, new URL(bucketUrl).host, error);
+    });
     const { bytes, status } = response;
     // The completion of an upload can fail after it has sent the status 200.
     const hasFailed = status >= 300 || (method === "POST" && textOf(bytes).includes("<Error"));

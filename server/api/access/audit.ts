@@ -51,6 +51,9 @@ const gatheredMs = 60_000;
 /** Further tokens and addresses are not logged until the time of others is over. */
 const gatheredMax = 4_096;
 
+const isOfOperator = (needs: GuardedCall["needs"]): boolean =>
+  "kind" in needs && (needs.kind === "admin" || needs.kind === "backup");
+
 export class Audit {
   readonly #options: AuditOptions;
   /** The number of further events, by token or address. */
@@ -67,7 +70,7 @@ export class Audit {
 
   /** Whether `answered` logs something for this call. */
   logs({ method, needs }: GuardedCall): boolean {
-    if ("kind" in needs && needs.kind === "admin") return true;
+    if (isOfOperator(needs)) return true;
     if (this.#options.scope !== "all") return false;
     return method === revokeLease || listOf(needs).some(isWrite);
   }
@@ -83,7 +86,7 @@ export class Audit {
     const outcome = answer.ok ? "ok" : answer.outcome === "unknown" ? "unknown" : "failed";
     const revision = answer.ok && !isRead ? answer.revision : undefined;
     const at = typeof revision === "number" && { revision };
-    if ("kind" in needs && needs.kind === "admin") {
+    if (isOfOperator(needs)) {
       this.#write(method, outcome, { ...who, from, ...givenText(given), ...at });
       return;
     }

@@ -428,9 +428,9 @@ const ofThisNode: ReadonlySet<string> = new Set([
 const isLocalBackup = ({ method, given }: GuardedCall): boolean =>
   method === "backup" && (given[1] as BackupLevel | undefined)?.isLocal === true;
 
-/** Whether the call may change the data. Writes to Deno KV read the newest state themselves, if that is needed. */
+/** Whether the call may change the data, or copies all of it. Writes to Deno KV read the newest state themselves, if that is needed. */
 const isChange = ({ method, needs }: GuardedCall): boolean =>
-  method !== "deno.write" && mayChange(needs);
+  method === "backup" || (method !== "deno.write" && mayChange(needs));
 
 const watches: ReadonlySet<string> = new Set(["watch", "sessions.watchLeaders"]);
 
@@ -503,12 +503,12 @@ function keyspacesFor(port: KeyspacePort, rights: Rights): KeyspacePort {
 }
 
 /**
- * Leaves the members out of `GET /v1/log` for tokens that may not see them. Only an admin gets the `state`.
+ * Leaves the members out of `GET /v1/log` for tokens that may not see them. The `state` needs `backup`.
  * The members have addresses, which need `monitor` elsewhere too. A token that reads the log finds them there, and a
  * standby needs them to follow another node.
  */
 function sourceFor(operations: OperationsPort, rights: Rights): OperationsPort {
-  if (allows(rights, { kind: "admin" })) return operations;
+  if (allows(rights, { kind: "backup" })) return operations;
   const seesMembers = allows(rights, { kind: "monitor" }) || allows(rights, everyKey);
   return {
     ...operations,

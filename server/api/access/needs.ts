@@ -9,13 +9,14 @@ import type {
   TransactionOperation,
   TransactionCommand,
 } from "../../state/commands/transaction.ts";
+import { archiveElections } from "../../store/archive.ts";
 import type { ClusterPort } from "../../store/cluster.ts";
 import { rangeOf, type RowSelection } from "../../store/options.ts";
 import type { DenoPort } from "../../store/deno.ts";
 import type { KeyspacePort } from "../../store/keyspaces.ts";
 import type { ObjectPort } from "../../store/objects.ts";
 import type { SeriesPort } from "../../store/series.ts";
-import type { SessionLists, SessionPort } from "../../store/sessions.ts";
+import type { QueueName, SessionLists, SessionPort } from "../../store/sessions.ts";
 import type { Store } from "../../store/store.ts";
 import type { TokenPort } from "../../store/tokens.ts";
 import type { OperationsPort } from "./client-port.ts";
@@ -66,7 +67,9 @@ const onRange =
   (action: KeyAction) =>
   (selection: RowSelection): Need => ({ kind: "range", action, range: rangeOf(selection) });
 
-const one = (kind: "anyWrite" | "monitor" | "admin" | "nothing") => (): Need => ({ kind });
+const one = (kind: "anyWrite" | "monitor" | "backup" | "admin" | "nothing") => (): Need => ({
+  kind,
+});
 
 /** To read every key. */
 export const everyKey = onRange("read")({ prefix: "" });
@@ -105,15 +108,23 @@ export const storeNeeds: NeedsOf<Store> = {
   status: reads(one("nothing")),
 };
 
+function onQueue({ kind, name }: QueueName): Need {
+  const isReport = kind === "election" && name.startsWith(archiveElections);
+  return { kind: "key", action: "write", key: name, isReport };
+}
+
 /** A lease belongs to the name of the token that made it (`owned-sessions.ts`). */
 export const sessionNeeds: NeedsOf<SessionPort> = {
   grantLease: writes(one("anyWrite")),
   keepLeaseAlive: writes(one("anyWrite")),
   lease: reads(one("anyWrite")),
   revokeLease: writes(one("anyWrite")),
-  enter: writes(({ name }) => onKey("write")(name)),
-  leave: writes(({ name }) => onKey("write")(name)),
-  proclaim: writes(onKey("write")),
+  // A report has a lease of its own, because another lease may have keys.
+  enter: writes((queue, { lease }) =>
+    lease === null ? onQueue(queue) : onKey("write")(queue.name),
+  ),
+  leave: writes(onQueue),
+  proclaim: writes((name) => onQueue({ kind: "election", name })),
   lockHolder: reads(onKey("read")),
   leader: reads(onKey("read")),
   watchLeaders: streams(onKey("watch")),
@@ -153,7 +164,7 @@ export const keyspaceNeeds: NeedsOf<KeyspacePort> = {
 export const operationsNeeds: NeedsOf<OperationsPort> = {
   metrics: reads(one("monitor")),
   nodes: reads(one("monitor")),
-  backup: streams(one("admin")),
+  backup: streams(one("backup")),
   uploadBackup: writes(one("admin")),
   restoreKeyspace: writes(one("admin")),
   // Only some tokens see all of it (`sourceFor` in `gate.ts`).

@@ -46,7 +46,7 @@ export const tooManyUnknown: Failure = {
 
 /** `keyspace` is undefined for `default`. */
 export function forbidden(name: string, need: Need, keyspace?: string): Failure {
-  const isOfKeys = keyspace !== undefined && need.kind !== "admin" && need.kind !== "monitor";
+  const isOfKeys = keyspace !== undefined && ("action" in need || need.kind === "anyWrite");
   const detail = `token "${name}" may not ${textOf(need)}${isOfKeys ? ` in the keyspace ${keyspace}` : ""}`;
   return { ok: false, code: "forbidden", detail };
 }
@@ -65,6 +65,8 @@ function textOf(need: Need): string {
       return `${need.action} all of these keys; it needs \`${need.action}\` on a prefix that they share`;
     case "anyWrite":
       return "use leases; it needs `write` on some prefix";
+    case "backup":
+      return "do this; it needs `admin` or `backup`";
     default:
       return `do this; it needs \`${need.kind}\``;
   }

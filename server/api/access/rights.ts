@@ -7,6 +7,7 @@
  *     read P      that, and to read them
  *     write P     that, and to change them
  *     monitor     to see metrics and members
+ *     backup      that, to read and copy all keyspaces, and to report the lag of an archive
  *     admin       everything
  *
  * The name of a lock or an election counts as a key. Prefixes concern the keyspace `default`, unless they are in `keyspaces`.
@@ -28,21 +29,31 @@ import type { KeyRights, Rights } from "../../store/tokens.ts";
 export type KeyAction = "watch" | "read" | "write";
 
 export type Need =
-  | { readonly kind: "key"; readonly action: KeyAction; readonly key: string }
+  | {
+      readonly kind: "key";
+      readonly action: KeyAction;
+      readonly key: string;
+      /** The key is the name of an election in which an archiver reports its lag. */
+      readonly isReport?: boolean;
+    }
   /** The whole range must have one granted prefix. So nothing is left out of an answer silently. */
   | { readonly kind: "range"; readonly action: KeyAction; readonly range: KeyRange }
   /** The right to write some key, whichever it is. Leases need it, because keys are attached later. */
-  | { readonly kind: "anyWrite" | "monitor" | "admin" }
+  | { readonly kind: "anyWrite" | "monitor" | "backup" | "admin" }
   /** Every valid token may do it. */
   | { readonly kind: "nothing" };
 
 /** Maximum number of prefixes of one token. */
 export const prefixesMax = 64;
 
-export function allows(rights: Rights, need: Need): boolean {
+/** The rights in one keyspace. */
+type KeyspaceRights = Rights & { readonly mayReport?: true };
+
+export function allows(rights: KeyspaceRights, need: Need): boolean {
   if (rights.admin === true) return true;
   switch (need.kind) {
     case "key":
+      if (need.isReport === true && rights.mayReport === true) return true;
       return isGranted(rights, need.action, (prefix) => need.key.startsWith(prefix));
     case "range":
       return isGranted(rights, need.action, (prefix) => isWithin(need.range, prefix));
@@ -50,6 +61,8 @@ export function allows(rights: Rights, need: Need): boolean {
       return (rights.write?.length ?? 0) > 0;
     case "monitor":
       return rights.monitor === true;
+    case "backup":
+      return rights.backup === true;
     case "admin":
       return false;
     case "nothing":
@@ -61,12 +74,12 @@ export function allows(rights: Rights, need: Need): boolean {
 
 /** Whether a prefix that is granted for `action`, or for one that includes it, passes the test. */
 function isGranted(
-  { watch = [], read = [], write = [] }: Rights,
+  { watch = [], read = [], write = [], backup = false }: Rights,
   action: KeyAction,
   test: (prefix: string) => boolean,
 ): boolean {
   if (write.some(test)) return true;
-  if (action !== "write" && read.some(test)) return true;
+  if (action !== "write" && (backup || read.some(test))) return true;
   return action === "watch" && watch.some(test);
 }
 
@@ -74,12 +87,17 @@ const isWithin = ({ start, end }: KeyRange, prefix: string): boolean =>
   compareKeys(start, prefix) >= 0 && compareKeys(end, afterPrefix(prefix)) <= 0;
 
 /** What a token may do in one keyspace, in the form in which it has the rights for `default`. */
-export function rightsFor(rights: Rights, keyspace: string): Rights {
+export function rightsFor(rights: Rights, keyspace: string): KeyspaceRights {
   const { keyspaces = {}, ...ofDefault } = rights;
-  if (keyspace === defaultKeyspace) return ofDefault;
-  const { monitor, admin } = rights;
+  const { monitor, backup, admin } = rights;
+  if (keyspace === defaultKeyspace) return { ...ofDefault, ...(backup && { mayReport: true }) };
   const own = Object.hasOwn(keyspaces, keyspace) ? keyspaces[keyspace] : {};
-  return { ...own, ...(monitor && { monitor }), ...(admin && { admin }) };
+  return {
+    ...own,
+    ...(monitor && { monitor }),
+    ...(backup && { backup }),
+    ...(admin && { admin }),
+  };
 }
 
 /** Whether the token has a right that may concern a keyspace other than `default`. */
@@ -94,7 +112,7 @@ export const isWatchOnly = ({ keyspaces = {}, ...ofDefault }: Rights): boolean =
 
 const noRight = 'is empty; give a right, such as {"read": ["app/"]}';
 
-/** Reads rights from the fields `watch`, `read`, `write`, `keyspaces`, `monitor` and `admin`. There must be at least one right. */
+/** Reads rights from the fields `watch`, `read`, `write`, `keyspaces`, `monitor`, `backup` and `admin`. There must be at least one right. */
 export function rightsIn(fields: Fields): Rights {
   const ofDefault = keyRightsIn(fields);
   const keyspaces = keyspaceRightsIn(fields);
@@ -106,6 +124,8 @@ export function rightsIn(fields: Fields): Rights {
     ...ofDefault,
     ...(Object.keys(keyspaces).length > 0 && { keyspaces }),
     ...(fields.boolean("monitor", false) && { monitor: true }),
+    // Nodes up to 1.1.0 ignore `backup`. They list and revoke a token only if they know one of its rights.
+    ...(fields.boolean("backup", false) && { monitor: true, backup: true }),
     ...(fields.boolean("admin", false) && { admin: true }),
   };
   return Object.keys(rights).length > 0 ? rights : fields.fail("", noRight);

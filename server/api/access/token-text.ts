@@ -13,6 +13,10 @@ const secretBytes = 32;
 /** The id in the text of a token. Null if `text` is not one. */
 export const idIn = (text: string): string | null => form.exec(text)?.[1] ?? null;
 
+/** Whether `text` has the whole form of a token, or of the token of a shared secret. */
+export const isWholeToken = (text: string): boolean =>
+  form.test(text) || /^kv_root_[\w-]{43}$/.test(text);
+
 export const isTokenId = (text: string): boolean => /^[0-9a-f]{12}$/.test(text);
 
 /** Makes a token. `draw` returns bytes that cannot be guessed. */

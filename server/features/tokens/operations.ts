@@ -50,7 +50,7 @@ const prefixTexts = ({ watch = [], read = [], write = [] }: KeyRights): string[]
 
 /** The rights of a token for people, such as `write app/, read public/, write cart/ in shop`. */
 function rightsText(rights: Rights): string {
-  const { keyspaces = {}, monitor, admin } = rights;
+  const { keyspaces = {}, monitor, backup, admin } = rights;
   const others = Object.entries(keyspaces).flatMap(([name, own]) =>
     prefixTexts(own).map((text) => `${text} in ${name}`),
   );
@@ -58,7 +58,7 @@ function rightsText(rights: Rights): string {
     ...(admin ? ["admin"] : []),
     ...prefixTexts(rights),
     ...others,
-    ...(monitor ? ["monitor"] : []),
+    ...(backup ? ["backup"] : monitor ? ["monitor"] : []),
   ].join(", ");
 }
 
@@ -141,6 +141,8 @@ const prefixFlag = v.optional(
   withTraits(v.array(v.string()), { label: "PREFIX", isRepeated: true }),
 );
 
+const backupUnknown = "the node does not know --backup; upgrade all nodes, and make a new token";
+
 const createCommand = ownCommand({
   name: "token create",
   help: "Make a token, which is shown only once",
@@ -151,6 +153,7 @@ const createCommand = ownCommand({
     watch: prefixFlag,
     keyspace: v.optional(withTraits(v.array(v.string()), { label: "NAME", isRepeated: true })),
     monitor: v.optional(booleanField),
+    backup: v.optional(booleanField),
     admin: v.optional(booleanField),
     ttl: withTraits(v.optional(durationField), {
       wrongWord: () => ["--ttl is not a time", "use a time, such as 90d"],
@@ -163,31 +166,36 @@ const createCommand = ownCommand({
     watch: "Allow watching keys",
     keyspace: "The prefixes are in this keyspace (default: default)",
     monitor: "Allow metrics and the list of members",
+    backup: "Allow backups, archivers and standbys of all keyspaces",
     admin: "Allow everything",
     ttl: "Expire after this time, such as 90d (default: ten years)",
   },
-  check({ write, read, watch, keyspace, monitor, admin }) {
-    if (keyspace !== undefined) return keyspaceProblem(keyspace, { write, read, watch, admin });
-    if (write || read || watch || monitor || admin) return null;
-    const advice = "give --write, --read or --watch with a prefix, --monitor or --admin";
+  check({ write, read, watch, keyspace, monitor, backup, admin }) {
+    if (keyspace !== undefined)
+      return keyspaceProblem(keyspace, { write, read, watch, backup, admin });
+    if (write || read || watch || monitor || backup || admin) return null;
+    const advice = "give --write, --read or --watch with a prefix, --monitor, --backup or --admin";
     return { at: "admin", problem: ["token create needs a right", advice] };
   },
   isWrite: true,
   async run(
     store,
-    { name, ttl, keyspace: names = [defaultKeyspace], monitor, admin, ...prefixes },
+    { name, ttl, keyspace: names = [defaultKeyspace], monitor, backup, admin, ...prefixes },
   ) {
-    const rights = { ...inKeyspaces(names, prefixes), monitor, admin };
+    const rights = { ...inKeyspaces(names, prefixes), monitor, backup, admin };
     const text = newTokenText((count) => store.random.bytes(count));
     const own = { id: idIn(text) ?? "", sha256: hashOf(text).toString("hex") };
     const asked = { name, ttl, rights, ...own };
     const sent = await sendOperation(store, createToken, asked);
+    if (!sent.ok && backup && sent.detail.includes("is empty; give a right"))
+      return { ...sent, detail: backupUnknown };
     if (!sent.ok) return sent;
     const { waitingFor, sameName = [], ...token } = sent.answer;
     const remarks = [
       `made token ${tokenLine(token)}`,
       ...waitingLines(waitingFor),
       ...wideLines(token.rights),
+      ...(backup && !token.rights.backup ? [`warning: ${backupUnknown}`] : []),
     ];
     const json = { ...printed(token), token: text, waitingFor };
     return reply(text, json, { remark: remarks.join("\n"), warning: replacementAdvice(sameName) });
@@ -205,7 +213,7 @@ function replacementAdvice(ids: readonly string[]): string | undefined {
 
 function keyspaceProblem(
   names: readonly string[],
-  { write, read, watch, admin }: Rights,
+  { write, read, watch, backup, admin }: Rights,
 ): CommandProblem | null {
   const problem = (what: string, advice: string): CommandProblem => ({
     at: "keyspace",
@@ -219,6 +227,7 @@ function keyspaceProblem(
     );
   if (admin)
     return problem("--admin allows everything in all keyspaces", "leave out --admin or --keyspace");
+  if (backup) return problem("--backup reads all keyspaces", "leave out --backup or --keyspace");
   if (write || read || watch) return null;
   return problem(
     "--keyspace needs a right",

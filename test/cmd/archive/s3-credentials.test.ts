@@ -34,6 +34,8 @@ async function sceneOf(scope: Scope) {
     writeFileSync(join(directory, name), text);
     return join(directory, name);
   };
+  const lines: string[] = [];
+  const say = (text: string): void => void lines.push(text);
   const before = process.env;
   scope.onEnd(() => void (process.env = before));
   const open = (variables: Record<string, string>) => {
@@ -45,11 +47,14 @@ async function sceneOf(scope: Scope) {
       AWS_EC2_METADATA_SERVICE_ENDPOINT: service.url,
       ...variables,
     };
-    const store = new S3Store(s3SettingsOf("s3://bucket", process.env), { clock: instantClock() });
+    const store = new S3Store(s3SettingsOf("s3://bucket", process.env), {
+      clock: instantClock(),
+      say,
+    });
     /** Resolves to the key and the region that the store has accepted, or to the error. */
     return () => store.read("a").then(() => signerOf(s3.requests.at(-1)), String);
   };
-  return { file, open, s3, service, state };
+  return { file, lines, open, s3, service, state };
 }
 
 type Scene = Awaited<ReturnType<typeof sceneOf>>;
@@ -161,6 +166,24 @@ scenario("a source that fails is named without its output, and is asked again", 
   assert.match(await read(), "the web identity gives no credentials (AccessDenied); ");
   scene.state.id = "later";
   assert.is(await read(), "later us-east-1");
+});
+
+scenario("a warning names the source that signs in place of the chosen one", async (scope) => {
+  const scene = await sceneOf(scope);
+  const { file, lines, open, service } = scene;
+  for (const setUp of Object.values(sources)) await open(setUp(scene))();
+  assert.equal(lines, []);
+  const config = file("config", "[profile backup]\ncredential_process=false");
+  for (const [chosen, variables] of Object.entries({
+    "the profile backup": { AWS_CONFIG_FILE: config, AWS_PROFILE: "backup" },
+    "the web identity": { AWS_WEB_IDENTITY_TOKEN_FILE: file("token", "hidden-token") },
+  })) {
+    const read = open({ ...variables, AWS_CONTAINER_CREDENTIALS_FULL_URI: `${service.url}/role` });
+    assert.match(await read(), /^first /);
+    await read();
+    assert.is(lines.length, 1);
+    assert.match(String(lines.pop()), `with the role of the container, because ${chosen} gives no`);
+  }
 });
 
 test.run();

@@ -10,7 +10,7 @@ import { s3SettingsOf } from "../../../cmd/archive/store/s3-settings.ts";
 import { S3Store } from "../../../cmd/archive/store/s3-store.ts";
 import { Cluster } from "../cluster.ts";
 import { commandLineOf, type ProgramForm } from "../executable.ts";
-import { KvProcess } from "../process.ts";
+import { KvProcess, type Input } from "../process.ts";
 import type { Scope } from "../scope.ts";
 import { until } from "../wait.ts";
 
@@ -58,12 +58,13 @@ export class ArchiveScene {
   }
 
   /** Spaces separate the words of `line`, and `@` is the location. */
-  start(line: string, environment: Record<string, string> = {}): KvProcess {
+  start(line: string, environment: Record<string, string> = {}, input: Input = "none"): KvProcess {
     const words = line.split(" ").map((word) => (word === "@" ? this.location : word));
     const command = [...commandLineOf(this.form), ...words];
     return new KvProcess(this.#scope, {
       name: `kv ${line}`,
       command,
+      input,
       environment: { ...this.environment, ...environment },
     });
   }

@@ -154,4 +154,15 @@ test("the plain port serves everything on loopback, and health checks elsewhere"
     assert.is(statusAt("0.0.0.0", target), 403);
 });
 
+test("a chain that is half written is not used", () => {
+  const { clock, served } = opened(100);
+  const { current } = served;
+  const { certificate, key } = pairUntil(clock.nowMs + 200 * dayMs);
+  for (const length of [3, 20, 100]) {
+    store({ certificate: certificate + certificate.slice(0, length), key });
+    served.reload();
+    assert.is(served.current, current);
+  }
+});
+
 test.run();

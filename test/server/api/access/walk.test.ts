@@ -6,6 +6,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { clusterNeeds, type NeedsOf } from "../../../../server/api/access/needs.ts";
+import { allows, rightsFor } from "../../../../server/api/access/rights.ts";
 import type { ClusterPort } from "../../../../server/store/cluster.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
 import { asJson, client } from "../../asker.ts";
@@ -32,9 +33,9 @@ async function operationsOf(): Promise<Operation[]> {
 }
 
 /** The status of the answer to a fresh node, with a token that has `rights`; null: without a token. */
-async function ask(operation: Operation, rights: Rights | null) {
+async function ask(operation: Operation, rights: Rights | null, node = client()) {
   const { method, path, operationId, other } = operation;
-  const { ask: send, store } = client();
+  const { ask: send, store } = node;
   const name = "walker";
   const made = await store.tokens.create({ name, rights: rights ?? { admin: true } });
   assert.ok(made.ok);
@@ -74,12 +75,51 @@ test("each operation needs a token, and the right that the table names", async (
   }
 });
 
-/** The same request about keys that begin with `other/`. Null if it names no key. */
-function onOtherKeys(operation: Operation): Operation | null {
+/** The queue has a job, because a request that finds nothing to take only reads. */
+async function askForBackups(operation: Operation, prefix: string) {
+  const node = client();
+  const queue = `/v1/jobs/${encodeURIComponent(`${prefix}mail`)}`;
+  assert.ok((await node.ask("POST", queue, asJson({ value: "v" }))).status < 300);
+  return ask(operation, { backup: true }, node);
+}
+
+test("a token for backups may read and back up, and gets 403 from every other operation", async () => {
+  const wrong: string[] = [];
+  for (const operation of await operationsOf()) {
+    const { method, path, operationId } = operation;
+    const { right } = requestOf(operationId);
+    if (right === "free") continue;
+    const isAllowed = operationId.startsWith("backup") || !(right?.admin || right?.write);
+    const { status, text } = await askForBackups(operation, "app/");
+    assert.is.not(status, 401);
+    if ((status !== 403) !== isAllowed) wrong.push(`${method} ${path}: ${status} ${text}`);
+  }
+  assert.equal(wrong, []);
+});
+
+test("among the names of reports, a token for backups changes only elections", async () => {
+  const allowed: string[] = [];
+  for (const operation of await operationsOf()) {
+    const { right } = requestOf(operation.operationId);
+    const report = onOtherKeys(operation, "kv-archive/");
+    if (report === null || right === "free" || !right?.write) continue;
+    if ((await askForBackups(report, "kv-archive/")).status !== 403)
+      allowed.push(report.operationId);
+    if (report.operationId !== "campaign") continue;
+    const other = { query: "", body: { lease: 1, value: "v" } };
+    assert.is((await ask({ ...report, other }, { backup: true })).status, 403);
+  }
+  assert.equal(allowed.sort(), ["campaign", "proclaim", "resign"]);
+  const need = { kind: "key", action: "write", key: "kv-archive/a", isReport: true } as const;
+  assert.not(allows(rightsFor({ backup: true }, "shop"), need));
+});
+
+/** The same request about keys that begin with `prefix`. Null if it names no key. */
+function onOtherKeys(operation: Operation, prefix = "other/"): Operation | null {
   const { path, operationId } = operation;
   const { query = "", body = null } = requestOf(operationId);
   const text = JSON.stringify({ path, query, body });
-  const other = JSON.parse(text.replaceAll("app/", "other/")) as { path: string; query: string };
+  const other = JSON.parse(text.replaceAll("app/", prefix)) as { path: string; query: string };
   return text.includes("app/") ? { ...operation, path: other.path, other } : null;
 }
 
