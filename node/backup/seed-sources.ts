@@ -155,8 +155,9 @@ function replicaSource(
 ): Result<SeedSource> {
   const { place, replicas, identity } = directory;
   const path = replicas.pathOf(shard.group);
-  const running = keepers.get(shard.group)?.running;
-  if (running) return sourceIn(running.group, path, place.disk);
+  const keeper = keepers.get(shard.group);
+  const running = keeper?.running;
+  if (running) return keeper.flushing(() => sourceIn(running.group, path, place.disk));
   const found = place.disk.exists(path) ? readReplica(place.disk, path, identity.nodeId) : null;
   if (found?.kind === "damaged") return restoreConflict(found.detail);
   if (found?.clusterId !== shard.clusterId) return withoutData(path);

@@ -6,7 +6,7 @@ import type { Log } from "../process/log.ts";
 
 export interface RequestBugsOptions {
   readonly log: Pick<Log, "error">;
-  /** If the error says that files of the node are damaged, begins their repair and returns true. */
+  /** If the error says that files of the node are damaged, begins their repair and returns true. A failed disk ends the node instead. */
   readonly repairs: (error: unknown) => boolean;
 }
 

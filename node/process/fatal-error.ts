@@ -78,6 +78,14 @@ export function reportFatal(error: unknown, format: LogFormat): ExitCode {
 const isFull = (error: unknown): error is DiskError | SqliteError =>
   (error instanceof SqliteError && error.isFull) || isFullDisk(error);
 
+/** The disk itself has failed. A lack of space, descriptors or rights is another error. */
+export function isDiskFailure(error: unknown): boolean {
+  const { code = "", what = "" } = diskErrorIn(error) ?? {};
+  return (
+    /^(?:EIO|SQLITE_IOERR)/.test(code) || /^(?:fsync|fdatasync|fcntl): (?:ENOSPC|EDQUOT)/.test(what)
+  );
+}
+
 /** The failed file operation; null if the error does not come from the disk. */
 export function diskErrorIn(
   error: unknown,

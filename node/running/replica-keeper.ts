@@ -17,6 +17,7 @@ import type { Suspect } from "../../storage/directory/group-files.ts";
 import { LogDamaged } from "../../storage/log/damage.ts";
 import { StateDamaged } from "../../storage/state/key-value-store.ts";
 import type { GroupDirectory } from "../directory/group-directory.ts";
+import { isDiskFailure } from "../process/fatal-error.ts";
 import type { Log } from "../process/log.ts";
 import type { NodeContext } from "./node-context.ts";
 import { RunningReplica, type RunningReplicaOptions } from "./running-replica.ts";
@@ -104,7 +105,27 @@ export abstract class ReplicaKeeper {
 
   protected backupSource(): BackupSource | null {
     const running = this.#running;
-    return running && { replica: running.replica, store: running.group.backups };
+    if (running === null) return null;
+    const { replica, group } = running;
+    return {
+      replica,
+      store: { begin: (layout) => this.flushing(() => group.backups.begin(layout)) },
+    };
+  }
+
+  /**
+   * Runs work of a request that flushes the state. A failed flush takes back applied entries, so the replica must not serve
+   * another read.
+   */
+  flushing<Result>(work: () => Result): Result {
+    const machine = this.replica?.machine;
+    const before = machine?.applied.appliedIndex;
+    try {
+      return work();
+    } catch (error) {
+      if (isDiskFailure(error) || machine?.applied.appliedIndex !== before) this.failed(error);
+      throw error;
+    }
   }
 
   /** Null before the first start. */
@@ -217,9 +238,9 @@ export abstract class ReplicaKeeper {
     if (unsaved !== null) this.log.warn(`${unsaved}; watchers of this node must start again`);
   }
 
-  /** Calls `failed` and returns true if the error says that files are damaged. */
+  /** Calls `failed` and returns true if the error says that files are damaged, or that the disk has failed. */
   repairs(error: unknown): boolean {
-    const isDamage = suspectOf(error) !== null;
+    const isDamage = suspectOf(error) !== null || isDiskFailure(error);
     if (isDamage) this.failed(error);
     return isDamage;
   }

@@ -56,7 +56,7 @@ const withoutSync = (file: DiskFile): DiskFile => ({
   sync: () => {},
   syncInBackground: (done) => file.syncInBackground(done),
   writeBack: () => file.writeBack(),
-  syncSoon: () => file.syncSoon(),
+  syncSoon: (failed) => file.syncSoon(failed),
   get isBehind() {
     return file.isBehind;
   },

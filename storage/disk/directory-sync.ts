@@ -22,7 +22,7 @@ export function syncDirectory(path: string, platform: string = process.platform)
     return true;
   } catch (error) {
     if (isUnsupported(error)) return false;
-    throw error;
+    throw Object.assign(error as Error, { path });
   } finally {
     closeSync(directory);
   }

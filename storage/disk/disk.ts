@@ -78,8 +78,8 @@ export interface DiskFile {
    * written to the disk all at once. Does not replace `sync`.
    */
   writeBack(): void;
-  /** Starts a background sync of everything that was written. Nothing tells when it ends. */
-  syncSoon(): void;
+  /** Starts a background sync of everything that was written. Nothing tells when it ends, unless it fails. */
+  syncSoon(failed?: (error: Error) => void): void;
   /** Many bytes wait for the background sync, so the caller should write no more for now. */
   readonly isBehind: boolean;
   /** Shortens the file, or extends it with zeros. */

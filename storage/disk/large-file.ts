@@ -98,6 +98,8 @@ const behindBytes = 16 << 20;
 /** Syncs a file in the background while it is written. */
 export class WriteBack {
   readonly #fd: number;
+  readonly #path: string;
+  #failed: ((error: Error) => void) | undefined;
   #bytes = 0;
   #isUnderWay = false;
   /** Another sync must follow the one that is under way. */
@@ -106,8 +108,9 @@ export class WriteBack {
   #error: Error | null = null;
 
   /** Takes over the descriptor, and closes it in `close`. */
-  constructor(fd: number) {
+  constructor(fd: number, path: string) {
     this.#fd = fd;
+    this.#path = path;
   }
 
   /**
@@ -121,8 +124,9 @@ export class WriteBack {
     if (this.#bytes >= syncBytes && !this.#isUnderWay) this.#begin();
   }
 
-  /** Syncs all bytes that were written, even if the file is closed meanwhile. */
-  syncSoon(): void {
+  /** Syncs all bytes that were written, even if the file is closed meanwhile. `failed` gets the first error. */
+  syncSoon(failed?: (error: Error) => void): void {
+    this.#failed = failed;
     if (this.#isUnderWay) this.#isOwed = true;
     else this.#begin();
   }
@@ -144,7 +148,10 @@ export class WriteBack {
     this.#isOwed = false;
     syncInBackground(this.#fd, (error) => {
       this.#isUnderWay = false;
-      this.#error ??= error;
+      if (error && this.#error === null) {
+        this.#error = Object.assign(error, { path: this.#path });
+        this.#failed?.(error);
+      }
       // A caller that waits writes nothing, so no write would begin the next sync.
       if (this.#isOwed || (this.isBehind && !this.#isClosed)) this.#begin();
       else if (this.#isClosed) closeKeepingLocks(this.#fd);

@@ -79,11 +79,11 @@ class NodeDiskFile implements DiskFile {
   }
 
   writeBack(): void {
-    this.#writeBack ??= new WriteBack(this.#fd);
+    this.#writeBack ??= new WriteBack(this.#fd, this.path);
   }
 
-  syncSoon(): void {
-    (this.#writeBack ??= new WriteBack(this.#fd)).syncSoon();
+  syncSoon(failed?: (error: Error) => void): void {
+    (this.#writeBack ??= new WriteBack(this.#fd, this.path)).syncSoon(failed);
   }
 
   get isBehind(): boolean {

@@ -125,7 +125,7 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
   constructor(options: HistoryFilesOptions) {
     const { disk, directory, limits, readFiles = new Map(), timesPath: path } = options;
     this.#options = options;
-    this.#place = { disk, directory, readFiles };
+    this.#place = { disk, directory, readFiles, warn: options.warn };
     const periodMs = limits.historyMs * generationAgePart;
     this.#times = path === undefined ? null : new ChangeTimes({ disk, path, periodMs });
     this.#bytesMax = limits.historyBytesMax;

@@ -50,6 +50,8 @@ export interface HistoryPlace {
   readonly readFiles: Map<string, DiskFile>;
   /** The files are an incomplete copy from another replica, so their names end with `copySuffix`. */
   readonly isCopy?: boolean;
+  /** Reports a failed sync, for which no caller waits. */
+  readonly warn?: (text: string) => void;
 }
 
 export const copySuffix = ".copy";
@@ -144,7 +146,11 @@ export class RecordFile {
   /** All records survive the end of the process. They survive a power loss a moment later. */
   flush(): void {
     this.#write();
-    this.#file?.syncSoon();
+    this.#file?.syncSoon(({ message }) =>
+      this.#place.warn?.(
+        `${this.path} cannot be synced (${message}); check the disk; this node may lose history, but the keys are not affected`,
+      ),
+    );
   }
 
   /** Deletes the records from `offset` on, so that others can be appended. */

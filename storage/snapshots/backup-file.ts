@@ -18,7 +18,6 @@ import type {
   StateDigest,
   StateView,
 } from "../../server/state/keys/port.ts";
-import { isFullDisk } from "../disk/disk.ts";
 import { removeDatabase, WriteBack } from "../disk/large-file.ts";
 import { NodeDisk } from "../disk/node-disk.ts";
 import {
@@ -85,13 +84,21 @@ export class BackupWriter {
     removeDatabase(path);
     this.#database = driver.open(path);
     const database = this.#database;
-    database.exec("PRAGMA locking_mode = EXCLUSIVE");
-    database.prepare("PRAGMA journal_mode = MEMORY").get();
-    database.exec("PRAGMA synchronous = OFF");
-    database.exec(`PRAGMA cache_size = -${cacheKib}; PRAGMA application_id = ${applicationId}`);
-    database.exec(`${headTable}; ${stateTablesSql}`);
-    writeHead(database, head);
-    this.#writeBack = new WriteBack(openSync(path, "r+"));
+    try {
+      database.exec("PRAGMA locking_mode = EXCLUSIVE");
+      database.prepare("PRAGMA journal_mode = MEMORY").get();
+      database.exec("PRAGMA synchronous = OFF");
+      database.exec(`PRAGMA cache_size = -${cacheKib}; PRAGMA application_id = ${applicationId}`);
+      database.exec(`BEGIN; ${headTable}; ${stateTablesSql}`);
+      writeHead(database, head);
+      database.exec("COMMIT");
+      this.#writeBack = new WriteBack(openSync(path, "r+"), path);
+    } catch (error) {
+      this.#view.close();
+      database.close();
+      removeDatabase(path);
+      throw error;
+    }
     this.#inserts = new Map(
       stateTables.map((table) => [table.name, database.prepare(insertSql(table))]),
     );
@@ -110,7 +117,8 @@ export class BackupWriter {
       this.#add(batch);
       return "more";
     } catch (error) {
-      if (!isFullDatabase(error) && !isFullDisk(error)) throw error;
+      // Also after a failed sync, because the file is discarded.
+      if (!isFullDatabase(error) && (error as NodeJS.ErrnoException).code !== "ENOSPC") throw error;
       return this.#end("full");
     }
   }

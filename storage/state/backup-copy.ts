@@ -37,7 +37,7 @@ export function* copyBackup(copy: BackupCopy): Generator<number, void> {
   const { driver, backup, path, meta, owner } = copy;
   const database = driver.open(path);
   const file = openSync(path, "r+");
-  const written = new WriteBack(openSync(path, "r+"));
+  const written = new WriteBack(openSync(path, "r+"), path);
   try {
     makeShrinkable(database);
     database.exec("PRAGMA main.locking_mode = EXCLUSIVE; PRAGMA synchronous = OFF");

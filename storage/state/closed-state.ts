@@ -46,7 +46,7 @@ export class ClosedState {
     let written: WriteBack | null = null;
     try {
       const [from, to] = [open(this.#path, "r"), open(target, "wx")];
-      written = new WriteBack(openSync(target, "r+"));
+      written = new WriteBack(openSync(target, "r+"), target);
       const part = new Uint8Array(copiedBytesMax);
       for (let bytes = readSync(from, part); bytes > 0; bytes = readSync(from, part)) {
         writeFileSync(to, part.subarray(0, bytes));

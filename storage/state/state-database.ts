@@ -23,6 +23,7 @@ import { damageInRow, hashesOf, verifyingRows } from "../tables/row-check.ts";
 import {
   asDamage,
   fileBytes,
+  openSchema,
   pageBytes,
   saveMeta,
   stateTables,
@@ -89,7 +90,7 @@ export class StateDatabase {
   /** The limits of applied bytes count with this factor. */
   #bufferPart = 1;
   /** The open view of a snapshot. */
-  #view: StateView | null = null;
+  #view: SqliteStateView | null = null;
 
   /** `database` is configured, and `meta` is the content of its table. */
   constructor(database: SqliteDatabase, meta: StateMeta, syncs: FileSyncs) {
@@ -213,7 +214,7 @@ export class StateDatabase {
       if (!this.#isInTransaction) this.#begin();
       if (this.current.writeSome(rowsMax, bytesMax) === "more") return "more";
       saveMeta(this.#statements.saveMeta, flushing);
-      if (!this.#isTrial) this.#statements.commit.run();
+      if (!this.#isTrial) this.#commit(flushing);
     } catch (error) {
       this.#endTransaction();
       // A trial cannot retry, because its earlier flushes are rolled back too.
@@ -230,6 +231,18 @@ export class StateDatabase {
     this.#usedPages = this.#shrinking.usedPages;
     this.#measureWal();
     return "done";
+  }
+
+  /** SQLite commits the state before the saved rows of a view. So the state may be committed although the statement fails. */
+  #commit({ appliedIndex }: StateMeta): void {
+    try {
+      this.#statements.commit.run();
+    } catch (error) {
+      if (this.#view === null || !isFullDatabase(error)) throw error;
+      this.#abortTransaction();
+      if (openSchema(this.#database).appliedIndex !== appliedIndex) throw error;
+      this.#view.fail(error);
+    }
   }
 
   /** A rollback journal takes the place of the write-ahead log, because it needs no copy of new pages. */
@@ -274,13 +287,17 @@ export class StateDatabase {
 
   /** Rolls the transaction back. The flush stays under way, and its next part begins a new transaction. */
   #endTransaction(): void {
+    this.#abortTransaction();
+    this.#isInTransaction = false;
+    this.current.flushFailed();
+  }
+
+  #abortTransaction(): void {
     try {
       this.#checkpoint.keeper.outsideTransaction(() => this.#statements.rollBack.run());
     } catch {
       // SQLite has already rolled back, because the disk failed or is full.
     }
-    this.#isInTransaction = false;
-    this.current.flushFailed();
   }
 
   /** Returns to the state of the last flush. */
@@ -453,7 +470,12 @@ export class StateDatabase {
   prepareSnapshot(): StateView | "full" | "busy" {
     if (this.#view !== null) return "busy";
     if (this.flush() === "full") return "full";
-    this.#view = this.#outsideTransaction(() => this.#openView());
+    try {
+      this.#view = this.#outsideTransaction(() => this.#openView());
+    } catch (error) {
+      if (isFullDatabase(error)) return "full";
+      throw asDamage(this.path, error);
+    }
     return this.#view;
   }
 
@@ -472,7 +494,7 @@ export class StateDatabase {
     }
   }
 
-  #openView(): StateView {
+  #openView(): SqliteStateView {
     return new SqliteStateView({
       database: this.#database,
       tables: stateTables,

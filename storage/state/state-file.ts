@@ -63,7 +63,9 @@ export function openStateFile({ driver, path, ownership, warn }: StateFileOption
     if (foreign !== null) throw new StateDamaged(path, foreign);
     if (isDoubted) {
       if (!isNew)
-        warn(`${path}-wal was damaged, so the node verifies all of ${path} before it starts`);
+        warn(
+          `${path}-wal was damaged, so the node verifies all of ${path} before it starts; a power loss can cause this on a healthy disk`,
+        );
       verifyRows(database, hashesOf(meta));
       endWalDoubt(path);
     }

@@ -120,7 +120,7 @@ export class SqliteStateRecovery implements StateRecovery {
       throw error;
     }
     this.#file = openSync(incomingPath(path), "r+");
-    this.#written = new WriteBack(openSync(incomingPath(path), "r+"));
+    this.#written = new WriteBack(openSync(incomingPath(path), "r+"), incomingPath(path));
   }
 
   /** Creates the tables of a new database, and begins the first transaction. */
@@ -199,6 +199,16 @@ export class SqliteStateRecovery implements StateRecovery {
   }
 
   finish(): string | null {
+    try {
+      return this.#finish();
+    } catch (error) {
+      // The error of a sync has no path.
+      (error as NodeJS.ErrnoException).path ??= incomingPath(this.#options.path);
+      throw error;
+    }
+  }
+
+  #finish(): string | null {
     assert(this.#state === "open", "a new state is completed only once");
     const contradiction = this.#tally.contradiction(this.#options.digest);
     if (contradiction !== null) return contradiction;

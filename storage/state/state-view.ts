@@ -12,7 +12,8 @@
  * - At a place that has changed, the view reads the saved row instead.
  *
  * So statements that change rows need no special code. The view can also be read in the middle of a transaction, because
- * a change and its saved row are committed or rolled back together.
+ * a change and its saved row are committed or rolled back together. The exception is a commit that finds room for the
+ * state but not for `scratch`: then the view fails.
  */
 
 import { assert } from "../../server/base/assert.ts";
@@ -56,7 +57,9 @@ export class SqliteStateView implements StateView {
   readonly #scans: readonly TableScan[];
   readonly #left: TableScan[];
   #isClosed = false;
+  #failure: Error | null = null;
 
+  /** If this throws, the connection is as it was before. */
   constructor(options: StateViewOptions) {
     const { database, tables } = options;
     this.#options = options;
@@ -65,18 +68,19 @@ export class SqliteStateView implements StateView {
     const path = scratchPath(database.path);
     removeLarge(path);
     database.prepare("ATTACH ? AS scratch").run(path);
-    // After a crash, the scratch file is useless. So its journal is only for rollbacks.
-    database.prepare("PRAGMA scratch.journal_mode = MEMORY").get();
-    database.exec("PRAGMA scratch.synchronous = OFF");
-    database.exec(`PRAGMA scratch.cache_size = -${scratchCacheKib}`);
-    // If REPLACE removes a row, the delete triggers run only with this setting.
-    database.exec("PRAGMA recursive_triggers = ON");
-    this.#scans = tables.map((table) => new TableScan(database, table));
+    try {
+      this.#scans = beginScans(database, tables);
+    } catch (error) {
+      database.exec("DETACH scratch");
+      removeLarge(path);
+      throw error;
+    }
     this.#left = [...this.#scans];
   }
 
   read(bytesMax: number): RowBatch | null {
     assert(!this.#isClosed, "a closed view is not read");
+    if (this.#failure !== null) throw this.#failure;
     return this.#options.besideTransaction(() => this.#read(bytesMax));
   }
 
@@ -94,6 +98,11 @@ export class SqliteStateView implements StateView {
     }
   }
 
+  /** Saved rows are lost, so all further reads throw `error`. */
+  fail(error: Error): void {
+    this.#failure = error;
+  }
+
   get isClosed(): boolean {
     return this.#isClosed;
   }
@@ -108,6 +117,31 @@ export class SqliteStateView implements StateView {
     });
     removeLarge(scratchPath(database.path));
     onClose();
+  }
+}
+
+/** Creates all tables and triggers in one transaction, so that an error leaves none. */
+function beginScans(database: SqliteDatabase, tables: readonly StateTable[]): TableScan[] {
+  // After a crash, the scratch file is useless. So its journal is only for rollbacks.
+  database.prepare("PRAGMA scratch.journal_mode = MEMORY").get();
+  database.exec("PRAGMA scratch.synchronous = OFF");
+  database.exec(`PRAGMA scratch.cache_size = -${scratchCacheKib}`);
+  // If REPLACE removes a row, the delete triggers run only with this setting.
+  database.exec("PRAGMA recursive_triggers = ON");
+  const scans: TableScan[] = [];
+  database.exec("BEGIN");
+  try {
+    for (const table of tables) scans.push(new TableScan(database, table));
+    database.exec("COMMIT");
+    return scans;
+  } catch (error) {
+    for (const scan of scans) scan.release();
+    try {
+      database.exec("ROLLBACK");
+    } catch {
+      // SQLite has already rolled back, because the disk failed or is full.
+    }
+    throw error;
   }
 }
 
@@ -159,6 +193,10 @@ class TableScan {
 
   close(): void {
     for (const trigger of this.#triggers) this.#database.exec(`DROP TRIGGER temp.${trigger}`);
+    this.release();
+  }
+
+  release(): void {
     const { first, next, moveOn } = this.#statements;
     for (const each of [first.sizes, first.rows, next.sizes, next.rows, moveOn]) each.release();
   }

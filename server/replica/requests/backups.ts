@@ -117,12 +117,10 @@ export class Backups {
     const { replica } = source;
     const obstacle = await this.#obstacle(replica, level);
     if (obstacle !== null) return obstacle;
+    if (replica.info.disk.room !== "ok") return noSpace;
     const begun = await this.#begin(source);
     if (begun === "busy") return busy;
-    if (begun === "full" || replica.info.disk.room !== "ok") {
-      if (begun !== "full") begun.close();
-      return noSpace;
-    }
+    if (begun === "full") return noSpace;
     this.#running.add(begun);
     return { ok: true, finish: () => this.#finish(begun), cancel: () => this.#close(begun) };
   }

@@ -70,7 +70,7 @@ test("a sync that failed on another thread is told to the next who writes", asyn
   writeFileSync(path, "");
   const fd = openSync(path, "r+");
   closeSync(fd);
-  const writeBack = new WriteBack(fd);
+  const writeBack = new WriteBack(fd, path);
   assert.is(
     failure(() => writeBack.wrote(2 << 20)),
     null,
@@ -79,7 +79,7 @@ test("a sync that failed on another thread is told to the next who writes", asyn
 });
 
 test("a writer that waits for the disk can continue without a further write", async () => {
-  const writeBack = new WriteBack(openSync(join(directory, "behind"), "w"));
+  const writeBack = new WriteBack(openSync(join(directory, "behind"), "w"), "behind");
   writeBack.wrote(2 << 20);
   writeBack.wrote(32 << 20);
   await until(() => !writeBack.isBehind);

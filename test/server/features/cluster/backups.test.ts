@@ -137,9 +137,10 @@ test("no room, or little, is 507, and what was begun is given up", async () => {
     const given = scene();
     given.room = room;
     if (room === "ok") given.making.result = "full";
+    else given.begins = () => assert.unreachable("nothing is begun on a low disk") as never;
     const answer = await given.ask();
     assert.equal([answer.status, await codeOf(answer)], [507, "no_space"]);
-    assert.is(given.making.closed, 1);
+    assert.is(given.making.closed, room === "ok" ? 1 : 0);
   }
   const given = scene();
   given.begins = () => "full";
