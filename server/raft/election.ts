@@ -1,4 +1,10 @@
-/** Elections: campaigning, and voting for candidates (Raft §5.2, §5.4.1; thesis §4.2.3, §9.6). */
+/**
+ * Elections: campaigning, and voting for candidates (Raft §5.2, §5.4.1; thesis §4.2.3, §9.6).
+ *
+ * A slow disk can need many election timeouts to save a vote, and the blocked node can lose its connections meanwhile. A new
+ * term would need new saves. So a candidate that times out still counts the votes of its term, and requests the missing votes
+ * again before each pre-vote. A voter responds in that order, and repeats a saved vote without its disk.
+ */
 
 import { unreachable } from "../base/assert.ts";
 import { term, type NodeId } from "./entry.ts";
@@ -35,11 +41,29 @@ export function keepsWaiting({ options, role }: Raft): boolean {
   return options.yieldsCampaign?.() ?? false;
 }
 
+/** Null unless this node still counts votes of the current term. */
+function realVotesOf({ role }: Raft): Map<NodeId, boolean> | null {
+  if (role.kind === "candidate") return role.votes;
+  return role.kind === "preCandidate" ? role.realVotes : null;
+}
+
+const awaitsVote = (raft: Raft, id: NodeId): boolean => realVotesOf(raft)?.has(id) === false;
+
+/** Whether a disk like this node's could still be saving the deciding vote. Then this node begins no new term. */
+const isVoteBeingSaved = ({ options, voteElapsed }: Raft): boolean =>
+  voteElapsed < 2 * (options.saveTicks?.() ?? 0) - options.heartbeatTicks;
+
+function requestVote(raft: Raft, id: NodeId, transfer = false): void {
+  const { lastIndex: lastLogIndex, lastTerm: lastLogTerm } = raft.log;
+  raft.send(id, { type: "vote", term: raft.term, lastLogIndex, lastLogTerm, transfer });
+}
+
 export function campaign(raft: Raft, kind: Campaign): void {
   const votes = new Map<NodeId, boolean>([[raft.self, true]]);
   const electionTimeout = raft.drawElectionTimeout();
   if (kind === "pre") {
-    raft.role = { kind: "preCandidate", votes, electionElapsed: 0, electionTimeout };
+    const realVotes = realVotesOf(raft);
+    raft.role = { kind: "preCandidate", realVotes, votes, electionElapsed: 0, electionTimeout };
   } else {
     raft.raiseTerm();
     raft.voteFor(raft.self);
@@ -51,12 +75,10 @@ export function campaign(raft: Raft, kind: Campaign): void {
   for (const id of raft.voters) {
     if (id === raft.self) continue;
     if (kind === "pre") {
+      if (awaitsVote(raft, id)) requestVote(raft, id);
       const asked = term(raft.term + 1);
       raft.send(id, { type: "preVote", term: asked, lastLogIndex, lastLogTerm });
-    } else {
-      const transfer = kind === "transfer";
-      raft.send(id, { type: "vote", term: raft.term, lastLogIndex, lastLogTerm, transfer });
-    }
+    } else requestVote(raft, id, kind === "transfer");
   }
 }
 
@@ -70,7 +92,13 @@ export function handleVote(raft: Raft, from: NodeId, message: PreVote | Vote): v
       // In the current term this node may have voted already, so only a later term is granted.
       const granted = isComplete && message.term > raft.term;
       const answer = granted ? message.term : raft.term;
+      // The sender's vote, or the request for it, may have been lost.
+      const asksAgain =
+        awaitsVote(raft, from) &&
+        (granted || raft.role.kind === "preCandidate" || isVoteBeingSaved(raft));
+      if (asksAgain) requestVote(raft, from);
       raft.send(from, { type: "preVoteResponse", term: answer, granted });
+      if (asksAgain || isVoteBeingSaved(raft)) return;
       // Two nodes that ask at the same time would split the vote, and wait another timeout. The greater id withdraws.
       if (granted && raft.role.kind === "preCandidate" && from < raft.self)
         raft.becomeFollower(raft.term, null);
@@ -80,9 +108,11 @@ export function handleVote(raft: Raft, from: NodeId, message: PreVote | Vote): v
       const isFree = raft.vote === from || (raft.vote === null && raft.leaderId === null);
       const granted = isFree && isComplete;
       if (granted) {
+        // Raft §5.2: after granting a vote, a node waits a full election timeout. A repeated request does not restart the
+        // wait, or a candidate that receives nothing would keep its voters from campaigning.
+        if (raft.role.kind !== "follower") raft.becomeFollower(raft.term, null);
+        else if (raft.vote === null) raft.role.electionElapsed = 0;
         raft.voteFor(from);
-        // Raft §5.2: after granting a vote, a node waits a full election timeout.
-        if (raft.role.kind === "follower") raft.role.electionElapsed = 0;
       } else if (message.transfer && !isComplete) campaignSoon(raft);
       raft.send(from, { type: "voteResponse", term: raft.term, granted });
       return;
@@ -104,6 +134,11 @@ export function handleVoteResponse(
   message: PreVoteResponse | VoteResponse,
 ): void {
   const role = raft.role;
+  if (role.kind === "preCandidate" && role.realVotes !== null && message.type === "voteResponse") {
+    if (!role.realVotes.has(from)) role.realVotes.set(from, message.granted);
+    if (tally(raft.voters, role.realVotes) === "won") becomeLeader(raft);
+    return;
+  }
   const isExpected =
     (role.kind === "preCandidate" &&
       message.type === "preVoteResponse" &&
@@ -126,8 +161,8 @@ function concludeElection(raft: Raft): boolean {
       raft.becomeFollower(raft.term, null);
       return true;
     case "won":
-      if (role.kind === "preCandidate") campaign(raft, "real");
-      else becomeLeader(raft);
+      if (role.kind === "candidate") becomeLeader(raft);
+      else if (!isVoteBeingSaved(raft)) campaign(raft, "real");
       return true;
   }
 }

@@ -57,6 +57,7 @@ export function becomeLeader(raft: Raft): void {
     logTimeMs: last?.timeMs ?? raft.options.appliedTimeMs?.() ?? 0,
   };
   raft.role = leader;
+  raft.voteElapsed = Infinity;
   configurationChanged(raft, leader);
   // The first quorum check counts only answers in this term.
   for (const progress of leader.progress.values()) progress.recentlyActive = false;

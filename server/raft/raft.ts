@@ -127,6 +127,8 @@ export interface RaftOptions {
   readonly silenceTicksMax?: number;
   /** How much longer than usual a connected leader, or the followers of this leader, may be silent now. Default: 0. */
   readonly graceTicks?: () => number;
+  /** The time that this node last needed to save its term and vote. Default: 0. */
+  readonly saveTicks?: () => number;
   /** Whether other voters should campaign first. Then a follower waits at most `electionTicks` longer. Default: false. */
   readonly yieldsCampaign?: () => boolean;
   /** Ticks between two heartbeats of a leader. */
@@ -171,6 +173,8 @@ export class Raft {
   role: Role;
   /** Set while the log may lack entries that this node has acknowledged. Then the node does not vote. */
   recovery: Recovery | null;
+  /** Ticks since this node voted in the current term. Infinity if it has not voted, or the term has had a leader. */
+  voteElapsed: number = Infinity;
   /** Never decreases. */
   #term: Term;
   #vote: NodeId | null;
@@ -285,6 +289,7 @@ export class Raft {
       return;
     }
     this.recovery?.tick(this);
+    this.voteElapsed++;
     role.electionElapsed++;
     leading.askSuccessor(this);
     if (role.electionElapsed < role.electionTimeout || keepsWaiting(this)) return;
@@ -473,7 +478,16 @@ export class Raft {
 
   send(to: NodeId, message: Message): void {
     assert(to !== this.self, "a node sends no message to itself");
-    (mayPrecedeWrite(message) ? this.#messages : this.#messagesAfterSync).push({ to, message });
+    // A pre-vote that overtakes a vote would begin a new term, although the vote decides this one (`election.ts`).
+    const followsVote =
+      (message.type === "preVote" || message.type === "preVoteResponse") &&
+      this.#messagesAfterSync.some(
+        ({ message: { type } }) => type === "vote" || type === "voteResponse",
+      );
+    (mayPrecedeWrite(message) && !followsVote ? this.#messages : this.#messagesAfterSync).push({
+      to,
+      message,
+    });
   }
 
   releaseRead(read: ReadState): void {
@@ -498,6 +512,7 @@ export class Raft {
     assert(this.#vote === null || this.#vote === candidate, "a node has one vote in a term");
     if (this.#vote === candidate) return;
     this.#vote = candidate;
+    this.voteElapsed = 0;
     this.#hardStateChanged = true;
   }
 
@@ -569,6 +584,7 @@ export class Raft {
     if (newTerm === this.#term) return;
     this.#term = newTerm;
     this.#vote = null;
+    this.voteElapsed = Infinity;
     this.#hardStateChanged = true;
   }
 }

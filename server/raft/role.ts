@@ -27,6 +27,8 @@ export interface FollowerRole {
 /** Asks the voters whether it would win an election. No term changes (thesis §9.6). */
 export interface PreCandidateRole {
   readonly kind: "preCandidate";
+  /** The votes of the current term, if this node has timed out as its candidate. Late votes can still elect it. */
+  readonly realVotes: Map<NodeId, boolean> | null;
   readonly votes: Map<NodeId, boolean>;
   electionElapsed: number;
   readonly electionTimeout: number;

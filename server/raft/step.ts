@@ -129,6 +129,7 @@ function dispatch(raft: Raft, from: NodeId, message: Message, isMember: boolean)
 function followSender(raft: Raft, from: NodeId): void {
   const role = raft.role;
   assert(role.kind !== "leader", "a term has one leader");
+  raft.voteElapsed = Infinity;
   if (role.kind === "follower") {
     assert(role.leaderId === null || role.leaderId === from, "a term has one leader");
     role.leaderId = from;

@@ -9,7 +9,7 @@ import type { ReplicaOptions } from "./replica-options.ts";
 
 export function createRaft(
   options: ReplicaOptions,
-  patience: Pick<RaftOptions, "graceTicks" | "yieldsCampaign">,
+  patience: Pick<RaftOptions, "graceTicks" | "saveTicks" | "yieldsCampaign">,
 ): Raft {
   const { self, incarnation, limits, log, hardState, machine, random, repairs, warn } = options;
   const configuration = machine.applied.configuration ?? options.formed;

@@ -44,9 +44,15 @@ export interface ReadyHandlerOptions extends Pick<
 
 export class ReadyHandler {
   readonly #options: ReadyHandlerOptions;
+  #saveMs = 0;
 
   constructor(options: ReadyHandlerOptions) {
     this.#options = options;
+  }
+
+  /** The duration of the last save of term and vote. */
+  get saveMs(): number {
+    return this.#saveMs;
   }
 
   /** Does all work of the Raft core that need not wait for a pending sync. */
@@ -92,7 +98,8 @@ export class ReadyHandler {
     const { clock, conditions, hardState } = this.#options;
     const startMs = clock.monotonicMs();
     hardState.save(state);
-    conditions.vitals.blocked(clock.monotonicMs() - startMs);
+    this.#saveMs = clock.monotonicMs() - startMs;
+    conditions.vitals.blocked(this.#saveMs);
   }
 
   /** Step 4. */

@@ -133,6 +133,7 @@ export class Replica {
     this.#tracer = tracer;
     const raft = createRaft(options, {
       graceTicks: () => this.conditions.vitals.graceMs / limits.tickMs,
+      saveTicks: () => this.#ready.saveMs / limits.tickMs,
       yieldsCampaign: () => this.#leaderChoice.yieldsCampaign,
     });
     this.#options = options;
