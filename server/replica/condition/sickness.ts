@@ -106,7 +106,7 @@ const texts: Readonly<Record<Sickness, string>> = {
     "it has stopped responding without closing its connections; check whether its disk hangs, its process is frozen, or its network drops packets",
   disk_stalled: "its disk has stalled, so it counts as down; check the disk, or replace the node",
   starved:
-    "its process runs too rarely; check its processor limit, its memory, and other programs on its machine",
+    "its process runs too rarely, or waits for reads of its disk; check its processor limit, its disk, its memory, and other programs on its machine",
   disk_slow:
     "its disk is much slower than the disks of the other nodes; check the disk, or replace the node",
   network_faulty: "its messages to or from the other nodes are lost or late; check its network",

@@ -17,6 +17,7 @@ export type ReplicaStatusOptions = Pick<
   | "disk"
   | "freshness"
   | "groupSpace"
+  | "hardState"
   | "machine"
   | "maintenance"
   | "quota"
@@ -32,6 +33,11 @@ export class ReplicaStatus {
   constructor(options: ReplicaStatusOptions) {
     this.#options = options;
     this.#lastIndexAtStart = options.raft.log.lastIndex;
+  }
+
+  /** The term on disk. A newer term in memory may wait for a sync, and a crash would take it back. */
+  get savedTerm(): number {
+    return this.#options.hardState.current.term;
   }
 
   get commitIndex(): Index {

@@ -59,7 +59,7 @@ export function statusOf(
     ...common,
     clusterId,
     role: leadership.role,
-    term: term(leadership.term),
+    term: term(info.savedTerm),
     leaderId: leadership.leaderId === sourceId ? null : leadership.leaderId,
     commitIndex: info.commitIndex,
     appliedIndex,

@@ -2,9 +2,11 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { systemClock } from "../../../../node/process/system.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
 import { must } from "../../../../server/base/assert.ts";
 import type { NodeId } from "../../../../server/raft/entry.ts";
+import { statusOf } from "../../../../server/replica/requests/status.ts";
 import { DiskError } from "../../../../storage/disk/disk.ts";
 import { HistoryScene } from "../../../storage/history-scene.ts";
 import { SimulatedNodes } from "../../simulated-nodes.ts";
@@ -254,6 +256,20 @@ test("the history catches up during the sync, because watchers poll until it has
   nodes.time.run(100);
   assert.ok(nodes.replica(id).isSyncing, "the sync is pending");
   assert.is(stepsBehind, 0);
+});
+
+test("the status shows a new term only when it is saved", () => {
+  const { nodes, leader, id, replica, endSync } = syncingCluster(5, "follower");
+  const common = { version: "", limits: defaultLimits, plan: [], identityOf: () => null };
+  const options = { ...common, self: id, clock: systemClock };
+  const shownTerm = () => statusOf({ replica, clusterId: "" }, options, 0).term;
+  const before = shownTerm();
+  nodes.crash(leader);
+  nodes.time.until(() => replica.leadership.term > before, 10_000);
+  assert.is(shownTerm(), before);
+  endSync();
+  nodes.time.run(100);
+  assert.ok(shownTerm() > before);
 });
 
 test.run();
