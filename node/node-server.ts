@@ -52,6 +52,7 @@ import { processorMs, systemClock, systemRandom } from "./process/system.ts";
 import { gitCommit, version } from "./process/version.ts";
 import { removedAdvice } from "../server/replica/shards/kept-advice.ts";
 import { SharedResources } from "../server/replica/sharing/shared-resources.ts";
+import { driveFlushWarning } from "../storage/disk/file-sync.ts";
 import type { NodeContext } from "./running/node-context.ts";
 import { requireNoNeighbor, requireOwnCluster } from "./single/sole-member.ts";
 import { BlockedNodes } from "./watchdog/blocked-nodes.ts";
@@ -316,6 +317,8 @@ export class NodeServer {
       if (deletion) this.#options.failed(deletion);
     });
     if (!syncDirectory(this.#config.directory)) this.log.warn(unsyncedNames);
+    const unflushed = driveFlushWarning();
+    if (unflushed !== null) this.log.warn(unflushed);
     const {
       formerOwner,
       members: [own],

@@ -30,6 +30,7 @@ import { removeOnSignal, withTemporaryFile } from "../process/temporary-file.ts"
 import { BackupParts } from "./backup-parts.ts";
 import { untilSilent } from "../../client/values/time.ts";
 import { HttpTransport } from "../../node/outbound/http-transport.ts";
+import { completeSync } from "../../storage/disk/file-sync.ts";
 
 export interface BackupOptions {
   readonly file: string;
@@ -191,6 +192,7 @@ async function fetchFrom(
     given.abort();
     transport.close();
   }
+  completeSync(path);
 }
 
 /** Verifies every page and row. Returns a summary of the content, with a line for each further group. */

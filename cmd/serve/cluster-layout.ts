@@ -18,6 +18,7 @@ import { must } from "../../server/base/assert.ts";
 import { membersMax } from "../../server/raft/configuration.ts";
 import type { PlannedMember } from "../../server/replica/members/formation.ts";
 import { formatAddress } from "../../server/socket/address.ts";
+import { completeSync } from "../../storage/disk/file-sync.ts";
 import { layoutFlags, type LayoutFlagValues } from "./layout-flags.ts";
 
 export interface LocalNode extends PlannedMember {
@@ -78,6 +79,7 @@ export function clusterLayout(given: LayoutFlagValues, settings: NodeSettings): 
 export function rememberLayout(directory: string, flags: LayoutFlagValues): void {
   const path = join(directory, fileName);
   writeFileSync(`${path}.new`, `${JSON.stringify(flags)}\n`, { flush: true });
+  completeSync(`${path}.new`);
   renameSync(`${path}.new`, path);
 }
 

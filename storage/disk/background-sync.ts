@@ -10,9 +10,12 @@
  * On Deno, `fdatasync` of `node:fs` works on a duplicate of the descriptor and closes it. That drops
  * SQLite's locks on the file (see `held-files.ts`), so there the function of the C library is called
  * directly.
+ *
+ * With Bun on macOS, a sync in the pool does not flush the drive (`file-sync.ts`). There, other files get threads of their own too.
  */
 
-import { fdatasync, fdatasyncSync } from "node:fs";
+import { fdatasync } from "node:fs";
+import { flushesDrive, syncFile } from "./file-sync.ts";
 import { SyncThreads } from "./sync-threads.ts";
 
 /** Calls `done` after the sync. The call may come before the function returns. */
@@ -27,7 +30,7 @@ interface Deno {
   ): { readonly symbols: { fdatasync(descriptor: number): Promise<number> } };
 }
 
-const syncOnThread: BackgroundSync = "Deno" in globalThis ? syncOnDeno : fdatasync;
+const syncInPool: BackgroundSync = "Deno" in globalThis ? syncOnDeno : fdatasync;
 
 /** Runs syncs of two kinds: urgent ones at once, and the others in their order, a few at a time. */
 export class SyncQueue {
@@ -66,13 +69,19 @@ export class SyncQueue {
 /** The number of syncs that may run at once. */
 const threadCount = (): number => Math.max(4, Number(process.env["UV_THREADPOOL_SIZE"]) || 0);
 
-const queue = new SyncQueue(syncOnThread, threadCount);
+/** Blocks the event loop during the sync. */
+const syncAtOnce: BackgroundSync = (descriptor, done) => done(syncError(descriptor));
+
+const queue = new SyncQueue(
+  flushesDrive ? new SyncThreads({ threadsMax: 2, syncAtOnce }).sync : syncInPool,
+  threadCount,
+);
 /** Null until the first sync of a log, or `syncLogsInPool`. */
 let logSync: BackgroundSync | null = null;
 
 /** Call it if only kv uses the thread pool, and `UV_THREADPOOL_SIZE` was set when the process started. */
 export function syncLogsInPool(): void {
-  logSync = queue.urgently;
+  if (!flushesDrive) logSync = queue.urgently;
 }
 
 /** For a sync that no request waits for. */
@@ -109,9 +118,6 @@ function systemSync(deno: Deno): BackgroundSync | null {
   }
 }
 
-/** Blocks the event loop during the sync. */
-const syncAtOnce: BackgroundSync = (descriptor, done) => done(syncError(descriptor));
-
 /**
  * The C library keeps the error code on the thread that made the call. A second sync reports it again,
  * unless the system reports each error only once.
@@ -122,7 +128,7 @@ const reasonFor = (descriptor: number): Error =>
 
 function syncError(descriptor: number): Error | null {
   try {
-    fdatasyncSync(descriptor);
+    syncFile(descriptor);
     return null;
   } catch (error) {
     return error as Error;

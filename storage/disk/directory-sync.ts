@@ -1,6 +1,7 @@
 /** Syncs a directory, so that created, renamed and removed names in it survive a power loss. */
 
-import { closeSync, fsyncSync, openSync } from "node:fs";
+import { closeSync, openSync } from "node:fs";
+import { syncWithMetadata } from "./file-sync.ts";
 
 /**
  * Error codes with which `fsync` says that the file system cannot sync directories. A failed write has
@@ -18,7 +19,7 @@ export function syncDirectory(path: string, platform: string = process.platform)
   if (platform === "win32") return false;
   const directory = openSync(path, "r");
   try {
-    fsyncSync(directory);
+    syncWithMetadata(directory);
     return true;
   } catch (error) {
     if (isUnsupported(error)) return false;

@@ -2,7 +2,6 @@
 
 import {
   closeSync,
-  fdatasyncSync,
   fstatSync,
   ftruncateSync,
   mkdirSync,
@@ -20,6 +19,7 @@ import { dirname, resolve } from "node:path";
 import { syncUrgently } from "./background-sync.ts";
 import { isUnsupported, syncDirectory } from "./directory-sync.ts";
 import { DiskError, type Disk, type DiskFile, type OpenMode } from "./disk.ts";
+import { syncFile } from "./file-sync.ts";
 import { freeInSteps, removeLarge, WriteBack } from "./large-file.ts";
 
 export type FileSystem = Pick<StatsFs, "bavail" | "blocks" | "bsize"> & {
@@ -91,7 +91,7 @@ class NodeDiskFile implements DiskFile {
   }
 
   sync(): void {
-    call(this.path, "fdatasync", () => fdatasyncSync(this.#fd));
+    call(this.path, "fdatasync", () => syncFile(this.#fd));
   }
 
   syncInBackground(done: (error: Error | null) => void): void {

@@ -1,5 +1,5 @@
 /**
- * Threads that do nothing but sync logs. The thread pool of the runtime also looks up host names and runs work of the
+ * Threads that do nothing but sync files. The thread pool of the runtime also looks up host names and runs work of the
  * program around the node, such as password hashes. A sync would wait behind that work, and every write with it.
  *
  * A thread costs 4 to 12 MB, so it is started only when a sync has to wait. While no thread is ready, syncs block the event
@@ -8,6 +8,7 @@
 
 import type * as workerThreads from "node:worker_threads";
 import type { BackgroundSync } from "./background-sync.ts";
+import { driveFlush, flushesDrive } from "./file-sync.ts";
 import { startThread } from "./start-thread.ts";
 
 /**
@@ -29,7 +30,22 @@ function syncOfLibrary() {
     throw { code, message: code + ": fdatasync failed" };
   };
 }
-const sync = "Deno" in globalThis ? syncOfLibrary() : require("node:fs").fdatasyncSync;
+function syncOfMac({ library, symbols, command, unsupported }) {
+  const { dlopen, read } = require("bun:ffi");
+  const { fcntl, __error } = dlopen(library, symbols).symbols;
+  const errno = __error();
+  const names = Object.entries(require("node:os").constants.errno);
+  return (descriptor) => {
+    while (fcntl(descriptor, command) === -1) {
+      const number = read.i32(errno);
+      const code = names.find(([, each]) => each === number)?.[0] ?? "EIO";
+      if (unsupported.includes(code)) return require("node:fs").fsyncSync(descriptor);
+      if (code !== "EINTR") throw { code, message: code + ": F_FULLFSYNC failed" };
+    }
+  };
+}
+const flush = ${JSON.stringify(flushesDrive && driveFlush)};
+const sync = flush ? syncOfMac(flush) : "Deno" in globalThis ? syncOfLibrary() : require("node:fs").fdatasyncSync;
 parentPort.on("message", (descriptor) => {
   try {
     sync(descriptor);

@@ -3,8 +3,9 @@
  * `state-replacement.ts`, but verifies nothing. So the result counts only after `KeyValueStore.verifyAll`.
  */
 
-import { fdatasyncSync, openSync, rmSync } from "node:fs";
+import { openSync, rmSync } from "node:fs";
 import { assert } from "../../server/base/assert.ts";
+import { syncFile } from "../disk/file-sync.ts";
 import { closeKeepingLocks } from "../disk/held-files.ts";
 import { WriteBack } from "../disk/large-file.ts";
 import { SqliteError, type SqliteDatabase, type SqliteDriver } from "../sqlite/port.ts";
@@ -55,7 +56,7 @@ export function* copyBackup(copy: BackupCopy): Generator<number, void> {
       }
     }
     database.exec("COMMIT");
-    fdatasyncSync(file);
+    syncFile(file);
   } catch (error) {
     if (!(error instanceof SqliteError && error.isConstraint)) throw asDamage(backup, error);
     throw new StateDamaged(backup, `a row is rejected: ${error.detail}`);

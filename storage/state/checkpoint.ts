@@ -20,10 +20,11 @@
  * failure is final: the WAL stays (`wal-keeper.ts`), and the next start copies it again.
  */
 
-import { closeSync, fdatasyncSync, fstatSync, openSync } from "node:fs";
+import { closeSync, fstatSync, openSync } from "node:fs";
 import { must, unreachable } from "../../server/base/assert.ts";
 import { syncInBackground, type BackgroundSync } from "../disk/background-sync.ts";
 import { DiskError } from "../disk/disk.ts";
+import { syncFile } from "../disk/file-sync.ts";
 import { closeKeepingLocks } from "../disk/held-files.ts";
 import { startWriting, type StartWriting } from "../disk/write-start.ts";
 import { SqliteError, type SqliteDatabase } from "../sqlite/port.ts";
@@ -46,7 +47,7 @@ export interface FileSyncs {
 
 export const systemSyncs: FileSyncs = {
   begin: syncInBackground,
-  now: fdatasyncSync,
+  now: syncFile,
   start: startWriting,
 };
 

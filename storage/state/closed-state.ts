@@ -3,7 +3,8 @@
  * database of one node, and further nodes get a copy of its bytes, so no row is inserted a second time.
  */
 
-import { closeSync, fdatasyncSync, openSync, readSync, renameSync, writeFileSync } from "node:fs";
+import { closeSync, openSync, readSync, renameSync, writeFileSync } from "node:fs";
+import { syncFile } from "../disk/file-sync.ts";
 import { removeLarge, WriteBack } from "../disk/large-file.ts";
 import type { SqliteDatabase, SqliteDriver } from "../sqlite/port.ts";
 import { hashesOf } from "../tables/row-check.ts";
@@ -53,7 +54,7 @@ export class ClosedState {
         written.wrote(bytes);
         yield "more";
       }
-      fdatasyncSync(to);
+      syncFile(to);
     } finally {
       written?.close();
       for (const file of files) closeSync(file);

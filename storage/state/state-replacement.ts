@@ -10,11 +10,12 @@
  * them back. Its indexes are checked when they are used, as in every state (`twin-indexes.ts`).
  */
 
-import { fdatasyncSync, openSync, rmSync } from "node:fs";
+import { openSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { assert, must } from "../../server/base/assert.ts";
 import type { RowBatch, StateDigest, StateRecovery } from "../../server/state/keys/port.ts";
 import { syncDirectory } from "../disk/directory-sync.ts";
+import { syncFile } from "../disk/file-sync.ts";
 import { closeKeepingLocks } from "../disk/held-files.ts";
 import { removeDatabase, WriteBack } from "../disk/large-file.ts";
 import {
@@ -217,7 +218,7 @@ export class SqliteStateRecovery implements StateRecovery {
     this.#database.exec("COMMIT");
     this.#database.close();
     rmSync(`${incomingPath(this.#options.path)}-journal`, { force: true });
-    fdatasyncSync(this.#file);
+    syncFile(this.#file);
     this.#closeFiles();
     syncDirectory(dirname(this.#options.path));
     this.#state = "finished";

@@ -47,6 +47,12 @@ const bans: readonly Ban[] = [
     where: synchronous,
     except: /^storage\/sqlite\/open\.ts$/,
   },
+  {
+    what: "does not flush the drive with Bun on macOS",
+    pattern: /\bf(?:data)?sync(?:Sync)?\b/g,
+    where: /^(?:cmd|node|repl|server|storage)\//,
+    except: /^storage\/disk\/(?:file|background)-sync\.ts$/,
+  },
   { what: "exports a default", pattern: /\bexport\s+default\b|\bas\s+default\b/g, where: /./ },
   {
     what: "is not in Node.js 20",

@@ -17,6 +17,7 @@ import {
 } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { syncDirectory } from "../../../storage/disk/directory-sync.ts";
+import { completeSync } from "../../../storage/disk/file-sync.ts";
 import { StoreError, StoreRefusal, type ObjectStore } from "./object-store.ts";
 
 const incomingFolder = ".incoming";
@@ -84,6 +85,7 @@ export class DirectoryStore implements ObjectStore {
     try {
       await write(temporary);
       await withFile(temporary, "r+", (file) => file.sync());
+      completeSync(temporary);
       await makeFolder(dirname(path));
       const isNew = await linkIfNew(temporary, path);
       syncDirectory(dirname(path));
