@@ -330,7 +330,11 @@ export class Replica {
       this.conditions.receive(from, message);
     if (isPulse(message)) return;
     // Entries and responses would pile up in memory. To the leader, this replica is down.
-    if (this.#sync.isHanging && "term" in message && this.#raft.role.kind !== "leader") return;
+    if (this.#sync.isHanging && "term" in message && this.#raft.role.kind !== "leader") {
+      // If the vote was as slow, the sync will end. Without heartbeats, each new leader would resign before its first commit.
+      const isUsual = this.#sync.pendingMs < 2 * this.#ready.saveMs;
+      if (!isUsual || message.type !== "heartbeat" || this.#raft.hasUnsavedHardState) return;
+    }
     this.#tracer.received(from, message);
     this.#leaderChoice.heard(message);
     if (this.#inbox.add({ from, message, incarnation })) this.#schedule();

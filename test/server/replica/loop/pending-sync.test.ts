@@ -272,4 +272,28 @@ test("the status shows a new term only when it is saved", () => {
   assert.ok(shownTerm() > before);
 });
 
+test("a leader that is elected with syncs of 20 s stays until it commits", () => {
+  const nodes = new SimulatedNodes({ count: 3 });
+  const old = nodes.awaitLeader();
+  nodes.time.run(100);
+  nodes.crash(old);
+  nodes.syncsInBackground = () => true;
+  for (const id of nodes.ids.filter((each) => each !== old)) {
+    const { disk, files } = nodes.host(id);
+    const { hardState } = must(files, "the node runs");
+    disk.inBackground = (sync) => void nodes.time.at(nodes.time.nowMs + 20_000, sync);
+    const save = hardState.save.bind(hardState);
+    hardState.save = (state) => {
+      nodes.time.nowMs += 40_000;
+      save(state);
+    };
+  }
+  nodes.time.until(() => nodes.leader !== null, 200_000);
+  const replica = nodes.replica(must(nodes.leader, "a node leads"));
+  const { leadership, info } = replica;
+  nodes.time.run(25_000);
+  assert.is(replica.leadership, leadership);
+  assert.is(info.commitIndex, info.lastLogIndex);
+});
+
 test.run();
