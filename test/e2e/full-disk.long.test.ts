@@ -171,4 +171,50 @@ scenario(
   },
 );
 
+scenario(
+  "a node that is left behind is emptied by deletes of keys and of a keyspace",
+  async (scope) => {
+    const why = whyNoSmallDisks(scope);
+    if (why !== null) return skipped(why);
+    const cluster = await Cluster.prepare(scope);
+    const [rich, poor] = [cluster.node(1), cluster.node(3)];
+    const disk = new SmallDisk(scope, poor, 96 << 20);
+    poor.flags = ["--zone", "z3"];
+    cluster.startAll();
+    await cluster.whole();
+    const done = (method: string, path: string, json?: object) =>
+      until(`${method} ${path}`, 2 * formationMs, async () => {
+        const headers = { "content-type": "application/json" };
+        const answer = await rich.ask(
+          method,
+          path,
+          json && { headers, body: JSON.stringify(json) },
+        );
+        return answer.status < 300 && answer;
+      });
+    await done("POST", "/v1/keyspaces", { name: "cache", replicas: 1, zones: ["z3"] });
+    await done("POST", "/v1/keyspaces", { name: "mail" });
+    const body = new Uint8Array(900_000).fill(7);
+    const put = (path: string) => decided(() => rich.ask("PUT", path, { body }));
+    for (let i = 0; i < 40; i++) await put(`/keyspaces/mail/v1/kv/${i}`);
+    let count = 0;
+    while ((await put(`/keyspaces/cache/v1/kv/${count}`)).status < 300) count++;
+    assert.ok(count > 0);
+    let written = 0;
+    await until("the node is left behind", 2 * formationMs, async () => {
+      await put(`/v1/kv/${written++}`);
+      return written >= 20 && (await poor.ask("GET", "/readyz")).text.includes("had no room");
+    });
+    const made = await done("POST", "/v1/tokens", { name: "admin", rights: { admin: true } });
+    cluster.token = made.json()["token"] as string;
+    assert.is((await done("GET", "/keyspaces/cache/v1/kv/0")).body.byteLength, body.byteLength);
+    for (let i = 0; i < count; i++) await done("DELETE", `/keyspaces/cache/v1/kv/${i}`);
+    await done("POST", "/keyspaces/cache/v1/compact");
+    await done("DELETE", "/v1/keyspaces/mail?confirm=mail");
+    await until("the node has room, and has caught up", 2 * formationMs, async () => {
+      return disk.freeBytes > 30 << 20 && (await poor.ask("GET", "/readyz")).status === 200;
+    });
+  },
+);
+
 test.run();

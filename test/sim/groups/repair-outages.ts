@@ -11,6 +11,8 @@ export const zoneOf = (id: NodeId): string => `zone-${id % 3}`;
 export class Outages {
   /** These nodes never return. */
   readonly lost = new Set<NodeId>();
+  /** When the disk of each node gets room again. */
+  readonly fullUntilMs = new Map<NodeId, number>();
   readonly #world: GroupCluster;
   /** No supervisor starts a node before this time. */
   readonly #downUntilMs = new Map<NodeId, number>();
@@ -93,6 +95,7 @@ export class Outages {
 
   #fill(machine: GroupNode, ms: number): void {
     machine.fullDisk();
+    this.fullUntilMs.set(machine.id, this.#world.time.nowMs + ms);
     this.#world.time.after(ms, () => {
       machine.heal();
       this.startIfDue(machine.id);

@@ -200,6 +200,9 @@ class RepairSimulation extends SettlingCluster {
 
   #checkDecision(leader: GroupProcess, before: Catalog, after: Catalog): void {
     const reaches = (id: NodeId) => id === leader.id || leader.network.isConnected(id);
+    // The report of a full disk may be some seconds old.
+    const stores = (id: NodeId) =>
+      reaches(id) && this.time.nowMs > (this.#outages.fullUntilMs.get(id) ?? -Infinity) + 5_000;
     const marked = before.nodes.filter((node) => node.isInMaintenance).map(({ id }) => id);
     for (const [at, { group, wanted, voters: voting }] of before.shards.entries()) {
       const next = must(after.shards[at], "a repair keeps the shards").wanted;
@@ -216,7 +219,7 @@ class RepairSimulation extends SettlingCluster {
       holds(2 * running.length > voting.length, "it has no majority");
       holds(3 * down.length <= this.machines.length, "over a third of the nodes are down");
       holds(next.length === wanted.length, "it gets another number of replicas");
-      holds(!leaving.some(reaches) && coming.every(reaches), "the wrong node is down");
+      holds(!leaving.some(stores) && coming.every(reaches), "the wrong node is down");
       holds(![...leaving, ...coming].some((id) => marked.includes(id)), "one is in maintenance");
     }
   }
