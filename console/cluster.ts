@@ -1,9 +1,9 @@
 /** The first view: whether the cluster works, in words, then the load, and a line for each node. */
 
 import { ownToken } from "./access.ts";
-import { askNode, askText, codeOf } from "./api.ts";
+import { askNode, codeOf } from "./api.ts";
 import { h, icon, liveTable, refresh, replace, setText, spark, type Child } from "./dom.ts";
-import { bytesText, countText, durationText, leftText } from "./format.ts";
+import { bytesText, countText, durationText } from "./format.ts";
 import { quantileMs, rateBetween, type Rate, type Totals } from "./figures/rates.ts";
 import { confirmed, tellIn, note, poll, sentence, type OpenView, type View } from "./view.ts";
 
@@ -36,7 +36,6 @@ interface ClusterNode {
   readonly disk?: { readonly freeBytes: number; readonly state: "ok" | "low" };
   readonly residentBytes?: number;
   readonly version?: string;
-  readonly repairing?: boolean;
   readonly leftBehind?: boolean;
   readonly sickness?: string;
   readonly requests?: Totals["requests"];
@@ -45,8 +44,6 @@ interface ClusterNode {
 
 const pollMs = 2_000;
 const accessPollMs = 3_600_000;
-/** A certificate or token that expires earlier needs a new one now. */
-const soonMs = 7 * 86_400_000;
 /** Totals of a node that are closer together are the same ones, or say too little. */
 const samplesMs = 500;
 /** A node that lacks more entries has fallen behind. Under load, a few thousand are normal. */
@@ -155,12 +152,10 @@ interface Summary {
   readonly notes: readonly string[];
 }
 
-/** Whether requests need a token, and how long the access of this tab lasts. */
+/** Whether requests need a token. */
 export interface Access {
   /** A request needs no token. */
   readonly isOpen: boolean;
-  readonly tokenMs: number;
-  readonly certificateMs: number;
 }
 
 export function summaryOf(
@@ -168,9 +163,7 @@ export function summaryOf(
   access?: Access,
   { problems, warnings }: Findings = noFindings,
 ): Summary {
-  // A standby and an earlier version have no findings about nodes.
-  const ofNodes = problems.length + warnings.length === 0 ? warningsAbout : absenceOf;
-  const own = [...nodes.flatMap(ofNodes), ...warningsOf(nodes, access)];
+  const own = [...nodes.flatMap(absenceOf), ...opennessOf(nodes, access)];
   const notes = [...own, ...warnings];
   const up = nodes.filter((node) => stateOf(node)[0] !== "bad").length;
   if (leaderId === null) return { tone: "bad", text: "No leader: writes are refused", notes };
@@ -191,43 +184,17 @@ export function summaryOf(
 const thereAre = ({ length }: readonly string[], noun: string): string =>
   length === 1 ? `there is a ${noun}` : `there are ${length} ${noun}s`;
 
-function warningsOf(nodes: readonly ClusterNode[], access?: Access): string[] {
-  const { isOpen = false, tokenMs = soonMs, certificateMs = soonMs } = access ?? {};
+/** This is no finding, because the operator has chosen it with `--open`. */
+function opennessOf(nodes: readonly ClusterNode[], access?: Access): string[] {
   const isLocal = nodes.every(({ http }) => /^(localhost|127\.|\[::1\])/.test(http));
-  return [
-    certificateMs < soonMs && `the certificate of this node expires in ${leftText(certificateMs)}`,
-    tokenMs < soonMs && `your token expires in ${leftText(tokenMs)}`,
-    isOpen && !isLocal && "every program on the network can change the data without a token",
-  ].filter((text) => text !== false);
+  if (access?.isOpen !== true || isLocal) return [];
+  return ["every program on the network can change the data without a token"];
 }
 
 const absenceOf = ({ id, reachable }: ClusterNode): string[] =>
   reachable ? [] : [`node ${id} cannot be reached. Start or replace it`];
 
-function warningsAbout(node: ClusterNode): string[] {
-  const { id, disk, behind = 0, repairing } = node;
-  const lack = isEmpty(node) ? "has no data yet" : `is ${countText(behind)} changes behind`;
-  return [
-    ...absenceOf(node),
-    disk?.state === "low" && `the disk of node ${id} is almost full. Free space there`,
-    behind > behindMax && `node ${id} ${lack}`,
-    repairing === true && `node ${id} is repairing damaged data from the other nodes`,
-  ].filter((text) => text !== false);
-}
-
-async function accessNow(): Promise<Access> {
-  const token = await ownToken();
-  const metrics = location.protocol === "https:" ? await askText("/metrics", {}) : "";
-  return {
-    isOpen: token === null,
-    tokenMs: token === null ? soonMs : token.expiresMs - Date.now(),
-    certificateMs: certificateMsIn(metrics),
-  };
-}
-
-/** The time until the node's certificate expires. Without HTTPS, there is no such metric. */
-export const certificateMsIn = (metrics: string): number =>
-  1_000 * Number(/^kv_tls_certificate_expires_seconds (.+)/m.exec(metrics)?.[1] ?? soonMs);
+const accessNow = async (): Promise<Access> => ({ isOpen: (await ownToken()) === null });
 
 // ------------------------------------------------------------------ nodes
 

@@ -210,12 +210,28 @@ groups:
           description: Compare the log syncs, the elections and the event loop lag of the nodes on the dashboard.
 
       - alert: KvCertificate
-        expr: kv_tls_certificate_expires_seconds < 7 * 86400 or kv_tls_reload_failed == 1
+        expr: kv_finding{cause="certificate_expiring"} or kv_tls_certificate_expires_seconds < 0 or kv_tls_reload_failed == 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The certificate of {{ $labels.instance }} expires within a week, or its new files cannot be used
+          summary: The certificate of node {{ or $labels.node $labels.instance }} of {{ $labels.job }} expires soon, or its new files cannot be used
           description: Renew it with kv cert node. The log of the node says what is wrong with the files.
+
+      - alert: KvTokenExpires
+        expr: kv:finding{cause="token_expiring"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A token of {{ $labels.job }} expires soon
+          description: Give its programs a new token of the same name. `kv health` names the token.
+
+      - alert: KvStandbyLost
+        expr: kv:finding{cause=~"standby_stopped|standby_incomplete"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A standby of {{ $labels.job }} has stopped following, or lacks a keyspace
+          description: A promotion would lose data. `kv health` names the standby.
 
       # Data that has not been current since the start of the standby has no age.
       - alert: KvStandbyLags

@@ -87,6 +87,7 @@ const operations: OperationsPort = {
   changeStandby: unsimulated,
   promote: unsimulated,
   nodes: unsimulated,
+  reportStandby: unsimulated,
   changeFollower: unsimulated,
   uploadBackup: unsimulated,
   restoreKeyspace: unsimulated,

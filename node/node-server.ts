@@ -230,6 +230,7 @@ export class NodeServer {
       relay: () => this.http.keyspaces.relay,
       following: () => this.#following,
       programWarnings: () => [...this.blocked.warnings, ...(this.#objects.warnings?.() ?? [])],
+      certificateWarning: () => this.http.certificates?.warning ?? null,
       catalogChanged: () => this.#following.shards?.follow(),
     });
   }

@@ -1,5 +1,8 @@
 /** `kv standby`: shows and changes a standby, and lists the standbys of a cluster. */
 
+import * as v from "valibot";
+import { listElections, resignElection } from "../../server/features/leases/queue-operations.ts";
+import { shaped } from "../../server/protocol/peer-json.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import {
   changeFollower,
@@ -20,6 +23,7 @@ import {
   type Promoted,
   fullNameOf,
   shownNameOf,
+  standbyElections,
   type StandbyInfo,
   type StreamProgress,
 } from "../../server/store/standby.ts";
@@ -39,6 +43,7 @@ const standbyActions = {
   rate: "Limit the bytes per second, such as 10MB; 0: no limit",
   off: "End the following for good; the data stays readable, with tokens for ten minutes",
   promote: "Make the standby a cluster of its own",
+  forget: "At the source: end the warning about a retired standby, by its name in kv health",
   save: "On the standby's machine: write a kept copy of a shard into a backup file",
 } as const;
 
@@ -98,12 +103,37 @@ async function answerTo(
     const summary = await saveKeptCopy(word ?? "", file);
     return { json: { summary }, text: summary };
   }
+  if (action === "forget") {
+    const forgotten = await forget(nodesAt(endpoints), word ?? "");
+    const text = `forgot ${forgotten.join(", ")}; a standby that still follows reports again`;
+    return { json: { forgotten }, text };
+  }
   if (action === "list") return shown(await followersOf(endpoints), followersText);
   if ((action === "suspend" || action === "resume") && word !== undefined)
     return shown(await changedFollowers(endpoints, word, action), followersText);
   if (action !== "promote")
     return shown(answerIn(await changed(nodesAt(endpoints), action, word)), standbyText);
   return shown(await promote(endpoints, flags), promotedText);
+}
+
+const placesJson = v.object({
+  elections: v.array(v.object({ name: v.string(), token: v.number() })),
+});
+
+/** Removes the reports of the standbys that `wanted` selects. Returns their full names. */
+async function forget(nodes: Nodes, wanted: string): Promise<string[]> {
+  const listed = answerIn(await sendOperation(nodes, listElections, { prefix: standbyElections }));
+  const known = (shaped(placesJson, listed)?.elections ?? []).map((place) => {
+    return { place, name: place.name.slice(place.name.lastIndexOf("/") + 1) };
+  });
+  const chosen = known.filter(({ name }) => name === wanted || name.startsWith(`${wanted}.`));
+  if (chosen.length === 0) {
+    const names = known.map(({ name }) => name).join(", ") || "none";
+    const detail = `the cluster knows no standby ${wanted}; known: ${names}`;
+    refuse({ ok: false, code: "not_found", detail, outcome: "not_applied" }, "text");
+  }
+  for (const { place } of chosen) answerIn(await sendOperation(nodes, resignElection, place));
+  return chosen.map(({ name }) => name);
 }
 
 /** It warns without a question, because scripts promote too. */
@@ -136,6 +166,7 @@ const argumentOf: {
   rate: { usage: " BYTES", least: 1 },
   suspend: { usage: " [NAME]", least: 0 },
   resume: { usage: " [NAME]", least: 0 },
+  forget: { usage: " NAME", least: 1 },
   save: { usage: " DIRECTORY FILE", least: 2 },
 };
 
@@ -160,7 +191,11 @@ function nodesAt(endpoints: readonly string[], more: RemoteOptions = {}): Nodes 
 const answerIn = <T>(sent: Result<{ readonly answer: T }>): T =>
   sent.ok ? sent.answer : refuse(sent, "text");
 
-function changed(nodes: Nodes, action: Exclude<Action, "list" | "promote" | "save">, word = "") {
+function changed(
+  nodes: Nodes,
+  action: Exclude<Action, "list" | "promote" | "save" | "forget">,
+  word = "",
+) {
   if (action === "show") return sendOperation(nodes, showStandby, {});
   if (action !== "rate") return sendOperation(nodes, changeStandby, { action });
   const bytes = word === "0" ? null : parseRate({ text: word, from: "the rate" });

@@ -7,6 +7,11 @@
 import { X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import { isPair } from "../../server/socket/certificates/certificate.ts";
+import {
+  certificateWarningOf,
+  instantText,
+  type Validity,
+} from "../../server/features/keyspaces/upkeep-findings.ts";
 import type { Clock, Timer } from "../../server/ports.ts";
 import type { TlsServer } from "../../server/socket/socket.ts";
 import type { TlsFiles } from "../config/node-config.ts";
@@ -18,8 +23,6 @@ import { ReloadedFiles, requireWholePem } from "../process/reloaded-files.ts";
 /** Time between two looks at the files. */
 const lookMs = 10_000;
 const dayMs = 86_400_000;
-/** The log warns once a day when the certificate expires in less than this time. */
-const warnDays = 21;
 
 export interface CertificateFilesOptions {
   readonly files: TlsFiles;
@@ -31,7 +34,8 @@ export class CertificateFiles {
   readonly #options: CertificateFilesOptions;
   readonly #timers: readonly Timer[];
   readonly #files: ReloadedFiles<TlsServer>;
-  #expiresMs: number;
+  #validity: Validity;
+  #hasWarned = false;
 
   /** Throws a `UsageError` if the files cannot be used. */
   constructor(options: CertificateFilesOptions) {
@@ -42,16 +46,17 @@ export class CertificateFiles {
       subject: "the TLS certificate",
       read: () => this.#read(() => {}),
       check(next) {
-        if (checked(next) <= clock.wallMs())
+        if (checked(next).untilMs <= clock.wallMs())
           throw new UsageError("the new certificate has expired");
         requireWholePem(next.certificate, "--tls-cert");
         if (next.clientCa !== undefined) requireWholePem(next.clientCa, "--tls-client-ca");
       },
       warn: (text) => options.log.error(text),
     });
-    this.#expiresMs = checked(current);
+    this.#validity = checked(current);
     this.#timers = [
       clock.every(lookMs, () => this.#look()),
+      clock.every(lookMs, () => this.#hasWarned || this.#warnOfEnd()),
       clock.every(dayMs, () => this.#warnOfEnd()),
     ];
     this.#warnOfEnd();
@@ -64,7 +69,12 @@ export class CertificateFiles {
 
   /** Time until the certificate expires; negative after that. */
   get remainingMs(): number {
-    return this.#expiresMs - this.#options.clock.wallMs();
+    return this.#validity.untilMs - this.#options.clock.wallMs();
+  }
+
+  /** The text of the finding `certificate_expiring`, which the log repeats once a day. Null if the end is not near. */
+  get warning(): string | null {
+    return certificateWarningOf(this.#validity, this.#options.clock.wallMs());
   }
 
   /** Whether the files have changed, and cannot be used. */
@@ -84,8 +94,10 @@ export class CertificateFiles {
   #look(isComplete = false): void {
     const before = this.current;
     if (this.#files.reload(isComplete) === before) return;
-    this.#expiresMs = checked(this.current);
-    this.#options.log.info(`new TLS certificate, valid until ${dateOf(this.#expiresMs)}`);
+    this.#validity = checked(this.current);
+    this.#options.log.info(
+      `new TLS certificate, valid until ${instantText(this.#validity.untilMs)}`,
+    );
     this.#warnOfEnd();
   }
 
@@ -98,18 +110,14 @@ export class CertificateFiles {
   }
 
   #warnOfEnd(): void {
-    const days = this.remainingMs / dayMs;
-    if (days > warnDays) return;
-    const end = dateOf(this.#expiresMs);
-    const what = days <= 0 ? `has expired at ${end}, and clients refuse it` : `expires at ${end}`;
-    this.#options.log.warn(`the TLS certificate ${what}; renew it (kv cert node)`);
+    const { warning } = this;
+    if (warning !== null) this.#options.log.warn(warning);
+    this.#hasWarned = warning !== null;
   }
 }
 
-const dateOf = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+/, "");
-
-/** Returns when the certificate expires. Throws a `UsageError` if TLS cannot use the files. */
-function checked(tls: TlsServer): number {
+/** Returns when the certificate is valid. Throws a `UsageError` if TLS cannot use the files. */
+function checked(tls: TlsServer): Validity {
   const { certificate, key, clientCa } = tls;
   const parse = <T>(what: string, read: () => T): T => {
     try {
@@ -126,5 +134,5 @@ function checked(tls: TlsServer): number {
   parse("--tls-cert cannot be used for TLS; check the certificates of its chain", () =>
     createSecureContext({ cert: certificate, key, ca: clientCa }),
   );
-  return Date.parse(first.validTo);
+  return { fromMs: Date.parse(first.validFrom), untilMs: Date.parse(first.validTo) };
 }

@@ -17,7 +17,7 @@ import { barrierMs } from "../../server/replica/members/barriers.ts";
 import { portsOfStore } from "../../server/app/replica-store.ts";
 import { assert } from "../../server/base/assert.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
-import { staleFailure } from "../../server/store/failure.ts";
+import { notApplied, staleFailure } from "../../server/store/failure.ts";
 import { noObjects, type ObjectPort } from "../../server/store/objects.ts";
 import type { Status } from "../../server/store/store.ts";
 import type { WebPage } from "../../server/api/http/web-page.ts";
@@ -44,6 +44,7 @@ import type { NodeBackups } from "../backup/node-backups.ts";
 import { CertificateFiles } from "../access/certificate-files.ts";
 import { plainOptions, together } from "./plain-port.ts";
 import { QueueMonitor } from "../../server/features/jobs/queue-monitor.ts";
+import { StandbyRegister } from "../../server/features/standby/known-standbys.ts";
 import { nodeMetrics } from "../metrics/node-metrics.ts";
 import {
   encodeReport,
@@ -75,6 +76,8 @@ export interface HttpServiceOptions extends NodeContext {
   readonly usesHttps: () => boolean;
   readonly bugs: RequestBugs;
 }
+
+const notRunning = staleFailure("this node replaces its files; ask another node");
 
 const cutOff = staleFailure(
   "this node has not reached a leader of the keyspace default for 10 minutes, or since its start, so it cannot tell " +
@@ -137,6 +140,7 @@ export class HttpService {
     );
     const objectsIn = (keyspace: string): ObjectPort | null =>
       objects().keyspace === keyspace ? this.calls : null;
+    const standbys = new StandbyRegister(store);
     this.#port = {
       ...portsOfStore(store, clock),
       objects: { call: (asked) => (objectsIn(defaultKeyspace) ?? noObjects).call(asked) },
@@ -151,6 +155,15 @@ export class HttpService {
         follow: (asked) => offer.follow(asked),
         followers: () => offer.followers(),
         changeFollower: (change) => offer.changeFollower(change),
+        reportStandby: async (report) => {
+          const failure = await store.becomeNewest();
+          const { running } = options.keeper;
+          if (failure !== null || running === null) return notApplied(failure ?? notRunning);
+          return standbys.add(report, {
+            replica: running.replica,
+            clusterId: running.formed.clusterId,
+          });
+        },
         standby: () => following.standby(),
         changeStandby: (change) => following.changeStandby(change),
         promote: (...asked) => following.promote(...asked),

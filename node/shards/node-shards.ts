@@ -10,8 +10,11 @@ import type { MonitoredReplica } from "../../server/features/jobs/queue-monitor.
 import { ClusterKeyspaces } from "../../server/features/keyspaces/cluster-keyspaces.ts";
 import { nameOfShard } from "../../server/features/keyspaces/catalog-views.ts";
 import type { Finding } from "../../server/features/keyspaces/findings.ts";
+import { FindingLog, findingLogMs } from "../../server/features/keyspaces/finding-log.ts";
+import { standbyFindings, tokenFindings } from "../../server/features/keyspaces/upkeep-findings.ts";
+import { standbysOf } from "../../server/features/standby/known-standbys.ts";
 import type { FollowedShards } from "../../server/features/standby/followed-shards.ts";
-import type { SharedNetwork } from "../../server/ports.ts";
+import type { SharedNetwork, Timer } from "../../server/ports.ts";
 import { must } from "../../server/base/assert.ts";
 import type { FormedReplica } from "../../server/replica/requests/status.ts";
 import { CatalogAccess } from "../../server/replica/shards/catalog-access.ts";
@@ -60,6 +63,8 @@ export interface NodeShardsOptions extends NodeContext, Pick<ShardKeeperOptions,
   };
   /** The warnings about methods and job handlers. */
   readonly programWarnings: () => readonly string[];
+  /** Null unless the certificate of the HTTP port is near its end. */
+  readonly certificateWarning: () => string | null;
   /** It must not read the catalog at once. */
   readonly catalogChanged: () => void;
 }
@@ -70,6 +75,7 @@ export class NodeShards {
   readonly replicas: Replicas<ShardKeeper>;
   readonly keyspaces: ClusterKeyspaces;
   readonly #options: NodeShardsOptions;
+  #findingTimer: Timer | null = null;
 
   constructor(options: NodeShardsOptions) {
     const { clock, cluster, config, failed: fatal, log, network } = options;
@@ -119,6 +125,8 @@ export class NodeShards {
       ...member,
       whenMember: () => options.ofDefault.store.becomeNewest(),
       ownReport: () => this.report,
+      upkeep: () => this.#upkeepFindings,
+      certificateWarning: options.certificateWarning,
       ownWarnings: () => [
         ...options.following().warnings,
         ...this.#growthWarnings,
@@ -130,11 +138,31 @@ export class NodeShards {
 
   get report(): ReplicasReport {
     const { config, ofDefault, network } = this.#options;
-    return reportOfReplicas(
+    const certificateWarning = this.#options.certificateWarning();
+    const report = reportOfReplicas(
       this.replicas,
       ofDefault.replica,
       (id) => id === config.nodeId || network.identityOf(id) !== null,
     );
+    return certificateWarning === null ? report : { ...report, certificateWarning };
+  }
+
+  /** A node with old data has none, because it may have missed a new token or a report. */
+  get #upkeepFindings(): Finding[] {
+    const { clock, ofDefault } = this.#options;
+    const cluster = this.#options.cluster();
+    if (cluster === null) return [];
+    const { info, leadership } = cluster.replica;
+    if (info.isLeftBehind || (leadership.role !== "leader" && ofDefault.store.notReady !== null))
+      return [];
+    const tokens = Array.from(ofDefault.store.tokenTable.all, ({ stored }) => stored);
+    const ofTokens = tokenFindings(tokens, clock.wallMs());
+    try {
+      return [...ofTokens, ...standbyFindings(standbysOf(cluster))];
+    } catch (error) {
+      ofDefault.failed(error);
+      return ofTokens;
+    }
   }
 
   /** The disk as the replica sees it that needs most of it. */
@@ -151,13 +179,14 @@ export class NodeShards {
 
   /**
    * The leader of group 0 shows all findings, so that each has one series. A node without a leader may itself be
-   * disconnected, so it shows only why `default` does not serve.
+   * disconnected, so it shows only why `default` does not serve. A standby shows its own findings.
    */
   async findingsForMetrics(): Promise<readonly Finding[]> {
     const { role, leaderId } = this.#options.cluster()?.replica.leadership ?? {};
-    if (role !== "leader" && leaderId !== null) return [];
+    const showsAll = role === "leader" || role === undefined;
+    if (!showsAll && leaderId !== null) return [];
     const { findings } = await this.keyspaces.checks.check();
-    return findings.filter(({ place }) => role === "leader" || place?.shard?.group === 0);
+    return findings.filter(({ place }) => showsAll || place?.shard?.group === 0);
   }
 
   get #growthWarnings(): string[] {
@@ -229,7 +258,15 @@ export class NodeShards {
   start(): void {
     this.#directory.replicas.removeUnfinished();
     this.replicas.start();
-    if (!this.replicas.isStopped) this.controlCopy.start();
+    if (this.replicas.isStopped) return;
+    this.controlCopy.start();
+    const { clock, log } = this.#options;
+    const findingLog = new FindingLog(clock, (text) => log.warn(text));
+    const logFindings = async () => findingLog.note(await this.findingsForMetrics());
+    this.#findingTimer ??= clock.every(findingLogMs, () => {
+      // The replica may stop, or replace its files, while the check waits for the reports.
+      logFindings().catch((error: unknown) => log.debug(`no health check: ${String(error)}`));
+    });
   }
 
   #run(wiring: ReplicaWiring): ShardKeeper | null {
@@ -274,6 +311,7 @@ export class NodeShards {
   freeze(): ShardKeeper[] {
     this.replicas.stop();
     this.controlCopy.stop();
+    this.#findingTimer?.cancel();
     this.keyspaces.selfRepair.stop();
     return [...this.replicas.running.values()];
   }

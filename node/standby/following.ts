@@ -16,6 +16,7 @@ import { replicasOnNodeMax } from "../../server/features/keyspaces/placement.ts"
 import { FollowedShards, keyspacesWithout } from "../../server/features/standby/followed-shards.ts";
 import { keptCopyWarning } from "../../server/features/standby/kept-copies.ts";
 import { lagWarning, progressOf, shardWarning } from "../../server/features/standby/progress.ts";
+import { Reporter, type OwnState } from "../../server/features/standby/reporter.ts";
 import { SendRate } from "../../server/features/standby/send-rate.ts";
 import { SourceClock } from "../../server/features/standby/source-clock.ts";
 import { Standby } from "../../server/features/standby/standby.ts";
@@ -91,6 +92,7 @@ export class Following implements StandbyPort {
   readonly #token: () => string | null;
   #standby: Standby | null = null;
   #shards: FollowedShards | null = null;
+  #reporter: Reporter | null = null;
   #isActive = false;
   readonly #pace: SendRate;
   readonly #sourceClock: SourceClock;
@@ -187,6 +189,20 @@ export class Following implements StandbyPort {
     ];
   }
 
+  get #reportedState(): OwnState {
+    if (this.#standby === null || this.#shards === null) return { isPaused: true, lacks: [] };
+    const progress = progressOf(this.#standby.status, this.#options.keeper.offered?.replica);
+    const streams = [{ ...progress, keyspace: defaultKeyspace, shard: 0 }, ...this.#shards.infos];
+    const lacks = new Set([
+      ...streams.flatMap((each) => (shardWarning(each) === null ? [] : each.keyspace)),
+      ...this.#shards.missing.filter((name) => this.#settings?.keyspaces?.includes(name) ?? true),
+    ]);
+    return {
+      isPaused: this.#standby.isPaused,
+      lacks: [...lacks],
+    };
+  }
+
   /** Whether a node with this directory is a standby, or should become one. */
   isWanted({ standby, clusterId, promotedFrom }: Identity): boolean {
     const { config, log } = this.#options;
@@ -213,6 +229,12 @@ export class Following implements StandbyPort {
       if (formed === null) return;
       this.#options.formed(formed);
       this.#followShards(directory, formed.clusterId);
+      this.#reporter = new Reporter({
+        clock: this.#options.clock,
+        state: () => this.#reportedState,
+        addresses: () => (this.#standby ? [this.#standby.status.source, ...this.#addresses] : []),
+        send: (address, state) => this.#source.report(address, state),
+      });
     } catch (error) {
       this.#options.failed(error);
     }
@@ -361,6 +383,7 @@ export class Following implements StandbyPort {
   }
 
   close(): void {
+    this.#reporter?.close();
     this.#standby?.close();
     this.#shards?.close();
     this.#standby = null;
@@ -434,6 +457,7 @@ export class Following implements StandbyPort {
       default:
         unreachable(change);
     }
+    if (this.#settings?.rest) void this.#reporter?.report();
     return this.standby();
   }
 

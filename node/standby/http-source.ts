@@ -11,10 +11,11 @@ import type {
   SourceStream,
   WantedCopy,
 } from "../../server/features/standby/source.ts";
+import type { OwnState } from "../../server/features/standby/reporter.ts";
 import type { SourceClock } from "../../server/features/standby/source-clock.ts";
 import type { Shard } from "../../server/state/catalog/catalog.ts";
 import type { MemberInfo } from "../../server/store/cluster.ts";
-import { standbyDirectoryHeader, type SourceInfo } from "../../server/store/standby.ts";
+import { fullNameOf, standbyDirectoryHeader, type SourceInfo } from "../../server/store/standby.ts";
 import { HttpTransport } from "../outbound/http-transport.ts";
 
 export interface HttpSourceOptions {
@@ -133,7 +134,7 @@ export class HttpSource implements Source {
     waitMs = answerMs,
   ): Promise<FormedSource | SourceProblem> {
     const toldTime = this.#options.sourceClock?.asking();
-    const given = await this.#get(address, `/v1/log${query}`, AbortSignal.timeout(waitMs));
+    const given = await this.#ask(address, `/v1/log${query}`, AbortSignal.timeout(waitMs));
     if (!given.ok) {
       const isAlive = given.code !== null && !isOther(given.code);
       return { detail: given.detail, isSelf: false, isAlive, code: given.code };
@@ -173,6 +174,21 @@ export class HttpSource implements Source {
     }
   }
 
+  /** Resolves to whether the node has accepted the report. Never rejects. */
+  async report(address: string, { isPaused, lacks }: OwnState): Promise<boolean> {
+    const { name, directory } = this.#options;
+    const query = new URLSearchParams({
+      name: fullNameOf({ name, directory: directory() ?? undefined }),
+      ...(isPaused && { paused: "true" }),
+      ...(lacks.length > 0 && { lacks: lacks.join() }),
+    });
+    const signal = AbortSignal.timeout(answerMs);
+    const given = await this.#ask(address, `/v1/log/report?${query}`, signal, "POST");
+    // The connection is used again only after the body was read.
+    if (given.ok) await given.response.arrayBuffer().catch(() => null);
+    return given.ok;
+  }
+
   /** Closes the idle connections. */
   close(): void {
     this.#transport.close();
@@ -195,7 +211,7 @@ export class HttpSource implements Source {
     const all = { ...query, name, ...(rate === null ? {} : { rate: String(rate) }) };
     const ended = new AbortController();
     const late = setTimeout(() => ended.abort(), answerMs);
-    const given = await this.#get(address, `${path}?${new URLSearchParams(all)}`, ended.signal);
+    const given = await this.#ask(address, `${path}?${new URLSearchParams(all)}`, ended.signal);
     clearTimeout(late);
     if (given.ok) return { ok: true, stream: new FrameStream(given.response, ended) };
     return this.#unopened(given);
@@ -208,7 +224,12 @@ export class HttpSource implements Source {
     return { ok: false, reason: isLasting ? "refused" : "failed", detail };
   }
 
-  async #get(address: string, target: string, signal: AbortSignal): Promise<Answer> {
+  async #ask(
+    address: string,
+    target: string,
+    signal: AbortSignal,
+    method = "GET",
+  ): Promise<Answer> {
     const { clusterId, directory, token } = this.#options;
     const shard = this.#shard;
     const prefix = shard === null ? "" : `/keyspaces/${shard.name}/shards/${shard.number}`;
@@ -223,6 +244,7 @@ export class HttpSource implements Source {
         ...(shard === null ? {} : { [keyspaceIdHeader]: String(shard.keyspace) }),
       };
       const response = await this.#transport.fetch(address + prefix + target, {
+        method,
         headers,
         signal,
         connectMs,

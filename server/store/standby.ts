@@ -33,6 +33,24 @@ export interface SourcePort {
   followers(): Promise<FollowersAnswer>;
   /** Suspends or resumes a standby at this node, also beyond a restart. Returns all standbys of this node. */
   changeFollower(change: FollowerChange): Promise<FollowersAnswer>;
+  /** Stores the report in the cluster, so that its health warns if the standby stops. */
+  reportStandby(report: StandbyReport): Promise<Result<object>>;
+}
+
+/** The beginning of the names of the elections with the reports of standbys. The cluster's id, `/` and the standby's name follow. */
+export const standbyElections = "kv-standby/";
+/** Time between two reports of a standby. */
+export const standbyReportMs = 20_000;
+/** Maximum number of keyspaces in a report. */
+export const reportedLacksMax = 16;
+
+export interface StandbyReport {
+  /** See `fullNameOf`. */
+  readonly name: string;
+  /** An operator has suspended or ended the following, so no further report is due. */
+  readonly isPaused: boolean;
+  /** The keyspaces that the standby should follow, and of which it has no current copy. */
+  readonly lacks: readonly string[];
 }
 
 export interface FollowerChange {

@@ -2,10 +2,9 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { type Access, certificateMsIn, stateOf, summaryOf } from "../../console/cluster.ts";
+import { type Access, stateOf, summaryOf } from "../../console/cluster.ts";
 
-const dayMs = 86_400_000;
-const closed: Access = { isOpen: false, tokenMs: 90 * dayMs, certificateMs: 90 * dayMs };
+const closed: Access = { isOpen: false };
 
 const nodesAt = (...hosts: readonly string[]) => ({
   leaderId: 1,
@@ -20,15 +19,6 @@ test("a cluster without a problem", () => {
   const text = "All 3 nodes are up, node 1 leads";
   assert.equal(summaryOf(network, closed), { tone: "good", text, notes: [] });
   assert.is(summaryOf(nodesAt("10.0.0.1"), closed).text, "The only node is up");
-});
-
-test("the first line warns of a certificate or a token that expires within a week", () => {
-  const both = { ...closed, tokenMs: 2 * dayMs, certificateMs: 3 * dayMs };
-  assert.equal(summaryOf(network, both), {
-    tone: "warn",
-    text: "All 3 nodes are up, but the certificate of this node expires in 3 days",
-    notes: ["your token expires in 2 days"],
-  });
 });
 
 test("the first line warns of open access on a network address, and not on one machine", () => {
@@ -52,17 +42,10 @@ test("a missing node and a missing leader come first, and the warnings follow", 
   });
 });
 
-test("the time of the certificate is read from the metrics", () => {
-  const metrics = "kv_uptime_seconds 5\nkv_tls_certificate_expires_seconds 86400\n";
-  assert.is(certificateMsIn(metrics), dayMs);
-  assert.ok(certificateMsIn("kv_uptime_seconds 5\n") > 90 * dayMs);
-});
-
-test("a new node of a promoted standby has no data, and is not trillions of changes behind", () => {
+test("the figures of a node cause no warning that kv health lacks", () => {
   const figures = { appliedIndex: 0, behind: 2_031_898_460_249 };
   const nodes = network.nodes.map((node) => (node.id === 3 ? { ...node, ...figures } : node));
-  const { text } = summaryOf({ ...network, nodes }, closed);
-  assert.is(text, "All 3 nodes are up, but node 3 has no data yet");
+  assert.equal(summaryOf({ ...network, nodes }, closed), summaryOf(network, closed));
 });
 
 test("the first line is not green while kv health has a finding", () => {

@@ -78,6 +78,7 @@ export function gateOf(
         source: (isNewest) => offer.source(isNewest),
         follow: (asked) => offer.follow(asked),
         followers: () => offer.followers(),
+        reportStandby: async () => ({ ok: true }),
         changeFollower: (change) => offer.changeFollower(change),
         standby: async () => notStandby,
         changeStandby: async () => notStandby,

@@ -8,11 +8,12 @@ import {
   machineNumbers,
 } from "../../../server/state/commands/command-header.ts";
 import { archiveElections } from "../../../server/store/archive.ts";
+import { standbyElections } from "../../../server/store/standby.ts";
 
 const housekeepingBytesMax = 8 << 10;
 
 /**
- * Whether an idle cluster has such entries too: time stamps, the expiry of keys, renewed leases, and the reports of archivers.
+ * Whether an idle cluster has such entries too: time stamps, the expiry of keys, renewed leases, and the reports of archivers and standbys.
  * They are archived, but are no reason for a segment.
  */
 export function isHousekeeping({ kind, data }: LogEntry): boolean {
@@ -26,6 +27,8 @@ export function isHousekeeping({ kind, data }: LogEntry): boolean {
     (each) =>
       each.op === "leaseRenew" ||
       ((each.op === "join" || each.op === "leave" || each.op === "setValue") &&
-        each.key.startsWith(`election/${archiveElections}`)),
+        [archiveElections, standbyElections].some((name) =>
+          each.key.startsWith(`election/${name}`),
+        )),
   );
 }

@@ -171,6 +171,8 @@ export const operationsNeeds: NeedsOf<OperationsPort> = {
   source: reads(one("nothing")),
   // The log shows every key, with its history.
   follow: streams(() => everyKey),
+  // A standby has no other right. The report changes no key.
+  reportStandby: writes(() => everyKey),
   followers: reads(one("monitor")),
   changeFollower: writes(one("admin")),
   standby: reads(one("monitor")),

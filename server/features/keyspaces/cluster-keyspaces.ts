@@ -61,7 +61,7 @@ import {
 import type { ClusterSurvey } from "./default-survey.ts";
 import { findingLines } from "./finding-lines.ts";
 import { findingsIn } from "./findings.ts";
-import { ClusterHealth, wakingText } from "./health.ts";
+import { ClusterHealth, wakingText, type ClusterHealthOptions } from "./health.ts";
 import { nodesAre } from "./phrases.ts";
 import { withReplicasBalanced, type Topology } from "./placement.ts";
 import { SelfRepair } from "./self-repair.ts";
@@ -71,6 +71,7 @@ import type { ReplicasOptions, KeptReplica } from "../../replica/shards/replicas
 
 export interface ClusterKeyspacesOptions
   extends
+    Pick<ClusterHealthOptions, "upkeep" | "certificateWarning">,
     Pick<TopologySources, "self" | "zone" | "network">,
     Pick<ReplicasOptions<KeptReplica>, "catalog" | "clock" | "cluster" | "fatal" | "warn"> {
   /** Called if `cluster` has no node. Resolves to null when it has one, or to the reason why it has none. */
@@ -120,6 +121,8 @@ export class ClusterKeyspaces implements KeyspacePort {
       isWaking: () => options.cluster()?.replica.conditions.isWaking === true,
       sickNodes: () => options.cluster()?.replica.conditions.reported ?? [],
       archives: options.archives,
+      upkeep: options.upkeep,
+      certificateWarning: options.certificateWarning,
       repairFindings: (survey) => this.selfRepair.findingsIn(survey),
     });
   }

@@ -57,8 +57,7 @@ export function defaultSurvey(survey: ShardSurvey, sources: DefaultSources): Sha
   const keyspace: Keyspace = {
     id: shard.keyspace,
     name: defaultKeyspace,
-    // Two voters survive no failure, so a learner beside them should be promoted.
-    replicas: shard.wanted.length === 2 && topology.nodes.length > 2 ? 3 : shard.wanted.length,
+    replicas: advisedVoters(shard, survey),
     maxBytes: null,
     zones: null,
     createdMs: 0,
@@ -75,6 +74,14 @@ export function defaultSurvey(survey: ShardSurvey, sources: DefaultSources): Sha
     topology,
     reports,
   };
+}
+
+/** One or two voters survive no failure, so learners should be promoted if that gives three voters. */
+function advisedVoters({ wanted }: Shard, { topology }: ShardSurvey): number {
+  const learners = topology.nodes.filter(({ id }) => !wanted.includes(id));
+  if (wanted.length === 2 && learners.length > 0) return 3;
+  const promotable = learners.filter(({ isUp, isDrained }) => isUp && !isDrained);
+  return wanted.length === 1 && promotable.length >= 2 ? 3 : wanted.length;
 }
 
 /** Null if the node counts as down. */

@@ -20,7 +20,10 @@ export const downLines = (findings: readonly Finding[]): NonNullable<KeyspaceHea
 function linesOf(findings: readonly Finding[]): string[] {
   return [...groupedBy(findings, ({ text }) => text)].flatMap(([text, same]) => {
     const places = same.flatMap(({ place }) => place ?? []);
-    if (places.length === 0) return same.map(({ nodes }) => `${nodesPhrase(nodes)}: ${text}`);
+    if (places.length === 0)
+      return same.map(({ nodes }) =>
+        nodes.length === 0 ? text : `${nodesPhrase(nodes)}: ${text}`,
+      );
     const groups = groupedBy(places, ({ keyspace, shard }) =>
       keyspace.shardDepth && shard ? keyspace : null,
     );

@@ -65,8 +65,16 @@ type FindingCause =
   | "dates_held"
   | "directory";
 
+/** The causes of `upkeep-findings.ts`. They are labels too. */
+export type UpkeepCause =
+  | "certificate_expiring"
+  | "token_expiring"
+  | "archive_behind"
+  | "standby_stopped"
+  | "standby_incomplete";
+
 interface Fault {
-  readonly cause: FindingCause | Sickness;
+  readonly cause: FindingCause | UpkeepCause | Sickness;
   readonly isProblem: boolean;
   /** The nodes at fault. If no node is at fault: the nodes with the replicas that the finding concerns. */
   readonly nodes: readonly NodeId[];
@@ -77,7 +85,7 @@ interface Fault {
 }
 
 export interface Finding extends Fault {
-  /** Null if the finding is about a node alone. `shard` is null if it is about the whole keyspace. */
+  /** Null if the finding is about no keyspace. `shard` is null if it is about the whole keyspace. */
   readonly place: { readonly keyspace: Keyspace; readonly shard: Shard | null } | null;
 }
 
@@ -363,6 +371,11 @@ function lagsOf({ survey, shard, self }: CheckedShard): Fault[] {
 function lossesOf({ survey, shard, keyspace: { replicas } }: CheckedShard): Fault[] {
   const { group, wanted } = shard;
   const members = wanted.filter((id) => nodeIn(survey.topology, id) !== undefined);
+  if (group === 0 && members.length === 1 && survey.topology.nodes.length > 1) {
+    const first = replicas === 1 ? "start or add nodes until two learners are up, and " : "";
+    const text = `only 1 voter (${nodesPhrase(members)}), so the cluster stops with it; ${first}give two learners the vote with kv member promote`;
+    return [warning("too_few_replicas", members, text)];
+  }
   if (members.length < replicas) {
     const where = members.length === 0 ? "" : ` (${nodesPhrase(members)})`;
     const text =

@@ -25,6 +25,7 @@ import { laggingNodes, MemberReadiness } from "./member-readiness.ts";
 import type { RepairFindings } from "./repair-findings.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
 import { fragileShards } from "./stop-safety.ts";
+import { upkeepWarning } from "./upkeep-findings.ts";
 
 export interface ClusterHealthOptions {
   readonly self: NodeId;
@@ -43,6 +44,10 @@ export interface ClusterHealthOptions {
   readonly archives?:
     | (() => readonly { readonly isWarning: boolean; readonly text: string }[])
     | undefined;
+  /** The findings about tokens and standbys. Default: there are none. */
+  readonly upkeep?: (() => readonly Finding[]) | undefined;
+  /** The warning about the certificate of this node, which counts if there is no survey. Default: null. */
+  readonly certificateWarning?: (() => string | null) | undefined;
   readonly repairFindings: (survey: ClusterSurvey) => RepairFindings;
 }
 
@@ -96,6 +101,9 @@ export class ClusterHealth {
       ...(survey === null ? [] : clockFindings(survey.shards)),
       ...judged.flatMap((each) => findingsIn(each, self)),
       ...waits,
+      ...this.#certificateFindings(survey),
+      ...(this.#options.upkeep?.() ?? []),
+      ...ofArchives(true).map((text) => upkeepWarning("archive_behind", text)),
     ];
     const reported =
       survey === null
@@ -109,18 +117,24 @@ export class ClusterHealth {
       health: {
         ok: true,
         problems,
-        warnings: [
-          ...warnings,
-          ...(isBlind ? [wakingText(self)] : []),
-          ...ownWarnings(),
-          ...ofArchives(true),
-        ],
+        warnings: [...warnings, ...(isBlind ? [wakingText(self)] : []), ...ownWarnings()],
         ...(notes.length > 0 && { notes }),
         down: downLines(findings),
       },
       fragileShardCount: fragile.length,
       lagging: reported.flatMap(laggingNodes),
     };
+  }
+
+  #certificateFindings(survey: ClusterSurvey | null): Finding[] {
+    const { self, certificateWarning } = this.#options;
+    const ids = survey?.shards.topology.nodes.map(({ id }) => id) ?? [self];
+    return ids.flatMap((id) => {
+      const text = survey
+        ? survey.shards.reports.get(id)?.certificateWarning
+        : certificateWarning?.();
+      return text ? upkeepWarning("certificate_expiring", text, [id]) : [];
+    });
   }
 
   /** Whether this node has just been paused, and misses a node. Then it calls no node down. */

@@ -1,13 +1,10 @@
 /** The part of a node in an archive: the state that an archiver asks for, and the lags that archivers have reported. */
 
-import { decodeJson } from "../../base/json.ts";
 import type { Clock } from "../../ports.ts";
 import { shaped } from "../../protocol/peer-json.ts";
 import type { Replica } from "../../replica/loop/replica.ts";
 import { keyspaceNames } from "../../state/catalog/catalog.ts";
 import type { CatalogTable } from "../../state/catalog/catalog-table.ts";
-import { prefixRange } from "../../state/commands/key-range.ts";
-import { queuePrefix } from "../../state/keys/hidden-rows.ts";
 import {
   archiveElections,
   archiveReportJson,
@@ -16,6 +13,7 @@ import {
   type ArchiveReport,
   type SourceState,
 } from "../../store/archive.ts";
+import { storedReports } from "./stored-reports.ts";
 
 type ReadReplica = Pick<Replica, "machine" | "logTime">;
 
@@ -61,7 +59,6 @@ export interface ArchiveLag {
 }
 
 const archivesMax = 16;
-const reportBytesMax = 8 << 10;
 /** An archiver whose report is older counts as stopped. */
 const silentMs = 2.5 * archiveReportMs;
 const warningMs = 60_000;
@@ -70,8 +67,6 @@ const lastingMs = 15_000;
 /** The least lag of an archive that has no state of the cluster, so that every alert on the lag fires. */
 const emptyLagMs = 365 * 86_400_000;
 
-const reportRows = prefixRange(queuePrefix(`election/${archiveElections}`).slice(0, -1));
-
 /** A cluster without an archive gets the archives of the cluster from which it was restored, recovered or promoted. */
 export function archiveLagsOf(
   { machine, logTime }: ReadReplica,
@@ -79,18 +74,13 @@ export function archiveLagsOf(
 ): ArchiveLag[] {
   const own = new Map<string, ArchiveLag>();
   const inherited = new Map<string, ArchiveLag>();
-  machine.readRows((rows) => {
-    let count = 0;
-    for (const { value } of rows.scan(reportRows, { reverse: false, keysOnly: false })) {
-      if (++count > 4 * archivesMax || own.size === archivesMax) break;
-      const report =
-        value.length > reportBytesMax ? null : shaped(archiveReportJson, decodeJson(value));
-      if (report === null || clusterId === null) continue;
-      if (report.clusterId === clusterId)
-        own.set(report.location, lagOf(report, logTime.ms - report.logMs));
-      else inherited.set(report.location, inheritedLagOf(report));
-    }
-  });
+  for (const { json } of storedReports(machine, archiveElections)) {
+    const report = shaped(archiveReportJson, json);
+    if (report === null || clusterId === null) continue;
+    if (report.clusterId === clusterId)
+      own.set(report.location, lagOf(report, logTime.ms - report.logMs));
+    else inherited.set(report.location, inheritedLagOf(report));
+  }
   return [...(own.size > 0 ? own : inherited).values()].slice(0, archivesMax);
 }
 

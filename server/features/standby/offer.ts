@@ -60,7 +60,7 @@ const noLeader: Failure = {
   detail: "there is no leader, so this node cannot tell what the newest entry is; try again",
 };
 
-export class Offer extends Followers implements SourcePort {
+export class Offer extends Followers implements Omit<SourcePort, "reportStandby"> {
   readonly #options: OfferOptions;
 
   constructor(options: OfferOptions) {

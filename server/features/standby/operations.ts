@@ -11,6 +11,7 @@ import { operation, type Declaration } from "../../api/operations/command.ts";
 import { objectValues } from "../../api/operations/input.ts";
 import type { CheckedCall } from "../../api/operations/operation.ts";
 import { index, term } from "../../raft/entry.ts";
+import { keyspaceNameForm } from "../../state/catalog/catalog.ts";
 import { invalidValue, type Failure } from "../../store/failure.ts";
 import {
   documented,
@@ -28,6 +29,7 @@ import {
   promotedJson,
   rateBytesMax,
   rateBytesMin,
+  reportedLacksMax,
   sourceJson,
   standbyDirectoryHeader,
   standbyJson,
@@ -208,6 +210,31 @@ export const changeFollower = operation({
     operations.changeFollower({ name: standby, kind: action }),
 });
 
+const reportStandby = operation({
+  ...plainChange,
+  id: "reportStandby",
+  summary: "For standbys: reports to the cluster, which warns if the reports stop",
+  route: "POST /v1/log/report",
+  otherHeaders: [standbyDirectoryHeader],
+  query: {
+    name: documented(followerName, "The name of the standby, for `/v1/health`."),
+    paused: optionalField(v.literal("true"), "No further report is due."),
+    lacks: optionalField(v.string(), "The keyspaces without a current copy, separated by commas."),
+  },
+  answer: plainKind("The report is accepted.", v.object({})),
+  errors: { 409: "The cluster knows too many standbys." },
+  async run({ operations }, { name, paused, lacks: text }) {
+    const lacks = text?.split(",") ?? [];
+    if (lacks.length > reportedLacksMax || !lacks.every((each) => keyspaceNameForm.test(each)))
+      return invalidValue(
+        "lacks",
+        text,
+        `at most ${reportedLacksMax} names of keyspaces, separated by commas`,
+      );
+    return operations.reportStandby({ name, isPaused: paused !== undefined, lacks });
+  },
+});
+
 // ------------------------------------------------------------------ a standby
 
 const onStandby = {
@@ -283,6 +310,7 @@ export const standbyDeclarations: readonly Declaration[] = [
   copyState,
   listFollowers,
   changeFollower,
+  reportStandby,
   showStandby,
   changeStandby,
   limitStandby,

@@ -59,6 +59,8 @@ const outdatedMs = 60_000;
 /** The node drops a copy that pauses for long. So a copy waits at most this long for the shared rate, and the others longer. */
 const copyPauseMsMax = 2_000;
 
+const suspendedAtSource = "an operator of the source has suspended this standby; resume it there";
+
 export class Standby implements Network {
   readonly #options: StandbyOptions;
   readonly #features: readonly string[];
@@ -134,6 +136,11 @@ export class Standby implements Network {
   /** Whether a copy is being asked for, or received. */
   get isCopying(): boolean {
     return this.#connection?.kind === "copy";
+  }
+
+  /** Whether an operator has interrupted or ended the following, here or at the source. */
+  get isPaused(): boolean {
+    return this.#rest !== null || this.#problem === suspendedAtSource;
   }
 
   get status(): StandbyStatus {
@@ -384,7 +391,7 @@ export class Standby implements Network {
       return;
     }
     this.#sourceIndex = suspendedAt;
-    this.#problem = "an operator of the source has suspended this standby; resume it there";
+    this.#problem = suspendedAtSource;
   }
 
   #takeEntries(append: Append): void {

@@ -62,6 +62,8 @@ const replicasShape = v.object({
   spareBytes: v.optional(count),
   /** The node obeys an eviction of its leaders. Versions up to 1.0.0 do not, and leave it out. */
   obeysEviction: v.optional(v.boolean()),
+  /** Set if the certificate of the HTTP port is near its end. Versions up to 1.1.0 lack the field. */
+  certificateWarning: v.optional(v.string()),
   problems: v.array(v.string()),
   /** The node is left behind, and serves no keyspace, because it could not copy the tokens and the catalog. */
   lacksControlRows: v.optional(v.boolean()),

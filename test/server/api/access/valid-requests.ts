@@ -140,6 +140,7 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   revokeToken: { right: admin },
   log: { right: readsAll, query: "?after=0&term=0" },
   logCopy: { right: readsAll },
+  reportStandby: { right: readsAll, query: "?name=s&paused=true" },
   followers: { right: monitor },
   changeFollower: { right: admin },
   standby: { right: monitor },

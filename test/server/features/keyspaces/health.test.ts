@@ -315,17 +315,20 @@ test("a member waits for /readyz only after its start", async () => {
 /** Group 0 with the voters 1, 2 and 3 and the learner 4. Its nodes report as an earlier version does. */
 function surveyOfDefault(
   scene: Scene,
-  { silent = 0, trustsSilence = true, voterCount = 3 } = {},
+  { silent = 0, trustsSilence = true, voterCount = 3, nodeCount = 4, drained = 0 } = {},
 ): ShardSurvey {
   const survey = surveyOf(scene);
   const reports = new Map([...survey.reports].filter(([id]) => id !== silent));
-  const members = [1, 2, 3, 4].map((id) => {
+  const nodes = survey.topology.nodes
+    .slice(0, nodeCount)
+    .map((node) => ({ ...node, isDrained: node.id === drained }));
+  const members = nodes.map(({ id }) => {
     const role = id > voterCount ? ("learner" as const) : ("voter" as const);
     return { id: nodeId(id), role, raft: "", http: "", incarnation: "a" };
   });
   const configuration = { revision: 0, members, retired: [], successors: [] };
   return defaultSurvey(
-    { ...survey, reports },
+    { ...survey, reports, topology: { ...survey.topology, nodes } },
     { configuration, isWiped: () => false, trustsSilence },
   );
 }
@@ -339,11 +342,37 @@ test("default gets the findings of a shard", () => {
   );
 });
 
-test("two voters of default need the vote of a learner, and one voter does not", () => {
+test("two voters of default need the vote of a learner", () => {
   const survey = surveyOfDefault({}, { voterCount: 2 });
   assert.match(linesOf(survey, 1), /^warning keyspace default: only 2 voters.* kv member promote/);
   assert.is(fragileShards(survey, nodeId(1)).length, 1);
-  assert.equal(fragileShards(surveyOfDefault({}, { voterCount: 1 }), nodeId(1)), []);
+});
+
+test("one voter beside two learners that could be promoted is a warning, and no node may stop", () => {
+  const survey = surveyOfDefault({ down: [4] }, { voterCount: 1 });
+  assert.match(
+    linesOf(survey, 1),
+    /^warning keyspace default: only 1 voter .* it; give two learners/,
+  );
+  for (const id of [1, 2, 3]) assert.is(fragileShards(survey, nodeId(id)).length, 1);
+  assert.equal(laggingNodes(survey), [], "an upgrade that waits for /memberz ends");
+});
+
+for (const [name, scene, more] of [
+  ["only one learner exists", {}, { nodeCount: 2 }],
+  ["only one learner is up", { down: [3, 4] }, {}],
+  ["the second learner is drained", {}, { nodeCount: 3, drained: 3 }],
+] as const) {
+  test(`one voter is a warning, but holds up no restart, if ${name}`, () => {
+    const survey = surveyOfDefault(scene, { voterCount: 1, ...more });
+    assert.match(linesOf(survey, 1), /^warning .*only 1 voter .* start or add nodes/);
+    for (const id of [1, 2]) assert.equal(fragileShards(survey, nodeId(id)), []);
+  });
+}
+
+test("a cluster of one node is healthy", () => {
+  const survey = surveyOfDefault({}, { voterCount: 1, nodeCount: 1 });
+  assert.equal([linesOf(survey, 1), fragileShards(survey, nodeId(1))], ["", []]);
 });
 
 test("a connected node that does not report is no finding, but nothing may rely on it", () => {

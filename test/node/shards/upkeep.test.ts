@@ -1,0 +1,234 @@
+/** Health, metrics and log of real nodes warn of standbys, tokens and certificates. */
+
+import { writeFileSync } from "node:fs";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import type { NodeServer } from "../../../node/node-server.ts";
+import type { EmbeddedNodeOptions } from "../../../node/options.ts";
+import { must } from "../../../server/base/assert.ts";
+import { findingLogMs } from "../../../server/features/keyspaces/finding-log.ts";
+import { standbysOf } from "../../../server/features/standby/known-standbys.ts";
+import { storedReports } from "../../../server/features/standby/stored-reports.ts";
+import type { Clock } from "../../../server/ports.ts";
+import { standbyElections, standbyReportMs } from "../../../server/store/standby.ts";
+import type { NewToken } from "../../../server/store/tokens.ts";
+import { askPort } from "../../e2e/http.ts";
+import { runKv } from "../../e2e/https-scene.ts";
+import { scenario, type Scope } from "../../e2e/scope.ts";
+import { storeCertificate } from "../../e2e/secure-cluster.ts";
+import { until } from "../../e2e/wait.ts";
+import { freeCluster } from "../embedded-nodes.ts";
+import { endpointOf, loneNode } from "./backup-scene.ts";
+import { recordKeyspace, settleMs, untilShardsSettle } from "./keyspace-nodes.ts";
+import { operationsOf, standbyOf } from "./standby-scene.ts";
+
+const dayMs = 86_400_000;
+
+/** A clock whose timers of one period run only at `tick`. */
+function manualTimers(periodMs: number) {
+  const timers = new Set<() => void>();
+  const clock = (own: Clock): Clock => ({
+    ...own,
+    every(ms, run) {
+      if (ms !== periodMs) return own.every(ms, run);
+      timers.add(run);
+      return { cancel: () => void timers.delete(run) };
+    },
+  });
+  function tick(): void {
+    for (const run of timers) run();
+  }
+  return { clock, tick };
+}
+
+async function causesAt(server: NodeServer): Promise<string> {
+  const metrics = await operationsOf(server).metrics();
+  assert.ok(metrics.ok);
+  const causes = /(?<=kv_finding\{cause=")(?:standby|token|certificate)_\w+/g;
+  return metrics.text.match(causes)?.join() ?? "";
+}
+
+async function sourceOf(scope: Scope, more: Partial<EmbeddedNodeOptions> = {}) {
+  const [cluster = ""] = (await freeCluster()).split(",");
+  let passedMs = 0;
+  const clock = (own: Clock): Clock => ({
+    ...own,
+    monotonicMs: () => own.monotonicMs() + passedMs,
+  });
+  const node = await loneNode(scope, {
+    id: 1,
+    cluster,
+    dataDir: scope.temporaryDirectory(),
+    clock,
+    ...more,
+  });
+  const { server } = node;
+  const { machine } = must(server.running, "the node runs").replica;
+  return {
+    ...node,
+    pass: (ms: number) => void (passedMs += ms),
+    reports: () => JSON.stringify(storedReports(machine, standbyElections)),
+    warnings: async () => (await server.shards.keyspaces.checks.check()).health.warnings.join(),
+    async token(asked: NewToken): Promise<string> {
+      const made = await server.store.tokens.create(asked);
+      assert.ok(made.ok);
+      return made.text ?? "";
+    },
+  };
+}
+
+/** A source with a standby that has reported. By default, its token reads only `default`. */
+async function followed(
+  scope: Scope,
+  more: Partial<EmbeddedNodeOptions> = {},
+  rights: NewToken["rights"] = { read: [""] },
+) {
+  const source = await sourceOf(scope);
+  process.env["KV_TOKEN"] = await source.token({ name: "far", rights });
+  scope.onEnd(() => void delete process.env["KV_TOKEN"]);
+  const { clock, tick } = manualTimers(standbyReportMs);
+  const standby = await standbyOf(scope, { follow: endpointOf(source.server), clock, ...more });
+  const untilCurrent = () => {
+    const revision = source.server.running?.replica.appliedIndex ?? 0;
+    return standby.untilInfo("the standby is current", (info) => info.revision >= revision);
+  };
+  const untilReported = (part: string, stepMs = 0) =>
+    until(`the report has ${part}`, settleMs, async () => {
+      if (source.reports().includes(part)) return true;
+      source.pass(stepMs);
+      tick();
+      return false;
+    });
+  await untilCurrent();
+  await untilReported('"lacks":[]');
+  return { source, standby, untilReported, untilCurrent };
+}
+
+scenario(
+  "a stopped standby is a warning with exit code 0, until it is forgotten",
+  async (scope) => {
+    const { source, standby } = await followed(scope);
+    assert.is(await causesAt(source.server), "");
+    await standby.node().stop();
+    // The last report may still be in flight.
+    await until("the source warns", settleMs, async () => {
+      source.pass(61_000);
+      return (await causesAt(source.server)) === "standby_stopped";
+    });
+    const file = `${scope.temporaryDirectory()}/token`;
+    writeFileSync(file, await source.token({ name: "root", rights: { admin: true } }), {
+      mode: 0o600,
+    });
+    const flags = ["--endpoints", endpointOf(source.server), "--token-file", file];
+    const kv = (words: string, code = 0) => runKv(scope, [...words.split(" "), ...flags], { code });
+    assert.match(await kv("health"), /the standby standby-1\.\w{8} has not .* kv standby forget/);
+    assert.match(
+      await kv("standby forget standby", 1),
+      /knows no standby standby; known: standby-1/,
+    );
+    assert.match(await kv("standby forget standby-1"), /^forgot standby-1\./);
+    assert.is(await causesAt(source.server), "");
+  },
+);
+
+for (const kind of ["suspend", "off"] as const) {
+  scenario(`a standby causes no warning after ${kind}`, async (scope) => {
+    const { source, standby, untilReported } = await followed(scope);
+    await operationsOf(standby.node().server).changeStandby({ kind });
+    await untilReported('"isPaused":true');
+    source.pass(61_000);
+    assert.is(await causesAt(source.server), "");
+  });
+}
+
+scenario("a standby that its source pauses reports the pause and its end", async (scope) => {
+  const { source, untilReported } = await followed(scope);
+  await operationsOf(source.server).changeFollower({ name: "standby-1", kind: "suspend" });
+  await untilReported('"isPaused":true');
+  await operationsOf(source.server).changeFollower({ name: "standby-1", kind: "resume" });
+  await untilReported('"isPaused":false', 100);
+});
+
+scenario("the source names a keyspace that the token lacks, if it was chosen", async (scope) => {
+  const { source, untilReported } = await followed(scope, { followKeyspaces: "mail" });
+  for (const name of ["cache", "mail"]) await recordKeyspace(source.server, { name, on: [1] });
+  await untilShardsSettle(source.server);
+  await untilReported('"lacks":["mail"]', 100);
+  assert.is(await causesAt(source.server), "standby_incomplete");
+  assert.match(await source.warnings(), /has no current copy of keyspace mail;/);
+});
+
+scenario("a standby reports with the right for backups", async (scope) => {
+  const { source } = await followed(scope, {}, { backup: true });
+  assert.match(source.reports(), "standby-1");
+});
+
+scenario("a promoted standby does not wait for its own reports", async (scope) => {
+  const { standby, untilCurrent } = await followed(scope);
+  await untilCurrent();
+  const { server, kv } = standby.node();
+  assert.ok((await operationsOf(server).promote(true)).ok);
+  await kv.put("k", "v");
+  const { replica, formed } = must(server.running, "the node runs");
+  assert.is(storedReports(replica.machine, standbyElections).length, 1);
+  assert.equal(standbysOf({ replica, clusterId: formed.clusterId }), []);
+});
+
+scenario("reports are limited in form, rate and number", async (scope) => {
+  const { server } = await sourceOf(scope);
+  const send = async (query: string) =>
+    (await askPort(server.http.listener?.port ?? 0, "POST", `/v1/log/report?${query}`)).json()[
+      "code"
+    ];
+  for (const query of ["", "name=a/b", "name=a&paused=no", "name=a&lacks=A%20B"])
+    assert.is(await send(query), "bad_request", query);
+  const add = (name: string) =>
+    operationsOf(server).reportStandby({ name, isPaused: false, lacks: [] });
+  const same = await Promise.all([add("a"), add("a")]);
+  assert.is(same.filter(({ ok }) => ok).length, 1);
+  await Promise.all(Array.from({ length: 63 }, (_, at) => add(`s${at}`)));
+  assert.is(await send("name=b"), "conflict");
+});
+
+scenario(
+  "a token near its end is in health, metrics and log, until it has a successor",
+  async (scope) => {
+    let aheadMs = 0;
+    const { clock, tick } = manualTimers(findingLogMs);
+    const source = await sourceOf(scope, {
+      clock: (own) => ({ ...clock(own), wallMs: () => own.wallMs() + aheadMs }),
+    });
+    const mail = { name: "mail", rights: { read: [""] }, ttlMs: 90 * dayMs };
+    await source.token(mail);
+    aheadMs = 88 * dayMs;
+    assert.is(await causesAt(source.server), "token_expiring");
+    assert.match(await source.warnings(), "the token mail expires at");
+    await until("the log names the token", settleMs, () => {
+      tick();
+      return source.lines.join().includes("the token mail expires at");
+    });
+    await source.token(mail);
+    assert.is(await causesAt(source.server), "");
+  },
+);
+
+scenario(
+  "a certificate near its end is in health, metrics and log, also on a standby",
+  async (scope) => {
+    const directory = storeCertificate(scope, Date.now() + dayMs);
+    const tls = { tlsCert: `${directory}/cert.pem`, tlsKey: `${directory}/key.pem` };
+    const member = await sourceOf(scope, tls);
+    assert.match(await member.warnings(), "node 1: the TLS certificate expires at");
+    const standby = await standbyOf(scope, {
+      follow: endpointOf((await sourceOf(scope)).server),
+      ...tls,
+    });
+    await standby.untilInfo("the standby follows", ({ revision }) => revision > 0);
+    for (const { server, lines } of [member, standby.node()]) {
+      assert.is(await causesAt(server), "certificate_expiring");
+      assert.match(lines.join(), "the TLS certificate expires at");
+    }
+  },
+);
+
+test.run();
