@@ -3,19 +3,29 @@
  * changed meanwhile. So even the largest page needs no long step, and still shows one revision.
  *
  * Invariant: up to the last kept row, each row of the listing is kept or is in `#changed`. Of a group, one row is enough.
+ * If that row is deleted, the next attempt first looks for another row of its group.
  */
 
 import type { ListQuery } from "../../state/commands/command.ts";
 import { firstWhere } from "../../state/commands/first-where.ts";
-import { compareKeys, type KeyRange } from "../../state/commands/key-range.ts";
+import { compareKeys, prefixRange, type KeyRange } from "../../state/commands/key-range.ts";
 import { noBytes, type Row } from "../../state/commands/row.ts";
 import { rangeBehind } from "../../state/keys/listing.ts";
-import { mergeRows, withTtl, type RowChange, type RowReader } from "../../state/keys/rows.ts";
+import { groupOf } from "../../state/keys/page-place.ts";
+import {
+  mergeRows,
+  ScanEffort,
+  withTtl,
+  type RowChange,
+  type RowReader,
+} from "../../state/keys/rows.ts";
 import type { KeyFollower } from "../watch/watches.ts";
 
 /** After more changed keys, or more bytes of their values, all rows are dropped. */
 const changedMax = 4_000;
 const changedBytesMax = 4 << 20;
+/** The searches for other rows of groups are not interrupted, so their effort is limited. Its unit is a skipped row. */
+const [searchEffortMax, effortPerSearch] = [4_000, 16];
 
 export class KeptRows implements KeyFollower {
   readonly #query: ListQuery;
@@ -45,11 +55,6 @@ export class KeptRows implements KeyFollower {
     this.#changed.add(key);
     this.#changedBytes += row?.value.byteLength ?? 0;
     if (this.#changed.size > changedMax || this.#changedBytes > changedBytesMax) this.replaced();
-    if (row !== null || this.#query.groups === null) return;
-    // The group of a deleted row may have other rows.
-    const rows = this.#rows;
-    const at = firstWhere(rows.length, (each) => this.#order((rows[each] as Row).key, key) >= 0);
-    if (rows[at]?.key === key) this.#dropFrom(at);
   }
 
   replaced(): void {
@@ -87,6 +92,7 @@ export class KeptRows implements KeyFollower {
 
   /** The current `rows`, for the whole listing. Valid until the next entry is applied. */
   serving(rows: RowReader): RowReader {
+    this.#replaceDeleted(rows);
     const further = this.adding(rows);
     const last = this.#rows.at(-1)?.key;
     this.hasGap = false;
@@ -108,6 +114,22 @@ export class KeptRows implements KeyFollower {
         yield* further.scan(rangeBehind(range, last, reverse), options);
       },
     };
+  }
+
+  /** Adds the next row of each group whose kept row is deleted to `#changed`. If that takes too long, it drops the remaining rows. */
+  #replaceDeleted(rows: RowReader): void {
+    const { groups, reverse } = this.#query;
+    if (groups === null) return;
+    const effort = new ScanEffort(searchEffortMax);
+    for (const [at, { key }] of this.#rows.entries()) {
+      const group = this.#changed.has(key) ? groupOf(key, groups) : null;
+      if (group === null || rows.revisions(key) !== null) continue;
+      const rest = rangeBehind(prefixRange(group), key, reverse);
+      const [next] = rows.scan(rest, { reverse, keysOnly: true, effort });
+      effort.spend(effortPerSearch);
+      if (effort.isSpent) return this.#dropFrom(at);
+      if (next !== undefined && this.#covers(next.key)) this.#changed.add(next.key);
+    }
   }
 
   #current(rows: RowReader): Row[] {

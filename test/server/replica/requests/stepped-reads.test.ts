@@ -109,4 +109,38 @@ test("a large listing of cached rows has no long step, even while its rows are w
     assert.ok(time.longestMs < 30, `${time.longestMs} ms`);
   }));
 
+test("a listing of groups reads each group about once, while their first rows are deleted", () =>
+  withSceneFor(async (scene) => {
+    const groupCount = 1_000;
+    for (let at = 0; at < groupCount; at++)
+      for (const name of ["a", "b", "c"]) scene.put(`k${at}/${name}`, "");
+    const random = new SeededRandom(1);
+    let scannedRows = 0;
+    const change = (): void => {
+      const key = `k${random.below(groupCount)}/${random.pick(["a", "c"])}`;
+      scene.delete(key);
+      if (random.below(2) === 0) scene.put(key, "");
+    };
+    const { compare } = listerOf(scene, () => (scannedRows++, 0.2), change);
+    for (const reverse of [false, true]) {
+      scannedRows = 0;
+      await compare({ ...whole, reverse, groups: { prefix: "k", delimiter: "/" } });
+      assert.ok(scannedRows < 1.2 * groupCount, `${scannedRows} rows`);
+    }
+  }));
+
+test("a listing has all groups, and no long step, if thousands lose their first row at once", () =>
+  withSceneFor(async (scene) => {
+    const groups = Array.from({ length: 3_000 }, (_, at) => `k${at}/`);
+    for (const group of groups) for (const name of ["a", "b"]) scene.put(group + name, "");
+    let scannedRows = 0;
+    const change = (): void => {
+      if (scannedRows > 2_500) for (const group of groups.splice(0)) scene.delete(`${group}a`);
+    };
+    const { compare, time } = listerOf(scene, () => (scannedRows++, 0.1), change);
+    await compare({ ...whole, groups: { prefix: "k", delimiter: "/" } });
+    assert.equal(groups, []);
+    assert.ok(time.longestMs < 60, `${time.longestMs} ms`);
+  }));
+
 test.run();
