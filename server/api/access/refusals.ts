@@ -54,7 +54,7 @@ export function forbidden(name: string, need: Need, keyspace?: string): Failure 
 export const outsideKeyspace = (name: string, keyspace: string): Failure => ({
   ok: false,
   code: "forbidden",
-  detail: `token "${name}" has no rights in the keyspace ${keyspace}; make one with kv token create NAME --keyspace ${keyspace}`,
+  detail: `token "${name}" has no rights in the keyspace ${keyspace}; make one with kv token create NAME --keyspace ${keyspace} and --read PREFIX or --write PREFIX, or with --backup for a standby or an archiver`,
 });
 
 function textOf(need: Need): string {
