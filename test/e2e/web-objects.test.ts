@@ -133,7 +133,7 @@ function scenarios(path: string): void {
     await linkIn(page, "1 failed in show").click();
     await pressInRow(
       page,
-      /^hamlet alarm A10 print\("<b>A10<\/b>"\) Error: .* paper \(6 tries\) failed \d+ min/,
+      /^hamlet alarm A10 print\("<b>A10<\/b>"\) Error: .* paper \(6 tries\) failed [\d.]+ min/,
       "Retry",
     );
     await page.getByText("No call has failed.").waitFor();
