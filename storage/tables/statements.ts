@@ -36,7 +36,8 @@ export function configure(database: SqliteDatabase): void {
   // write-ahead log before the copied pages. Other systems ignore this setting.
   database.exec("PRAGMA fullfsync = ON");
   makeShrinkable(database);
-  database.prepare("PRAGMA journal_mode = WAL").get();
+  // The change is committed after its row, and `get` would hide an error of that commit.
+  database.prepare("PRAGMA journal_mode = WAL").all();
   // A power loss may remove the last transactions from the write-ahead log. Then the node applies their
   // entries again from the Raft log.
   database.exec("PRAGMA synchronous = NORMAL");
