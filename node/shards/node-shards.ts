@@ -147,7 +147,7 @@ export class NodeShards {
     return certificateWarning === null ? report : { ...report, certificateWarning };
   }
 
-  /** A node with old data has none, because it may have missed a new token or a report. */
+  /** A node with old data reports no such findings, because it may have missed a new token or a report. */
   get #upkeepFindings(): Finding[] {
     const { clock, ofDefault } = this.#options;
     const cluster = this.#options.cluster();

@@ -35,7 +35,7 @@ export function certificateWarningOf({ fromMs, untilMs }: Validity, nowMs: numbe
 
 type DatedToken = Pick<TokenInfo, "name" | "madeMs" | "expiresMs">;
 
-/** Of each name, only the token that expires last counts, because it replaces the others. */
+/** If tokens share a name, only the token that expires last counts, because it replaces the others. */
 export function tokenFindings(tokens: Iterable<DatedToken>, nowMs: number): Finding[] {
   const lastByName = new Map<string, DatedToken>();
   for (const token of tokens)
