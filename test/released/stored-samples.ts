@@ -129,6 +129,11 @@ export async function assertValues(
     ...Object.entries(bytes).map(([key, length]) => [key, Buffer.alloc(length, filler)] as const),
     ...Object.entries(binaryHex).map(([key, hex]) => [key, Buffer.from(hex, "hex")] as const),
   ]);
+  // `/readyz` concerns only `default`. Another replica rejects local reads with a token until it has had a leader.
+  await until(`all shards of ${path || "default"} serve`, soonMs, async () => {
+    const { status } = await node.ask("GET", `${path}/v1/kv?limit=1&level=local`);
+    return status !== 503;
+  });
   for (const [key, value] of expected) {
     const { status, body } = await node.ask("GET", `${path}${kvPath(key)}?level=local`);
     const what = `${path} ${key} on node ${node.id}`;
