@@ -1,6 +1,9 @@
 /**
  * An object whose methods run on the nodes of its service. Each call is one `POST /v1/objects/KIND/ID/METHOD`, with the
  * idempotency key and the retries of the client. The caller has only the type of the kind, so a proxy stands for the methods.
+ *
+ * If a node rejects the arguments, each other node is asked, because it may have newer code. A node that is silent or has a
+ * temporary error is tried up to three times. A node that refuses connections is skipped.
  */
 
 import type { Reply } from "../requests/call.ts";

@@ -11,6 +11,8 @@
  * Beside the turns, bases are made (`base-maker.ts`), old objects are deleted (`retention.ts`), and lost ones are noticed.
  * The cluster is told the age of the state that the store has confirmed (`stored-archive.ts`). All times come from
  * `archive-clock.ts`, and all I/O passes `ports.ts`.
+ *
+ * A slow store gets fewer and larger segments, so the lag stays within the time of a few uploads.
  */
 
 import { StartError } from "../../../node/process/exit.ts";

@@ -9,6 +9,9 @@
  *
  * The first death cannot be the last one. The other nodes could tell it from a lost machine only if every call wrote to the log
  * before it ran, and a call must go on after the loss of a machine.
+ *
+ * After a change of the leader, the first overdue alarms and messages of each kind and shard are doubted (`../runner/duty.ts`).
+ * A trial costs two writes. Other calls cost nothing more.
  */
 
 import { createHash } from "node:crypto";

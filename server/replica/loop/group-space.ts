@@ -13,6 +13,8 @@
  * Only the leader decides, so no member ever rejects entries that a commit needs. A suspended voter still votes, and confirms reads.
  *
  * Versions up to 1.0.0 report no allowance, and cannot pass requests on. The disk of such a voter limits the whole group.
+ *
+ * The data of all replicas of a node grows by at most half of the free space of its low disk, and each log shrinks to fit.
  */
 
 import * as v from "valibot";
