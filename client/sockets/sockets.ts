@@ -10,6 +10,8 @@
  * new connection if it may be executed twice. A firewall or a proxy that forgets a connection forgets the others too. So
  * if a request times out on a connection that was used before, the free connections to all nodes are closed.
  *
+ * Watches use `fetch`, and so do calls with a `signal`, a `wait`, `minRevision` or `maxStale`, and calls beyond 256 in flight.
+ *
  *   runtime.ts      whether there are sockets, and whether `fetch` would do something else than a socket
  *   request.ts      writes the requests
  *   connection.ts   one connection

@@ -24,6 +24,9 @@
  * The node cannot limit what another node sends, or what a method of an object returns. So there are two more limits. Above 3/4,
  * it rejects relayed and collected reads. Above the whole budget, it disconnects the clients that have read nothing for the
  * longest time. While reads lack room, it also disconnects clients that have read nothing for `responseStallMs`.
+ *
+ * A node merges two large pages of shards at a time. `npm run soak -- readers` sends every kind of read at its largest size from
+ * 400 clients, and fails if a node passes 600 MB.
  */
 
 import { TimeShare } from "../base/time-share.ts";

@@ -1,4 +1,4 @@
-/** The names and the bytes of the objects of an archive. `docs/reference/archive-format.md` describes them. This file has no I/O. */
+/** The names and the bytes of the objects of an archive. `docs/reference/archive-format.md` shows their layout. This file has no I/O. */
 
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
@@ -112,6 +112,7 @@ export type RecordedKeyspace = v.InferOutput<typeof keyspaceJson>;
 const headJson = v.object({
   clusterId: v.pipe(v.string(), v.regex(/^[0-9a-f]{32}$/)),
   sequence: natural,
+  /** The time at which the segment was complete. */
   timeMs: time,
   /** The oldest segment whose points are kept. */
   first: v.object({ sequence: natural, timeMs: time }),

@@ -8,7 +8,8 @@
  *     If the follower needs more than that, a snapshot is cheaper
  *   - while there is a snapshot: the entries after it. Their limit is higher by `logBytesMax`
  *   - for a follower on its return (`returns.ts`): `returnFactor` times the limit for a lagging follower, if the disk has room.
- *     Another snapshot would not help this follower, because as much would be written again meanwhile
+ *     Another snapshot would not help this follower, because as much would be written again meanwhile.
+ *     The further entries take at most half of the free space above twice the threshold of a low disk
  */
 
 import type { Limits } from "../../limits.ts";
