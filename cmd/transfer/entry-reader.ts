@@ -68,8 +68,8 @@ export class EntryReader {
     }
   }
 
-  /** Remarks on guesses, and on input that was not stored as it was written. */
-  notes(): string[] {
+  /** Remarks on guesses, and on input that was not stored as it was written. With `ifAbsent`, no value is replaced. */
+  notes({ ifAbsent = false } = {}): string[] {
     const { leased, expired, expiring, pastDate, held, ended } = this.#counts;
     const [stores, ignored, joined] = [this.#stores, this.#ignored, this.#joined].map(listed);
     const source = stores ? "" : `, because "${this.#ttlName}" is read as the time to live`;
@@ -77,7 +77,7 @@ export class EntryReader {
       stores && `read as a dump of ${stores}; ${plainAdvice}`,
       ignored && `not imported, because there is a value: ${ignored}`,
       joined && `each value is a JSON object of: ${joined}`,
-      ...this.#repeats.notes(),
+      ...(ifAbsent ? [] : this.#repeats.notes()),
       expiring && `${counted(expiring, "key", "keys")} will expire${source}`,
       this.#doubtfulTime &&
         `the point in the time ${this.#doubtfulTime} is read as a decimal point`,

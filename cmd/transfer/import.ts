@@ -145,7 +145,11 @@ export async function runImport(
   const size = isStandard ? 0 : (statSync(name, { throwIfNoEntry: false })?.size ?? 0);
   const reader = new EntryReader({ ...options, holdsDates: flags["hold-dates"] === true });
   const printNotes = (): void => {
-    for (const note of [...reader.notes(), ...batches.notes(), ...(keys?.notes() ?? [])])
+    for (const note of [
+      ...reader.notes({ ifAbsent }),
+      ...batches.notes(),
+      ...(keys?.notes() ?? []),
+    ])
       printStderr(`kv: ${note}`);
   };
   const keep = cleanOnSignal(() => {
