@@ -33,7 +33,7 @@ export function ownedSessions(sessions: StoreSessions, owner: TokenOwner): Owned
       (await refused(lease)) ?? sessions.revokeLease(lease, owner.scopedWrite(options)),
 
     async enter(queue, asked, options = {}) {
-      const failure = asked.lease === null ? null : await refused(asked.lease);
+      const failure = asked.lease === null ? owner.endFailure() : await refused(asked.lease);
       if (failure !== null) return failure;
       const { ended } = owner;
       const signal = options.signal ? AbortSignal.any([options.signal, ended]) : ended;

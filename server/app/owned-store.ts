@@ -39,6 +39,7 @@ import {
   withSentLease,
 } from "./owned-leases.ts";
 import { ownedSessions, type OwnedSessions } from "./owned-sessions.ts";
+import { withReportLimits } from "./report-limits.ts";
 import type { StoreSessions } from "../features/leases/sessions.ts";
 import { noStateHash } from "../replica/requests/status.ts";
 
@@ -47,6 +48,8 @@ export class TokenOwner {
   /** May use the leases of all owners. */
   readonly isAdmin: boolean;
   readonly maySeeAllKeys: boolean;
+  /** Whether only the right for backups can allow a write to this election. */
+  readonly mayOnlyReport: (name: string) => boolean;
   /** Aborts when the token is revoked or expires. */
   readonly ended: AbortSignal;
   readonly #name: string;
@@ -59,6 +62,8 @@ export class TokenOwner {
     const rights = rightsFor(stored.rights, keyspace);
     this.isAdmin = rights.admin === true;
     this.maySeeAllKeys = allows(rights, everyKey);
+    this.mayOnlyReport = (key) =>
+      rights.mayReport === true && !allows(rights, { kind: "key", action: "write", key });
     this.ended = ended;
     this.#name = stored.name;
     this.#mayWrite = allows(rights, { kind: "anyWrite" });
@@ -140,7 +145,11 @@ export class OwnedStore implements Store {
     const writes = owner.writesOf(store);
     this.#store = store;
     this.#owner = owner;
-    this.sessions = ownedSessions(sessions, owner);
+    this.sessions = withReportLimits(ownedSessions(sessions, owner), {
+      store,
+      nowMs: () => sessions.nowMs(),
+      isLimited: owner.mayOnlyReport,
+    });
     this.tokens = {
       ...writes.tokens,
       list: () => tokens.list(),

@@ -72,6 +72,11 @@ export class StoreSessions implements SessionPort {
     this.#owner = owner;
   }
 
+  /** The monotonic time of the node. */
+  nowMs(): number {
+    return this.#waits.nowMs();
+  }
+
   // ------------------------------------------------------------------ leases
 
   async grantLease(ttlMs: number, options: OnceOptions = {}): Promise<LeaseAnswer> {

@@ -7,7 +7,11 @@ import type { StateMachine } from "../../state/keys/port.ts";
 
 /** Maximum number of reports of one kind that are read. */
 export const reportsMax = 64;
-const reportBytesMax = 8 << 10;
+export const reportBytesMax = 8 << 10;
+
+/** The beginning of the rows of all elections whose names begin with `prefix`. */
+export const reportRowsPrefix = (prefix: string): string =>
+  queuePrefix(`election/${prefix}`).slice(0, -1);
 
 export interface StoredReport {
   /** Identifies the place in the election, and its lease. */
@@ -21,7 +25,7 @@ export function storedReports(
   machine: Pick<StateMachine, "readRows">,
   prefix: string,
 ): StoredReport[] {
-  const range = prefixRange(queuePrefix(`election/${prefix}`).slice(0, -1));
+  const range = prefixRange(reportRowsPrefix(prefix));
   const reports: StoredReport[] = [];
   machine.readRows((rows) => {
     for (const { key, value } of rows.scan(range, { reverse: false, keysOnly: false })) {
