@@ -27,6 +27,7 @@ async function sceneOf(scope: Scope) {
   const issue = async (words: string): Promise<string> => {
     const out = path(`token-${count++}`);
     const said = await done(`token create ${words} --out ${out}`);
+    assert.not.match(said, "warning");
     copyFileSync(out, path("own"));
     return String(/made token (\w+)/.exec(said)?.[1]);
   };

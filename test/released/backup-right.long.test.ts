@@ -27,7 +27,11 @@ scenario("a node of 1.1.0 lets a token for backups only monitor, and revokes it"
       ...(token !== null && { KV_TOKEN_FILE: `${directory}/${token}` }),
     });
   assert.match(await at(1, null)(`token create ops --admin --out ${directory}/ops`), /^0 /);
-  assert.match(await at(1, "ops")(`token create copy --backup --out ${directory}/copy`), /^0 /);
+  assert.match(
+    await at(1, "ops")(`token create copy --backup --out ${directory}/copy`),
+    /^0 .*older nodes treat --backup as --monitor/s,
+  );
+  assert.match(await at(1, "ops")("status"), /deadlines.*node 2|node 2.*deadlines/);
   const [asAdmin, asBackup] = [at(2, "ops"), at(2, "copy")];
   assert.match(await asBackup("token whoami"), /"copy": monitor, until/);
   for (const line of ["put key value", "token create more --admin"])

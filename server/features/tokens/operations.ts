@@ -186,6 +186,8 @@ const createCommand = ownCommand({
     const text = newTokenText((count) => store.random.bytes(count));
     const own = { id: idIn(text) ?? "", sha256: hashOf(text).toString("hex") };
     const asked = { name, ttl, rights, ...own };
+    // After the first token, this client may have no access any more.
+    const older = backup ? await olderNodesWarning(store) : undefined;
     const sent = await sendOperation(store, createToken, asked);
     if (!sent.ok && backup && sent.detail.includes("is empty; give a right"))
       return { ...sent, detail: backupUnknown };
@@ -195,12 +197,25 @@ const createCommand = ownCommand({
       `made token ${tokenLine(token)}`,
       ...waitingLines(waitingFor),
       ...wideLines(token.rights),
-      ...(backup && !token.rights.backup ? [`warning: ${backupUnknown}`] : []),
     ];
+    const warnings = [
+      backup && !token.rights.backup ? `warning: ${backupUnknown}` : older,
+      replacementAdvice(sameName),
+    ].filter((each) => each !== undefined);
     const json = { ...printed(token), token: text, waitingFor };
-    return reply(text, json, { remark: remarks.join("\n"), warning: replacementAdvice(sameName) });
+    return reply(text, json, {
+      remark: remarks.join("\n"),
+      warning: warnings.join("\n") || undefined,
+    });
   },
 });
+
+/** The right for backups came with the same version as the feature `deadlines`. */
+async function olderNodesWarning(store: CommandStore): Promise<string | undefined> {
+  const found = await store.status();
+  if (!found.ok || found.status.features?.includes("deadlines")) return undefined;
+  return "warning: not all nodes are known to run 1.2.0 or later, and older nodes treat --backup as --monitor; upgrade them before you use this token (kv status names them)";
+}
 
 /** Names ids, because a revocation by name would end the new token too. */
 function replacementAdvice(ids: readonly string[]): string | undefined {
