@@ -60,6 +60,7 @@ scenario("--if-absent stores a large value only once", async (scope) => {
   const { stdout, stderr } = await run(scope, "import --if-absent", { input });
   assert.is(stdout, "imported 4 keys\n");
   assert.match(stderr, "2 keys exist already");
+  assert.not.match(stderr, "replaced");
 });
 
 scenario("a deleted prefix returns in all shards, and a newer write stays", async (scope) => {
@@ -96,6 +97,7 @@ scenario("a deleted prefix returns in all shards, and a newer write stays", asyn
   for (const revision of /revisions ([\d,]+)/.exec(deleted.stderr)?.[1]?.split(",") ?? [""])
     assert.match(log, `keyspace=shop prefix=cart/o from=127.0.0.1 revision=${revision}\n`);
   assert.match(log, /AUDIT transactEach failed by=web.* key=cart\/o1 /);
+  assert.match(log, /AUDIT list ok by=web\S+ keyspace=shop prefix=cart\/ from=127/);
   assert.not.match(log, /AUDIT \S+ refused/);
   assert.not.match(log, /AUDIT \S+ ok by=web.* key=\S+ from=\S+\n/, "each change has a revision");
 });

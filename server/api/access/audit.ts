@@ -1,6 +1,7 @@
 /**
  * The audit log: one line for each change by an admin, each refusal, the first use of each token on this node, and each
- * use of the token that the shared secret stands for. Repeated refusals and uses are counted. The scope `all` adds one line for each changed key or range of keys, without values. Reads are not logged. Secrets never
+ * use of the token that the shared secret stands for. Repeated refusals and uses are counted. The scope `all` adds one line
+ * for each changed key or range of keys, and for each listing with values. Other reads are not logged. Values and secrets never
  * are: events have the public id of a token, not its text.
  */
 
@@ -10,6 +11,7 @@ import type { TransactionCommand } from "../../state/commands/transaction.ts";
 
 import type { Clock } from "../../ports.ts";
 import { withoutTokens, type Failure } from "../../store/failure.ts";
+import type { ListRowsOptions } from "../../store/options.ts";
 import type { TransactEachAnswer } from "../../store/store.ts";
 import type { GuardedCall } from "./guard.ts";
 import { needsOfOperation } from "./needs.ts";
@@ -69,9 +71,10 @@ export class Audit {
   }
 
   /** Whether `answered` logs something for this call. */
-  logs({ method, needs }: GuardedCall): boolean {
+  logs({ method, needs, given }: GuardedCall): boolean {
     if (isOfOperator(needs)) return true;
     if (this.#options.scope !== "all") return false;
+    if (method === "list") return (given[0] as ListRowsOptions).keysOnly !== true;
     return method === revokeLease || listOf(needs).some(isWrite);
   }
 
@@ -88,6 +91,10 @@ export class Audit {
     const at = typeof revision === "number" && { revision };
     if (isOfOperator(needs)) {
       this.#write(method, outcome, { ...who, from, ...givenText(given), ...at });
+      return;
+    }
+    if (method === "list") {
+      if (answer.ok) this.#listed({ ...who, ...keysOf(needs as Need), from });
       return;
     }
     if (method === "transactEach" && answer.ok) {
@@ -112,6 +119,12 @@ export class Audit {
   refused(who: string, action: string, fields: AuditEvent["fields"]): void {
     if (this.#gathered.size >= gatheredMax && !this.#gathered.has(who)) return;
     this.#gather(who, { action, outcome: "refused", fields }, { by: who });
+  }
+
+  /** Further pages are counted. Listings leave half of the counters to refusals, which are not logged without one. */
+  #listed(fields: AuditEvent["fields"]): void {
+    if (this.#gathered.size >= gatheredMax / 2) this.#write("list", "ok", fields);
+    else this.#gather(JSON.stringify(fields), { action: "list", outcome: "ok", fields });
   }
 
   /** `about` is what the event has in common with those that follow. */

@@ -42,7 +42,7 @@ import {
   type ResponseBudget,
   type ResponseHold,
 } from "../../store/response-budget.ts";
-import type { TrustedProxies } from "./trusted-proxies.ts";
+import { unmapped, type TrustedProxies } from "./trusted-proxies.ts";
 
 /** The part of the server that a request uses. */
 export interface RequestServices {
@@ -490,7 +490,7 @@ export class HttpRequest implements Requester, RestingClient {
 
   get address(): string {
     const { remote } = this.#channel;
-    const peer = remote.slice(0, remote.lastIndexOf(":"));
+    const peer = unmapped(remote.slice(0, remote.lastIndexOf(":")));
     const { proxies } = this.#services;
     return proxies?.clientOf(peer, this.head?.headers.get("x-forwarded-for") ?? null) ?? peer;
   }

@@ -24,6 +24,9 @@ export function subnetIn(text: string): Subnet | null {
   return family === null || bits > bitsMax ? null : { address, bits, family };
 }
 
+/** A socket that listens on both families reports the IPv4 address `1.2.3.4` as `::ffff:1.2.3.4`. */
+export const unmapped = (address: string): string => address.replace(/^::ffff:(?=\d+\.)/i, "");
+
 export class TrustedProxies {
   readonly #subnets = new BlockList();
 
@@ -41,14 +44,12 @@ export class TrustedProxies {
     while (this.#has(client)) {
       const previous = hops.pop()?.trim() ?? "";
       if (familyOf(previous) === null) break;
-      client = previous;
+      client = unmapped(previous);
     }
     return client;
   }
 
-  #has(text: string): boolean {
-    // A socket that listens on both families reports IPv4 addresses in this form.
-    const address = text.replace(/^::ffff:(?=\d+\.)/i, "");
+  #has(address: string): boolean {
     const family = familyOf(address);
     return family !== null && this.#subnets.check(address, family);
   }

@@ -158,6 +158,7 @@ test("wrong tokens are counted by the address of the proxy, and valid ones pass"
 test("the address in the header counts only if a trusted proxy has added it", async () => {
   const cases: readonly (readonly [trusted: string, header: string, from: string])[] = [
     ["127.0.0.1", "192.0.2.7", "192.0.2.7"],
+    ["127.0.0.1", "::ffff:192.0.2.7", "192.0.2.7"],
     ["127.0.0.2", "192.0.2.7", "127.0.0.1"],
     ["::/0", "text", "127.0.0.1"],
     ["127.0.0.0/8", "192.0.2.1, 192.0.2.7", "192.0.2.7"],

@@ -13,13 +13,14 @@ import { VirtualTime } from "../simulated-nodes.ts";
 const request = "GET / HTTP/1.1\r\nHost: x\r\n\r\n";
 
 /** A connection whose every request is answered at once. */
-function connected() {
+function connected(remote = "test") {
+  const addresses: (string | undefined)[] = [];
   const sent: string[] = [];
   const later: (() => void)[] = [];
   let isOpen = true;
   let waitingBytes = 0;
   const socket: StreamSocket = {
-    remote: "test",
+    remote,
     get waitingBytes() {
       return waitingBytes;
     },
@@ -40,7 +41,10 @@ function connected() {
     responses: new ResponseBudget(defaultLimits, new VirtualTime().clock()),
     bodyMemory: { reserve: () => true, release() {} },
     isStranger: () => false,
-    answer: () => ({ status: 200, headers: {}, body: null }),
+    answer(_head, _body, { address }) {
+      addresses.push(address);
+      return { status: 200, headers: {}, body: null };
+    },
     readable: (_head, refusal) => refusal,
     nowMs: () => 0,
     openRequests: 0,
@@ -53,6 +57,7 @@ function connected() {
   };
   const connection = new Http1Connection(socket, services);
   return {
+    addresses,
     receive: (text: string) => connection.data(Buffer.from(text)),
     sweep: (count: number) => {
       for (let done = 0; done < count; done++) connection.sweep();
@@ -127,6 +132,12 @@ test("a pipelined request is answered although its client sends nothing more", (
   end();
   read();
   assert.equal([isOpen(), statuses()], [false, [200, 200]]);
+});
+
+test("a client has its IPv4 address also on a socket of both families", () => {
+  const { addresses, receive } = connected("::ffff:192.0.2.7:4000");
+  receive(request);
+  assert.equal(addresses, ["192.0.2.7"]);
 });
 
 test.run();

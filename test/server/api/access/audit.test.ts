@@ -51,6 +51,7 @@ test("changes of keys are logged with the scope `all` only, and without values",
     assert.is((await ask("DELETE", "/v1/kv?prefix=app/")).status, 200);
     const expected = [
       'put ok {"key":"app/1","from":"unknown","revision":2}',
+      'list ok {"prefix":"app/","from":"unknown"}',
       'put failed {"key":"app/1","from":"unknown"}',
       'deleteRange ok {"prefix":"app/","from":"unknown","revision":4}',
     ];
@@ -153,6 +154,23 @@ test("concurrent requests with one token are each logged with their own address"
   );
   assert.is(lines().length, addresses.length);
   for (const line of lines()) assert.match(line, /"key":"app\/([\d.]+)","from":"\1"/);
+});
+
+test("listings of one prefix share a line, and a listing without values has no line", async () => {
+  const { ask, lines } = await scene("all");
+  for (const query of ["app/a&keys=true", "app/", "app/&limit=5"])
+    assert.is((await ask("GET", `/v1/kv?prefix=${query}`)).status, 200);
+  assert.equal(lines(), ['list ok {"prefix":"app/","from":"unknown"}']);
+});
+
+test("many listings hide neither a further listing nor a refusal", async () => {
+  const { gate, text, lines } = await scene("all");
+  const headers = new Headers({ authorization: `Bearer ${text}` });
+  const admission = await gate.admit({ method: "GET", headers }, "/");
+  assert.ok(admission.ok);
+  for (let at = 0; at < 4_100; at++) await admission.port.store.list({ prefix: `app/${at}` });
+  await admission.port.store.get("other");
+  assert.match(String(lines()[4_100]), "get refused");
 });
 
 test.run();
