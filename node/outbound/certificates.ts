@@ -8,7 +8,11 @@ import type { Reload } from "../process/reloaded-files.ts";
 
 export type ClientCertificates = Omit<TlsClient, "host">;
 
-let source: Reload<ClientCertificates> = () => ({});
+const unset: Reload<ClientCertificates> = () => ({});
+let source = unset;
+
+/** False in a program that embeds a node. */
+export const areCertificatesSet = (): boolean => source !== unset;
 
 export const clientCertificates: typeof source = (isComplete) => source(isComplete);
 

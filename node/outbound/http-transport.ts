@@ -20,6 +20,11 @@ export class HttpTransport {
   #agent: http.Agent | null = null;
   /** The last agent has the newest certificates. The others may still have requests in flight. */
   readonly #secureAgents: { readonly agent: https.Agent; readonly uses: ClientCertificates }[] = [];
+  readonly #certificates: () => ClientCertificates;
+
+  constructor(certificates: () => ClientCertificates = clientCertificates) {
+    this.#certificates = certificates;
+  }
 
   readonly fetch = (url: string, init: FetchInit): Promise<Response> =>
     new Promise((resolve, reject) => {
@@ -84,7 +89,7 @@ export class HttpTransport {
   }
 
   #secured(): https.Agent {
-    const uses = clientCertificates();
+    const uses = this.#certificates();
     const { ca, pair } = uses;
     const last = this.#secureAgents.at(-1);
     if (last !== undefined && last.uses.ca === ca && last.uses.pair === pair) return last.agent;

@@ -4,6 +4,7 @@
  */
 
 import { accessToken } from "../outbound/access-token.ts";
+import { sourceCertificates } from "./source-certificates.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import {
   formedConfiguration,
@@ -107,6 +108,7 @@ export class Following implements StandbyPort {
       sourceClock: this.#sourceClock,
       name: `standby-${config.nodeId}`,
       token: this.#token,
+      certificates: sourceCertificates((text) => options.log.warn(text)),
       directory: () => directory()?.identity.incarnation ?? null,
       // A node that discards its data may follow any cluster.
       clusterId: () => this.clusterId,

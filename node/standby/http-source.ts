@@ -16,6 +16,7 @@ import type { SourceClock } from "../../server/features/standby/source-clock.ts"
 import type { Shard } from "../../server/state/catalog/catalog.ts";
 import type { MemberInfo } from "../../server/store/cluster.ts";
 import { fullNameOf, standbyDirectoryHeader, type SourceInfo } from "../../server/store/standby.ts";
+import type { ClientCertificates } from "../outbound/certificates.ts";
 import { HttpTransport } from "../outbound/http-transport.ts";
 
 export interface HttpSourceOptions {
@@ -34,6 +35,8 @@ export interface HttpSourceOptions {
   readonly refused: () => void;
   /** Returns an access token, or null. It is read for each connection, because it may be replaced. */
   readonly token: () => string | null;
+  /** Default: the certificates of the process. */
+  readonly certificates?: () => ClientCertificates;
   /** Default: the clocks are not compared. */
   readonly sourceClock?: SourceClock;
 }
@@ -84,13 +87,14 @@ export class HttpSource implements Source {
   readonly #options: HttpSourceOptions;
   /** Null for group 0. */
   #shard: NamedShard | null = null;
-  #transport = new HttpTransport();
+  #transport: HttpTransport;
   #through: readonly string[] = [];
   /** Learned addresses that have named the cluster, until one fails. */
   #proven = new Set<string>();
 
   constructor(options: HttpSourceOptions) {
     this.#options = options;
+    this.#transport = new HttpTransport(options.certificates);
   }
 
   /** The source of one shard, on the same connections. */

@@ -33,6 +33,7 @@ import { checkReport } from "./reports.ts";
 import { checkMarks, checkOverlap } from "./standby.ts";
 import { Tape } from "./tape.ts";
 import type { Target } from "./target.ts";
+import { checkPem } from "./pem.ts";
 import { checkProxies } from "./proxies.ts";
 import { checkTokenRow } from "./tokens.ts";
 import { checkTraceRecord } from "./traces.ts";
@@ -73,6 +74,7 @@ export const targets: readonly Target[] = [
   onTape("archive-segment", { tapeBytesMax: 128, testRuns: 300 }, checkArchiveSegment),
   onTape("archive-texts", { tapeBytesMax: 64, testRuns: 1_000 }, checkArchiveTexts),
   onTape("proxies", { tapeBytesMax: 128, testRuns: 500 }, checkProxies),
+  onTape("pem", { tapeBytesMax: 128, testRuns: 200 }, checkPem),
   onTape("token-row", { tapeBytesMax: 128, testRuns: 2_000 }, checkTokenRow),
   onTape("trace-record", { tapeBytesMax: 128, testRuns: 2_000 }, checkTraceRecord),
   onTape("standby-marks", { tapeBytesMax: 128, testRuns: 2_000 }, checkMarks),

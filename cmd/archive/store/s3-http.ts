@@ -4,8 +4,8 @@ import { Buffer } from "node:buffer";
 import { readFile } from "node:fs/promises";
 import http, { type Agent, type IncomingHttpHeaders } from "node:http";
 import https from "node:https";
-import tls from "node:tls";
 import { reloadedCa } from "../../../node/config/client-certificates.ts";
+import { runtimeCas } from "../../../node/outbound/runtime-cas.ts";
 
 export interface HttpRequest {
   readonly method: string;
@@ -40,8 +40,7 @@ export async function agentFor(
   const isSecure = url.startsWith("https:");
   let agent: Agent = new (isSecure ? https : http).Agent(keepAlive);
   if (!isSecure || caFile === undefined) return () => agent;
-  const read = (path = "") => readFile(path, "utf8").catch(() => "");
-  const own = await read(caFile);
+  const own = await readFile(caFile, "utf8").catch(() => "");
   let trusted = "";
   const isUsable = own.includes("-----BEGIN CERTIFICATE-----");
   if (!isUsable)
@@ -49,10 +48,7 @@ export async function agentFor(
   const file = reloadedCa({ path: caFile, from: "AWS_CA_BUNDLE" }, isUsable ? own : "", (text) => {
     if (trusted !== "") warn(text);
   });
-  // Node.js 20 lacks `getCACertificates`.
-  const usual = tls.getCACertificates?.("default") ?? tls.rootCertificates;
-  const extra = ["NODE_EXTRA_CA_CERTS", "DENO_CERT"].map((name) => read(process.env[name]));
-  const others = [...(await Promise.all(extra)), ...usual].filter((text) => text !== "");
+  const others = runtimeCas();
   return () => {
     if (file.reload() !== trusted) {
       trusted = file.current;
