@@ -38,6 +38,7 @@ import { write } from "../node/process/output.ts";
 import { versionLine } from "../node/process/version.ts";
 import { equivalentLines, nearestCommand } from "../repl/parse/misspellings.ts";
 import { switchWordWarning } from "../repl/parse/switch-words.ts";
+import { onUnflushedSync } from "../storage/disk/file-sync.ts";
 import {
   knownFlagsOf,
   requireUtf8,
@@ -83,6 +84,7 @@ function run(command: Subcommand, given: Invocation, literal: LiteralArguments):
     endFormat = format === "json" ? "json" : "text";
   } else {
     misspellingWarnings(process.env, Object.keys(command.flags).map(variableOf)).forEach(warn);
+    onUnflushedSync(warn);
   }
   for (const each of literal.switchWords) warn(switchWordWarning(each, literal.switchWordRole));
   if (command.asksNodes?.(given.words) ?? (command.startsNodes || "endpoints" in command.flags)) {

@@ -31,6 +31,21 @@ let warning: string | null = null;
 /** Null unless this process has found that it cannot flush the drive. */
 export const driveFlushWarning = (): string | null => warning;
 
+let listener: ((text: string) => void) | null = null;
+
+/** Calls `warn` once, at the first sync that cannot flush the drive. */
+export function onUnflushedSync(warn: (text: string) => void): void {
+  listener = warn;
+}
+
+function plainSync(sync: Sync, descriptor: number): void {
+  if (warning !== null) {
+    listener?.(warning);
+    listener = null;
+  }
+  sync(descriptor);
+}
+
 function noteUnflushed(reason: string, remedy: string): void {
   warning ??= `cannot flush the cache of the drive (${reason}), so a power loss can lose acknowledged writes; ${remedy}`;
 }
@@ -51,7 +66,7 @@ function loadFlush(): Sync | null {
         if (!driveFlush.unsupported.includes(code))
           throw Object.assign(new Error(`${code}: F_FULLFSYNC failed`), { code, syscall: "fcntl" });
         noteUnflushed(code, "keep the data on a local APFS volume");
-        fsyncSync(descriptor);
+        plainSync(fsyncSync, descriptor);
         return;
       }
     };
@@ -68,10 +83,10 @@ const flush = platform === "darwin" && versions["bun"] !== undefined ? loadFlush
 export const flushesDrive: boolean = flush !== null;
 
 /** Like `fdatasync`. */
-export const syncFile: Sync = flush ?? ((descriptor) => fdatasyncSync(descriptor));
+export const syncFile: Sync = flush ?? ((descriptor) => plainSync(fdatasyncSync, descriptor));
 
 /** Like `fsync`. */
-export const syncWithMetadata: Sync = flush ?? ((descriptor) => fsyncSync(descriptor));
+export const syncWithMetadata: Sync = flush ?? ((descriptor) => plainSync(fsyncSync, descriptor));
 
 /** Call it after `node:fs` has synced a file, for example by its option `flush`. Does nothing if that sync is sufficient. */
 export function completeSync(path: string): void {
