@@ -96,4 +96,17 @@ test("a start after a crash or a power loss needs no verification of the databas
   });
 });
 
+test("the warning about a damaged write-ahead log names a power loss as a cause", () => {
+  withScene((scene) => {
+    const path = `${scene.path}-copy`;
+    const { after, wal } = checkpointed(path);
+    leave(path, after, Buffer.from(wal).fill(0, 2 * pageBytes, 3 * pageBytes));
+    const lines: string[] = [];
+    const opened = KeyValueStore.open({ driver, path, warn: (line) => void lines.push(line) });
+    assert.ok(opened.ok);
+    opened.store.close();
+    assert.match(lines.join("\n"), /^.*-wal was damaged.*a power loss can cause this.*$/);
+  });
+});
+
 test.run();

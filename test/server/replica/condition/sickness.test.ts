@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { nodeId } from "../../../../server/raft/entry.ts";
 import type { Pulse } from "../../../../server/replica/condition/pulse.ts";
-import { sicknessIn } from "../../../../server/replica/condition/sickness.ts";
+import { sicknessIn, sicknessText } from "../../../../server/replica/condition/sickness.ts";
 import { Vitals } from "../../../../server/replica/condition/vitals.ts";
 
 const idle = new Vitals({ monotonicMs: () => 0 }).figures;
@@ -43,6 +43,12 @@ test("a network is faulty after more than one hiccup, on more than one link", ()
     lates.map((late) => verdictOn({ late: late.map(nodeId) }, 5)),
     [null, null, "network_faulty"],
   );
+});
+
+test("the advice names the disk if slow reads block the loop while syncs are fast", () => {
+  const sickness = verdictOn({ slowLoopMs: 500 }, 1);
+  assert.ok(sickness);
+  assert.match(sicknessText(sickness), /reads of its disk; check .*its disk/);
 });
 
 test.run();
