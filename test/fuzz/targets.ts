@@ -4,6 +4,7 @@ import { listen } from "../../server/api/http/server.ts";
 import { checkArchiveSegment, checkArchiveTexts } from "./archive-segment.ts";
 import { checkArchive, checkArchiveContents } from "./backup-archive.ts";
 import { checkBatch } from "./batch.ts";
+import { checkControlCopy } from "./control-copy.ts";
 import { checkDate } from "./date.ts";
 import { checkDeno } from "./deno.ts";
 import * as commandLine from "./command-line.ts";
@@ -80,6 +81,7 @@ export const targets: readonly Target[] = [
   onTape("standby-marks", { tapeBytesMax: 128, testRuns: 2_000 }, checkMarks),
   onTape("standby-overlap", { tapeBytesMax: 16, testRuns: 2_000 }, checkOverlap),
   onTape("catalog-command", { tapeBytesMax: 128, testRuns: 1_000 }, checkCatalogCommand),
+  onTape("control-copy", { tapeBytesMax: 128, testRuns: 500 }, checkControlCopy),
   onTape("client-dates", { tapeBytesMax: 16, testRuns: 5_000 }, checkClientDate),
   onTape("shard-key", { tapeBytesMax: 64, testRuns: 20_000 }, checkShardKey),
   onTape("block-notice", { tapeBytesMax: 128, testRuns: 2_000 }, checkNotice),

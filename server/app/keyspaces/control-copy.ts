@@ -46,10 +46,14 @@ const questionShape = v.object({ incarnation: v.string(), digest: v.string() });
 
 /** Values are in base64. */
 const rowsShape = v.array(v.object({ key: v.string(), revision: v.number(), value: v.string() }));
+const catalogShape = v.pipe(
+  rowsShape,
+  v.check((rows) => decoded(rows).every(({ value }) => v.is(v.object({}), decodeJson(value)))),
+);
 const copyShape = v.object({
-  index: v.number(),
+  index: v.pipe(v.number(), v.safeInteger()),
   digest: v.string(),
-  rows: v.optional(v.object({ tokens: rowsShape, catalog: rowsShape })),
+  rows: v.optional(v.object({ tokens: rowsShape, catalog: catalogShape })),
 });
 type SentRows = v.InferOutput<typeof rowsShape>;
 type Copy = v.InferOutput<typeof copyShape>;

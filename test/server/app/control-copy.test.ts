@@ -2,75 +2,12 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { tokenKeyStart, TokenTable } from "../../../server/api/access/token-table.ts";
-import { ControlCopy } from "../../../server/app/keyspaces/control-copy.ts";
-import { defaultLimits } from "../../../server/limits.ts";
 import { encodeJson } from "../../../server/protocol/peer-json.ts";
-import { index, nodeId } from "../../../server/raft/entry.ts";
-import type { Replica } from "../../../server/replica/loop/replica.ts";
-import { watchesOf } from "../../../server/replica/requests/watching.ts";
-import { catalogPrefix } from "../../../server/state/catalog/catalog-command.ts";
-import { CatalogTable } from "../../../server/state/catalog/catalog-table.ts";
-import type { ChangeSink } from "../../../server/state/keys/changes.ts";
-import { VirtualTime } from "../simulated-nodes.ts";
-
-const head = { group: 0, method: "POST", target: "/control-rows", headers: [], address: null };
-
-/** A node with an empty state at index 1. */
-function scene() {
-  const [clock, tokens, catalog] = [
-    new VirtualTime().clock(),
-    new TokenTable(),
-    new CatalogTable(),
-  ];
-  const world = { response: {}, isCurrent: true, sink: null as ChangeSink | null };
-  const replica = {
-    appliedIndex: 1,
-    leadership: { leaderId: 2 },
-    configuration: { members: [{ id: 2, incarnation: "member" }] },
-    read: (done: (answer: object) => void) => done({ ok: world.isCurrent }),
-    machine: {
-      applied: { appliedIndex: 1 },
-      lookup: () => ({ type: "list", rows: [] }),
-      readRows: () => [],
-      watch: (sink: ChangeSink) => (world.sink = sink),
-    },
-  } as unknown as Replica;
-  watchesOf(replica, { clock, limits: defaultLimits, tokens, catalog });
-  const send = async () => {
-    const answer = { status: 200, headers: {}, body: encodeJson(world.response) };
-    return { kind: "answered", answer } as const;
-  };
-  const copy = new ControlCopy({
-    ...{ self: nodeId(1), clock, tokens, catalog },
-    incarnation: () => "own",
-    replica: () => replica,
-    relay: () => ({ send, isSilent: () => false }),
-    fatal: (error) => assert.unreachable(String(error)),
-  });
-  return {
-    ...{ copy, world },
-    state: () => [tokens.count, catalog.current.head.plans],
-    /** The copy has no token, and `at` plans. */
-    copyAt: (at: number) => {
-      const row = { key: `${catalogPrefix}head`, revision: at, value: btoa(`{"plans":${at}}`) };
-      world.response = { index: at, digest: "", rows: { tokens: [], catalog: [row] } };
-      return copy.refresh();
-    },
-    /** The entry adds a token, and sets the plans to `at`. */
-    apply: (at: number) => {
-      const [revision, value] = [index(at), encodeJson({ plans: at })];
-      for (const key of [`${tokenKeyStart}${at}\0${at}`, `${catalogPrefix}head`]) {
-        const row = { key, value, contentType: null, revision, createRevision: revision };
-        world.sink?.changed({ type: "put", key, row, revisionsBefore: null, rowBefore: null });
-      }
-      world.sink?.applied(revision);
-    },
-  };
-}
+import { index } from "../../../server/raft/entry.ts";
+import { controlScene, head } from "./control-scene.ts";
 
 test("no older copy, snapshot or entry brings back a token or a catalog", async () => {
-  const { apply, copyAt, state, world } = scene();
+  const { apply, copyAt, state, world } = controlScene();
   await copyAt(3);
   await copyAt(2);
   world.sink?.replaced(index(1));
@@ -82,13 +19,13 @@ test("no older copy, snapshot or entry brings back a token or a catalog", async 
 });
 
 test("a response that is malformed, or lacks changed rows, does not count", async () => {
-  const { copy, world } = scene();
+  const { copy, world } = controlScene();
   for (world.response of [{}, { index: 5, digest: "other" }, { index: 5, digest: "", rows: 1 }])
     assert.equal([(await copy.refresh())?.code, copy.ageMs], ["stale", Infinity]);
 });
 
 test("only a member gets a copy, and only of the newest state", async () => {
-  const { copy, world } = scene();
+  const { copy, world } = controlScene();
   const statusFor = async (incarnation: string, isTrusted = true) => {
     const body = encodeJson({ incarnation, digest: "" });
     return (await copy.executeRelayed({ ...head, isTrusted, body }))?.status;
