@@ -219,10 +219,10 @@ export interface SnapshotStore {
    * Begins a snapshot of the applied state. Does nothing if a snapshot or a backup is being made, or the
    * disk is full.
    */
-  make(): void;
+  make(): "full" | null;
   /** Writes the next part of the snapshot, about `bytesMax` bytes. "full": the snapshot was aborted. */
   work(bytesMax?: number): "more" | "done" | "full";
-  /** Reads a part of `newest`. */
+  /** Reads a part of `newest`. Returns no bytes if a full disk has ended the snapshot. */
   read(offset: number, bytesMax: number): Uint8Array;
   /** Deletes `newest`, and the snapshot that is being made. */
   discard(): void;

@@ -7,6 +7,8 @@
  * 1. `make` and `work` write the state to a file in `group-G/snapshots`, in small steps.
  * 2. `read` returns parts of the file for each follower.
  *
+ * If the file would not fit, the rows are sent straight from the state (`fileless-snapshot.ts`).
+ *
  * Receiving:
  *
  * 1. `accept` begins or continues, and `write` takes the bytes as they arrive.
@@ -31,6 +33,7 @@ import { DiskError, readFully, writeFully, type Disk, type DiskFile } from "../d
 import type { LogBase } from "../log/reset.ts";
 import { isFullDatabase } from "../sqlite/port.ts";
 import { FileSource } from "./chunk-file.ts";
+import { FilelessSnapshot } from "./fileless-snapshot.ts";
 import type { SnapshotHead } from "./format.ts";
 import { contradiction, IncomingSnapshot, partOf, type Part } from "./incoming.ts";
 import { SnapshotReader } from "./reader.ts";
@@ -61,6 +64,26 @@ interface Outgoing {
   check: SnapshotReader | null;
 }
 
+interface Fileless extends Pick<Outgoing, "head" | "view"> {
+  readonly snapshot: FilelessSnapshot;
+  /** Null during the first pass. */
+  info: SnapshotInfo | null;
+}
+
+function infoOf({ id, applied }: SnapshotHead, bytes: number): SnapshotInfo {
+  const configuration = must(applied.configuration, "a snapshot has members");
+  return {
+    id,
+    bytes,
+    lastIndex: applied.appliedIndex,
+    lastTerm: applied.appliedTerm,
+    configuration,
+  };
+}
+
+/** A file fits if this many times the size of the state is free. */
+const fileRoomFactor = 1.25;
+
 /** Maximum space that is reserved for `install` when a transfer begins. */
 const installBytesMax = 4 << 20;
 
@@ -71,12 +94,25 @@ const isFull = (error: unknown): boolean =>
   (error instanceof DiskError && error.code === "ENOSPC" && error.operation !== "fdatasync") ||
   isFullDatabase(error);
 
+function unlessFull<Result>(run: () => Result): Result | null {
+  try {
+    return run();
+  } catch (error) {
+    if (!isFull(error)) throw error;
+    return null;
+  }
+}
+
 export class SnapshotFiles implements SnapshotStore {
   readonly #options: SnapshotFilesOptions;
   /** A start deletes the content of this directory. */
   readonly directory: string;
   #newest: { readonly info: SnapshotInfo; readonly file: DiskFile } | null = null;
   #outgoing: Outgoing | null = null;
+  /** If it is set, `#newest` and `#outgoing` are null. */
+  #fileless: Fileless | null = null;
+  /** It is lowered if a state has too many chunks. */
+  #filelessBytesMax = Infinity;
   #incoming: IncomingSnapshot | null = null;
   /** Null while a snapshot is being received. Undefined until it is needed, because a store that only sends must not touch it. */
   #part: Part | null | undefined;
@@ -94,19 +130,20 @@ export class SnapshotFiles implements SnapshotStore {
   // ------------------------------------------------------------------ to be sent
 
   get newest(): SnapshotInfo | null {
-    return this.#newest?.info ?? null;
+    return (this.#fileless ?? this.#newest)?.info ?? null;
   }
 
   get makingIndex(): Index | null {
-    return this.#outgoing?.head.applied.appliedIndex ?? null;
+    const making = this.#fileless?.info === null ? this.#fileless : this.#outgoing;
+    return making?.head.applied.appliedIndex ?? null;
   }
 
-  make(): void {
-    if (this.#outgoing) return;
-    const { disk, drawId, formed, group, clusterId, machine } = this.#options;
-    const unsorted = machine.prepareSnapshot();
-    if (typeof unsorted === "string") return;
-    const view = new SortedView(unsorted, disk, this.directory);
+  make(): "full" | null {
+    if (this.makingIndex !== null) return null;
+    this.#closeFileless();
+    const { drawId, formed, group, clusterId, machine, readsBack } = this.#options;
+    const view = machine.prepareSnapshot();
+    if (typeof view === "string") return view === "full" ? view : null;
     const head: SnapshotHead = {
       group,
       clusterId,
@@ -114,16 +151,42 @@ export class SnapshotFiles implements SnapshotStore {
       applied: { ...view.applied, configuration: view.applied.configuration ?? formed },
       digest: view.digest,
     };
+    if (readsBack === true || !view.readRepeatably || this.#prefersFile)
+      return this.#beginFile(view, head);
+    this.discard();
+    this.#fileless = { head, view, snapshot: new FilelessSnapshot(view, head), info: null };
+    return null;
+  }
+
+  get #usedBytes(): number {
+    const { stateBytes, reusableBytes, unsyncedBytes } = this.#options.machine;
+    return stateBytes + unsyncedBytes - reusableBytes;
+  }
+
+  get #prefersFile(): boolean {
+    const { disk, machine } = this.#options;
+    const roomBytes = disk.space(this.directory).freeBytes - machine.unsyncedBytes;
+    return (
+      roomBytes >= fileRoomFactor * this.#usedBytes || this.#usedBytes > this.#filelessBytesMax
+    );
+  }
+
+  #beginFile(unsorted: StateView, head: SnapshotHead): "full" | null {
+    const { disk } = this.#options;
+    const view = new SortedView(unsorted, disk, this.directory);
     try {
       const writer = new SnapshotWriter({ disk, path: this.#path("new"), view, head });
       this.#outgoing = { head, view, writer, check: null };
+      return null;
     } catch (error) {
       view.close();
       if (!isFull(error)) throw error;
+      return "full";
     }
   }
 
   work(bytesMax?: number): "more" | "done" | "full" {
+    if (this.#fileless) return this.#measureSome(this.#fileless);
     const outgoing = must(this.#outgoing, "a snapshot is being made");
     try {
       return outgoing.check
@@ -137,6 +200,10 @@ export class SnapshotFiles implements SnapshotStore {
   }
 
   read(offset: number, bytesMax: number): Uint8Array {
+    if (this.#fileless) {
+      const { snapshot } = this.#fileless;
+      return unlessFull(() => snapshot.read(offset, bytesMax)) ?? new Uint8Array();
+    }
     const { info, file } = must(this.#newest, "there is a snapshot to read");
     assert(offset <= info.bytes, "a snapshot is read within its bounds");
     const bytes = new Uint8Array(Math.min(bytesMax, info.bytes - offset));
@@ -146,11 +213,27 @@ export class SnapshotFiles implements SnapshotStore {
   }
 
   discard(): void {
+    this.#closeFileless();
     this.#stopMaking();
     if (!this.#newest) return;
     this.#newest.file.close();
     this.#newest = null;
     this.#options.disk.removeLarge(this.#path("outgoing"));
+  }
+
+  #measureSome(fileless: Fileless): "more" | "done" | "full" {
+    const { head, snapshot } = fileless;
+    const result = unlessFull(() => snapshot.step()) ?? "full";
+    if (result === "done") fileless.info = infoOf(head, snapshot.bytes);
+    if (result === "done" || result === "more") return result;
+    if (result === "tooLarge") this.#filelessBytesMax = this.#usedBytes / 2;
+    this.#closeFileless();
+    return "full";
+  }
+
+  #closeFileless(): void {
+    this.#fileless?.view.close();
+    this.#fileless = null;
   }
 
   #writeSome(outgoing: Outgoing, bytesMax?: number): "more" | "done" {
@@ -180,14 +263,7 @@ export class SnapshotFiles implements SnapshotStore {
     this.discard();
     const { disk } = this.#options;
     disk.rename(this.#path("new"), this.#path("outgoing"));
-    const { appliedIndex, appliedTerm, configuration } = outgoing.head.applied;
-    const info: SnapshotInfo = {
-      id: outgoing.head.id,
-      bytes: outgoing.writer.bytes,
-      lastIndex: appliedIndex,
-      lastTerm: appliedTerm,
-      configuration: must(configuration, "a snapshot has members"),
-    };
+    const info = infoOf(outgoing.head, outgoing.writer.bytes);
     this.#newest = { info, file: disk.open(this.#path("outgoing"), "read") };
     return "done";
   }

@@ -12,6 +12,9 @@ import { encodeHead, encodeRows, type SnapshotHead } from "./format.ts";
 /** Default bytes of rows in a chunk, and so in one step. A single row may be larger. */
 const chunkBytes = 128 << 10;
 
+export const encodeEnd = (rows: number): Uint8Array =>
+  new TextEncoder().encode(JSON.stringify({ rows }));
+
 export class SnapshotWriter {
   readonly #view: StateView;
   readonly #chunks: ChunkWriter;
@@ -47,7 +50,7 @@ export class SnapshotWriter {
       if (batch.rows.length > 0) this.#chunks.write("rows", encodeRows(batch));
       return "more";
     }
-    this.#chunks.write("end", new TextEncoder().encode(JSON.stringify({ rows: this.#rows })));
+    this.#chunks.write("end", encodeEnd(this.#rows));
     this.#state = "done";
     return "done";
   }

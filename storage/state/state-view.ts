@@ -79,23 +79,41 @@ export class SqliteStateView implements StateView {
   }
 
   read(bytesMax: number): RowBatch | null {
-    assert(!this.#isClosed, "a closed view is not read");
-    if (this.#failure !== null) throw this.#failure;
-    return this.#options.besideTransaction(() => this.#read(bytesMax));
+    return this.#reading(() => {
+      const range = this.#nextRange(bytesMax);
+      if (range === null) return null;
+      const batch = this.#rowsIn(range);
+      range.scan.forgetThrough(range.through);
+      return batch;
+    });
   }
 
-  #read(bytesMax: number): RowBatch | null {
+  readRepeatably(bytesMax: number): (() => RowBatch) | null {
+    const range = this.#reading(() => this.#nextRange(bytesMax));
+    return range && (() => this.#reading(() => this.#rowsIn(range)));
+  }
+
+  #reading<Result>(run: () => Result): Result {
+    assert(!this.#isClosed, "a closed view is not read");
+    if (this.#failure !== null) throw this.#failure;
+    return this.#options.besideTransaction(run);
+  }
+
+  #nextRange(bytesMax: number): PlaceRange | null {
     for (;;) {
       const [scan] = this.#left;
       if (!scan) return null;
-      const rows = scan.read(bytesMax);
-      if (rows === null) {
-        this.#left.shift();
-        continue;
-      }
-      for (const row of rows) this.#options.check(scan.table, row);
-      return { table: scan.table, rows };
+      const range = scan.nextRange(bytesMax);
+      if (range !== null) return range;
+      this.#left.shift();
     }
+  }
+
+  #rowsIn(range: PlaceRange): RowBatch {
+    const { table } = range.scan;
+    const rows = range.scan.rowsIn(range);
+    for (const row of rows) this.#options.check(table, row);
+    return { table, rows };
   }
 
   /** Saved rows are lost, so all further reads throw `error`. */
@@ -145,6 +163,13 @@ function beginScans(database: SqliteDatabase, tables: readonly StateTable[]): Ta
   }
 }
 
+interface PlaceRange {
+  readonly scan: TableScan;
+  /** Empty at the start of the table. */
+  readonly after: readonly SqliteValue[];
+  readonly through: readonly SqliteValue[];
+}
+
 /** Reads one table. */
 class TableScan {
   readonly table: string;
@@ -165,10 +190,10 @@ class TableScan {
     this.#statements = prepareScan(database, this.#placed);
   }
 
-  /** Returns null after the last row. May return no rows before that. */
-  read(bytesMax: number): SqliteValue[][] | null {
-    const { first, next, moveOn } = this.#statements;
-    const { sizes, rows } = this.#last === null ? first : next;
+  /** Returns null after the last row. A range may have no rows. */
+  nextRange(bytesMax: number): PlaceRange | null {
+    const { first, next } = this.#statements;
+    const { sizes } = this.#last === null ? first : next;
     const from = this.#last ?? [];
     // The sizes are read first, because a row may have a hundred bytes or a megabyte.
     const limit = Math.min(scanRowsMax, Math.ceil(bytesMax / this.#rowBytes));
@@ -183,12 +208,20 @@ class TableScan {
     const end = found[count - 1];
     if (!end) return null;
     this.#rowBytes = Math.max(1, bytes / count);
-    const through = valuesOf(end, this.#placed.saved);
-    const whole = rows.all(...from, ...through, ...from, ...through);
-    // If this is rolled back, the triggers only save more rows than necessary.
-    moveOn.run(...through);
-    this.#last = through;
+    this.#last = valuesOf(end, this.#placed.saved);
+    return { scan: this, after: from, through: this.#last };
+  }
+
+  rowsIn({ after, through }: PlaceRange): SqliteValue[][] {
+    const { first, next } = this.#statements;
+    const { rows } = after.length === 0 ? first : next;
+    const whole = rows.all(...after, ...through, ...after, ...through);
     return whole.map((row) => valuesOf(row, this.#placed.columns));
+  }
+
+  /** The triggers save no more rows up to this place. If this is rolled back, they only save more rows than necessary. */
+  forgetThrough(place: readonly SqliteValue[]): void {
+    this.#statements.moveOn.run(...place);
   }
 
   close(): void {

@@ -104,7 +104,7 @@ badScenario("a voter stays behind, because no snapshot fits on its disk", async 
   await assertShown(scope, cluster, {
     ...state,
     cause: "replica_behind",
-    line: /^warning: keyspaces default, mail: the replica on node 3 has not caught up yet$/,
+    line: /^warning: keyspaces default, mail: the replica on node 3 has not caught up: .* had no room$/,
   });
   await remedy.byHand(["no_room_for_snapshot", "replica_behind"], "free space", () => disk.empty());
   await until("node 3 has caught up", noticeMs, () => isSafe(poor));

@@ -1,9 +1,11 @@
 /** Disks that are full: writes are refused unless a majority has room, the rest goes on, and so does all of it with new space. */
 
+import { existsSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { skipped } from "../harness/skipped.ts";
 import { Cluster, type ClusterNode, electionMs, formationMs, kvPath } from "./cluster.ts";
+import { kvOutput } from "./members-scene.ts";
 import { type Scope, scenario } from "./scope.ts";
 import { SmallDisk, whyNoSmallDisks } from "./small-disk.ts";
 import { until } from "./wait.ts";
@@ -14,6 +16,7 @@ const noticeMs = 5_000;
 
 async function prepared(
   scope: Scope,
+  bytes = diskBytes,
 ): Promise<{ cluster: Cluster; disks: Map<ClusterNode, SmallDisk> } | null> {
   const why = whyNoSmallDisks(scope);
   if (why !== null) {
@@ -22,7 +25,7 @@ async function prepared(
   }
   const cluster = await Cluster.prepare(scope);
   const disks = new Map(
-    cluster.nodes.map((node) => [node, new SmallDisk(scope, node, diskBytes)] as const),
+    cluster.nodes.map((node) => [node, new SmallDisk(scope, node, bytes)] as const),
   );
   cluster.startAll();
   await cluster.whole();
@@ -214,6 +217,41 @@ scenario(
     await until("the node has room, and has caught up", 2 * formationMs, async () => {
       return disk.freeBytes > 30 << 20 && (await poor.ask("GET", "/readyz")).status === 200;
     });
+  },
+);
+
+scenario(
+  "a drain moves the only replica of a shard from a disk without a free byte",
+  async (scope) => {
+    const setup = await prepared(scope, 128 << 20);
+    if (!setup) return;
+    const { cluster, disks } = setup;
+    await until("the keyspace serves", 4 * formationMs, async () => {
+      await cluster.node(1).ask("POST", "/v1/keyspaces", {
+        headers: { "content-type": "application/json" },
+        body: JSON.stringify({ name: "cache", replicas: 1 }),
+      });
+      const put = await cluster.node(1).ask("PUT", "/keyspaces/cache/v1/kv/0", { body: "x" });
+      return put.status < 300;
+    });
+    const poor = cluster.nodes.find(({ directory }) => existsSync(`${directory}/group-1`));
+    const rich = cluster.nodes.find((node) => node !== poor);
+    assert.ok(poor && rich);
+    const body = new Uint8Array(900_000).fill(7);
+    const paths = Array.from({ length: 10 }, (_, at) => `/keyspaces/cache/v1/kv/${at}`);
+    for (const path of paths) await decided(() => rich.ask("PUT", path, { body }));
+    await rich.ask("POST", "/keyspaces/cache/v1/compact");
+    // The node deletes its history first.
+    await until("the disk stays full", 2 * noticeMs, async () => {
+      disks.get(poor)?.fill();
+      return (await rich.ask("PUT", "/keyspaces/cache/v1/kv/more", { body: "x" })).status === 507;
+    });
+    disks.get(poor)?.fill();
+    assert.ok(await kvOutput(scope, [rich], "export", "9", "--keyspace", "cache"));
+    assert.match(await kvOutput(scope, [rich], "member", "drain", `${poor.id}`), "has no replicas");
+    for (const path of paths)
+      assert.is((await rich.ask("GET", path)).body.byteLength, body.byteLength);
+    await until("the files are deleted", noticeMs, () => !existsSync(`${poor.directory}/group-1`));
   },
 );
 

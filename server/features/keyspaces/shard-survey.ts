@@ -212,6 +212,12 @@ function obstacleOf(survey: ShardSurvey, shard: Shard): string | null {
   if (down.length > 0) return nodesAre(down, "down");
   if (shard.revision > 0 && !hasMajority(survey, shard)) return "it has no majority";
   const cramped = nodesWith(survey, shard, "no_room_for_snapshot");
+  const stuck =
+    nodesWith(survey, shard, "rejects_all_writes").length > 0
+      ? nodesWith(survey, shard, "disk_full")
+      : cramped.filter((id) => replicaOn(survey, shard, id)?.role === "leader");
+  if (stuck.length > 0)
+    return `the disk of ${nodesPhrase(stuck)} is full, and a move needs some megabytes there; delete other files, or enlarge the disk`;
   if (cramped.length > 0) return noRoomText(cramped);
   const absent = shard.wanted.filter((id) => replicaOn(survey, shard, id) === undefined);
   // A node starts no replica on a disk that is almost full.

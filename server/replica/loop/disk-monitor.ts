@@ -124,12 +124,16 @@ export class DiskMonitor {
 
   /** Called when a write found the disk full. Returns true if space was released: retry at once. */
   foundFull(use: DiskUse): boolean {
-    const { space } = this.#options;
-    if (this.#fitHistory(-Infinity, Infinity) > 0 || space.release()) return true;
+    if (this.releaseSpace()) return true;
     this.#full.add(use);
     this.#measure();
     this.#logChange();
     return false;
+  }
+
+  /** Deletes the history, or else the reserve. False if neither is left. */
+  releaseSpace(): boolean {
+    return this.#fitHistory(-Infinity, Infinity) > 0 || this.#options.space.release();
   }
 
   /** Called after a successful write. */

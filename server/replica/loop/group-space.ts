@@ -10,6 +10,8 @@
  *   5. The suspension ends when the member has room, when the data fits again, or when the others are no majority without it
  *      and the missed entries may fit.
  *
+ * A learner of `default` is suspended as a voter is. A member is also left behind if its snapshot does not fit, even on a disk that is not low.
+ *
  * Only the leader decides, so no member ever rejects entries that a commit needs. A suspended voter still votes, and confirms reads.
  *
  * Versions up to 1.0.0 report no allowance, and cannot pass requests on. The disk of such a voter limits the whole group.
@@ -21,6 +23,7 @@ import * as v from "valibot";
 import { decodeJson } from "../../base/json.ts";
 import { encodeJson, shaped } from "../../protocol/peer-json.ts";
 import type { Room } from "../../protocol/peer-message.ts";
+import { memberOf } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Progress } from "../../raft/progress.ts";
 import { majority } from "../../raft/quorum.ts";
@@ -32,6 +35,7 @@ export interface GroupSpaceOptions extends Pick<
   ReplicaParts,
   | "disk"
   | "freshness"
+  | "incarnation"
   | "limits"
   | "log"
   | "machine"
@@ -39,6 +43,7 @@ export interface GroupSpaceOptions extends Pick<
   | "nowMs"
   | "raft"
   | "self"
+  | "steer"
   | "warn"
 > {
   /** On the leader: whether the last snapshot for the member did not fit on its disk. */
@@ -97,13 +102,37 @@ export class GroupSpace {
     return (this.#notice?.checksLeft ?? 0) > 0;
   }
 
-  /** This replica is suspended, or has not caught up since. */
+  /** This replica was suspended or had no room for a snapshot, and has not caught up since. */
   get isLeftBehind(): boolean {
     return this.#notice !== null;
   }
 
   get #hasLeft(): boolean {
     return this.isLeftBehind && !this.#options.hasRequests();
+  }
+
+  /** The other members that serve requests, are connected, and have reported no lack of space. */
+  get othersWithRoom(): NodeId[] {
+    const { network, raft, self } = this.#options;
+    return raft.configuration.members
+      .map(({ id }) => id)
+      .filter((id) => raft.voters.includes(id) || this.#isLastingLearner(id))
+      .filter((id) => id !== self && network.isConnected(id) && !this.#reports.has(id));
+  }
+
+  /** A learner of a shard is on its way to a vote. A learner of `default` may stay one. */
+  #isLastingLearner(id: NodeId): boolean {
+    const { raft, steer } = this.#options;
+    return steer === undefined && memberOf(raft.configuration, id)?.role === "learner";
+  }
+
+  /** Called when the snapshot that this replica needs does not fit on its disk. */
+  rejectedSnapshot(): void {
+    const { endRequests, incarnation, raft, self } = this.#options;
+    // A standby has no other node that could serve its requests.
+    if (!raft.isMember(self, incarnation)) return;
+    this.#fallBehind(this.#notice?.checksLeft ?? 0);
+    endRequests();
   }
 
   /** Call it after each regular check of the disk. */
@@ -170,11 +199,16 @@ export class GroupSpace {
   }
 
   #takeNotice(isSuspended: boolean): void {
-    const { disk, endRequests, nowMs, warn } = this.#options;
+    const { disk, endRequests } = this.#options;
     if (disk.own === "ok") return;
-    const isNew = this.#notice === null;
-    this.#notice = { atMs: nowMs(), checksLeft: noticeChecks };
+    this.#fallBehind(noticeChecks);
     if (isSuspended) endRequests();
+  }
+
+  #fallBehind(checksLeft: number): void {
+    const { nowMs, warn } = this.#options;
+    const isNew = this.#notice === null;
+    this.#notice = { atMs: nowMs(), checksLeft };
     if (!isNew) return;
     warn("this replica falls behind until its disk has space; the other nodes serve its requests");
   }
@@ -272,7 +306,8 @@ export class GroupSpace {
       spent.length > 0 &&
       this.#respondingVoters.filter(canWrite).length >= majority(raft.voters.length);
     for (const [id, each] of progress) {
-      const isDue = (areSpare && spent.includes(id)) || this.#wouldOverflow(id);
+      const isDue =
+        (spent.includes(id) && (areSpare || this.#isLastingLearner(id))) || this.#wouldOverflow(id);
       const isSuspended =
         isDue &&
         (this.#reports.get(id)?.hasLeft === true ||
@@ -289,8 +324,9 @@ export class GroupSpace {
     const report = this.#reports.get(id);
     if (!report?.allowance || progress === undefined) return false;
     if (report.room === "full") return true;
-    // A learner has to complete its copy, or to report that the copy does not fit.
-    if (!raft.voters.includes(id)) return false;
+    // A new member has to complete its copy, or to report that the copy does not fit.
+    const hasCopy = this.#isLastingLearner(id) && (progress.match > 0 || report.hasLeft);
+    if (!raft.voters.includes(id) && !hasCopy) return false;
     const isOutgrown = machine.dataBytes > report.allowance.dataBytes;
     // Even if the data fits again, the missed entries may fill the disk before the deletes among them arrive.
     const lacksMuch = this.#lacksEntries(id, report.allowance.usableBytes / 2);

@@ -152,9 +152,18 @@ export class ReplicaStatus {
     return this.#options.quota.shortage !== null;
   }
 
-  /** Whether this replica cannot catch up, because the last snapshot for it did not fit on its disk. */
+  /** Whether the disk has no room for a snapshot that this replica needs, or has to send. */
   get lacksRoomForSnapshot(): boolean {
-    return this.#options.maintenance.lackedRoom && !this.isCaughtUp;
+    const { lackedRoom, lacksRoomToSend } = this.#options.maintenance;
+    return lacksRoomToSend || (lackedRoom && !this.isCaughtUp);
+  }
+
+  get othersWithRoom(): NodeId[] {
+    return this.#options.groupSpace.othersWithRoom;
+  }
+
+  get self(): NodeId {
+    return this.#options.raft.self;
   }
 
   /** On the leader: the members whose snapshots have failed repeatedly. */

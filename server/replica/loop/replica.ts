@@ -238,6 +238,8 @@ export class Replica {
     this.#maintenance = new Maintenance({
       ...parts,
       keepsLogFor: (id, progress) => this.#space.keepsLogFor(id, progress),
+      releaseSpace: () => this.#disk.releaseSpace(),
+      foundNoRoom: () => this.#space.rejectedSnapshot(),
       changedIndex: () => this.#applier.changedIndex,
       wantCheckpoint: () => this.#applier.wantCheckpoint(),
       isCompared: (snapshot) => this.#comparison.isCompared(snapshot),

@@ -58,11 +58,17 @@ const busy: Failure = {
   detail: "this node is making another backup, or a snapshot for another node; try again later",
   retryAfterSeconds: 5,
 };
-const noSpace: Failure = {
-  ok: false,
-  code: "no_space",
-  detail: "this node's disk has no room for the backup file; free space there, or ask another node",
-};
+
+/** It names the node, because the request may have been relayed. */
+function noSpace({ info: { othersWithRoom, self } }: Replica): Failure {
+  const advice =
+    othersWithRoom.length > 0
+      ? `ask node ${othersWithRoom.join(" or ")}`
+      : "save the keys with kv export, which needs no room on the node";
+  const detail = `the disk of node ${self} has no room for the backup file; free space there, or ${advice}`;
+  return { ok: false, code: "no_space", detail };
+}
+
 const replaced: Failure = {
   ok: false,
   code: "stale",
@@ -117,22 +123,26 @@ export class Backups {
     const { replica } = source;
     const obstacle = await this.#obstacle(replica, level);
     if (obstacle !== null) return obstacle;
-    if (replica.info.disk.room !== "ok") return noSpace;
+    if (replica.info.disk.room !== "ok") return noSpace(replica);
     const begun = await this.#begin(source);
     if (begun === "busy") return busy;
-    if (begun === "full") return noSpace;
+    if (begun === "full") return noSpace(replica);
     this.#running.add(begun);
-    return { ok: true, finish: () => this.#finish(begun), cancel: () => this.#close(begun) };
+    return {
+      ok: true,
+      finish: () => this.#finish(begun, replica),
+      cancel: () => this.#close(begun),
+    };
   }
 
-  async #finish(begun: BackupMaking): Promise<Result<BackupBody>> {
+  async #finish(begun: BackupMaking, replica: Replica): Promise<Result<BackupBody>> {
     const result = await this.#work(begun).catch((error: unknown) => {
       this.#close(begun);
       throw error;
     });
     if (result === "done") return { ok: true, bytes: begun.bytes, body: this.#stream(begun) };
     this.#close(begun);
-    return result === "full" ? noSpace : replaced;
+    return result === "full" ? noSpace(replica) : replaced;
   }
 
   #stream(making: BackupMaking): ReadableStream<Uint8Array> {

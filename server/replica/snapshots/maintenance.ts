@@ -58,6 +58,10 @@ export interface MaintenanceOptions extends Pick<
   readonly answeredMs: (id: NodeId) => number | null;
   /** False if the entries that a member lacks need not be kept for it. */
   readonly keepsLogFor: (id: NodeId, progress: Progress) => boolean;
+  /** Frees the space that the node keeps for a full disk. False if there is none. */
+  readonly releaseSpace: () => boolean;
+  /** Called when the snapshot that this replica needs does not fit on its disk. */
+  readonly foundNoRoom: () => void;
   /** The newest applied entry that is more than a time stamp. */
   readonly changedIndex: () => Index;
   /** Requests a checkpoint soon. `synced` is called after it. */
@@ -112,11 +116,13 @@ export class Maintenance {
     this.#receiver = new SnapshotReceiver({
       ...transfers,
       turn: this.#turns.receiving,
+      foundNoRoom: options.foundNoRoom,
       isNeeded: ({ lastIndex, lastTerm }) => options.raft.needsSnapshot(lastIndex, lastTerm),
     });
     this.#sender = new SnapshotSender({
       ...transfers,
       turn: this.#turns.sending,
+      releaseSpace: options.releaseSpace,
       finished: (to, arrived) => options.raft.snapshotFinished(to, arrived),
       canContinue: (to, lastIndex) => this.#canContinue(to, lastIndex),
       failed: (to, reason) => this.#returns.failed(to, reason),
@@ -146,6 +152,11 @@ export class Maintenance {
   /** Whether the last snapshot that was offered to this node did not fit on its disk. */
   get lackedRoom(): boolean {
     return this.#receiver.lackedRoom;
+  }
+
+  /** On the leader: a member waits for a snapshot that this node has no room to make. */
+  get lacksRoomToSend(): boolean {
+    return this.#sender.lackedOwnRoom && !this.#returns.isEmpty;
   }
 
   /** On the leader: whether the last snapshot for the member did not fit on its disk. */

@@ -20,10 +20,12 @@ import { windowFactor, type SnapshotSenderOptions } from "./sender.ts";
 
 interface SnapshotReceiverOptions extends Omit<
   SnapshotSenderOptions,
-  "finished" | "failed" | "canContinue"
+  "finished" | "failed" | "canContinue" | "releaseSpace"
 > {
   /** Whether the log lacks the last entry of this snapshot. */
   readonly isNeeded: (part: SnapshotPart) => boolean;
+  /** Called when a snapshot does not fit on the disk. */
+  readonly foundNoRoom?: () => void;
 }
 
 /** Saving blocks the node. The next save follows after at least this many times the duration of the last one. */
@@ -260,6 +262,7 @@ export class SnapshotReceiver {
     this.#leave();
     this.#lackedRoom = phase === "noRoom";
     this.#options.warn(why);
+    if (this.#lackedRoom) this.#options.foundNoRoom?.();
     this.#options.send(from, { type: "snapshotProgress", id: info.id, offset: 0, phase });
   }
 }

@@ -67,6 +67,10 @@ export class Returns {
     return lowest;
   }
 
+  get isEmpty(): boolean {
+    return this.#all.size === 0;
+  }
+
   /** The followers whose return has failed repeatedly. */
   get failing(): NodeId[] {
     return [...this.#all].filter(([, { failures }]) => failures >= failuresMin).map(([id]) => id);

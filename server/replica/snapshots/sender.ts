@@ -34,6 +34,8 @@ export interface SnapshotSenderOptions extends Pick<ReplicaPorts, "inform" | "wa
   readonly canContinue: (to: NodeId, lastIndex: Index) => boolean;
   /** Called when a transfer has failed. `to` is null if the snapshot has failed for all followers. */
   readonly failed: (to: NodeId | null, reason: string) => void;
+  /** Frees the space that the node keeps for a full disk. False if there is none. */
+  readonly releaseSpace: () => boolean;
 }
 
 /** The pace as a multiple of the bytes that clients write. */
@@ -47,6 +49,8 @@ export const windowFactor = 4;
 
 /** A follower whose disk was full is tried again after `snapshotTimeoutMs`. The pause doubles at most this many times. */
 const doublingsMax = 3;
+
+const noOwnRoom = "the disk of this node has no room for it; free space on it";
 
 /** Invariant: acknowledged ≤ sent ≤ info.bytes. */
 interface Transfer {
@@ -72,6 +76,7 @@ export class SnapshotSender {
   #isWanted = false;
   /** No snapshot is made before this time, because the disk was full. */
   #notBeforeMs = 0;
+  #lackedOwnRoom = false;
   /** When the snapshot was made, a follower last needed it, or a receiver last made progress with it. */
   #usedMs = 0;
   /** Followers whose disk was full: how often, and until when they are sent nothing. */
@@ -110,6 +115,11 @@ export class SnapshotSender {
   /** Whether `to` has rejected its last snapshot, because its disk was full. */
   lacksRoom(to: NodeId): boolean {
     return this.#withoutRoom.has(to) && this.sentShare(to) === 0;
+  }
+
+  /** Whether the last snapshot has failed, because the disk of this node was full. */
+  get lackedOwnRoom(): boolean {
+    return this.#lackedOwnRoom;
   }
 
   get isIdle(): boolean {
@@ -247,6 +257,7 @@ export class SnapshotSender {
   stop(): void {
     this.#transfers.clear();
     this.#withoutRoom.clear();
+    this.#lackedOwnRoom = false;
     this.#isWanted = false;
     this.#options.turn.leave();
     if (this.pinnedIndex !== null) this.#options.store.discard();
@@ -273,14 +284,16 @@ export class SnapshotSender {
   // ------------------------------------------------------------------ making
 
   #make(nowMs: number): void {
-    const { failed, limits, store, turn } = this.#options;
+    const { limits, releaseSpace, store, turn } = this.#options;
     if (store.makingIndex === null) {
       const isBusy = this.#transfers.size > 0 || nowMs < this.#notBeforeMs;
       if (!this.#isWanted || isBusy) return;
       this.#awaited.clear();
       // The log does not continue after the old snapshot.
       store.discard();
-      store.make();
+      this.#lackedOwnRoom = false;
+      // Even a snapshot without a file needs a little space.
+      while (store.make() === "full") if (!releaseSpace()) return this.#failForRoom(nowMs);
       if (store.makingIndex === null) {
         this.#notBeforeMs = nowMs + limits.snapshotTimeoutMs;
         return;
@@ -298,13 +311,17 @@ export class SnapshotSender {
     });
     turn.keep(nowMs);
     if (result === "more" || result === "paced") return;
-    if (result === "full") {
-      this.#notBeforeMs = nowMs + limits.snapshotTimeoutMs;
-      failed(null, "the disk of this node has no room for it; free space on it");
-    }
+    if (result === "full") this.#failForRoom(nowMs);
     // This snapshot also serves followers that have asked while it was being made.
     this.#isWanted = false;
     this.#usedMs = nowMs;
+  }
+
+  #failForRoom(nowMs: number): void {
+    const { failed, limits } = this.#options;
+    this.#notBeforeMs = nowMs + limits.snapshotTimeoutMs;
+    this.#lackedOwnRoom = true;
+    failed(null, noOwnRoom);
   }
 
   // ------------------------------------------------------------------ sending
@@ -362,6 +379,7 @@ export class SnapshotSender {
     while (transfer.sent < bytes && this.#budget > 0) {
       if (transfer.sent - transfer.acknowledged >= windowBytes) return;
       const data = store.read(transfer.sent, limits.snapshotChunkBytes);
+      if (data.byteLength === 0) return this.abandon(noOwnRoom);
       const chunk = { type: "snapshotChunk", id, offset: transfer.sent, data } as const;
       if (!send(to, chunk)) return;
       transfer.sent += data.byteLength;

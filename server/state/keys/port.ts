@@ -89,6 +89,11 @@ export interface StateView {
    * Each call does a bounded amount of work, so a batch may be empty.
    */
   read(bytesMax: number): RowBatch | null;
+  /**
+   * In place of `read`, for a state on a disk: returns a function that reads the next rows, and the same rows at each later call.
+   * The view then keeps the old content of every row that changes.
+   */
+  readRepeatably?(bytesMax: number): (() => RowBatch) | null;
   /** Frees what the view holds. The view cannot be read afterwards. */
   close(): void;
   /** The state machine also closes the view when it installs another state. */

@@ -6,10 +6,14 @@ import type { Scope } from "../../e2e/scope.ts";
 const realSpace = Reflect.get(NodeDisk.prototype, "space");
 
 /** Until the scope ends, or until the next call, the paths that `isFull` accepts have 1 MiB of free space. */
-export function fillDisks(scope: Scope, isFull: (path: string) => boolean): void {
+export function fillDisks(
+  scope: Scope,
+  isFull: (path: string) => boolean,
+  size: { readonly totalBytes?: number } = {},
+): void {
   scope.onEnd(() => void (NodeDisk.prototype.space = realSpace));
   NodeDisk.prototype.space = function (path) {
     const found = realSpace.call(this, path);
-    return isFull(path) ? { ...found, freeBytes: 1 << 20 } : found;
+    return isFull(path) ? { ...found, ...size, freeBytes: 1 << 20 } : found;
   };
 }

@@ -74,6 +74,10 @@ scenario("a full node deletes only the deleted keyspace, and lets another move",
   const { ask, leaveBehind, nodeOf, serverOf, type } = await scene(scope);
   await leaveBehind();
   const { replicas } = serverOf(3).shards;
+  await until("a backup gives advice that works", settleMs, async () => {
+    const { text } = await ask(1, "GET /v1/backup?keyspace=cache");
+    return /node 3 has no room.*kv export/.test(text);
+  });
   assert.ok((await ask(3, "DELETE /v1/keyspaces/mail?confirm=mail")).status < 300);
   await until("the replica is deleted", settleMs, () => replicas.count === 1);
   assert.not.match(await type("keyspace create mail --replicas 1"), /^error/);
@@ -88,7 +92,7 @@ scenario("a full node deletes only the deleted keyspace, and lets another move",
 });
 
 scenario("self-repair replaces a node that stays behind", async (scope) => {
-  const { ask, join, leaveBehind, serverOf, type } = await scene(scope);
+  const { ask, join, leaveBehind, nodeOf, serverOf, type } = await scene(scope);
   await leaveBehind();
   await type("repair --after 5s");
   const { text } = await ask(3, "GET /v1/repair");
@@ -98,6 +102,37 @@ scenario("self-repair replaces a node that stays behind", async (scope) => {
     (await type("repair")).includes("node 3 was left behind for 5s, so node 4 takes over its vote"),
   );
   await until("node 3 is empty", 2 * settleMs, () => serverOf(3).shards.replicas.count === 0);
+  const { revision } = await nodeOf(1).kv.put("later", new Uint8Array(500_000));
+  assert.is((await ask(3, "GET /v1/kv/later")).status, 200);
+  const own = await serverOf(3).store.status();
+  assert.ok(own.ok && own.status.lastLogIndex < revision, "the learner stores no more entries");
+  fillDisks(scope, () => false);
+  await until("node 3 is back", settleMs, async () => (await ask(3, "GET /readyz")).status === 200);
 });
+
+scenario(
+  "a node whose disk is not low, but too small for a snapshot, can be emptied",
+  async (scope) => {
+    const { ask, newToken, nodeOf, serverOf, startAgain } = await scene(scope);
+    await nodeOf(3).stop();
+    const { revision } = await nodeOf(1).kv.put("first", "v");
+    for (const key of "abcdefgh") await nodeOf(1).kv.put(key, new Uint8Array(900_000));
+    for (const id of [1, 2])
+      await until(`node ${id} has compacted its log`, settleMs, async () => {
+        await ask(id, "POST /v1/compact");
+        const own = await serverOf(id).store.status();
+        return own.ok && own.status.firstLogIndex > revision + 1;
+      });
+    const token = await newToken("new");
+    fillDisks(scope, (path) => path.includes("node-3"), { totalBytes: 1 << 20 });
+    await startAgain(3);
+    await until("a key is deleted", settleMs, async () => {
+      return (await ask(1, "DELETE /keyspaces/cache/v1/kv/a", token)).status === 200;
+    });
+    assert.match((await ask(3, "GET /v1/status", token)).text, '"state":"ok"');
+    await ask(1, "DELETE /v1/keyspaces/mail?confirm=mail", token);
+    await until("the replica is deleted", settleMs, () => serverOf(3).shards.replicas.count === 1);
+  },
+);
 
 test.run();

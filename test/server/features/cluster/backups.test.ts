@@ -58,6 +58,8 @@ function scene(): Scene {
   const replica = {
     read: (done: (answer: { ok: boolean }) => void) => done({ ok: made.hasLeader }),
     info: {
+      self: 1,
+      othersWithRoom: [2, 3],
       disk: {
         get room() {
           return made.room;
@@ -145,6 +147,7 @@ test("no room, or little, is 507, and what was begun is given up", async () => {
   const given = scene();
   given.begins = () => "full";
   assert.is((await given.ask()).status, 507);
+  assert.match(await (await given.ask()).text(), /node 1 has no room.*ask node 2 or 3/);
 });
 
 test("a state that is replaced meanwhile, or files that are closed, end it", async () => {

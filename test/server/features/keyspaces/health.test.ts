@@ -446,6 +446,11 @@ test("a move names what it waits for", () => {
     obstacleIn({ replicas: { 4: having("no_room_for_snapshot") } }),
     "node 4 has no room for a copy",
   );
+  for (const leader of [having("no_room_for_snapshot"), having("disk_full", "rejects_all_writes")])
+    assert.match(
+      obstacleIn({ replicas: { 1: leader } }) ?? "",
+      /node 1 is full.*delete other files/,
+    );
   assert.is(obstacleIn({ absent: [2, 3] }), "it has no majority");
 });
 

@@ -57,6 +57,7 @@ test("a source that closes its files does not continue a copy of them", () => {
     make: () => {
       isMaking = true;
       made++;
+      return null;
     },
     work: () => {
       time.nowMs += 5;

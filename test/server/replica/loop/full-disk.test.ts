@@ -95,6 +95,7 @@ test("little room on most disks refuses puts on every node; deletes and reads go
     for (const id of [low, other(nodes, leader, low)]) fill(nodes, id, 500);
     nodes.time.run(reportMs);
     assert.is(nodes.replica(low).info.disk.room, "low");
+    assert.is(nodes.replica(low).info.othersWithRoom.length, 1);
     for (const id of nodes.ids) {
       assert.equal(answered(nodes, nodes.put(id, "b", "2")), refused);
       assert.is(read(nodes, id, "a"), "1");
@@ -549,6 +550,21 @@ test("a node with entries that its full log rejected does not campaign, and vote
   assert.equal([...campaigning], [behind]);
   nodes.onMessage = () => 1;
   assert.is(nodes.awaitLeader(), behind);
+});
+
+test("a leader without room to begin a snapshot releases its reserve, and reports it until it has room", () => {
+  const { nodes, leader } = started({ ...shortLog, diskReserveBytes: 4_096 });
+  const [late, { machine, disk }] = [other(nodes, leader), nodes.host(leader)];
+  nodes.crash(late);
+  add(nodes, leader, 250);
+  const prepare = machine.prepareSnapshot.bind(machine);
+  machine.prepareSnapshot = () => "full";
+  nodes.start(late);
+  const { info } = nodes.replica(leader);
+  nodes.time.until(() => info.lacksRoomForSnapshot, 5_000);
+  machine.prepareSnapshot = () => (disk.exists("group/reserve") ? "full" : prepare());
+  awaitReturn(nodes, late);
+  assert.not(info.lacksRoomForSnapshot);
 });
 
 test.run();
