@@ -45,7 +45,12 @@ import {
   type Shard,
 } from "../../server/state/catalog/catalog.ts";
 import { subjectOfShard } from "../../server/state/catalog/shard-words.ts";
-import type { RestoredShard, RestoreRequest, UploadPiece } from "../../server/store/backup.ts";
+import {
+  noCutWarning,
+  type RestoredShard,
+  type RestoreRequest,
+  type UploadPiece,
+} from "../../server/store/backup.ts";
 import {
   badRequest,
   notApplied,
@@ -230,6 +235,7 @@ export class KeyspaceRestorer {
       replicas,
       revision: isEmpty ? null : built.entry,
       deadlines: built.deadlines,
+      ...(target.layout !== null && { warning: noCutWarning }),
       ...(await this.#grown(group)),
     };
   }

@@ -93,5 +93,13 @@ export const restoredShardJson = namedObject("RestoredShard", {
     restoredDeadlinesJson,
     "Missing after a dry run, and before version 1.2.0.",
   ),
+  warning: optionalField(
+    v.string(),
+    "If the keyspace has several shards: the risk for messages between them.",
+  ),
 });
 export type RestoredShard = ValueOf<typeof restoredShardJson>;
+
+export const noCutWarning =
+  "unless all shards of this keyspace come from one backup or one time of an archive, " +
+  "a message or job between objects of two shards may be lost or count twice; check sums over objects then";

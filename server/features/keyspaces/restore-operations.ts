@@ -8,7 +8,7 @@ import { operation, ownCommand, type Declaration } from "../../api/operations/co
 import { sendOperation } from "../../api/operations/sending.ts";
 import { must } from "../../base/assert.ts";
 import { shardsMax } from "../../state/catalog/catalog.ts";
-import { restoredShardJson, type RestoredShard } from "../../store/backup.ts";
+import { noCutWarning, restoredShardJson, type RestoredShard } from "../../store/backup.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import {
   failureReason,
@@ -197,12 +197,8 @@ interface RestoredShards {
   readonly isOneBackup?: boolean;
 }
 
-const noCutWarning =
-  "warning: unless all shards of this keyspace come from one backup or one time of an archive, " +
-  "a message or job between objects of two shards may be lost or count twice; check sums over objects then";
-
 const remarkOn = (restored: readonly RestoredShard[], isCut: boolean): string | null =>
-  [...deadlineLines(restored), ...(isCut ? [] : [noCutWarning])].join("\n") || null;
+  [...deadlineLines(restored), ...(isCut ? [] : [`warning: ${noCutWarning}`])].join("\n") || null;
 
 /**
  * Restores the named shard, or else each shard that is missing or lost. A shard that cannot be restored from this source does not

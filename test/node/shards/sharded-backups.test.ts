@@ -150,6 +150,10 @@ scenario("the file of one shard never passes for a whole keyspace", async (scope
   const headers = { "content-type": "application/json" };
   const answer = await fetch(`${url}/restore`, { method: "POST", headers, body: '{"upload":"u"}' });
   assert.match(await answer.text(), "has 3 shards of depth 1, but this one has one shard");
+  await fetch(`${url}/backup?upload=u&offset=0`, { method: "PUT", body: readFileSync(parts[0]) });
+  const body = '{"upload":"u","shards":3,"shardDepth":1}';
+  const restored = await fetch(`${url}/restore`, { method: "POST", headers, body });
+  assert.match(await restored.text(), /"warning":"unless all shards .* may be lost or count twice/);
 });
 
 test("a restore that stops names all shards that it has not tried", async () => {
