@@ -75,7 +75,8 @@ export function reportFatal(error: unknown, format: LogFormat): ExitCode {
   return code;
 }
 
-const isFull = (error: unknown): error is DiskError | SqliteError =>
+/** A write has found no room. A failed sync is another error. */
+export const isFull = (error: unknown): error is DiskError | SqliteError =>
   (error instanceof SqliteError && error.isFull) || isFullDisk(error);
 
 /** The disk itself has failed. A lack of space, descriptors or rights is another error. */

@@ -40,7 +40,7 @@ import type { NodeDirectory } from "../directory/node-directory.ts";
 import { growthWarnings } from "./idempotency-growth.ts";
 import { descriptorShortage } from "../process/descriptors.ts";
 import { exitCodes, StartError } from "../process/exit.ts";
-import { diskErrorIn } from "../process/fatal-error.ts";
+import { diskErrorIn, isFull } from "../process/fatal-error.ts";
 import { labelledLog } from "../process/log.ts";
 import { systemRandom } from "../process/system.ts";
 import { suspectOf, type ReplicaKeeper } from "../running/replica-keeper.ts";
@@ -340,6 +340,7 @@ function haltFor(error: unknown, path: string): ReplicaHalt | null {
   const { message, cause } = error as Error;
   if (suspectOf(error) !== null)
     return { detail: `${message}; ${adviceForReplica(path)}`, mayPass: false };
+  if (isFull(error)) return { detail: `${message}; free space on its disk`, mayPass: true };
   if (!(error instanceof StartError)) return null;
   if (/^(?:EIO|SQLITE_IOERR)/.test(diskErrorIn(cause)?.code ?? "")) return null;
   return { detail: message, mayPass: error.exitCode === exitCodes.refused };

@@ -107,12 +107,14 @@ export class ReplicaFiles implements ReplicaDirectories {
     const { disk, path, nodeId, drawIncarnation } = this.#options;
     const temporary = this.unfinishedPathOf(group);
     const identity = { nodeId, incarnation: drawIncarnation(), clusterId: null, members: [] };
-    return this.#unlessFull(() => {
+    const result = this.#unlessFull(() => {
       disk.makeDirectory(temporary);
       writeIdentity(disk, temporary, identity);
       disk.rename(temporary, this.pathOf(group));
-      disk.syncDirectory(path);
     });
+    // The directory has its name now, so another attempt could not begin again.
+    if (result === "made") disk.syncDirectory(path);
+    return result;
   }
 
   form(group: number, { clusterId, members, start }: ReplicaForming): "made" | "full" {

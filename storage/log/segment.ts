@@ -99,6 +99,8 @@ export function readWhole(file: DiskFile): Buffer {
 }
 
 export function isAllZero(bytes: Uint8Array, from: number): boolean {
-  for (let i = from; i < bytes.byteLength; i++) if (bytes[i] !== 0) return false;
-  return true;
+  if (from >= bytes.byteLength) return true;
+  // Each byte equals the next one. The native comparison is far faster than a loop.
+  const rest = bytes.subarray(from);
+  return rest[0] === 0 && Buffer.compare(rest.subarray(1), rest.subarray(0, -1)) === 0;
 }

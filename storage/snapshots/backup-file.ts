@@ -86,7 +86,7 @@ export class BackupWriter {
     const database = this.#database;
     try {
       database.exec("PRAGMA locking_mode = EXCLUSIVE");
-      database.prepare("PRAGMA journal_mode = MEMORY").get();
+      database.prepare("PRAGMA journal_mode = MEMORY").all();
       database.exec("PRAGMA synchronous = OFF");
       database.exec(`PRAGMA cache_size = -${cacheKib}; PRAGMA application_id = ${applicationId}`);
       database.exec(`BEGIN; ${headTable}; ${stateTablesSql}`);

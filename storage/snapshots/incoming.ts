@@ -108,7 +108,13 @@ export class IncomingSnapshot {
 
   /** Does one step. After damage, call `abandon`. */
   build(): SnapshotDamage | null {
-    if (this.isBuilt) return null;
+    const damage = this.isBuilt ? null : this.#buildSome();
+    // An error of the old state must not count as damage of the part.
+    if (this.isBuilt) this.#recovery?.prepareInstall?.();
+    return damage;
+  }
+
+  #buildSome(): SnapshotDamage | null {
     const recovery = this.#recovery;
     if (recovery === null) return this.#begin();
     if (recovery.isBehind === true) return null;

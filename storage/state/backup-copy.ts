@@ -42,7 +42,7 @@ export function* copyBackup(copy: BackupCopy): Generator<number, void> {
   try {
     makeShrinkable(database);
     database.exec("PRAGMA main.locking_mode = EXCLUSIVE; PRAGMA synchronous = OFF");
-    database.prepare("PRAGMA journal_mode = TRUNCATE").get();
+    database.prepare("PRAGMA journal_mode = TRUNCATE").all();
     createSchema(database, meta, owner);
     database.prepare("ATTACH ? AS backup").run(backup);
     database.exec("PRAGMA main.cache_size = -4096; PRAGMA cell_size_check = ON; BEGIN");

@@ -75,7 +75,7 @@ export class ClosedState {
       saveOwner(database, owner);
       saveMeta(prepareSaveMeta(database), meta);
       database.exec("COMMIT");
-      database.prepare("PRAGMA wal_checkpoint(TRUNCATE)").get();
+      database.prepare("PRAGMA wal_checkpoint(TRUNCATE)").all();
     } finally {
       database.close();
     }

@@ -372,6 +372,7 @@ export class KeyValueStore implements StateMachine {
       owner: this.#engine.owner,
       digest,
       resumed,
+      prepareInstall: () => this.#state.complete(),
       install: () => this.#replace(meta),
       onEnd: () => {
         this.#recovery = null;

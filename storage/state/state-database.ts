@@ -248,7 +248,7 @@ export class StateDatabase {
   /** A rollback journal takes the place of the write-ahead log, because it needs no copy of new pages. */
   skipWal(): void {
     assert(this.#flushing === null && !this.#checkpoint.isUnderWay, "the database is at rest");
-    this.#database.prepare("PRAGMA main.journal_mode = TRUNCATE").get();
+    this.#database.prepare("PRAGMA main.journal_mode = TRUNCATE").all();
     this.#walBytes = 0;
     this.#unwrittenBytes = 0;
     this.#resetSyncs();
@@ -512,13 +512,18 @@ export class StateDatabase {
     });
   }
 
-  /** Copies everything to the database file and closes it. If the disk is full, this throws and changes nothing. */
-  retire(): void {
-    this.#view?.close();
-    if (this.sync() < this.current.applied.appliedIndex) {
+  /** Copies everything to the database file. If the disk is full, this throws and changes nothing. */
+  complete(): void {
+    if (this.sync() < this.current.applied.appliedIndex || this.#walBytes > 0) {
       const detail = "the disk has no space to complete the old state before it is replaced";
       throw new SqliteError(this.path, "SQLITE_FULL", detail);
     }
+  }
+
+  /** Completes the database file and closes it. */
+  retire(): void {
+    this.#view?.close();
+    this.complete();
     this.close();
   }
 

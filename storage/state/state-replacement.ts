@@ -61,6 +61,7 @@ export interface StateRecoveryOptions {
   readonly digest: StateDigest;
   /** The progress of the database that is resumed. Null begins a new database. */
   readonly resumed: ReplacementProgress | null;
+  readonly prepareInstall: () => void;
   /** Replaces the current database by the file at `incomingPath`. */
   readonly install: () => void;
   readonly onEnd: () => void;
@@ -130,7 +131,7 @@ export class SqliteStateRecovery implements StateRecovery {
     const database = this.#database;
     makeShrinkable(database);
     database.exec(`PRAGMA locking_mode = EXCLUSIVE; PRAGMA cache_size = -${cacheKib}`);
-    database.prepare("PRAGMA journal_mode = TRUNCATE").get();
+    database.prepare("PRAGMA journal_mode = TRUNCATE").all();
     if (resumed === null) {
       // A file without progress is deleted anyway, so the empty tables need no sync of their own.
       database.exec("PRAGMA synchronous = OFF");
@@ -216,8 +217,11 @@ export class SqliteStateRecovery implements StateRecovery {
     this.#database.exec(dropProgressSql);
     if (this.#options.resumed !== null) this.#renewMeta();
     this.#database.exec("COMMIT");
+    // This change needs space, and the installation cannot go back to the old state.
+    this.#database.prepare("PRAGMA journal_mode = WAL").all();
     this.#database.close();
-    rmSync(`${incomingPath(this.#options.path)}-journal`, { force: true });
+    for (const end of ["-journal", "-wal"])
+      rmSync(incomingPath(this.#options.path) + end, { force: true });
     syncFile(this.#file);
     this.#closeFiles();
     syncDirectory(dirname(this.#options.path));
@@ -236,6 +240,10 @@ export class SqliteStateRecovery implements StateRecovery {
   #closeFiles(): void {
     closeKeepingLocks(this.#file);
     this.#written.close();
+  }
+
+  prepareInstall(): void {
+    this.#options.prepareInstall();
   }
 
   install(): void {

@@ -141,7 +141,7 @@ export class SqliteStateView implements StateView {
 /** Creates all tables and triggers in one transaction, so that an error leaves none. */
 function beginScans(database: SqliteDatabase, tables: readonly StateTable[]): TableScan[] {
   // After a crash, the scratch file is useless. So its journal is only for rollbacks.
-  database.prepare("PRAGMA scratch.journal_mode = MEMORY").get();
+  database.prepare("PRAGMA scratch.journal_mode = MEMORY").all();
   database.exec("PRAGMA scratch.synchronous = OFF");
   database.exec(`PRAGMA scratch.cache_size = -${scratchCacheKib}`);
   // If REPLACE removes a row, the delete triggers run only with this setting.

@@ -36,17 +36,16 @@ export function configure(database: SqliteDatabase): void {
   // write-ahead log before the copied pages. Other systems ignore this setting.
   database.exec("PRAGMA fullfsync = ON");
   makeShrinkable(database);
-  // The change is committed after its row, and `get` would hide an error of that commit.
   database.prepare("PRAGMA journal_mode = WAL").all();
   // A power loss may remove the last transactions from the write-ahead log. Then the node applies their
   // entries again from the Raft log.
   database.exec("PRAGMA synchronous = NORMAL");
-  database.prepare("PRAGMA wal_autocheckpoint = 0").get();
+  database.prepare("PRAGMA wal_autocheckpoint = 0").all();
   // When a transaction restarts the write-ahead log, it truncates the old rest. So the size of the file
   // shows how much it contains.
-  database.prepare("PRAGMA journal_size_limit = 0").get();
+  database.prepare("PRAGMA journal_size_limit = 0").all();
   resizePageCache(database, 1);
-  database.prepare("PRAGMA mmap_size = 0").get();
+  database.prepare("PRAGMA mmap_size = 0").all();
   database.exec("PRAGMA cell_size_check = ON");
 }
 

@@ -120,6 +120,8 @@ export interface StateRecovery {
    * expected digest, otherwise null.
    */
   finish(): string | null;
+  /** Does the writes that `install` needs. If the disk is full, this throws, and the old state stays usable. */
+  prepareInstall?(): void;
   /** Replaces the state of the state machine. Call `finish` first. A crash does not undo it. */
   install(): void;
   /** Deletes the new state. */
