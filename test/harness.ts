@@ -35,7 +35,11 @@ const busyEndToEnd = /^test\/released\/differential\/differential\.long/;
  */
 function directoryFor(path: string): Record<string, string> {
   const memory = "/dev/shm";
-  if (!/^test\/node\/(?:service|shards)\//.test(path) || !existsSync(memory)) return {};
+  if (
+    !/^test\/(?:node\/(?:service|shards)|storage\/failing-calls)\//.test(path) ||
+    !existsSync(memory)
+  )
+    return {};
   const { bavail, bsize } = statfsSync(memory);
   return bavail * bsize > 3e9 ? { TMPDIR: memory, SHARED_TMPDIR: tmpdir() } : {};
 }
