@@ -237,6 +237,7 @@ export class Following implements StandbyPort {
         addresses: () => (this.#standby ? [this.#standby.status.source, ...this.#addresses] : []),
         send: (address, state) => this.#source.report(address, state),
       });
+      void this.#reporter.announce();
     } catch (error) {
       this.#options.failed(error);
     }
@@ -459,7 +460,7 @@ export class Following implements StandbyPort {
       default:
         unreachable(change);
     }
-    if (this.#settings?.rest) void this.#reporter?.report();
+    void this.#reporter?.announce();
     return this.standby();
   }
 

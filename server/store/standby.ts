@@ -41,6 +41,8 @@ export interface SourcePort {
 export const standbyElections = "kv-standby/";
 /** Time between two reports of a standby. */
 export const standbyReportMs = 20_000;
+/** Minimum time between two stored reports of a standby, unless the second one begins a pause. */
+export const reportSpacingMs = standbyReportMs / 4;
 /** Maximum number of keyspaces in a report. */
 export const reportedLacksMax = 16;
 

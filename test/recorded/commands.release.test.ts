@@ -6,6 +6,7 @@
  *   $ KV_X=1 kv put a - < b  a process with a variable and with input. `!` marks a line of standard error
  *   close                    creates the tokens; later commands have the admin's token
  *   standby                  starts a standby at `$standby`
+ *   copied 2                 waits until the standby has the write `#2`
  *
  * Processes ask the node of the shell, so they come after the lines: until then, both nodes have the same data. A
  * case can end with one of these:
@@ -82,6 +83,8 @@ class CommandPlayer {
     if (line.startsWith("$ ")) return this.#playProcess(line.slice(2));
     if (line === "close") await Promise.all([this.#remote.close(), this.#local?.close()]);
     else if (line === "standby") await this.#remote.startStandby(this.#scope);
+    else if (line.startsWith("copied "))
+      await this.#remote.untilCopied(line.slice("copied ".length));
     else throw new Error(`this is not a case: ${line}`);
     return [];
   }

@@ -8,14 +8,12 @@ import { encodeJson, shaped } from "../../protocol/peer-json.ts";
 import type { Replica } from "../../replica/loop/replica.ts";
 import type { TransactionOperation } from "../../state/commands/transaction.ts";
 import { conflict, type Failure, type Result } from "../../store/failure.ts";
-import { standbyElections, standbyReportMs, type StandbyReport } from "../../store/standby.ts";
+import { reportSpacingMs, standbyElections, type StandbyReport } from "../../store/standby.ts";
 import type { Store } from "../../store/store.ts";
 import { reportsMax, storedReports } from "./stored-reports.ts";
 
 /** The cluster warns of a stopped standby for this time. */
 const leaseMs = 90 * 86_400_000;
-/** Minimum time between two stored reports of a standby, unless the second one begins a pause. */
-const spacingMs = standbyReportMs / 4;
 
 const storedJson = v.object({
   name: v.string(),
@@ -31,7 +29,7 @@ const tooMany = conflict(
 const tooOften: Failure = {
   ok: false,
   code: "overloaded",
-  detail: `a standby may report once in ${spacingMs / 1_000} s; try again later`,
+  detail: `a standby may report once in ${reportSpacingMs / 1_000} s; try again later`,
   outcome: "not_applied",
 };
 
@@ -70,7 +68,7 @@ export class StandbyRegister {
     // An unknown standby causes no warning either.
     if (isPaused && (known?.isPaused ?? true)) return { ok: true };
     if (known === undefined && all.length + this.#pending.size >= reportsMax) return tooMany;
-    if (known !== undefined && !isPaused && known.ageMs < spacingMs) return tooOften;
+    if (known !== undefined && !isPaused && known.ageMs < reportSpacingMs) return tooOften;
     const key = `election/${prefixOf(cluster)}${name}`;
     const value = encodeJson({ ...report, logMs: cluster.replica.logTime.ms });
     const then: TransactionOperation[] =

@@ -1,12 +1,17 @@
 /** Tells the source that this standby follows, and which keyspaces it lacks (`known-standbys.ts`). */
 
 import type { Clock, Timer } from "../../ports.ts";
-import { reportedLacksMax, standbyReportMs, type StandbyReport } from "../../store/standby.ts";
+import {
+  reportedLacksMax,
+  reportSpacingMs,
+  standbyReportMs,
+  type StandbyReport,
+} from "../../store/standby.ts";
 
 export type OwnState = Omit<StandbyReport, "name">;
 
 export interface ReporterOptions {
-  readonly clock: Pick<Clock, "every">;
+  readonly clock: Pick<Clock, "after" | "every">;
   readonly state: () => OwnState;
   /** They are tried in this order, because a node may be down, too old, or a standby itself. */
   readonly addresses: () => readonly string[];
@@ -14,17 +19,43 @@ export interface ReporterOptions {
   readonly send: (address: string, state: OwnState) => Promise<boolean>;
 }
 
+/** Retries of an announcement. The regular reports follow them. */
+const retriesMax = 2;
+/** It has a margin, because the source measures with its own clock. */
+const retryMs = 1.05 * reportSpacingMs;
+
 export class Reporter {
   readonly #options: ReporterOptions;
   readonly #timer: Timer;
   #lacked: readonly string[] = [];
-  #hasReportedPause = false;
+  #retry: Timer | null = null;
+  /** The state in the last report. Null if no node has accepted that report. */
+  #accepted: OwnState | null = null;
   #isClosed = false;
   #isSending = false;
 
   constructor(options: ReporterOptions) {
     this.#options = options;
     this.#timer = options.clock.every(standbyReportMs, () => void this.report());
+  }
+
+  /** Call it at the start, and when a pause begins or ends, because the standby may stop before its next regular report. */
+  async announce(): Promise<void> {
+    // The source would reject the end of a pause that has just begun.
+    if (!this.#accepted?.isPaused && !this.#isAnnounced) await this.report();
+    this.#retryLater(retriesMax);
+  }
+
+  get #isAnnounced(): boolean {
+    return this.#accepted?.isPaused === this.#options.state().isPaused;
+  }
+
+  #retryLater(retries: number): void {
+    this.#retry?.cancel();
+    if (retries === 0 || this.#isClosed) return;
+    this.#retry = this.#options.clock.after(retryMs, () => {
+      if (!this.#isAnnounced) void this.report().then(() => this.#retryLater(retries - 1));
+    });
   }
 
   /** Does nothing while a report is in flight, because an older report must not overtake a pause. */
@@ -40,12 +71,12 @@ export class Reporter {
     const { isPaused, lacks: now } = state();
     const lacks = now.filter((name) => this.#lacked.includes(name)).slice(0, reportedLacksMax);
     this.#lacked = now;
-    if (isPaused && this.#hasReportedPause) return;
-    this.#hasReportedPause = false;
+    if (isPaused && this.#accepted?.isPaused) return;
+    this.#accepted = null;
     for (const address of new Set(addresses())) {
       if (this.#isClosed) return;
       if (!(await send(address, { isPaused, lacks }))) continue;
-      this.#hasReportedPause = isPaused;
+      this.#accepted = { isPaused, lacks };
       return;
     }
   }
@@ -53,5 +84,6 @@ export class Reporter {
   close(): void {
     this.#isClosed = true;
     this.#timer.cancel();
+    this.#retry?.cancel();
   }
 }
