@@ -1,5 +1,6 @@
 /** The lines of `kv health`: one for each node, and each finding once. */
 
+import { withoutMeasurements } from "../../server/features/keyspaces/finding-lines.ts";
 import { nodesPhrase } from "../../server/features/keyspaces/phrases.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
 
@@ -33,7 +34,10 @@ export function nodeText({ endpoint, ready, serves, tookMs, detail = "" }: Healt
 export function findingsText(all: readonly Health[]): string[] {
   const witnesses = all.filter(({ serves }) => serves);
   const found = all.map((health) => withoutContradicted(health, witnesses));
-  const problems = found.flatMap((health) => health.problems ?? []);
+  const witnessed = witnesses.flatMap(({ warnings = [] }) => warnings);
+  const problems = found.flatMap(({ serves, problems: own = [] }) =>
+    serves ? own : own.map((line) => withOtherKeyspaces(line, witnessed)),
+  );
   // A replica that lags is a problem for its own node, and a warning for the others.
   const warnings = found
     .flatMap((health) => health.warnings ?? [])
@@ -43,9 +47,15 @@ export function findingsText(all: readonly Health[]): string[] {
     ...warnings.map((text) => `warning: ${text}`),
     ...found.flatMap(({ notes = [] }) => notes.map((text) => `note: ${text}`)),
   ];
-  // Each node measures at its own moment, so their percentages and the lags of archives may differ.
-  const measured = /\d+ %|up to \d+ \w+ behind/g;
-  return [...new Map(findings.map((line) => [line.replaceAll(measured, ""), line])).values()];
+  return [...new Map(findings.map((line) => [withoutMeasurements(line), line])).values()];
+}
+
+/** A node that is left behind judges only `default`. Returns the line of another node that says the same of more keyspaces, or `line`. */
+function withOtherKeyspaces(line: string, witnessed: readonly string[]): string {
+  const text = /^keyspace default(: .*)/.exec(line)?.[1];
+  const isWider = (other: string): boolean =>
+    text !== undefined && other.endsWith(text) && /^[^:]* default[ ,:]/.test(other);
+  return witnessed.find(isWider) ?? line;
 }
 
 /** Nodes of 1.0.0 and earlier send findings only as sentences, in these words. */

@@ -2,13 +2,21 @@
 
 import { groupedBy } from "../../state/commands/grouped.ts";
 import type { KeyspaceHealth } from "../../store/keyspaces.ts";
+import { isAboutDisk, withSharedDiskTexts } from "./disk-findings.ts";
 import type { Finding } from "./findings.ts";
 import { keyspacesPhrase, nodesPhrase, shardsPhrase } from "./phrases.ts";
 
-export const findingLines = (findings: readonly Finding[]): KeyspaceHealth => ({
-  problems: linesOf(findings.filter(({ isProblem }) => isProblem)),
-  warnings: linesOf(findings.filter(({ isProblem }) => !isProblem)),
-});
+export function findingLines(findings: readonly Finding[]): KeyspaceHealth {
+  const shown = withSharedDiskTexts(findings);
+  return {
+    problems: linesOf(shown.filter(({ isProblem }) => isProblem)),
+    warnings: linesOf(shown.filter(({ isProblem }) => !isProblem)),
+  };
+}
+
+/** Identifies the finding of a line. Percentages and the lags of archives change from one check to the next. */
+export const withoutMeasurements = (line: string): string =>
+  line.replaceAll(/\d+ %|up to \d+ \w+ behind/g, "");
 
 /** The lines that call nodes down. */
 export const downLines = (findings: readonly Finding[]): NonNullable<KeyspaceHealth["down"]> =>
@@ -27,10 +35,12 @@ function linesOf(findings: readonly Finding[]): string[] {
     const groups = groupedBy(places, ({ keyspace, shard }) =>
       keyspace.shardDepth && shard ? keyspace : null,
     );
-    return [...groups].map(([sharded, own]) => {
+    const subjects = [...groups].map(([sharded, own]) => {
       const names = keyspacesPhrase(own.map(({ keyspace }) => keyspace.name));
       const numbers = own.flatMap(({ shard }) => shard?.number ?? []);
-      return `${names}${sharded ? `, ${shardsPhrase(numbers)}` : ""}: ${text}`;
+      return `${names}${sharded ? `, ${shardsPhrase(numbers)}` : ""}`;
     });
+    if (same.every(isAboutDisk)) return `${subjects.join(" and ")}: ${text}`;
+    return subjects.map((subject) => `${subject}: ${text}`);
   });
 }

@@ -80,6 +80,8 @@ interface Fault {
   readonly nodes: readonly NodeId[];
   /** The nodes that `text` calls down. Default: none. */
   readonly down?: readonly NodeId[];
+  /** Whether a replica lags because its disk had no room. Default: false. */
+  readonly isLeftBehind?: boolean;
   /** The cause and the remedy, without the name of the keyspace. */
   readonly text: string;
 }
@@ -358,12 +360,12 @@ function lagsOf({ survey, shard, self }: CheckedShard): Fault[] {
     .filter((id) => up.includes(id) && !named.has(id) && !isServing(survey, shard, id))
     .map((id) => {
       const fault = id === self ? problem : warning;
-      const why = nodesWith(survey, shard, "left_behind").includes(id)
-        ? ": it fell behind, because its disk had no room"
-        : " yet";
-      return replicaOn(survey, shard, id) === undefined
-        ? fault("replica_stopped", [id], `the replica on node ${id} does not run`)
-        : fault("replica_behind", [id], `the replica on node ${id} has not caught up${why}`);
+      if (replicaOn(survey, shard, id) === undefined)
+        return fault("replica_stopped", [id], `the replica on node ${id} does not run`);
+      const isLeftBehind = nodesWith(survey, shard, "left_behind").includes(id);
+      const why = isLeftBehind ? ": it fell behind, because its disk had no room" : " yet";
+      const text = `the replica on node ${id} has not caught up${why}`;
+      return { ...fault("replica_behind", [id], text), isLeftBehind };
     });
   return [...failures, ...lags];
 }

@@ -21,7 +21,7 @@ export const nodesPhrase = (ids: readonly number[]): string =>
 export const shardsPhrase = (numbers: readonly number[]): string =>
   namedList(
     "shard",
-    numbers.toSorted((a, b) => a - b),
+    [...new Set(numbers)].sort((a, b) => a - b),
   );
 
 export const keyspacesPhrase = (names: readonly string[]): string =>

@@ -5,6 +5,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../../client/client.ts";
 import { openKv } from "../../../client/adapters/deno-kv.ts";
+import { runKv } from "../../e2e/https-scene.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { fillDisks } from "./full-disk.ts";
@@ -61,12 +62,20 @@ scenario("a leader without room is left behind, serves its clients, and returns"
   assert.is((await deno.get(["a"])).value, 1);
   deno.close();
 
+  const endpoints = [1, 2, 3].map((id) => `127.0.0.1:${portOf(id)}`).join();
+  await until("kv health names the disk once", settleMs, async () => {
+    const printed = await runKv(scope, ["health", "--endpoints", endpoints], { code: 1 });
+    const findings = printed.match(/^(?:problem|warning): .*/gm)?.join("\n") ?? "";
+    if (/^problem: keyspaces default, mail: the disk of node 3 .*$/.test(findings)) return true;
+    throw new Error(printed);
+  });
+
   const newcomer = await join("add", 4);
   const seen = await until("a later member gets the report of node 3", settleMs, async () => {
     const health = JSON.stringify(await newcomer.server.shards.keyspaces.health());
     return health.includes("default, mail: the disk of node 3 is almost full") && health;
   });
-  assert.match(seen, "node 3 has not caught up: it fell behind, because its disk had no room");
+  assert.match(seen, "node 3 has not caught up, because its disk had no room");
   assert.not.match(seen, "is down");
   await until("the node is drained", settleMs, async () =>
     (await type("member drain 3")).includes("node 3 has no replicas"),

@@ -492,4 +492,42 @@ test("the advice to replace a full node keeps the number of voters", () => {
   assert.match(warnings.join(), /kv member promote.*kv member drain.*kv member remove/);
 });
 
+/** The findings of `mail`, and of the keyspace `shop`, which has shards. */
+function findingsOfTwo(mail: Scene, shop: Scene, asked: number) {
+  const survey = surveyOf(shop);
+  const keyspaces = survey.catalog.keyspaces.map((each) => {
+    return { ...each, name: "shop", shardDepth: 1 };
+  });
+  const surveys = [surveyOf(mail), { ...survey, catalog: { ...survey.catalog, keyspaces } }];
+  return surveys.flatMap((each) => findingsIn(each, nodeId(asked)));
+}
+
+const leftBehind = (...more: string[]): Scene => ({
+  replicas: {
+    1: { writesByMajority: true },
+    2: { ...lagging, ...having("disk_low", "left_behind", ...more) },
+  },
+});
+
+test("one full disk has one line, which is a problem only on its node", () => {
+  for (const asked of [1, 2]) {
+    const shop = leftBehind("disk_full", "no_room_for_snapshot");
+    const findings = findingsOfTwo(leftBehind(), shop, asked);
+    assert.is(findings.length, 5);
+    const { problems, warnings } = findingLines(findings);
+    assert.equal([problems.length, warnings.length], asked === 2 ? [1, 0] : [0, 1]);
+    assert.match(
+      [...problems, ...warnings].join(),
+      /^keyspace mail and keyspace shop, shard 0: the disk of node 2 .* has not caught up/,
+    );
+  }
+});
+
+test("the line of a full disk hides neither rejected writes nor another node", () => {
+  const shop = { replicas: { 2: having("disk_low"), 3: having("no_room_for_snapshot") } };
+  const { problems, warnings } = findingLines(findingsOfTwo(leftBehind(), shop, 1));
+  assert.match(problems.join(), /^keyspace shop, shard 0: writes that add data are rejected/);
+  assert.match(warnings.join("\n"), /^keyspace mail: the disk of node 2.*\n.*node 3 has no room/);
+});
+
 test.run();
