@@ -32,6 +32,8 @@ import { localFetch, localOrigin } from "./http/local-fetch.ts";
 import { NodeBackups } from "./backup/node-backups.ts";
 import { HttpService } from "./http/http-service.ts";
 import { keepClosed, warnOfAccess } from "./access/closed-clusters.ts";
+import { NeededCertificates } from "./access/needed-certificates.ts";
+import { clientCertificates } from "./outbound/certificates.ts";
 import { connectionsWithin } from "./process/descriptors.ts";
 import { DirectoryRemoved } from "./process/exit.ts";
 import { createLog, type Log } from "./process/log.ts";
@@ -221,6 +223,11 @@ export class NodeServer {
   }
 
   #createShards(ofStores: CommonStoreOptions): NodeShards {
+    const needed = new NeededCertificates(this.#context.clock, () => ({
+      server: this.http.certificates?.current,
+      client: clientCertificates(),
+      followsHttps: this.#following.usesHttps,
+    }));
     return new NodeShards({
       ...this.#context,
       ofStores,
@@ -230,7 +237,7 @@ export class NodeServer {
       relay: () => this.http.keyspaces.relay,
       following: () => this.#following,
       programWarnings: () => [...this.blocked.warnings, ...(this.#objects.warnings?.() ?? [])],
-      certificateWarning: () => this.http.certificates?.warning ?? null,
+      certificateWarning: () => this.http.certificates?.warning ?? needed.warning,
       catalogChanged: () => this.#following.shards?.follow(),
     });
   }
@@ -328,6 +335,7 @@ export class NodeServer {
       opened.become((place) => becomeCluster({ ...place, own }));
       this.log.info("the interrupted promotion is completed");
     }
+    this.shards.startFindingLog();
     const { identity } = opened;
     if (this.#following.isWanted(identity)) {
       this.#logFirstLines();

@@ -345,8 +345,7 @@ export class HttpService {
       page: loadConsole,
       leaderId: () => (store.isStandby ? null : (keeper.replica?.leadership.leaderId ?? null)),
       keyspaceHealth: () => this.#options.shards.keyspaces.health(),
-      fragileShardCount: async () =>
-        (await this.#options.shards.keyspaces.checks.check()).fragileShardCount,
+      stopObstacle: async () => (await this.#options.shards.keyspaces.checks.check()).stopObstacle,
       memberNotReady: async (ofDefault) =>
         store.isStandby
           ? ofDefault

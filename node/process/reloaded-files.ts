@@ -78,6 +78,10 @@ export function requireWholePem(text: string, from: string): void {
     throw new UsageError(`${from} is incomplete; write whole certificates in PEM format`);
 }
 
+/** The certificates of a PEM file. Skips keys and invalid blocks. */
+export const certificatesIn = (text: string): X509Certificate[] =>
+  (text.match(pemBlock) ?? []).filter(parses).map((block) => new X509Certificate(block));
+
 function parses(certificate: string): boolean {
   try {
     return new X509Certificate(certificate).validTo !== "";

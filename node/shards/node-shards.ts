@@ -63,7 +63,7 @@ export interface NodeShardsOptions extends NodeContext, Pick<ShardKeeperOptions,
   };
   /** The warnings about methods and job handlers. */
   readonly programWarnings: () => readonly string[];
-  /** Null unless the certificate of the HTTP port is near its end. */
+  /** Null unless a certificate that the node needs is near its end. */
   readonly certificateWarning: () => string | null;
   /** It must not read the catalog at once. */
   readonly catalogChanged: () => void;
@@ -260,6 +260,10 @@ export class NodeShards {
     this.replicas.start();
     if (this.replicas.isStopped) return;
     this.controlCopy.start();
+  }
+
+  /** Call it when the directory is open, also on a standby. */
+  startFindingLog(): void {
     const { clock, log } = this.#options;
     const findingLog = new FindingLog(clock, (text) => log.warn(text));
     const logFindings = async () => findingLog.note(await this.findingsForMetrics());

@@ -11,7 +11,6 @@ import { plainJson, plainKind } from "../api/operations/answer-kinds.ts";
 import { operation, type Declaration } from "../api/operations/command.ts";
 import { staleFailure, type Failure, type Result } from "../store/failure.ts";
 import { documented, natural, optionalField } from "../store/field.ts";
-import { counted } from "../store/format/counted.ts";
 import { queryOf } from "../store/format/key-path.ts";
 import type { KeyspaceHealth } from "../store/keyspaces.ts";
 
@@ -131,12 +130,8 @@ const checkSafe = operation({
   async serve(_, node) {
     const failure = node.notReady();
     if (failure !== null) return problemAnswer(failure);
-    const count = (await node.fragileShardCount?.()) ?? 0;
-    if (count === 0) return plainJson({ safe: true });
-    const shards = counted(count, "shard lacks", "shards lack");
-    return problemAnswer(
-      staleFailure(`${shards} a working copy, so do not stop a node now; see kv health`),
-    );
+    const obstacle = (await node.stopObstacle?.()) ?? null;
+    return obstacle === null ? plainJson({ safe: true }) : problemAnswer(staleFailure(obstacle));
   },
 });
 

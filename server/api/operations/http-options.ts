@@ -37,8 +37,8 @@ export interface HttpOptions extends NodeFacts, WebGuardOptions {
   lead?(): Lead | null;
   /** Without it, the node has no keyspaces. */
   readonly keyspaceHealth?: KeyspacePort["health"];
-  /** The number of shards that the stop of one node could leave without a majority. Default: 0. */
-  readonly fragileShardCount?: () => Promise<number>;
+  /** Why no node may be stopped now. Default: null, which allows the stop. */
+  readonly stopObstacle?: () => Promise<string | null>;
   /** Decides `/memberz`, given the result of `notReady`. Default: that result. */
   readonly memberNotReady?: (ofDefault: Failure | null) => Promise<Failure | null>;
   /** Loads the console page for `/`. Resolves to null if the page was not built. Without this option, `/` answers 404. */

@@ -1,17 +1,18 @@
 /** Logs the findings that no event announces, because they only come with time, or because a step was left out. */
 
 import type { Clock } from "../../ports.ts";
-import { findingLines } from "./finding-lines.ts";
+import { findingLines, withoutMeasurements } from "./finding-lines.ts";
 import type { Finding } from "./findings.ts";
 
 /** Time between two calls of `FindingLog.note`. */
-export const findingLogMs = 60_000;
+export const findingLogMs = 10_000;
 const repeatMs = 86_400_000;
 
-/** Each node logs the finding about its own certificate, and an archiver logs its own problems. */
 const loggedCauses: ReadonlySet<Finding["cause"]> = new Set([
   "too_few_replicas",
+  "certificate_expiring",
   "token_expiring",
+  "archive_behind",
   "standby_stopped",
   "standby_incomplete",
 ]);
@@ -33,10 +34,11 @@ export class FindingLog {
     const { warnings } = findingLines(findings.filter(({ cause }) => loggedCauses.has(cause)));
     this.#dueMs = new Map();
     for (const line of warnings) {
-      const dueMs = before.get(line);
+      const key = withoutMeasurements(line);
+      const dueMs = before.get(key);
       const isDue = dueMs !== undefined && dueMs <= nowMs;
       if (isDue) this.#warn(line);
-      this.#dueMs.set(line, isDue ? nowMs + repeatMs : (dueMs ?? nowMs));
+      this.#dueMs.set(key, isDue ? nowMs + repeatMs : (dueMs ?? nowMs));
     }
   }
 }

@@ -24,7 +24,7 @@ import { findingsIn, sicknessFindings, type Finding } from "./findings.ts";
 import { laggingNodes, MemberReadiness } from "./member-readiness.ts";
 import type { RepairFindings } from "./repair-findings.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
-import { fragileShards } from "./stop-safety.ts";
+import { fragileShards, stopObstacleOf } from "./stop-safety.ts";
 import { upkeepWarning } from "./upkeep-findings.ts";
 
 export interface ClusterHealthOptions {
@@ -57,6 +57,8 @@ interface HealthCheck {
   readonly health: KeyspaceHealth & { readonly ok: true };
   /** The number of shards that the stop of one node could leave without a majority. */
   readonly fragileShardCount: number;
+  /** Why no node may be stopped now. Null if no shard is fragile. */
+  readonly stopObstacle: string | null;
   /** The nodes that should vote for a shard, and have no full copy of it. */
   readonly lagging: readonly NodeId[];
 }
@@ -109,6 +111,7 @@ export class ClusterHealth {
       survey === null
         ? []
         : [defaultSurvey(survey.shards, { ...survey, trustsSilence: !canAsk }), survey.shards];
+    const [ofDefault] = reported;
     const fragile = reported.flatMap((each) => fragileShards(each, self));
     const { problems, warnings } = findingLines(findings);
     this.#recent = { atMs: clock.monotonicMs(), findings };
@@ -122,6 +125,8 @@ export class ClusterHealth {
         down: downLines(findings),
       },
       fragileShardCount: fragile.length,
+      stopObstacle:
+        ofDefault && fragile.length > 0 ? stopObstacleOf(ofDefault, fragile.length) : null,
       lagging: reported.flatMap(laggingNodes),
     };
   }

@@ -2,10 +2,21 @@
 
 import type { NodeId } from "../../raft/entry.ts";
 import type { Shard } from "../../state/catalog/catalog.ts";
+import { counted } from "../../store/format/counted.ts";
 import { isFullCopy, keptOn, separatedVoters, type ShardSurvey } from "./shard-survey.ts";
 
 export const fragileShards = (survey: ShardSurvey, self: NodeId): Shard[] =>
   survey.catalog.shards.filter((shard) => !shard.isDeleted && isFragile(survey, shard, self));
+
+/** The text of `/safez` if `count` shards are fragile. It needs no token, so it has only numbers. */
+export function stopObstacleOf(ofDefault: ShardSurvey, count: number): string {
+  const { catalog } = ofDefault;
+  const voters = catalog.shards[0]?.wanted.length ?? 0;
+  const missing = (catalog.keyspaces[0]?.replicas ?? 0) - voters;
+  return missing > 0
+    ? `the cluster has only ${counted(voters, "voter", "voters")}, so do not stop a node now; give ${counted(missing, "learner", "learners")} the vote with kv member promote, and see kv health`
+    : `${counted(count, "shard lacks", "shards lack")} a working copy, so do not stop a node now; see kv health`;
+}
 
 function isFragile(survey: ShardSurvey, shard: Shard, self: NodeId): boolean {
   const { voters, wanted } = shard;

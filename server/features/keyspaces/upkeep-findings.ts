@@ -25,12 +25,17 @@ export interface Validity {
 }
 
 /** Null before the last tenth of the certificate's life, because an automatic renewal comes earlier. */
-export function certificateWarningOf({ fromMs, untilMs }: Validity, nowMs: number): string | null {
+export function endPhraseOf({ fromMs, untilMs }: Validity, nowMs: number): string | null {
   if (untilMs - nowMs > Math.min(21 * dayMs, (untilMs - fromMs) / 10)) return null;
   const end = instantText(untilMs);
-  const what =
-    untilMs <= nowMs ? `has expired at ${end}, and clients refuse it` : `expires at ${end}`;
-  return `the TLS certificate ${what}; renew it (kv cert node)`;
+  return untilMs <= nowMs ? `has expired at ${end}` : `expires at ${end}`;
+}
+
+/** The warning about the certificate of the HTTP port. Null if its end is not near. */
+export function certificateWarningOf(validity: Validity, nowMs: number): string | null {
+  const end = endPhraseOf(validity, nowMs);
+  const effect = validity.untilMs <= nowMs ? ", and clients refuse it" : "";
+  return end && `the TLS certificate ${end}${effect}; renew it (kv cert node)`;
 }
 
 type DatedToken = Pick<TokenInfo, "name" | "madeMs" | "expiresMs">;

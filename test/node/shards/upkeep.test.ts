@@ -1,4 +1,4 @@
-/** Health, metrics and log of real nodes warn of standbys, tokens and certificates. */
+/** Health, metrics and log of real nodes warn of a single voter, standbys, tokens and certificates. */
 
 import { writeFileSync } from "node:fs";
 import { test } from "uvu";
@@ -10,6 +10,7 @@ import { findingLogMs } from "../../../server/features/keyspaces/finding-log.ts"
 import { standbysOf } from "../../../server/features/standby/known-standbys.ts";
 import { storedReports } from "../../../server/features/standby/stored-reports.ts";
 import type { Clock } from "../../../server/ports.ts";
+import { createCertificate } from "../../../server/socket/certificates/certificate.ts";
 import { standbyElections, standbyReportMs } from "../../../server/store/standby.ts";
 import type { NewToken } from "../../../server/store/tokens.ts";
 import { askPort } from "../../e2e/http.ts";
@@ -20,6 +21,7 @@ import { until } from "../../e2e/wait.ts";
 import { freeCluster } from "../embedded-nodes.ts";
 import { endpointOf, loneNode } from "./backup-scene.ts";
 import { recordKeyspace, settleMs, untilShardsSettle } from "./keyspace-nodes.ts";
+import { freeMember, typeAt } from "./managed-nodes.ts";
 import { operationsOf, standbyOf } from "./standby-scene.ts";
 
 const dayMs = 86_400_000;
@@ -52,15 +54,15 @@ async function sourceOf(scope: Scope, more: Partial<EmbeddedNodeOptions> = {}) {
   const [cluster = ""] = (await freeCluster()).split(",");
   let passedMs = 0;
   const clock = (own: Clock): Clock => ({
-    ...own,
+    ...(more.clock?.(own) ?? own),
     monotonicMs: () => own.monotonicMs() + passedMs,
   });
   const node = await loneNode(scope, {
     id: 1,
     cluster,
     dataDir: scope.temporaryDirectory(),
-    clock,
     ...more,
+    clock,
   });
   const { server } = node;
   const { machine } = must(server.running, "the node runs").replica;
@@ -130,6 +132,77 @@ scenario(
     assert.is(await causesAt(source.server), "");
   },
 );
+
+scenario("the source logs a standby that stops before its first regular report", async (scope) => {
+  const timers = manualTimers(findingLogMs);
+  const source = await sourceOf(scope, { clock: timers.clock });
+  const { clock } = manualTimers(standbyReportMs);
+  const standby = await standbyOf(scope, { follow: endpointOf(source.server), clock });
+  await until("the source knows it", settleMs, () => source.reports().includes("standby-1"));
+  await standby.node().stop();
+  await until("the log names the standby", settleMs, () => {
+    source.pass(61_000);
+    timers.tick();
+    return /the standby standby-1\S* has not reported/.test(source.lines.join());
+  });
+});
+
+scenario("a promoted standby asks for voters, and its rolling restart ends", async (scope) => {
+  const { clock, tick } = manualTimers(findingLogMs);
+  const members = [await freeMember(1)];
+  const dataDir = scope.temporaryDirectory();
+  const optionsOf = (id: number) => ({ id, cluster: members.slice(0, id).join(), dataDir, clock });
+  const follow = endpointOf((await sourceOf(scope)).server);
+  const nodes = [await loneNode(scope, { ...optionsOf(1), follow }, false)];
+  const nodeOf = (id: number) => must(nodes[id - 1], "the node runs");
+  const ask = (id: number, path: string) =>
+    askPort(nodeOf(id).server.http.listener?.port ?? 0, "GET", path);
+  const untilSays = (id: number, path: string, expected: RegExp) =>
+    until(`${path} of node ${id} says ${expected}`, settleMs, async () => {
+      const { status, text } = await ask(id, path);
+      if (!expected.test(`${status} ${text}`)) throw new Error(text);
+      return true;
+    });
+  const run = (line: string) =>
+    until(line, settleMs, async () => !(await typeAt(nodeOf(1).server, line)).startsWith("error"));
+  async function add(id: number): Promise<void> {
+    members.push(await freeMember(id));
+    await run(`member add ${members.at(-1)}`);
+    nodes.push(await loneNode(scope, optionsOf(id)));
+  }
+  async function restartAll(probe: string): Promise<void> {
+    for (let id = 1; id <= nodes.length; id++) {
+      await nodeOf(id).stop();
+      nodes[id - 1] = await loneNode(scope, optionsOf(id), false);
+      await untilSays(id, probe, /^200/);
+    }
+  }
+
+  await until("the promotion", settleMs, async () => {
+    return (await operationsOf(nodeOf(1).server).promote(true)).ok;
+  });
+  await untilSays(1, "/safez", /^200/);
+  assert.match((await ask(1, "/v1/health")).text, '"problems":[],"warnings":[]');
+
+  await add(2);
+  await untilSays(1, "/v1/health", /"problems":\[\].*only 1 voter/);
+  await untilSays(1, "/metrics", /kv_finding\{cause="too_few_replicas"/);
+  await until("the log names the voter", settleMs, () => {
+    tick();
+    return nodeOf(1).lines.join().includes("only 1 voter");
+  });
+  await restartAll("/safez");
+
+  await add(3);
+  for (const id of [1, 2, 3])
+    await untilSays(id, "/safez", /^503.*only 1 voter,.* 2 learners .* kv member promote/);
+  await restartAll("/memberz");
+
+  await run("member promote 2");
+  await untilSays(1, "/safez", /^503.*only 2 voters,.* 1 learner /);
+  await run("member promote 3");
+  for (const id of [1, 2, 3]) await untilSays(id, "/safez", /^200/);
+});
 
 for (const kind of ["suspend", "off"] as const) {
   scenario(`a standby causes no warning after ${kind}`, async (scope) => {
@@ -230,5 +303,24 @@ scenario(
     }
   },
 );
+
+scenario("a CA near its end is in metrics and log, also on a standby", async (scope) => {
+  const directory = storeCertificate(scope, Date.now() + 300 * dayMs);
+  const { clock, tick } = manualTimers(findingLogMs);
+  const tls = { tlsCert: `${directory}/cert.pem`, tlsKey: `${directory}/key.pem` };
+  const options = { ...tls, tlsClientCa: `${directory}/clients.pem`, clock };
+  const ca = { name: "CA", hosts: null, fromMs: 0, serial: new Uint8Array(16) };
+  const { certificate } = createCertificate({ ...ca, untilMs: Date.now() + dayMs });
+  writeFileSync(options.tlsClientCa, certificate);
+  const follow = endpointOf((await sourceOf(scope)).server);
+  const standby = await standbyOf(scope, { follow, ...options });
+  for (const { server, lines } of [await sourceOf(scope, options), standby.node()]) {
+    await until("the log names the CA", settleMs, () => {
+      tick();
+      return lines.join().includes("node 1: a CA in --tls-client-ca expires at");
+    });
+    assert.is(await causesAt(server), "certificate_expiring");
+  }
+});
 
 test.run();

@@ -6,6 +6,7 @@ import { FindingLog } from "../../../../server/features/keyspaces/finding-log.ts
 import {
   certificateWarningOf,
   tokenFindings,
+  upkeepWarning,
 } from "../../../../server/features/keyspaces/upkeep-findings.ts";
 
 const dayMs = 86_400_000;
@@ -52,6 +53,14 @@ test("the log has a finding if it lasts, and then once a day", () => {
   const log = new FindingLog({ monotonicMs: () => atMs }, () => void logged.push(atMs));
   for (atMs of [0, 1, 2, dayMs, dayMs + 1]) log.note(tokenFindings([token(90, 2)], nowMs));
   assert.equal(logged, [1, dayMs + 1]);
+});
+
+test("the log has an archive once, although its lag grows", () => {
+  const logged: string[] = [];
+  const log = new FindingLog({ monotonicMs: () => 0 }, (line) => void logged.push(line));
+  for (const lag of ["40 s", "50 s", "1 min", "1 min"])
+    log.note([upkeepWarning("archive_behind", `up to ${lag} behind`)]);
+  assert.equal(logged, ["up to 50 s behind"]);
 });
 
 test.run();
