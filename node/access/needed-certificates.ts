@@ -4,7 +4,7 @@
  * certificate of this node depends on it, or if no CA of its bundle lasts longer.
  */
 
-import { X509Certificate } from "node:crypto";
+import type { X509Certificate } from "node:crypto";
 import { endPhraseOf, type Validity } from "../../server/features/keyspaces/upkeep-findings.ts";
 import type { Clock } from "../../server/ports.ts";
 import type { TlsServer } from "../../server/socket/socket.ts";

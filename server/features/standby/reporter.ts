@@ -26,7 +26,7 @@ const retryMs = 1.05 * reportSpacingMs;
 
 export class Reporter {
   readonly #options: ReporterOptions;
-  readonly #timer: Timer;
+  #timer: Timer;
   #lacked: readonly string[] = [];
   #retry: Timer | null = null;
   /** The state in the last report. Null if no node has accepted that report. */
@@ -36,13 +36,24 @@ export class Reporter {
 
   constructor(options: ReporterOptions) {
     this.#options = options;
-    this.#timer = options.clock.every(standbyReportMs, () => void this.report());
+    this.#timer = this.#startTimer();
+  }
+
+  #startTimer(): Timer {
+    return this.#options.clock.every(standbyReportMs, () => void this.report());
+  }
+
+  /** Starts the period again, because the source would reject a regular report right after this one. */
+  #reportEarly(): Promise<void> {
+    this.#timer.cancel();
+    if (!this.#isClosed) this.#timer = this.#startTimer();
+    return this.report();
   }
 
   /** Call it at the start, and when a pause begins or ends, because the standby may stop before its next regular report. */
   async announce(): Promise<void> {
     // The source would reject the end of a pause that has just begun.
-    if (!this.#accepted?.isPaused && !this.#isAnnounced) await this.report();
+    if (!this.#accepted?.isPaused && !this.#isAnnounced) await this.#reportEarly();
     this.#retryLater(retriesMax);
   }
 
@@ -54,7 +65,7 @@ export class Reporter {
     this.#retry?.cancel();
     if (retries === 0 || this.#isClosed) return;
     this.#retry = this.#options.clock.after(retryMs, () => {
-      if (!this.#isAnnounced) void this.report().then(() => this.#retryLater(retries - 1));
+      if (!this.#isAnnounced) void this.#reportEarly().then(() => this.#retryLater(retries - 1));
     });
   }
 
