@@ -1,4 +1,4 @@
-/** Writes a module that the program imports and that git ignores. */
+/** Writes a module that the program imports. */
 
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 

@@ -3,7 +3,7 @@
  * The other nodes would take it for dead, run the same code, and block too. So a second thread, the *watchdog*, speaks for the node:
  *
  *   1. The node notes the *label* of each method in shared memory, and posts the label of each job.
- *   2. The watchdog counts its own ticks while the node shows no progress (`watchdog-thread.ts`).
+ *   2. The watchdog counts its own ticks while the node shows no progress (`thread-main.ts`).
  *   3. Before an election can begin, it sends the label to the other nodes, and repeats this *notice* until the block is over.
  *      After a second, it writes the label to standard error.
  *   4. The other nodes keep the notice (`blocked-nodes.ts`), and do not start that call or job (`job-guard.ts`,
@@ -19,11 +19,18 @@ import { randomUUID } from "node:crypto";
 import { clearInterval, setInterval } from "node:timers";
 import type * as v8 from "node:v8";
 import type { Worker } from "node:worker_threads";
-import type { EndedRun } from "../../server/protocol/block-notice.ts";
+import { labelsBytesMax, noticeMs, type EndedRun } from "../../server/protocol/block-notice.ts";
 import { startThread } from "../../storage/disk/start-thread.ts";
-import { isInspectable, mainGlobal, realMonotonicMs, runWithin } from "./interruption.ts";
+import {
+  isInspectable,
+  mainGlobal,
+  readMarginMs,
+  realMonotonicMs,
+  runWithin,
+} from "./interruption.ts";
 import type { Ending, OutsideLimit } from "./interruption.ts";
-import { cell, ending, threadProgram, tickMs } from "./watchdog-thread.ts";
+import { threadProgram } from "./thread-program.ts";
+import { cell, ending, tickMs } from "./watchdog-thread.ts";
 import type { Contacts, ThreadData, ThreadMessage } from "./watchdog-thread.ts";
 
 export interface WatchedRun extends Pick<EndedRun, "label" | "method" | "timeoutMs"> {
@@ -49,7 +56,7 @@ export interface WatchdogOptions extends Pick<ThreadData, "isJson" | "printMs"> 
 }
 
 /** Enough for the longest key of an object, with escapes. */
-const labelBytesMax = 8 << 10;
+const methodLabelBytesMax = 8 << 10;
 /** The contacts are at most this old when a block begins. */
 const contactsMs = 1_000;
 const encoder = new TextEncoder();
@@ -60,7 +67,7 @@ const next = (count: number): number => (count % 2 ** 30) + 1;
 export class ThreadWatchdog implements Watchdog {
   readonly #options: WatchdogOptions;
   readonly #cells = new Int32Array(new SharedArrayBuffer(4 * Object.keys(cell).length));
-  readonly #label = new Uint8Array(new SharedArrayBuffer(labelBytesMax));
+  readonly #label = new Uint8Array(new SharedArrayBuffer(methodLabelBytesMax));
   readonly #jobContext = new AsyncLocalStorage<number>();
   /** The name of the global under which the inspector finds `#jobContext`. */
   readonly #slot = `kv.job.${randomUUID()}`;
@@ -86,7 +93,8 @@ export class ThreadWatchdog implements Watchdog {
     const { isJson, printMs } = this.#options;
     const expression = `globalThis[Symbol.for("${this.#slot}")]?.getStore()`;
     const jobExpression = isInspectable ? expression : null;
-    const data = { cells: this.#cells, label: this.#label, jobExpression, isJson, printMs };
+    const limits = { labelsBytesMax, noticeMs, readMarginMs };
+    const data = { cells: this.#cells, label: this.#label, jobExpression, isJson, printMs, limits };
     const thread = startThread(threadProgram, data satisfies ThreadData);
     await new Promise((resolve, reject) => thread.once("message", resolve).once("error", reject));
     thread.on("error", this.#failed).unref();

@@ -12,6 +12,9 @@
  * An end never damages the node: a run writes nothing, reads leave the caches whole at every point, and no read of SQLite
  * begins near the end.
  * If a call ends the process itself, `method-note.ts` tells the next start, and `trials.ts` tells the other nodes.
+ *
+ * The guard gets no new mechanism. Code that shares the node's thread can never be fully contained, and each further rule can delay
+ * or fail a healthy method. Ending a run already needs a private function of Node.js (`interruption.ts`). Fix bugs within these steps.
  */
 
 import { currentContext, runIn, type CallContext } from "../../../client/values/call-context.ts";

@@ -1,11 +1,22 @@
-/** The bytes of the handshake between two nodes (`handshake.ts`): what they mean, and the MACs that cover them. */
+/**
+ * The bytes of the handshake between two nodes (`handshake.ts`): what they mean, and the MACs that cover them.
+ * The program of the watchdog thread includes this file, so it imports no package.
+ */
 
 import { Buffer } from "node:buffer";
-import { createHmac, timingSafeEqual } from "node:crypto";
+import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import { assert, must } from "../../base/assert.ts";
 import { decodeJson } from "../../base/json.ts";
-import { encodeJson } from "../../protocol/peer-json.ts";
 
+export const encryptedVersion: number = 3;
+export const plainVersion: number = 2;
+
+/** Without a secret, nodes listen on loopback addresses only, so they need no encryption. */
+export const newestVersion = (secrets: readonly Uint8Array[]): number =>
+  secrets.length === 0 ? plainVersion : encryptedVersion;
+
+export const dialerLabel = "kv dialer\n";
+export const acceptorLabel = "kv acceptor\n";
 export const nonceBytes = 16;
 export const macBytes = 32;
 export const wrongMac = Symbol("the MAC is wrong");
@@ -59,6 +70,11 @@ export class Transcript {
     this.#parts.push(bytes);
   }
 
+  /** `certificate` is the acceptor's, in DER. */
+  addCertificate(certificate: Uint8Array): void {
+    this.add(createHash("sha256").update(certificate).digest());
+  }
+
   /** The key that the other side has used. Null before its first MAC. */
   get provedKey(): Uint8Array | null {
     return this.#key;
@@ -66,7 +82,7 @@ export class Transcript {
 
   /** Encodes `body` as length, JSON and MAC, and adds them to the transcript. */
   seal(label: string, body: unknown): Uint8Array {
-    const json = encodeJson(body);
+    const json = Buffer.from(JSON.stringify(body));
     assert(json.byteLength <= jsonBytesMax, "an identity fits into the handshake");
     const signed = concat([encodeUint16(json.byteLength), json]);
     this.add(signed);

@@ -25,7 +25,6 @@
  * The watchdog of a blocked node sends JSON {notice} in the place of its identity (`block-notice.ts`). A then closes the connection.
  */
 
-import { createHash } from "node:crypto";
 import {
   identityFields,
   readPeerIdentity,
@@ -36,20 +35,23 @@ import { isNodeId, type NodeId } from "../../raft/entry.ts";
 import { peerRejectionReasons, type PeerRejection } from "../members/rejection-reasons.ts";
 import { assert } from "../../base/assert.ts";
 import {
+  acceptorLabel,
+  dialerLabel,
   encodeHello,
+  encryptedVersion,
   equal,
   Incoming,
   isMarked,
   macBytes,
   markedNonce,
+  newestVersion,
+  plainVersion,
   Transcript,
   helloVersion,
   wrongMac,
 } from "./handshake-bytes.ts";
 import { objectOf } from "../../protocol/peer-json.ts";
 
-const encryptedVersion = 3;
-const plainVersion = 2;
 /** The version of nodes without features. */
 const oldestVersion = 1;
 /** Maximum characters of the detail in a rejection. The rest is not sent. */
@@ -113,7 +115,7 @@ export class DialerHandshake {
   constructor(options: DialerOptions) {
     this.#options = options;
     this.#transcript = new Transcript(options.secrets);
-    this.#version = options.version ?? newestVersion(options);
+    this.#version = options.version ?? newestVersion(options.secrets);
     this.hello = encodeHello(this.#version, options.nonce);
   }
 
@@ -124,12 +126,12 @@ export class DialerHandshake {
 
   /** TLS has started. `certificate` is that of the acceptor, in DER. */
   secured(certificate: Uint8Array): HandshakeStep {
-    this.#transcript.add(fingerprint(certificate));
+    this.#transcript.addCertificate(certificate);
     return this.#sendIdentity();
   }
 
   #readHello(): HandshakeStep {
-    const newest = newestVersion(this.#options);
+    const newest = newestVersion(this.#options.secrets);
     const problem = prefixProblem(this.#incoming, newest);
     if (problem) return rejected(problem.reason, problem.detail);
     const version = this.#incoming.version;
@@ -153,14 +155,14 @@ export class DialerHandshake {
   #sendIdentity(): HandshakeStep {
     const { to, identity } = this.#options;
     const body = { to, identity: fieldsIn(this.#version, identity()) };
-    return { state: "waiting", send: this.#transcript.seal("kv dialer\n", body) };
+    return { state: "waiting", send: this.#transcript.seal(dialerLabel, body) };
   }
 
   #readAnswer(): HandshakeStep {
     const sealed = this.#incoming.takeSealed();
     if (sealed === "waiting") return waiting;
     if (sealed === "malformed") return rejected("malformed", "an answer with an invalid length");
-    const value = this.#transcript.open("kv acceptor\n", sealed);
+    const value = this.#transcript.open(acceptorLabel, sealed);
     if (value === wrongMac) {
       const { to } = this.#options;
       return rejected(
@@ -232,7 +234,7 @@ export class AcceptorHandshake {
 
   #readHello(): HandshakeStep {
     const { nonce, certificate } = this.#options;
-    const newest = newestVersion(this.#options);
+    const newest = newestVersion(this.#options.secrets);
     const problem = prefixProblem(this.#incoming, newest);
     if (problem) {
       // A node with another version learns this node's version. Any other client learns nothing.
@@ -252,7 +254,7 @@ export class AcceptorHandshake {
     this.#transcript.add(ownHello);
     if (this.#version < encryptedVersion) return { state: "waiting", send: ownHello };
     assert(certificate !== null, "a node with a secret has a certificate");
-    this.#transcript.add(fingerprint(certificate));
+    this.#transcript.addCertificate(certificate);
     return { state: "encrypting", send: ownHello };
   }
 
@@ -260,7 +262,7 @@ export class AcceptorHandshake {
     const sealed = this.#incoming.takeSealed();
     if (sealed === "waiting") return waiting;
     if (sealed === "malformed") return rejected("malformed", "an identity with an invalid length");
-    const value = this.#transcript.open("kv dialer\n", sealed);
+    const value = this.#transcript.open(dialerLabel, sealed);
     if (value === wrongMac) {
       // The answer has zeros as MAC. With a real one, an attacker could test guessed secrets offline.
       const send = new Uint8Array(2 + macBytes);
@@ -286,14 +288,14 @@ export class AcceptorHandshake {
   #answer(peer: PeerIdentity, rejection: PeerRejection | null): HandshakeStep {
     const identity = fieldsIn(this.#version, this.#options.identity());
     if (rejection === null) {
-      const send = this.#transcript.seal("kv acceptor\n", { accepted: true, identity });
+      const send = this.#transcript.seal(acceptorLabel, { accepted: true, identity });
       return { state: "accepted", send, peer };
     }
     const detail = rejection.detail.slice(0, detailLengthMax);
     // A rejected peer learns the node and the cluster, but no incarnation: that could be used to pose as a member.
     const stranger = { ...identity, incarnation: "0".repeat(32), members: [] };
     const body = { accepted: false, identity: stranger, reason: rejection.reason, detail };
-    const send = this.#transcript.seal("kv acceptor\n", body);
+    const send = this.#transcript.seal(acceptorLabel, body);
     return { state: "rejected", send, rejection, identity: peer };
   }
 }
@@ -304,13 +306,6 @@ const waiting: HandshakeStep = { state: "waiting", send: null };
 
 const rejected = (reason: PeerRejection["reason"], detail: string) =>
   ({ state: "rejected", send: null, rejection: { reason, detail }, identity: null }) as const;
-
-/** Without a secret, nodes listen on loopback addresses only, so they need no encryption. */
-const newestVersion = ({ secrets }: HandshakeOptions): number =>
-  secrets.length === 0 ? plainVersion : encryptedVersion;
-
-const fingerprint = (certificate: Uint8Array): Uint8Array =>
-  new Uint8Array(createHash("sha256").update(certificate).digest());
 
 const ownId = (self: NodeId): PeerRejection => ({
   reason: "self",
