@@ -14,7 +14,7 @@
 import type { Limits } from "../../limits.ts";
 import type { Clock } from "../../ports.ts";
 import { must } from "../../base/assert.ts";
-import type { Index, NodeId } from "../../raft/entry.ts";
+import type { Index } from "../../raft/entry.ts";
 import { elapsedSince, readClocks, type ClockReading } from "./clock-reading.ts";
 
 /** Questions without an answer. If there are more, the oldest is forgotten: the state only looks older. */
@@ -29,8 +29,6 @@ export class Freshness {
   readonly #caughtUpMs: number;
   readonly #behindMs: number;
   readonly #clock: Pick<Clock, "monotonicMs" | "wallMs">;
-  /** Time of the last answer of each member to this node as its leader. */
-  readonly #answeredMs = new Map<NodeId, number>();
   /** Time of each question, by request id, oldest first. */
   readonly #asked = new Map<number, ClockReading>();
   /** Answers whose index is not applied yet. */
@@ -57,16 +55,6 @@ export class Freshness {
 
   #nowMs(): number {
     return this.#clock.monotonicMs();
-  }
-
-  /** Called when `peer` answers this node as its leader. */
-  answered(peer: NodeId): void {
-    this.#answeredMs.set(peer, this.#nowMs());
-  }
-
-  /** Time of the last answer of `peer` to this leader. Null if there was none. */
-  answeredMs(peer: NodeId): number | null {
-    return this.#answeredMs.get(peer) ?? null;
   }
 
   /** Milliseconds since the applied state was known to be the newest; null: never. */

@@ -33,6 +33,7 @@ import type { Shortage } from "./space-reserve.ts";
 
 export interface GroupSpaceOptions extends Pick<
   ReplicaParts,
+  | "activity"
   | "disk"
   | "freshness"
   | "incarnation"
@@ -83,8 +84,6 @@ export class GroupSpace {
   readonly #options: GroupSpaceOptions;
   /** The other members that lack space. A follower keeps them too, because it may be the next leader. */
   readonly #reports = new Map<NodeId, Report>();
-  /** On the leader: ticks since the last response of each member. */
-  readonly #silentTicks = new Map<NodeId, number>();
   #reported: Pick<Report, "room" | "hasLeft"> & { readonly leaderId: NodeId | null } = {
     room: "ok",
     hasLeft: false,
@@ -147,16 +146,13 @@ export class GroupSpace {
       if (isSuspended) this.#send(id, { kind: "leave", term: raft.term, isSuspended });
   }
 
-  tick(count: number): void {
+  tick(): void {
     const { freshness, limits, nowMs, raft } = this.#options;
     if (raft.role.kind === "leader") {
       this.#notice = null;
-      for (const id of raft.role.progress.keys())
-        this.#silentTicks.set(id, (this.#silentTicks.get(id) ?? 0) + count);
       this.#suspend();
       return;
     }
-    this.#silentTicks.clear();
     if (this.#notice === null || this.isSuspended) return;
     const ageMsMax = Math.min(nowMs() - this.#notice.atMs, limits.electionTimeoutMs);
     if ((freshness.ageMs ?? Infinity) < ageMsMax) this.#notice = null;
@@ -170,11 +166,6 @@ export class GroupSpace {
     const { room, hasLeft, leaderId } = this.#reported;
     const hasNewLeader = room !== "ok" && raft.leaderId !== leaderId;
     if (disk.own !== room || this.#hasLeft !== hasLeft || hasNewLeader) this.#report();
-  }
-
-  /** Called when a member responds to this leader. */
-  answered(from: NodeId): void {
-    this.#silentTicks.set(from, 0);
   }
 
   /** Takes a `diskReport`, which every version sends. */
@@ -282,10 +273,8 @@ export class GroupSpace {
   }
 
   get #respondingVoters(): NodeId[] {
-    const { limits, network, raft, self } = this.#options;
-    const isSilent = (id: NodeId): boolean =>
-      (this.#silentTicks.get(id) ?? 0) * limits.tickMs > limits.electionTimeoutMs;
-    return raft.voters.filter((id) => id === self || (network.isConnected(id) && !isSilent(id)));
+    const { activity, raft } = this.#options;
+    return raft.voters.filter((id) => activity.isResponding(id, "ticks"));
   }
 
   /** The least room within the best majority. If fewer voters respond, all of them count. */

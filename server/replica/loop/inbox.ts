@@ -51,7 +51,7 @@ const nothing: readonly Received[] = [];
 
 export interface DispatcherOptions extends Pick<
   ReplicaParts,
-  "comparison" | "freshness" | "groupSpace" | "maintenance" | "raft" | "tracer"
+  "activity" | "comparison" | "groupSpace" | "maintenance" | "raft" | "tracer"
 > {
   readonly router: WriteRouter;
   readonly clusterRequests: ClusterRequests;
@@ -83,7 +83,7 @@ export class Dispatcher {
       barriers,
       maintenance,
       historyExchange,
-      freshness,
+      activity,
       readLease,
       promise,
       tracer,
@@ -144,10 +144,7 @@ export class Dispatcher {
         // While the disk is full, entries would pile up in memory. The leader sends them again.
         if (message.type === "append" && message.entries.length > 0 && raft.log.isHeld) break;
         if (message.type === "heartbeatResponse" || message.type === "appendAccepted") {
-          if (raft.isMember(from, incarnation)) {
-            freshness.answered(from);
-            groupSpace.answered(from);
-          }
+          if (raft.isMember(from, incarnation)) activity.responded(from);
         }
         if (!promise.holdsBack(received)) raft.step(from, message, incarnation);
     }

@@ -24,8 +24,8 @@ import type { MemberView } from "../members/membership.ts";
 
 export interface LeaderChoiceOptions extends Pick<
   ReplicaParts,
+  | "activity"
   | "conditions"
-  | "freshness"
   | "groupSpace"
   | "inform"
   | "leaderPlan"
@@ -77,11 +77,12 @@ export class LeaderChoice {
 
   /** On the leader: the best of these voters to lead next. A voter that has not responded lately may hang, so it is the last choice. */
   successor(among: readonly NodeId[] = this.#connectedVoters): NodeId | null {
-    const { freshness, limits, members, nowMs, raft } = this.#options;
+    const { activity, limits, members, raft } = this.#options;
     const { role } = raft;
     if (role.kind !== "leader") return null;
-    const freshMs = nowMs() - 2 * limits.restHeartbeatMs;
-    const fresh = (id: NodeId): number => Number((freshness.answeredMs(id) ?? 0) >= freshMs);
+    const nowMs = this.#options.nowMs();
+    const fresh = (id: NodeId): number =>
+      Number(activity.silentMs(id, nowMs) <= 2 * limits.restHeartbeatMs);
     const caughtUp = (id: NodeId): number => Number(members().isCaughtUp(id));
     const match = (id: NodeId): number => role.progress.get(id)?.match ?? 0;
     const [best = null] = among.toSorted(
@@ -142,11 +143,11 @@ export class LeaderChoice {
   /** A hand-over was no orderly one if, within an election timeout, the node is found sick or has not responded once. */
   #judgeFormer(nowMs: number): void {
     if (this.#former === null) return;
-    const { freshness, limits, raft } = this.#options;
+    const { activity, limits, raft } = this.#options;
     const { id, sinceMs } = this.#former;
     if (!this.#isSick(id) && nowMs - sinceMs < limits.electionTimeoutMs) return;
     this.#former = null;
-    const isSilent = raft.role.kind === "leader" && (freshness.answeredMs(id) ?? 0) < sinceMs;
+    const isSilent = raft.role.kind === "leader" && activity.silentMs(id, nowMs) > nowMs - sinceMs;
     if (isSilent || this.#isSick(id)) this.#mark(id, "fault");
   }
 

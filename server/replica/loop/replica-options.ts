@@ -25,6 +25,7 @@ import type { Quota } from "./quota.ts";
 import type { Freshness } from "./freshness.ts";
 import type { LogTime } from "./log-time.ts";
 import type { AppliedMarks, ReplicaComparison } from "./replica-comparison.ts";
+import type { PeerActivity } from "./peer-activity.ts";
 import type { PendingWrites } from "./pending-writes.ts";
 import type { Maintenance } from "../snapshots/maintenance.ts";
 
@@ -73,6 +74,7 @@ export interface ReplicaOptions extends ReplicaPorts {
 export interface ReplicaParts extends ReplicaOptions {
   readonly raft: Raft;
   readonly tracer: Tracer;
+  readonly activity: PeerActivity;
   readonly conditions: NodeConditions;
   readonly deadlines: DeadlineClock;
   readonly disk: DiskMonitor;

@@ -62,6 +62,7 @@ import { NamedExpiry } from "./named-expiry.ts";
 import { OverdueLeases } from "./overdue-leases.ts";
 import { ReplicaStatus, ReplicaMeasures } from "./replica-status.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
+import { PeerActivity } from "./peer-activity.ts";
 import { PendingReads, type ReadAnswer } from "./pending-reads.ts";
 import { PendingWrites, type WriteAnswer } from "./pending-writes.ts";
 import { Quota } from "./quota.ts";
@@ -95,6 +96,7 @@ export class Replica {
   readonly #writes: PendingWrites;
   readonly #router: WriteRouter;
   readonly #reads: PendingReads;
+  readonly #activity: PeerActivity;
   readonly #freshness: Freshness;
   readonly #readLease: ReadLease;
   readonly #promise: LeasePromise;
@@ -168,11 +170,13 @@ export class Replica {
       readsMax: limits.pendingReadsMax,
       firstRequestId: firstRequestId(),
     });
+    this.#activity = new PeerActivity({ ...options, raft });
     this.#freshness = new Freshness(clock, limits);
     this.#disk = new DiskMonitor(options);
     this.#space = new GroupSpace({
       ...options,
       raft,
+      activity: this.#activity,
       disk: this.#disk,
       freshness: this.#freshness,
       nowMs: () => this.#nowMs(),
@@ -197,6 +201,7 @@ export class Replica {
       ...options,
       raft,
       tracer,
+      activity: this.#activity,
       conditions: this.conditions,
       deadlines: this.deadlines,
       disk: this.#disk,
@@ -207,7 +212,6 @@ export class Replica {
       marks: this.#marks,
       writes: this.#writes,
       nowMs: () => this.#nowMs(),
-      answeredMs: (id: NodeId) => this.#freshness.answeredMs(id),
     };
     this.#readLease = new ReadLease(parts);
     this.#promise = new LeasePromise(parts);
@@ -578,7 +582,8 @@ export class Replica {
       this.#writes.expire(times);
       this.#reads.tick(times);
       if (this.#disk.tick(times.nowMs)) this.#retryDisk();
-      this.#space.tick(count);
+      this.#activity.tick(count);
+      this.#space.tick();
       this.#applier.tick(times.nowMs);
       this.#askAgain(times.nowMs);
       this.#maintenance.tick(this.#sync.isComplete ? () => this.#ready.run() : null);

@@ -43,6 +43,7 @@ import {
 } from "../../state/keys/known-features.ts";
 import type { LeaderPlan } from "../../state/catalog/catalog-table.ts";
 import { setNewest } from "../../base/newest-entries.ts";
+import type { PeerActivity } from "../loop/peer-activity.ts";
 import type { ReplicaPorts } from "../../ports.ts";
 
 /** A change applies only to the configuration with that revision. If the members have changed since, it fails. */
@@ -95,8 +96,7 @@ export interface MembershipOptions extends Pick<
   readonly steer?: Steer;
   readonly leaderPlan?: LeaderPlan;
   readonly isFitToLead: (id: NodeId) => boolean;
-  /** Monotonic time of the last answer of a member to this leader. Null if there was none. */
-  readonly answeredMs: (id: NodeId) => number | null;
+  readonly activity: PeerActivity;
   /** Transfers the leadership to another voter, and returns it. Null if none is available. */
   readonly transferLeadership: () => NodeId | null;
   /** The nodes have different data, and no majority can tell which is right. */
@@ -393,10 +393,7 @@ export class Membership implements LeaderView, MemberView {
   }
 
   isAnswering(id: NodeId): boolean {
-    if (id === this.#options.self) return true;
-    if (!this.isConnected(id)) return false;
-    const answeredMs = this.#options.answeredMs(id) ?? -Infinity;
-    return answeredMs >= this.#nowMs() - this.#options.limits.electionTimeoutMs;
+    return this.#options.activity.isResponding(id, "milliseconds");
   }
 
   #nowMs(): number {

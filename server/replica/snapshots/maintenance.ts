@@ -33,6 +33,7 @@ import { SnapshotTurn, TurnQueue } from "../sharing/snapshot-turns.ts";
 import { SnapshotReceiver } from "./receiver.ts";
 import { Returns } from "./returns.ts";
 import { SnapshotSender } from "./sender.ts";
+import type { PeerActivity } from "../loop/peer-activity.ts";
 import type { ReplicaPorts } from "../../ports.ts";
 import type { Raft } from "../../raft/raft.ts";
 
@@ -54,8 +55,7 @@ export interface MaintenanceOptions extends Pick<
   readonly disk: { readonly freeBytes: number; readonly neededBytes: number; readonly own: Room };
   /** Default: no other replica sends or receives snapshots. */
   readonly shared?: Partial<Pick<SharedResources, "snapshotTurns">>;
-  /** Monotonic time of the last answer of a member to this leader. Null if there was none. */
-  readonly answeredMs: (id: NodeId) => number | null;
+  readonly activity: PeerActivity;
   /** False if the entries that a member lacks need not be kept for it. */
   readonly keepsLogFor: (id: NodeId, progress: Progress) => boolean;
   /** Frees the space that the node keeps for a full disk. False if there is none. */
@@ -392,15 +392,15 @@ export class Maintenance {
 
   /** On the leader: the lowest match index of the members that answer. Null on other nodes. */
   #slowestMatch(): Index | null {
-    const { answeredMs, keepsLogFor, limits, raft, self } = this.#options;
+    const { activity, keepsLogFor, limits, raft, self } = this.#options;
     const { role } = raft;
     if (role.kind !== "leader") return null;
-    const liveMs = this.#nowMs() - limits.snapshotTimeoutMs;
+    const nowMs = this.#nowMs();
     let slowest: Index | null = null;
     for (const [id, progress] of role.progress) {
       if (!keepsLogFor(id, progress)) continue;
       const { match } = progress;
-      const isLive = id === self || (answeredMs(id) ?? -Infinity) >= liveMs;
+      const isLive = id === self || activity.silentMs(id, nowMs) <= limits.snapshotTimeoutMs;
       if (isLive && (slowest === null || match < slowest)) slowest = match;
     }
     return slowest;

@@ -17,12 +17,13 @@ import type { ReplicaPorts } from "../../ports.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { LeaderRole } from "../../raft/role.ts";
+import type { PeerActivity } from "../loop/peer-activity.ts";
 import type { SnapshotSender } from "./sender.ts";
 
 export interface ReturnsOptions extends Pick<ReplicaPorts, "inform" | "limits" | "log" | "warn"> {
   readonly raft: Raft;
   readonly sender: SnapshotSender;
-  readonly answeredMs: (id: NodeId) => number | null;
+  readonly activity: PeerActivity;
   /** Maximum bytes of the log during a return. */
   readonly keptBytesMax: () => number;
 }
@@ -136,9 +137,9 @@ export class Returns {
     each: Return,
     now: { id: NodeId; match: Index; nowMs: number; isBraking: boolean },
   ): void {
-    const { answeredMs, keptBytesMax, limits, log, sender } = this.#options;
+    const { activity, keptBytesMax, limits, log, sender } = this.#options;
     const { id, match, nowMs } = now;
-    const silentMs = nowMs - (answeredMs(id) ?? -Infinity);
+    const silentMs = activity.silentMs(id, nowMs);
     const hasSnapshot = match >= log.firstIndex - 1;
     const needed = hasSnapshot ? match : sender.pinnedIndex;
     const isServed = silentMs < limits.snapshotTimeoutMs && !sender.lacksRoom(id);
