@@ -3,6 +3,7 @@
 import { withoutMeasurements } from "../../server/features/keyspaces/finding-lines.ts";
 import { nodesPhrase } from "../../server/features/keyspaces/phrases.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
+import type { FindingIdentity, KeyspaceHealth } from "../../server/store/keyspaces.ts";
 
 interface DownLine {
   readonly line: string;
@@ -24,6 +25,15 @@ export interface Health {
   readonly notes?: readonly string[];
   /** The findings that call nodes down. Absent for a node of 1.0.0 or earlier. */
   readonly down?: readonly DownLine[];
+  /** The findings of each line. Absent for a node of 1.1.0 or earlier. */
+  readonly lines?: KeyspaceHealth["lines"];
+}
+
+interface Line {
+  readonly kind: "problem" | "warning" | "note";
+  readonly text: string;
+  /** The findings by `keyOf`. Empty if the node has sent only the text. */
+  readonly findings: ReadonlyMap<string, FindingIdentity>;
 }
 
 export function nodeText({ endpoint, ready, serves, tookMs, detail = "" }: Health): string {
@@ -34,28 +44,56 @@ export function nodeText({ endpoint, ready, serves, tookMs, detail = "" }: Healt
 export function findingsText(all: readonly Health[]): string[] {
   const witnesses = all.filter(({ serves }) => serves);
   const found = all.map((health) => withoutContradicted(health, witnesses));
-  const witnessed = witnesses.flatMap(({ warnings = [] }) => warnings);
-  const problems = found.flatMap(({ serves, problems: own = [] }) =>
-    serves ? own : own.map((line) => withOtherKeyspaces(line, witnessed)),
-  );
-  // A replica that lags is a problem for its own node, and a warning for the others.
-  const warnings = found
-    .flatMap((health) => health.warnings ?? [])
-    .filter((text) => !problems.includes(text));
-  const findings = [
-    ...problems.map((text) => `problem: ${text}`),
-    ...warnings.map((text) => `warning: ${text}`),
-    ...found.flatMap(({ notes = [] }) => notes.map((text) => `note: ${text}`)),
+  const witnessed = witnesses.flatMap((health) => linesOf(health, "warning"));
+  // Problems come first, because a replica that lags is a problem for its own node, and a warning for the others.
+  const lines = [
+    ...found.flatMap((health) =>
+      linesOf(health, "problem").map((line) =>
+        health.serves ? line : withOtherKeyspaces(line, witnessed),
+      ),
+    ),
+    ...found.flatMap((health) => linesOf(health, "warning")),
+    ...found.flatMap((health) => linesOf(health, "note")),
   ];
-  return [...new Map(findings.map((line) => [withoutMeasurements(line), line])).values()];
+  let shown: Line[] = [];
+  for (const line of lines) {
+    if (shown.some((other) => covers(other, line))) continue;
+    shown = [...shown.filter((other) => other.kind !== line.kind || !covers(line, other)), line];
+  }
+  return shown.map(({ kind, text }) => `${kind}: ${text}`);
+}
+
+const keyOf = ({ cause, nodes, keyspace, shard, subject }: FindingIdentity): string =>
+  JSON.stringify([cause, nodes.toSorted((a, b) => a - b), keyspace, shard, subject]);
+
+const linesOf = (health: Health, kind: Line["kind"]): Line[] =>
+  (health[`${kind}s`] ?? []).map((text) => {
+    const findings = health.lines?.find(({ line }) => line === text)?.findings ?? [];
+    return { kind, text, findings: new Map(findings.map((each) => [keyOf(each), each])) };
+  });
+
+const areIdentified = (a: Line, b: Line): boolean => a.findings.size > 0 && b.findings.size > 0;
+
+/** Whether `wider` has all findings of `line`. */
+function covers(wider: Line, line: Line): boolean {
+  if (wider.text === line.text) return true;
+  return areIdentified(wider, line)
+    ? [...line.findings.keys()].every((key) => wider.findings.has(key))
+    : withoutMeasurements(wider.text) === withoutMeasurements(line.text);
 }
 
 /** A node that is left behind judges only `default`. Returns the line of another node that says the same of more keyspaces, or `line`. */
-function withOtherKeyspaces(line: string, witnessed: readonly string[]): string {
-  const text = /^keyspace default(: .*)/.exec(line)?.[1];
-  const isWider = (other: string): boolean =>
-    text !== undefined && other.endsWith(text) && /^[^:]* default[ ,:]/.test(other);
-  return witnessed.find(isWider) ?? line;
+function withOtherKeyspaces(line: Line, witnessed: readonly Line[]): Line {
+  const isBehind = [...line.findings.values()].some(
+    ({ cause, keyspace }) => cause === "replica_behind" && keyspace === "default",
+  );
+  const text = /^keyspace default(: .*)/.exec(line.text)?.[1];
+  const wider = witnessed.find((other) =>
+    areIdentified(other, line)
+      ? isBehind && other.findings.size > line.findings.size && covers(other, line)
+      : text !== undefined && other.text.endsWith(text) && /^[^:]* default[ ,:]/.test(other.text),
+  );
+  return wider ? { ...wider, kind: line.kind } : line;
 }
 
 /** Nodes of 1.0.0 and earlier send findings only as sentences, in these words. */

@@ -50,7 +50,7 @@ async function runHealth(
 ): Promise<ExitCode> {
   const found = await Promise.all(endpoints.map((endpoint) => healthOf(endpoint, path)));
   for (const health of found) {
-    const { serves: _, down: __, ...json } = health;
+    const { serves: _, down: __, lines: ___, ...json } = health;
     const line = mode === "json" ? jsonLine(json) : nodeText(health);
     if (health.ready || mode === "json") await write(process.stdout, `${line}\n`);
     else printStderr(line);
@@ -81,8 +81,9 @@ async function healthOf(endpoint: string, path: string): Promise<Health> {
   return { ...health, ready: false, detail, ...nonEmpty(found) };
 }
 
-const nonEmpty = ({ problems, warnings, notes, down }: KeyspaceHealth): Partial<Health> => ({
+const nonEmpty = ({ problems, warnings, notes, down, lines }: KeyspaceHealth): Partial<Health> => ({
   ...(down && { down }),
+  ...(lines && { lines }),
   ...(problems.length + warnings.length > 0 && { problems, warnings }),
   ...(notes && { notes }),
 });

@@ -201,6 +201,15 @@ export const pendingMovesJson = namedObject("Moves", {
 });
 export type PendingMoves = ValueOf<typeof pendingMovesJson>;
 
+const findingJson = namedObject("Finding", {
+  cause: documented(v.string(), "As in the metric `kv_finding`."),
+  nodes: nodeList,
+  keyspace: optionalField(v.string(), "Absent if the finding is about no keyspace."),
+  shard: optionalField(natural, "Absent if the finding is about no single shard."),
+  subject: optionalField(v.string(), "Tells findings apart that are about no keyspace."),
+});
+export type FindingIdentity = ValueOf<typeof findingJson>;
+
 export const keyspaceHealthJson = namedObject("KeyspaceHealth", {
   problems: documented(
     sentences,
@@ -214,6 +223,10 @@ export const keyspaceHealthJson = namedObject("KeyspaceHealth", {
   down: optionalField(
     frozenList(namedObject("DownNodes", { line: v.string(), nodes: nodeList })),
     "Each problem or warning that calls nodes down, with these nodes. Absent in 1.0.0 and earlier.",
+  ),
+  lines: optionalField(
+    frozenList(namedObject("FindingLine", { line: v.string(), findings: frozenList(findingJson) })),
+    "Each problem or warning that has a cause, with its findings. Absent in 1.1.0 and earlier.",
   ),
 });
 export type KeyspaceHealth = ValueOf<typeof keyspaceHealthJson>;

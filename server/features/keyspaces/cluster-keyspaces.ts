@@ -81,6 +81,7 @@ export interface ClusterKeyspacesOptions
   readonly ownWarnings?: () => string[];
   /** Default: the cluster has no archives. */
   readonly archives?: () => readonly {
+    readonly location: string;
     readonly isWarning: boolean;
     readonly text: string;
     readonly lossText: string;

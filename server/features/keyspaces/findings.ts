@@ -89,6 +89,8 @@ interface Fault {
 export interface Finding extends Fault {
   /** Null if the finding is about no keyspace. `shard` is null if it is about the whole keyspace. */
   readonly place: { readonly keyspace: Keyspace; readonly shard: Shard | null } | null;
+  /** Identifies a finding without a place, if its text has a measurement. Default: `text`. */
+  readonly subject?: string;
 }
 
 interface CheckedShard {

@@ -19,7 +19,7 @@ import { isActive } from "../../state/keys/known-features.ts";
 import type { KeyspaceHealth } from "../../store/keyspaces.ts";
 import { clockFindings } from "./clock-findings.ts";
 import { defaultSurvey, withAssumedReports, type ClusterSurvey } from "./default-survey.ts";
-import { downLines, findingLines } from "./finding-lines.ts";
+import { downLines, findingLines, identifiedLines } from "./finding-lines.ts";
 import { findingsIn, sicknessFindings, type Finding } from "./findings.ts";
 import { laggingNodes, MemberReadiness } from "./member-readiness.ts";
 import type { RepairFindings } from "./repair-findings.ts";
@@ -42,7 +42,11 @@ export interface ClusterHealthOptions {
   readonly sickNodes?: () => Iterable<readonly [NodeId, Sickness]>;
   /** The lag of each archive, as a warning or a note. Default: there are no archives. */
   readonly archives?:
-    | (() => readonly { readonly isWarning: boolean; readonly text: string }[])
+    | (() => readonly {
+        readonly location: string;
+        readonly isWarning: boolean;
+        readonly text: string;
+      }[])
     | undefined;
   /** The findings about tokens and standbys. Default: there are none. */
   readonly upkeep?: (() => readonly Finding[]) | undefined;
@@ -93,9 +97,10 @@ export class ClusterHealth {
     const { waits = [], notes: repairs = [] } =
       survey === null || isFailing || isBlind ? {} : this.#options.repairFindings(survey);
     const archives = (survey && this.#options.archives?.()) ?? [];
-    const ofArchives = (areWarnings: boolean): string[] =>
-      archives.flatMap(({ isWarning, text }) => (isWarning === areWarnings ? [text] : []));
-    const notes = [...repairs, ...ofArchives(false)];
+    const notes = [
+      ...repairs,
+      ...archives.flatMap(({ isWarning, text }) => (isWarning ? [] : text)),
+    ];
     const judged =
       survey === null || isBlind ? [] : trustingSurveys(survey).slice(0, isFailing ? 1 : undefined);
     const findings = [
@@ -105,7 +110,9 @@ export class ClusterHealth {
       ...waits,
       ...this.#certificateFindings(survey),
       ...(this.#options.upkeep?.() ?? []),
-      ...ofArchives(true).map((text) => upkeepWarning("archive_behind", text)),
+      ...archives.flatMap(({ location, isWarning, text }) =>
+        isWarning ? { ...upkeepWarning("archive_behind", text), subject: location } : [],
+      ),
     ];
     const reported =
       survey === null
@@ -123,6 +130,7 @@ export class ClusterHealth {
         warnings: [...warnings, ...(isBlind ? [wakingText(self)] : []), ...ownWarnings()],
         ...(notes.length > 0 && { notes }),
         down: downLines(findings),
+        lines: identifiedLines(findings),
       },
       fragileShardCount: fragile.length,
       stopObstacle:
