@@ -6,7 +6,6 @@
  *   $ KV_X=1 kv put a - < b  a process with a variable and with input. `!` marks a line of standard error
  *   close                    creates the tokens; later commands have the admin's token
  *   standby                  starts a standby at `$standby`
- *   copied 2                 waits until the standby has the write `#2`
  *
  * Processes ask the node of the shell, so they come after the lines: until then, both nodes have the same data. A
  * case can end with one of these:
@@ -83,8 +82,6 @@ class CommandPlayer {
     if (line.startsWith("$ ")) return this.#playProcess(line.slice(2));
     if (line === "close") await Promise.all([this.#remote.close(), this.#local?.close()]);
     else if (line === "standby") await this.#remote.startStandby(this.#scope);
-    else if (line.startsWith("copied "))
-      await this.#remote.untilCopied(line.slice("copied ".length));
     else throw new Error(`this is not a case: ${line}`);
     return [];
   }
@@ -113,7 +110,7 @@ class CommandPlayer {
         child.signal("SIGINT");
       }
       await child.endsWithin(answerMs);
-      return option !== "until" || child.stdout.includes(value) ? child : null;
+      return option !== "until" || (child.stdout + child.stderr).includes(value) ? child : null;
     };
     const child = option === "until" ? await until(value, formationMs, run) : await run();
     const { stdout = "", stderr = "", ending } = child ?? {};

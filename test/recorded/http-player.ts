@@ -9,7 +9,6 @@
  *   metrics                           the labels of the requests so far
  *   openapi                           the operations of the OpenAPI document
  *   standby                           starts a standby
- *   copied 2                          waits until the standby has the write `#2`
  *
  * A body has `⏎` for a line feed, or is `hex:…`. These headers are not sent:
  *
@@ -122,10 +121,8 @@ export class HttpPlayer {
         await this.#recorded.close();
         return [];
       case "standby":
-      case "copied":
         if (!(this.#recorded instanceof RecordedNode)) throw new Error("only a node has a standby");
-        if (kind === "copied") await this.#recorded.untilCopied(rest);
-        else this.#standbyPort = (await this.#recorded.startStandby(this.#scope)).httpPort;
+        this.#standbyPort = (await this.#recorded.startStandby(this.#scope)).httpPort;
         return [];
       case "metrics":
         return this.#metricLabels();

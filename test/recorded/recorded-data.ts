@@ -181,7 +181,9 @@ export abstract class RecordedData {
     const appliedIndex = await this.appliedIndex();
     while (this.#known < appliedIndex) {
       const trace = await this.ask("GET", this.targetOf(`/v1/trace/${++this.#known}`));
-      if (trace.json()["operation"] !== "expire") this.#writes.push(this.#known);
+      // The number of these entries depends on the time.
+      const isTimed = trace.json()["operation"] === "expire" || trace.text.includes("kv-standby/");
+      if (!isTimed) this.#writes.push(this.#known);
     }
   }
 }

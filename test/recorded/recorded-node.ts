@@ -13,7 +13,6 @@ export class RecordedNode extends RecordedData {
   readonly node: ClusterNode;
   readonly httpPort: number;
   readonly #cluster: Cluster;
-  #standby: ClusterNode | null = null;
 
   private constructor(cluster: Cluster) {
     super();
@@ -68,15 +67,6 @@ export class RecordedNode extends RecordedData {
     await until("the standby is ready", formationMs, () => standby.isReady());
     this.define("standby", `127.0.0.1:${standby.httpPort}`);
     this.define("standbyRaft", `127.0.0.1:${standby.raftPort}`);
-    this.#standby = standby;
     return standby;
-  }
-
-  /** Waits until the write with this number exists, and the standby has applied it. */
-  async untilCopied(write: string): Promise<void> {
-    await until(`the standby has write ${write}`, formationMs, async () => {
-      const { appliedIndex = 0 } = (await this.#standby?.status()) ?? {};
-      return appliedIndex >= Number(await this.expand(`#${write}`));
-    });
   }
 }
