@@ -142,16 +142,16 @@ interface Download extends Pick<BackupOptions, "endpoints" | "keyspaces" | "isLo
 
 /** Asks one node after the other, unless a node refuses the backup. */
 export async function downloadBackup(options: Download, path: string): Promise<void> {
-  let last = new StartError("there are no endpoints", exitCodes.unreachable);
+  const reasons: string[] = [];
   for (const endpoint of options.endpoints) {
     try {
       return await fetchFrom(endpoint, options, path);
     } catch (error) {
       if (!(error instanceof StartError) || error.exitCode !== exitCodes.unreachable) throw error;
-      last = error;
+      reasons.push(error.message);
     }
   }
-  throw last;
+  throw new StartError(reasons.join("; ") || "there are no endpoints", exitCodes.unreachable);
 }
 
 /** Throws a `StartError`. Its exit code is `unreachable` if another node may succeed. */
