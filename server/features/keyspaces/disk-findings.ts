@@ -16,12 +16,15 @@ export const isAboutDisk = ({ cause, isLeftBehind }: Finding): boolean =>
 
 /**
  * Gives the same text to all findings that the low disk of a voter explains. If one is a problem, all become problems.
- * Rejected writes keep their text, because it applies only to their shards.
+ * The findings of a shard that rejects writes keep their texts.
  */
 export function withSharedDiskTexts(findings: readonly Finding[]): Finding[] {
   const lowVoters = findings.filter(({ cause }) => cause === "voter_disk_low");
+  const rejecting = new Set(
+    findings.filter(({ cause }) => cause === "disk_low").map(({ place }) => place?.shard),
+  );
   const reasonOf = (finding: Finding): Finding | undefined =>
-    isAboutDisk(finding) && finding.cause !== "disk_low"
+    isAboutDisk(finding) && !rejecting.has(finding.place?.shard)
       ? lowVoters.find(({ nodes }) => finding.nodes.every((id) => nodes.includes(id)))
       : undefined;
   return [...groupedBy(findings, (each) => reasonOf(each) ?? each)].flatMap(([reason, same]) => {

@@ -530,4 +530,10 @@ test("the line of a full disk hides neither rejected writes nor another node", (
   assert.match(warnings.join("\n"), /^keyspace mail: the disk of node 2.*\n.*node 3 has no room/);
 });
 
+test("a shard that rejects writes is not said to write on other nodes", () => {
+  const shop = { replicas: { 2: having("disk_low", "no_room_for_snapshot") } };
+  const { warnings } = findingLines(findingsOfTwo(leftBehind(), shop, 1));
+  assert.not.match(warnings.join("\n"), /shop.*depend on the other nodes/);
+});
+
 test.run();
