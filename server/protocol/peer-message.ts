@@ -1,7 +1,7 @@
 /**
  * All messages between nodes: the messages of Raft, and those of the node itself. The node's own messages
  * pass writes on to the leader, transfer the files of snapshots, report full disks, renew the read lease,
- * carry requests about the cluster, and relay requests of clients.
+ * enclose further messages, and relay requests of clients.
  */
 
 import type { Term } from "../raft/entry.ts";
@@ -85,14 +85,14 @@ export interface SnapshotProgress {
     | "waiting";
 }
 
-/** A request about the cluster to the leader. `server/replica/members/cluster-requests.ts` encodes `body`. */
+/** An envelope for a request or a notice (`envelope.ts`). */
 export interface Ask {
   readonly type: "ask";
   readonly requestId: number;
   readonly body: Uint8Array;
 }
 
-/** Answers `Ask`. */
+/** An envelope for a response or a pulse (`envelope.ts`). */
 export interface Answer {
   readonly type: "answer";
   readonly requestId: number;

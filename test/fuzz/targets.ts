@@ -29,6 +29,7 @@ import * as smallFiles from "./small-files.ts";
 import * as snapshot from "./snapshot.ts";
 import { checkState } from "./snapshot-state.ts";
 import { checkRelay } from "./relay.ts";
+import { checkEnclosed } from "./enclosed.ts";
 import { checkNotice } from "./notices.ts";
 import { checkReport } from "./reports.ts";
 import { checkMarks, checkOverlap } from "./standby.ts";
@@ -77,6 +78,7 @@ export const targets: readonly Target[] = [
   onTape("proxies", { tapeBytesMax: 128, testRuns: 500 }, checkProxies),
   onTape("pem", { tapeBytesMax: 128, testRuns: 200 }, checkPem),
   onTape("token-row", { tapeBytesMax: 128, testRuns: 2_000 }, checkTokenRow),
+  onTape("enclosed-message", { tapeBytesMax: 128, testRuns: 2_000 }, checkEnclosed),
   onTape("trace-record", { tapeBytesMax: 128, testRuns: 2_000 }, checkTraceRecord),
   onTape("standby-marks", { tapeBytesMax: 128, testRuns: 2_000 }, checkMarks),
   onTape("standby-overlap", { tapeBytesMax: 16, testRuns: 2_000 }, checkOverlap),

@@ -3,13 +3,9 @@
 import * as assert from "uvu/assert";
 import { renderTrace } from "../../server/features/cluster/trace-operations.ts";
 import { index, nodeId, term } from "../../server/raft/entry.ts";
+import { decodeEnclosed } from "../../server/replica/loop/enclosed-message.ts";
 import { mergedTrace } from "../../server/replica/trace/merged-trace.ts";
-import {
-  decodeRecordAnswer,
-  decodeRecordQuestion,
-  encodeRecordAnswer,
-  encodeRecordQuestion,
-} from "../../server/replica/trace/tracer.ts";
+import { encodeRecordAnswer, encodeRecordQuestion } from "../../server/replica/trace/tracer.ts";
 import { mutate } from "./mutation.ts";
 import type { Tape } from "./tape.ts";
 
@@ -22,6 +18,16 @@ const record = {
   ],
 };
 const answer = { record, arrivedMs: 8, sentMs: 9 };
+
+function decodeRecordQuestion(body: Uint8Array) {
+  const message = decodeEnclosed({ type: "ask", requestId: 1, body });
+  return message?.type === "trace" ? message.content.at : null;
+}
+
+function decodeRecordAnswer(body: Uint8Array) {
+  const message = decodeEnclosed({ type: "answer", requestId: 1, body });
+  return message?.type === "traceRecord" ? message.content : null;
+}
 
 export function checkTraceRecord(tape: Tape): void {
   const question = encodeRecordQuestion(index(12));

@@ -1,6 +1,7 @@
 /** The checksums by which a standby finds that its state differs from that of its source. */
 
 import * as v from "valibot";
+import { asNotice } from "../../protocol/envelope.ts";
 import type { PeerMessage } from "../../protocol/peer-message.ts";
 import { index, type Index } from "../../raft/entry.ts";
 import type { Marks } from "../../replica/loop/replica-comparison.ts";
@@ -23,11 +24,7 @@ export const marksOf = ({
   state,
 });
 
-const notice = (value: object): PeerMessage => ({
-  type: "ask",
-  requestId: 0,
-  body: encodeJson(value),
-});
+const notice = (value: object): PeerMessage => asNotice(encodeJson(value));
 
 export const marksMessage = (marks: StateMarks): PeerMessage => notice(marks);
 

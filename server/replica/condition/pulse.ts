@@ -5,6 +5,7 @@
 
 import * as v from "valibot";
 import { decodeJson } from "../../base/json.ts";
+import { asResponse, noRequestId } from "../../protocol/envelope.ts";
 import { encodeJson, nodeIdShape, shaped } from "../../protocol/peer-json.ts";
 import type { Answer, PeerMessage } from "../../protocol/peer-message.ts";
 
@@ -38,11 +39,9 @@ const pulseShape = v.object({
 export type Pulse = v.InferOutput<typeof pulseShape>;
 
 export const isPulse = (message: PeerMessage): message is Answer & { readonly requestId: 0 } =>
-  message.type === "answer" && message.requestId === 0;
+  message.type === "answer" && message.requestId === noRequestId;
 
-export const pulseMessage = (pulse: Pulse): Answer => {
-  return { type: "answer", requestId: 0, body: encodeJson(pulse) };
-};
+export const pulseMessage = (pulse: Pulse): Answer => asResponse(noRequestId, encodeJson(pulse));
 
 /** Null if the message is invalid. Unknown fields are dropped. */
 export const pulseIn = ({ body }: Answer): Pulse | null => shaped(pulseShape, decodeJson(body));

@@ -22,11 +22,7 @@ import type { Raft } from "../../raft/raft.ts";
 import type { HistoryCopies, OutgoingGeneration } from "../../state/history/copy-port.ts";
 import { FloorSurvey } from "./floor-survey.ts";
 import { HistoryFetcher } from "./history-fetcher.ts";
-import {
-  readHistoryMessage,
-  sendHistoryMessage,
-  type HistoryMessageOf,
-} from "./history-messages.ts";
+import { sendHistoryMessage, type HistoryBody, type HistoryMessageOf } from "./history-messages.ts";
 import type { ReplicaPorts } from "../../ports.ts";
 
 export interface HistoryExchangeOptions extends Pick<
@@ -92,11 +88,7 @@ export class HistoryExchange {
     }
   }
 
-  /** Takes the body of an `ask` of a member. Returns false if it is another question. */
-  receive(from: NodeId, body: Uint8Array): boolean {
-    const read = readHistoryMessage(body);
-    if (read === null) return false;
-    const { message, data } = read;
+  receive(from: NodeId, { message, data }: HistoryBody): void {
     switch (message.kind) {
       case "want":
         this.#offer(from, message);
@@ -126,7 +118,6 @@ export class HistoryExchange {
       default:
         unreachable(message);
     }
-    return true;
   }
 
   get #others(): NodeId[] {

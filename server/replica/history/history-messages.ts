@@ -7,6 +7,7 @@ import { Buffer } from "node:buffer";
 import * as v from "valibot";
 import type { Network } from "../../ports.ts";
 import { decodeJson } from "../../base/json.ts";
+import { asNotice } from "../../protocol/envelope.ts";
 import { nodeIdShape, shaped } from "../../protocol/peer-json.ts";
 import { index, type NodeId } from "../../raft/entry.ts";
 
@@ -52,16 +53,22 @@ export function sendHistoryMessage(
 ): boolean {
   const line = Buffer.from(`${JSON.stringify(message)}\n`);
   const body = Buffer.concat(data === undefined ? [start, line] : [start, line, data]);
-  const isSent = network.send(to, { type: "ask", requestId: 0, body });
+  const isSent = network.send(to, asNotice(body));
   network.flush();
   return isSent;
 }
 
-/** Null if the body is another question, or is invalid. */
-export function readHistoryMessage(
-  body: Uint8Array,
-): { readonly message: HistoryMessage; readonly data: Uint8Array } | null {
-  const end = start.equals(body.subarray(0, start.length)) ? body.indexOf(lineEnd) : -1;
+export const isHistoryMessage = (body: Uint8Array): boolean =>
+  start.equals(body.subarray(0, start.length));
+
+export interface HistoryBody {
+  readonly message: HistoryMessage;
+  readonly data: Uint8Array;
+}
+
+/** Reads a body for which `isHistoryMessage` holds. Null if it is invalid. */
+export function readHistoryMessage(body: Uint8Array): HistoryBody | null {
+  const end = body.indexOf(lineEnd);
   const message =
     end < 0 ? null : shaped(messageShape, decodeJson(body.subarray(start.length, end)));
   return message && { message, data: body.subarray(end + 1) };

@@ -20,8 +20,8 @@
  */
 
 import * as v from "valibot";
-import { decodeJson } from "../../base/json.ts";
-import { encodeJson, shaped } from "../../protocol/peer-json.ts";
+import { asNotice } from "../../protocol/envelope.ts";
+import { encodeJson } from "../../protocol/peer-json.ts";
 import type { Room } from "../../protocol/peer-message.ts";
 import { memberOf } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
@@ -55,7 +55,7 @@ export interface GroupSpaceOptions extends Pick<
 }
 
 /** They travel as `ask`, which an earlier version ignores if it does not know the kind. */
-const messageShape = v.variant("kind", [
+export const spaceMessageShape = v.variant("kind", [
   v.object({
     kind: v.literal("allowance"),
     room: v.picklist(["low", "full"]),
@@ -64,6 +64,8 @@ const messageShape = v.variant("kind", [
   }),
   v.object({ kind: v.literal("leave"), term: v.number(), isSuspended: v.boolean() }),
 ]);
+
+type SpaceMessage = v.InferOutput<typeof spaceMessageShape>;
 
 interface Report {
   readonly room: Room;
@@ -175,13 +177,9 @@ export class GroupSpace {
       this.#keep(from, { room, allowance: null, hasLeft: false });
   }
 
-  /** False if the message is about something else. */
-  receive(from: NodeId, body: Uint8Array): boolean {
-    const message = shaped(messageShape, decodeJson(body));
-    if (message === null) return false;
+  receive(from: NodeId, message: SpaceMessage): void {
     if (message.kind === "allowance") this.#keep(from, message);
     else if (message.term >= this.#options.raft.term) this.#takeNotice(message.isSuspended);
-    return true;
   }
 
   #keep(from: NodeId, report: Omit<Report, "checksLeft">): void {
@@ -219,9 +217,9 @@ export class GroupSpace {
     network.flush();
   }
 
-  #send(to: NodeId, message: v.InferOutput<typeof messageShape>): void {
+  #send(to: NodeId, message: SpaceMessage): void {
     const { network } = this.#options;
-    network.send(to, { type: "ask", requestId: 0, body: encodeJson(message) });
+    network.send(to, asNotice(encodeJson(message)));
     network.flush();
   }
 

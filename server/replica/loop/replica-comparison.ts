@@ -25,14 +25,16 @@
  * counts as one that has not answered.
  */
 
-import { isNodeId, index, nodeId, type Index, type NodeId } from "../../raft/entry.ts";
+import * as v from "valibot";
+import { index, type Index, type NodeId } from "../../raft/entry.ts";
 import type { Limits } from "../../limits.ts";
 import type { Clock } from "../../ports.ts";
 import { must } from "../../base/assert.ts";
 import { voters } from "../../raft/configuration.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
-import { decodeJson, isCount } from "../../base/json.ts";
-import { encodeJson, objectOf } from "../../protocol/peer-json.ts";
+import { isCount } from "../../base/json.ts";
+import { asNotice } from "../../protocol/envelope.ts";
+import { encodeJson, nodeIdShape } from "../../protocol/peer-json.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 
 /** Two checksums of 32 bits as of one index. Equal replicas have equal marks at equal indexes. */
@@ -212,26 +214,19 @@ export class ReplicaComparison {
     if (nowMs - this.#startedMs >= pauseMs) this.#start(appliedIndex, nowMs);
   }
 
-  /** False if the message is about something else. */
-  receive(from: NodeId, body: Uint8Array): boolean {
-    const message = readMessage(decodeJson(body));
-    if (message === null) return false;
-    const { raft } = this.#options;
-    if (message.kind === "marks") {
-      const round = this.#rounds.find((each) => each.index === message.index);
-      if (round) {
-        round.marks.set(from, message.marks);
-        round.isAwaited ||= message.isDoubted;
-        this.#judge(round);
-      }
-    } else if (from === raft.leaderId) {
-      if (message.kind === "verdict") this.#accept(message);
-      else {
-        this.#question ??= { from, index: message.index };
-        this.#reply();
-      }
-    }
-    return true;
+  /** Handles the question of the leader. */
+  asked(from: NodeId, at: Index): void {
+    this.#question ??= { from, index: at };
+    this.#reply();
+  }
+
+  /** On the leader: handles the marks of a member. */
+  heard(from: NodeId, reply: Reply): void {
+    const round = this.#rounds.find((each) => each.index === reply.index);
+    if (!round) return;
+    round.marks.set(from, reply.marks);
+    round.isAwaited ||= reply.isDoubted;
+    this.#judge(round);
   }
 
   /** Returns null if this node has applied the index too long ago. */
@@ -259,7 +254,7 @@ export class ReplicaComparison {
     if (own === null) return;
     const { isDoubted } = this;
     const reply: Reply = { kind: "marks", index: question.index, marks: own, isDoubted };
-    network.send(question.from, { type: "ask", requestId: 0, body: encodeMessage(reply) });
+    network.send(question.from, asNotice(encodeMessage(reply)));
     network.flush();
   }
 
@@ -315,10 +310,11 @@ export class ReplicaComparison {
     if (!isNews || (isKnown && round.isTold)) return;
     round.isTold = true;
     this.#tellAll(verdict);
-    this.#accept(verdict);
+    this.accept(verdict);
   }
 
-  #accept({ index: at, marks, differing }: Verdict): void {
+  /** Takes the verdict of the leader, which may be this node. */
+  accept({ index: at, marks, differing }: Verdict): void {
     const { self, warn } = this.#options;
     if (!isSame(this.#differing, differing)) warn(sentence(at, differing, marks !== null));
     this.#differing = differing;
@@ -334,7 +330,7 @@ export class ReplicaComparison {
     const { self, raft, network } = this.#options;
     const body = encodeMessage(message);
     for (const { id } of raft.configuration.members) {
-      if (id !== self) network.send(id, { type: "ask", requestId: 0, body });
+      if (id !== self) network.send(id, asNotice(body));
     }
     network.flush();
   }
@@ -366,20 +362,25 @@ function encodeMessage(message: Message): Uint8Array {
   return encodeJson({ ...message, marks: { history, state } });
 }
 
-/** Null if `value` is not a message of this file. */
-function readMessage(value: unknown): Message | null {
-  const { kind, index: at, marks, differing, isDoubted } = objectOf(value) ?? {};
-  if (!isCount(at)) return null;
-  if (kind === "compare") return { kind, index: index(at) };
-  const read = readMarks(marks);
-  if (kind === "marks" && read !== null) {
-    return { kind, index: index(at), marks: read, isDoubted: isDoubted === true };
-  }
-  if (kind !== "verdict" || !Array.isArray(differing) || !differing.every(isNodeId)) return null;
-  return { kind, index: index(at), marks: read, differing: differing.map((id) => nodeId(id)) };
-}
+const indexShape = v.custom<Index>(isCount);
 
-function readMarks(value: unknown): Marks | null {
-  const { history: entryChain, state } = objectOf(value) ?? {};
-  return isCount(entryChain) && isCount(state) ? { entryChain, state } : null;
-}
+const marksShape = v.pipe(
+  v.object({ history: v.custom<number>(isCount), state: v.custom<number>(isCount) }),
+  v.transform(({ history, state }): Marks => ({ entryChain: history, state })),
+);
+
+export const comparisonMessageShape = v.variant("kind", [
+  v.object({ kind: v.literal("compare"), index: indexShape }),
+  v.object({
+    kind: v.literal("marks"),
+    index: indexShape,
+    marks: marksShape,
+    isDoubted: v.fallback(v.boolean(), false),
+  }),
+  v.object({
+    kind: v.literal("verdict"),
+    index: indexShape,
+    marks: v.fallback(v.nullable(marksShape), null),
+    differing: v.array(nodeIdShape),
+  }),
+]);

@@ -33,6 +33,7 @@ import { LeaderChoice } from "./leader-choice.ts";
 import type { Newcomer } from "../members/member-change.ts";
 import { NodeReports } from "../members/node-reports.ts";
 import { Membership, type ClusterAnswer, type ClusterRequest } from "../members/membership.ts";
+import { barrierIdsAfter, drawRequestIds } from "../../protocol/envelope.ts";
 import type { PeerMessage } from "../../protocol/peer-message.ts";
 import type { Configuration, Configurations } from "../../raft/configuration.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
@@ -51,7 +52,8 @@ import { EntryFetches } from "./entry-fetches.ts";
 import { Expiry } from "./expiry.ts";
 import { Freshness } from "./freshness.ts";
 import { GroupSpace } from "./group-space.ts";
-import { Dispatcher, Inbox } from "./inbox.ts";
+import { Dispatcher } from "./dispatcher.ts";
+import { Inbox } from "./inbox.ts";
 import { isSameLeadership, leadershipOf, type RoleStatus } from "./leadership.ts";
 import { LeasePromise } from "./lease-promise.ts";
 import { LogSync } from "./log-sync.ts";
@@ -157,7 +159,6 @@ export class Replica {
         options.shared?.hasSeveral && raft.role.kind === "leader" ? limits.restHeartbeatMs : null,
       lag: this.measures.eventLoopLag,
     });
-    const firstRequestId = (): number => Math.floor(random.fraction() * 2 ** 31) * 2 ** 20;
     this.#writes = new PendingWrites({
       self: options.self,
       runId: Math.floor(random.fraction() * 2 ** 32),
@@ -168,7 +169,7 @@ export class Replica {
     });
     this.#reads = new PendingReads({
       readsMax: limits.pendingReadsMax,
-      firstRequestId: firstRequestId(),
+      firstRequestId: drawRequestIds(random),
     });
     this.#activity = new PeerActivity({ ...options, raft });
     this.#freshness = new Freshness(clock, limits);
@@ -272,7 +273,7 @@ export class Replica {
         ...parts,
         copies,
         floor: () => this.historyFloor,
-        firstId: firstRequestId(),
+        firstId: drawRequestIds(random),
         isDoubted: () => this.#comparison.isDoubted || this.#comparison.isContradicted,
       });
     this.#leaderChoice = new LeaderChoice({ ...parts, members: () => this.#membership });
@@ -283,17 +284,16 @@ export class Replica {
       transferLeadership: () => this.transferLeadership(),
       isDoubted: () => this.#comparison.isDoubted,
     });
-    const clusterRequestId = firstRequestId();
+    const clusterRequestId = drawRequestIds(random);
     this.#clusterRequests = new ClusterRequests({
       ...parts,
       membership: this.#membership,
       firstRequestId: clusterRequestId,
     });
-    // Far from the ids of cluster requests, because the answers of both arrive together.
     this.#barriers = new Barriers({
       ...parts,
       clusterRequests: this.#clusterRequests,
-      firstRequestId: clusterRequestId + 2 ** 19,
+      firstRequestId: barrierIdsAfter(clusterRequestId),
     });
     this.reports = new NodeReports(parts);
     const others = {

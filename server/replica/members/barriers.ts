@@ -11,11 +11,10 @@
  */
 
 import * as v from "valibot";
-import type { Ask, Answer } from "../../protocol/peer-message.ts";
+import { asRequest, asResponse } from "../../protocol/envelope.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
-import { decodeJson } from "../../base/json.ts";
-import { shaped, encodeJson } from "../../protocol/peer-json.ts";
+import { encodeJson } from "../../protocol/peer-json.ts";
 import type { ReplicaPorts } from "../../ports.ts";
 
 export interface BarriersOptions extends Pick<
@@ -67,7 +66,7 @@ const repeatMs = 500;
 /** Maximum barriers that this node has to pass. Further ones are not answered. */
 const passingMax = 256;
 
-const questionShape = v.strictObject({ kind: v.literal("barrier"), revision: v.number() });
+export const barrierShape = v.strictObject({ kind: v.literal("barrier"), revision: v.number() });
 
 export class Barriers {
   readonly #options: BarriersOptions;
@@ -94,13 +93,13 @@ export class Barriers {
     const awaited = new Set([...missing].filter(isAsked));
     this.#options.network.flush();
     this.#asked.push({ requestId, revision, startMs, askedMs: startMs, missing, awaited, done });
-    this.#pass({ from: self, requestId, revision }, () => this.#heard(self, requestId));
+    this.#pass({ from: self, requestId, revision }, () => this.heard(self, requestId));
   }
 
   #send(to: NodeId, requestId: number, revision: Index): boolean {
     const { network } = this.#options;
     const body = encodeJson({ kind: "barrier", revision });
-    return network.isConnected(to) && network.send(to, { type: "ask", requestId, body });
+    return network.isConnected(to) && network.send(to, asRequest(requestId, body));
   }
 
   #repeat(asked: Asked, nowMs: number): void {
@@ -113,18 +112,20 @@ export class Barriers {
     network.flush();
   }
 
-  /** Returns false if the message is about something else. */
-  receive(from: NodeId, message: Ask | Answer): boolean {
-    const { requestId, body } = message;
-    if (message.type === "answer") return this.#heard(from, requestId);
-    const asked = shaped(questionShape, decodeJson(body));
-    if (asked === null) return false;
-    this.#pass({ from, requestId, revision: asked.revision }, () => {
+  /** Handles the barrier of another node. */
+  asked(from: NodeId, requestId: number, revision: number): void {
+    this.#pass({ from, requestId, revision }, () => {
       const { network } = this.#options;
-      network.send(from, { type: "answer", requestId, body: encodeJson({ kind: "passed" }) });
+      network.send(from, asResponse(requestId, encodeJson({ kind: "passed" })));
       network.flush();
     });
-    return true;
+  }
+
+  /** Called when a member has passed a barrier of this node. */
+  heard(from: NodeId, requestId: number): void {
+    const asked = this.#asked.find((each) => each.requestId === requestId);
+    asked?.missing.delete(from);
+    asked?.awaited.delete(from);
   }
 
   /** Call it once a turn, after entries were applied. */
@@ -160,13 +161,6 @@ export class Barriers {
     );
     if (isKnown || this.#passing.length >= passingMax) return;
     this.#passing.push({ ...barrier, startMs: this.#nowMs(), appliedMs: null, passed });
-  }
-
-  #heard(from: NodeId, requestId: number): boolean {
-    const asked = this.#asked.find((each) => each.requestId === requestId);
-    asked?.missing.delete(from);
-    asked?.awaited.delete(from);
-    return asked !== undefined;
   }
 
   #finish(asked: Asked): void {

@@ -11,11 +11,10 @@
 import * as v from "valibot";
 import { isFailureCode, type Failure } from "../../store/failure.ts";
 import type { ClusterAnswer, ClusterRequest, Membership, Verdict } from "./membership.ts";
-import type { Answer, Ask } from "../../protocol/peer-message.ts";
+import { asRequest, asResponse } from "../../protocol/envelope.ts";
 import { memberOf, decodeConfiguration, type Configuration } from "../../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../raft/entry.ts";
-import { decodeJson } from "../../base/json.ts";
-import { encodeJson, nodeIdShape, shaped } from "../../protocol/peer-json.ts";
+import { encodeJson, nodeIdShape } from "../../protocol/peer-json.ts";
 import { knownFeatures } from "../../state/keys/known-features.ts";
 import type { ReplicaPorts } from "../../ports.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -138,22 +137,18 @@ export class ClusterRequests {
     }
   }
 
-  /** Handles a request of another node, or the leader's answer. */
-  receive(from: NodeId, message: Ask | Answer): void {
-    if (message.type === "answer") {
-      const asked = this.#asked.find(({ requestId }) => requestId === message.requestId);
-      const answer = asked && decodeClusterAnswer(message.body);
-      if (asked && answer !== undefined) this.#heard(asked, answer);
-      return;
-    }
-    const request = decodeClusterRequest(message.body);
-    if (request === null) return;
-    const { requestId } = message;
+  /** Handles a request of another node. */
+  asked(from: NodeId, requestId: number, request: ClusterRequest): void {
     this.#take(request, (answer) => {
-      const body = encodeJson(answer);
-      this.#options.network.send(from, { type: "answer", requestId, body });
+      this.#options.network.send(from, asResponse(requestId, encodeJson(answer)));
       this.#options.network.flush();
     });
+  }
+
+  /** Handles the leader's response. */
+  answered(requestId: number, answer: ClusterAnswer | null): void {
+    const asked = this.#asked.find((each) => each.requestId === requestId);
+    if (asked) this.#heard(asked, answer);
   }
 
   close(): void {
@@ -186,7 +181,7 @@ export class ClusterRequests {
     } else if (network.isConnected(leaderId)) {
       const requestId = ++this.#lastRequestId;
       const body = encodeJson(request);
-      if (network.send(leaderId, { type: "ask", requestId, body })) asked.requestId = requestId;
+      if (network.send(leaderId, asRequest(requestId, body))) asked.requestId = requestId;
       network.flush();
     }
   }
@@ -297,19 +292,14 @@ const changeShape = v.union([
   }),
 ]);
 
-const requestShape = v.union([
+export const clusterRequestShape = v.variant("kind", [
   v.strictObject({ kind: v.literal("transfer"), to: nodeIdShape }),
   v.strictObject({ kind: v.literal("enable"), feature: v.picklist(knownFeatures) }),
   v.strictObject({ kind: v.literal("change"), change: changeShape, revision: v.number() }),
 ]);
 
-/** Returns null if the bytes are not a valid request. */
-const decodeClusterRequest = (bytes: Uint8Array): ClusterRequest | null =>
-  shaped(requestShape, decodeJson(bytes));
-
-/** Null means that the node does not lead. Returns undefined if the bytes are not a valid answer. */
-function decodeClusterAnswer(bytes: Uint8Array): ClusterAnswer | null | undefined {
-  const value = decodeJson(bytes);
+/** Null means that the node does not lead. Returns undefined if the value is not a valid response. */
+export function clusterAnswerIn(value: unknown): ClusterAnswer | null | undefined {
   if (value === null) return null;
   if (typeof value !== "object") return undefined;
   const fields = value as Record<string, unknown>;

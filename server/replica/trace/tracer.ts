@@ -18,7 +18,8 @@
  */
 
 import * as v from "valibot";
-import type { Answer, Ask, PeerMessage } from "../../protocol/peer-message.ts";
+import { asRequest, asResponse, drawRequestIds } from "../../protocol/envelope.ts";
+import type { PeerMessage } from "../../protocol/peer-message.ts";
 import type { PeerIdentity } from "../../protocol/peer-identity.ts";
 import type { Network, Timer, ReplicaPorts } from "../../ports.ts";
 import { must } from "../../base/assert.ts";
@@ -37,8 +38,8 @@ import { EntryTimes, ownSteps, type EntryRecord, type OwnStep } from "./entry-ti
 import type { Hooks } from "./hooks.ts";
 import { mergedTrace, type NodeRecord } from "./merged-trace.ts";
 import { operationOf } from "./traced-operation.ts";
-import { decodeJson, isCount } from "../../base/json.ts";
-import { shaped, encodeJson, objectOf } from "../../protocol/peer-json.ts";
+import { isCount } from "../../base/json.ts";
+import { encodeJson, objectOf } from "../../protocol/peer-json.ts";
 
 export interface TracerOptions extends Pick<
   ReplicaPorts,
@@ -174,7 +175,7 @@ export class Tracer implements Network {
       clock.soon(() => done(own === null ? this.#forgotten(at) : overloaded));
       return;
     }
-    this.#lastRequestId ??= Math.floor(this.#options.random.fraction() * 2 ** 31) * 2 ** 20;
+    this.#lastRequestId ??= drawRequestIds(this.#options.random);
     const requestId = ++this.#lastRequestId;
     const others = configuration.members.filter(({ id }) => id !== self).map(({ id }) => id);
     const finish = (): void => {
@@ -195,37 +196,31 @@ export class Tracer implements Network {
     this.#collections.set(requestId, collection);
     const body = encodeRecordQuestion(at);
     for (const to of others) {
-      if (!this.send(to, { type: "ask", requestId, body })) collection.awaited.delete(to);
+      if (!this.send(to, asRequest(requestId, body))) collection.awaited.delete(to);
     }
     this.flush();
     if (own.times.synced === undefined) collection.awaited.add(self);
     if (collection.awaited.size === 0) clock.soon(finish);
   }
 
-  /** Handles a question of another member. Returns false if the message asks for something else. */
-  asked(from: NodeId, { requestId, body }: Ask): boolean {
-    const at = decodeRecordQuestion(body);
-    if (at === null) return false;
-    if (this.#questions.size >= pendingMax) return true;
+  /** Handles a question of another member. */
+  asked(from: NodeId, requestId: number, at: Index): void {
+    if (this.#questions.size >= pendingMax) return;
     const { clock, limits } = this.#options;
     const timer = clock.after(2 * limits.restHeartbeatMs, () => this.#reply(question));
     const question: Question = { from, requestId, at, arrivedMs: this.#nowMs(), timer };
     this.#questions.add(question);
     if (isComplete(this.#times.recordOf(at))) this.#reply(question);
-    return true;
   }
 
-  /** Handles the answer of another member. Returns false if it answers another question. */
-  heard(from: NodeId, { requestId, body }: Answer): boolean {
+  /** Handles the response of another member. */
+  heard(from: NodeId, requestId: number, answer: RecordAnswer): void {
     const collection = this.#collections.get(requestId);
-    if (collection === undefined) return false;
-    const answer = decodeRecordAnswer(body);
-    if (answer === null || !collection.awaited.delete(from)) return true;
+    if (!collection?.awaited.delete(from)) return;
     const { record, arrivedMs, sentMs } = answer;
     const lead = { from: collection.askedMs - arrivedMs, to: this.#nowMs() - sentMs };
     if (record !== null) collection.records.push({ id: from, record, lead });
     if (collection.awaited.size === 0) collection.finish();
-    return true;
   }
 
   /** Ends pending collections with the answers that are there. */
@@ -257,7 +252,7 @@ export class Tracer implements Network {
     timer.cancel();
     const record = this.#times.recordOf(at);
     const body = encodeRecordAnswer({ record, arrivedMs, sentMs: this.#nowMs() });
-    this.send(from, { type: "answer", requestId, body });
+    this.send(from, asResponse(requestId, body));
     this.flush();
   }
 
@@ -308,7 +303,7 @@ const overloaded: TraceAnswer = {
 };
 
 /** The record of one node. A node of an older version does not answer. */
-interface RecordAnswer {
+export interface RecordAnswer {
   /** Null if the node does not remember the entry. */
   readonly record: EntryRecord | null;
   /** When the question arrived and when the answer was sent, by the clock of the node. */
@@ -317,23 +312,18 @@ interface RecordAnswer {
 }
 
 /** What nodes ask each other for a trace, as JSON in the messages `ask` and `answer`. Received ones are checked. */
-const questionShape = v.strictObject({
+export const recordQuestionShape = v.strictObject({
   kind: v.literal("trace"),
   at: v.pipe(v.number(), v.safeInteger(), v.minValue(1), v.transform(index)),
 });
 
 export const encodeRecordQuestion = (at: Index): Uint8Array => encodeJson({ kind: "trace", at });
 
-/** Returns the index of the entry, or null if the bytes are another question. */
-export const decodeRecordQuestion = (body: Uint8Array): Index | null =>
-  shaped(questionShape, decodeJson(body))?.at ?? null;
-
 export const encodeRecordAnswer = (answer: RecordAnswer): Uint8Array => encodeJson(answer);
 
-/** Returns null if the bytes are not a valid answer. */
-export function decodeRecordAnswer(body: Uint8Array): RecordAnswer | null {
-  const fields = objectOf(decodeJson(body));
-  const { arrivedMs, sentMs, record: given } = fields ?? {};
+/** Returns null if the fields are not a valid response. */
+export function recordAnswerIn(fields: Record<string, unknown>): RecordAnswer | null {
+  const { arrivedMs, sentMs, record: given } = fields;
   if (!isTime(arrivedMs) || !isTime(sentMs)) return null;
   if (given === null) return { record: null, arrivedMs, sentMs };
   const record = recordIn(given);

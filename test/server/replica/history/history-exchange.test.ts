@@ -8,6 +8,7 @@ import type { Clock, Network } from "../../../../server/ports.ts";
 import { configuration } from "../../../../server/raft/configuration.ts";
 import { index, nodeId } from "../../../../server/raft/entry.ts";
 import { HistoryExchange } from "../../../../server/replica/history/history-exchange.ts";
+import { decodeEnclosed } from "../../../../server/replica/loop/enclosed-message.ts";
 import { memberOfShard } from "../../../../server/replica/shards/steering.ts";
 import { HistoryScene } from "../../../storage/history-scene.ts";
 
@@ -59,7 +60,9 @@ class Group {
         const body = Uint8Array.from(message.body);
         const isPart = new TextDecoder().decode(body).includes('"part"');
         if (isPart && this.damaged.has(self)) body.fill(7, -5);
-        if (!this.older.has(to)) this.#sent.push(() => this.at(to).receive(self, body));
+        const read = decodeEnclosed({ ...message, body });
+        if (read?.type === "history" && !this.older.has(to))
+          this.#sent.push(() => this.at(to).receive(self, read.content));
         return true;
       },
     };
