@@ -3,7 +3,7 @@
  * no event, so their promises alone would keep the node from sending heartbeats.
  */
 
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { nextTurn, realTime } from "../process/real-time.ts";
 
 /** Maximum time for which requests follow each other without a turn of the event loop. */
 const busyMsMax = 10;
@@ -14,7 +14,7 @@ let busy: { readonly sinceMs: number; readonly turn: Promise<void> } | null = nu
 /** Resolves to the answer: at once, or after the next turn of the event loop if that is overdue. */
 export async function withTurns<T>(answering: T | Promise<T>): Promise<T> {
   const answer = await answering;
-  const nowMs = performance.now();
+  const nowMs = realTime.monotonicMs();
   busy ??= { sinceMs: nowMs, turn: nextTurn().then(() => void (busy = null)) };
   if (nowMs - busy.sinceMs >= busyMsMax) await busy.turn;
   return answer;

@@ -1,13 +1,13 @@
 /** The timers and clocks of the runtime, saved before a test can replace them with fake timers. */
 
-import * as timers from "node:timers";
 import { timerMsMax } from "../../client/values/time.ts";
 import type { Clock } from "../../server/ports.ts";
+import { realMonotonicMs, realTimers } from "../../storage/disk/real-timers.ts";
 
-const { clearTimeout, setImmediate, setTimeout } = timers;
+const { clearTimeout, setImmediate, setTimeout } = realTimers;
 
 export const realTime: Omit<Clock, "every"> = {
-  monotonicMs: performance.now.bind(performance),
+  monotonicMs: realMonotonicMs,
   wallMs: Date.now.bind(Date),
   soon: (run) => void setImmediate(run),
   after(ms, run) {
@@ -20,6 +20,9 @@ export const realTime: Omit<Clock, "every"> = {
     return { cancel: () => clearTimeout(timer) };
   },
 };
+
+/** Resolves after one turn of the event loop. */
+export const nextTurn = (): Promise<void> => new Promise((resolve) => realTime.soon(resolve));
 
 /** Keeps the process alive until `work` settles. A node without a port has nothing else that does. */
 export function keepingAlive<T>(work: Promise<T>): Promise<T> {

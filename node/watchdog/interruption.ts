@@ -9,14 +9,12 @@ import { executionAsyncId } from "node:async_hooks";
 import type * as Inspector from "node:inspector";
 import { runInThisContext, Script } from "node:vm";
 import { readHook } from "../../storage/sqlite/native.ts";
+import { realMonotonicMs } from "../../storage/disk/real-timers.ts";
 
 /** A test runner may load this file into a context of its own, and scripts run in the main one. */
 export const mainGlobal = runInThisContext("globalThis") as Record<symbol, unknown>;
 const slot = Symbol.for("kv.interruptible");
 const expression = `globalThis[Symbol.for("${slot.description}")]()`;
-
-/** The simulator replaces the clocks. */
-export const realMonotonicMs: () => number = performance.now.bind(performance);
 
 const isNode = !("Bun" in globalThis || "Deno" in globalThis);
 /** Whether another thread can reach this one through the inspector. */

@@ -16,22 +16,16 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
-import { clearInterval, setInterval } from "node:timers";
 import type * as v8 from "node:v8";
 import type { Worker } from "node:worker_threads";
 import { labelsBytesMax, noticeMs, type EndedRun } from "../../server/protocol/block-notice.ts";
 import { startThread } from "../../storage/disk/start-thread.ts";
-import {
-  isInspectable,
-  mainGlobal,
-  readMarginMs,
-  realMonotonicMs,
-  runWithin,
-} from "./interruption.ts";
+import { isInspectable, mainGlobal, readMarginMs, runWithin } from "./interruption.ts";
 import type { Ending, OutsideLimit } from "./interruption.ts";
 import { threadProgram } from "./thread-program.ts";
 import { cell, ending, tickMs } from "./watchdog-thread.ts";
 import type { Contacts, ThreadData, ThreadMessage } from "./watchdog-thread.ts";
+import { realMonotonicMs, realTimers } from "../../storage/disk/real-timers.ts";
 
 export interface WatchedRun extends Pick<EndedRun, "label" | "method" | "timeoutMs"> {
   /** Whether it is an alarm or a message. */
@@ -182,9 +176,9 @@ export class ThreadWatchdog implements Watchdog {
   #watchLoop(): () => void {
     if ("Deno" in globalThis) this.#unhook ??= this.#hookPromises();
     const beat = (): void => (this.#jobs?.count === 0 ? stop() : this.#showProgress());
-    const timer = setInterval(beat, tickMs).unref();
+    const timer = realTimers.setInterval(beat, tickMs).unref();
     const stop = (): void => {
-      clearInterval(timer);
+      realTimers.clearInterval(timer);
       this.#jobs = null;
     };
     return stop;

@@ -10,6 +10,7 @@ import type * as workerThreads from "node:worker_threads";
 import type { BackgroundSync } from "./background-sync.ts";
 import { driveFlush, flushesDrive } from "./file-sync.ts";
 import { startThread } from "./start-thread.ts";
+import { realTimers } from "./real-timers.ts";
 
 /**
  * The program of a thread. It sends one message when it is ready, and one after each sync.
@@ -104,7 +105,8 @@ export class SyncThreads {
     if (this.#mayStart && !this.#isStarting && this.#ready.size < this.#options.threadsMax)
       this.#start();
     if (this.#ready.size > 0) return;
-    for (const sync of this.#waiting.splice(0)) setImmediate(this.#options.syncAtOnce, ...sync);
+    for (const sync of this.#waiting.splice(0))
+      realTimers.setImmediate(this.#options.syncAtOnce, ...sync);
   }
 
   #start(): void {

@@ -6,6 +6,7 @@
 import { readSync } from "node:fs";
 import { pageBytes } from "../tables/schema.ts";
 import { pageBuffer } from "./system-reads.ts";
+import { realMonotonicMs } from "../disk/real-timers.ts";
 
 /** A read from the cache takes a few microseconds. */
 const slowMs = 0.05;
@@ -26,11 +27,11 @@ export class CacheGuess {
 
   /** Reads a page into `pageBuffer`, and returns the number of bytes. -1 if the page should be fetched. */
   readCached(offset: number): number {
-    const startMs = performance.now();
+    const startMs = realMonotonicMs();
     if (this.#cold !== null && startMs > this.#cold.endMs) this.#cold = null;
     if (this.#cold?.offsets.has(offset) === false) return -1;
     const bytes = this.#read(offset);
-    const endMs = performance.now();
+    const endMs = realMonotonicMs();
     this.#readsSinceSlow++;
     if (this.#cold !== null || endMs - startMs < slowMs || !this.#wasDisk()) return bytes;
     this.#cold = { endMs: endMs + coldMs, offsets: new Set() };

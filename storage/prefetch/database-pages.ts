@@ -9,6 +9,7 @@ import { CacheGuess } from "./cache-guess.ts";
 import { PageReads } from "./page-reads.ts";
 import type { PageSource } from "./page-walk.ts";
 import { pageBuffer, systemReads } from "./system-reads.ts";
+import { realMonotonicMs, realTimers } from "../disk/real-timers.ts";
 
 type PageReader = (bytes: Buffer | null) => void;
 
@@ -99,13 +100,13 @@ export class DatabasePages implements PageSource {
         if (--this.#readCount === 0 && this.#isClosed) closeQuietly(descriptor);
       },
     });
-    const nowMs = performance.now();
+    const nowMs = realMonotonicMs();
     if (nowMs - this.#missedMs > walPauseMs) fetchWal(this.#path);
     this.#missedMs = nowMs;
   }
 
   later(run: () => void): void {
-    setImmediate(run);
+    realTimers.setImmediate(run);
   }
 
   close(): void {

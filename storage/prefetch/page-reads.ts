@@ -12,6 +12,7 @@
 
 import { Buffer } from "node:buffer";
 import type { FilePart, SystemReads } from "./system-reads.ts";
+import { realTimers } from "../disk/real-timers.ts";
 
 export interface PageRead extends FilePart {
   /** The first page, if it is known to be cached. */
@@ -26,8 +27,8 @@ export interface PageRead extends FilePart {
 export type Repeater = (intervalMs: number, run: () => void) => () => void;
 
 const repeatWithTimer: Repeater = (intervalMs, run) => {
-  const timer = setInterval(run, intervalMs);
-  return () => clearInterval(timer);
+  const timer = realTimers.setInterval(run, intervalMs);
+  return () => realTimers.clearInterval(timer);
 };
 
 /** With more reads, the queue of the device could be full, and a start would block. Syncs need room in it too. */

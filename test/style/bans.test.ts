@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { codeFiles, codeOnly, lineAt, projectFiles, type SourceFile } from "./source.ts";
 
 const time =
-  /\bDate\s*\.\s*now\b|\bnew\s+Date\s*(?:\(\s*\)|(?!\s*\())|\bDate\s*\(\s*\)|\bperformance\b|\bhrtime\b|\bTemporal\b/g;
+  /\bDate\s*\.\s*now\b|\bnew\s+Date\s*(?:\(\s*\)|(?!\s*\())|\bDate\s*\(\s*\)|\bperformance\b|\bhrtime\b|\brealMonotonicMs\b|\bTemporal\b/g;
 const chance =
   /\bMath\s*\.\s*random\b|\brandom(?:Bytes|UUID|Int|Fill|FillSync)\b|\bgetRandomValues\b/g;
 const timers =
@@ -31,7 +31,7 @@ const bans: readonly Ban[] = [
     pattern: time,
     where: /^(?:server|storage|repl)\//,
     // No result depends on a prefetch, and the simulator has its own.
-    except: /^storage\/prefetch\/(?:cache-guess|database-pages)\.ts$/,
+    except: /^storage\/(?:disk\/real-timers|prefetch\/(?:cache-guess|database-pages))\.ts$/,
   },
   { what: "draws a random number", pattern: chance, where: /^(?:server|storage|repl)\// },
   {
@@ -40,6 +40,12 @@ const bans: readonly Ban[] = [
     where: /^(?:server|storage)\//,
     // They belong to the disk of the system, which the simulator replaces.
     except: /^storage\/(?:disk\/sync-threads|prefetch\/(?:database-pages|page-reads))\.ts$/,
+  },
+  {
+    what: "uses a timer or a clock that a test can fake",
+    pattern: /(?<!realTimers\.)\b(?:set|clear)(?:Timeout|Interval|Immediate)\b|\bperformance\b/g,
+    where:
+      /^(?:storage\/(?:disk\/sync-threads|prefetch\/)|node\/(?:http|running|service|shards|single)\/)/,
   },
   {
     what: "waits",
