@@ -36,7 +36,7 @@ import { reportFatal } from "../node/process/fatal-error.ts";
 import { type LogFormat, printMessage } from "../node/process/log.ts";
 import { write } from "../node/process/output.ts";
 import { versionLine } from "../node/process/version.ts";
-import { equivalentLines, nearestCommand } from "../repl/parse/misspellings.ts";
+import { equivalentLines, flagAdvice, nearestCommand } from "../repl/parse/misspellings.ts";
 import { switchWordWarning } from "../repl/parse/switch-words.ts";
 import { onUnflushedSync } from "../storage/disk/file-sync.ts";
 import {
@@ -135,7 +135,8 @@ function asUsageError(
   if (error.message.startsWith("Unused args")) {
     const word = literal.text(quoted.split("`")[0]);
     if (command === undefined || command === "") return unknownCommand(word);
-    return new UsageError(`unexpected argument "${word}"; ${help} shows the usage`);
+    const advice = flagAdvice(command, word) ?? `${help} shows the usage`;
+    return new UsageError(`unexpected argument "${word}"; ${advice}`);
   }
   if (error.message.startsWith("missing required args")) {
     return new UsageError(`an argument is missing; usage: kv ${quoted}`);

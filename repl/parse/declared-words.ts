@@ -15,6 +15,7 @@ import { renderKey, shorten } from "../../server/store/format/terminal-text.ts";
 import { commandUsage, flagNameOf } from "./usage.ts";
 import type { WordArguments } from "./word-arguments.ts";
 import type { Problem } from "./words.ts";
+import { flagAdvice } from "./misspellings.ts";
 
 /** A declared command with the values of its fields. */
 export interface DeclaredQuestion {
@@ -110,6 +111,12 @@ class CommandReader {
     const { withProgram } = this.#command;
     const extra = this.#words.texts()[count];
     if (withProgram !== undefined && extra === "--") return this.#words.problem(count, withProgram);
+    const advice = flagAdvice(this.#form.name, extra ?? "");
+    if (advice !== null)
+      return this.#words.problem(count, [
+        `put has no option ${extra}`,
+        `nothing was stored; ${advice}`,
+      ]);
     const isUsual = extraWord === undefined || extra === undefined || extra.startsWith("--");
     return isUsual ? this.#words.tooMany(count) : this.#words.problem(count, extraWord(this.#form));
   }

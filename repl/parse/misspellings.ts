@@ -10,6 +10,7 @@ const synonyms: ReadonlyMap<string, string> = new Map([
   ["read", "get"],
   ["show", "get"],
   ["delete", "del"],
+  ["unlink", "del"],
   ["rm", "del"],
   ["remove", "del"],
   ["ls", "list"],
@@ -59,7 +60,41 @@ export const equivalentLines: ReadonlyMap<string, string> = new Map([
   ["hget", "get user/7/name"],
   ["hdel", "del user/7/name"],
   ["hgetall", "list user/7/"],
+  ["psetex", "put code 4938 --ttl 60000ms"],
+  ["pexpire", "touch code 60000ms"],
+  ["expireat", "touch code --expires-at 2100-01-31T12:00Z"],
+  ["pexpireat", "touch code --expires-at 2100-01-31T12:00Z"],
+  ["flushdb", "delrange --all"],
+  ["lpush", "job add mail hello"],
+  ["rpush", "job add mail hello"],
+  ["lpop", "job take mail"],
+  ["rpop", "job take mail"],
+  ["sadd", "put tags/red 1"],
+  ["srem", "del tags/red"],
+  ["sismember", "get tags/red"],
+  ["smembers", "list tags/ --keys-only"],
+  ["scard", "count tags/"],
+  ["zadd", "put top/000042/ada 1"],
+  ["zrem", "del top/000042/ada"],
+  ["zrange", "list top/ --keys-only"],
 ]);
+
+/** The options of `SET` in Redis, each with a flag of `put` that does the same. */
+const equivalentFlags: ReadonlyMap<string, string> = new Map([
+  ["ex", "--ttl 60s"],
+  ["px", "--ttl 60000ms"],
+  ["exat", "--expires-at 2100-01-31T12:00Z"],
+  ["pxat", "--expires-at 2100-01-31T12:00Z"],
+  ["keepttl", "--ttl keep"],
+  ["nx", "--if-none-match '*'"],
+  ["xx", "--if-match '*'"],
+]);
+
+/** The advice for an extra argument that is an option of Redis. Otherwise null. */
+export function flagAdvice(command: string, word: string): string | null {
+  const flag = command === "put" ? equivalentFlags.get(word.toLowerCase()) : undefined;
+  return flag === undefined ? null : `use a flag such as ${flag}`;
+}
 
 /** Commands for data types of Redis that kv lacks. A command with a similar name does something else. */
 const ofOtherType = /^(?:hm|[hlsxz])(?:set|get|del|len|count)$/;

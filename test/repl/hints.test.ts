@@ -49,8 +49,19 @@ test("the hints for commands of Redis do what these commands do", async () => {
   assert.match(await follow("keys *"), "(1 key)");
   await follow("hdel h f");
   assert.is(await follow("hgetall h"), "(0 keys)");
+  for (const word of ["sadd", "zadd", "psetex"]) await follow(word);
+  await follow("pexpire code 5");
+  assert.match(await say("ttl code"), "expires in");
+  await follow("expireat code 5");
+  assert.match(await say("ttl code"), "2100");
+  assert.match(await say("list"), "(4 keys)");
+  await follow("flushdb");
+  assert.is(await say("list"), "(0 keys)");
+  assert.match(await say("lpush q a"), "job add");
+  assert.match(await say("unlink k"), "did you mean del?");
   assert.match(await say("ping"), "did you mean status?");
-  for (const word of ["zadd", "lset", "hlen", "eval"]) assert.not.match(await say(word), "did you");
+  for (const word of ["zcount", "lset", "hlen", "eval"])
+    assert.not.match(await say(word), "did you");
 });
 
 test("an empty list for a pattern names a line that lists the keys", async () => {
@@ -73,6 +84,16 @@ test("the hint for JSON without quotes has the whole value", async () => {
     assert.is(await say("get j"), value);
   }
   assert.match(await say('put j {"a": 1'), /around it\)$/);
+});
+
+test("an option of SET gets the flag that does the same", async () => {
+  const { say } = newPrompt();
+  for (const option of ["NX", "XX", "EX 60", "px 500", "EXAT 5", "PXAT 5", "KEEPTTL"]) {
+    const flag = /use a flag such as (.*)\)$/.exec(await say(`put a 1 ${option}`))?.[1];
+    await say(`put a '${option}' ${flag}`);
+    assert.is(await say("get a"), option);
+  }
+  assert.not.match(await say("get a EX"), "--ttl");
 });
 
 test.run();
