@@ -320,7 +320,13 @@ export class Client {
   }
 
   get #watchPort(): WatchPort {
-    return { requests: this.#requests, starts: this.#watchStarts, onlyShard: this.#onlyShard };
+    const { isNodeReplaced } = this.#connections;
+    return {
+      requests: this.#requests,
+      starts: this.#watchStarts,
+      onlyShard: this.#onlyShard,
+      isNodeReplaced,
+    };
   }
 
   #newWatchStarts(): WatchStarts {
@@ -536,7 +542,8 @@ export class Client {
 
   /**
    * Yields every change once and in order, also if the leader changes or connections break. Without `since`, the watch
-   * begins before the later writes of this client, and at the latest with the first `next()`. It ends only with an error.
+   * begins before the later writes of this client, and at the latest with the first `next()`. It ends only with an error,
+   * or when a reload replaces its single node.
    */
   watch(selection: WatchSelection, options: CallOptions = {}): AsyncGenerator<FullChange, void> {
     checkSelection(selection);

@@ -10,6 +10,8 @@ export type { NodeObserver, ObservedEntry } from "../server/replica/trace/observ
 
 export interface EmbeddedNode extends AsyncDisposable {
   readonly id: number;
+  /** The URL of the HTTP interface. Only a single node with the option `http` has it. */
+  readonly url?: string;
   /** The client of `kv/client`, without a connection. It has all rights. */
   readonly kv: Client;
   /**
@@ -51,7 +53,7 @@ export interface SingleNodeOptions extends Partial<EmbeddedNodeOptions> {
    * when the node stops or the process exits.
    */
   readonly dataDir?: string;
-  /** Listen for HTTP at this address. Default: the node opens no port. */
+  /** Listen for HTTP at this address. Port 0 chooses a free port, which `url` names. Default: the node opens no port. */
   readonly http?: string | false;
 }
 

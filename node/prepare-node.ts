@@ -14,6 +14,7 @@ import { finishCalls, finishJobs } from "./running/last-jobs.ts";
 import type { NodeServerOptions } from "./running/server-options.ts";
 import type { EmbeddedNode } from "./options.ts";
 import { loggedBlockMs } from "../server/protocol/block-notice.ts";
+import { formatAddress } from "../server/socket/address.ts";
 import { printStderr } from "./process/output.ts";
 import { keepingAlive } from "./process/real-time.ts";
 import type { SkippingClock } from "./single/skipping-clock.ts";
@@ -81,7 +82,7 @@ export function prepareNode(
     local,
   );
   const { ownClock, temporary } = setup;
-  if (ownClock && temporary) skippables.set(kv, { clock: ownClock, server });
+  if (ownClock && temporary) skippables.set(kv, { clock: ownClock, server, holds: new Set() });
   const stopping = new AbortController();
   const shutDown = async (): Promise<void> => {
     stopping.abort();
@@ -109,8 +110,11 @@ export function prepareNode(
     failure.reject(new Error(`node ${server.id} was removed from the cluster`));
   };
   void endAfterRemoval();
+  const { directory, httpListen, isSingle, raftListen, tls } = server.config;
+  const url = `${tls ? "https" : "http"}://${formatAddress(httpListen)}`;
   const node: EmbeddedNode = {
     id: server.id,
+    ...(isSingle && setup.hasHttp && { url }),
     kv,
     failed: failure.promise,
     ready: () => Promise.race([server.ready(), failure.promise]),
@@ -119,13 +123,16 @@ export function prepareNode(
     [Symbol.asyncDispose]: stop,
   };
   let started = Promise.resolve();
-  const { directory, httpListen, isSingle, raftListen } = server.config;
   const { host, port } = isSingle ? httpListen : raftListen;
   const own: OwnNode = {
     directory: resolve(directory),
     address: isSingle && !setup.hasHttp ? null : `${host}:${port}`,
     isSingle,
-    stop: () => started.then(stop, () => {}),
+    stop: () => {
+      // Released programs expect `aborted` from the watches of other nodes.
+      local.isReplaced = isSingle;
+      return started.then(stop, () => {});
+    },
   };
   const open = async (): Promise<void> => {
     try {
@@ -137,8 +144,11 @@ export function prepareNode(
       await watchdog.stop();
       forgetNode(own);
       temporary?.remove();
-      const isUsedHere = error instanceof DirectoryInUse && sharesDirectory(own);
-      throw publicError(isUsedHere ? new DirectoryInUse(usedHere(directory)) : error);
+      if (!(error instanceof DirectoryInUse)) throw publicError(error);
+      if (sharesDirectory(own)) throw publicError(new DirectoryInUse(usedHere(directory)));
+      throw publicError(
+        isSingle ? new DirectoryInUse(`${error.message}; ${sharingAdvice}`) : error,
+      );
     }
   };
   return { node, server, watchdog, stopping: stopping.signal, start: () => (started = open()) };
@@ -156,6 +166,9 @@ function watchdogOf(server: NodeServer, { print }: NodeSetup): ThreadWatchdog {
     printMs: print === printStderr && logLevel !== "error" ? loggedBlockMs : lastingBlockMs,
   });
 }
+
+const sharingAdvice =
+  "if the program has several processes, as Next.js does, run the node with `http` in a separate script, and use `connect`";
 
 const usedHere = (directory: string): string =>
   `${directory} is in use by another node of this process; stop that one first, or if it has failed, start the process again`;

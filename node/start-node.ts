@@ -12,6 +12,7 @@ import type { Duration } from "../client/values/time.ts";
 import { setupOf } from "./flags.ts";
 import { prepareNode } from "./prepare-node.ts";
 import type { EmbeddedNode, EmbeddedNodeOptions, SingleNodeOptions } from "./options.ts";
+import { asksForFreePort, withFreePort } from "./single/free-port.ts";
 import { skipOn } from "./single/time-skips.ts";
 
 export type { Clock, EmbeddedNode, EmbeddedNodeOptions, SingleNodeOptions } from "./options.ts";
@@ -27,6 +28,7 @@ export function startNode(options: EmbeddedNodeOptions): Promise<EmbeddedNode>;
 export async function startNode(
   options: EmbeddedNodeOptions | SingleNodeOptions,
 ): Promise<EmbeddedNode> {
+  if (asksForFreePort(options)) options = await withFreePort(options);
   const { node, start } = prepareNode(setupOf(options));
   await start();
   return node;

@@ -42,6 +42,8 @@ const longReadTimeoutMsDefault = 300_000;
 /** The way to a node in the same process. */
 export interface LocalPort extends DirectPort {
   readonly workers?: LocalWorkers;
+  /** Whether a reload of the program replaces this single node. */
+  readonly isReplaced?: boolean;
 }
 
 export interface ConnectionsOptions {
@@ -65,6 +67,7 @@ export class Connections<C> {
   readonly isInProcess: boolean;
   /** The workers of all keyspaces, if the node runs in this process. */
   readonly workers: LocalWorkers | undefined;
+  readonly isNodeReplaced: () => boolean;
   readonly isolation: JobIsolation = new JobIsolation();
   /** Whether calls may share a request. A program that sends the requests itself sees one request for each call. */
   readonly sharesRequests: () => boolean;
@@ -110,6 +113,7 @@ export class Connections<C> {
     this.sharesRequests = () => !hasOwnFetch && (local !== null || !isFetchReplaced());
     this.isInProcess = local !== null;
     this.workers = local?.workers;
+    this.isNodeReplaced = () => local?.isReplaced === true;
     this.#endpoints = connection.endpoints;
     this.#ways = {
       ...connection,

@@ -20,7 +20,7 @@
 
 import { strictTextOf, textOf } from "../values/bytes.ts";
 import { entryOfJson, isJsonRow, bytesOfJson, type Entry } from "../values/entry.ts";
-import { badArgument, decoded, isOutage } from "../values/error.ts";
+import { badArgument, decoded, isOutage, KvError } from "../values/error.ts";
 import { areRevisions } from "../keys/listing.ts";
 import type { FullChange } from "./change.ts";
 import { follow } from "./line-stream.ts";
@@ -113,11 +113,13 @@ export interface WatchPort {
   readonly starts: WatchStarts;
   /** The shard of the client. */
   readonly onlyShard: OnlyShard;
+  readonly isNodeReplaced?: () => boolean;
 }
 
 /**
- * Ends only with an error: `compacted` if the nodes have forgotten the changes after `since`, `aborted` if one
- * of the signals aborts. Leaving the loop over it closes the connection.
+ * Ends with an error: `compacted` if the nodes have forgotten the changes after `since`, `aborted` if one
+ * of the signals aborts. Leaving the loop over it closes the connection. If a reload replaces the single node, the watch
+ * ends without an error, because an uncaught error of the old code would end the development server.
  */
 export function watch(
   port: WatchPort,
@@ -139,7 +141,7 @@ export function watch(
     const start =
       since === undefined ? port.starts.add(pending(port, { selection, place, signals })) : null;
     stop.addEventListener("abort", () => start?.end());
-    return changesOf(port.requests, { selection, place, signals }, start);
+    return changesOf(port, { selection, place, signals }, start);
   });
 }
 
@@ -153,12 +155,14 @@ interface Watch {
 const tooLate = Symbol("too late");
 
 async function* changesOf(
-  requests: Requests,
+  { requests, isNodeReplaced }: WatchPort,
   { selection, place, signals }: Watch,
   start: WatchStart | null,
 ): AsyncGenerator<FullChange, void> {
   let started: StartResult | undefined;
   let isLate = false;
+  // A later watch must throw, or a loop that starts it again would block the process.
+  const wasOpen = !signals.some(({ aborted }) => aborted);
   const reader = {
     path: () => watchPath(selection, place),
     pin: place.pin,
@@ -185,6 +189,8 @@ async function* changesOf(
         }
       }
     }
+  } catch (error) {
+    if (!(wasOpen && isNodeReplaced?.() && KvError.is(error, "aborted"))) throw error;
   } finally {
     start?.end();
   }

@@ -40,6 +40,7 @@ export const localFetch =
 
 export class LocalRequests implements LocalPort {
   readonly workers: LocalWorkers;
+  isReplaced = false;
   readonly #handler: () => DirectHandler;
 
   /** `handler` is called with each request. */

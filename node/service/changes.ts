@@ -68,6 +68,7 @@ export async function* changesOf<S extends object>(
         from = change.revisions;
         if (last !== undefined) yield placed(last);
       }
+      return;
     } catch (error) {
       if (!KvError.is(error, "compacted")) throw error;
       oldest = error.oldestRevision;

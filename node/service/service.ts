@@ -57,6 +57,8 @@ export type {
   ObjectListOptions,
   PendingCall,
 } from "../../client/client.ts";
+import { asksForFreePort, withFreePort } from "../single/free-port.ts";
+import { areCallsHeld } from "../single/time-skips.ts";
 export type { AlarmTime, JsonOf, KindOptions, ObjectAlarms } from "../../client/objects/object.ts";
 export type { DefinedKind, FullSelf, PendingAlarm } from "../../client/objects/object.ts";
 export type { KindAlarms, KindSelf } from "../../client/objects/object.ts";
@@ -130,6 +132,7 @@ export async function serve(
   kinds: readonly Kind[],
   options?: OfMember | OfSingle,
 ): Promise<FullService> {
+  if (options && asksForFreePort(options)) options = await withFreePort(options);
   const { keyspace = defaultKeyspace, programFlags, ofNode } = separated(options);
   const help = ofNode === undefined ? askedHelp(programFlags) : null;
   if (help !== null) return report({ lines: help, code: exitCodes.done });
@@ -171,7 +174,7 @@ export async function serve(
   };
   const runner = new Runner({
     ...host,
-    timeOfDay,
+    timeOfDay: { nowMs, isAwaited: () => timeOfDay.isAwaited() || areCallsHeld(node.kv) },
     kinds: kinds as readonly AnyKind[],
     objects: registry.objects,
     logError,

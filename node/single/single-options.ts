@@ -5,6 +5,7 @@
  *   single-options.ts        rejects the options that contradict `single`
  *   sole-member.ts           rejects a directory that belongs to a larger cluster
  *   temporary-directory.ts   holds the data if there is no `dataDir`
+ *   free-port.ts             chooses the port if `http` has port 0
  *   skipping-clock.ts        the clock of the node
  *   time-skips.ts            `skipTime`, which moves that clock
  */

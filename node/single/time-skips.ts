@@ -6,6 +6,8 @@
  *   2. Leap to shortly before the end. The node takes that for a pause of its process, and rejects writes for `backlogMs`.
  *   3. Leap over that time too, before any request can arrive.
  *   4. Wait for calm again, while the node deletes keys and hands out jobs.
+ *
+ * An alarm that sets itself to a past time never allows calm. So a long wait *holds* the alarms and messages: none begins until it ends.
  */
 
 import { livesMsMax, millisecondsOf, type Duration } from "../../client/values/time.ts";
@@ -13,10 +15,12 @@ import { backlogMs } from "../../server/replica/loop/ticker.ts";
 import type { Clock } from "../../server/ports.ts";
 import type { RunningReplica } from "../running/running-replica.ts";
 import type { NodeShards } from "../shards/node-shards.ts";
-import { realTime } from "../process/real-time.ts";
+import { nextTurn } from "../process/real-time.ts";
 import type { SkippingClock } from "./skipping-clock.ts";
 
 const calmTurns = 20;
+/** A round is a turn of the event loop in which writes were applied. */
+const roundsBeforeHold = 20;
 /** A program that writes without a pause has no calm. After this many writes, any moment without a pending write is enough. */
 const busyEntries = 1_000;
 const entriesMax = 100_000;
@@ -32,10 +36,14 @@ interface SkippedNode {
 export interface Skippable {
   readonly clock: SkippingClock;
   readonly server: SkippedNode;
+  /** The waits that hold the alarms and messages. */
+  readonly holds: Set<object>;
 }
 
 /** The nodes by their clients, because a service is a copy of its node with the same client. */
 export const skippables: WeakMap<object, Skippable> = new WeakMap();
+
+export const areCallsHeld = (kv: object): boolean => (skippables.get(kv)?.holds.size ?? 0) > 0;
 
 /** Resolves to the time of day of the node. */
 export async function skipOn(kv: object, duration: Duration): Promise<number> {
@@ -48,26 +56,35 @@ export async function skipOn(kv: object, duration: Duration): Promise<number> {
   const ms = millisecondsOf(duration, "duration");
   if (ms > livesMsMax) throw new Error("`duration` is too long; use at most 3650d");
   const { clock, server } = found;
-  await whenCalm(server, () => {
+  await whenCalm(found, () => {
     const lastMs = Math.min(ms, backlogMs);
     clock.leap(ms - lastMs);
     clock.leap(lastMs);
   });
-  return whenCalm(server, () => server.clock.wallMs());
+  return whenCalm(found, () => server.clock.wallMs());
 }
 
-async function whenCalm<T>(server: SkippedNode, run: () => T): Promise<T> {
+async function whenCalm<T>({ server, holds }: Skippable, run: () => T): Promise<T> {
   const first = writesOf(server);
-  for (let turns = 0, last = first; ;) {
-    await new Promise<void>((resolve) => realTime.soon(resolve));
-    if (server.isOver) throw new Error("`skipTime` needs a running node, but the node has stopped");
-    const now = writesOf(server);
-    turns = now.isPending || now.applied !== last.applied ? 0 : turns + 1;
-    last = now;
-    const isBusy = now.applied - first.applied >= busyEntries;
-    if (turns >= calmTurns || (isBusy && !now.isPending)) return run();
-    if (now.applied - first.applied >= entriesMax)
-      throw new Error("`skipTime` needs a moment without pending writes; pause the writers first");
+  try {
+    for (let turns = 0, rounds = 0, last = first; ;) {
+      await nextTurn();
+      if (server.isOver)
+        throw new Error("`skipTime` needs a running node, but the node has stopped");
+      const now = writesOf(server);
+      const hasApplied = now.applied !== last.applied;
+      turns = now.isPending || hasApplied ? 0 : turns + 1;
+      if (hasApplied && ++rounds === roundsBeforeHold) holds.add(run);
+      last = now;
+      const isBusy = now.applied - first.applied >= busyEntries;
+      if (turns >= calmTurns || (isBusy && !now.isPending)) return run();
+      if (now.applied - first.applied >= entriesMax)
+        throw new Error(
+          "`skipTime` needs a moment without pending writes; pause the writers first",
+        );
+    }
+  } finally {
+    holds.delete(run);
   }
 }
 

@@ -1,10 +1,11 @@
 /** `single: true`: its options, its directory, reloads, and the way to a cluster of three. */
 
-import { existsSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../../client/client.ts";
+import { object, serve } from "../../../node/service/service.ts";
 import { startNode } from "../../../node/start-node.ts";
 import { freePorts } from "../../e2e/ports.ts";
 import { scenario } from "../../e2e/scope.ts";
@@ -125,5 +126,45 @@ scenario(
     assert.is((await until("node 1 is back", limitMs, () => again.kv.get("b"))).text(), "2");
   },
 );
+
+scenario("a replacement ends watches without an error, unlike a stop", async (scope) => {
+  const dataDir = scope.temporaryDirectory();
+  const counter = object("counter", { n: 0 }, { add: ({ state }) => ++state.n });
+  const first = await serve([counter], { single: true, dataDir });
+  scope.onEnd(() => first.stop());
+  const { revision: since } = await first.kv.put("a", "1");
+  const ends = Promise.all([
+    first.kv.watch({ key: "a" }).next(),
+    first.changes(counter, { since }).next(),
+  ]);
+  const second = await startSingle(scope, { dataDir });
+  assert.equal(
+    (await ends).map(({ done }) => done),
+    [true, true],
+  );
+  await rejectsWith(first.kv.watch({ key: "a" }).next(), "aborted");
+  await Promise.all([rejectsWith(second.kv.watch({ key: "a" }).next(), "aborted"), second.stop()]);
+});
+
+scenario("the error for a locked directory says how processes share a node", async (scope) => {
+  const dataDir = scope.temporaryDirectory();
+  await startSingle(scope, { dataDir });
+  // Under another path, the lock looks like the lock of another process.
+  const link = join(scope.temporaryDirectory(), "link");
+  symlinkSync(dataDir, link);
+  await rejectsWith(startSingle(scope, { dataDir: link }), "use `connect`");
+});
+
+scenario("port 0 gives each node a free port, which `url` names", async (scope) => {
+  const http = "127.0.0.1:0";
+  const service = await serve([], { single: true, http });
+  scope.onEnd(() => service.stop());
+  for (const { kv, url = "" } of [service, await startSingle(scope, { http })]) {
+    await kv.put("url", url);
+    using remote = connect(url);
+    assert.is((await remote.get("url"))?.text(), url);
+  }
+  await rejectsWith(startNode({ id: 1, http }), "a port from 1");
+});
 
 test.run();

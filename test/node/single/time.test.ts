@@ -6,10 +6,25 @@ import { object, serve } from "../../../node/service/service.ts";
 import { skipTime } from "../../../node/start-node.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
-import { stopTime } from "../../fake-time.ts";
+import { stopTime, suspendMachine } from "../../fake-time.ts";
 import { limitMs, rejectsWith, startSingle } from "./single-nodes.ts";
 
 const hourMs = 3_600_000;
+
+// This test comes first, because the process has no thread for syncs yet.
+scenario("the first syncs of a process need no global `setImmediate`", async (scope) => {
+  const node = await startSingle(scope);
+  const real = setImmediate;
+  let calls = 0;
+  const counted = (...given: Parameters<typeof real>) => {
+    calls++;
+    return real(...given);
+  };
+  Object.assign(globalThis, { setImmediate: counted });
+  scope.onEnd(() => void (globalThis.setImmediate = real));
+  for (let done = 0; done < 30; done++) await node.kv.put("a", "x");
+  assert.is(calls, 0);
+});
 
 scenario("keys expire by their ttl and by their date, and not before", async (scope) => {
   const node = await startSingle(scope);
@@ -137,6 +152,43 @@ scenario("wrong durations, lasting data and stopped nodes are rejected", async (
   await rejectsWith(skipTime(node, "1s"), "has stopped");
   const lasting = await startSingle(scope, { dataDir: scope.temporaryDirectory() });
   await rejectsWith(skipTime(lasting, "1s"), "without `dataDir`");
+});
+
+const hourly = object(
+  "hourly",
+  { runs: 0 },
+  {
+    tick({ alarms, state }) {
+      state.runs++;
+      alarms.set("tick", { at: Date.now() + hourMs }, "tick");
+    },
+    runs: ({ state }) => state.runs,
+  },
+);
+
+scenario("skips end beside an alarm that is always due, which then continues", async (scope) => {
+  const service = await serve([hourly], { single: true });
+  scope.onEnd(() => service.stop());
+  const one = service.get(hourly, "one");
+  await one.tick();
+  await skipTime(service, "2h");
+  await skipTime(service, "2h");
+  const runs = await one.runs();
+  assert.ok(runs < 500, `${runs} runs`);
+  await until("further runs", limitMs, async () => (await one.runs()) > runs);
+});
+
+scenario("dates of the program are right if `Date` moves before each skip", async (scope) => {
+  const service = await serve([hourly], { single: true });
+  scope.onEnd(() => service.stop());
+  const one = service.get(hourly, "one");
+  await one.tick();
+  using _date = suspendMachine(2 * hourMs);
+  await skipTime(service, "2h");
+  await until("the alarm", limitMs, async () => (await one.runs()) > 1);
+  await service.kv.put("login", "ada", { expiresAt: Date.now() + hourMs });
+  assert.is((await service.kv.get("login"))?.text(), "ada");
+  assert.is(await one.runs(), 2);
 });
 
 test.run();
