@@ -2,8 +2,8 @@
 
 import { placeOfIndexKey } from "../client/objects/call-rows.ts";
 import { nowMsOf } from "../node/service/runner/runner-shard.ts";
-import { JobGate, pausedKey, queueOfGateRow } from "../server/state/keys/job-gate.ts";
-import { jobStateIn } from "../server/state/keys/job-state.ts";
+import { JobGate, pausedKey, queueOfGateRow } from "../server/state/jobs/job-gate.ts";
+import { jobStateIn } from "../server/state/jobs/job-state.ts";
 import { isDate, msSince } from "../server/state/commands/dates.ts";
 import { dueInMsOf, jobOfKey } from "../server/state/commands/job-rows.ts";
 import type { Row } from "../server/state/commands/row.ts";

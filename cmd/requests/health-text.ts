@@ -1,6 +1,6 @@
 /** The lines of `kv health`: one for each node, and each finding once. */
 
-import { withoutMeasurements } from "../../server/features/keyspaces/finding-lines.ts";
+import { withoutMeasurements } from "../../server/features/keyspaces/health/finding-lines.ts";
 import { nodesPhrase } from "../../server/features/keyspaces/phrases.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
 import type { FindingIdentity, KeyspaceHealth } from "../../server/store/keyspaces.ts";

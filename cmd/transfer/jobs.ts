@@ -19,8 +19,8 @@ import {
   tokenOf,
   type TokenParts,
 } from "../../server/state/commands/job-rows.ts";
-import { concurrencyKey, queueOfGateRow, usedKey } from "../../server/state/keys/job-gate.ts";
-import { heldIdOf } from "../../server/state/keys/reused-ids.ts";
+import { concurrencyKey, queueOfGateRow, usedKey } from "../../server/state/jobs/job-gate.ts";
+import { heldIdOf } from "../../server/state/jobs/reused-ids.ts";
 import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { StoreRefused, type Batches } from "./batches.ts";

@@ -10,7 +10,7 @@ import {
   jobValueKey,
   tokenOf,
 } from "../../server/state/commands/job-rows.ts";
-import { heldIdOf } from "../../server/state/keys/reused-ids.ts";
+import { heldIdOf } from "../../server/state/jobs/reused-ids.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
 import { StoreRefused } from "./batches.ts";

@@ -27,7 +27,10 @@ import {
   type ReplacedShard,
   type ShardSeed,
 } from "../../server/features/keyspaces/restoring.ts";
-import { silentVoters, type ShardSurvey } from "../../server/features/keyspaces/shard-survey.ts";
+import {
+  silentVoters,
+  type ShardSurvey,
+} from "../../server/features/keyspaces/health/shard-survey.ts";
 import { withSpace } from "../../server/features/keyspaces/topology.ts";
 import { must } from "../../server/base/assert.ts";
 import { configuration } from "../../server/raft/configuration.ts";

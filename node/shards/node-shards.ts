@@ -9,9 +9,12 @@ import { ControlCopy, type ControlCopyOptions } from "../../server/app/keyspaces
 import type { MonitoredReplica } from "../../server/features/jobs/queue-monitor.ts";
 import { ClusterKeyspaces } from "../../server/features/keyspaces/cluster-keyspaces.ts";
 import { nameOfShard } from "../../server/features/keyspaces/catalog-views.ts";
-import type { Finding } from "../../server/features/keyspaces/findings.ts";
-import { FindingLog, findingLogMs } from "../../server/features/keyspaces/finding-log.ts";
-import { standbyFindings, tokenFindings } from "../../server/features/keyspaces/upkeep-findings.ts";
+import type { Finding } from "../../server/features/keyspaces/health/findings.ts";
+import { FindingLog, findingLogMs } from "../../server/features/keyspaces/health/finding-log.ts";
+import {
+  standbyFindings,
+  tokenFindings,
+} from "../../server/features/keyspaces/health/upkeep-findings.ts";
 import { standbysOf } from "../../server/features/standby/known-standbys.ts";
 import type { FollowedShards } from "../../server/features/standby/followed-shards.ts";
 import type { SharedNetwork, Timer } from "../../server/ports.ts";

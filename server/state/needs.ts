@@ -23,9 +23,9 @@ import {
   type TransactionOperation,
 } from "./commands/transaction.ts";
 import { heldDatesKey, leaseKey, leaseOfKey, placeKey, queuePrefix } from "./keys/hidden-rows.ts";
-import { indexKeyOf } from "./keys/job-index.ts";
-import { rangesOfStem } from "./keys/reused-ids.ts";
-import { keysOfId } from "./keys/single-jobs.ts";
+import { indexKeyOf } from "./jobs/job-index.ts";
+import { rangesOfStem } from "./jobs/reused-ids.ts";
+import { keysOfId } from "./jobs/single-jobs.ts";
 import { decodedCommandOf } from "./keys/newer-entry.ts";
 import type { KeyNeed, Need, PlannedRow, RangeNeed } from "./keys/prefetch.ts";
 import { seriesKey } from "./series/series-rows.ts";

@@ -4,7 +4,7 @@ import type { JobClocks } from "../state/commands/job-rows.ts";
 import { notApplied, type Failure } from "./failure.ts";
 import type { Store } from "./store.ts";
 
-/** The replica with the queues. Its reads check no rights, so they serve only to read `state/keys/job-index.ts`. */
+/** The replica with the queues. Its reads check no rights, so they serve only to read `state/jobs/job-index.ts`. */
 export interface JobReplica extends Pick<Store, "get" | "list"> {
   /** If the time is not `isRecent`, this node may be behind. */
   readonly logTime: { readonly ms: number; readonly isRecent: boolean };

@@ -2,7 +2,7 @@
 
 import * as v from "valibot";
 import type { Row } from "../state/commands/row.ts";
-import type { IdUntil } from "../state/keys/reused-ids.ts";
+import type { IdUntil } from "../state/jobs/reused-ids.ts";
 import type { Index } from "../raft/entry.ts";
 import type { Failure, Result } from "./failure.ts";
 import { documented, natural, optionalField, type ValueOf } from "./field.ts";

@@ -12,7 +12,7 @@ import {
   type JobState,
 } from "../state/commands/job-rows.ts";
 import type { PutJobOperation, TransactionOperation } from "../state/commands/transaction.ts";
-import { firstReusedId, stemOfHash } from "../state/keys/reused-ids.ts";
+import { firstReusedId, stemOfHash } from "../state/jobs/reused-ids.ts";
 import { shownValue, type Failure } from "./failure.ts";
 import type { JobReplica } from "./job-surroundings.ts";
 import type { NewJob } from "./jobs.ts";

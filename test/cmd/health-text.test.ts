@@ -3,9 +3,12 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { findingsText, nodeText, type Health } from "../../cmd/requests/health-text.ts";
-import { findingLines, identifiedLines } from "../../server/features/keyspaces/finding-lines.ts";
-import type { Finding } from "../../server/features/keyspaces/findings.ts";
-import { upkeepWarning } from "../../server/features/keyspaces/upkeep-findings.ts";
+import {
+  findingLines,
+  identifiedLines,
+} from "../../server/features/keyspaces/health/finding-lines.ts";
+import type { Finding } from "../../server/features/keyspaces/health/findings.ts";
+import { upkeepWarning } from "../../server/features/keyspaces/health/upkeep-findings.ts";
 import { nodeId } from "../../server/raft/entry.ts";
 
 const node = (id: number, more: Partial<Health> = {}): Health => {

@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import type { FullLab } from "../../lab/lab.ts";
 import type { StoryCluster } from "../../lab/story-cluster.ts";
 import { must } from "../../server/base/assert.ts";
-import { Quota } from "../../server/replica/loop/quota.ts";
+import { Quota } from "../../server/replica/loop/space/quota.ts";
 import { coldReadMs, dropCaches, longestPutMs, withCluster } from "./cold-disks.ts";
 
 const count = 160;

@@ -7,7 +7,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { tombstone } from "../../client/objects/call-rows.ts";
-import { SpaceReserve, type OfferedWrite } from "../../server/replica/loop/space-reserve.ts";
+import { SpaceReserve, type OfferedWrite } from "../../server/replica/loop/space/space-reserve.ts";
 import { decodeCommand } from "../../server/state/commands/command-codec.ts";
 import { machineNumbers } from "../../server/state/commands/command-header.ts";
 import type { TransactionOperation } from "../../server/state/commands/transaction.ts";

@@ -82,7 +82,7 @@ import type { SeriesPort } from "../../server/store/series.ts";
 import { transactionOf, type TransactionCommand } from "../../server/state/commands/transaction.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";
 import { MapRows } from "../../lab/state/map-rows.ts";
-import { JobEndTally } from "../../server/state/keys/job-ends.ts";
+import { JobEndTally } from "../../server/state/jobs/job-ends.ts";
 
 const tooOld: Failure = {
   ok: false,

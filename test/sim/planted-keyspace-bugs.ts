@@ -83,7 +83,7 @@ const recoveryBugs: readonly PlantedBug[] = [
   },
 ];
 
-const plan = "server/features/keyspaces/repair-plan.ts";
+const plan = "server/features/keyspaces/repair/repair-plan.ts";
 
 const repairBugs: readonly PlantedBug[] = [
   {
@@ -112,7 +112,7 @@ const repairBugs: readonly PlantedBug[] = [
   },
   {
     name: "repair: short absences add up",
-    file: "server/features/keyspaces/absences.ts",
+    file: "server/features/keyspaces/repair/absences.ts",
     find: "return { downMs: null, probationMs:",
     replace: "return { downMs: before, probationMs:",
   },

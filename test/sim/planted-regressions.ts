@@ -54,7 +54,7 @@ export const regressions: readonly Regression[] = [
   },
   {
     ...plantedBug("who has entries that a full disk refused stands for election"),
-    testFile: "test/server/replica/loop/full-disk.test.ts",
+    testFile: "test/server/replica/loop/space/full-disk.test.ts",
     testName:
       "a node with entries that its full log rejected does not campaign, and votes as if it lacked them",
   },
@@ -63,7 +63,7 @@ export const regressions: readonly Regression[] = [
     file: "server/raft/log-view.ts",
     find: "this.hasRejectedEntries ? this.stableIndex : this.lastIndex",
     replace: "this.lastIndex",
-    testFile: "test/server/replica/loop/full-disk.test.ts",
+    testFile: "test/server/replica/loop/space/full-disk.test.ts",
     testName:
       "a node with entries that its full log rejected does not campaign, and votes as if it lacked them",
   },
@@ -72,7 +72,7 @@ export const regressions: readonly Regression[] = [
     file: "server/replica/loop/applier.ts",
     find: 'this.#owesCheckpoint = outcome === "full";',
     replace: "this.#owesCheckpoint = false;",
-    testFile: "test/server/replica/loop/full-disk.test.ts",
+    testFile: "test/server/replica/loop/space/full-disk.test.ts",
     testName: "a checkpoint that found no room is owed, whoever makes the next one",
   },
   {
@@ -143,7 +143,7 @@ export const regressions: readonly Regression[] = [
   },
   {
     name: "a take keeps fields of a job that replicas of 1.0.0 drop",
-    file: "server/state/keys/next-jobs.ts",
+    file: "server/state/jobs/next-jobs.ts",
     find: "hasJobOptions ? jobStateIn(row.value) : releasedStateIn(row.value)",
     replace: "jobStateIn(row.value)",
     testFile: "test/server/features/jobs/job-rows.test.ts",

@@ -9,7 +9,7 @@ import {
   retryMsDefault,
 } from "../../state/commands/job-rows.ts";
 import { valueBytesMax } from "../../state/commands/row.ts";
-import { idEnds } from "../../state/keys/reused-ids.ts";
+import { idEnds } from "../../state/jobs/reused-ids.ts";
 import { badRequest, invalidValue, type Failure } from "../../store/failure.ts";
 import {
   countField,

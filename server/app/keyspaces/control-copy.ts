@@ -1,6 +1,6 @@
 /**
  * Tokens and catalog, the *control rows*, are data of `default`. A node whose disk has no room gets no entries of `default`
- * (`server/replica/loop/group-space.ts`), but needs these rows to serve, move and delete its other replicas. So it keeps a copy of
+ * (`server/replica/loop/space/group-space.ts`), but needs these rows to serve, move and delete its other replicas. So it keeps a copy of
  * them in memory. Once a second, and before it rejects a token or a name as unknown:
  *
  *   1. The node asks another member through the relay.

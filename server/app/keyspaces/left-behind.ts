@@ -1,5 +1,5 @@
 /**
- * A replica of `default` whose disk had no room is left behind (`server/replica/loop/group-space.ts`), and cannot serve. A client
+ * A replica of `default` whose disk had no room is left behind (`server/replica/loop/space/group-space.ts`), and cannot serve. A client
  * behind a proxy, or in the process of the node, cannot choose another node. So the node relays requests for data to the other
  * voters, which check the token again. Shards need nothing of this, because their requests go to any replica that has caught up.
  */

@@ -7,7 +7,7 @@ import { booleanField, durationField } from "../../api/operations/common-fields.
 import { jobIdField } from "../../api/operations/job-fields.ts";
 import type { HttpOperation } from "../../api/operations/operation.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
-import { concurrencyMax } from "../../state/keys/job-gate.ts";
+import { concurrencyMax } from "../../state/jobs/job-gate.ts";
 import { partlyApplied } from "../../store/failure.ts";
 import {
   countField,

@@ -1,16 +1,16 @@
-/** Sets the limit on the taken jobs of a queue, and reads whether it is reached (`state/keys/taken-jobs.ts`). */
+/** Sets the limit on the taken jobs of a queue, and reads whether it is reached (`state/jobs/taken-jobs.ts`). */
 
 import { isWallLane, jobOfKey, rangesOfLane } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
-import { concurrencyKey } from "../../state/keys/job-gate.ts";
+import { concurrencyKey } from "../../state/jobs/job-gate.ts";
 import {
   isLeased,
   leaseEndMsOf,
   leaseKeyOf,
   leasesPrefix,
   runningLeases,
-} from "../../state/keys/taken-jobs.ts";
+} from "../../state/jobs/taken-jobs.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import { clocksOf, type JobReplica } from "../../store/job-surroundings.ts";
 import type { JobWrite } from "../../store/jobs.ts";

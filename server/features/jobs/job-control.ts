@@ -16,8 +16,8 @@ import {
   type TransactionOperation,
   type TransactionOperationResult,
 } from "../../state/commands/transaction.ts";
-import { limitKey, pausedKey, usedKey, type RateLimit } from "../../state/keys/job-gate.ts";
-import { jobStateIn } from "../../state/keys/job-state.ts";
+import { limitKey, pausedKey, usedKey, type RateLimit } from "../../state/jobs/job-gate.ts";
+import { jobStateIn } from "../../state/jobs/job-state.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { recentClocks } from "../../store/job-surroundings.ts";
 import type { JobWrite } from "../../store/jobs.ts";
@@ -173,7 +173,7 @@ async function oldestRetries(
   return { parts, beforeMs };
 }
 
-// ------------------------------------------------------------------ the gate: `state/keys/job-gate.ts`
+// ------------------------------------------------------------------ the gate: `state/jobs/job-gate.ts`
 
 const encoder = new TextEncoder();
 

@@ -1,7 +1,7 @@
 /**
  * Finishes jobs and takes the next ones, in one log entry.
  *
- *   1. The operation `nextJobs` finishes the jobs and chooses the next ones (`server/state/keys/next-jobs.ts`).
+ *   1. The operation `nextJobs` finishes the jobs and chooses the next ones (`server/state/jobs/next-jobs.ts`).
  *   2. The node reads the taken jobs from its own data. A repeated request gets the stored result, and leaves out the jobs
  *      that have moved since. It names the jobs that have failed with their lease, so that the client can restore them.
  *   3. The node ends the due jobs that have no try left, and adds the occurrences of due schedules. A request for a single
@@ -22,7 +22,7 @@ import {
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
-import { jobStateIn, scheduleIn } from "../../state/keys/job-state.ts";
+import { jobStateIn, scheduleIn } from "../../state/jobs/job-state.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import { clocksOf } from "../../store/job-surroundings.ts";
 import type { JobWrite, TakenJob } from "../../store/jobs.ts";

@@ -10,8 +10,8 @@ import {
   type JobState,
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
-import { jobStateIn, keptMsOf, scheduleIn } from "../../state/keys/job-state.ts";
-import { reusedIdIn } from "../../state/keys/reused-ids.ts";
+import { jobStateIn, keptMsOf, scheduleIn } from "../../state/jobs/job-state.ts";
+import { reusedIdIn } from "../../state/jobs/reused-ids.ts";
 import {
   documented,
   namedObject,

@@ -19,7 +19,7 @@ import {
   tokenOfDueKey,
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
-import { indexKeyOf, tokenInIndex } from "../../state/keys/job-index.ts";
+import { indexKeyOf, tokenInIndex } from "../../state/jobs/job-index.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import type { Waiting } from "./job-search.ts";
 import type { QueueAccess } from "./queue-access.ts";

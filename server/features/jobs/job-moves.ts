@@ -29,7 +29,7 @@ import {
   type TransactionOperation,
   type TransactionOperationResult,
 } from "../../state/commands/transaction.ts";
-import { keptMsOf } from "../../state/keys/job-state.ts";
+import { keptMsOf } from "../../state/jobs/job-state.ts";
 import type { NewJob } from "../../store/jobs.ts";
 import { putsOfJob } from "../../store/new-jobs.ts";
 

@@ -38,14 +38,14 @@ import {
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
 import type { TransactionCommand } from "../../state/commands/transaction.ts";
-import { isLeased } from "../../state/keys/taken-jobs.ts";
+import { isLeased } from "../../state/jobs/taken-jobs.ts";
 import {
   isUsedUp,
   jobStateIn,
   suspectState,
   triedState,
   untriedState,
-} from "../../state/keys/job-state.ts";
+} from "../../state/jobs/job-state.ts";
 import { failedOperationIn } from "../../store/failure-reason.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { clocksOf, recentClocks, type JobSurroundings } from "../../store/job-surroundings.ts";

@@ -21,7 +21,7 @@ import {
   type JobClocks,
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
-import { isGateKey, type JobGate } from "../../state/keys/job-gate.ts";
+import { isGateKey, type JobGate } from "../../state/jobs/job-gate.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { clocksOf, recentClocks, type JobSurroundings } from "../../store/job-surroundings.ts";
 import type { Taking } from "../../store/jobs.ts";

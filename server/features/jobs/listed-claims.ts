@@ -21,7 +21,7 @@ import {
   type JobState,
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
-import { isUsedUp, jobStateIn, takenState } from "../../state/keys/job-state.ts";
+import { isUsedUp, jobStateIn, takenState } from "../../state/jobs/job-state.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { recentClocks, type JobSurroundings } from "../../store/job-surroundings.ts";
 import type { JobWrite, Taking } from "../../store/jobs.ts";

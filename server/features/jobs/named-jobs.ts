@@ -1,13 +1,13 @@
 /**
- * Finds the jobs that a program means by an id. With `idUntil`, an id may have several jobs (`state/keys/reused-ids.ts`).
+ * Finds the jobs that a program means by an id. With `idUntil`, an id may have several jobs (`state/jobs/reused-ids.ts`).
  *
  * Each lookup begins with a linearizable read of the job without `idUntil`. So the local reads after it are recent enough.
  */
 
 import { failedQueue, jobValueKey } from "../../state/commands/job-rows.ts";
 import { operationsMax } from "../../state/commands/transaction.ts";
-import { indexKeyOf } from "../../state/keys/job-index.ts";
-import { reusedIdIn } from "../../state/keys/reused-ids.ts";
+import { indexKeyOf } from "../../state/jobs/job-index.ts";
+import { reusedIdIn } from "../../state/jobs/reused-ids.ts";
 import type { Failure } from "../../store/failure.ts";
 import { idInKeys, stemOf } from "../../store/new-jobs.ts";
 import { findJob, type FoundJob, type StoredJob } from "./job-lookup.ts";

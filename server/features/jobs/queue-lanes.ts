@@ -10,7 +10,7 @@ import {
   tokenOfDueKey,
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
-import { JobGate } from "../../state/keys/job-gate.ts";
+import { JobGate } from "../../state/jobs/job-gate.ts";
 import type { Result } from "../../store/failure.ts";
 import type { ReadOptions } from "../../store/options.ts";
 import type { Store } from "../../store/store.ts";

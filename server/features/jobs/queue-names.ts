@@ -1,7 +1,7 @@
 /** Finds the queues of a replica. No list of them is stored. */
 
 import { setNewest } from "../../base/newest-entries.ts";
-import { jobIndexPrefix } from "../../state/keys/job-index.ts";
+import { jobIndexPrefix } from "../../state/jobs/job-index.ts";
 import type { Result } from "../../store/failure.ts";
 import type { JobReplica } from "../../store/job-surroundings.ts";
 import { local } from "./queue-lanes.ts";

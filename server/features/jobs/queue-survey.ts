@@ -15,8 +15,8 @@ import {
   type JobClocks,
 } from "../../state/commands/job-rows.ts";
 import { valueBytesMax } from "../../state/commands/row.ts";
-import type { RateLimit } from "../../state/keys/job-gate.ts";
-import { jobStateIn } from "../../state/keys/job-state.ts";
+import type { RateLimit } from "../../state/jobs/job-gate.ts";
+import { jobStateIn } from "../../state/jobs/job-state.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import { clocksOf, type JobSurroundings } from "../../store/job-surroundings.ts";
 import type { JobCountAnswer } from "../../store/jobs.ts";

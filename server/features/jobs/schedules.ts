@@ -2,7 +2,7 @@
  * Schedules. A schedule has the two rows of a job, in a lane of its own, and is due at the wall time of its next occurrence.
  * So it needs no timer: takers wait for it as they wait for a job.
  *
- *   1. A step reports the due schedule, and leaves it unchanged (`state/keys/next-jobs.ts`).
+ *   1. A step reports the due schedule, and leaves it unchanged (`state/jobs/next-jobs.ts`).
  *   2. The node that serves the taker asks the calendar for the following occurrence.
  *   3. One transaction adds the job and moves the schedule. It requires that the schedule is unchanged. So of all nodes that
  *      try, one succeeds. If a node fails before that, the next step reports the schedule again.
@@ -13,7 +13,7 @@
  * A schedule that may add no job moves too, so that it keeps no taker busy and hides no other schedule:
  *
  * - If its last occurrence awaits its first attempt, that job stands for the due occurrence, unless the schedule has `catchUp`.
- * - Without `overlap`, it is held while its last occurrence is in the queue (`state/keys/held-schedules.ts`).
+ * - Without `overlap`, it is held while its last occurrence is in the queue (`state/jobs/held-schedules.ts`).
  * - If there is no space for the job, it is held for `noSpaceMs`, or until its last occurrence ends.
  */
 
@@ -43,8 +43,8 @@ import {
   progressIn,
   scheduleIdOf,
   type ScheduleProgress,
-} from "../../state/keys/held-schedules.ts";
-import { jobStateIn } from "../../state/keys/job-state.ts";
+} from "../../state/jobs/held-schedules.ts";
+import { jobStateIn } from "../../state/jobs/job-state.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { countField } from "../../store/field.ts";
 import { clocksOf } from "../../store/job-surroundings.ts";

@@ -58,14 +58,19 @@ import {
   withReplacementMark,
   withSettings,
 } from "./decisions.ts";
-import type { ClusterSurvey } from "./default-survey.ts";
-import { findingLines } from "./finding-lines.ts";
-import { findingsIn } from "./findings.ts";
-import { ClusterHealth, wakingText, type ClusterHealthOptions } from "./health.ts";
+import type { ClusterSurvey } from "./health/default-survey.ts";
+import { findingLines } from "./health/finding-lines.ts";
+import { findingsIn } from "./health/findings.ts";
+import { ClusterHealth, wakingText, type ClusterHealthOptions } from "./health/health.ts";
 import { nodesAre } from "./phrases.ts";
 import { withReplicasBalanced, type Topology } from "./placement.ts";
-import { SelfRepair } from "./self-repair.ts";
-import { keyspaceDetails, pendingLeaders, pendingMoves, type ShardSurvey } from "./shard-survey.ts";
+import { SelfRepair } from "./repair/self-repair.ts";
+import {
+  keyspaceDetails,
+  pendingLeaders,
+  pendingMoves,
+  type ShardSurvey,
+} from "./health/shard-survey.ts";
 import { nodeIn, topologyOf, withSpace, type TopologySources } from "./topology.ts";
 import type { ReplicasOptions, KeptReplica } from "../../replica/shards/replicas.ts";
 

@@ -26,7 +26,7 @@ import type { Failure } from "../../store/failure.ts";
 import { liveShards } from "./catalog-views.ts";
 import { nodesPhrase } from "./phrases.ts";
 import { restoreConflict } from "./restoring.ts";
-import { keptOn, lastEntryOn, replicaOn, type ShardSurvey } from "./shard-survey.ts";
+import { keptOn, lastEntryOn, replicaOn, type ShardSurvey } from "./health/shard-survey.ts";
 import { nodeIn } from "./topology.ts";
 
 export interface ShardCopy {

@@ -14,7 +14,7 @@ import type {
   ShardInfo,
 } from "../../store/keyspaces.ts";
 import { nodesPhrase } from "./phrases.ts";
-import { bytesOfShard, skewOf, skewText } from "./skew.ts";
+import { bytesOfShard, skewOf, skewText } from "./health/skew.ts";
 
 const stateOf = ({ state, lostShards }: KeyspaceInfo) => (lostShards ? "lost" : state);
 

@@ -14,7 +14,7 @@
  * limit no more entries are applied until the disk has space.
  */
 
-import type { Quota } from "./quota.ts";
+import type { Quota } from "./space/quota.ts";
 import { must } from "../../base/assert.ts";
 import type { LogEntry, Index } from "../../raft/entry.ts";
 import type { CommandResult } from "../../state/commands/command.ts";

@@ -11,7 +11,7 @@ import { isHistoryMessage, readHistoryMessage } from "../history/history-message
 import { barrierShape } from "../members/barriers.ts";
 import { clusterAnswerIn, clusterRequestShape } from "../members/cluster-requests.ts";
 import { recordAnswerIn, recordQuestionShape } from "../trace/tracer.ts";
-import { spaceMessageShape } from "./group-space.ts";
+import { spaceMessageShape } from "./space/group-space.ts";
 import { comparisonMessageShape } from "./replica-comparison.ts";
 
 /** The JSON in an `ask`. Its `kind` becomes the type of the message. */

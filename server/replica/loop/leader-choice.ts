@@ -5,7 +5,7 @@
  *   marked    it has lost the leadership through a fault, and its quiet time has not passed (`leader-marks.ts`)
  *   evicted   an operator keeps leaders off it
  *   sick      it does far worse than its peers (`../condition/node-conditions.ts`)
- *   full      it cannot write, while a majority can (`../loop/group-space.ts`)
+ *   full      it cannot write, while a majority can (`./space/group-space.ts`)
  *
  * 1. A leader that is evicted, sick or full hands over to a voter of a better rank that has caught up.
  * 2. The leadership of a shard returns to the planned node only if that node is fit (`../shards/steering.ts`).

@@ -16,7 +16,7 @@ import {
   type OfferedWrite,
   type ReserveState,
   type Shortage,
-} from "./space-reserve.ts";
+} from "./space/space-reserve.ts";
 import { must } from "../../base/assert.ts";
 import type { Index, LogEntry, NodeId, Term } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";

@@ -20,7 +20,7 @@ import { Watches, type Opened, type SharedByWatches, type WatchLimits } from "..
 import type { Watched } from "../watch/watch-index.ts";
 import type { WatchAnswer, WatchBatches, WatchOptions } from "../../store/watching.ts";
 import type { WatchEnd, Watcher } from "../watch/watcher.ts";
-import type { JobEnd } from "../../state/keys/job-ends.ts";
+import type { JobEnd } from "../../state/jobs/job-ends.ts";
 
 function watchedOf(options: WatchOptions): Watched {
   const { key, prefix = "", start, end } = options;

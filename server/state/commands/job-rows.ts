@@ -7,7 +7,7 @@
  * | `QUEUE/job/ID` | the value of the job |
  * | `QUEUE/job/ID.done` | the last state of a job that has ended. It has a time to live, and keeps the id taken |
  * | `QUEUE/job/ID.result` | the result of a job, with a time to live |
- * | `QUEUE/due/_paused`, `_limit`, `_used`, `_concurrency` | the pause and the limits of the queue (`keys/job-gate.ts`) |
+ * | `QUEUE/due/_paused`, `_limit`, `_used`, `_concurrency` | the pause and the limits of the queue (`jobs/job-gate.ts`) |
  *
  * TIME is the log time from which a program may take the job. The first row is due first. A job that is taken moves to
  * the end of its lease, so it is due again if its taker dies. `TIME-ID` is the *token* of the job: it changes whenever
@@ -23,7 +23,7 @@
  * | `_s.` | schedules. They have the rows of a job, but are never taken | wall clock |
  *
  * With the feature `job-turns`, the first token of a job is `TIME.TURN-ID` if its id alone would sort it before an earlier job of
- * the same millisecond (`keys/job-turn.ts`). The *turn* has 14 digits too, because released clients find the id after 14 digits.
+ * the same millisecond (`jobs/job-turn.ts`). The *turn* has 14 digits too, because released clients find the id after 14 digits.
  */
 
 import type { KeyRange } from "./key-range.ts";

@@ -56,7 +56,7 @@ export type TransactionCondition = ConditionBase &
     | { readonly kind: "holder"; readonly token: number }
   );
 
-/** Finishes jobs of a queue of jobs, and takes those that are due first (`keys/next-jobs.ts`). It needs the feature `job-steps`. */
+/** Finishes jobs of a queue of jobs, and takes those that are due first (`jobs/next-jobs.ts`). It needs the feature `job-steps`. */
 export interface NextJobsOperation {
   readonly op: "nextJobs";
   readonly queue: string;

@@ -4,7 +4,7 @@ import type { Index } from "../../raft/entry.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import type { BeforeChange, NewRow, Rows, ScanOptions, MachineRows } from "./rows.ts";
-import type { JobEnd } from "./job-ends.ts";
+import type { JobEnd } from "../jobs/job-ends.ts";
 
 /** `expire`: the row was deleted because its deadline, or that of its lease, had passed. */
 export type ChangeType = "put" | "delete" | "expire";

@@ -7,7 +7,7 @@ import { linkOf } from "../commands/command-codec.ts";
 import type { Command, CommandResult, PlainCommand, PutCommand } from "../commands/command.ts";
 import { writeDeno } from "./deno-execution.ts";
 import { expire } from "./expire.ts";
-import { IndexedJobs } from "./job-index.ts";
+import { IndexedJobs } from "../jobs/job-index.ts";
 import { findRequest } from "./joined-results.ts";
 import { rejectionCode } from "../commands/rejection.ts";
 import { decodeResult } from "../commands/result-codec.ts";

@@ -15,7 +15,7 @@ import { areEqualBytes, valueBytesMax, type Row } from "../commands/row.ts";
 import { heldDatesKey, holderToken } from "./hidden-rows.ts";
 import { areDatesHeld } from "./expire.ts";
 import { integerBytes, integerOfBytes, isInteger } from "../commands/integer.ts";
-import { JobTurns } from "./job-turn.ts";
+import { JobTurns } from "../jobs/job-turn.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import {
   attachProblem,
@@ -26,11 +26,11 @@ import {
   tooManyDeadlines,
   type Failed,
 } from "./lease-operations.ts";
-import { queueOfFailure } from "./job-ends.ts";
-import { nextJobs } from "./next-jobs.ts";
+import { queueOfFailure } from "../jobs/job-ends.ts";
+import { nextJobs } from "../jobs/next-jobs.ts";
 import { Overlay, type RowReader, type Rows } from "./rows.ts";
-import { tokenToAdd } from "./reused-ids.ts";
-import { cancelJob, finishesLostJob, finishJob, putJob } from "./single-jobs.ts";
+import { tokenToAdd } from "../jobs/reused-ids.ts";
+import { cancelJob, finishesLostJob, finishJob, putJob } from "../jobs/single-jobs.ts";
 import {
   isReadOperation,
   rangeRowsMax,

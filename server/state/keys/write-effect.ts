@@ -1,6 +1,6 @@
 /**
  * Finds out what a write would do to the size of the data. A leader asks this while space is short
- * (`server/replica/loop/space-reserve.ts`).
+ * (`server/replica/loop/space/space-reserve.ts`).
  *
  * The write is executed on an overlay of the applied rows, and the overlay is dropped. So conditions, failures and results
  * count as they are, and it does not matter which route or which client has built the transaction.
@@ -19,8 +19,8 @@ import {
   type TransactionOperation,
 } from "../commands/transaction.ts";
 import { executePlain } from "./execute.ts";
-import { addsSoleOccurrence } from "./held-schedules.ts";
-import { isGateKey } from "./job-gate.ts";
+import { addsSoleOccurrence } from "../jobs/held-schedules.ts";
+import { isGateKey } from "../jobs/job-gate.ts";
 import { findRequest } from "./joined-results.ts";
 import { isActive } from "./known-features.ts";
 import type { StateMachine } from "./port.ts";

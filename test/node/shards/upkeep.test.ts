@@ -6,7 +6,7 @@ import * as assert from "uvu/assert";
 import type { NodeServer } from "../../../node/node-server.ts";
 import type { EmbeddedNodeOptions } from "../../../node/options.ts";
 import { must } from "../../../server/base/assert.ts";
-import { findingLogMs } from "../../../server/features/keyspaces/finding-log.ts";
+import { findingLogMs } from "../../../server/features/keyspaces/health/finding-log.ts";
 import { standbysOf } from "../../../server/features/standby/known-standbys.ts";
 import { storedReports } from "../../../server/features/standby/stored-reports.ts";
 import type { Clock } from "../../../server/ports.ts";

@@ -12,7 +12,7 @@ import { bytesOf, textOf } from "../../../../client/values/bytes.ts";
 import type { CommittedChanges } from "../../../../lab/state/changes.ts";
 import { claim } from "../../../../lab/world/trace.ts";
 import { duePrefix } from "../../../../server/state/commands/job-rows.ts";
-import { jobStateIn } from "../../../../server/state/keys/job-state.ts";
+import { jobStateIn } from "../../../../server/state/jobs/job-state.ts";
 import type { Program, ClientScene } from "../scene.ts";
 
 const queue = "jobs";

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { idInToken } from "../../../../client/jobs/job-port.ts";
 import { partsOfToken, tokenOf, turnMax } from "../../../../server/state/commands/job-rows.ts";
-import { indexKeyOf } from "../../../../server/state/keys/job-index.ts";
+import { indexKeyOf } from "../../../../server/state/jobs/job-index.ts";
 import { JobScene } from "./job-scene.ts";
 
 const valuesIn = async (scene: JobScene) => (await scene.drain("q")).map((job) => job["value"]);

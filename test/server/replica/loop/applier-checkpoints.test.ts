@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Applier } from "../../../../server/replica/loop/applier.ts";
-import type { DiskMonitor } from "../../../../server/replica/loop/disk-monitor.ts";
+import type { DiskMonitor } from "../../../../server/replica/loop/space/disk-monitor.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
 import type { AppliedMarks } from "../../../../server/replica/loop/replica-comparison.ts";
 import { index, type LogEntry, type Index } from "../../../../server/raft/entry.ts";

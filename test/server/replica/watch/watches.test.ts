@@ -7,7 +7,7 @@ import { WatchedRows } from "../../../../server/state/keys/changes.ts";
 import type { Command } from "../../../../server/state/commands/command.ts";
 import type { Row } from "../../../../server/state/commands/row.ts";
 import { execute } from "../../../../server/state/keys/execute.ts";
-import { indexKeyOf } from "../../../../server/state/keys/job-index.ts";
+import { indexKeyOf } from "../../../../server/state/jobs/job-index.ts";
 import { prefixRange } from "../../../../server/state/commands/key-range.ts";
 import {
   transactionOf,

@@ -18,9 +18,9 @@ import {
   scheduleLane,
   type JobState,
 } from "../../../../../server/state/commands/job-rows.ts";
-import { jobIndexPrefix, tokenInIndex } from "../../../../../server/state/keys/job-index.ts";
-import { jobStateIn } from "../../../../../server/state/keys/job-state.ts";
-import { isLeased } from "../../../../../server/state/keys/taken-jobs.ts";
+import { jobIndexPrefix, tokenInIndex } from "../../../../../server/state/jobs/job-index.ts";
+import { jobStateIn } from "../../../../../server/state/jobs/job-state.ts";
+import { isLeased } from "../../../../../server/state/jobs/taken-jobs.ts";
 import type { ClientScene } from "../../scene.ts";
 
 export interface JobLife {

@@ -1,0 +1,230 @@
+/**
+ * Watches the free space on this node's disk. The room of a majority of the voters decides about writes (`group-space.ts`):
+ *
+ *   - ok     writes are accepted
+ *   - low    less is free than the watermark: only commands that add no data are accepted (`space-reserve.ts`)
+ *   - full   something could not be written: every command is rejected
+ *
+ * A delete with an idempotency key stores that key. If the leader itself has less than half of the watermark, it
+ * also rejects deletes whose key has a day's life, because their keys would fill the disk.
+ *
+ * A part of the disk is reserved. It is released when the disk is full, so that the node can still write what
+ * frees space: a delete, a checkpoint. The history uses only space that is well above the watermark, and gives it back
+ * before the disk is low.
+ */
+
+import type { Room } from "../../../protocol/peer-message.ts";
+import { assert, unreachable } from "../../../base/assert.ts";
+import type { HistoryStore } from "../../../state/history/port.ts";
+import type { StateMachine } from "../../../state/keys/port.ts";
+import { reserveBytesMax, type Shortage } from "./space-reserve.ts";
+import type { ReplicaOptions } from "../replica-options.ts";
+
+export interface DiskMonitorOptions extends Pick<ReplicaOptions, "limits" | "space" | "warn"> {
+  readonly machine: Pick<
+    StateMachine,
+    "dataBytes" | "stateBytes" | "unsyncedBytes" | "reusableBytes"
+  >;
+  readonly history?: Pick<HistoryStore, "bytes" | "fit">;
+}
+
+/**
+ * What the node writes. After a write that found the disk full, only a successful write of the same kind shows that
+ * the disk has space for it.
+ */
+export type DiskUse = "log" | "state" | "checkpoint" | "note";
+
+/** How much a replica can still store while its disk is short of space. */
+export interface Allowance {
+  /** Maximum size of the data. */
+  readonly dataBytes: number;
+  /** The free space, or the reserve if that is more. */
+  readonly usableBytes: number;
+}
+
+/** The watermark and the reserve are at most these parts of the whole disk. */
+const watermarkPart = 1 / 8;
+const reservePart = 1 / 32;
+/** To end `low`, this many times the watermark must be free. Otherwise the node would switch back and forth. */
+const easedFactor = 1.25;
+/** While the disk is low, writes that add no data may store this part of the watermark, and at most half of what is free. */
+const growthPart = 1 / 4;
+/** On a low disk, the data may grow by this part of what is free, or of the reserve if that is more. */
+const allowancePart = 1 / 4;
+/** All replicas of a node share the disk. Their data stops growing when only this part is left of what was free. */
+const keptPart = 1 / 2;
+/** Below this part of the watermark, no key with a day's life is stored. */
+const scarcePart = 1 / 2;
+/** The history leaves this many times the watermark free. */
+const historyFactor = 1.5;
+
+/** The free space is measured again after this many written bytes. */
+const measureBytes = 256 << 10;
+
+/** A small disk may be low before each checkpoint. If a shortage returns within this time, the log names its end only after this time. */
+const calmMs = 60_000;
+
+export class DiskMonitor {
+  readonly #options: DiskMonitorOptions;
+  #allowance: Allowance = { dataBytes: Infinity, usableBytes: Infinity };
+  /** The allowance leaves this much of the usable space. It is fixed when the disk becomes low. */
+  #keptBytes = 0;
+  #freeBytes = 0;
+  #neededBytes = 0;
+  /** Bytes written since the last measurement. */
+  #wroteBytes = 0;
+  #isLow = false;
+  /** Less is free than `scarcePart` of the watermark. */
+  #isScarce = false;
+  /** The kinds that found the disk full and have not been written since. */
+  readonly #full = new Set<DiskUse>();
+  #checkedMs = -Infinity;
+  /** The state that the log of the node has named last. */
+  #logged: Room;
+  /** Until this time, the end of a shortage is not logged. */
+  #calmAtMs = -Infinity;
+
+  constructor(options: DiskMonitorOptions) {
+    this.#options = options;
+    this.#measure();
+    this.#logged = this.own;
+  }
+
+  get freeBytes(): number {
+    return this.#freeBytes;
+  }
+
+  /** Free space below which the disk is low. */
+  get neededBytes(): number {
+    return this.#neededBytes;
+  }
+
+  /** The space on this node's own disk. */
+  get own(): Room {
+    if (this.#full.size > 0) return "full";
+    return this.#isLow ? "low" : "ok";
+  }
+
+  /** Measures the free space every `diskCheckMs`. Returns whether it did. */
+  tick(nowMs: number): boolean {
+    if (nowMs - this.#checkedMs < this.#options.limits.diskCheckMs) return false;
+    this.#checkedMs = nowMs;
+    this.#measure();
+    this.#logChange();
+    return true;
+  }
+
+  /** Counts written bytes. Many in a short time may fill the disk before the next tick measures it. */
+  wrote(bytes: number): void {
+    this.#wroteBytes += bytes;
+    if (this.#wroteBytes < measureBytes) return;
+    this.#measure();
+    this.#logChange();
+  }
+
+  /** Called when a write found the disk full. Returns true if space was released: retry at once. */
+  foundFull(use: DiskUse): boolean {
+    if (this.releaseSpace()) return true;
+    this.#full.add(use);
+    this.#measure();
+    this.#logChange();
+    return false;
+  }
+
+  /** Deletes the history, or else the reserve. False if neither is left. */
+  releaseSpace(): boolean {
+    return this.#fitHistory(-Infinity, Infinity) > 0 || this.#options.space.release();
+  }
+
+  /** Called after a successful write. */
+  foundRoom(use: DiskUse): void {
+    if (this.#full.delete(use)) this.#logChange();
+  }
+
+  get allowance(): Allowance {
+    return this.#allowance;
+  }
+
+  /** The limits for writes while this replica leads, and no majority has enough space. */
+  get shortage(): Shortage {
+    const leftBytes = this.#freeBytes + this.#options.machine.reusableBytes;
+    return {
+      reserveBytes: Math.min(reserveBytesMax, this.#neededBytes * growthPart, leftBytes / 2),
+      allowedBytes: 0,
+      rejectsOverwrites: true,
+      isScarce: this.#isScarce,
+    };
+  }
+
+  #measure(): void {
+    const { space, limits, machine } = this.#options;
+    this.#wroteBytes = 0;
+    const { freeBytes: measured, totalBytes } = space.measure();
+    assert(measured >= 0 && totalBytes >= 0, "a disk has a size");
+    const kept = Math.max(limits.diskFreeBytesMin, machine.stateBytes);
+    const watermark = Math.min(kept, totalBytes * watermarkPart);
+    const spareBytes = measured - machine.unsyncedBytes - historyFactor * watermark;
+    const freeBytes = measured + this.#fitHistory(spareBytes, totalBytes);
+    this.#freeBytes = freeBytes;
+    this.#neededBytes = watermark;
+    const needed = this.#isLow ? watermark * easedFactor : watermark;
+    // The next checkpoint writes `unsyncedBytes` to the state's file. That file reuses the space of deleted
+    // rows, but the Raft log and the checkpoint need free space outside of it.
+    const left = freeBytes - machine.unsyncedBytes;
+    const lacks = (bytes: number): boolean =>
+      left + machine.reusableBytes < bytes || left < bytes / 2;
+    const wasLow = this.#isLow;
+    this.#isLow = lacks(needed);
+    this.#isScarce = lacks(watermark * scarcePart);
+    const reserve = Math.min(limits.diskReserveBytes, totalBytes * reservePart);
+    const usableBytes = Math.min(Number.MAX_SAFE_INTEGER, Math.max(left, reserve));
+    if (!wasLow) this.#keptBytes = usableBytes * keptPart;
+    const growthBytes = Math.min(usableBytes * allowancePart, usableBytes - this.#keptBytes);
+    const dataBytes = machine.dataBytes + machine.reusableBytes + Math.max(0, growthBytes);
+    this.#allowance = {
+      // It must not rise with the data, or it would never be reached.
+      dataBytes: wasLow ? Math.min(dataBytes, this.#allowance.dataBytes) : dataBytes,
+      usableBytes,
+    };
+    if (this.#full.size === 0 && freeBytes >= 2 * reserve) space.reserve(Math.floor(reserve));
+  }
+
+  /** Returns the bytes that the history has deleted. */
+  #fitHistory(spareBytes: number, totalBytes: number): number {
+    const { history } = this.#options;
+    if (history === undefined) return 0;
+    const { bytes } = history;
+    history.fit({ spareBytes, totalBytes });
+    return Math.max(0, bytes - history.bytes);
+  }
+
+  #logChange(): void {
+    const { own } = this;
+    const nowMs = this.#checkedMs;
+    if (own !== "ok" && nowMs < this.#calmAtMs) this.#calmAtMs = nowMs + calmMs;
+    if (own === this.#logged || (own === "ok" && nowMs < this.#calmAtMs)) return;
+    if (own === "ok") this.#calmAtMs = nowMs + calmMs;
+    this.#logged = own;
+    const { machine, warn } = this.#options;
+    const free = `${Math.floor(this.#freeBytes / 1024)} KiB free`;
+    const unsyncedKiB = Math.floor(machine.unsyncedBytes / 1024);
+    const needs = unsyncedKiB > 0 ? `, of which the next checkpoint needs ${unsyncedKiB} KiB` : "";
+    switch (own) {
+      case "ok":
+        warn(`the disk has space again (${free}): the node accepts writes`);
+        break;
+      case "low":
+        warn(
+          `the disk is nearly full (${free}${needs}): writes that add data need a majority of other nodes with room; free space`,
+        );
+        break;
+      case "full":
+        warn(
+          `the disk is full (${free}): the node writes nothing until there is space; delete other files`,
+        );
+        break;
+      default:
+        unreachable(own);
+    }
+  }
+}

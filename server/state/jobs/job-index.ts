@@ -1,0 +1,133 @@
+/**
+ * Finds the token of a job by its id. The state machine keeps a hidden row for the state of each job, whichever command has
+ * written that state. It needs the feature `job-options`.
+ *
+ * The key is `\0job/QUEUE\0ID`, and the value is the token. So the index also lists the queues.
+ *
+ * It is only a hint: a job that has not moved since the
+ * feature came into force has no row here. Exports lack hidden rows, and an import makes them again.
+ */
+
+import { Buffer } from "node:buffer";
+import type { Index } from "../../raft/entry.ts";
+import { dueKey, jobOfKey, tokenOfDueKey } from "../commands/job-rows.ts";
+import type { KeyRange } from "../commands/key-range.ts";
+import type { Row, RowRevisions } from "../commands/row.ts";
+import { HeldSchedules } from "./held-schedules.ts";
+import type { NewRow, Rows, ScanOptions } from "../keys/rows.ts";
+import { takenIndexPrefix, TakenJobs } from "./taken-jobs.ts";
+import type { JobEnd } from "./job-ends.ts";
+
+/** The name of a queue follows, and then a NUL. */
+export const jobIndexPrefix = "\0job/";
+
+/** The index is read only at the newest revision, and is never watched. So the histories leave its rows out. */
+export const isInJobIndex = (key: string): boolean =>
+  key.startsWith(jobIndexPrefix) || key.startsWith(takenIndexPrefix);
+
+export const indexKeyOf = (queue: string, id: string): string => `${jobIndexPrefix}${queue}\0${id}`;
+
+export const tokenInIndex = ({ value }: Row): string => Buffer.from(value).toString("latin1");
+
+const encoder = new TextEncoder();
+
+/** The rows of one entry, which keep the index. Call `finish` after the last change. */
+export class IndexedJobs implements Rows {
+  readonly #rows: Rows;
+  readonly #hasJobTurns: boolean;
+  /** The keys in the index whose jobs have lost their state. Most of these jobs get another state, and a replaced row costs less than a new one. */
+  #removed: Set<string> | null = null;
+  /** Both are null without the feature `job-turns`. */
+  readonly #taken: TakenJobs | null;
+  readonly #held: HeldSchedules | null;
+
+  constructor(rows: Rows, hasJobTurns: boolean) {
+    this.#rows = rows;
+    this.#hasJobTurns = hasJobTurns;
+    this.#taken = hasJobTurns ? new TakenJobs(rows) : null;
+    this.#held = hasJobTurns ? new HeldSchedules(this) : null;
+  }
+
+  /** For older members, a key with a turn is no job. */
+  #jobOf(key: string): ReturnType<typeof jobOfKey> {
+    const job = jobOfKey(key);
+    return this.#hasJobTurns || job?.turn === 0 ? job : null;
+  }
+
+  put(row: NewRow, revision: Index): RowRevisions | null {
+    const before = this.#rows.put(row, revision);
+    const job = this.#jobOf(row.key);
+    if (job === null) {
+      this.#taken?.afterOtherChange(row.key);
+      return before;
+    }
+    if (before !== null) this.#taken?.afterRemoval(job);
+    this.#taken?.afterPut(job, row, revision);
+    this.#held?.afterPut(job);
+    const key = indexKeyOf(job.queue, job.id);
+    this.#removed?.delete(key);
+    const value = encoder.encode(tokenOfDueKey(job.queue, row.key));
+    this.#rows.put({ key, value, contentType: null }, revision);
+    return before;
+  }
+
+  remove(key: string, why?: "delete" | "expire"): RowRevisions | null {
+    const job = this.#jobOf(key);
+    if (job !== null) this.#held?.beforeRemoval(job, key);
+    const before = this.#rows.remove(key, why);
+    if (before === null) return null;
+    if (job === null) this.#taken?.afterOtherChange(key);
+    else {
+      this.#taken?.afterRemoval(job);
+      (this.#removed ??= new Set()).add(indexKeyOf(job.queue, job.id));
+    }
+    return before;
+  }
+
+  /** The state of the job with this id. Null if the index does not lead to it. */
+  stateOf(queue: string, id: string): Row | null {
+    const hint = this.#rows.get(indexKeyOf(queue, id));
+    return hint && this.#rows.get(dueKey(queue, tokenInIndex(hint)));
+  }
+
+  finish(revision: Index): void {
+    this.#held?.release(revision);
+    for (const key of this.#removed ?? []) this.#rows.remove(key);
+  }
+
+  revisions(key: string): RowRevisions | null {
+    return this.#rows.revisions(key);
+  }
+
+  get(key: string): Row | null {
+    return this.#rows.get(key);
+  }
+
+  scan(range: KeyRange, options: ScanOptions): Iterable<Row> {
+    return this.#rows.scan(range, options);
+  }
+
+  touch(key: string, expiresMs: number | undefined): void {
+    this.#rows.touch(key, expiresMs);
+  }
+
+  jobEnded(queue: string, end: JobEnd): void {
+    this.#rows.jobEnded?.(queue, end);
+  }
+
+  get deadlines(): Rows["deadlines"] {
+    return this.#rows.deadlines;
+  }
+
+  get leased(): Rows["leased"] {
+    return this.#rows.leased;
+  }
+
+  get timeMs(): number {
+    return this.#rows.timeMs;
+  }
+
+  set timeMs(timeMs: number) {
+    this.#rows.timeMs = timeMs;
+  }
+}

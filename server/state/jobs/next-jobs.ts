@@ -1,0 +1,123 @@
+/**
+ * Executes the operation `nextJobs`, which finishes jobs and takes the next ones (`commands/job-rows.ts`). It changes the
+ * rows as the transactions in `server/features/jobs/job-moves.ts` do, so both can work on one queue.
+ *
+ * The operation cannot fail, and stores little besides the rows that it replaces. So it goes on when space is short. A job
+ * without a try left may need space and further rights, and a schedule needs a calendar. So the operation only reports these.
+ *
+ * The result has no values, because it is stored with the idempotency key of the request.
+ */
+
+import type { Index } from "../../raft/entry.ts";
+import {
+  dueKey,
+  jobStateBytes,
+  jobToken,
+  jobValueKey,
+  logLane,
+  priorityOf,
+  scheduleLane,
+  tokenOfDueKey,
+  valueKeyOfJob,
+  type JobState,
+} from "../commands/job-rows.ts";
+import { valueBytesMax } from "../commands/row.ts";
+import {
+  stepJobsMax,
+  type NextJobsOperation,
+  type NextJobsResult,
+} from "../commands/transaction.ts";
+import { DueJobs, type DueJob } from "./due-jobs.ts";
+import { JobGate } from "./job-gate.ts";
+import { isSuspect, isUsedUp, jobStateIn, releasedStateIn, takenState } from "./job-state.ts";
+import type { Rows } from "../keys/rows.ts";
+import { finishJob } from "./single-jobs.ts";
+import { freePlaces, revokeEndedLeases } from "./taken-jobs.ts";
+
+/** Maximum number of due schedules that one operation reports. */
+const schedulesMax = 16;
+
+interface Step {
+  readonly revision: Index;
+  /** The feature `job-options` is in force. */
+  readonly hasJobOptions: boolean;
+  /** The feature `job-turns` is in force. */
+  readonly hasJobTurns: boolean;
+}
+
+export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): NextJobsResult {
+  const { queue, finish, leaseMs } = operation;
+  const { revision, hasJobOptions } = step;
+  const finished = finish.map((token) => {
+    if (hasJobOptions) return finishJob(rows, { queue, token, result: null }, revision);
+    const isHeld = rows.remove(dueKey(queue, token)) !== null;
+    if (isHeld) rows.remove(valueKeyOfJob(queue, token));
+    return isHeld;
+  });
+  const { jobs, schedules, gate } = choose(rows, operation, step);
+  const taken: string[] = [];
+  const usedUp = schedules.map(({ row }) => tokenOfDueKey(queue, row.key));
+  const suspects: string[] = [];
+  let valueBytes = 0;
+  /** Jobs with equal states share the bytes of the new state. */
+  let last: { readonly before: JobState; readonly state: Uint8Array } | undefined;
+  for (const { row, parts } of jobs) {
+    const value = rows.get(jobValueKey(queue, parts.id))?.value;
+    if (value === undefined) {
+      // A program has deleted the value.
+      rows.remove(row.key);
+      continue;
+    }
+    valueBytes += value.byteLength;
+    if (valueBytes > valueBytesMax) break;
+    const before = hasJobOptions ? jobStateIn(row.value) : releasedStateIn(row.value);
+    if (last?.before !== before)
+      last = { before, state: jobStateBytes(takenState(before, step.hasJobTurns)) };
+    const { state } = last;
+    if (isUsedUp(before) || state.byteLength > valueBytesMax) {
+      usedUp.push(tokenOfDueKey(queue, row.key));
+      continue;
+    }
+    const token = jobToken(rows.timeMs + leaseMs, parts.id, logLane(priorityOf(parts.lane)));
+    rows.remove(row.key);
+    rows.put(
+      { key: dueKey(queue, token), value: state, contentType: "application/json" },
+      revision,
+    );
+    taken.push(token);
+    if (isSuspect(before)) suspects.push(token);
+  }
+  const used = gate?.rowAfter(taken.length);
+  if (used) rows.put(used, revision);
+  const max = step.hasJobTurns && taken.length > 0 ? gate?.concurrency : null;
+  if (max) {
+    const revoked = revokeEndedLeases(rows, { queue, max }, revision);
+    usedUp.push(...revoked.slice(0, stepJobsMax - taken.length - usedUp.length));
+  }
+  const result = { op: "nextJobs", finished, taken, usedUp } as const;
+  return suspects.length === 0 ? result : { ...result, suspects };
+}
+
+interface Chosen {
+  readonly jobs: readonly DueJob[];
+  readonly schedules: readonly DueJob[];
+  readonly gate: JobGate | null;
+}
+
+/** The jobs and the schedules that are due at the time of the entry. */
+function choose(
+  rows: Rows,
+  { queue, take, wallMs = -1 }: NextJobsOperation,
+  { hasJobOptions, hasJobTurns }: Step,
+): Chosen {
+  const due = new DueJobs(rows, queue, { logMs: rows.timeMs, wallMs, hasJobTurns });
+  if (take === 0 || !hasJobOptions || !due.hasMoreThanPlainJobs)
+    return { jobs: due.inLane("", take), schedules: [], gate: null };
+  const gate = new JobGate(queue, (key) => rows.get(key), rows.timeMs);
+  const max = hasJobTurns ? gate.concurrency : null;
+  const room = Math.min(gate.room, max === null ? Infinity : freePlaces(rows, queue, max));
+  if (room === 0) return { jobs: [], schedules: [], gate };
+  const schedules = due.inLane(scheduleLane, schedulesMax);
+  const count = Math.min(take, room, stepJobsMax - schedules.length);
+  return { jobs: due.first(count), schedules, gate };
+}

@@ -1,0 +1,89 @@
+/**
+ * Ids with `idUntil`. Such an id is free again while its job still has rows, so several jobs may share it. Each of these
+ * jobs has another id in its keys:
+ *
+ *     STEM-NUMBER-UNIQUEt    the id is taken until a worker takes the job
+ *     STEM-NUMBER-UNIQUEe    the id is taken until the job has ended
+ *
+ * The *stem* is a hash of the program's id. The state machine counts NUMBER down, so the first key with the stem belongs to the
+ * newest job. Only that job can hold the id. No further row is needed, so none can be left behind. A NUMBER is
+ * used again after its job is gone, and in other clusters. So the node adds UNIQUE, which it makes like the id of a plain job.
+ *
+ * This needs the feature `job-turns`.
+ */
+
+import { dueKey, failedQueue, jobValueKey, partsOfToken } from "../commands/job-rows.ts";
+import { prefixRange, type KeyRange } from "../commands/key-range.ts";
+import type { PutJobOperation } from "../commands/transaction.ts";
+import { indexKeyOf, tokenInIndex } from "./job-index.ts";
+import { jobStateIn } from "./job-state.ts";
+import { ScanEffort, type RowReader } from "../keys/rows.ts";
+
+export const idEnds = ["taken", "ended"] as const;
+export type IdUntil = (typeof idEnds)[number];
+
+const stemLength = 27;
+const numberDigits = 12;
+const numberMax = 10 ** numberDigits - 1;
+const numberEnd = stemLength + numberDigits;
+const idLength = 61;
+const idForm = /^u[\w-]{25}-\d{12}-[\da-f]{20}[te]$/;
+
+/** `hash` is in base64url. The stem includes its dash. */
+export const stemOfHash = (hash: string): string => `u${hash.slice(0, stemLength - 2)}-`;
+
+/** The id in the keys of the first job with this stem. */
+export const firstReusedId = (stem: string, unique: string, until: IdUntil): string =>
+  `${stem}${numberMax}-${unique}${until.charAt(0)}`;
+
+/** The ranges with the values and results of all jobs that share the stem of `id`. Empty for other ids. */
+export const rangesOfStem = (queue: string, id: string): KeyRange[] =>
+  idForm.test(id)
+    ? [queue, failedQueue(queue)].map((each) =>
+        prefixRange(jobValueKey(each, id.slice(0, stemLength))),
+      )
+    : [];
+
+/** The id in the key of a state, a value, a result or a row of the index. Null if the key is not of a job with `idUntil`. */
+export function reusedIdIn(key: string): string | null {
+  const id = key.replace(/\.(?:done|result)$/, "").slice(-idLength);
+  return idForm.test(id) ? id : null;
+}
+
+/** The stem if the job with this state holds an id with `idUntil`. Otherwise `id`, which is the id in its keys. */
+export function heldIdOf(queue: string, id: string, state: Uint8Array): string {
+  if (!idForm.test(id) || queue.endsWith(failedQueue(""))) return id;
+  const { attempt, id: given } = jobStateIn(state);
+  return given !== undefined && (id.endsWith("e") || attempt === 0) ? id.slice(0, stemLength) : id;
+}
+
+/** The token with which a job is added. If another job holds the id, the token has the id in the keys of that job, so `putJob` adds nothing. */
+export function tokenToAdd(rows: RowReader, { queue, token, state }: PutJobOperation): string {
+  const id = partsOfToken(token)?.id ?? "";
+  // A program may choose a plain id of this form. The state of that job has no `id`.
+  if (!idForm.test(id) || jobStateIn(state).id === undefined) return token;
+  const [newest] = rangesOfStem(queue, id)
+    .flatMap((range) => firstIdIn(rows, range) ?? [])
+    .sort();
+  if (newest === undefined) return token;
+  if (holdsId(rows, queue, newest)) return token.slice(0, -idLength) + newest;
+  const number = Math.max(0, Number(newest.slice(stemLength, numberEnd)) - 1);
+  const digits = String(number).padStart(numberDigits, "0");
+  return token.slice(0, stemLength - idLength) + digits + id.slice(numberEnd);
+}
+
+function firstIdIn(rows: RowReader, range: KeyRange): string | null {
+  // With an effort, the table remembers where the deleted rows are.
+  const options = { reverse: false, keysOnly: true, effort: new ScanEffort(Infinity) };
+  for (const { key } of rows.scan(range, options)) return reusedIdIn(key);
+  return null;
+}
+
+function holdsId(rows: RowReader, queue: string, id: string): boolean {
+  if (rows.revisions(jobValueKey(queue, id)) === null) return false;
+  if (id.endsWith("e")) return true;
+  const indexed = rows.get(indexKeyOf(queue, id));
+  const state = indexed && rows.get(dueKey(queue, tokenInIndex(indexed)));
+  // The index lacks a job that the running transaction has added.
+  return state === null || jobStateIn(state.value).attempt === 0;
+}

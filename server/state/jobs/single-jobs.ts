@@ -1,0 +1,89 @@
+/**
+ * Executes the operations `putJob`, `finishJob` and `cancelJob`. An id is taken while its job is in the queue or in the queue of failed jobs,
+ * and while the job is remembered after its end (`commands/job-rows.ts`).
+ */
+
+import { must } from "../../base/assert.ts";
+import type { Index } from "../../raft/entry.ts";
+import {
+  dueKey,
+  failedQueue,
+  jobDoneKey,
+  jobResultKey,
+  jobValueKey,
+  partsOfToken,
+} from "../commands/job-rows.ts";
+import type {
+  CancelJobOperation,
+  FinishJobOperation,
+  PutJobOperation,
+  TransactionOperation,
+  TransactionOperationResult,
+} from "../commands/transaction.ts";
+import { indexKeyOf, tokenInIndex } from "./job-index.ts";
+import { jobStateIn, keptMsOf } from "./job-state.ts";
+import type { JobTurns } from "./job-turn.ts";
+import type { Rows } from "../keys/rows.ts";
+
+const json = "application/json";
+
+/** The id is taken if one of these keys exists. */
+export const keysOfId = (queue: string, id: string): string[] => [
+  jobValueKey(queue, id),
+  jobValueKey(failedQueue(queue), id),
+  jobDoneKey(queue, id),
+];
+
+export function putJob(
+  rows: Rows,
+  operation: PutJobOperation,
+  { revision, turns }: { readonly revision: Index; readonly turns: JobTurns },
+): TransactionOperationResult {
+  const { op, queue, state, value, contentType, placing } = operation;
+  const asked = must(partsOfToken(operation.token), "the codec has checked the token");
+  const isFree =
+    placing?.hasNewId === true ||
+    keysOfId(queue, asked.id).every((key) => rows.revisions(key) === null);
+  if (!isFree) return { op, token: operation.token, isAdded: false };
+  const token = turns.next(rows, operation, asked);
+  rows.put({ key: jobValueKey(queue, asked.id), value, contentType }, revision);
+  rows.put({ key: dueKey(queue, token), value: state, contentType: json }, revision);
+  return { op, token, isAdded: true };
+}
+
+export const finishesLostJob = (rows: Rows, operation: TransactionOperation): boolean =>
+  operation.op === "finishJob" && rows.revisions(dueKey(operation.queue, operation.token)) === null;
+
+/** Returns false if no job has the token. A job that no taker has is cancelled, and leaves nothing. */
+export function finishJob(
+  rows: Rows,
+  { queue, token, result }: Omit<FinishJobOperation, "op">,
+  revision: Index,
+): boolean {
+  const row = rows.get(dueKey(queue, token));
+  if (row === null) return false;
+  const id = partsOfToken(token)?.id ?? "";
+  rows.remove(row.key);
+  rows.remove(jobValueKey(queue, id));
+  const state = jobStateIn(row.value);
+  if (state.isTaken === true) rows.jobEnded?.(queue, "finished");
+  const keptMs = keptMsOf(state);
+  if (keptMs === 0 || state.isTaken !== true) return true;
+  const done = { key: jobDoneKey(queue, id), value: row.value, contentType: json };
+  rows.put({ ...done, expiresMs: rows.timeMs + keptMs }, revision);
+  const { keepResultMs = 0 } = state;
+  if (result === null || keepResultMs === 0) return true;
+  const expiresMs = rows.timeMs + keepResultMs;
+  rows.put({ key: jobResultKey(queue, id), ...result, expiresMs }, revision);
+  return true;
+}
+
+/** Returns false if the queue does not have the job. */
+export function cancelJob(rows: Rows, { queue, token }: CancelJobOperation): boolean {
+  const id = partsOfToken(token)?.id ?? "";
+  // A job that is not in the index has not moved.
+  const indexed = rows.get(indexKeyOf(queue, id));
+  if (rows.remove(dueKey(queue, indexed ? tokenInIndex(indexed) : token)) === null) return false;
+  rows.remove(jobValueKey(queue, id));
+  return true;
+}
