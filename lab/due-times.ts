@@ -7,7 +7,7 @@ import { jobStateIn } from "../server/state/jobs/job-state.ts";
 import { isDate, msSince } from "../server/state/commands/dates.ts";
 import { dueInMsOf, jobOfKey } from "../server/state/commands/job-rows.ts";
 import type { Row } from "../server/state/commands/row.ts";
-import { heldDatesKey, leaseOfKey } from "../server/state/keys/hidden-rows.ts";
+import { heldDatesKey, leaseOfKey } from "../server/state/rows/hidden-rows.ts";
 
 export interface DueTime {
   /** Milliseconds from now. Negative if the time has passed. */

@@ -17,7 +17,7 @@ import {
 } from "./state/commands/transaction.ts";
 import { requestKeyBytesMax, ttlMsMax, waitMsMax } from "./state/commands/command.ts";
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "./state/commands/row.ts";
-import { deadlinesMax, expiredPerEntry } from "./state/keys/deadlines.ts";
+import { deadlinesMax, expiredPerEntry } from "./state/rows/deadlines.ts";
 import {
   onceResultBytesMax,
   requestsBytesMax,

@@ -8,10 +8,10 @@
 import { isDate } from "../../server/state/commands/dates.ts";
 import { prefixRange, type KeyRange } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
-import { compareDeadlines, expiredPerEntry } from "../../server/state/keys/deadlines.ts";
-import { leaseOfKey } from "../../server/state/keys/hidden-rows.ts";
+import { compareDeadlines, expiredPerEntry } from "../../server/state/rows/deadlines.ts";
+import { leaseOfKey } from "../../server/state/rows/hidden-rows.ts";
 import type { Fetching, Need } from "../../server/state/keys/prefetch.ts";
-import type { RowState, ScanOptions } from "../../server/state/keys/rows.ts";
+import type { RowState, ScanOptions } from "../../server/state/rows/rows.ts";
 
 export interface SlowReads {
   /** Blocks the process for this number of reads, one after the other. */

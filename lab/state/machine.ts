@@ -20,7 +20,7 @@ import {
 } from "../../server/raft/configuration.ts";
 import { index, term, type LogEntry, type Index } from "../../server/raft/entry.ts";
 import { WatchedRows, type ChangeSink } from "../../server/state/keys/changes.ts";
-import type { LeaseContent } from "../../server/state/keys/leased-keys.ts";
+import type { LeaseContent } from "../../server/state/rows/leased-keys.ts";
 import type { QueryResult, CommandResult, Query } from "../../server/state/commands/command.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { execute } from "../../server/state/keys/execute.ts";
@@ -29,7 +29,7 @@ import type {
   RequestRecord,
   ResultLimits,
 } from "../../server/state/keys/stored-requests.ts";
-import { rowOf, type ReadTimer, type RowState } from "../../server/state/keys/rows.ts";
+import { rowOf, type ReadTimer, type RowState } from "../../server/state/rows/rows.ts";
 import type {
   AppliedState,
   RowBatch,

@@ -2,9 +2,9 @@
 
 import type { Index } from "../../server/raft/entry.ts";
 import type { Row, RowRevisions } from "../../server/state/commands/row.ts";
-import { Deadlines } from "../../server/state/keys/deadlines.ts";
+import { Deadlines } from "../../server/state/rows/deadlines.ts";
 import { compareKeys, type KeyRange } from "../../server/state/commands/key-range.ts";
-import { LeasedKeys } from "../../server/state/keys/leased-keys.ts";
+import { LeasedKeys } from "../../server/state/rows/leased-keys.ts";
 import {
   rowOf,
   withTtl,
@@ -12,7 +12,7 @@ import {
   type NewRow,
   type ScanOptions,
   type MachineRows,
-} from "../../server/state/keys/rows.ts";
+} from "../../server/state/rows/rows.ts";
 import type { ColdRows } from "./cold-rows.ts";
 
 export class MapRows implements MachineRows {

@@ -13,7 +13,7 @@
 
 import { Buffer } from "node:buffer";
 import type { Client } from "../../client/client.ts";
-import { restoreConflict } from "../../server/features/keyspaces/restoring.ts";
+import { restoreConflict } from "../../server/features/keyspaces/placement/restoring.ts";
 import { must } from "../../server/base/assert.ts";
 import { memberOf } from "../../server/raft/configuration.ts";
 import type { Relay, RelayedAnswer, RelayedRequest } from "../../server/replica/relay/relay.ts";

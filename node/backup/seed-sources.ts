@@ -1,9 +1,9 @@
 /** The sources from which a node restores a shard: an uploaded backup, a replica that it has, or no data. */
 
 import type { ShardLayout } from "../../client/values/shard-key.ts";
-import type { SourceEnd } from "../../server/features/keyspaces/copies.ts";
-import { layoutPhrase } from "../../server/features/keyspaces/phrases.ts";
-import { restoreConflict } from "../../server/features/keyspaces/restoring.ts";
+import type { SourceEnd } from "../../server/features/keyspaces/health/copies.ts";
+import { layoutPhrase } from "../../server/features/keyspaces/placement/phrases.ts";
+import { restoreConflict } from "../../server/features/keyspaces/placement/restoring.ts";
 import type { Clock } from "../../server/ports.ts";
 import type { Configuration } from "../../server/raft/configuration.ts";
 import { index, term } from "../../server/raft/entry.ts";

@@ -8,7 +8,7 @@ import type { Metric } from "../../server/api/metrics/metrics.ts";
 import { ControlCopy, type ControlCopyOptions } from "../../server/app/keyspaces/control-copy.ts";
 import type { MonitoredReplica } from "../../server/features/jobs/queue-monitor.ts";
 import { ClusterKeyspaces } from "../../server/features/keyspaces/cluster-keyspaces.ts";
-import { nameOfShard } from "../../server/features/keyspaces/catalog-views.ts";
+import { nameOfShard } from "../../server/features/keyspaces/placement/catalog-views.ts";
 import type { Finding } from "../../server/features/keyspaces/health/findings.ts";
 import { FindingLog, findingLogMs } from "../../server/features/keyspaces/health/finding-log.ts";
 import {

@@ -13,7 +13,7 @@ import {
 } from "../../server/replica/members/formation.ts";
 import { must, unreachable } from "../../server/base/assert.ts";
 import { index } from "../../server/raft/entry.ts";
-import { replicasOnNodeMax } from "../../server/features/keyspaces/placement.ts";
+import { replicasOnNodeMax } from "../../server/features/keyspaces/placement/placement.ts";
 import { FollowedShards, keyspacesWithout } from "../../server/features/standby/followed-shards.ts";
 import { keptCopyWarning } from "../../server/features/standby/kept-copies.ts";
 import { lagWarning, progressOf, shardWarning } from "../../server/features/standby/progress.ts";

@@ -89,7 +89,7 @@ import type { TraceAnswer } from "../store/trace.ts";
 import type { WatchAnswer, WatchOptions } from "../store/watching.ts";
 import { ReplicaSeries } from "../features/series/replica-series.ts";
 import { isActive, type Feature } from "../state/keys/known-features.ts";
-import type { LeaseContent } from "../state/keys/leased-keys.ts";
+import type { LeaseContent } from "../state/rows/leased-keys.ts";
 import type { Watches } from "../replica/watch/watches.ts";
 import {
   atomicAnswer,
@@ -133,7 +133,7 @@ import { noHistoryBefore } from "../replica/requests/past-reads.ts";
 import { scans, StepOver } from "../replica/requests/read-step.ts";
 import { SteppedReads } from "../replica/requests/stepped-reads.ts";
 import type { Fetching, Need } from "../state/keys/prefetch.ts";
-import type { ReadTimer } from "../state/keys/rows.ts";
+import type { ReadTimer } from "../state/rows/rows.ts";
 import { RangeReads, type WithPast } from "../replica/requests/range-reads.ts";
 import { StoreSessions } from "../features/leases/sessions.ts";
 import {

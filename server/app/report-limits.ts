@@ -8,7 +8,7 @@ import {
   reportRowsPrefix,
   reportsMax,
 } from "../features/standby/stored-reports.ts";
-import { queuePrefix } from "../state/keys/hidden-rows.ts";
+import { queuePrefix } from "../state/rows/hidden-rows.ts";
 import { archiveElections } from "../store/archive.ts";
 import { badRequest, conflict, notApplied, type Failure } from "../store/failure.ts";
 import type { Store } from "../store/store.ts";

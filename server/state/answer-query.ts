@@ -4,7 +4,7 @@ import type { Query, QueryResult } from "./commands/command.ts";
 import { resultBytesMax } from "./commands/transaction.ts";
 import type { Index } from "../raft/entry.ts";
 import { count, list } from "./keys/listing.ts";
-import { Overlay, type ReadTimer, type Rows } from "./keys/rows.ts";
+import { Overlay, type ReadTimer, type Rows } from "./rows/rows.ts";
 import { transact } from "./keys/transact.ts";
 import { seriesNamesIn } from "./series/series-names.ts";
 import { lookUpSeries } from "./series/series-reading.ts";

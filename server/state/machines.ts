@@ -37,7 +37,7 @@ import { execute } from "./keys/execute.ts";
 import { isActive } from "./keys/known-features.ts";
 import { commandOf, NewerEntry } from "./keys/newer-entry.ts";
 import { executeOnce } from "./keys/once.ts";
-import type { Rows } from "./keys/rows.ts";
+import type { Rows } from "./rows/rows.ts";
 import type { RequestStore } from "./keys/stored-requests.ts";
 import {
   addsData,

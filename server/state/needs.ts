@@ -22,7 +22,7 @@ import {
   type TransactionCommand,
   type TransactionOperation,
 } from "./commands/transaction.ts";
-import { heldDatesKey, leaseKey, leaseOfKey, placeKey, queuePrefix } from "./keys/hidden-rows.ts";
+import { heldDatesKey, leaseKey, leaseOfKey, placeKey, queuePrefix } from "./rows/hidden-rows.ts";
 import { indexKeyOf } from "./jobs/job-index.ts";
 import { rangesOfStem } from "./jobs/reused-ids.ts";
 import { keysOfId } from "./jobs/single-jobs.ts";

@@ -26,7 +26,7 @@ import { index, type Index } from "../../server/raft/entry.ts";
 import type { Row, RowRevisions } from "../../server/state/commands/row.ts";
 import { HistoryUnreadable, type HistoryStore } from "../../server/state/history/port.ts";
 import type { RowChanged } from "../../server/state/keys/changes.ts";
-import { isHidden } from "../../server/state/keys/hidden-rows.ts";
+import { isHidden } from "../../server/state/rows/hidden-rows.ts";
 import type { StateMachine } from "../../server/state/keys/port.ts";
 import { DiskError } from "../disk/disk.ts";
 import { ChangeTimes } from "./change-times.ts";

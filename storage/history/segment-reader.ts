@@ -11,7 +11,7 @@ import type {
   StoredChange,
 } from "../../server/state/history/port.ts";
 import type { ChangeType, KeyVersion } from "../../server/state/keys/changes.ts";
-import type { ReadTimer, RowChange, ScanOptions } from "../../server/state/keys/rows.ts";
+import type { ReadTimer, RowChange, ScanOptions } from "../../server/state/rows/rows.ts";
 import { firstWhere } from "../../server/state/commands/first-where.ts";
 import type { IndexedKey, Places } from "./key-index.ts";
 import { HistoryDamaged } from "./record-file.ts";

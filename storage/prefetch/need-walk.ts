@@ -12,8 +12,8 @@
 import { Buffer } from "node:buffer";
 import { unreachable } from "../../server/base/assert.ts";
 import { leaseKeysMax } from "../../server/state/commands/transaction.ts";
-import { expiredPerEntry, type Deadline } from "../../server/state/keys/deadlines.ts";
-import { leaseOfKey } from "../../server/state/keys/hidden-rows.ts";
+import { expiredPerEntry, type Deadline } from "../../server/state/rows/deadlines.ts";
+import { leaseOfKey } from "../../server/state/rows/hidden-rows.ts";
 import type { KeyNeed, Need, RangeNeed } from "../../server/state/keys/prefetch.ts";
 import {
   keyIndex,

@@ -19,7 +19,7 @@
  * - *cold*: it walks to all rows. This mode begins with a page that is not cached, and ends after `coldRows` rows without one.
  */
 
-import { expiredPerEntry } from "../../server/state/keys/deadlines.ts";
+import { expiredPerEntry } from "../../server/state/rows/deadlines.ts";
 import type { Fetching, Need, Prefetcher } from "../../server/state/keys/prefetch.ts";
 import {
   nextRequestEndMs,

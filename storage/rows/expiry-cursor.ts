@@ -17,7 +17,7 @@
 
 import { firstStoredDate } from "../../server/state/commands/dates.ts";
 import { afterPrefix } from "../../server/state/commands/key-range.ts";
-import { compareDeadlines, type Deadline } from "../../server/state/keys/deadlines.ts";
+import { compareDeadlines, type Deadline } from "../../server/state/rows/deadlines.ts";
 import { afterDeadline, compareInIndex, type ExpiryIndex } from "./expiry-index.ts";
 
 /** A part of the index. `to` does not belong to it. */

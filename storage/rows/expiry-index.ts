@@ -1,7 +1,7 @@
 /** Reads the index `kv_expires`, which has the rows with a deadline, ordered by time and key. */
 
 import { compareKeys } from "../../server/state/commands/key-range.ts";
-import type { Deadline } from "../../server/state/keys/deadlines.ts";
+import type { Deadline } from "../../server/state/rows/deadlines.ts";
 import type { SqliteDatabase } from "../sqlite/port.ts";
 import { StateDamaged } from "../tables/state-damaged.ts";
 import type { ProvenQuery, TwinIndexes } from "../tables/twin-indexes.ts";

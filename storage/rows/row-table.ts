@@ -30,7 +30,7 @@ import {
   type RowChange,
   type ScanOptions,
   type MachineRows,
-} from "../../server/state/keys/rows.ts";
+} from "../../server/state/rows/rows.ts";
 import {
   SqliteError,
   type SqliteChanges,

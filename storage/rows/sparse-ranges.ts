@@ -12,7 +12,7 @@ import { must } from "../../server/base/assert.ts";
 import { compareKeys, type KeyRange } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { firstWhere } from "../../server/state/commands/first-where.ts";
-import type { ScanEffort } from "../../server/state/keys/rows.ts";
+import type { ScanEffort } from "../../server/state/rows/rows.ts";
 
 /** A range is kept if its scan has skipped this number of deleted rows. */
 const skippedMin = 64;

@@ -14,7 +14,7 @@ import { Buffer } from "node:buffer";
 import { index } from "../../server/raft/entry.ts";
 import type { KeyRange } from "../../server/state/commands/key-range.ts";
 import { noBytes, type Row } from "../../server/state/commands/row.ts";
-import type { ScanOptions } from "../../server/state/keys/rows.ts";
+import type { ScanOptions } from "../../server/state/rows/rows.ts";
 import type { SqliteRow, SqliteStatement } from "../sqlite/port.ts";
 import { readRow, rowDamage } from "../tables/row-check.ts";
 import { keyIndex } from "../tables/schema.ts";

@@ -19,7 +19,7 @@ import {
   Deadlines,
   type Deadline,
   type DeadlinesReader,
-} from "../../server/state/keys/deadlines.ts";
+} from "../../server/state/rows/deadlines.ts";
 import { dateSpan, ExpiryCursor, ttlSpan } from "./expiry-cursor.ts";
 import type { ExpiryIndex } from "./expiry-index.ts";
 import { IndexCount } from "./index-count.ts";

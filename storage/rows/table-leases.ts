@@ -8,12 +8,12 @@
 
 import { compareKeys, firstKey } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
-import { isHidden } from "../../server/state/keys/hidden-rows.ts";
+import { isHidden } from "../../server/state/rows/hidden-rows.ts";
 import {
   LeasedKeys,
   type LeaseContent,
   type LeasedKeysReader,
-} from "../../server/state/keys/leased-keys.ts";
+} from "../../server/state/rows/leased-keys.ts";
 import { IndexCount } from "./index-count.ts";
 import type { LeaseIndex } from "./lease-index.ts";
 import type { IndexedRows, RowIndexView } from "./row-index-view.ts";

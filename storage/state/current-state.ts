@@ -20,7 +20,7 @@ import { WatchedRows, type ChangeSink } from "../../server/state/keys/changes.ts
 import { isActive } from "../../server/state/keys/known-features.ts";
 import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
 import type { AppliedState, StateDigest } from "../../server/state/keys/port.ts";
-import type { ReadTimer, Rows } from "../../server/state/keys/rows.ts";
+import type { ReadTimer, Rows } from "../../server/state/rows/rows.ts";
 import { RowTable } from "../rows/row-table.ts";
 import type { SqliteDatabase } from "../sqlite/port.ts";
 import { RequestTable } from "../tables/request-table.ts";

@@ -31,7 +31,7 @@ import { encodeConfiguration } from "../../server/raft/configuration.ts";
 import type { LogEntry, Index } from "../../server/raft/entry.ts";
 import type { ChangeSink } from "../../server/state/keys/changes.ts";
 import { isActive } from "../../server/state/keys/known-features.ts";
-import type { LeaseContent } from "../../server/state/keys/leased-keys.ts";
+import type { LeaseContent } from "../../server/state/rows/leased-keys.ts";
 import type {
   AppliedState,
   StateDigest,
@@ -42,7 +42,7 @@ import type {
 } from "../../server/state/keys/port.ts";
 import type { Fetching, Need } from "../../server/state/keys/prefetch.ts";
 import type { RequestReader } from "../../server/state/keys/stored-requests.ts";
-import type { ReadTimer, RowState } from "../../server/state/keys/rows.ts";
+import type { ReadTimer, RowState } from "../../server/state/rows/rows.ts";
 import { syncDirectory } from "../disk/directory-sync.ts";
 import type { FileDamage } from "../disk/disk.ts";
 import { replaceLarge } from "../disk/large-file.ts";

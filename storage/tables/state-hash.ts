@@ -5,7 +5,7 @@
 
 import { crc32 } from "node:zlib";
 import { crc32After } from "../../server/base/checksum.ts";
-import type { NewRow } from "../../server/state/keys/rows.ts";
+import type { NewRow } from "../../server/state/rows/rows.ts";
 
 /** Checksum of all columns except the checksum itself, 32 bits. It is stored in the row. */
 export function rowChecksum(

@@ -14,9 +14,9 @@ import {
   leaseKeysMax,
 } from "../../server/state/commands/transaction.ts";
 import { index } from "../../server/raft/entry.ts";
-import { deadlinesMax } from "../../server/state/keys/deadlines.ts";
+import { deadlinesMax } from "../../server/state/rows/deadlines.ts";
 import { execute } from "../../server/state/keys/execute.ts";
-import { rowOf } from "../../server/state/keys/rows.ts";
+import { rowOf } from "../../server/state/rows/rows.ts";
 import { scenario } from "../e2e/scope.ts";
 import { skipped } from "../harness/skipped.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";

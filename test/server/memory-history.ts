@@ -5,7 +5,7 @@ import { defaultLimits } from "../../server/limits.ts";
 import { index, term } from "../../server/raft/entry.ts";
 import type { PastReplica } from "../../server/replica/requests/past-reads.ts";
 import { Watches } from "../../server/replica/watch/watches.ts";
-import type { RowState } from "../../server/state/keys/rows.ts";
+import type { RowState } from "../../server/state/rows/rows.ts";
 import { HistoryFiles } from "../../storage/history/history-files.ts";
 import { Random } from "../raft/random.ts";
 

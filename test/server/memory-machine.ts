@@ -6,8 +6,8 @@ import { assert } from "../../server/base/assert.ts";
 import { decodeConfiguration } from "../../server/raft/configuration.ts";
 import { index, term, type LogEntry, type Index } from "../../server/raft/entry.ts";
 import { commandOf } from "../../server/state/keys/newer-entry.ts";
-import type { LeaseContent } from "../../server/state/keys/leased-keys.ts";
-import type { RowState } from "../../server/state/keys/rows.ts";
+import type { LeaseContent } from "../../server/state/rows/leased-keys.ts";
+import type { RowState } from "../../server/state/rows/rows.ts";
 import type { ChangeSink } from "../../server/state/keys/changes.ts";
 import type {
   QueryResult,

@@ -49,7 +49,7 @@ import { StoreSessions } from "../../server/features/leases/sessions.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import type { Clock } from "../../server/ports.ts";
 import { WatchedRows } from "../../server/state/keys/changes.ts";
-import type { LeaseContent } from "../../server/state/keys/leased-keys.ts";
+import type { LeaseContent } from "../../server/state/rows/leased-keys.ts";
 import type {
   Command,
   CommandResult,
@@ -64,7 +64,7 @@ import { encodeCommand, takesRoom } from "../../server/state/commands/command-co
 import type { DenoWriteCommand } from "../../server/state/commands/deno-write.ts";
 import type { DenoBase } from "../../server/features/deno/databases.ts";
 import type { Row } from "../../server/state/commands/row.ts";
-import type { Rows } from "../../server/state/keys/rows.ts";
+import type { Rows } from "../../server/state/rows/rows.ts";
 import { QueueWaits } from "../../server/features/leases/queue-waits.ts";
 import { readResults } from "../../server/replica/requests/metered-reads.ts";
 import { writeChain } from "../../server/replica/requests/batch-chain.ts";
@@ -82,7 +82,7 @@ import type { SeriesPort } from "../../server/store/series.ts";
 import { transactionOf, type TransactionCommand } from "../../server/state/commands/transaction.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";
 import { MapRows } from "../../lab/state/map-rows.ts";
-import { JobEndTally } from "../../server/state/jobs/job-ends.ts";
+import { JobEndTally } from "../../server/state/rows/job-ends.ts";
 
 const tooOld: Failure = {
   ok: false,

@@ -8,7 +8,7 @@ import type { CommandResult, Query, QueryResult } from "../../server/state/comma
 import type { Row } from "../../server/state/commands/row.ts";
 import { WatchedRows, type ChangeSink } from "../../server/state/keys/changes.ts";
 import { knownFeatures } from "../../server/state/keys/known-features.ts";
-import type { RowState } from "../../server/state/keys/rows.ts";
+import type { RowState } from "../../server/state/rows/rows.ts";
 import { MapRows } from "../../lab/state/map-rows.ts";
 import { MemoryMachine } from "./memory-machine.ts";
 

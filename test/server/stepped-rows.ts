@@ -6,7 +6,7 @@ import { RangeReads } from "../../server/replica/requests/range-reads.ts";
 import { compareKeys } from "../../server/state/commands/key-range.ts";
 import { noBytes, type Row } from "../../server/state/commands/row.ts";
 import { count, list } from "../../server/state/keys/listing.ts";
-import { mergeRows, type RowReader } from "../../server/state/keys/rows.ts";
+import { mergeRows, type RowReader } from "../../server/state/rows/rows.ts";
 import type { MapStore } from "./map-store.ts";
 
 const revision = index(1);

@@ -332,7 +332,7 @@ const replicaBugs: readonly PlantedBug[] = [
   },
   {
     name: "of a transaction only the first change is made",
-    file: "server/state/keys/rows.ts",
+    file: "server/state/rows/rows.ts",
     find: "for (const [key, row] of this.#changes) {\n      if (row",
     replace: "for (const [key, row] of [...this.#changes].slice(0, 1)) {\n      if (row",
   },

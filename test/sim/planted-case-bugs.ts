@@ -6,7 +6,7 @@
 import type { PlantedBug } from "./planted-bugs.ts";
 
 const transact = "server/state/keys/transact.ts";
-const rows = "server/state/keys/rows.ts";
+const rows = "server/state/rows/rows.ts";
 const listing = "server/state/keys/listing.ts";
 const order = "server/state/commands/key-range.ts";
 const once = "server/state/keys/once.ts";

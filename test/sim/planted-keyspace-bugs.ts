@@ -59,13 +59,13 @@ const recoveryBugs: readonly PlantedBug[] = [
   },
   {
     name: "recovery: a restore takes an older copy although a newer one answers",
-    file: "server/features/keyspaces/copies.ts",
+    file: "server/features/keyspaces/health/copies.ts",
     find: "source !== null && isNewer(newest.last, source)",
     replace: "false",
   },
   {
     name: "recovery: a restore from a replica does not compare it with the other replicas",
-    file: "server/features/keyspaces/copies.ts",
+    file: "server/features/keyspaces/health/copies.ts",
     find: "return compareLastEntries(last, source.last) > 0;",
     replace: "return false;",
   },
@@ -77,7 +77,7 @@ const recoveryBugs: readonly PlantedBug[] = [
   },
   {
     name: "recovery: a restore deletes a replica whose node does not answer",
-    file: "server/features/keyspaces/copies.ts",
+    file: "server/features/keyspaces/health/copies.ts",
     find: "  if (unknown.length === 0) return null;\n",
     replace: "  return null;\n",
   },

@@ -14,7 +14,7 @@ import {
   placeKey,
   queuePrefix,
   tokenOfPlace,
-} from "../../server/state/keys/hidden-rows.ts";
+} from "../../server/state/rows/hidden-rows.ts";
 import { prefixRange } from "../../server/state/commands/key-range.ts";
 import type { StateMachine } from "../../server/state/keys/port.ts";
 import {

@@ -2,7 +2,7 @@
 
 import type { Failure } from "../../server/store/failure.ts";
 import { voters } from "../../server/raft/configuration.ts";
-import { queuePrefix } from "../../server/state/keys/hidden-rows.ts";
+import { queuePrefix } from "../../server/state/rows/hidden-rows.ts";
 import { openWatcher, endFailure, whenKnown } from "../../server/replica/requests/watching.ts";
 import type { WatchEvent } from "../../server/store/watching.ts";
 import type { Watcher, WatchEnd } from "../../server/replica/watch/watcher.ts";

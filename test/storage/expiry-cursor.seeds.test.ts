@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Deadlines, type Deadline } from "../../server/state/keys/deadlines.ts";
+import { Deadlines, type Deadline } from "../../server/state/rows/deadlines.ts";
 import { ExpiryCursor } from "../../storage/rows/expiry-cursor.ts";
 import { ExpiryIndex } from "../../storage/rows/expiry-index.ts";
 import { stateTablesSql } from "../../storage/tables/schema.ts";

@@ -10,7 +10,7 @@ import { dateMsMin } from "../../server/state/commands/dates.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { TransactionOperation } from "../../server/state/commands/transaction.ts";
 import { execute } from "../../server/state/keys/execute.ts";
-import { leaseKey } from "../../server/state/keys/hidden-rows.ts";
+import { leaseKey } from "../../server/state/rows/hidden-rows.ts";
 import { RowTable } from "../../storage/rows/row-table.ts";
 import type { SqliteDatabase } from "../../storage/sqlite/port.ts";
 import { openSchema } from "../../storage/tables/schema.ts";

@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { must } from "../../server/base/assert.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { Row } from "../../server/state/commands/row.ts";
-import { rowOf } from "../../server/state/keys/rows.ts";
+import { rowOf } from "../../server/state/rows/rows.ts";
 import { cachedValueBytesMax, RowCache } from "../../storage/rows/row-cache.ts";
 import { Random } from "../raft/random.ts";
 import { failing, withScene } from "./store-scene.ts";

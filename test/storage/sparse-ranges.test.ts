@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { KeyRange } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
-import { mergeRows, ScanEffort } from "../../server/state/keys/rows.ts";
+import { mergeRows, ScanEffort } from "../../server/state/rows/rows.ts";
 import { SparseRanges } from "../../storage/rows/sparse-ranges.ts";
 
 const keyOf = (number: number): string => String(number).padStart(4, "0");

@@ -18,7 +18,7 @@ import type { Row } from "../../state/commands/row.ts";
 import { Fields, parseJson, reading } from "../../store/format/json-fields.ts";
 import type { Index, LogEntry } from "../../raft/entry.ts";
 import type { LogReader } from "../../raft/log-view.ts";
-import { queuePrefix, tokenOfPlace, type Queue } from "../../state/keys/hidden-rows.ts";
+import { queuePrefix, tokenOfPlace, type Queue } from "../../state/rows/hidden-rows.ts";
 import type { RowChanged } from "../../state/keys/changes.ts";
 import type { AppliedState, StateMachine } from "../../state/keys/port.ts";
 import type { Rights, TokenInfo } from "../../store/tokens.ts";

@@ -1,6 +1,6 @@
-/** Sums the finished and failed jobs of all replicas of a node (`state/jobs/job-ends.ts`), in a limited number of series. */
+/** Sums the finished and failed jobs of all replicas of a node (`state/rows/job-ends.ts`), in a limited number of series. */
 
-import type { JobEndCounts } from "../../state/jobs/job-ends.ts";
+import type { JobEndCounts } from "../../state/rows/job-ends.ts";
 
 export interface EndedFigures extends JobEndCounts {
   readonly keyspace: string;

@@ -12,7 +12,7 @@
 import { within } from "../../base/delay.ts";
 import type { Clock, Timer } from "../../ports.ts";
 import { duePrefix, failedQueue } from "../../state/commands/job-rows.ts";
-import type { JobEndTally } from "../../state/jobs/job-ends.ts";
+import type { JobEndTally } from "../../state/rows/job-ends.ts";
 import type { JobReplica } from "../../store/job-surroundings.ts";
 import type { Store } from "../../store/store.ts";
 import { shardKeyOf } from "../../../client/values/shard-key.ts";

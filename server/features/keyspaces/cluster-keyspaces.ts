@@ -39,9 +39,9 @@ import type {
   RepairState,
   ShardSettings,
 } from "../../store/keyspaces.ts";
-import { keyspaceInfo, keyspaceNamed, movesBetween } from "./catalog-views.ts";
-import { withMovesCancelled } from "./cancelling.ts";
-import { deletionWarning, keptCopiesText } from "./copies.ts";
+import { keyspaceInfo, keyspaceNamed, movesBetween } from "./placement/catalog-views.ts";
+import { withMovesCancelled } from "./placement/cancelling.ts";
+import { deletionWarning, keptCopiesText } from "./health/copies.ts";
 import {
   deletedKeyspacesText,
   keyspacesOn,
@@ -57,13 +57,13 @@ import {
   withoutFormerMembers,
   withReplacementMark,
   withSettings,
-} from "./decisions.ts";
+} from "./placement/decisions.ts";
 import type { ClusterSurvey } from "./health/default-survey.ts";
 import { findingLines } from "./health/finding-lines.ts";
 import { findingsIn } from "./health/findings.ts";
 import { ClusterHealth, wakingText, type ClusterHealthOptions } from "./health/health.ts";
-import { nodesAre } from "./phrases.ts";
-import { withReplicasBalanced, type Topology } from "./placement.ts";
+import { nodesAre } from "./placement/phrases.ts";
+import { withReplicasBalanced, type Topology } from "./placement/placement.ts";
 import { SelfRepair } from "./repair/self-repair.ts";
 import {
   keyspaceDetails,
@@ -71,7 +71,7 @@ import {
   pendingMoves,
   type ShardSurvey,
 } from "./health/shard-survey.ts";
-import { nodeIn, topologyOf, withSpace, type TopologySources } from "./topology.ts";
+import { nodeIn, topologyOf, withSpace, type TopologySources } from "./placement/topology.ts";
 import type { ReplicasOptions, KeptReplica } from "../../replica/shards/replicas.ts";
 
 export interface ClusterKeyspacesOptions

@@ -9,11 +9,10 @@ import { renderLine } from "../../store/format/terminal-text.ts";
 import type {
   KeyspaceDetails,
   KeyspaceInfo,
-  PlannedMove,
   ReplicaInfo,
   ShardInfo,
 } from "../../store/keyspaces.ts";
-import { nodesPhrase } from "./phrases.ts";
+import { nodesPhrase } from "./placement/phrases.ts";
 import { bytesOfShard, skewOf, skewText } from "./health/skew.ts";
 
 const stateOf = ({ state, lostShards }: KeyspaceInfo) => (lostShards ? "lost" : state);
@@ -196,16 +195,3 @@ export function detailsReply(details: KeyspaceDetails, shardKey?: string): Reply
   const text = () => [keyspaceLine(details), ...lines].join("\n");
   return { ...usual, text, table, remark: usual.remark ?? warning };
 }
-
-export function moveLine(move: PlannedMove): string {
-  const { from, to, leader } = move;
-  const ends = [
-    ...(from.length === 0 ? [] : [`from ${nodesPhrase(from)}`]),
-    ...(to.length === 0 ? [] : [`to ${nodesPhrase(to)}`]),
-  ];
-  const parts = [ends.join(" "), leader === null ? "" : `node ${leader} leads`];
-  return renderLine(`${shardLabel(move)}: ${parts.filter((part) => part !== "").join("; ")}`);
-}
-
-export const shardLabel = ({ keyspace, shard, shardCount }: PlannedMove): string =>
-  shardCount === undefined ? keyspace : `${keyspace}, shard ${shard}`;

@@ -19,9 +19,9 @@ import { counted } from "../../store/format/counted.ts";
 import { nothing, reply, type ReplyForms } from "../../store/format/reply-forms.ts";
 import { renderLine } from "../../store/format/terminal-text.ts";
 import { movePlanJson, type MovePlan } from "../../store/keyspaces.ts";
-import { moveLine, shardLabel } from "./keyspace-text.ts";
+import { moveLine, shardLabel } from "./placement/move-text.ts";
 import { nameField } from "./name-field.ts";
-import { nodesPhrase } from "./phrases.ts";
+import { nodesPhrase } from "./placement/phrases.ts";
 import { listMoves, movesContinue, untilMoved, type MoveWatch } from "./progress.ts";
 
 /** The properties of all operations that read the catalog. */

@@ -17,12 +17,12 @@ import {
   keyspaceListJson,
   type KeyspaceInfo,
 } from "../../store/keyspaces.ts";
-import { quotaBytesMin } from "./decisions.ts";
+import { quotaBytesMin } from "./placement/decisions.ts";
 import { detailsReply, keyspaceReply, keyspacesReply } from "./keyspace-text.ts";
 import { changingCatalog, moveDeclarations, readingCatalog } from "./move-operations.ts";
 import { nameField } from "./name-field.ts";
 import { movesContinue, untilMoved, type MoveWatch } from "./progress.ts";
-import { repairDeclarations } from "./repair/repair-operations.ts";
+import { repairDeclarations } from "./repair-operations.ts";
 import { crowdedShardKey } from "./health/skew.ts";
 
 // ------------------------------------------------------------------ fields

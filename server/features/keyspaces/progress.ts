@@ -6,7 +6,7 @@ import { sendOperation } from "../../api/operations/sending.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import { httpStatusOf, type Failure } from "../../store/failure.ts";
 import { pendingMovesJson, type PendingLeader, type PendingMove } from "../../store/keyspaces.ts";
-import { keyspacesPhrase } from "./phrases.ts";
+import { keyspacesPhrase } from "./placement/phrases.ts";
 import { groupedBy } from "../../state/commands/grouped.ts";
 
 export const listMoves = operation({

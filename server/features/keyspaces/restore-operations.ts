@@ -27,14 +27,14 @@ import {
   type ValuesOf,
 } from "../../store/field.ts";
 import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
-import { waitsForOldNodes } from "./copies.ts";
-import { defaultReplicas } from "./decisions.ts";
+import { waitsForOldNodes } from "./health/copies.ts";
+import { defaultReplicas } from "./placement/decisions.ts";
 import { deadlineLines, heldDatesDeclarations } from "./held-dates.ts";
 import { nameField } from "./name-field.ts";
 import { listKeyspaces, settingFields, shardFields } from "./operations.ts";
-import { nodesPhrase, shardsPhrase } from "./phrases.ts";
+import { nodesPhrase, shardsPhrase } from "./placement/phrases.ts";
 import { untilAborted } from "./progress.ts";
-import { isIntact } from "./restoring.ts";
+import { isIntact } from "./placement/restoring.ts";
 
 export const uploadPieceBytesMax = 1 << 20;
 /** A node answers when it has copied all data. */

@@ -18,7 +18,7 @@ import { stoppingFailure } from "../../replica/requests/failures.ts";
 import type { QueueWaits } from "./queue-waits.ts";
 import type { Store } from "../../store/store.ts";
 import { afterKey } from "../../state/commands/key-range.ts";
-import { placeKey, queuePrefix, type Queue } from "../../state/keys/hidden-rows.ts";
+import { placeKey, queuePrefix, type Queue } from "../../state/rows/hidden-rows.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
 
 /** The methods of a store that leases, locks and elections use. */

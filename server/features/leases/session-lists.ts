@@ -1,5 +1,5 @@
 /**
- * Lists of locks, elections and leases. They are hidden rows (`state/keys/hidden-rows.ts`). A list of queues takes one read
+ * Lists of locks, elections and leases. They are hidden rows (`state/rows/hidden-rows.ts`). A list of queues takes one read
  * for the names, and two for each queue: its first place, and the number of places. So a queue with many waiting clients costs
  * no more than a short one. The queues are read one after the other, at or after the revision of the names.
  */
@@ -14,9 +14,9 @@ import { integerOfBytes } from "../../state/commands/integer.ts";
 import type { Row } from "../../state/commands/row.ts";
 import type { Index } from "../../raft/entry.ts";
 import { closedMark, tokenOfKey } from "../../api/access/token-table.ts";
-import { leaseKey, leaseOfKey, queueNameOf, queuePrefix } from "../../state/keys/hidden-rows.ts";
+import { leaseKey, leaseOfKey, queueNameOf, queuePrefix } from "../../state/rows/hidden-rows.ts";
 import type { Prefetcher } from "../../state/keys/prefetch.ts";
-import type { LeaseContent } from "../../state/keys/leased-keys.ts";
+import type { LeaseContent } from "../../state/rows/leased-keys.ts";
 
 const stepMs = 10;
 

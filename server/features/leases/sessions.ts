@@ -25,7 +25,7 @@ import type {
 } from "../../store/sessions.ts";
 import type { Index } from "../../raft/entry.ts";
 import type { Row } from "../../state/commands/row.ts";
-import { leaseKey, placeKey, queuePrefix, type Queue } from "../../state/keys/hidden-rows.ts";
+import { leaseKey, placeKey, queuePrefix, type Queue } from "../../state/rows/hidden-rows.ts";
 import { integerOfBytes } from "../../state/commands/integer.ts";
 import {
   transactionOf,

@@ -17,7 +17,7 @@
 import type { NodeId } from "../../raft/entry.ts";
 import type { Progress } from "../../raft/progress.ts";
 import { encodeCommand } from "../../state/commands/command-codec.ts";
-import { expiredPerEntry } from "../../state/keys/deadlines.ts";
+import { expiredPerEntry } from "../../state/rows/deadlines.ts";
 import { isActive } from "../../state/keys/known-features.ts";
 import { nextRequestEndMs } from "../../state/keys/stored-requests.ts";
 import type { ReplicaParts } from "./replica-options.ts";

@@ -7,9 +7,9 @@ import { encodeCommand } from "../../state/commands/command-codec.ts";
 import { namedKeysMax } from "../../state/commands/command.ts";
 import { isOverdue } from "../../state/commands/dates.ts";
 import { prefixRange, type KeyRange } from "../../state/commands/key-range.ts";
-import { expiredPerEntry } from "../../state/keys/deadlines.ts";
-import { leasePrefix } from "../../state/keys/hidden-rows.ts";
-import { ScanEffort, type RowReader } from "../../state/keys/rows.ts";
+import { expiredPerEntry } from "../../state/rows/deadlines.ts";
+import { leasePrefix } from "../../state/rows/hidden-rows.ts";
+import { ScanEffort, type RowReader } from "../../state/rows/rows.ts";
 import type { ExpiryOptions } from "./expiry.ts";
 
 /** A sweep that is less late than this reaches the leases soon enough. */

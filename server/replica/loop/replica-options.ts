@@ -25,7 +25,7 @@ import type { Quota } from "./space/quota.ts";
 import type { Freshness } from "./freshness.ts";
 import type { LogTime } from "./log-time.ts";
 import type { AppliedMarks, ReplicaComparison } from "./replica-comparison.ts";
-import type { PeerActivity } from "./peer-activity.ts";
+import type { PeerActivity } from "../condition/peer-activity.ts";
 import type { PendingWrites } from "./pending-writes.ts";
 import type { Maintenance } from "../snapshots/maintenance.ts";
 

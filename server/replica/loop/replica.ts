@@ -64,7 +64,7 @@ import { NamedExpiry } from "./named-expiry.ts";
 import { OverdueLeases } from "./overdue-leases.ts";
 import { ReplicaStatus, ReplicaMeasures } from "./replica-status.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
-import { PeerActivity } from "./peer-activity.ts";
+import { PeerActivity } from "../condition/peer-activity.ts";
 import { PendingReads, type ReadAnswer } from "./pending-reads.ts";
 import { PendingWrites, type WriteAnswer } from "./pending-writes.ts";
 import { Quota } from "./space/quota.ts";

@@ -43,7 +43,7 @@ import {
 } from "../../state/keys/known-features.ts";
 import type { LeaderPlan } from "../../state/catalog/catalog-table.ts";
 import { setNewest } from "../../base/newest-entries.ts";
-import type { PeerActivity } from "../loop/peer-activity.ts";
+import type { PeerActivity } from "../condition/peer-activity.ts";
 import type { ReplicaPorts } from "../../ports.ts";
 
 /** A change applies only to the configuration with that revision. If the members have changed since, it fails. */

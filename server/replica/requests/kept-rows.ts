@@ -18,7 +18,7 @@ import {
   withTtl,
   type RowChange,
   type RowReader,
-} from "../../state/keys/rows.ts";
+} from "../../state/rows/rows.ts";
 import type { KeyFollower } from "../watch/watches.ts";
 
 /** After more changed keys, or more bytes of their values, all rows are dropped. */

@@ -7,7 +7,7 @@
 import type { Clock } from "../../ports.ts";
 import { encodeCommand } from "../../state/commands/command-codec.ts";
 import { isDate, isOverdue } from "../../state/commands/dates.ts";
-import type { Deadline } from "../../state/keys/deadlines.ts";
+import type { Deadline } from "../../state/rows/deadlines.ts";
 import { deadlineOf, expireCommandsOf, namedKeysIn } from "../../state/keys/expire.ts";
 import type { Need } from "../../state/keys/prefetch.ts";
 import { staleFailure, type Failure } from "../../store/failure.ts";

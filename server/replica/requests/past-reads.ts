@@ -8,7 +8,7 @@ import { HistoryUnreadable } from "../../state/history/port.ts";
 import type { KeyVersion } from "../../state/keys/changes.ts";
 import { count, list } from "../../state/keys/listing.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
-import type { ReadTimer } from "../../state/keys/rows.ts";
+import type { ReadTimer } from "../../state/rows/rows.ts";
 import { staleFailure, type Failure, type Result } from "../../store/failure.ts";
 import type { KeyHistoryAnswer } from "../../store/store.ts";
 import type { ReadMeta } from "../../store/options.ts";

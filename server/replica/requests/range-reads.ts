@@ -34,7 +34,7 @@ import type { CountAnswer, GetAnswer, KeyHistoryAnswer, ListAnswer } from "../..
 import { historyBehind, lookUpAt, type PastReplica } from "./past-reads.ts";
 import { lookUpMetered, lookUpVersionsMetered } from "./metered-reads.ts";
 import type { ReadStep } from "./read-step.ts";
-import type { ReadTimer } from "../../state/keys/rows.ts";
+import type { ReadTimer } from "../../state/rows/rows.ts";
 import { Semaphore } from "./semaphore.ts";
 import { tooManyReads } from "./failures.ts";
 import { delay } from "../../base/delay.ts";

@@ -9,7 +9,7 @@ import type { KeyRange } from "../../state/commands/key-range.ts";
 import type { Row } from "../../state/commands/row.ts";
 import { rangeBehind } from "../../state/keys/listing.ts";
 import type { RangeNeed } from "../../state/keys/prefetch.ts";
-import type { ReadTimer, RowReader, ScanOptions } from "../../state/keys/rows.ts";
+import type { ReadTimer, RowReader, ScanOptions } from "../../state/rows/rows.ts";
 import type { KeptRows } from "./kept-rows.ts";
 
 export class StepOver extends Error {

@@ -13,14 +13,14 @@ import type { Index } from "../../raft/entry.ts";
 import type { Row, RowRevisions } from "../../state/commands/row.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
 import type { ChangeSink, RowChanged } from "../../state/keys/changes.ts";
-import { isHidden } from "../../state/keys/hidden-rows.ts";
+import { isHidden } from "../../state/rows/hidden-rows.ts";
 import { rangeOf } from "../../store/options.ts";
 import type { SavedHistory, StateMachine } from "../../state/keys/port.ts";
 import { Watches, type Opened, type SharedByWatches, type WatchLimits } from "../watch/watches.ts";
 import type { Watched } from "../watch/watch-index.ts";
 import type { WatchAnswer, WatchBatches, WatchOptions } from "../../store/watching.ts";
 import type { WatchEnd, Watcher } from "../watch/watcher.ts";
-import type { JobEnd } from "../../state/jobs/job-ends.ts";
+import type { JobEnd } from "../../state/rows/job-ends.ts";
 
 function watchedOf(options: WatchOptions): Watched {
   const { key, prefix = "", start, end } = options;

@@ -33,7 +33,7 @@ import { SnapshotTurn, TurnQueue } from "../sharing/snapshot-turns.ts";
 import { SnapshotReceiver } from "./receiver.ts";
 import { Returns } from "./returns.ts";
 import { SnapshotSender } from "./sender.ts";
-import type { PeerActivity } from "../loop/peer-activity.ts";
+import type { PeerActivity } from "../condition/peer-activity.ts";
 import type { ReplicaPorts } from "../../ports.ts";
 import type { Raft } from "../../raft/raft.ts";
 

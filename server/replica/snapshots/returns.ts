@@ -17,7 +17,7 @@ import type { ReplicaPorts } from "../../ports.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { LeaderRole } from "../../raft/role.ts";
-import type { PeerActivity } from "../loop/peer-activity.ts";
+import type { PeerActivity } from "../condition/peer-activity.ts";
 import type { SnapshotSender } from "./sender.ts";
 
 export interface ReturnsOptions extends Pick<ReplicaPorts, "inform" | "limits" | "log" | "warn"> {

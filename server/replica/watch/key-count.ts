@@ -15,7 +15,7 @@ import {
   type KeyRange,
 } from "../../state/commands/key-range.ts";
 import type { RowChanged } from "../../state/keys/changes.ts";
-import { isHidden } from "../../state/keys/hidden-rows.ts";
+import { isHidden } from "../../state/rows/hidden-rows.ts";
 
 const allKeys: KeyRange = { start: firstKey, end: afterEveryKey };
 

@@ -3,7 +3,7 @@
  * watched ranges, but not with the number of watchers.
  */
 
-import { isHidden } from "../../state/keys/hidden-rows.ts";
+import { isHidden } from "../../state/rows/hidden-rows.ts";
 import { compareKeys, prefixRange, type KeyRange } from "../../state/commands/key-range.ts";
 
 /** The keys that a watcher follows. An empty prefix stands for all keys except hidden ones. */

@@ -26,7 +26,7 @@ import { index, type Index } from "../../raft/entry.ts";
 import type { Row, RowRevisions } from "../../state/commands/row.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
 import type { ChangeSink, RowChanged } from "../../state/keys/changes.ts";
-import { JobEndTally, type JobEnd } from "../../state/jobs/job-ends.ts";
+import { JobEndTally, type JobEnd } from "../../state/rows/job-ends.ts";
 import { isInJobIndex } from "../../state/jobs/job-index.ts";
 import { ResponseBudget } from "../../store/response-budget.ts";
 import { ChangeHistory } from "./change-history.ts";

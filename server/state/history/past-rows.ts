@@ -10,7 +10,7 @@ import {
   type ReadTimer,
   type RowReader,
   type ScanOptions,
-} from "../keys/rows.ts";
+} from "../rows/rows.ts";
 import type { HistoryReader } from "./port.ts";
 
 export interface PastSources {

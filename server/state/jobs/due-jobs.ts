@@ -17,7 +17,7 @@ import {
 } from "../commands/job-rows.ts";
 import { prefixRange, type KeyRange } from "../commands/key-range.ts";
 import { valueBytesMax, type Row } from "../commands/row.ts";
-import { ScanEffort, type RowReader } from "../keys/rows.ts";
+import { ScanEffort, type RowReader } from "../rows/rows.ts";
 
 /** Maximum number of rows that one scan looks at. A program may have put other keys among the jobs. */
 const scannedRowsMax = 1_000;

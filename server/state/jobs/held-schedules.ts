@@ -13,7 +13,7 @@ import { dueKey, jobOfKey, jobToken, jobValueKey, scheduleLane } from "../comman
 import type { Row } from "../commands/row.ts";
 import type { TransactionOperation } from "../commands/transaction.ts";
 import { jobStateIn } from "./job-state.ts";
-import type { RowReader, Rows } from "../keys/rows.ts";
+import type { RowReader, Rows } from "../rows/rows.ts";
 import type { QueuedJob } from "./taken-jobs.ts";
 
 /** The time in the key of a schedule that only the end of its last occurrence releases. */

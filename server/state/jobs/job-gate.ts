@@ -16,7 +16,7 @@
 import { decodeJson, isCount } from "../../base/json.ts";
 import { dueKey } from "../commands/job-rows.ts";
 import type { Row } from "../commands/row.ts";
-import type { NewRow } from "../keys/rows.ts";
+import type { NewRow } from "../rows/rows.ts";
 
 export const pausedKey = (queue: string): string => dueKey(queue, "_paused");
 export const limitKey = (queue: string): string => dueKey(queue, "_limit");

@@ -14,9 +14,9 @@ import { dueKey, jobOfKey, tokenOfDueKey } from "../commands/job-rows.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
 import { HeldSchedules } from "./held-schedules.ts";
-import type { NewRow, Rows, ScanOptions } from "../keys/rows.ts";
+import type { NewRow, Rows, ScanOptions } from "../rows/rows.ts";
 import { takenIndexPrefix, TakenJobs } from "./taken-jobs.ts";
-import type { JobEnd } from "./job-ends.ts";
+import type { JobEnd } from "../rows/job-ends.ts";
 
 /** The name of a queue follows, and then a NUL. */
 export const jobIndexPrefix = "\0job/";

@@ -17,7 +17,7 @@ import {
 } from "../commands/job-rows.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import type { PutJobOperation } from "../commands/transaction.ts";
-import type { Rows } from "../keys/rows.ts";
+import type { Rows } from "../rows/rows.ts";
 
 /** Maximum number of keys that the search for the last job looks at. A program may have put other keys among the jobs. */
 const scannedKeysMax = 16;

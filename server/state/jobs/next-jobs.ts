@@ -30,7 +30,7 @@ import {
 import { DueJobs, type DueJob } from "./due-jobs.ts";
 import { JobGate } from "./job-gate.ts";
 import { isSuspect, isUsedUp, jobStateIn, releasedStateIn, takenState } from "./job-state.ts";
-import type { Rows } from "../keys/rows.ts";
+import type { Rows } from "../rows/rows.ts";
 import { finishJob } from "./single-jobs.ts";
 import { freePlaces, revokeEndedLeases } from "./taken-jobs.ts";
 

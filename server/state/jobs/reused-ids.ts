@@ -17,7 +17,7 @@ import { prefixRange, type KeyRange } from "../commands/key-range.ts";
 import type { PutJobOperation } from "../commands/transaction.ts";
 import { indexKeyOf, tokenInIndex } from "./job-index.ts";
 import { jobStateIn } from "./job-state.ts";
-import { ScanEffort, type RowReader } from "../keys/rows.ts";
+import { ScanEffort, type RowReader } from "../rows/rows.ts";
 
 export const idEnds = ["taken", "ended"] as const;
 export type IdUntil = (typeof idEnds)[number];

@@ -23,7 +23,7 @@ import type {
 import { indexKeyOf, tokenInIndex } from "./job-index.ts";
 import { jobStateIn, keptMsOf } from "./job-state.ts";
 import type { JobTurns } from "./job-turn.ts";
-import type { Rows } from "../keys/rows.ts";
+import type { Rows } from "../rows/rows.ts";
 
 const json = "application/json";
 

@@ -23,7 +23,7 @@ import { prefixRange, type KeyRange } from "../commands/key-range.ts";
 import type { Row } from "../commands/row.ts";
 import { concurrencyKey } from "./job-gate.ts";
 import { isUsedUp, jobStateIn } from "./job-state.ts";
-import { ScanEffort, type NewRow, type Rows } from "../keys/rows.ts";
+import { ScanEffort, type NewRow, type Rows } from "../rows/rows.ts";
 
 export type QueuedJob = TokenParts & { readonly queue: string };
 

@@ -13,7 +13,7 @@ import { rejectionCode } from "../commands/rejection.ts";
 import { decodeResult } from "../commands/result-codec.ts";
 import { releasedSentence } from "./released-sentences.ts";
 import { executeOnce, onceResultBytesMax, sweepRequests } from "./once.ts";
-import type { Rows } from "./rows.ts";
+import type { Rows } from "../rows/rows.ts";
 import type { RequestStore } from "./stored-requests.ts";
 import { transact } from "./transact.ts";
 import { resultBytesMax, transactionOf, type FailedResult } from "../commands/transaction.ts";

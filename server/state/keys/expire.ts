@@ -5,10 +5,10 @@
 
 import { namedKeysMax, type ExpireCommand, type ExpiredResult } from "../commands/command.ts";
 import { isOverdue, type Moment } from "../commands/dates.ts";
-import { expiredPerEntry } from "./deadlines.ts";
-import { heldDatesKey, leaseOfKey } from "./hidden-rows.ts";
+import { expiredPerEntry } from "../rows/deadlines.ts";
+import { heldDatesKey, leaseOfKey } from "../rows/hidden-rows.ts";
 import type { Need } from "./prefetch.ts";
-import type { RowReader, Rows, RowState } from "./rows.ts";
+import type { RowReader, Rows, RowState } from "../rows/rows.ts";
 
 /** Deletes overdue rows until `expiredPerEntry` is reached. A lease is deleted together with all its keys. */
 export function expire(rows: Rows, command: ExpireCommand): ExpiredResult {

@@ -6,7 +6,7 @@
 import type { Index } from "../../raft/entry.ts";
 import { integerBytes, integerOfBytes } from "../commands/integer.ts";
 import type { RejectionReason } from "../commands/rejection.ts";
-import { deadlinesMax } from "./deadlines.ts";
+import { deadlinesMax } from "../rows/deadlines.ts";
 import {
   firstPlace,
   isHidden,
@@ -14,8 +14,8 @@ import {
   placeKey,
   queuePrefix,
   tokenOfPlace,
-} from "./hidden-rows.ts";
-import type { Rows } from "./rows.ts";
+} from "../rows/hidden-rows.ts";
+import type { Rows } from "../rows/rows.ts";
 import {
   type FailedResult,
   type TransactionOperation,

@@ -5,7 +5,7 @@ import type { CountResult, CountQuery, ListResult, ListQuery } from "../commands
 import type { Row } from "../commands/row.ts";
 import { afterKey, afterPrefix, compareKeys, type KeyRange } from "../commands/key-range.ts";
 import { groupOf, keyInGroupOf } from "./page-place.ts";
-import { ScanEffort, type RowReader } from "./rows.ts";
+import { ScanEffort, type RowReader } from "../rows/rows.ts";
 
 export function list(reader: RowReader, query: ListQuery): ListResult {
   return query.groups === null ? listRows(reader, query) : listGroups(reader, query, query.groups);

@@ -31,10 +31,10 @@ import type { Row } from "../commands/row.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { LogEntry, Index, Term } from "../../raft/entry.ts";
 import type { ChangeSink } from "./changes.ts";
-import type { LeaseContent } from "./leased-keys.ts";
+import type { LeaseContent } from "../rows/leased-keys.ts";
 import type { Prefetcher } from "./prefetch.ts";
 import type { RequestReader } from "./stored-requests.ts";
-import type { ReadTimer, RowState } from "./rows.ts";
+import type { ReadTimer, RowState } from "../rows/rows.ts";
 import { isActive } from "./known-features.ts";
 
 /** The position of a state machine in the log. It is stored in the same SQLite transaction as the rows. */

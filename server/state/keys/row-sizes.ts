@@ -6,7 +6,7 @@
 import { Buffer } from "node:buffer";
 import { jobOfKey } from "../commands/job-rows.ts";
 import { areEqualBytes, type Row } from "../commands/row.ts";
-import { leaseOfKey, queueOfPlace } from "./hidden-rows.ts";
+import { leaseOfKey, queueOfPlace } from "../rows/hidden-rows.ts";
 
 /** About the bytes that a row takes besides its key, its value and its content type. */
 export const rowOverheadBytes = 64;

@@ -12,7 +12,7 @@ import type { Index } from "../../raft/entry.ts";
 import type { DeleteCommand, PutCommand } from "../commands/command.ts";
 import { expiresMsOf } from "../commands/dates.ts";
 import { areEqualBytes, valueBytesMax, type Row } from "../commands/row.ts";
-import { heldDatesKey, holderToken } from "./hidden-rows.ts";
+import { heldDatesKey, holderToken } from "../rows/hidden-rows.ts";
 import { areDatesHeld } from "./expire.ts";
 import { integerBytes, integerOfBytes, isInteger } from "../commands/integer.ts";
 import { JobTurns } from "../jobs/job-turn.ts";
@@ -26,9 +26,9 @@ import {
   tooManyDeadlines,
   type Failed,
 } from "./lease-operations.ts";
-import { queueOfFailure } from "../jobs/job-ends.ts";
+import { queueOfFailure } from "../rows/job-ends.ts";
 import { nextJobs } from "../jobs/next-jobs.ts";
-import { Overlay, type RowReader, type Rows } from "./rows.ts";
+import { Overlay, type RowReader, type Rows } from "../rows/rows.ts";
 import { tokenToAdd } from "../jobs/reused-ids.ts";
 import { cancelJob, finishesLostJob, finishJob, putJob } from "../jobs/single-jobs.ts";
 import {

@@ -37,7 +37,7 @@ import {
   rowOverheadBytes,
   rowSize,
 } from "./row-sizes.ts";
-import { Overlay, type RowReader, type RowState, type Rows } from "./rows.ts";
+import { Overlay, type RowReader, type RowState, type Rows } from "../rows/rows.ts";
 import { requestBytes, requestKnownMs, shortRequestKeptMs } from "./stored-requests.ts";
 
 /**

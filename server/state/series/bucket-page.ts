@@ -10,7 +10,7 @@
 
 import { assert } from "../../base/assert.ts";
 import type { Bucket } from "../commands/series.ts";
-import type { NewRow } from "../keys/rows.ts";
+import type { NewRow } from "../rows/rows.ts";
 import { addBucket, bucketBytes, readBucket, viewOf } from "./buckets.ts";
 import { PackedReader, PackedWriter } from "./packed.ts";
 import { pageBuckets } from "./series-rows.ts";

@@ -1,7 +1,7 @@
 /** Reads the tree of pending values (`pending-values.ts`). */
 
 import type { KeyRange } from "../commands/key-range.ts";
-import type { RowReader } from "../keys/rows.ts";
+import type { RowReader } from "../rows/rows.ts";
 import { packName, unpackName, type NumberedValue } from "./packed.ts";
 import {
   childrenOfPart,

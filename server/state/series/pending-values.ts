@@ -24,7 +24,7 @@
 
 import type { KeyRange } from "../commands/key-range.ts";
 import type { Index } from "../../raft/entry.ts";
-import type { Rows } from "../keys/rows.ts";
+import type { Rows } from "../rows/rows.ts";
 import { groupedBy } from "../commands/grouped.ts";
 import { packName, unpackName, type PackedName } from "./packed.ts";
 import type { SeriesMerge } from "./series-merge.ts";

@@ -7,7 +7,7 @@
 
 import type { LengthenSeriesCommand, SeriesLevel } from "../commands/series.ts";
 import type { LogEntry } from "../../raft/entry.ts";
-import type { RowReader, Rows } from "../keys/rows.ts";
+import type { RowReader, Rows } from "../rows/rows.ts";
 import { viewOf } from "./buckets.ts";
 
 export interface Level {

@@ -1,7 +1,7 @@
 /** Merges values into the rows of their series, and deletes pages that are too old. */
 
 import type { Index } from "../../raft/entry.ts";
-import type { Rows } from "../keys/rows.ts";
+import type { Rows } from "../rows/rows.ts";
 import { pageOfBucket, type PageWriter } from "./bucket-page.ts";
 import { groupedBy } from "../commands/grouped.ts";
 import { OpenBuckets } from "./open-buckets.ts";

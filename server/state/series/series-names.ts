@@ -1,7 +1,7 @@
 /** Lists series. A series exists if it has a row, or pending values. */
 
 import { compareKeys, type KeyRange } from "../commands/key-range.ts";
-import type { RowReader } from "../keys/rows.ts";
+import type { RowReader } from "../rows/rows.ts";
 import { pendingNamesIn } from "./pending-reading.ts";
 import { firstKeysIn, seriesKey, seriesNameOf } from "./series-rows.ts";
 

@@ -8,7 +8,7 @@ import type {
   SeriesQuery,
   StoredSpan,
 } from "../commands/series.ts";
-import type { RowReader } from "../keys/rows.ts";
+import type { RowReader } from "../rows/rows.ts";
 import { bucketsInPage, pageOfBucket, type PageBucket } from "./bucket-page.ts";
 import { bucketWith } from "./buckets.ts";
 import { groupedBy } from "../commands/grouped.ts";

@@ -13,7 +13,7 @@
  */
 
 import type { KeyRange } from "../commands/key-range.ts";
-import type { RowReader } from "../keys/rows.ts";
+import type { RowReader } from "../rows/rows.ts";
 
 export const pageBuckets = 100;
 

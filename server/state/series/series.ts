@@ -26,8 +26,8 @@ import type {
   SeriesResult,
 } from "../commands/series.ts";
 import type { LogEntry } from "../../raft/entry.ts";
-import { expiredPerEntry } from "../keys/deadlines.ts";
-import type { Rows } from "../keys/rows.ts";
+import { expiredPerEntry } from "../rows/deadlines.ts";
+import type { Rows } from "../rows/rows.ts";
 import { packedPageWith, plainPageWith } from "./bucket-page.ts";
 import { groupedBy } from "../commands/grouped.ts";
 import { numberedValue } from "./open-buckets.ts";

@@ -10,7 +10,7 @@
 
 import { must } from "../../base/assert.ts";
 import { firstWhere } from "../commands/first-where.ts";
-import type { RowReader } from "../keys/rows.ts";
+import type { RowReader } from "../rows/rows.ts";
 import { PackedReader, PackedWriter, type PackedName } from "./packed.ts";
 import { compareRun, runsInBlocks, type ValueRun } from "./value-blocks.ts";
 

@@ -30,7 +30,7 @@ import {
 import { afterEveryKey } from "../../../server/state/commands/key-range.ts";
 import { decodeResult, encodeResult } from "../../../server/state/commands/result-codec.ts";
 import { rejectionReasons } from "../../../server/state/commands/rejection.ts";
-import { rowOf } from "../../../server/state/keys/rows.ts";
+import { rowOf } from "../../../server/state/rows/rows.ts";
 import {
   operationsMax,
   type TransactionOperationResult,

@@ -7,7 +7,7 @@ import { decodeCommand, encodeCommand } from "../../../server/state/commands/com
 import { namedKeysMax, type Command } from "../../../server/state/commands/command.ts";
 import { dateMsMax, dateMsMin } from "../../../server/state/commands/dates.ts";
 import { transactionOf } from "../../../server/state/commands/transaction.ts";
-import { expiredPerEntry } from "../../../server/state/keys/deadlines.ts";
+import { expiredPerEntry } from "../../../server/state/rows/deadlines.ts";
 
 const put = { op: "put", key: "k", value: Uint8Array.of(7), contentType: null } as const;
 const commands: Command[] = [

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Deadlines } from "../../../server/state/keys/deadlines.ts";
+import { Deadlines } from "../../../server/state/rows/deadlines.ts";
 import { Random } from "../../raft/random.ts";
 
 test("the next deadline is the earliest of those that stand, and of equals the first key's", () => {

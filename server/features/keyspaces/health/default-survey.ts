@@ -12,7 +12,7 @@ import {
   type Shard,
 } from "../../../state/catalog/catalog.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
-import { nodeIn } from "../topology.ts";
+import { nodeIn } from "../placement/topology.ts";
 
 export interface DefaultSources {
   /** The committed configuration of group 0. */

@@ -2,7 +2,7 @@
 
 import { groupedBy } from "../../../state/commands/grouped.ts";
 import type { Finding } from "./findings.ts";
-import { nodesPhrase } from "../phrases.ts";
+import { nodesPhrase } from "../placement/phrases.ts";
 
 const diskCauses: ReadonlySet<Finding["cause"]> = new Set([
   "disk_low",

@@ -4,7 +4,7 @@ import { groupedBy } from "../../../state/commands/grouped.ts";
 import type { FindingIdentity, KeyspaceHealth } from "../../../store/keyspaces.ts";
 import { isAboutDisk, withSharedDiskTexts } from "./disk-findings.ts";
 import type { Finding } from "./findings.ts";
-import { keyspacesPhrase, nodesPhrase, shardsPhrase } from "../phrases.ts";
+import { keyspacesPhrase, nodesPhrase, shardsPhrase } from "../placement/phrases.ts";
 
 interface Line {
   readonly line: string;

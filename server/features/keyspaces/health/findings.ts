@@ -18,9 +18,9 @@ import {
 } from "../../../state/catalog/catalog.ts";
 import { restoreCommandOf } from "../../../state/catalog/shard-words.ts";
 import { groupedBy } from "../../../state/commands/grouped.ts";
-import { copiesOf } from "../copies.ts";
-import { nodesAre, nodesPhrase } from "../phrases.ts";
-import { mayHold, type PlacementNode } from "../placement.ts";
+import { copiesOf } from "./copies.ts";
+import { nodesAre, nodesPhrase } from "../placement/phrases.ts";
+import { mayHold, type PlacementNode } from "../placement/placement.ts";
 import {
   hasMajority,
   isServing,
@@ -35,7 +35,7 @@ import {
   type ShardSurvey,
 } from "./shard-survey.ts";
 import { skewOf, skewText } from "./skew.ts";
-import { nodeIn } from "../topology.ts";
+import { nodeIn } from "../placement/topology.ts";
 
 /** The label `cause` of the metric `kv_finding`. Alerts select by it, so a name never changes. */
 type FindingCause =

@@ -22,10 +22,14 @@ import { defaultSurvey, withAssumedReports, type ClusterSurvey } from "./default
 import { downLines, findingLines, identifiedLines } from "./finding-lines.ts";
 import { findingsIn, sicknessFindings, type Finding } from "./findings.ts";
 import { laggingNodes, MemberReadiness } from "./member-readiness.ts";
-import type { RepairFindings } from "../repair/repair-findings.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
 import { fragileShards, stopObstacleOf } from "./stop-safety.ts";
 import { upkeepWarning } from "./upkeep-findings.ts";
+
+export interface RepairFindings {
+  readonly waits: readonly Finding[];
+  readonly notes: readonly string[];
+}
 
 export interface ClusterHealthOptions {
   readonly self: NodeId;

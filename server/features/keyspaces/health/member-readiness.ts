@@ -13,7 +13,7 @@
 import type { NodeId } from "../../../raft/entry.ts";
 import { hasLostMajority, type Shard } from "../../../state/catalog/catalog.ts";
 import { staleFailure, type Failure } from "../../../store/failure.ts";
-import { liveShards } from "../catalog-views.ts";
+import { liveShards } from "../placement/catalog-views.ts";
 import { isFullCopy, type ShardSurvey } from "./shard-survey.ts";
 
 /** The nodes that should vote for a shard, and are down or have no full copy. A node may occur several times. */

@@ -31,10 +31,10 @@ import {
   liveShards,
   nameOfShard,
   shardNames,
-} from "../catalog-views.ts";
-import { nodesAre, nodesPhrase } from "../phrases.ts";
-import type { Topology } from "../placement.ts";
-import { nodeIn } from "../topology.ts";
+} from "../placement/catalog-views.ts";
+import { nodesAre, nodesPhrase } from "../placement/phrases.ts";
+import type { Topology } from "../placement/placement.ts";
+import { nodeIn } from "../placement/topology.ts";
 
 export interface ShardSurvey {
   readonly catalog: Catalog;

@@ -9,7 +9,7 @@ import { groupedBy } from "../../../state/commands/grouped.ts";
 import type { CommandStore } from "../../../store/command-store.ts";
 import { parseJson } from "../../../store/format/json-fields.ts";
 import type { KeyspaceDetails, ShardInfo } from "../../../store/keyspaces.ts";
-import { nodesPhrase } from "../phrases.ts";
+import { nodesPhrase } from "../placement/phrases.ts";
 
 export interface Skew {
   readonly shard: number;

@@ -7,7 +7,7 @@ import type { NodeId } from "../../../raft/entry.ts";
 import { standbyReportMs, type StandbyReport } from "../../../store/standby.ts";
 import type { TokenInfo } from "../../../store/tokens.ts";
 import type { Finding, UpkeepCause } from "./findings.ts";
-import { keyspacesPhrase } from "../phrases.ts";
+import { keyspacesPhrase } from "../placement/phrases.ts";
 
 const dayMs = 86_400_000;
 /** Maximum number of tokens with a line of their own. */

@@ -4,7 +4,7 @@
  */
 
 import type { NodeId } from "../../../raft/entry.ts";
-import type { PlacementNode } from "../placement.ts";
+import type { PlacementNode } from "../placement/placement.ts";
 
 interface Absence {
   /** Null while the node is up. */

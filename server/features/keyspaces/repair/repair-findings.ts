@@ -2,19 +2,14 @@
 
 import { learners, voters } from "../../../raft/configuration.ts";
 import type { RepairDecision } from "../../../state/catalog/catalog.ts";
-import { decisionsIn, liveShards, nodesInMaintenance } from "../catalog-views.ts";
-import { keyspacesOn } from "../decisions.ts";
+import { decisionsIn, liveShards, nodesInMaintenance } from "../placement/catalog-views.ts";
+import { keyspacesOn } from "../placement/decisions.ts";
 import type { ClusterSurvey } from "../health/default-survey.ts";
-import type { Finding } from "../health/findings.ts";
-import { nodesAre } from "../phrases.ts";
-import { mayHold } from "../placement.ts";
+import type { RepairFindings } from "../health/health.ts";
+import { nodesAre } from "../placement/phrases.ts";
+import { mayHold } from "../placement/placement.ts";
 import { missedNodes, type RepairWait } from "./repair-plan.ts";
-import { nodeIn } from "../topology.ts";
-
-export interface RepairFindings {
-  readonly waits: readonly Finding[];
-  readonly notes: readonly string[];
-}
+import { nodeIn } from "../placement/topology.ts";
 
 /** A decision is a note for this long, and for as long as its node is a member that is down. */
 const recentMs = 3_600_000;

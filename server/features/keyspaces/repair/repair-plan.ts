@@ -10,18 +10,18 @@ import type { Catalog, Shard } from "../../../state/catalog/catalog.ts";
 import { groupedBy } from "../../../state/commands/grouped.ts";
 import { stepText } from "../../../store/format/series-json.ts";
 import type { Absences } from "./absences.ts";
-import { liveShards, nameOfShard, nodesInMaintenance } from "../catalog-views.ts";
+import { liveShards, nameOfShard, nodesInMaintenance } from "../placement/catalog-views.ts";
 import type { ClusterSurvey } from "../health/default-survey.ts";
-import { keyspacesPhrase, nodesAre, nodesPhrase } from "../phrases.ts";
+import { keyspacesPhrase, nodesAre, nodesPhrase } from "../placement/phrases.ts";
 import {
   crowding,
   mayHold,
   replicasOnNodeMax,
   withNodeReplaced,
   type PlacementNode,
-} from "../placement.ts";
+} from "../placement/placement.ts";
 import { hasMajority, type ShardSurvey } from "../health/shard-survey.ts";
-import { nodeIn, nodesLeftBehind, withNodesDown } from "../topology.ts";
+import { nodeIn, nodesLeftBehind, withNodesDown } from "../placement/topology.ts";
 
 export interface RepairSources extends ClusterSurvey {
   readonly absences: Pick<Absences, "downMs" | "isOnProbation">;

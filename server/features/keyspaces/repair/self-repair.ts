@@ -21,18 +21,19 @@ import { evictedNodes, type Catalog, type RepairDecision } from "../../../state/
 import { stepText } from "../../../store/format/series-json.ts";
 import type { RepairState } from "../../../store/keyspaces.ts";
 import { Absences } from "./absences.ts";
-import { decisionsIn, movesBetween, nodesInMaintenance } from "../catalog-views.ts";
+import { decisionsIn, movesBetween, nodesInMaintenance } from "../placement/catalog-views.ts";
 import type { ClusterSurvey } from "../health/default-survey.ts";
-import { moveLine } from "../keyspace-text.ts";
-import { keyspacesPhrase, nodesPhrase } from "../phrases.ts";
-import type { Topology } from "../placement.ts";
-import { repairFindings, waitLine, type RepairFindings } from "./repair-findings.ts";
+import { moveLine } from "../placement/move-text.ts";
+import { keyspacesPhrase, nodesPhrase } from "../placement/phrases.ts";
+import type { Topology } from "../placement/placement.ts";
+import { repairFindings, waitLine } from "./repair-findings.ts";
 import { missedNodes, planRepair, type RepairPlan } from "./repair-plan.ts";
-import { nodeIn, nodesLeftBehind, withNodesDown, withSpace } from "../topology.ts";
-import type { ClusterKeyspacesOptions } from "../cluster-keyspaces.ts";
+import { nodeIn, nodesLeftBehind, withNodesDown, withSpace } from "../placement/topology.ts";
+import type { KeptReplica, ReplicasOptions } from "../../../replica/shards/replicas.ts";
+import type { RepairFindings } from "../health/health.ts";
 
 export interface SelfRepairOptions extends Pick<
-  ClusterKeyspacesOptions,
+  ReplicasOptions<KeptReplica>,
   "catalog" | "clock" | "cluster" | "fatal" | "warn"
 > {
   readonly topology: () => Topology;

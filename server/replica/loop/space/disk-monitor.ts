@@ -18,9 +18,10 @@ import { assert, unreachable } from "../../../base/assert.ts";
 import type { HistoryStore } from "../../../state/history/port.ts";
 import type { StateMachine } from "../../../state/keys/port.ts";
 import { reserveBytesMax, type Shortage } from "./space-reserve.ts";
-import type { ReplicaOptions } from "../replica-options.ts";
+import type { DiskSpace, ReplicaPorts } from "../../../ports.ts";
 
-export interface DiskMonitorOptions extends Pick<ReplicaOptions, "limits" | "space" | "warn"> {
+export interface DiskMonitorOptions extends Pick<ReplicaPorts, "limits" | "warn"> {
+  readonly space: DiskSpace;
   readonly machine: Pick<
     StateMachine,
     "dataBytes" | "stateBytes" | "unsyncedBytes" | "reusableBytes"

@@ -27,26 +27,25 @@ import { memberOf } from "../../../raft/configuration.ts";
 import type { NodeId } from "../../../raft/entry.ts";
 import type { Progress } from "../../../raft/progress.ts";
 import { majority } from "../../../raft/quorum.ts";
-import type { Allowance } from "./disk-monitor.ts";
-import type { ReplicaParts } from "../replica-options.ts";
+import type { Allowance, DiskMonitor } from "./disk-monitor.ts";
+import type { ReplicaPorts } from "../../../ports.ts";
+import type { Raft } from "../../../raft/raft.ts";
+import type { Steer } from "../../members/membership.ts";
+import type { PeerActivity } from "../../condition/peer-activity.ts";
 import type { Shortage } from "./space-reserve.ts";
 
 export interface GroupSpaceOptions extends Pick<
-  ReplicaParts,
-  | "activity"
-  | "disk"
-  | "freshness"
-  | "incarnation"
-  | "limits"
-  | "log"
-  | "machine"
-  | "network"
-  | "nowMs"
-  | "raft"
-  | "self"
-  | "steer"
-  | "warn"
+  ReplicaPorts,
+  "limits" | "log" | "machine" | "network" | "self" | "warn"
 > {
+  readonly raft: Raft;
+  readonly activity: PeerActivity;
+  readonly disk: DiskMonitor;
+  readonly freshness: { readonly ageMs: number | null };
+  readonly incarnation: string;
+  /** Only a replica of a shard has it. */
+  readonly steer?: Steer;
+  readonly nowMs: () => number;
   /** On the leader: whether the last snapshot for the member did not fit on its disk. */
   readonly lacksRoomForSnapshot: (id: NodeId) => boolean;
   readonly hasRequests: () => boolean;

@@ -9,7 +9,7 @@
 import type { Client, Lock } from "../../../../client/client.ts";
 import { bytesOf, textOf } from "../../../../client/values/bytes.ts";
 import { claim } from "../../../../lab/world/trace.ts";
-import { placeKey, queuePrefix } from "../../../../server/state/keys/hidden-rows.ts";
+import { placeKey, queuePrefix } from "../../../../server/state/rows/hidden-rows.ts";
 import type { Program, ClientScene } from "../scene.ts";
 
 const name = "primary";

@@ -5,7 +5,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { defaultLimits } from "../../../../server/limits.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
-import { isHidden } from "../../../../server/state/keys/hidden-rows.ts";
+import { isHidden } from "../../../../server/state/rows/hidden-rows.ts";
 import { JobScene, testBothWays, type JobJson } from "./job-scene.ts";
 
 const { jobBatchMax } = defaultLimits;

@@ -6,7 +6,7 @@ import { Applier, type ApplierOptions } from "../../../../server/replica/loop/ap
 import { defaultLimits } from "../../../../server/limits.ts";
 import { index, term, type LogEntry } from "../../../../server/raft/entry.ts";
 import type { CommandResult } from "../../../../server/state/commands/command.ts";
-import { expiredPerEntry } from "../../../../server/state/keys/deadlines.ts";
+import { expiredPerEntry } from "../../../../server/state/rows/deadlines.ts";
 
 const noBytes = new Uint8Array();
 

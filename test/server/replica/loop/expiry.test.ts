@@ -7,7 +7,7 @@ import {
   type DeadlineClockOptions,
 } from "../../../../server/replica/loop/deadline-clock.ts";
 import { Expiry, type ExpiryOptions } from "../../../../server/replica/loop/expiry.ts";
-import { expiredPerEntry } from "../../../../server/state/keys/deadlines.ts";
+import { expiredPerEntry } from "../../../../server/state/rows/deadlines.ts";
 import type { WriteAnswer } from "../../../../server/replica/loop/pending-writes.ts";
 
 /** A leader with so many rows that are due; entries are applied when the test says so. */

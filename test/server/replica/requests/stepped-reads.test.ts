@@ -9,7 +9,7 @@ import { Watches } from "../../../../server/replica/watch/watches.ts";
 import type { ListQuery } from "../../../../server/state/commands/command.ts";
 import { prefixRange } from "../../../../server/state/commands/key-range.ts";
 import { transactionOf } from "../../../../server/state/commands/transaction.ts";
-import type { ReadTimer, RowReader } from "../../../../server/state/keys/rows.ts";
+import type { ReadTimer, RowReader } from "../../../../server/state/rows/rows.ts";
 import { list } from "../../../../server/state/keys/listing.ts";
 import { ResponseBudget } from "../../../../server/store/response-budget.ts";
 import { withSceneFor, type Scene } from "../../../storage/store-scene.ts";

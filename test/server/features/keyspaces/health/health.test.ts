@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { keyspaceInfo } from "../../../../../server/features/keyspaces/catalog-views.ts";
+import { keyspaceInfo } from "../../../../../server/features/keyspaces/placement/catalog-views.ts";
 import { defaultSurvey } from "../../../../../server/features/keyspaces/health/default-survey.ts";
 import { findingLines } from "../../../../../server/features/keyspaces/health/finding-lines.ts";
 import { findingsIn } from "../../../../../server/features/keyspaces/health/findings.ts";

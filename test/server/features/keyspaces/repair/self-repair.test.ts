@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Absences } from "../../../../../server/features/keyspaces/repair/absences.ts";
-import { withMovesCancelled } from "../../../../../server/features/keyspaces/cancelling.ts";
+import { withMovesCancelled } from "../../../../../server/features/keyspaces/placement/cancelling.ts";
 import { repairFindings } from "../../../../../server/features/keyspaces/repair/repair-findings.ts";
 import {
   planRepair,

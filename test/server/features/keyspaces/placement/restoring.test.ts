@@ -2,13 +2,13 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { replacedShard } from "../../../../server/features/keyspaces/restoring.ts";
-import { nodeId } from "../../../../server/raft/entry.ts";
+import { replacedShard } from "../../../../../server/features/keyspaces/placement/restoring.ts";
+import { nodeId } from "../../../../../server/raft/entry.ts";
 import {
   emptyCatalog,
   newShard,
   withFoundingReplicas,
-} from "../../../../server/state/catalog/catalog.ts";
+} from "../../../../../server/state/catalog/catalog.ts";
 
 /** The shard has `voters` voters, of which the first `left` have their directories. */
 function isReplaced(voters: number, left: number, fromNode: number | null): boolean {

@@ -1,6 +1,6 @@
 /** Lists of nodes, shards and keyspaces within a sentence. */
 
-import type { ShardLayout } from "../../../client/values/shard-key.ts";
+import type { ShardLayout } from "../../../../client/values/shard-key.ts";
 
 /** Further items of a list are only counted. */
 const namedMax = 5;

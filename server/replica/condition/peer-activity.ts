@@ -5,12 +5,12 @@
  *
  *   down          The node has no connection to this node (`../peers/transport.ts`).
  *   silent        The peer has not responded for some time, although it may be connected. Each decision has its own limit.
- *   late          A heartbeat or a pulse was delayed (`../condition/node-conditions.ts`), or a connected node has not sent
+ *   late          A heartbeat or a pulse was delayed (`./node-conditions.ts`), or a connected node has not sent
  *                 its report in time (`../members/node-reports.ts`).
- *   sick          The node does far worse than most other nodes (`../condition/sickness.ts`).
+ *   sick          The node does far worse than most other nodes (`./sickness.ts`).
  *   behind        The replica has not caught up. The leader judges that by its log (`../members/membership.ts`), and the
- *                 replica by the age of its state (`freshness.ts`).
- *   left behind   The replica is behind because its disk had no room, so other nodes serve its requests (`group-space.ts`).
+ *                 replica by the age of its state (`../loop/freshness.ts`).
+ *   left behind   The replica is behind because its disk had no room, so other nodes serve its requests (`../loop/space/group-space.ts`).
  *
  * Silence has two measures. Milliseconds include a stall of this process, and a member is silent until its first response.
  * Ticks leave out such a stall, and begin at zero when this replica becomes the leader.

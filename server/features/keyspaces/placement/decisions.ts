@@ -3,10 +3,10 @@
  * changed nothing. They set only which nodes are wanted; the nodes then move the replicas by themselves.
  */
 
-import { shardDepthDefault } from "../../../client/values/shard-key.ts";
-import { unknownKeyspace } from "../../api/operations/keyspace-request.ts";
-import type { NodeId } from "../../raft/entry.ts";
-import type { CatalogAnswer } from "../../replica/shards/catalog-access.ts";
+import { shardDepthDefault } from "../../../../client/values/shard-key.ts";
+import { unknownKeyspace } from "../../../api/operations/keyspace-request.ts";
+import type { NodeId } from "../../../raft/entry.ts";
+import type { CatalogAnswer } from "../../../replica/shards/catalog-access.ts";
 import {
   evictedNodes,
   newShard,
@@ -18,10 +18,10 @@ import {
   type CatalogNode,
   type Keyspace,
   type Shard,
-} from "../../state/catalog/catalog.ts";
-import { badRequest, type Failure } from "../../store/failure.ts";
-import { counted } from "../../store/format/counted.ts";
-import type { KeyspaceSettings, ShardSettings } from "../../store/keyspaces.ts";
+} from "../../../state/catalog/catalog.ts";
+import { badRequest, type Failure } from "../../../store/failure.ts";
+import { counted } from "../../../store/format/counted.ts";
+import type { KeyspaceSettings, ShardSettings } from "../../../store/keyspaces.ts";
 import { keyspaceInfo, keyspaceNamed, liveShards, nameOfShard } from "./catalog-views.ts";
 import { keyspacesPhrase, nodesAre, nodesPhrase } from "./phrases.ts";
 import {
@@ -32,7 +32,7 @@ import {
   type Topology,
 } from "./placement.ts";
 import { nodeIn } from "./topology.ts";
-import { groupedBy } from "../../state/commands/grouped.ts";
+import { groupedBy } from "../../../state/commands/grouped.ts";
 
 export const defaultReplicas = 3;
 /** An empty database has some pages, so a smaller quota would allow almost no data in a shard. */

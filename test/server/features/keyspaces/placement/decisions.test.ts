@@ -9,15 +9,15 @@ import {
   withNewKeyspace,
   withoutFormerMembers,
   withSettings,
-} from "../../../../server/features/keyspaces/decisions.ts";
+} from "../../../../../server/features/keyspaces/placement/decisions.ts";
 import {
   replicasOnNodeMax,
   type Topology,
-} from "../../../../server/features/keyspaces/placement.ts";
-import { nodeId } from "../../../../server/raft/entry.ts";
-import type { CatalogAnswer } from "../../../../server/replica/shards/catalog-access.ts";
-import { emptyCatalog, type Catalog } from "../../../../server/state/catalog/catalog.ts";
-import type { KeyspaceSettings, ShardSettings } from "../../../../server/store/keyspaces.ts";
+} from "../../../../../server/features/keyspaces/placement/placement.ts";
+import { nodeId } from "../../../../../server/raft/entry.ts";
+import type { CatalogAnswer } from "../../../../../server/replica/shards/catalog-access.ts";
+import { emptyCatalog, type Catalog } from "../../../../../server/state/catalog/catalog.ts";
+import type { KeyspaceSettings, ShardSettings } from "../../../../../server/store/keyspaces.ts";
 
 /** One letter for the zone of each node. A capital letter: the node is down. */
 const clusterOf = (zones: string): Topology => ({

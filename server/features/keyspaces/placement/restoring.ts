@@ -13,7 +13,7 @@
  * Shards are restored one by one. The first shard of a deleted keyspace creates all the others, as missing ones.
  */
 
-import type { NodeId } from "../../raft/entry.ts";
+import type { NodeId } from "../../../raft/entry.ts";
 import {
   mayStillCommit,
   newShard,
@@ -27,14 +27,14 @@ import {
   type ReplicaId,
   type Shard,
   type ShardStart,
-} from "../../state/catalog/catalog.ts";
-import { subjectOfShard } from "../../state/catalog/shard-words.ts";
-import type { RestoreRequest } from "../../store/backup.ts";
-import { badRequest, type Failure, type Result } from "../../store/failure.ts";
+} from "../../../state/catalog/catalog.ts";
+import { subjectOfShard } from "../../../state/catalog/shard-words.ts";
+import type { RestoreRequest } from "../../../store/backup.ts";
+import { badRequest, type Failure, type Result } from "../../../store/failure.ts";
 import { keyspaceNamed } from "./catalog-views.ts";
 import { layoutPhrase, nodesPhrase } from "./phrases.ts";
 import { withReplicasPlaced, type Topology } from "./placement.ts";
-import { nothingToRestoreText } from "../../store/failure-reason.ts";
+import { nothingToRestoreText } from "../../../store/failure-reason.ts";
 
 /** Null if the keyspace does not exist. */
 export type ReplacedShard = { readonly keyspace: Keyspace; readonly shard: Shard } | null;

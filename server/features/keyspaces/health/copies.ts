@@ -7,27 +7,27 @@
  * | while a removed node may still serve the shard (`last-removal.ts`) | two groups would serve one shard | `areOldNodesStopped` |
  */
 
-import type { NodeId } from "../../raft/entry.ts";
-import { cutOffMs } from "../../replica/shards/last-removal.ts";
+import type { NodeId } from "../../../raft/entry.ts";
+import { cutOffMs } from "../../../replica/shards/last-removal.ts";
 import {
   hasLostMajority,
   votesOn,
   type Keyspace,
   type Shard,
-} from "../../state/catalog/catalog.ts";
+} from "../../../state/catalog/catalog.ts";
 import {
   compareLastEntries,
   lastEntryText,
   type LastEntry,
-} from "../../state/catalog/last-entry.ts";
-import { restoreCommandOf, subjectOfShard } from "../../state/catalog/shard-words.ts";
-import type { RestoreRequest } from "../../store/backup.ts";
-import type { Failure } from "../../store/failure.ts";
-import { liveShards } from "./catalog-views.ts";
-import { nodesPhrase } from "./phrases.ts";
-import { restoreConflict } from "./restoring.ts";
-import { keptOn, lastEntryOn, replicaOn, type ShardSurvey } from "./health/shard-survey.ts";
-import { nodeIn } from "./topology.ts";
+} from "../../../state/catalog/last-entry.ts";
+import { restoreCommandOf, subjectOfShard } from "../../../state/catalog/shard-words.ts";
+import type { RestoreRequest } from "../../../store/backup.ts";
+import type { Failure } from "../../../store/failure.ts";
+import { liveShards } from "../placement/catalog-views.ts";
+import { nodesPhrase } from "../placement/phrases.ts";
+import { restoreConflict } from "../placement/restoring.ts";
+import { keptOn, lastEntryOn, replicaOn, type ShardSurvey } from "./shard-survey.ts";
+import { nodeIn } from "../placement/topology.ts";
 
 export interface ShardCopy {
   readonly node: NodeId;

@@ -1,11 +1,11 @@
 /** The members of the cluster as placement sees them. */
 
-import type { Network } from "../../ports.ts";
-import { memberOf, type Configuration } from "../../raft/configuration.ts";
-import type { NodeId } from "../../raft/entry.ts";
-import { hasLeftBehind, type ReplicasReport } from "../../replica/shards/replica-report.ts";
-import { parseAddress } from "../../socket/address.ts";
-import type { Catalog } from "../../state/catalog/catalog.ts";
+import type { Network } from "../../../ports.ts";
+import { memberOf, type Configuration } from "../../../raft/configuration.ts";
+import type { NodeId } from "../../../raft/entry.ts";
+import { hasLeftBehind, type ReplicasReport } from "../../../replica/shards/replica-report.ts";
+import { parseAddress } from "../../../socket/address.ts";
+import type { Catalog } from "../../../state/catalog/catalog.ts";
 import type { PlacementNode, Topology } from "./placement.ts";
 
 export interface TopologySources {

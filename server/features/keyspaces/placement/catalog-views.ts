@@ -1,6 +1,6 @@
 /** What the catalog alone says about keyspaces and their moves. */
 
-import type { NodeId } from "../../raft/entry.ts";
+import type { NodeId } from "../../../raft/entry.ts";
 import {
   hasLostMajority,
   isSettled,
@@ -10,8 +10,8 @@ import {
   type Keyspace,
   type RepairDecision,
   type Shard,
-} from "../../state/catalog/catalog.ts";
-import type { KeyspaceInfo, PlannedMove } from "../../store/keyspaces.ts";
+} from "../../../state/catalog/catalog.ts";
+import type { KeyspaceInfo, PlannedMove } from "../../../store/keyspaces.ts";
 import type { Topology } from "./placement.ts";
 
 type OfCluster = Pick<Topology, "clusterId">;

@@ -9,7 +9,7 @@ import type { Row, RowRevisions } from "../commands/row.ts";
 import type { DeadlinesReader } from "./deadlines.ts";
 import { compareKeys, type KeyRange } from "../commands/key-range.ts";
 import type { LeasedKeysReader } from "./leased-keys.ts";
-import type { JobEnd } from "../jobs/job-ends.ts";
+import type { JobEnd } from "./job-ends.ts";
 
 export interface ScanOptions {
   /** Begin with the greatest key. */

@@ -3,11 +3,16 @@
  * replica as it retires any other that is not wanted. A move whose new replica votes has copied its data, and is left to end.
  */
 
-import { unknownKeyspace } from "../../api/operations/keyspace-request.ts";
-import type { NodeId } from "../../raft/entry.ts";
-import { votesOn, withEachShard, type Catalog, type Shard } from "../../state/catalog/catalog.ts";
-import { badRequest, type Result } from "../../store/failure.ts";
-import type { MoveSelection } from "../../store/keyspaces.ts";
+import { unknownKeyspace } from "../../../api/operations/keyspace-request.ts";
+import type { NodeId } from "../../../raft/entry.ts";
+import {
+  votesOn,
+  withEachShard,
+  type Catalog,
+  type Shard,
+} from "../../../state/catalog/catalog.ts";
+import { badRequest, type Result } from "../../../store/failure.ts";
+import type { MoveSelection } from "../../../store/keyspaces.ts";
 import {
   isInPlace,
   keyspaceNamed,

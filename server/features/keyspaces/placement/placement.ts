@@ -14,16 +14,16 @@
  * on a node that is down or that lacks the space for it.
  */
 
-import type { NodeId } from "../../raft/entry.ts";
+import type { NodeId } from "../../../raft/entry.ts";
 import {
   votesOn,
   withEachShard,
   type Catalog,
   type Keyspace,
   type Shard,
-} from "../../state/catalog/catalog.ts";
+} from "../../../state/catalog/catalog.ts";
 import { evenOut } from "./even-out.ts";
-import { groupedBy } from "../../state/commands/grouped.ts";
+import { groupedBy } from "../../../state/commands/grouped.ts";
 
 export const replicasOnNodeMax = 64;
 

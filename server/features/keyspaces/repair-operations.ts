@@ -1,19 +1,19 @@
 /** `repair` and `member maintenance`. `self-repair.ts` acts on what they set. */
 
 import * as v from "valibot";
-import { plainKind } from "../../../api/operations/answer-kinds.ts";
-import { operation, ownCommand, type Declaration } from "../../../api/operations/command.ts";
-import { booleanField, timeField } from "../../../api/operations/common-fields.ts";
-import { sendOperation } from "../../../api/operations/sending.ts";
-import { documented, nodeIdField, optionalField, withTraits } from "../../../store/field.ts";
-import { parseDuration } from "../../../store/format/duration.ts";
-import { reply, type ReplyForms } from "../../../store/format/reply-forms.ts";
-import { stepText } from "../../../store/format/series-json.ts";
-import { renderLine } from "../../../store/format/terminal-text.ts";
-import { repairJson, type RepairState } from "../../../store/keyspaces.ts";
-import { changingCatalog, nodeWord, sinceSelfRepair, undoFlag } from "../move-operations.ts";
-import { nodesAre, nodesPhrase } from "../phrases.ts";
-import { decisionLine } from "./repair-findings.ts";
+import { plainKind } from "../../api/operations/answer-kinds.ts";
+import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
+import { booleanField, timeField } from "../../api/operations/common-fields.ts";
+import { sendOperation } from "../../api/operations/sending.ts";
+import { documented, nodeIdField, optionalField, withTraits } from "../../store/field.ts";
+import { parseDuration } from "../../store/format/duration.ts";
+import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
+import { stepText } from "../../store/format/series-json.ts";
+import { renderLine } from "../../store/format/terminal-text.ts";
+import { repairJson, type RepairState } from "../../store/keyspaces.ts";
+import { changingCatalog, nodeWord, sinceSelfRepair, undoFlag } from "./move-operations.ts";
+import { nodesAre, nodesPhrase } from "./placement/phrases.ts";
+import { decisionLine } from "./repair/repair-findings.ts";
 
 /** A shorter time could take an election or a reconnection for the loss of a node. */
 const afterMsMin = 5_000;

@@ -2,22 +2,22 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { SeededRandom } from "../../../../lab/world/random.ts";
+import { SeededRandom } from "../../../../../lab/world/random.ts";
 import {
   replicasOnNodeMax,
   withNodeReplaced,
   withReplicasBalanced,
   withReplicasPlaced,
   type PlacementNode,
-} from "../../../../server/features/keyspaces/placement.ts";
-import { nodeId } from "../../../../server/raft/entry.ts";
+} from "../../../../../server/features/keyspaces/placement/placement.ts";
+import { nodeId } from "../../../../../server/raft/entry.ts";
 import {
   emptyCatalog,
   newShard,
   type Catalog,
   type Keyspace,
   type Shard,
-} from "../../../../server/state/catalog/catalog.ts";
+} from "../../../../../server/state/catalog/catalog.ts";
 
 const clusterId = "c";
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at + 1);
