@@ -25,6 +25,9 @@ const threads = 16;
  * tier takes a quarter of the processor time of a node that has just started under load.
  */
 const lastTierThreshold = 1_000_000;
+/** The first two tiers begin after a fifth of Bun's default use. So the first 20,000 writes are cheaper, and a start takes 0.1 s more. */
+const firstTierThreshold = 100;
+const secondTierThreshold = 200;
 /** The allocator returns free pages to the system at this interval. With Bun's 100 ms, a busy node maps the same pages again and again. */
 const purgeIntervalMs = 2_000;
 
@@ -67,6 +70,8 @@ export function useSmallHeap(): void {
   try {
     process.execve(execPath, [execPath, ...argv.slice(2)], {
       UV_THREADPOOL_SIZE: String(threads),
+      BUN_JSC_thresholdForJITAfterWarmUp: String(firstTierThreshold),
+      BUN_JSC_thresholdForOptimizeAfterWarmUp: String(secondTierThreshold),
       BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: String(lastTierThreshold),
       MIMALLOC_PURGE_HOLES_MIN_INTERVAL: String(purgeIntervalMs),
       ...env,
