@@ -6,7 +6,7 @@
  * JavaScript program with N calls under way, as in `npm run bench -- program`, and `--case NAME` selects one
  * of its cases, with the default client; with `--series N`, it adds values to N
  * series, as in `npm run bench -- series`. With `--jobs N`, it adds and does jobs with N in flight, as in
- * `npm run bench -- jobs`, and `--shared-revisions` gives its client that option.
+ * `npm run bench -- jobs`, and `--shared-revisions` gives the client of either program that option.
  */
 
 import { execFile, spawnSync } from "node:child_process";
@@ -201,7 +201,7 @@ async function loadFor(loadSeconds: number): Promise<number> {
   const ports = [await cluster.port("leader")];
   const words: LoadArguments = {
     ...{ store: "kv", ports, processIds: [], packages: "", seconds: loadSeconds },
-    ...{ kind: (flags.case ?? kind) as CaseName, hasOwnRevisions: true },
+    ...{ kind: (flags.case ?? kind) as CaseName, hasOwnRevisions: !flags["shared-revisions"] },
     ...{ calls: Number(flags.calls), keyCount: profiled.keyCount, valueBytes },
   };
   const file = fileURLToPath(new URL("program/load.ts", import.meta.url));
