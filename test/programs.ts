@@ -49,6 +49,11 @@ const bench: Record<string, Program> = {
     summary: "time from a start after kill -9 under load to a read; fails above two seconds",
     command: ["node", "test/bench/crash-start.ts"],
   },
+  "expiry-writes": {
+    summary:
+      "bytes written to the database while a million keys expire, here or in another checkout",
+    command: ["bun", "test/bench/expiry-writes.ts"],
+  },
   lone: {
     summary: "the time of a lone call beside another checkout; fails from --percent N more",
     command: ["node", "test/bench/lone-calls.ts"],

@@ -230,6 +230,7 @@ export class SimMachine implements StateMachine {
   applied: AppliedState;
   unflushedBytes = 0;
   unsyncedBytes = 0;
+  readonly writtenPart = 1;
   stateBytes = 0;
   readonly reusableBytes = 0;
 

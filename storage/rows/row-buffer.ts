@@ -35,6 +35,8 @@ export interface WaitingRow {
 const recentMax = 1_024;
 /** Up to this number of void rows stay, so that a key that comes and goes needs no query each time. */
 const voidKeptMax = 256;
+/** Rows are neighbours if their rowids differ only in this many last bits. A page has 16 rows of 250 bytes. */
+const neighbourBits = 4;
 
 const isVoid = ({ stored, row }: WaitingRow): boolean => stored === null && row === null;
 
@@ -56,15 +58,22 @@ export class RowBuffer {
   #hasHighKey = false;
   #voidCount = 0;
   #replacing = 0;
+  /** The ranges of rowids with replaced rows. A row whose rowid is unknown has a negative number of its own. */
+  readonly #places = new Set<number>();
   #addedBytes = 0;
 
   get size(): number {
     return this.#rows.size;
   }
 
-  /** Number of rows that replace or delete a row of the table. Their pages are scattered over the table. */
+  /** Number of rows that replace or delete a row of the table. */
   get replacing(): number {
     return this.#replacing;
+  }
+
+  /** Number of distant places in the table that these rows change. */
+  get replacedPlaces(): number {
+    return this.#places.size;
   }
 
   /** About the bytes of the rows whose keys the table lacks. */
@@ -80,8 +89,12 @@ export class RowBuffer {
   /** Adds a row for a key that is not in the buffer. */
   add(key: string, waiting: WaitingRow): void {
     this.#rows.set(key, waiting);
-    if (waiting.stored !== null) this.#replacing++;
-    else this.#addedBytes += bytesOf(waiting.row);
+    if (waiting.stored === null) {
+      this.#addedBytes += bytesOf(waiting.row);
+    } else {
+      this.#replacing++;
+      this.#places.add(waiting.rowid === 0 ? -this.#replacing : waiting.rowid >>> neighbourBits);
+    }
     if (waiting.stored === null || waiting.row === null) this.order(key, waiting);
   }
 

@@ -283,6 +283,11 @@ export class RowTable implements MachineRows {
     return this.#buffer.replacing;
   }
 
+  /** Number of distant places in the table that these rows change. */
+  get scatteredRowCount(): number {
+    return this.#buffer.replacedPlaces;
+  }
+
   /** Number of distant places in the index of keys whose changes are not flushed. */
   get scatteredKeyCount(): number {
     return this.#keyScatter.count;

@@ -283,6 +283,10 @@ export class KeyValueStore implements StateMachine {
     return this.#state.unsyncedBytes;
   }
 
+  get writtenPart(): number {
+    return this.#state.writtenPart;
+  }
+
   scatteredPages(bytes: number): number {
     return this.#state.scatteredPages(bytes);
   }

@@ -75,6 +75,10 @@ export class StateDatabase {
   #unwrittenBytes: number | null = null;
   /** Bytes of the entries that the current flush writes. */
   #flushingBytes = 0;
+  /** The estimate of what the current flush adds to the write-ahead log. */
+  #estimatedBytes = 0;
+  /** See `StateMachine`. */
+  writtenPart = 1;
   /** Applied bytes at the time when the disk was full. */
   #triedBytes = 0;
   /** Everything up to this index is durable. Null if that is unknown. */
@@ -156,7 +160,7 @@ export class StateDatabase {
     if (rows.replacingCount === 0) return 0;
     const pages = this.#stateBytes / pageBytes;
     const rowsThen = (rows.replacingCount * bytes) / appliedBytes;
-    return 2 * rowsThen > pages ? 0 : rows.replacingCount + Math.floor(appliedBytes / pageBytes);
+    return 2 * rowsThen > pages ? 0 : rows.scatteredRowCount + Math.floor(appliedBytes / pageBytes);
   }
 
   #scatteredRequestPages(bytes: number): number {
@@ -205,6 +209,7 @@ export class StateDatabase {
   flushSome(rowsMax: number, bytesMax = partBytesMax): "more" | "done" | "full" {
     if (this.#flushing === null) {
       if (!this.#hasChanges) return "done";
+      this.#estimatedBytes = this.unsyncedBytes - this.#walBytes;
       this.#flushingBytes = this.current.appliedBytes;
       this.#triedBytes = 0;
       this.#flushing = this.current.freeze();
@@ -229,7 +234,10 @@ export class StateDatabase {
     this.#flushingBytes = 0;
     this.current.flushed();
     this.#usedPages = this.#shrinking.usedPages;
+    const walBytesBefore = this.#walBytes;
     this.#measureWal();
+    const writtenBytes = this.#walBytes - walBytesBefore;
+    this.writtenPart = writtenBytes > 0 ? Math.min(1, writtenBytes / this.#estimatedBytes) : 1;
     return "done";
   }
 

@@ -51,6 +51,7 @@ export class MemoryMachine implements StateMachine {
   readonly history: string[] = [];
   readonly unflushedBytes = 0;
   unsyncedBytes = 0;
+  readonly writtenPart = 1;
   stateBytes = 12 << 10;
   reusableBytes = 0;
   dataBytes = 0;

@@ -31,6 +31,15 @@ test("rows in the place of others that are far apart count as a page each, and w
   });
 });
 
+test("neighbours count as one page, but not in the estimate that protects the disk", () => {
+  withScene((scene) => {
+    filled(scene);
+    for (let at = 0; at < 10; at++) scene.delete(keyOf(at));
+    assert.is(scene.store.scatteredPages(5_000), 1);
+    assert.ok(scene.store.unsyncedBytes > 10 * pageBytes);
+  });
+});
+
 test("where as many rows would be gathered as there are pages, they share some", () => {
   withScene((scene) => {
     filled(scene);

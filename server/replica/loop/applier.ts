@@ -73,6 +73,8 @@ const tickFlushMs = 8;
 const smallChangeBytesMax = 512;
 /** Larger flushes need free space for this many of their checkpoints, above the watermark. */
 const spareCheckpointsMin = 8;
+/** A larger flush is expected to share pages as the last one did. If it does not, it is at most twice as large as planned. */
+const writtenPartMin = 1 / 2;
 
 export class Applier {
   readonly #options: ApplierOptions;
@@ -268,13 +270,14 @@ export class Applier {
   #isFlushDue(): boolean {
     const { machine, limits } = this.#options;
     const factor = this.#factor;
+    const part = factor > 1 ? Math.max(writtenPartMin, machine.writtenPart) : 1;
     return (
       this.#owesFlush ||
       this.#owesCheckpoint ||
       this.#options.quota?.needsFlush === true ||
       this.#changes >= limits.flushChanges ||
       machine.unflushedBytes >= factor * limits.flushBytes ||
-      machine.unsyncedBytes >= factor * this.#checkpointBytes ||
+      part * machine.unsyncedBytes >= factor * this.#checkpointBytes ||
       this.#nowMs - this.#flushedMs >= limits.flushMs
     );
   }

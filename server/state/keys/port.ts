@@ -230,6 +230,8 @@ export interface StateMachine extends Prefetcher {
   scatteredPages(bytes: number): number;
   /** Estimated bytes that `sync` has to write. */
   readonly unsyncedBytes: number;
+  /** The part of its estimate that the last flush really wrote, at most 1. It is small if many rows have shared pages. */
+  readonly writtenPart: number;
   /** Approximate size of the database after the last `sync`, and so of a snapshot. */
   readonly stateBytes: number;
   /** Bytes that the data uses in the database after the last flush, plus about those of the keys that were added since. */

@@ -30,6 +30,7 @@ function endless(
     applied: { appliedIndex: 0 },
     unflushedBytes: 0,
     unsyncedBytes: 0,
+    writtenPart: 1,
     isFlushing: false,
     scatteredPages: (_bytes: number): number => 0,
     shrinkSome: (_bytesMax: number): number => 0,
@@ -143,10 +144,11 @@ test("what is given back of the file is cut off by a checkpoint, on the way and 
 });
 
 /** The number of entries between two flushes. */
-function entriesPerFlush(options: Parameters<typeof endless>[2]) {
+function entriesPerFlush(options: Parameters<typeof endless>[2], writtenPart = 1) {
   const sizes = { flushBytes: 10_000, checkpointBytes: 1e6, freeBytes: 1e12, ...options };
   const { applier, machine, applied } = endless(() => index(1), undefined, sizes);
   const flushedAt: number[] = [];
+  machine.writtenPart = writtenPart;
   machine.flushSome = () => {
     flushedAt.push(applied());
     machine.unflushedBytes = 0;
@@ -160,6 +162,13 @@ test("only small rows on a disk with plenty of space wait for a larger flush", (
   assert.is(entriesPerFlush({ entryBytes: 100 }), 300);
   assert.is(entriesPerFlush({ entryBytes: 1_000 }), 10);
   assert.is(entriesPerFlush({ entryBytes: 100, freeBytes: 1e7 }), 100);
+});
+
+test("after a flush that wrote less than estimated, the next is at most twice as large, and only with plenty of space", () => {
+  const sizes = { checkpointBytes: 1_000 };
+  const counts = [1, 0.75, 0.01].map((part) => entriesPerFlush(sizes, part));
+  assert.equal(counts, [300, 400, 600]);
+  assert.is(entriesPerFlush({ ...sizes, freeBytes: 20_000 }, 0.01), 100);
 });
 
 test("the changes that a crash makes a node apply again are limited, however small they are", () => {

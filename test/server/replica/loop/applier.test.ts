@@ -42,6 +42,7 @@ class Scene {
       isFlushing: false,
       unflushedBytes: 0,
       unsyncedBytes: 0,
+      writtenPart: 1,
       scatteredPages: () => 0,
       flushSome: (rowsMax: number) => {
         this.flushed.push(rowsMax);
