@@ -294,6 +294,7 @@ export class Client {
     const port: RequestPort = {
       request: (request, asked) => this.#sender.request(request, asked),
       read: (request, asked) => this.#sender.read(request, asked),
+      newKey: connections.newKey,
       layout: part === null && map !== null ? () => map.layout : () => null,
       shards: () => this.#shards().map((shard) => shard.#port),
       warn,

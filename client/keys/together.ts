@@ -34,7 +34,6 @@ import { isPlainKey, isPlainWrite, type SharedWrite } from "./shared-write.ts";
 import { BatchSupport } from "../requests/batch-support.ts";
 import type { Call, Reply } from "../requests/call.ts";
 import type { CallOptions, GetOptions, WaitOptions } from "../requests/options.ts";
-import { newIdempotencyKey } from "../requests/idempotency-key.ts";
 import type { RequestPort } from "../requests/port.ts";
 import { shardOfKey, type ShardLayout } from "../values/shard-key.ts";
 import type { Value } from "../values/bytes.ts";
@@ -47,7 +46,7 @@ const unitBytes = 6;
 
 const readingPost = { method: "POST", write: false, repeatable: true } as const;
 
-export interface TogetherPort extends Pick<RequestPort, "layout"> {
+export interface TogetherPort extends Pick<RequestPort, "layout" | "newKey"> {
   /** Whether writes get an idempotency key. */
   readonly hasIdempotencyKeys: boolean;
   /** Whether writes of any kind may share a revision. */
@@ -244,7 +243,7 @@ export class Together {
     const support = calls ?? this.#plainSupport;
     if (support.isRefused || calls?.isConfirmed === false) return null;
     const path = calls?.path ?? "/v1/batch";
-    const headers = repeatable ? { "Idempotency-Key": newIdempotencyKey(timeoutMs) } : {};
+    const headers = repeatable ? { "Idempotency-Key": this.#port.newKey(timeoutMs) } : {};
     const body = writesBody(writes);
     let reply: Reply;
     try {

@@ -20,6 +20,7 @@ import type { LocalWorkers } from "../requests/local-workers.ts";
 import { DirectRequests, type DirectPort } from "../requests/direct.ts";
 import { Discovery } from "../requests/discovery.ts";
 import { Endpoints } from "../requests/endpoints.ts";
+import { newIdempotencyKey } from "../requests/idempotency-key.ts";
 import type { Exchange } from "../requests/exchange.ts";
 import { observed } from "../requests/observer.ts";
 import { checkOptions, withStrictOptions } from "../requests/option-names.ts";
@@ -71,6 +72,9 @@ export class Connections<C> {
   readonly isolation: JobIsolation = new JobIsolation();
   /** Whether calls may share a request. A program that sends the requests itself sees one request for each call. */
   readonly sharesRequests: () => boolean;
+  /** Makes an idempotency key for a call that is repeated for at most `callMs`. */
+  readonly newKey = (callMs: number): string =>
+    newIdempotencyKey(callMs, this.#endpoints.hasTimedKeys);
   readonly #endpoints: Endpoints;
   readonly #ways: Omit<RequestLoopOptions, "endpoints" | "keyspace">;
   /** The open clients that `keyspace()` has returned, by name. */

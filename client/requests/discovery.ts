@@ -74,7 +74,12 @@ export class Discovery {
   #refreshMembers(nowMs: number, everyMs: number): void {
     if (nowMs - this.#times.refreshedMs < everyMs) return;
     this.#times.refreshedMs = nowMs;
-    this.#askAll(this.#options.endpoints.candidates().slice(0, 1));
+    const { endpoints, token } = this.#options;
+    const candidates = endpoints.candidates();
+    this.#askAll(candidates.slice(0, 1));
+    if (token.current === null) return;
+    // A learned address is asked without the token, so its response names no members and no features.
+    this.#askAll(candidates.filter((url) => endpoints.isNamed(url)).slice(0, 1));
   }
 
   #askAll(urls: readonly string[]): void {

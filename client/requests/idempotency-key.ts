@@ -12,6 +12,12 @@ const shortSendingMsMax = 6 * 60_000;
 /** The maximum time for which a key of a day is sent. */
 export const daySendingMsMax: number = 23 * 60 * 60_000;
 
+/**
+ * The nodes keep a key with this end in time order under a token too (`server/api/access/key-scope.ts`). Nodes before 1.2.0
+ * store it under another name, so a retry through them would be executed again. It needs the feature `timed-keys`.
+ */
+const timedSuffix = "~kvt";
+
 const keyBytes = 12;
 /** Random bytes for the next keys, because one call for many bytes is much faster than many calls. */
 const randomBytes = new Uint8Array(64 * keyBytes);
@@ -21,9 +27,9 @@ const hexTexts = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padS
 /**
  * A key for a call that is repeated for at most `callMs`: the time in seconds, and 96 random bits. With the time in
  * front, new keys are neighbours in the index of a node, so that it writes few pages for them. `crypto.randomUUID` is
- * missing on pages that were loaded over plain HTTP.
+ * missing on pages that were loaded over plain HTTP. `isTimed`: the cluster has the feature `timed-keys`.
  */
-export function newIdempotencyKey(callMs: number): string {
+export function newIdempotencyKey(callMs: number, isTimed = false): string {
   if (randomAt === randomBytes.length) {
     crypto.getRandomValues(randomBytes);
     randomAt = 0;
@@ -32,6 +38,7 @@ export function newIdempotencyKey(callMs: number): string {
   for (const end = randomAt + keyBytes; randomAt < end; randomAt++) {
     key += hexTexts[randomBytes[randomAt] ?? 0];
   }
+  if (isTimed) key += timedSuffix;
   return callMs <= shortCallMsMax ? shortLifePrefix + key : key;
 }
 

@@ -8,6 +8,8 @@ export interface NodeStatus {
   readonly checksCluster: boolean;
   /** The addresses of the members are for HTTPS, also if the node has answered on its plain port. */
   readonly usesHttps: boolean;
+  /** Whether the feature `timed-keys` is in force. Undefined if the node does not name its features. */
+  readonly hasTimedKeys?: boolean | undefined;
   /** Null if the node knows no leader. */
   readonly view: ClusterView | null;
 }
@@ -22,11 +24,12 @@ export interface ClusterView {
 
 /** Null if `json` is not the status of a node. */
 export function statusIn(json: Readonly<Record<string, unknown>>): NodeStatus | null {
-  const { nodeId, clusterId, checksCluster, https } = json;
+  const { nodeId, clusterId, checksCluster, https, features } = json;
   if (typeof nodeId !== "number") return null;
   if (typeof clusterId !== "string" && clusterId !== null) return null;
   const flags = { checksCluster: checksCluster === true, usesHttps: https === true };
-  return { nodeId, clusterId, ...flags, view: viewIn(json) };
+  const hasTimedKeys = Array.isArray(features) ? features.includes("timed-keys") : undefined;
+  return { nodeId, clusterId, ...flags, hasTimedKeys, view: viewIn(json) };
 }
 
 function viewIn(json: Readonly<Record<string, unknown>>): ClusterView | null {

@@ -27,6 +27,8 @@ export interface RequestPort {
   readonly request: (request: RawRequest, options: RequestOptions) => Promise<Reply>;
   /** Sends a read, and tells each node how long it may wait until its state is recent enough. */
   readonly read: (request: ReadRequest, options: RecencyOptions) => Promise<Reply>;
+  /** Makes an idempotency key for a call that is repeated for at most `callMs`. */
+  readonly newKey: (callMs: number) => string;
   /** The last known layout. Null unless the requests go to several shards. */
   readonly layout: () => ShardLayout | null;
   /** One port for each shard of that layout. */

@@ -2,27 +2,30 @@
 
 import { KvError } from "../values/error.ts";
 import type { RawRequest, Reply } from "./call.ts";
-import { newIdempotencyKey } from "./idempotency-key.ts";
 import { withoutIdempotencyKey, type RecencyOptions, type RequestOptions } from "./options.ts";
-import type { RequestChannel, ReadRequest } from "./port.ts";
+import type { RequestChannel, ReadRequest, RequestPort } from "./port.ts";
 import { checkRequest, headerText, timingOf } from "./request-parts.ts";
+
+interface SenderOptions extends Pick<RequestPort, "newKey"> {
+  readonly timeoutMs: number;
+  readonly idempotencyKeys: boolean;
+}
 
 export class RequestSender {
   readonly #turns: RequestChannel["turns"];
   readonly #timeoutMs: number;
   readonly #idempotencyKeys: boolean;
+  readonly #newKey: RequestPort["newKey"];
 
-  constructor(
-    { turns }: RequestChannel,
-    options: { readonly timeoutMs: number; readonly idempotencyKeys: boolean },
-  ) {
+  constructor({ turns }: RequestChannel, options: SenderOptions) {
     this.#turns = turns;
     this.#timeoutMs = options.timeoutMs;
     this.#idempotencyKeys = options.idempotencyKeys;
+    this.#newKey = options.newKey;
   }
 
   newKey({ waitMs = 0 }: Pick<RawRequest, "waitMs">): string {
-    return newIdempotencyKey(this.#timeoutMs + waitMs);
+    return this.#newKey(this.#timeoutMs + waitMs);
   }
 
   async request(request: RawRequest, options: RequestOptions): Promise<Reply> {

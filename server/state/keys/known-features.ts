@@ -42,6 +42,8 @@ export const knownFeatures = [
   "deadlines",
   /** The state machine orders new jobs, counts their lost leases, and decides when a job or a schedule has its turn. */
   "job-turns",
+  /** Every member stores a timed idempotency key under the same name (`api/access/key-scope.ts`), so clients may send them. */
+  "timed-keys",
   /** The log may have commands of the catalog, the cluster more than 16 members, and the peer port frames of shards. */
   "keyspaces",
   /** A keyspace may have several shards. An earlier version would take the first one for the whole keyspace. */

@@ -1,0 +1,68 @@
+/** The client makes timed idempotency keys only while it knows that the cluster has the feature `timed-keys`. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { connect } from "../../client/client.ts";
+import { Endpoints } from "../../client/requests/endpoints.ts";
+import { statusIn } from "../../client/requests/node-status.ts";
+import { simulate } from "../../lab/simulate.ts";
+import { problem, written } from "./fake-server.ts";
+
+test("a client with a token learns the feature although the leader's address is learned, and a retry keeps its key", () =>
+  simulate({ nodes: 1, seeds: 1 }, async (lab) => {
+    const members = [1, 2].map((id) => ({ id, http: `a:${id}` }));
+    const view = { term: 1, appliedIndex: 1, leaderId: 2, members };
+    let features: string[] = [];
+    let isFailing = false;
+    let keys: string[] = [];
+    using kv = connect("a:1", {
+      token: "secret",
+      fetch: async (url, init) => {
+        const { pathname, port } = new URL(url);
+        const headers = new Headers(init.headers);
+        const node = { nodeId: Number(port), clusterId: "c", checksCluster: true };
+        if (pathname === "/v1/status") {
+          if (!headers.has("authorization")) return problem(401, "unauthorized", node);
+          return Response.json({ ...node, ...view, features });
+        }
+        keys.push(headers.get("idempotency-key") ?? "");
+        return isFailing ? problem(504, "timeout", { outcome: "unknown" }) : written(1);
+      },
+    });
+    const isTimedLater = async (): Promise<boolean | undefined> => {
+      for (const pause of ["31s", "1s", "1s"]) {
+        await lab.sleep(pause);
+        await kv.put("k", "v");
+      }
+      return keys.at(-1)?.endsWith("~kvt");
+    };
+    assert.is(await isTimedLater(), false);
+    features = ["timed-keys"];
+    assert.is(await isTimedLater(), true);
+    features = [];
+    assert.is(await isTimedLater(), false);
+
+    [features, isFailing, keys] = [["timed-keys"], true, []];
+    const retried = kv.put("k", "v");
+    await lab.sleep("3s");
+    isFailing = false;
+    await retried;
+    await kv.put("k", "v");
+    assert.ok(keys.length > 2);
+    const areTimed = [...new Set(keys)].map((key) => key.endsWith("~kvt"));
+    assert.equal(areTimed, [false, true]);
+  }));
+
+test("the feature of one cluster does not count for another cluster", () => {
+  const endpoints = new Endpoints(["a:1", "a:2"], { nowMs: () => 0, warn: () => {} });
+  const learn = (nodeId: number, clusterId: string, features?: string[]): boolean => {
+    endpoints.learn(`http://a:${nodeId}`, statusIn({ nodeId, clusterId, features }));
+    return endpoints.hasTimedKeys;
+  };
+  assert.is(learn(1, "ours", []), false);
+  assert.is(learn(2, "other", ["timed-keys"]), false);
+  assert.is(learn(1, "ours", ["timed-keys"]), true);
+  assert.is(learn(1, "next"), false);
+});
+
+test.run();
