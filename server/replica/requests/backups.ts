@@ -100,8 +100,10 @@ export class Backups {
 
   /** Why the state of the replica is not good enough for the level. */
   async #obstacle(replica: Replica, { isLocal }: BackupLevel): Promise<Failure | null> {
-    if (isLocal !== true || this.#options.isStandby?.() !== true)
-      return (await whenCurrent(replica)).ok ? null : this.#noLeader;
+    if (isLocal !== true || this.#options.isStandby?.() !== true) {
+      if ((await whenCurrent(replica)).ok) return null;
+      return replica.info.isLeftBehind ? noSpace(replica) : this.#noLeader;
+    }
     const { repairs, isDoubted } = replica.info;
     return replica.appliedIndex === 0 || repairs?.state || isDoubted ? noLocalData : null;
   }
