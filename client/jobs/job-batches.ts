@@ -2,7 +2,7 @@
  * The requests about jobs that calls can share. Calls on one queue that are in flight together become one request
  * (`keys/call-queue.ts`):
  *
- *   add         `POST /v1/batch/requests`, with a revision for each job. With `sharedRevisions`, `POST QUEUE/add`
+ *   add         `POST QUEUE/add` with `sharedRevisions`. Otherwise each job gets its own revision (`own-adds.ts`)
  *   finish      `POST QUEUE/next`, which also takes the next job for each free place of a worker
  *   give back   `POST QUEUE/back`, for jobs that a stopped worker has not begun
  *
@@ -10,22 +10,29 @@
  * because of one of its jobs, each call gets the request for a single job.
  */
 
-import { CallQueue, type Sender } from "../keys/call-queue.ts";
-import { KeyedWrites, type KeyedWritesPort } from "../keys/keyed-writes.ts";
+import { CallQueue, type Sender, type SharedResult } from "../keys/call-queue.ts";
+import type { KeyedWritesPort } from "../keys/keyed-writes.ts";
 import type { Call, Reply } from "../requests/call.ts";
-import { jsonOf, notOfNode } from "../requests/reply.ts";
-import { jsonHeaders, jsonPost } from "../requests/request-parts.ts";
+import { jsonOf } from "../requests/reply.ts";
+import { jsonPost } from "../requests/request-parts.ts";
 import { AddOrder } from "./add-order.ts";
+import {
+  addCall,
+  addedJobIn,
+  addedJobsIn,
+  jobsBody,
+  jobsPerRequestMax,
+  oneEach,
+  restShareMax,
+  type AddedJob,
+} from "./batch-forms.ts";
 import type { HeldJob, JobPort, JobWriteCall } from "./job-port.ts";
 import { gaveBack, hasAged } from "./handover.ts";
 import { requestNext } from "./next-request.ts";
+import { OwnAdds } from "./own-adds.ts";
 
-/** The maximum number of jobs in a request is that of the nodes. */
-export const jobsPerRequestMax = 60;
 /** A job with more UTF-16 code units of JSON has a request of its own. So a batch always fits into a log entry. */
 const jobUnitsMax = 16 << 10;
-/** A request costs the nodes as much as a dozen jobs. So of 64 calls of `add`, the last four join the next request. */
-const restShareMax = 0.15;
 
 export interface JobBatchPort extends JobPort {
   /** The maximum time of a call. */
@@ -44,14 +51,6 @@ export interface JobPlace {
   readonly isFree: () => boolean;
   /** The job that was taken for this place, when its last job was finished. */
   next: HeldJob | undefined;
-}
-
-interface AddedJob {
-  /** Null if the id of the job was taken. */
-  readonly token: string | null;
-  readonly revision: number;
-  /** With `idUntil`, a later job may get the same id. This names the added job, or the job that holds the id. */
-  readonly uniqueId: string | undefined;
 }
 
 interface Finishing {
@@ -101,12 +100,12 @@ export class JobBatches {
   readonly #finishes: NamedCalls<Finishing, boolean>;
   readonly #returns: NamedCalls<HeldJob, boolean>;
   /** Sends the adds that need revisions of their own. Null if adds may share a revision. */
-  readonly #ownAdds: KeyedWrites | null;
+  readonly #ownAdds: OwnAdds | null;
   readonly #addOrder = new AddOrder();
 
   constructor(port: JobBatchPort, keys: KeyedWritesPort & { readonly sharedRevisions: boolean }) {
     this.#port = port;
-    this.#ownAdds = keys.sharedRevisions ? null : new KeyedWrites(keys);
+    this.#ownAdds = keys.sharedRevisions ? null : new OwnAdds(port, keys);
     this.#adds = new NamedCalls(port.timeoutMs);
     this.#finishes = new NamedCalls(port.timeoutMs);
     this.#returns = new NamedCalls(port.timeoutMs);
@@ -119,12 +118,11 @@ export class JobBatches {
 
   /** `job` is the JSON of the job, and `path` that of its queue. */
   add(path: string, job: string): Promise<AddedJob> {
-    const isShared =
-      this.#ownAdds?.canShare({ path, body: job }) ?? (job.length <= jobUnitsMax && this.isOn);
+    const isShared = this.#ownAdds?.canShare(path, job) ?? (job.length <= jobUnitsMax && this.isOn);
     return this.#addOrder.add(path, { isShared, canShare: this.isOn }, (lane) =>
-      isShared && this.#ownAdds === null
-        ? this.#addWithOthers(path, job, lane)
-        : this.#addOne(path, job, lane),
+      isShared
+        ? (this.#ownAdds?.add(path, job, lane) ?? this.#addWithOthers(path, job, lane))
+        : this.#addOne(path, job),
     );
   }
 
@@ -137,19 +135,12 @@ export class JobBatches {
     return this.#adds.call(path, job, senderOf, lane);
   }
 
-  async #addOne(path: string, body: string, lane?: string): Promise<AddedJob> {
-    const call = { method: "POST", path, headers: jsonHeaders, body } as const;
-    const adding = this.#ownAdds?.request(call, { idempotencyKey: this.#port.newKey() }, lane);
-    const { token, revision, uniqueId } = jsonOf(await (adding ?? this.#port.add(call)));
-    return addedJobOf(token, revision, uniqueId);
+  async #addOne(path: string, body: string): Promise<AddedJob> {
+    return addedJobIn(await this.#port.add(addCall(path, body)));
   }
 
-  async #addAll(path: string, jobs: readonly string[]): Promise<AddedJob[]> {
-    const body = `{"jobs":[${jobs.join()}]}`;
-    const call = { method: "POST", path: `${path}/add`, headers: jsonHeaders, body } as const;
-    const { tokens, revision, uniqueIds } = jsonOf(await this.#port.addBatch(call));
-    const ids = uniqueIds === undefined ? [] : oneEach(uniqueIds, jobs);
-    return oneEach(tokens, jobs).map((token, at) => addedJobOf(token, revision, ids[at]));
+  async #addAll(path: string, jobs: readonly string[]): Promise<SharedResult<AddedJob>[]> {
+    return addedJobsIn(await this.#port.addBatch(addCall(`${path}/add`, jobsBody(jobs))), jobs);
   }
 
   /** Rejects with `conflict` if the job is lost. A free `place` gets its next job even then. */
@@ -251,16 +242,4 @@ export class JobBatches {
 function roomOf<T>(jobsOf: (call: T) => number): (call: T) => boolean {
   let count = 0;
   return (call) => (count += jobsOf(call)) <= jobsPerRequestMax;
-}
-
-/** Checks that a list in an answer has one element for each call. */
-function oneEach(list: unknown, calls: readonly unknown[]): readonly unknown[] {
-  if (!Array.isArray(list) || list.length !== calls.length) throw notOfNode("unknown");
-  return list;
-}
-
-function addedJobOf(token: unknown, revision: unknown, uniqueId: unknown): AddedJob {
-  if ((typeof token !== "string" && token !== null) || typeof revision !== "number")
-    throw notOfNode("unknown");
-  return { token, revision, uniqueId: typeof uniqueId === "string" ? uniqueId : undefined };
 }

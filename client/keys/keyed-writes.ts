@@ -27,7 +27,7 @@ const pathLengthMax = 2_048;
 export type KeyedWritesPort = Pick<RequestPort, "request" | "layout"> &
   Pick<TogetherPort, "ask" | "sharesRequests" | "timeoutMs">;
 
-interface KeyedWrite {
+export interface KeyedWrite {
   readonly request: RawRequest;
   readonly idempotencyKey: string;
   /** The item of the batch, as JSON. It is ASCII. */
@@ -54,36 +54,38 @@ export class KeyedWrites {
         // An item is followed by a comma, or has the brackets and the end of the line.
         return ({ item, body }) => fits(item.length + 3 + body.length);
       },
-      together: (writes, shard) => this.#send(writes, shard),
-      alone: (write) =>
-        write.alone().catch((error: unknown) => {
-          throw errorFor(write, error);
-        }),
+      together: (writes, shard) => this.send(writes, shard),
+      alone: sendAlone,
     });
   }
 
   /**
-   * Sends a put, a delete, an `incr`, a new job, or a small transaction whose results have no values. It shares a request if it has an
-   * idempotency key of the caller. Of the headers of its answer, only `X-KV-Revision` is certain. Shared writes of one `lane` are sent in their order.
+   * Sends a put, a delete, an `incr`, or a small transaction whose results have no values. It shares a request if it has an
+   * idempotency key of the caller. Of the headers of its answer, only `X-KV-Revision` is certain.
    */
-  request(
-    request: RawRequest,
-    options: RequestOptions,
-    lane: string | null = null,
-  ): Promise<Reply> {
+  request(request: RawRequest, options: RequestOptions): Promise<Reply> {
     const { idempotencyKey, signal } = options;
-    const alone = (): Promise<Reply> => this.#port.request(request, options);
-    if (typeof idempotencyKey !== "string") return alone();
-    const { method, path } = request;
-    const headers = { ...request.headers, "Idempotency-Key": idempotencyKey };
     const isShared =
+      typeof idempotencyKey === "string" &&
       this.canShare(request) &&
-      Object.values(headers).every((value) => plainHeaderForm.test(value));
-    if (!isShared) return alone();
+      [idempotencyKey, ...Object.values(request.headers ?? {})].every((value) =>
+        plainHeaderForm.test(value),
+      );
+    if (!isShared) return this.#port.request(request, options);
+    return this.#queues.current.call(this.writeOf(request, idempotencyKey, options), signal);
+  }
+
+  /** Prepares a write for `send` and `sendAlone`. */
+  writeOf(
+    request: RawRequest,
+    idempotencyKey: string,
+    options: RequestOptions = { idempotencyKey },
+  ): KeyedWrite {
+    const headers = { ...request.headers, "Idempotency-Key": idempotencyKey };
     const body = bytesOf(request.body ?? "");
-    const item = JSON.stringify([method, path, body.length, headers]);
-    const write = { request, idempotencyKey, item, body, alone, isDoubted: false };
-    return this.#queues.current.call(write, signal, lane);
+    const item = JSON.stringify([request.method, request.path, body.length, headers]);
+    const alone = (): Promise<Reply> => this.#port.request(request, options);
+    return { request, idempotencyKey, item, body, alone, isDoubted: false };
   }
 
   /** Whether the write can share a request at this moment, if its headers are plain. */
@@ -92,7 +94,8 @@ export class KeyedWrites {
     return isSmall && !this.#support.isRefused && this.#port.sharesRequests();
   }
 
-  async #send(
+  /** Sends one batch at once. Resolves to null if each write needs a request of its own. */
+  async send(
     writes: readonly KeyedWrite[],
     shardHint: number | undefined,
   ): Promise<SharedResult<Reply>[] | null> {
@@ -132,6 +135,11 @@ export class KeyedWrites {
     });
   }
 }
+
+export const sendAlone = (write: KeyedWrite): Promise<Reply> =>
+  write.alone().catch((error: unknown) => {
+    throw errorFor(write, error);
+  });
 
 const errorFor = <E>(write: KeyedWrite | undefined, error: E): E | KvError =>
   write?.isDoubted === true && KvError.is(error) ? afterDoubt(error) : error;

@@ -10,7 +10,7 @@ import { simulate, type Lab } from "../../lab/simulate.ts";
 import { shared } from "../e2e/scope.ts";
 import { skipped } from "../harness/skipped.ts";
 import { startWorker, until } from "../lab/job-scene.ts";
-import { relayedClient } from "../lab/relayed-client.ts";
+import { relayedClient, type ClientRelay } from "../lab/relayed-client.ts";
 import { checkOutReleased, whyNoHistory } from "./history.ts";
 
 interface ReleasedModules {
@@ -80,6 +80,28 @@ withReleased("1.1.0 does not deliver the job of an object without its options", 
     assert.is(fired.is === "thrown" && !fired.isFinal, true);
     assert.equal(await lab.kv.jobs("q").count(), { due: 0, later: 0 });
   }),
+);
+
+withReleased(
+  "with nodes of 1.1.0, retried adds count once, and have revisions of their own",
+  (old) =>
+    old.simulate(alone, async (lab) => {
+      const paths: string[] = [];
+      const losing: ClientRelay = async ({ path }, send) => {
+        const response = await send();
+        if (paths.push(path) === 2) throw new Error("the response is lost");
+        return response;
+      };
+      const jobs = relayedClient(lab, losing, { sharesRequests: true }).kv.jobs("q");
+      const added = await Promise.all(Array.from({ length: 12 }, () => jobs.add("a")));
+      assert.equal(paths, [
+        "/v1/jobs/q/add?revisions=own",
+        "/v1/batch/requests",
+        "/v1/batch/requests",
+      ]);
+      assert.is(new Set(added.map(({ revision }) => revision)).size, 12);
+      assert.equal(await jobs.count(), { due: 12, later: 0 });
+    }),
 );
 
 test.run();

@@ -1,6 +1,7 @@
 /** Requests that add, finish, take or give back many jobs of one queue. */
 
 import * as v from "valibot";
+import { problemAnswer } from "../../api/http/problem.ts";
 import { jsonKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import { listField } from "../../api/operations/common-fields.ts";
@@ -19,7 +20,7 @@ import {
   withTraits,
   optionalField,
 } from "../../store/field.ts";
-import type { NewJob } from "../../store/jobs.ts";
+import type { AddedAnswer, AddedJob, NewJob } from "../../store/jobs.ts";
 import { jobLease, ofQueue, takenJob, takenJobJson } from "./fields.ts";
 import { jobsOf } from "./job-queues.ts";
 
@@ -34,6 +35,12 @@ const addJobs = operation({
     "All jobs are added, or none. Jobs with equal delays are due in the order of the list.",
   route: "POST /v1/jobs/{queue}/add",
   path: ofQueue,
+  query: {
+    revisions: optionalField(
+      v.picklist(["shared", "own"]),
+      "With `own`, each job has its own log entry and result, and `jobs` may be empty. Default: `shared`.",
+    ),
+  },
   body: {
     component: "NewJobs",
     fields: {
@@ -52,12 +59,17 @@ const addJobs = operation({
         v.array(v.nullable(v.string())),
         "If a job has `idUntil`: the `uniqueId` of each job, as in `AddedJob`.",
       ),
+      results: optionalField(
+        v.array(v.unknown()),
+        "With `revisions=own`: the revision of each job, or a problem document if it has failed.",
+      ),
     }),
     201,
   ),
   errors: { 413: `There are more than ${jobBatchMax} jobs, or their values are too large.` },
-  async run(_, { queue, jobs: given }, call) {
-    if (given.length === 0) return badRequest("`jobs` is empty; give at least one job", "jobs");
+  async run(_, { queue, jobs: given, revisions }, call) {
+    if (given.length === 0 && revisions !== "own")
+      return badRequest("`jobs` is empty; give at least one job", "jobs");
     const jobs: NewJob[] = [];
     for (const [at, json] of given.entries()) {
       const read = objectValues(newJobFields, json, `jobs[${at}]`);
@@ -65,13 +77,33 @@ const addJobs = operation({
       if ("ok" in job) return job;
       jobs.push(job);
     }
+    if (revisions === "own") {
+      const each = await jobsOf(call).addEach(queue, jobs, call.once);
+      return each.ok ? { ok: true, ...chainFields(each.answers) } : each;
+    }
     const added = await jobsOf(call).add(queue, jobs, call.once);
-    if (!added.ok) return added;
-    const tokens = added.jobs.map((each) => each.token);
-    const uniqueIds = added.jobs.map((each) => each.uniqueId ?? null);
-    return { ...added, tokens, ...(uniqueIds.some(Boolean) && { uniqueIds }) };
+    return added.ok ? { ...added, ...tokenFields(added.jobs) } : added;
   },
 });
+
+/** A job that has failed is undefined. */
+function tokenFields(jobs: readonly (AddedJob | undefined)[]) {
+  const uniqueIds = jobs.map((job) => job?.uniqueId ?? null);
+  return {
+    tokens: jobs.map((job) => job?.token ?? null),
+    ...(uniqueIds.some(Boolean) && { uniqueIds }),
+  };
+}
+
+function chainFields(answers: readonly AddedAnswer[]) {
+  return {
+    ...tokenFields(answers.map((each) => (each.ok ? each.jobs[0] : undefined))),
+    revision: Math.max(0, ...answers.map((each) => (each.ok ? each.revision : 0))),
+    results: answers.map((each): unknown =>
+      each.ok ? each.revision : JSON.parse(problemAnswer(each, { write: true }).body as string),
+    ),
+  };
+}
 
 const tokenForm = "a JSON array with the `token` of each job, from the last answer about it";
 

@@ -26,6 +26,7 @@
 
 import { scopedTo } from "../../api/access/key-scope.ts";
 import type { Reach } from "../../api/operations/operation.ts";
+import { transactionAnswer } from "../../replica/requests/command-answers.ts";
 import {
   dueKey,
   jobToken,
@@ -61,12 +62,12 @@ import {
 import {
   additionObstacle,
   firstTokenOf,
-  idOfJob,
   jobIdsOf,
   putJobInTurn,
   putJobOf,
 } from "../../store/new-jobs.ts";
 import type { Store } from "../../store/store.ts";
+import { addedAnswer, tokensFrom } from "./added-jobs.ts";
 import { JobExchange } from "./job-exchange.ts";
 import {
   additionOf,
@@ -141,19 +142,29 @@ export class JobQueues {
     const clocks = obstacle ?? (await recentClocks(this.#store, this.#node));
     if ("ok" in clocks) return clocks;
     const done = await this.#store.transact(this.#additionOf(queue, jobs, hasOptions), once);
-    if (!done.ok) return failedOperationIn(done)?.cause ?? done;
-    // A repeated request gets the results of its first try, which may have had the other form.
-    const first = tokenInResults(queue, done.results);
-    const results =
-      first === null
-        ? done.results.filter((result) => result.op === "putJob")
-        : tokensFrom(first, jobs).map((token) => ({ token, isAdded: true }));
-    const added = results.map(({ token, isAdded }, at) => ({
-      token: isAdded ? token : null,
-      id: idOfJob(token, jobs[at]?.options),
-      uniqueId: jobs[at]?.options?.idUntil && idOfJob(token),
-    }));
-    return { ok: true, jobs: added, revision: done.revision };
+    return addedAnswer(queue, jobs, done);
+  }
+
+  /** Adds each job in a log entry of its own, in the order of the list. The entries are a chain (`commands/batch.ts`). */
+  async addEach(
+    queue: string,
+    jobs: readonly NewJob[],
+    once: JobWrite,
+  ): Promise<Result<{ readonly answers: AddedAnswer[] }>> {
+    const { replica } = this.#node;
+    const obstacle = replica.hasJobTurns ? null : await replica.jobTurnsObstacle();
+    // With this code, clients send the jobs in an older form.
+    if (obstacle?.code === "conflict")
+      return notApplied({ ok: false, code: "not_implemented", detail: obstacle.detail });
+    const clocks = obstacle ?? (await recentClocks(this.#store, this.#node));
+    if ("ok" in clocks) return clocks;
+    const additions = jobs.map((job) => this.#additionOf(queue, [job], true));
+    const done = await this.#store.transactEach(additions, { ...once, hasOwnRevisions: true });
+    if (!done.ok) return done;
+    const answers = done.results.map((result, at) =>
+      addedAnswer(queue, jobs.slice(at, at + 1), transactionAnswer(result)),
+    );
+    return { ok: true, answers };
   }
 
   #additionOf(queue: string, jobs: readonly NewJob[], hasOptions: boolean): TransactionCommand {
@@ -356,16 +367,4 @@ export class JobQueues {
     if (!answer.succeeded) return lostJob;
     return { ok: true, token: tokenInResults(queue, answer.results), revision: answer.revision };
   }
-}
-
-/**
- * The tokens of jobs that are added together. They follow from the token of the first job, so the stored result of the
- * request needs only that one. The ids of the others end with their position.
- */
-function tokensFrom(first: string, jobs: readonly NewJob[]): string[] {
-  const { dueMs, id } = partsOfToken(first) ?? { dueMs: 0, id: "" };
-  const addedMs = dueMs - (jobs[0]?.delayMs ?? 0);
-  return jobs.map(({ delayMs }, at) =>
-    at === 0 ? first : jobToken(addedMs + delayMs, id + at.toString(16).padStart(2, "0")),
-  );
 }

@@ -121,7 +121,14 @@ export function firstFollowed(
   return first;
 }
 
-/** Whether the transactions may be in one entry. */
+/** Whether the transaction only adds one job, in the form that needs the feature `job-turns`. */
+const addsOneJob = ({ conditions, then, otherwise }: TransactionCommand): boolean =>
+  conditions.length + then.length + otherwise.length === 1 &&
+  then[0]?.op === "putJob" &&
+  then[0].placing !== undefined;
+
+/** Whether the transactions may be in one entry. A new job does not name its keys, so it shares no entry. */
 export const areIndependent = (transactions: readonly TransactionCommand[]): boolean =>
-  transactions.every(fitsInBatch) &&
-  (transactions.length === 1 || entriesOf(transactions).every((entry) => entry === 0));
+  transactions.length === 1
+    ? transactions.every(fitsInBatch) || transactions.every(addsOneJob)
+    : transactions.every(fitsInBatch) && entriesOf(transactions).every((entry) => entry === 0);

@@ -252,4 +252,29 @@ testBothWays(
   },
 );
 
+test("while the cluster has older nodes, a chain is rejected, also an empty one", async () => {
+  const scene = new JobScene();
+  scene.store.hasJobSteps = false;
+  for (const jobs of [[], [{ value: "a" }]]) {
+    const { status, json } = await scene.ask("POST", "mail/add?revisions=own", { jobs });
+    assert.equal([status, json["outcome"], scene.store.writes], [501, "not_applied", 0]);
+  }
+});
+
+test("a chain needs the same rights as a single job", async () => {
+  const scene = new JobScene();
+  const job = { value: "a" };
+  for (const [prefix, status] of [
+    ["post/", 403],
+    ["mail/due/", 403],
+    ["mail/", 201],
+  ] as const) {
+    const made = await scene.store.tokens.create({ name: "a", rights: { write: [prefix] } });
+    const headers = { authorization: `Bearer ${made.ok ? made.text : ""}` };
+    const chain = await scene.ask("POST", "mail/add?revisions=own", { jobs: [job, job] }, headers);
+    const single = await scene.ask("POST", "mail", job, headers);
+    assert.equal([chain.status, single.status], [status, status]);
+  }
+});
+
 test.run();
