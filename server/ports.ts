@@ -215,9 +215,11 @@ export interface SnapshotStore {
   readonly newest: SnapshotInfo | null;
   /** Applied index of the snapshot that is being made. Null if none is. */
   readonly makingIndex: Index | null;
+  /** The snapshot is read straight from the state. */
+  readonly isFileless?: boolean;
   /**
-   * Begins a snapshot of the applied state. Does nothing if a snapshot or a backup is being made, or the
-   * disk is full.
+   * Begins a snapshot of the applied state, or on a full disk of the last flush. Does nothing if a snapshot or a backup is
+   * being made.
    */
   make(): "full" | null;
   /** Writes the next part of the snapshot, about `bytesMax` bytes. "full": the snapshot was aborted. */

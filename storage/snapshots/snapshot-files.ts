@@ -138,11 +138,17 @@ export class SnapshotFiles implements SnapshotStore {
     return making?.head.applied.appliedIndex ?? null;
   }
 
+  get isFileless(): boolean {
+    return this.#fileless !== null;
+  }
+
   make(): "full" | null {
     if (this.makingIndex !== null) return null;
     this.#closeFileless();
     const { drawId, formed, group, clusterId, machine, readsBack } = this.#options;
-    const view = machine.prepareSnapshot();
+    let view = machine.prepareSnapshot();
+    // The receiver gets the entries after the last flush from the log.
+    if (view === "full" && readsBack !== true) view = machine.viewLastFlush?.() ?? view;
     if (typeof view === "string") return view === "full" ? view : null;
     const head: SnapshotHead = {
       group,

@@ -80,12 +80,7 @@ export class CurrentState {
   }
 
   digest(): StateDigest {
-    return {
-      appliedIndex: this.#applied.appliedIndex,
-      stateHash: this.rows.hash.toString(),
-      entryChainHash: hex32(this.#entryChain),
-      bookHash: this.requests.hash.toString(),
-    };
+    return digestOf(this.meta());
   }
 
   lookup(query: Query, timer?: ReadTimer): QueryResult {
@@ -229,6 +224,13 @@ export class CurrentState {
     this.requests.rollBack(requestsHash.copy());
   }
 }
+
+export const digestOf = (meta: StateMeta): StateDigest => ({
+  appliedIndex: index(meta.appliedIndex),
+  stateHash: meta.rowsHash.toString(),
+  entryChainHash: hex32(meta.entryChain),
+  bookHash: meta.requestsHash.toString(),
+});
 
 export const appliedState = (meta: StateMeta): AppliedState => ({
   appliedIndex: index(meta.appliedIndex),

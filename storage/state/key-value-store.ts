@@ -338,6 +338,10 @@ export class KeyValueStore implements StateMachine {
     return this.#state.prepareSnapshot();
   }
 
+  viewLastFlush(): StateView | "full" | "busy" {
+    return this.#state.viewLastFlush();
+  }
+
   beginRecovery(applied: AppliedState, digest: StateDigest): StateRecovery {
     return this.#recover(applied, digest, null);
   }

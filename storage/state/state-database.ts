@@ -32,9 +32,9 @@ import {
 import { StateDamaged } from "../tables/state-damaged.ts";
 import { prepareStatements, resizePageCache, type Statements } from "../tables/statements.ts";
 import { StateCheckpoint, type FileSyncs } from "./checkpoint.ts";
-import { CurrentState } from "./current-state.ts";
+import { appliedState, CurrentState, digestOf } from "./current-state.ts";
 import { StateShrinking } from "./shrinking.ts";
-import { SqliteStateView } from "./state-view.ts";
+import { SqliteStateView, type StateViewOptions } from "./state-view.ts";
 import { createTwins, lacksTemporaryFiles, type MigrationObstacle } from "./twin-migration.ts";
 
 /** A page in the write-ahead log, with its header. */
@@ -477,9 +477,16 @@ export class StateDatabase {
 
   prepareSnapshot(): StateView | "full" | "busy" {
     if (this.#view !== null) return "busy";
-    if (this.flush() === "full") return "full";
+    return this.flush() === "full" ? "full" : this.#beginView("file");
+  }
+
+  viewLastFlush(): StateView | "full" | "busy" {
+    return this.#view === null ? this.#beginView("memory") : "busy";
+  }
+
+  #beginView(scratch: StateViewOptions["scratch"]): StateView | "full" {
     try {
-      this.#view = this.#outsideTransaction(() => this.#openView());
+      this.#view = this.#outsideTransaction(() => this.#openView(scratch));
     } catch (error) {
       if (isFullDatabase(error)) return "full";
       throw asDamage(this.path, error);
@@ -502,12 +509,13 @@ export class StateDatabase {
     }
   }
 
-  #openView(): SqliteStateView {
+  #openView(scratch: StateViewOptions["scratch"]): SqliteStateView {
     return new SqliteStateView({
       database: this.#database,
       tables: stateTables,
-      applied: this.current.applied,
-      digest: this.current.digest(),
+      applied: appliedState(this.#flushed),
+      digest: digestOf(this.#flushed),
+      scratch,
       outsideTransaction: (run) => this.#outsideTransaction(run),
       besideTransaction: (run) => this.#besideTransaction(run),
       check: (table, row) => {

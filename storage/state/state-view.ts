@@ -14,6 +14,8 @@
  * So statements that change rows need no special code. The view can also be read in the middle of a transaction, because
  * a change and its saved row are committed or rolled back together. The exception is a commit that finds room for the
  * state but not for `scratch`: then the view fails.
+ *
+ * On a full disk, `scratch` can be in memory. If too many rows change, the triggers stop saving them, and the view fails.
  */
 
 import { assert } from "../../server/base/assert.ts";
@@ -24,7 +26,13 @@ import type {
   StateView,
 } from "../../server/state/keys/port.ts";
 import { removeLarge } from "../disk/large-file.ts";
-import type { SqliteDatabase, SqliteRow, SqliteStatement, SqliteValue } from "../sqlite/port.ts";
+import {
+  SqliteError,
+  type SqliteDatabase,
+  type SqliteRow,
+  type SqliteStatement,
+  type SqliteValue,
+} from "../sqlite/port.ts";
 import type { StateTable } from "../tables/schema.ts";
 
 /** Maximum number of rows whose sizes are read in one step. A step reads only as many sizes as it expects to return rows. */
@@ -32,6 +40,9 @@ const scanRowsMax = 512;
 /** The size of a row that the first step expects. */
 const firstRowBytes = 4 << 10;
 const scratchCacheKib = 2 << 10;
+/** Limits the saved rows in memory. Each counts with `savedRowBytes` more than its values. */
+const memoryBytesMax = 16 << 20;
+const savedRowBytes = 64;
 
 export interface StateViewOptions {
   /** No transaction is open. */
@@ -39,6 +50,7 @@ export interface StateViewOptions {
   readonly tables: readonly StateTable[];
   readonly applied: AppliedState;
   readonly digest: StateDigest;
+  readonly scratch: "file" | "memory";
   /** Calls `run` while no transaction is open. */
   readonly outsideTransaction: <Result>(run: () => Result) => Result;
   /** Calls `run`, which may become a part of an open transaction. If `run` throws, SQLite may have rolled that back. */
@@ -50,32 +62,37 @@ export interface StateViewOptions {
 
 export const scratchPath = (path: string): string => `${path}-before`;
 
+const overflowQuery = `SELECT 1 FROM scratch.kv_saved WHERE kv_bytes > ${memoryBytesMax}`;
+
 export class SqliteStateView implements StateView {
   readonly applied: AppliedState;
   readonly digest: StateDigest;
   readonly #options: StateViewOptions;
   readonly #scans: readonly TableScan[];
   readonly #left: TableScan[];
+  /** Finds a row if the saved rows have exceeded their memory. Null if they are in a file. */
+  readonly #overflow: SqliteStatement | null;
   #isClosed = false;
   #failure: Error | null = null;
 
   /** If this throws, the connection is as it was before. */
   constructor(options: StateViewOptions) {
-    const { database, tables } = options;
+    const { database, scratch } = options;
     this.#options = options;
     this.applied = options.applied;
     this.digest = options.digest;
     const path = scratchPath(database.path);
     removeLarge(path);
-    database.prepare("ATTACH ? AS scratch").run(path);
+    database.prepare("ATTACH ? AS scratch").run(scratch === "file" ? path : ":memory:");
     try {
-      this.#scans = beginScans(database, tables);
+      this.#scans = beginScans(options);
     } catch (error) {
       database.exec("DETACH scratch");
       removeLarge(path);
       throw error;
     }
     this.#left = [...this.#scans];
+    this.#overflow = scratch === "file" ? null : database.prepare(overflowQuery);
   }
 
   read(bytesMax: number): RowBatch | null {
@@ -96,7 +113,15 @@ export class SqliteStateView implements StateView {
   #reading<Result>(run: () => Result): Result {
     assert(!this.#isClosed, "a closed view is not read");
     if (this.#failure !== null) throw this.#failure;
-    return this.#options.besideTransaction(run);
+    const { besideTransaction, database } = this.#options;
+    return besideTransaction(() => {
+      if (!this.#overflow?.get()) return run();
+      throw new SqliteError(
+        database.path,
+        "SQLITE_FULL",
+        "no space for the old rows of a snapshot",
+      );
+    });
   }
 
   #nextRange(bytesMax: number): PlaceRange | null {
@@ -131,6 +156,7 @@ export class SqliteStateView implements StateView {
     const { database, outsideTransaction, onClose } = this.#options;
     outsideTransaction(() => {
       for (const scan of this.#scans) scan.close();
+      this.#overflow?.release();
       database.exec("DETACH scratch");
     });
     removeLarge(scratchPath(database.path));
@@ -139,7 +165,7 @@ export class SqliteStateView implements StateView {
 }
 
 /** Creates all tables and triggers in one transaction, so that an error leaves none. */
-function beginScans(database: SqliteDatabase, tables: readonly StateTable[]): TableScan[] {
+function beginScans({ database, scratch, tables }: StateViewOptions): TableScan[] {
   // After a crash, the scratch file is useless. So its journal is only for rollbacks.
   database.prepare("PRAGMA scratch.journal_mode = MEMORY").all();
   database.exec("PRAGMA scratch.synchronous = OFF");
@@ -149,7 +175,9 @@ function beginScans(database: SqliteDatabase, tables: readonly StateTable[]): Ta
   const scans: TableScan[] = [];
   database.exec("BEGIN");
   try {
-    for (const table of tables) scans.push(new TableScan(database, table));
+    const isLimited = scratch === "memory";
+    if (isLimited) database.exec("CREATE TABLE scratch.kv_saved AS SELECT 0 AS kv_bytes");
+    for (const table of tables) scans.push(new TableScan(database, table, isLimited));
     database.exec("COMMIT");
     return scans;
   } catch (error) {
@@ -182,11 +210,11 @@ class TableScan {
   /** Average size of the rows of the last step. */
   #rowBytes = firstRowBytes;
 
-  constructor(database: SqliteDatabase, table: StateTable) {
+  constructor(database: SqliteDatabase, table: StateTable, isLimited: boolean) {
     this.table = table.name;
     this.#database = database;
     this.#placed = withPlaces(database, table);
-    this.#triggers = createCapture(database, this.#placed);
+    this.#triggers = createCapture(database, this.#placed, isLimited);
     this.#statements = prepareScan(database, this.#placed);
   }
 
@@ -265,7 +293,11 @@ const isWithinEnd = ({ name, place, saved }: PlacedTable, row: string): string =
   `(${list(place, `${row}.`)}) <= (SELECT ${list(saved)} FROM scratch.${name}_end)`;
 
 /** Creates the tables for saved rows, and the triggers that fill them. Returns the names of the triggers. */
-function createCapture(database: SqliteDatabase, table: PlacedTable): readonly string[] {
+function createCapture(
+  database: SqliteDatabase,
+  table: PlacedTable,
+  isLimited: boolean,
+): readonly string[] {
   const { name, columns, place, saved } = table;
   // `kv_was_there` is 0 if the place had no row at the moment of the view. The saved rows have rowids of their own, so that
   // a search reads no values.
@@ -278,14 +310,20 @@ function createCapture(database: SqliteDatabase, table: PlacedTable): readonly s
   );
   const trigger = (event: string, row: "NEW" | "OLD", values: string): string => {
     const at = list(place, `${row}.`);
+    const sizes = (row === "OLD" ? columns : place).map(
+      (each) => `ifnull(length(${row}.${each}), 0)`,
+    );
+    const count = `UPDATE kv_saved SET kv_bytes = kv_bytes + ${savedRowBytes} + ${sizes.join(" + ")};`;
     // Not "INSERT OR IGNORE": the conflict clause of the statement that runs the trigger would replace it.
     database.exec(
       `CREATE TEMP TRIGGER ${name}_${event} AFTER ${event} ON main.${name}
        WHEN ${isWithinEnd(table, row)}
         AND NOT EXISTS (SELECT 1 FROM scratch.${name}_reached WHERE (${list(saved)}) >= (${at}))
         AND NOT ${hasChanged(table, row)}
+        ${isLimited ? `AND NOT EXISTS (${overflowQuery})` : ""}
        BEGIN
          INSERT INTO scratch.${name}_before VALUES (${at}, ${values});
+         ${isLimited ? count : ""}
        END`,
     );
     return `${name}_${event}`;

@@ -145,6 +145,7 @@ export class ReplicaComparison {
   #comparedIndex = index(0);
   /** The comparison at the index of the newest snapshot. */
   #snapshot: Round | null = null;
+  #snapshotIndex: Index | null = null;
   /** A question whose index this node has not applied yet. */
   #question: { readonly from: NodeId; readonly index: Index } | null = null;
   #differing: readonly NodeId[] = [];
@@ -183,7 +184,7 @@ export class ReplicaComparison {
     const { clock, limits, self } = this.#options;
     if (limits.compareMs === Infinity) return true;
     const round = this.#snapshot;
-    if (round?.index !== snapshot || this.isContradicted) return false;
+    if (round === null || this.#snapshotIndex !== snapshot || this.isContradicted) return false;
     const majority = this.#majorityIn(round);
     if (majority !== undefined) return equalTo(round, majority).includes(self);
     return clock.monotonicMs() - round.startMs >= patience * limits.compareMs;
@@ -201,9 +202,11 @@ export class ReplicaComparison {
     }
     const nowMs = clock.monotonicMs();
     if (snapshot === null) this.#snapshot = null;
-    else if (compareMs !== Infinity && this.#snapshot?.index !== snapshot) {
-      const round = this.#start(snapshot, nowMs);
-      this.#snapshot = must(round, "a new snapshot ends at the newest applied entry");
+    else if (compareMs !== Infinity && (!this.#snapshot || this.#snapshotIndex !== snapshot)) {
+      // On a full disk, a snapshot may be older than all marks. The applied state was built from it.
+      const round = this.#start(snapshot, nowMs) ?? this.#start(raft.log.appliedIndex, nowMs);
+      this.#snapshotIndex = snapshot;
+      this.#snapshot = must(round, "the newest applied entry has marks");
     }
     for (const round of this.#rounds) {
       if (!round.isTold && nowMs - round.startMs >= patience * compareMs) this.#doubt(round);

@@ -158,6 +158,11 @@ export class ReplicaStatus {
     return lacksRoomToSend || (lackedRoom && !this.isCaughtUp);
   }
 
+  /** Whether this replica makes or sends a snapshot whose file would not fit. */
+  get sendsWithoutFile(): boolean {
+    return this.#options.maintenance.sendsWithoutFile;
+  }
+
   get othersWithRoom(): NodeId[] {
     return this.#options.groupSpace.othersWithRoom;
   }

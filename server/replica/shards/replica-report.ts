@@ -180,6 +180,7 @@ const checks = {
   rejects_all_writes: ({ rejectsAllWrites }) => rejectsAllWrites,
   over_quota: ({ isOverQuota }) => isOverQuota,
   no_room_for_snapshot: ({ lacksRoomForSnapshot }) => lacksRoomForSnapshot,
+  sends_from_full_disk: ({ disk, sendsWithoutFile }) => disk.room === "full" && sendsWithoutFile,
   repairing: ({ repairs }) => repairs !== null,
   expiry_late: (_, expiry) => (expiry?.lateMs ?? 0) > sweepLateMsMax,
   dates_waiting: (_, expiry) => expiry?.dates === "waiting",

@@ -154,6 +154,10 @@ export class Maintenance {
     return this.#receiver.lackedRoom;
   }
 
+  get sendsWithoutFile(): boolean {
+    return this.#sender.isFileless;
+  }
+
   /** On the leader: a member waits for a snapshot that this node has no room to make. */
   get lacksRoomToSend(): boolean {
     return this.#sender.lackedOwnRoom && !this.#returns.isEmpty;
@@ -190,14 +194,15 @@ export class Maintenance {
 
   /**
    * Called while the disk is short of space. No snapshot is kept for a follower that is away. On a full disk, the snapshot
-   * for other nodes and the part of an interrupted transfer are deleted, because both can be made again.
+   * file for other nodes and the part of an interrupted transfer are deleted, because both can be made again.
    */
   makeRoom(room: "low" | "full"): void {
     this.#sender.stopWaiting();
     // The limit of the log depends on the free space.
     this.#compacted = { ...this.#compacted, lastIndex: index(0) };
     if (room === "low") return;
-    this.#sender.abandon("the disk of this node is full; free space on it");
+    if (!this.sendsWithoutFile)
+      this.#sender.abandon("the disk of this node is full; free space on it");
     this.#receiver.dropPart();
   }
 

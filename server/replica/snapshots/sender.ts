@@ -122,6 +122,10 @@ export class SnapshotSender {
     return this.#lackedOwnRoom;
   }
 
+  get isFileless(): boolean {
+    return this.#options.store.isFileless === true;
+  }
+
   get isIdle(): boolean {
     return !this.#isWanted && this.#transfers.size === 0 && this.pinnedIndex === null;
   }
@@ -292,7 +296,6 @@ export class SnapshotSender {
       // The log does not continue after the old snapshot.
       store.discard();
       this.#lackedOwnRoom = false;
-      // Even a snapshot without a file needs a little space.
       while (store.make() === "full") if (!releaseSpace()) return this.#failForRoom(nowMs);
       if (store.makingIndex === null) {
         this.#notBeforeMs = nowMs + limits.snapshotTimeoutMs;

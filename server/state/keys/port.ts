@@ -207,6 +207,8 @@ export interface StateMachine extends Prefetcher {
    * "full": the disk has no space to flush. "busy": another view is open.
    */
   prepareSnapshot(): StateView | "full" | "busy";
+  /** A view of the state of the last flush, which needs no space on the disk. It fails if many rows change. */
+  viewLastFlush?(): StateView | "full" | "busy";
   /**
    * Begins a new state that will replace this one. It must have the position `applied`, whose configuration
    * is not null, and the digest `digest`. Only one can be built at a time. Deletes a suspended one.

@@ -8,7 +8,14 @@ import { encodeConfiguration } from "../../../server/raft/configuration.ts";
 import { SnapshotFiles } from "../../../storage/snapshots/snapshot-files.ts";
 import { pageBytes } from "../../../storage/tables/schema.ts";
 import { MemoryDisk, seeded } from "../../storage/memory-disk.ts";
-import { members, openedStore, withScene, type Scene } from "../../storage/store-scene.ts";
+import {
+  failing,
+  members,
+  openedStore,
+  roomy,
+  withScene,
+  type Scene,
+} from "../../storage/store-scene.ts";
 
 const filesOf = ({ store }: Scene, disk = new MemoryDisk()): SnapshotFiles =>
   new SnapshotFiles({
@@ -165,39 +172,58 @@ test("a part with damaged rows, a damaged head, or without its end is not used",
   });
 });
 
-test("without room for a file, a snapshot has the same bytes at each read, while rows change", () => {
-  withScene((source, target) => {
-    source.store.apply(source.entry("configuration", encodeConfiguration(members)));
-    for (let row = 0; row < 300; row++) source.put(`k${row}`, "v".repeat(20 * row));
-    const [digest, disk, random] = [source.store.digest(), new MemoryDisk(), seeded(1)];
-    const [from, to] = [filesOf(source, disk), filesOf(target)];
-    const change = () => {
-      for (let count = 0; count < 5; count++) {
-        source.put(`k${Math.floor(400 * random())}`, "new");
-        source.delete(`k${Math.floor(400 * random())}`);
+for (const lacking of ["file", "flush"])
+  test(`without room for a ${lacking}, a snapshot has the same bytes at each read, while rows change`, () => {
+    withScene((source, target) => {
+      source.store.apply(source.entry("configuration", encodeConfiguration(members)));
+      for (let row = 0; row < 300; row++) source.put(`k${row}`, "v".repeat(20 * row));
+      const [digest, disk, random] = [source.store.digest(), new MemoryDisk(), seeded(1)];
+      const [from, to] = [filesOf(source, disk), filesOf(target)];
+      const change = () => {
+        for (let count = 0; count < 5; count++) {
+          source.put(`k${Math.floor(400 * random())}`, "new");
+          source.delete(`k${Math.floor(400 * random())}`);
+        }
+        source.store.flush();
+        source.store.shrinkSome(1 << 20);
+      };
+      disk.capacityBytes = 0;
+      if (lacking === "flush") {
+        source.store.flush();
+        source.put("k1", "unflushed");
+        failing.sql = "UPDATE kv";
       }
-      source.store.flush();
-      source.store.shrinkSome(1 << 20);
-    };
-    disk.capacityBytes = 0;
-    from.make();
-    while (from.work() === "more") change();
-    const info = must(from.newest, "it was made");
-    const readAll = (bytesMax: number) => {
-      let all = Buffer.alloc(0);
-      for (; all.byteLength < info.bytes; change())
-        all = Buffer.concat([all, from.read(all.byteLength, bytesMax)]);
-      return all;
-    };
-    const bytes = readAll(100_000);
-    assert.ok(bytes.equals(readAll(70_001)));
-    to.accept(info);
-    to.write(bytes);
-    while (to.build() === "more");
-    to.install();
-    assert.equal(target.store.digest(), digest);
-    from.discard();
-    assert.is.not(source.store.prepareSnapshot(), "busy");
+      from.make();
+      failing.sql = null;
+      while (from.work() === "more") change();
+      const info = must(from.newest, "it was made");
+      const readAll = (bytesMax: number) => {
+        let all = Buffer.alloc(0);
+        for (; all.byteLength < info.bytes; change())
+          all = Buffer.concat([all, from.read(all.byteLength, bytesMax)]);
+        return all;
+      };
+      const bytes = readAll(100_000);
+      assert.ok(bytes.equals(readAll(70_001)));
+      to.accept(info);
+      to.write(bytes);
+      while (to.build() === "more");
+      to.install();
+      assert.equal(target.store.digest(), digest);
+      from.discard();
+      assert.is.not(source.store.prepareSnapshot(), "busy");
+    });
+  });
+
+test("a view in memory fails if too many rows change, and the changes are flushed", () => {
+  withScene((scene) => {
+    for (let row = 0; row < 18; row++) scene.put(`k${row}`, new Uint8Array(1_000_000));
+    scene.store.flush();
+    const view = roomy(scene.store.viewLastFlush());
+    for (let row = 0; row < 18; row++) scene.delete(`k${row}`);
+    assert.is(scene.store.flush(), "done");
+    assert.throws(() => view.read(1), /no space for the old rows/);
+    view.close();
   });
 });
 

@@ -160,6 +160,7 @@ test("a view of tables with keys of several columns survives whatever changes ro
     const insert = database.prepare("INSERT INTO lease VALUES (?, ?, 'old')");
     for (let i = 0; i < 60; i++) insert.run(i % 7, `n${i}`);
     const view = new SqliteStateView({
+      scratch: "file",
       database,
       tables: [
         { name: "empty", columns: ["id"], keyCount: 1 },

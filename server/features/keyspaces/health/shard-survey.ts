@@ -216,7 +216,7 @@ function obstacleOf(survey: ShardSurvey, shard: Shard): string | null {
     nodesWith(survey, shard, "rejects_all_writes").length > 0
       ? nodesWith(survey, shard, "disk_full")
       : cramped.filter((id) => replicaOn(survey, shard, id)?.role === "leader");
-  if (stuck.length > 0)
+  if (stuck.length > 0 && nodesWith(survey, shard, "sends_from_full_disk").length === 0)
     return `the disk of ${nodesPhrase(stuck)} is full, and a move needs some megabytes there; delete other files, or enlarge the disk`;
   if (cramped.length > 0) return noRoomText(cramped);
   const absent = shard.wanted.filter((id) => replicaOn(survey, shard, id) === undefined);

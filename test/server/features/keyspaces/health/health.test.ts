@@ -451,6 +451,8 @@ test("a move names what it waits for", () => {
       obstacleIn({ replicas: { 1: leader } }) ?? "",
       /node 1 is full.*delete other files/,
     );
+  const sending = having("disk_full", "rejects_all_writes", "sends_from_full_disk");
+  assert.is(obstacleIn({ replicas: { 1: sending } }), null);
   assert.is(obstacleIn({ absent: [2, 3] }), "it has no majority");
 });
 
