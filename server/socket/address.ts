@@ -25,3 +25,6 @@ export const isAddressText = (text: string): boolean => parseAddress(text) !== n
 
 export const formatAddress = ({ host, port }: SocketAddress): string =>
   host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+
+/** Members whose peer addresses have the same host count as one machine. */
+export const machineOf = (raft: string): string => parseAddress(raft)?.host.toLowerCase() ?? raft;

@@ -12,7 +12,7 @@ import { booleanField } from "../../api/operations/common-fields.ts";
 import type { CheckedCall, HttpOperation } from "../../api/operations/operation.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import { isNodeId, nodeId, type NodeId } from "../../raft/entry.ts";
-import { isAddressText } from "../../socket/address.ts";
+import { isAddressText, machineOf } from "../../socket/address.ts";
 import { membersJson, type MemberChange, type MemberList } from "../../store/cluster.ts";
 import { notApplied, type Failure } from "../../store/failure.ts";
 import {
@@ -300,10 +300,14 @@ const removeCommand = ownCommand({
     const done = await sendOperation(store, removeMember, values, onPresentMembers);
     if (!done.ok) return done;
     const shown = membersReply(done.answer);
-    const voters = done.answer.members.filter(({ role }) => role === "voter").length;
-    const learner = done.answer.members.find((each) => each.role !== "voter" && each.incarnation);
-    if (voters % 2 === 1 || learner === undefined) return shown;
-    const advice = `${voters} voters are left; for one more, run kv member promote ${learner.id}`;
+    const voters = done.answer.members.filter(({ role }) => role === "voter");
+    const votesBeside = (raft: string): number =>
+      voters.filter((voter) => machineOf(voter.raft) === machineOf(raft)).length;
+    const [learner] = done.answer.members
+      .filter((each) => each.role !== "voter" && each.incarnation)
+      .sort((a, b) => votesBeside(a.raft) - votesBeside(b.raft));
+    if (voters.length % 2 === 1 || learner === undefined) return shown;
+    const advice = `${voters.length} voters are left; for one more, run kv member promote ${learner.id}`;
     return withAdvice(shown, advice);
   },
 });

@@ -63,7 +63,7 @@ import { findingLines } from "./health/finding-lines.ts";
 import { findingsIn } from "./health/findings.ts";
 import { ClusterHealth, wakingText, type ClusterHealthOptions } from "./health/health.ts";
 import { nodesAre } from "./placement/phrases.ts";
-import { withReplicasBalanced, type Topology } from "./placement/placement.ts";
+import { leastCrowded, withReplicasBalanced, type Topology } from "./placement/placement.ts";
 import { SelfRepair } from "./repair/self-repair.ts";
 import {
   keyspaceDetails,
@@ -72,6 +72,7 @@ import {
   type ShardSurvey,
 } from "./health/shard-survey.ts";
 import { nodeIn, topologyOf, withSpace, type TopologySources } from "./placement/topology.ts";
+import { moveVotes } from "./repair/vote-moves.ts";
 import type { ReplicasOptions, KeptReplica } from "../../replica/shards/replicas.ts";
 
 export interface ClusterKeyspacesOptions
@@ -93,7 +94,7 @@ export interface ClusterKeyspacesOptions
   }[];
 }
 
-/** The longest wait for a new keyspace's leader, or for the end of a deleted one. Commands wait twice as long for an answer. */
+/** The longest wait for a new keyspace's leader, for the end of a deleted one, or for votes to move. Commands wait twice as long for an answer. */
 const outcomeMs = 5_000;
 const checkEveryMs = 20;
 /** A connected node that misses one question keeps its last report for this long. */
@@ -223,6 +224,7 @@ export class ClusterKeyspaces implements KeyspacePort {
   }
 
   async rebalance(isDryRun: boolean): Promise<Result<MovePlan>> {
+    const endMs = this.#options.clock.monotonicMs() + outcomeMs;
     let plan: MovePlan = { moves: [], notes: [] };
     const planned = await this.#place((newest, topology) => {
       const { catalog, lacking } = withReplicasBalanced(newest, topology);
@@ -237,7 +239,15 @@ export class ClusterKeyspaces implements KeyspacePort {
       plan = { moves: movesBetween(newest, catalog), notes };
       return { ok: true, catalog: isDryRun ? newest : catalog };
     });
-    return planned.ok ? { ok: true, ...plan } : planned;
+    if (!planned.ok) return planned;
+    const { clock } = this.#options;
+    const { replica } = this.#cluster;
+    const votes = await moveVotes(await this.#clusterSurvey(), { replica, clock, endMs, isDryRun });
+    return {
+      ok: true,
+      moves: [...votes.moves, ...plan.moves],
+      notes: [...plan.notes, ...votes.notes],
+    };
   }
 
   async drain(id: NodeId, isDrained: boolean): Promise<Result<MovePlan>> {
@@ -266,7 +276,7 @@ export class ClusterKeyspaces implements KeyspacePort {
       return [
         `node ${id} also votes for the keyspace default, which keeps ${voters} running voters after kv member remove ${id}`,
       ];
-    const [learner] = withRole("learner");
+    const learner = leastCrowded(withRole("learner"), withRole("voter"));
     const step = learner ? `run kv member promote ${learner.id}` : "add and promote another node";
     return [`node ${id} also votes for the keyspace default; before you remove it, ${step}`];
   }

@@ -46,7 +46,7 @@ export interface JoinRequest extends Newcomer {
   readonly hasWaited: boolean;
 }
 
-/** The learner `to` takes over the vote of the member `id`, which stays a member. Only self-repair asks for it. */
+/** The learner `to` takes over the vote of the member `id`, which stays a member. Self-repair and a rebalance ask for it. */
 export interface VoteHandover {
   readonly kind: "handOver";
   readonly id: NodeId;

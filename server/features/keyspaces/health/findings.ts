@@ -17,10 +17,9 @@ import {
   type Shard,
 } from "../../../state/catalog/catalog.ts";
 import { restoreCommandOf } from "../../../state/catalog/shard-words.ts";
-import { groupedBy } from "../../../state/commands/grouped.ts";
 import { copiesOf } from "./copies.ts";
 import { nodesAre, nodesPhrase } from "../placement/phrases.ts";
-import { mayHold, type PlacementNode } from "../placement/placement.ts";
+import { majorityIn, mayHold, type PlacementNode } from "../placement/placement.ts";
 import {
   hasMajority,
   isServing,
@@ -35,7 +34,7 @@ import {
   type ShardSurvey,
 } from "./shard-survey.ts";
 import { skewOf, skewText } from "./skew.ts";
-import { nodeIn } from "../placement/topology.ts";
+import { isOnOneHost, nodeIn } from "../placement/topology.ts";
 
 /** The label `cause` of the metric `kv_finding`. Alerts select by it, so a name never changes. */
 type FindingCause =
@@ -401,19 +400,19 @@ function lossesOf({ survey, shard, keyspace: { replicas } }: CheckedShard): Faul
 }
 
 /**
- * If all nodes that may have the keyspace are in one zone, or on one host, the operator knows the risk. The operator also
- * chooses the voters of group 0.
+ * If all nodes that may have the keyspace are in one zone, or on one host, the operator knows the risk. On one host,
+ * zones say nothing about the voters of group 0.
  */
 function concentrationOf({ survey: { topology }, shard, keyspace }: CheckedShard): Fault[] {
   const { group, wanted } = shard;
-  if (wanted.length === 1 || group === 0) return [];
+  if (wanted.length === 1 || (group === 0 && isOnOneHost(topology))) return [];
   const nodes = wanted.flatMap((id) => nodeIn(topology, id) ?? []);
   const allowed = topology.nodes.filter((node) => mayHold(node, keyspace));
   for (const kind of ["zone", "host"] as const) {
     const placeOf = (node: PlacementNode) => node[kind];
     const places = new Set(allowed.map(placeOf)).size;
-    const [place, crowded = []] =
-      [...groupedBy(nodes, placeOf)].find(([, own]) => 2 * own.length > wanted.length) ?? [];
+    const crowded = majorityIn(kind, nodes, wanted.length);
+    const place = crowded[0]?.[kind];
     if (place === undefined || places < 2) continue;
     const where = place === null ? "the nodes without a zone have" : `${kind} ${place} has`;
     const down = allowed.filter(({ isUp }) => !isUp).map(({ id }) => id);

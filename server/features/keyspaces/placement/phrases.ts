@@ -1,5 +1,6 @@
 /** Lists of nodes, shards and keyspaces within a sentence. */
 
+import { groupedBy } from "../../../state/commands/grouped.ts";
 import type { ShardLayout } from "../../../../client/values/shard-key.ts";
 
 /** Further items of a list are only counted. */
@@ -34,3 +35,13 @@ export const nodesAre = (ids: readonly number[], what: string): string =>
 /** Such as `6 shards of depth 2`. A keyspace without shards has no layout. */
 export const layoutPhrase = (layout: ShardLayout | null): string =>
   layout === null ? "one shard" : `${layout.shards} shards of depth ${layout.depth}`;
+
+/** Such as `node 4 is drained, and nodes 5, 6 are down`. */
+export function reasonsText<Node extends { readonly id: number }>(
+  nodes: readonly Node[],
+  reasonOf: (node: Node) => string,
+): string {
+  const byReason = [...groupedBy(nodes, reasonOf)];
+  const idsOf = (own: readonly Node[]) => own.map(({ id }) => id);
+  return byReason.map(([reason, own]) => nodesAre(idsOf(own), reason)).join(", and ");
+}

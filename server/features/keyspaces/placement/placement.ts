@@ -5,7 +5,7 @@
  * most important first:
  *
  *   1. The replicas of a shard are in as many zones as possible. The nodes without a zone count as one zone.
- *   2. Within a zone, they are on as many hosts as possible.
+ *   2. They are on as many hosts as possible.
  *   3. The nodes have equal numbers of replicas: of each keyspace, and of all.
  *   4. The nodes lead equal numbers of shards: of each keyspace, and of all. The first wanted node leads.
  *
@@ -130,17 +130,36 @@ interface DraftShard {
 /** How many of `others` fail together with the node. The zone counts more than the host. */
 export function crowding(node: PlacementNode, others: readonly PlacementNode[]): number {
   let sum = 0;
-  for (const { zone, host } of others) if (zone === node.zone) sum += host === node.host ? 17 : 16;
+  for (const { zone, host } of others)
+    sum += 16 * Number(zone === node.zone) + Number(host === node.host);
   return sum;
 }
+
+/** The first candidate that fails together with the fewest of `others`. */
+export const leastCrowded = (
+  candidates: readonly PlacementNode[],
+  others: readonly PlacementNode[],
+): PlacementNode | undefined =>
+  candidates.toSorted((a, b) => crowding(a, others) - crowding(b, others))[0];
+
+/** The nodes of the zone or host that has more than half of a group of `size`. Empty if there is no such place. */
+export const majorityIn = (
+  kind: "zone" | "host",
+  nodes: readonly PlacementNode[],
+  size = nodes.length,
+): readonly PlacementNode[] =>
+  [...groupedBy(nodes, (node) => node[kind]).values()].find((own) => 2 * own.length > size) ?? [];
 
 const crowdingOfAll = (nodes: readonly PlacementNode[]): number =>
   nodes.reduce((sum, node) => sum + crowding(node, nodes), 0);
 
-/** No placement of that many nodes is less crowded: the zones have equal shares, and each node has its own host. */
-function leastCrowding(nodeCount: number, zoneCount: number): number {
-  const [share, larger] = [Math.floor(nodeCount / zoneCount), nodeCount % zoneCount];
-  return 16 * (larger * (share + 1) ** 2 + (zoneCount - larger) * share ** 2) + nodeCount;
+/** No placement of that many nodes is less crowded: the zones have equal shares, and so have the hosts. */
+function leastCrowding(nodeCount: number, zoneCount: number, hostCount: number): number {
+  const pairsIn = (places: number): number => {
+    const [share, larger] = [Math.floor(nodeCount / places), nodeCount % places];
+    return larger * (share + 1) ** 2 + (places - larger) * share ** 2;
+  };
+  return 16 * pairsIn(zoneCount) + pairsIn(hostCount);
 }
 
 /** The first node with the lowest rank. Earlier numbers of a rank count more. */
@@ -211,10 +230,12 @@ class Draft {
   /** Moves replicas to further zones and hosts. Returns whether it has moved one. */
   spread(shards: readonly DraftShard[]): boolean {
     const zoneCount = new Set(this.#open.map(({ zone }) => zone)).size;
+    const hostCount = new Set(this.#open.map(({ host }) => host)).size;
     let hasMoved = false;
     for (const each of shards) {
       // The search takes most of the time of a rebalance, in which the node does nothing else.
-      if (crowdingOfAll(each.nodes) <= leastCrowding(each.nodes.length, zoneCount)) continue;
+      if (crowdingOfAll(each.nodes) <= leastCrowding(each.nodes.length, zoneCount, hostCount))
+        continue;
       const best = this.#filled(each, [], this.#open);
       if (best.length < each.nodes.length || crowdingOfAll(best) >= crowdingOfAll(each.nodes))
         continue;

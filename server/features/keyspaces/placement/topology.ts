@@ -4,7 +4,7 @@ import type { Network } from "../../../ports.ts";
 import { memberOf, type Configuration } from "../../../raft/configuration.ts";
 import type { NodeId } from "../../../raft/entry.ts";
 import { hasLeftBehind, type ReplicasReport } from "../../../replica/shards/replica-report.ts";
-import { parseAddress } from "../../../socket/address.ts";
+import { machineOf } from "../../../socket/address.ts";
 import type { Catalog } from "../../../state/catalog/catalog.ts";
 import type { PlacementNode, Topology } from "./placement.ts";
 
@@ -21,6 +21,9 @@ export interface TopologySources {
   readonly hasStalled?: (id: NodeId) => boolean;
 }
 
+export const isOnOneHost = ({ nodes }: Topology): boolean =>
+  nodes.every(({ host }) => host === nodes[0]?.host);
+
 /** A node that is down has the zone that it has recorded last. */
 export function topologyOf(sources: TopologySources): Topology {
   const { self, network, clusterId, configuration, catalog } = sources;
@@ -32,7 +35,7 @@ export function topologyOf(sources: TopologySources): Topology {
     const isConnected = peer?.incarnation === incarnation;
     const isUp = isConnected && sources.hasStalled?.(id) !== true;
     const zone = (isConnected ? peer.zone : row?.zone) ?? null;
-    const host = parseAddress(raft)?.host.toLowerCase() ?? raft;
+    const host = machineOf(raft);
     const isDrained = row !== undefined && (row.isDrained || row.replaced === incarnation);
     return { id, zone, host, isUp, isDrained };
   });

@@ -12,9 +12,9 @@ import { stepText } from "../../../store/format/series-json.ts";
 import type { Absences } from "./absences.ts";
 import { liveShards, nameOfShard, nodesInMaintenance } from "../placement/catalog-views.ts";
 import type { ClusterSurvey } from "../health/default-survey.ts";
-import { keyspacesPhrase, nodesAre, nodesPhrase } from "../placement/phrases.ts";
+import { keyspacesPhrase, nodesPhrase, reasonsText } from "../placement/phrases.ts";
 import {
-  crowding,
+  leastCrowded,
   mayHold,
   replicasOnNodeMax,
   withNodeReplaced,
@@ -22,6 +22,7 @@ import {
 } from "../placement/placement.ts";
 import { hasMajority, type ShardSurvey } from "../health/shard-survey.ts";
 import { nodeIn, nodesLeftBehind, withNodesDown } from "../placement/topology.ts";
+import { copyObstacle } from "./vote-plan.ts";
 
 export interface RepairSources extends ClusterSurvey {
   readonly absences: Pick<Absences, "downMs" | "isOnProbation">;
@@ -128,16 +129,6 @@ function unfitness({ shards, absences }: RepairSources, node: PlacementNode): st
 
 const noSpace = "short of disk space";
 
-/** Such as `node 4 is drained, and nodes 5, 6 are down`. */
-function reasonsText(
-  nodes: readonly PlacementNode[],
-  reasonOf: (node: PlacementNode) => string,
-): string {
-  const byReason = [...groupedBy(nodes, reasonOf)];
-  const idsOf = (own: readonly PlacementNode[]) => own.map(({ id }) => id);
-  return byReason.map(([reason, own]) => nodesAre(idsOf(own), reason)).join(", and ");
-}
-
 function planReplicas(
   sources: RepairSources,
   id: NodeId,
@@ -184,21 +175,15 @@ function planVote(
   sources: RepairSources,
   id: NodeId,
 ): { readonly handover: VoteHandover | null; readonly waits: readonly string[] } {
-  const { topology, reports } = sources.shards;
+  const { topology } = sources.shards;
   const voters = wantedVoters(sources.configuration);
   if (!voters.includes(id)) return { handover: null, waits: [] };
   const learners = topology.nodes.filter((node) => !voters.includes(node.id));
-  const obstacleOf = (node: PlacementNode): string | null => {
-    const [unfit, report] = [unfitness(sources, node), reports.get(node.id)?.ofDefault];
-    if (unfit !== null || report === undefined) return unfit ?? "of an earlier version";
-    const { isCaughtUp, conditions = [], differing = [] } = report;
-    const isWhole = isCaughtUp && conditions.length === 0 && !differing.includes(node.id);
-    return isWhole ? null : "without a current copy";
-  };
+  const obstacleOf = (node: PlacementNode): string | null =>
+    unfitness(sources, node) ?? copyObstacle(sources.shards, node.id);
   const staying = voters.flatMap((each) => (each === id ? [] : (nodeIn(topology, each) ?? [])));
-  const [best] = learners
-    .filter((node) => obstacleOf(node) === null)
-    .sort((a, b) => crowding(a, staying) - crowding(b, staying));
+  const fit = learners.filter((node) => obstacleOf(node) === null);
+  const best = leastCrowded(fit, staying);
   if (best !== undefined) return { handover: { kind: "handOver", id, to: best.id }, waits: [] };
   const reasons = reasonsText(learners, (node) => obstacleOf(node) ?? "");
   const reason =

@@ -342,6 +342,18 @@ test("default gets the findings of a shard", () => {
   );
 });
 
+test("default is concentrated like a shard, unless the cluster is on one host", () => {
+  const linesIn = (scene: Scene) => linesOf(surveyOfDefault(scene), 1);
+  assert.match(
+    linesIn({ hosts: "xxyz" }),
+    /^warning keyspace default: host x .*; run kv rebalance$/,
+  );
+  assert.match(linesIn({ hosts: "xxyz", down: [4] }), /start or replace node 4, and run/);
+  assert.match(linesIn({ hosts: "xxyy" }), /use three hosts$/);
+  assert.match(linesIn({ hosts: "wxyz", zones: "aabc" }), /zone a has a majority/);
+  for (const scene of [{}, { zones: "aabc" }, { hosts: "xyzx" }]) assert.is(linesIn(scene), "");
+});
+
 test("two voters of default need the vote of a learner", () => {
   const survey = surveyOfDefault({}, { voterCount: 2 });
   assert.match(linesOf(survey, 1), /^warning keyspace default: only 2 voters.* kv member promote/);

@@ -79,6 +79,27 @@ test("new keyspaces spread over zones, then hosts, and take turns to lead", () =
     assert.is(new Set(placesOf(shard, onHosts, "host")).size, 3);
 });
 
+test("no machine of three gets a majority by a creation, a rebalance or a drain", () => {
+  for (const zones of ["aaaaaaaaa", "aaabbbccc", "aaaaaabbb", "abcabcabc"]) {
+    for (const replicas of [3, 5]) {
+      const nodes = nodesOf(9, (id) => ({
+        zone: zones[id - 1] ?? null,
+        host: `h${Math.ceil(id / 3)}`,
+      }));
+      const on = (some: Nodes) => created(emptyCatalog, some, { replicas }, 9).catalog;
+      const drained = nodes.map((node) => ({ ...node, isDrained: node.id === 1 }));
+      const catalogs = [on(nodes), balanced(on(nodes.slice(0, 5)), nodes)];
+      // If zones cut across machines, a drained replica stays in its zone.
+      if (zones !== "abcabcabc") catalogs.push(placed(on(nodes), drained).catalog);
+      for (const shard of catalogs.flatMap(({ shards }) => shards)) {
+        const hosts = placesOf(shard, nodes, "host");
+        const most = Math.max(...hosts.map((host) => hosts.filter((each) => each === host).length));
+        assert.ok(2 * most < replicas, `${zones}: ${shard.wanted.join()}`);
+      }
+    }
+  }
+});
+
 test("a new shard avoids nodes that are down, drained, full or in other zones", () => {
   const nodes = nodesOf(6, (id) => ({
     isUp: id > 1,

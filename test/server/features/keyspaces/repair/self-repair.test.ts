@@ -9,6 +9,7 @@ import {
   planRepair,
   type RepairSources,
 } from "../../../../../server/features/keyspaces/repair/repair-plan.ts";
+import { planVotes } from "../../../../../server/features/keyspaces/repair/vote-plan.ts";
 import { configuration, voters } from "../../../../../server/raft/configuration.ts";
 import { nodeId } from "../../../../../server/raft/entry.ts";
 import { changed, nextStep } from "../../../../../server/replica/members/member-change.ts";
@@ -18,6 +19,8 @@ import { emptyCatalog, newShard } from "../../../../../server/state/catalog/cata
 interface Scene {
   /** One letter for each node. Default: nine nodes in three zones. */
   readonly zones?: string;
+  /** One letter for each node. Default: each has its own host. */
+  readonly hosts?: string;
   /** Default: 4. */
   readonly down?: readonly number[];
   readonly downMs?: number;
@@ -45,7 +48,7 @@ function sourcesOf(scene: Scene): RepairSources {
   const nodes = zones.split("").map((zone, at) => ({
     id: nodeId(at + 1),
     zone,
-    host: `h${at}`,
+    host: scene.hosts?.[at] ?? `h${at}`,
     isUp: !down.includes(at + 1),
     isDrained: scene.drained?.includes(at + 1) ?? false,
     spareBytes: scene.spareBytes?.[at + 1] ?? 1e9,
@@ -100,6 +103,8 @@ function outcomeOf(scene: Scene): string {
   ].join(" | ");
 }
 
+const machines = { zones: "aaaaaaaaa", hosts: "xyzxyzxyz" };
+
 const cases: readonly (readonly [name: string, scene: Scene, outcome: RegExp])[] = [
   ["the replica stays in its zone", {}, /^1,5,6$/],
   ["it is off", { afterMs: null }, /^4,5,6$/],
@@ -111,6 +116,12 @@ const cases: readonly (readonly [name: string, scene: Scene, outcome: RegExp])[]
   ["a target that has just returned", { probation: [1] }, /^5,6,7$/],
   ["a target without space for two copies", { spareBytes: { 1: 200 } }, /^5,6,7$/],
   ["a whole zone is lost", { down: [1, 4, 7] }, /^2,5,6 \| vote 1 to 5$/],
+  [
+    "replica and vote stay on their machine",
+    { ...machines, down: [3, 6] },
+    /^4,5,9 \| vote 3 to 9$/,
+  ],
+  ["a whole machine is lost", { ...machines, down: [1, 4, 7] }, /^2,5,6 \| vote 1 to 5$/],
   ["over a third", { down: [4, 7, 8, 9] }, /^4,5,6 \| warn 4 .* a third .*nodes 4, 7, 8, 9/],
   ["no majority", { down: [4, 5] }, /^4,5,6 \| warn 4 .* with a majority .* \| warn 5 /],
   ["the only copy", { voting: [4] }, /^4 \| warn 4 .* with a majority/],
@@ -142,6 +153,21 @@ const cases: readonly (readonly [name: string, scene: Scene, outcome: RegExp])[]
 for (const [name, scene, outcome] of cases) {
   test(`plan: ${name}`, () => assert.match(outcomeOf(scene), outcome));
 }
+
+test("a rebalance hands over only the votes that end the majority of a zone or a host", () => {
+  const planOf = (hosts: string, scene: Scene = {}) => {
+    const { handovers, notes } = planVotes(sourcesOf({ ...machines, hosts, down: [], ...scene }));
+    return [...handovers.map(({ id, to }) => `${id} to ${to}`), ...notes].join();
+  };
+  assert.is(planOf("xxxyyyzzz"), "3 to 4,2 to 7");
+  assert.is(planOf("xxyxyzzzz", { drained: [6], behind: [7], maintenance: [8] }), "2 to 9");
+  assert.is(planOf("rstuvwxyz", { zones: "aabbbbccc" }), "2 to 7");
+  assert.is(planOf("rstuvwxyz", { zones: "aaabbbbbb" }), "");
+  assert.is(planOf("xxxxxxxxx", { zones: "aabbbbccc" }), "");
+  for (const hosts of ["xyzxyzxyz", "xxxyyyyyy"]) assert.is(planOf(hosts), "");
+  assert.match(planOf("xxyxyzzzz", { down: [3] }), /^the votes .* node 3 is down$/);
+  assert.match(planOf("xxyxyyyyz", { older: 9 }), /^the votes .* node 9 is of an earlier version$/);
+});
 
 test("health suggests it only where it was never set, and a spare node exists", () => {
   const notesOf = (scene: Scene, head: object) => {
