@@ -43,6 +43,16 @@ test("systemd does not restart a removed node", () => {
   assert.ok(/^RestartPreventExitStatus=(.*)$/m.exec(unit)?.[1]?.split(" ").includes(code));
 });
 
+test("the template has every setting of the unit of a node", () => {
+  const settingsOf = (path: string): string[] =>
+    textOf(path)
+      .replaceAll(/(?: --nodeid)? %i/g, "")
+      .match(/^[^#\n].*/gm) ?? [];
+  const own = ["EnvironmentFile=-/etc/kv-%i.env", "User=kv"];
+  const shared = settingsOf("deploy/kv@.service").filter((line) => !own.includes(line));
+  assert.equal(shared, settingsOf("deploy/kv.service"));
+});
+
 test("the unit of a node finds its secret without %d, which systemd 247 lacks", () => {
   assert.match(textOf("deploy/kv.service"), /--secret-file \$\{CREDENTIALS_DIRECTORY\}\/secret$/m);
 });
