@@ -82,6 +82,10 @@ const bench: Record<string, Program> = {
     summary: "CPU time and disk of the busiest of 3, 6 and 9 nodes; fails above the targets",
     command: ["bun", "test/bench/shards/compare.ts"],
   },
+  capacity: {
+    summary: "puts of nine nodes and of three, with an equal share of a core for each node",
+    command: ["bun", "test/bench/shards/capacity.ts"],
+  },
   latency: {
     summary: "one client's put beside the bare syncs and messages that it needs",
     command: ["bun", "test/bench/put-latency.ts"],

@@ -55,6 +55,12 @@ export function plannedCells(isQuick: boolean): Cell[] {
   );
 }
 
+/** Replaces the goal of a cell by its goal with TLS and a token. */
+export function withDeployedGoal(plain: Cell): Cell {
+  if (plain.goal === null || plain.clients !== 64) return { ...plain, goal: null };
+  return { ...plain, goal: plain.kind === "put" ? 2 : 3 };
+}
+
 /** What bare nodes can be asked: they know one size of values, and only the first of them answers. */
 export const isForBareNodes = ({ place, valueBytes }: Cell): boolean =>
   place === "leader" && valueBytes === smallBytes;

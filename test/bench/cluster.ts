@@ -6,6 +6,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:f
 import { createServer } from "node:net";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { bearerHeaders, originAt, type Access } from "./deployed/access.ts";
 
 /** `KV_EXECUTABLE`: another build, to compare this one with. */
 export const kvExecutable =
@@ -68,6 +69,8 @@ export class BenchCluster {
   /** On the disk that is measured: in the current directory, not in a temporary one in memory. */
   readonly directory = mkdtempSync(join(process.cwd(), "kv-data-bench-"));
   readonly nodes: Running[] = [];
+  /** Set if the nodes serve HTTPS and ask for a token. */
+  access: Access | undefined;
   readonly #flags: readonly string[];
   readonly #program: Program;
   #spec = "";
@@ -136,7 +139,9 @@ export class BenchCluster {
   }
 
   async status(node: Running): Promise<BenchStatus> {
-    const response = await fetch(`http://127.0.0.1:${node.httpPort}/v1/status`);
+    const response = await fetch(`${originAt(node.httpPort, this.access)}/v1/status`, {
+      headers: bearerHeaders(this.access),
+    });
     return (await response.json()) as BenchStatus;
   }
 

@@ -2,7 +2,9 @@
  * `npm run bench -- etcd`: three nodes of ours, and where `etcd` and `h2load` are installed three of etcd
  * beside them on the same disk, asked in turns; and three bare nodes, which show what
  * the messages and syncs alone take. `--etcd FILE` names the executable of etcd. `--beside FILE` measures another build
- * of kv in place of etcd. Prints a table and writes all figures as JSON.
+ * of kv in place of etcd, or in addition if `--etcd` is given too. Prints a table and writes all figures as JSON.
+ *
+ * `deployed/deployment.ts` describes `--deployed`. `h2load` sends no idempotency keys, so its puts store no further results.
  */
 
 import { spawnSync } from "node:child_process";
@@ -12,10 +14,19 @@ import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import type { BenchReport } from "../../cmd/bench/report.ts";
 import { BareCluster, BareSubject } from "./bare.ts";
-import { cellName, isForBareNodes, plannedCells, syncsPerPutGoal, type Cell } from "./cells.ts";
+import {
+  cellName,
+  isForBareNodes,
+  plannedCells,
+  syncsPerPutGoal,
+  withDeployedGoal,
+  type Cell,
+} from "./cells.ts";
 import { kvExecutable } from "./cluster.ts";
+import { Deployment, deploymentFlags, startThreeNodes } from "./deployed/deployment.ts";
 import { percentile, syncTimes } from "./disk-sync.ts";
 import { BodyFiles, EtcdCluster } from "./etcd.ts";
+import { startFootprint } from "./footprint.ts";
 import { measure, scratchDirectory, type Generator, type Measured } from "./h2load.ts";
 import { HttpWords } from "./http-words.ts";
 import { OwnCluster } from "./own.ts";
@@ -26,6 +37,7 @@ import { figureOf, comparisonTable, type CellResult, type Round } from "./table.
 
 const { values: flags } = parseArgs({
   options: {
+    ...deploymentFlags,
     /** A short subset: an idea in two minutes, no verdict. */
     quick: { type: "boolean", default: false },
     rounds: { type: "string" },
@@ -36,7 +48,7 @@ const { values: flags } = parseArgs({
     clients: { type: "string", default: "4" },
     /** The executable of etcd. Default: `etcd` on the PATH, if it is there. */
     etcd: { type: "string" },
-    /** The executable of another build of kv, which takes the place of etcd. */
+    /** The executable of another build of kv. */
     beside: { type: "string" },
     output: { type: "string", default: "bench.json" },
   },
@@ -106,13 +118,21 @@ async function tryOnce(subject: Subject, cell: Cell, scratch: string): Promise<R
   );
   const port = await subject.port(cell.place);
   const before = { writes: await subject.writeCount(), cpuUs: cpuUs(subject.processIds) };
+  const footprintOf = startFootprint(subject.processIds);
   const measured = await measure(parts.flat(), { scratch, seconds });
   const usedUs = cpuUs(subject.processIds) - before.cpuUs;
+  const footprint = footprintOf(measured.total);
   const writes = (await subject.writeCount()) - before.writes;
   if ((await subject.port(cell.place)) !== port) throw new Error("the leader changed");
   assertDone(cell, measured, writes);
   const readShare = cell.kind === "mixed" ? 1 - Math.min(1, writes / measured.total) : null;
-  return { ...measured, subject: subject.name, cpuUs: usedUs / measured.total, readShare };
+  return {
+    ...measured,
+    ...footprint,
+    subject: subject.name,
+    cpuUs: usedUs / measured.total,
+    readShare,
+  };
 }
 
 /** Null where no attempt came to a figure: the cell has one round less then. */
@@ -143,12 +163,14 @@ async function measureAlone(subject: Subject, cell: Cell): Promise<Round> {
   const endpoint = `127.0.0.1:${await subject.port(cell.place)}`;
   const common = ["--prefix", keyPrefix, "--endpoints", endpoint, "-o", "json"];
   const before = cpuUs(subject.processIds);
+  const footprintOf = startFootprint(subject.processIds);
   const { stdout } = spawnSync(kvExecutable, ["bench", ...words, ...common], { encoding: "utf8" });
   const report = JSON.parse(stdout) as BenchReport;
   const main = cell.kind === "put" ? report.put : report.get;
   const refused = report.put.refused.count + report.get.refused.count;
   return {
     subject: subject.name,
+    ...footprintOf(report.count),
     seconds: report.seconds,
     count: report.count,
     total: report.count,
@@ -167,7 +189,10 @@ async function measureAlone(subject: Subject, cell: Cell): Promise<Round> {
 async function measureAll(subjects: readonly Subject[], scratch: string): Promise<CellResult[]> {
   const wanted = new RegExp(flags.only);
   const cells = plannedCells(flags.quick).filter((cell) => wanted.test(cellName(cell)));
-  const results = cells.map((cell): CellResult => ({ cell, rounds: [] }));
+  const results = cells.map((cell): CellResult => ({
+    cell: flags.deployed ? withDeployedGoal(cell) : cell,
+    rounds: [],
+  }));
   let filledBytes = 0;
   for (const { cell, rounds: done } of results) {
     const asked = subjects.filter(({ name }) => name !== "bare" || isForBareNodes(cell));
@@ -201,31 +226,41 @@ function tellSync(results: readonly CellResult[], syncsMs: readonly number[]): s
 }
 
 const isGeneratorThere = isInstalled("h2load");
-const otherExecutable = flags.beside === undefined ? (flags.etcd ?? "etcd") : resolve(flags.beside);
-const otherVersion = versionOf(otherExecutable);
-const isOtherThere = otherVersion !== null;
-if (!isOtherThere && (flags.beside ?? flags.etcd) !== undefined) {
-  console.error(`${otherExecutable} cannot be run; name the path of an executable`);
+const beside = flags.beside === undefined ? undefined : resolve(flags.beside);
+for (const needed of [beside, flags.etcd, flags.deployed ? "h2load" : undefined]) {
+  if (needed === undefined || isInstalled(needed)) continue;
+  console.error(`${needed} cannot be run; install it, or name the path of an executable`);
   process.exit(2);
 }
+const etcd = flags.etcd ?? (beside === undefined && isInstalled("etcd") ? "etcd" : undefined);
+const others = [etcd, beside].filter((executable) => executable !== undefined);
+const otherVersion = others.length === 0 ? null : others.map(versionOf).join(" and ");
 const scratch = scratchDirectory();
 for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(1));
 
 const words = new HttpWords(scratch);
-const own = await OwnCluster.start(words);
-process.once("exit", () => own.end());
+const deployment = flags.deployed ? new Deployment(Number(flags.results)) : undefined;
+const [ownNodes, otherNodes] = await Promise.all([
+  startThreeNodes({ executable: kvExecutable }, deployment),
+  beside === undefined
+    ? null
+    : startThreeNodes({ executable: beside, client: flags["other-client"] }, deployment),
+]);
+const own = new OwnCluster("kv", ownNodes, words);
 const bodies = new BodyFiles(scratch);
 const subjects: Subject[] = [own];
-if (flags.beside !== undefined) {
-  const other = await OwnCluster.start(words, otherExecutable);
+if (otherNodes !== null) subjects.push(new OwnCluster("other", otherNodes, words));
+if (isGeneratorThere && etcd !== undefined) {
+  const other = await EtcdCluster.start(`${own.directory}-etcd`, bodies, etcd, { deployment });
   process.once("exit", () => other.end());
   subjects.push(other);
-} else if (isGeneratorThere && isOtherThere) {
-  const other = await EtcdCluster.start(`${own.directory}-etcd`, bodies, otherExecutable);
-  process.once("exit", () => other.end());
-  subjects.push(other, new BareSubject(await BareCluster.start(own.directory), words));
-} else {
-  const missing = [...(isOtherThere ? [] : ["etcd"]), ...(isGeneratorThere ? [] : ["h2load"])];
+  if (!flags.deployed)
+    subjects.push(new BareSubject(await BareCluster.start(own.directory), words));
+} else if (beside === undefined) {
+  const missing = [
+    ...(etcd === undefined ? ["etcd"] : []),
+    ...(isGeneratorThere ? [] : ["h2load"]),
+  ];
   console.log(`${missing.join(" and ")} not found: ours is measured alone`);
   if (!isGeneratorThere) console.log("the load comes from kv bench, which takes more of the CPU");
 }
@@ -235,14 +270,18 @@ syncsMs.push(...syncTimes(own.directory));
 syncsMs.sort((a, b) => a - b);
 const machine = `${cpus().length} × ${cpus()[0]?.model ?? "unknown"}`;
 console.log(`${machine}, ${rounds} rounds of ${seconds} s, medians (least-most)`);
-console.log(`${versionOf(kvExecutable)}${isOtherThere ? ` beside ${otherVersion}` : ""}\n`);
-console.log(comparisonTable(results, flags.beside === undefined ? "etcd" : "other"));
+if (deployment !== undefined) console.log(await deployment.summary());
+console.log(`${versionOf(kvExecutable)}${otherVersion === null ? "" : ` beside ${otherVersion}`}`);
+if (etcd !== undefined || beside === undefined)
+  console.log(`\n${comparisonTable(results, "etcd")}`);
+if (beside !== undefined) console.log(`\n${comparisonTable(results, "other")}`);
 console.log(`\n${tellSync(results, syncsMs)}`);
 if (isGeneratorThere) console.log(notes);
 const fdatasyncMs = percentile(syncsMs, 0.5);
 const record = {
   machine,
   otherVersion,
+  isDeployed: flags.deployed,
   rounds,
   seconds,
   fdatasyncMs,

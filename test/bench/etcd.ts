@@ -5,6 +5,8 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "./cluster.ts";
+import { originAt, type Access } from "./deployed/access.ts";
+import type { Deployment } from "./deployed/deployment.ts";
 import {
   keyOf,
   keyPrefix,
@@ -84,6 +86,8 @@ export class BodyFiles {
 
 interface EtcdNode {
   readonly port: number;
+  /** The port for requests in JSON. */
+  readonly jsonPort: number;
   readonly process: ChildProcess;
 }
 
@@ -99,15 +103,29 @@ export interface EtcdOptions {
   /** Nodes that have data need the ports of their first start. */
   readonly peerPorts?: readonly number[];
   readonly flags?: readonly string[];
+  readonly deployment?: Deployment | undefined;
 }
+
+/** If gRPC shares a TLS port with JSON, etcd serves it through Go's HTTP server, which is slower. So JSON gets its own port. */
+const secureFlags = (
+  { certificateFile, keyFile, access }: Deployment,
+  jsonPort: number,
+): string[] => [
+  ...["--cert-file", certificateFile, "--key-file", keyFile, "--peer-auto-tls"],
+  ...["--listen-client-http-urls", originAt(jsonPort, access), "--auth-token-ttl", "86400"],
+];
 
 export class EtcdCluster implements Subject {
   readonly name = "etcd";
   readonly #nodes: EtcdNode[] = [];
   readonly #bodies: BodyFiles;
   readonly #directory: string;
+  readonly #access: Access | undefined;
+  /** Set when authentication is enabled. */
+  #token: string | null = null;
 
-  private constructor(directory: string, bodies: BodyFiles) {
+  private constructor(directory: string, bodies: BodyFiles, access?: Access) {
+    this.#access = access;
     this.#directory = directory;
     this.#bodies = bodies;
   }
@@ -117,18 +135,20 @@ export class EtcdCluster implements Subject {
     directory: string,
     bodies: BodyFiles,
     executable: string,
-    { parents = [], peerPorts = [], flags = [] }: EtcdOptions = {},
+    { parents = [], peerPorts = [], flags = [], deployment }: EtcdOptions = {},
   ): Promise<EtcdCluster> {
-    const cluster = new EtcdCluster(directory, bodies);
+    const access = deployment?.access;
+    const cluster = new EtcdCluster(directory, bodies, access);
     mkdirSync(directory);
     const ports: { client: string; peer: string; port: number }[] = [];
     for (let i = 0; i < nodeCount; i++) {
       const port = await freePort();
-      const peer = `http://127.0.0.1:${peerPorts[i] ?? (await freePort())}`;
-      ports.push({ port, client: `http://127.0.0.1:${port}`, peer });
+      const peer = originAt(peerPorts[i] ?? (await freePort()), access);
+      ports.push({ port, client: originAt(port, access), peer });
     }
     const members = ports.map(({ peer }, i) => `n${i}=${peer}`).join(",");
     for (const [i, { client, peer, port }] of ports.entries()) {
+      const jsonPort = deployment === undefined ? port : await freePort();
       const words = [
         ...[
           "--name",
@@ -142,13 +162,15 @@ export class EtcdCluster implements Subject {
         ...["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer],
         ...["--initial-cluster", members, "--initial-cluster-token", directory],
         ...["--quota-backend-bytes", String(32 * 2 ** 30), ...flags],
+        ...(deployment === undefined ? [] : secureFlags(deployment, jsonPort)),
       ];
       const process = spawn(executable, words, { stdio: "ignore" });
-      cluster.#nodes.push({ port, process });
+      cluster.#nodes.push({ port, jsonPort, process });
     }
     process.once("exit", () => cluster.#kill());
     for (const node of cluster.#nodes) await cluster.#started(node);
     await cluster.port("leader");
+    if (access !== undefined) await cluster.#enableAuthentication(access.token);
     return cluster;
   }
 
@@ -192,7 +214,8 @@ export class EtcdCluster implements Subject {
     const method = part.operation === "put" ? "Put" : "Range";
     return [
       ...["-d", this.#bodies.path(part), "-H", "content-type: application/grpc"],
-      ...["-H", "te: trailers", `http://127.0.0.1:${part.port}/etcdserverpb.KV/${method}`],
+      ...(this.#token === null ? [] : ["-H", `token: ${this.#token}`]),
+      ...["-H", "te: trailers", `${originAt(part.port, this.#access)}/etcdserverpb.KV/${method}`],
     ];
   }
 
@@ -223,6 +246,16 @@ export class EtcdCluster implements Subject {
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
+  async #enableAuthentication(password: string): Promise<void> {
+    const port = await this.port("leader");
+    const user = { name: "root", password };
+    await this.#call(port, "auth/user/add", user);
+    await this.#call(port, "auth/role/add", { name: "root" });
+    await this.#call(port, "auth/user/grant", { user: "root", role: "root" });
+    await this.#call(port, "auth/enable", {});
+    this.#token = (await this.#call<{ token: string }>(port, "auth/authenticate", user)).token;
+  }
+
   /** A node reads all its keys before it serves, which can take minutes. */
   async #started({ port, process: child }: EtcdNode): Promise<void> {
     while ((await this.#call(port, "kv/range", { key: "AA==" }).catch(() => null)) === null) {
@@ -233,8 +266,10 @@ export class EtcdCluster implements Subject {
   }
 
   async #call<T>(port: number, path: string, question: unknown): Promise<T> {
-    const response = await fetch(`http://127.0.0.1:${port}/v3/${path}`, {
+    const jsonPort = this.#nodes.find((node) => node.port === port)?.jsonPort ?? port;
+    const response = await fetch(`${originAt(jsonPort, this.#access)}/v3/${path}`, {
       method: "POST",
+      headers: this.#token === null ? {} : { Authorization: this.#token },
       body: JSON.stringify(question),
     });
     const text = await response.text();

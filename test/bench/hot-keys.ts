@@ -16,6 +16,7 @@ import { summarize } from "./table.ts";
 const { values: flags } = parseArgs({
   options: {
     etcd: { type: "string", default: "etcd" },
+    clients: { type: "string", default: "64,256" },
     rounds: { type: "string", default: "3" },
     seconds: { type: "string", default: "5" },
   },
@@ -40,7 +41,7 @@ async function loadOnce(cluster: OwnCluster | EtcdCluster, clients: number): Pro
   return measured;
 }
 
-for (const clients of [64, 256]) {
+for (const clients of flags.clients.split(",").map(Number)) {
   const [own, others]: [Measured[], Measured[]] = [[], []];
   for (let round = 0; round < Number(flags.rounds); round++) {
     own.push(await loadOnce(await OwnCluster.start(words), clients));

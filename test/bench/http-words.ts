@@ -2,6 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { originAt, type Access } from "./deployed/access.ts";
 import { keyOf, type Part } from "./subject.ts";
 
 /** Fisher-Yates: rows are not to be asked for in the order they lie in. */
@@ -23,8 +24,9 @@ export class HttpWords {
     this.#scratch = scratch;
   }
 
-  of(part: Part): string[] {
-    const keys = ["--h1", "-B", `http://127.0.0.1:${part.port}`, "-i", this.#keys(part)];
+  of(part: Part, access?: Access): string[] {
+    const keys = ["--h1", "-B", originAt(part.port, access), "-i", this.#keys(part)];
+    if (access !== undefined) keys.push("-H", `authorization: Bearer ${access.token}`);
     if (part.operation === "get") return keys;
     return [...keys, "-d", this.#value(part), "-H", ":method: PUT"];
   }

@@ -1,6 +1,7 @@
 /** Three nodes of this project, as the comparison asks them. */
 
 import { spawnSync } from "node:child_process";
+import { bulkFill } from "./bulk-fill.ts";
 import { BenchCluster, kvExecutable, type Running } from "./cluster.ts";
 import type { Generator } from "./h2load.ts";
 import type { HttpWords } from "./http-words.ts";
@@ -21,7 +22,7 @@ export class OwnCluster implements Subject {
   readonly #cluster: BenchCluster;
   readonly #words: HttpWords;
 
-  private constructor(name: "kv" | "other", cluster: BenchCluster, words: HttpWords) {
+  constructor(name: "kv" | "other", cluster: BenchCluster, words: HttpWords) {
     this.name = name;
     this.#cluster = cluster;
     this.#words = words;
@@ -54,6 +55,9 @@ export class OwnCluster implements Subject {
   }
 
   async fill(keyCount: number, valueBytes: number): Promise<void> {
+    const { access } = this.#cluster;
+    if (access !== undefined)
+      return bulkFill(await this.#node("leader"), { first: 0, end: keyCount, valueBytes, access });
     const numbers = ["--keys", String(keyCount), "--size", String(valueBytes), "--duration", "0.1"];
     const endpoint = `127.0.0.1:${await this.port("leader")}`;
     const words = ["bench", "--fill", "--reads", "100", "--prefix", keyPrefix, ...numbers];
@@ -68,7 +72,7 @@ export class OwnCluster implements Subject {
   }
 
   arguments(part: Part): string[] {
-    return this.#words.of(part);
+    return this.#words.of(part, this.#cluster.access);
   }
 
   /** What a load asks the leader, each part with keys of its own. */

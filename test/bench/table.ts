@@ -1,10 +1,11 @@
 /** The comparison as a table: medians over the rounds with their spread, and what they come to. */
 
 import { cellName, type Cell } from "./cells.ts";
+import { footprintCells, footprintHead, type Footprint } from "./footprint.ts";
 import type { Measured } from "./h2load.ts";
 import type { Subject } from "./subject.ts";
 
-export interface Round extends Measured {
+export interface Round extends Measured, Footprint {
   readonly subject: Subject["name"];
   /** Processor time of all its nodes for one request. */
   readonly cpuUs: number;
@@ -98,6 +99,9 @@ function row(result: CellResult, rival: Rival): string[] {
     ms(figureOf(result, rival, "p99Ms")),
     spread(figureOf(result, "kv", "cpuUs")),
     spread(figureOf(result, rival, "cpuUs")),
+    ...["kv", rival].flatMap((name) =>
+      footprintCells(result.rounds.filter(({ subject }) => subject === name)),
+    ),
     verdict(result, rival),
   ];
 }
@@ -105,7 +109,9 @@ function row(result: CellResult, rival: Rival): string[] {
 export function comparisonTable(results: readonly CellResult[], rival: Rival): string {
   const head = [
     ...["cell", "kv /s", `${rival} /s`, "ratio", "goal", "bare ratio", "kv p99 ms"],
-    ...[`${rival} p99 ms`, "kv CPU µs", `${rival} CPU µs`, "goals"],
+    ...[`${rival} p99 ms`, "kv CPU µs", `${rival} CPU µs`],
+    ...["kv", rival].flatMap((name) => footprintHead.map((title) => `${name} ${title}`)),
+    "goals",
   ];
   const rows = [head, ...results.map((result) => row(result, rival))];
   const widths = head.map((_, i) => Math.max(...rows.map((cells) => cells[i]?.length ?? 0)));

@@ -7,13 +7,16 @@
  *
  * With `--sync-ms 2`, each node and redis has a disk of its own, on which a write takes that long. `disks/slow-disk.c` says
  * what this needs. `--other EXECUTABLE` measures another build of kv in the same rounds.
+ * `deployed/deployment.ts` describes `--deployed`.
  */
 
 import { cpus } from "node:os";
-import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
-import { BenchCluster, kvExecutable } from "../cluster.ts";
+import { kvExecutable } from "../cluster.ts";
+import { Deployment, deploymentFlags, startThreeNodes } from "../deployed/deployment.ts";
+import type { KvVersion } from "../deployed/stored-results.ts";
 import { fullSpeed, SlowDisk } from "../disks/slow-disk.ts";
+import { footprintCells, footprintHead } from "../footprint.ts";
 import { versionOf } from "../peers.ts";
 import { printColumns } from "../program/columns.ts";
 import { directoryOfOthers, outputOfLoad, spawnRedis } from "../program/processes.ts";
@@ -23,17 +26,16 @@ import type { JobFigures, JobLoad } from "./load.ts";
 
 const { values: flags } = parseArgs({
   options: {
+    ...deploymentFlags,
     /** The directory whose `node_modules` has `bullmq` and `ioredis`. */
     packages: { type: "string", default: process.cwd() },
     redis: { type: "string", default: "redis-server" },
     /** The numbers of calls of `add` that are under way, and of jobs that the worker does at a time. */
     concurrency: { type: "string", default: "1,64" },
-    /** The options of the client of kv. */
-    clients: { type: "string", default: "sharedRevisions,default" },
+    /** The options of the client of kv. Default: `sharedRevisions,default`, and `default` with `--deployed`. */
+    clients: { type: "string" },
     "sync-ms": { type: "string", default: "0" },
     other: { type: "string" },
-    /** The `client/client.ts` for the nodes of `--other`. Default: that of this version. */
-    "other-client": { type: "string" },
     rounds: { type: "string", default: "3" },
     /** The time for which jobs are added in a round. */
     seconds: { type: "string", default: "2" },
@@ -44,7 +46,10 @@ const { values: flags } = parseArgs({
 
 const syncMs = Number(flags["sync-ms"]);
 if (!(syncMs >= 0)) throw new Error("--sync-ms is a number of milliseconds, such as 2");
-const clients = flags.clients.split(",");
+const deployment = flags.deployed ? new Deployment(Number(flags.results)) : undefined;
+const clients = (flags.clients ?? (flags.deployed ? "default" : "sharedRevisions,default")).split(
+  ",",
+);
 if (clients.some((kind) => kind !== "sharedRevisions" && kind !== "default"))
   throw new Error("--clients is sharedRevisions, default, or both with a comma between them");
 
@@ -67,22 +72,19 @@ async function newDisk(): Promise<string> {
   return disk.directory;
 }
 
-/** Starts three nodes, and warms them up. Returns a subject for each kind of client. */
-async function startKv(name: string, executable: string, client?: string): Promise<Subject[]> {
+/** Starts three nodes. Returns a subject for each kind of client. */
+async function startKv(name: string, version: KvVersion): Promise<Subject[]> {
   const directories = syncMs > 0 ? [await newDisk(), await newDisk(), await newDisk()] : [];
-  const cluster = await BenchCluster.start(3, [], executable, () => directories);
-  process.once("exit", () => cluster.end());
-  await cluster.leader();
-  const subjects = clients.map((kind): Subject => ({
+  const cluster = await startThreeNodes(version, deployment, directories);
+  return clients.map((kind): Subject => ({
     name: `${name}, ${kind}`,
     store: "kv",
     sharesRevisions: kind === "sharedRevisions",
-    clientUrl: client === undefined ? undefined : pathToFileURL(client).href,
+    client: version.client,
+    access: cluster.access,
     ports: cluster.nodes.map(({ httpPort }) => httpPort),
     processIds: cluster.nodes.map(({ process: { pid = 0 } }) => pid),
   }));
-  for (const each of subjects) await roundOf(each, 4, Number(flags["warm-up"]) / subjects.length);
-  return subjects;
 }
 
 async function roundOf(subject: Subject, concurrency: number, seconds: number) {
@@ -113,15 +115,23 @@ const whole = (value: number): string => Math.round(value).toLocaleString("en-US
 const redisVersion = versionOf(flags.redis);
 if (redisVersion === null) throw new Error(`${flags.redis} cannot be run; see --redis`);
 const versions = `${redisVersion}\nBullMQ ${versionOfBullMq()}`;
-const redis = await spawnRedis(flags.redis, syncMs > 0 ? await newDisk() : directoryOfOthers());
-const all: readonly Subject[] = [
-  ...(await startKv("kv", kvExecutable)),
-  ...(flags.other === undefined ? [] : await startKv("other", flags.other, flags["other-client"])),
-  { name: "BullMQ", store: "BullMQ", ...redis },
+const redis = await spawnRedis(
+  flags.redis,
+  syncMs > 0 ? await newDisk() : directoryOfOthers(),
+  deployment,
+);
+const { other, "other-client": client } = flags;
+const builds = [
+  ...(await startKv("kv", { executable: kvExecutable })),
+  ...(other === undefined ? [] : await startKv("other", { executable: other, client })),
 ];
+for (const each of builds) await roundOf(each, 4, Number(flags["warm-up"]) / clients.length);
+const all: readonly Subject[] = [...builds, { name: "BullMQ", store: "BullMQ", ...redis }];
 for (const disk of disks) await disk.setSpeed({ ...fullSpeed, writeUs: 1_000 * syncMs });
 
-const rows = [["concurrency", "store", "jobs/s", "÷ BullMQ", "client µs", "servers µs"]];
+const rows = [
+  ["concurrency", "store", "jobs/s", "÷ BullMQ", "client µs", "servers µs", ...footprintHead],
+];
 for (const concurrency of flags.concurrency.split(",")) {
   const results = await measure(Number(concurrency), all);
   const bullRate = summaryOf(results.at(-1) ?? [], "perSecond").median;
@@ -134,10 +144,12 @@ for (const concurrency of flags.concurrency.split(",")) {
       (median / bullRate).toFixed(2),
       whole(summaryOf(rounds, "clientUs").median),
       whole(summaryOf(rounds, "serversUs").median),
+      ...footprintCells(rounds),
     ]);
   }
 }
 console.log(`\n${cpus().length} × ${cpus()[0]?.model ?? "unknown"}\n${versions}`);
+if (deployment !== undefined) console.log(await deployment.summary());
 if (syncMs > 0) console.log(`disks on which a write takes ${syncMs} ms`);
 console.log(`${flags.rounds} rounds that add for ${flags.seconds} s, medians (least-most)\n`);
 printColumns(rows);

@@ -3,7 +3,9 @@
  * does them. The time ends when the last job is finished. Prints a `JobFigures` as JSON.
  */
 
-import type * as Client from "../../../client/client.ts";
+import { kvLogin, originAt, redisLogin, type Access } from "../deployed/access.ts";
+import { loadLibrary } from "../deployed/library.ts";
+import { startFootprint, type Footprint } from "../footprint.ts";
 import { cpuUs } from "../processor-time.ts";
 import { load } from "../program/stores.ts";
 
@@ -14,8 +16,9 @@ export interface JobLoad {
   readonly packages: string;
   /** The client of kv has the option `sharedRevisions`. Otherwise it has its default options. */
   readonly sharesRevisions?: boolean;
-  /** The URL of `client/client.ts` of another version. */
-  readonly clientUrl?: string | undefined;
+  /** The `client/client.ts` of another version. */
+  readonly client?: string | undefined;
+  readonly access?: Access | undefined;
   /** The number of loops that add, and the concurrency of the worker. */
   readonly concurrency: number;
   /** The time for which jobs are added. */
@@ -24,7 +27,7 @@ export interface JobLoad {
   readonly processIds: readonly number[];
 }
 
-export interface JobFigures {
+export interface JobFigures extends Footprint {
   readonly perSecond: number;
   /** Processor time of this process for each job, in microseconds. */
   readonly clientUs: number;
@@ -60,14 +63,13 @@ const warmUpSeconds = 1;
 const name = "bench";
 const data = { text: "x".repeat(100) };
 const given = JSON.parse(process.argv[2] ?? "") as JobLoad;
-const { concurrency, ports } = given;
+const { concurrency, ports, access } = given;
 
 async function kvQueue(): Promise<MeasuredQueue> {
-  const { connect } = (await import(
-    given.clientUrl ?? "../../../client/client.ts"
-  )) as typeof Client;
-  const hosts = ports.map((port) => `127.0.0.1:${port}`);
-  const jobs = connect(hosts, given.sharesRevisions ? { sharedRevisions: true } : {}).jobs(name);
+  const { connect } = await loadLibrary(given.client);
+  const hosts = ports.map((port) => originAt(port, access));
+  const options = given.sharesRevisions ? { sharedRevisions: true } : {};
+  const jobs = connect(hosts, { ...options, ...kvLogin(access) }).jobs(name);
   return {
     add: (each) => jobs.add(JSON.stringify(each)),
     work(handler) {
@@ -84,7 +86,7 @@ async function kvQueue(): Promise<MeasuredQueue> {
 
 function bullQueue(): MeasuredQueue {
   const { Queue, Worker } = load(given.packages, "bullmq") as BullMq;
-  const connection = { host: "127.0.0.1", port: ports[0] };
+  const connection = { host: "127.0.0.1", port: ports[0], ...redisLogin(access) };
   const queue = new Queue(name, { connection, defaultJobOptions: { removeOnComplete: true } });
   return {
     add: (each) => queue.add("job", each),
@@ -125,6 +127,7 @@ function counters() {
 }
 
 await addAndDo(warmUpSeconds);
+const footprintOf = startFootprint(given.processIds);
 const before = counters();
 await addAndDo(given.seconds);
 const after = counters();
@@ -135,5 +138,6 @@ const figures: JobFigures = {
   perSecond: (1_000 * count) / (after.ms - before.ms),
   clientUs: (after.ownUs - before.ownUs) / count,
   serversUs: (after.serversUs - before.serversUs) / count,
+  ...footprintOf(count),
 };
 process.stdout.write(JSON.stringify(figures), () => process.exit(0));

@@ -10,6 +10,8 @@
  * with `sharedRevisions`, and with the default client, whose cells end in `own`. A short run:
  *
  *     npm run bench -- program --runtimes node --cases put,incr --calls 64 --rounds 1
+ *
+ * `--other EXECUTABLE` measures another build of kv in the same rounds. `deployed/deployment.ts` describes `--deployed`.
  */
 
 import { cpus } from "node:os";
@@ -17,27 +19,32 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { runtimes } from "../../harness/run-file.ts";
 import { bulkFill } from "../bulk-fill.ts";
-import { BenchCluster } from "../cluster.ts";
+import { kvExecutable } from "../cluster.ts";
+import { Deployment, deploymentFlags, startThreeNodes } from "../deployed/deployment.ts";
+import type { KvVersion } from "../deployed/stored-results.ts";
 import { BodyFiles, EtcdCluster } from "../etcd.ts";
+import { footprintCells, footprintHead } from "../footprint.ts";
 import { versionOf } from "../peers.ts";
 import { summarize } from "../table.ts";
 import { caseNames, isKvCase, type CaseName } from "./cases.ts";
 import { printColumns } from "./columns.ts";
 import type { Figures, LoadArguments } from "./load.ts";
-import { directoryOfOthers, outputOfLoad, spawnRedis } from "./processes.ts";
-import { load, packageOf, storeNames, type StoreName } from "./stores.ts";
+import { directoryOfOthers, outputOfLoad, spawnRedis, type Servers } from "./processes.ts";
+import { isKv, load, packageOf, storeNames, type StoreName } from "./stores.ts";
 
 const { values: flags } = parseArgs({
   options: {
+    ...deploymentFlags,
     /** The directory whose `node_modules` has `ioredis` and `etcd3`. */
     packages: { type: "string", default: process.cwd() },
     etcd: { type: "string", default: "etcd" },
     redis: { type: "string", default: "redis-server" },
+    other: { type: "string" },
     cases: { type: "string", default: caseNames.join(",") },
     /** The numbers of calls under way. Default: 1, 64 and 512 for plain puts and gets, otherwise 64. */
     calls: { type: "string" },
-    /** The clients for the calls of `cases.ts`: with `sharedRevisions`, and the default client. */
-    revisions: { type: "string", default: "shared,own" },
+    /** The clients for the calls of `cases.ts`. Default: `shared,own`, and `own` with `--deployed`. */
+    revisions: { type: "string" },
     rounds: { type: "string", default: "3" },
     seconds: { type: "string", default: "1.5" },
     /** All of them exist before the first measurement, because a missing one is found faster. */
@@ -51,14 +58,15 @@ const { values: flags } = parseArgs({
 
 const keyCount = Number(flags.keys);
 const valueBytes = 100;
+const deployment = flags.deployed ? new Deployment(Number(flags.results)) : undefined;
+const revisions = flags.revisions ?? (flags.deployed ? "own" : "shared,own");
 
 const callCountsOf = (kind: CaseName): number[] =>
   flags.calls?.split(",").map(Number) ?? (isKvCase(kind) ? [64] : [1, 64, 512]);
 
-interface Store {
+interface Store extends Servers {
   readonly name: StoreName;
-  readonly ports: readonly number[];
-  readonly processIds: readonly number[];
+  readonly client?: string | undefined;
 }
 
 interface Cell {
@@ -73,7 +81,7 @@ const cellName = ({ runtime, kind, calls, hasOwnRevisions }: Cell): string =>
 
 /** Plain puts and gets are measured once, because both clients send the same requests for them. */
 function cellsOf(runtime: string, kind: CaseName): Cell[] {
-  const clients = isKvCase(kind) ? flags.revisions.split(",") : ["shared"];
+  const clients = isKvCase(kind) ? revisions.split(",") : [flags.deployed ? "own" : "shared"];
   return callCountsOf(kind).flatMap((calls) =>
     clients.map((client) => ({ runtime, kind, calls, hasOwnRevisions: client === "own" })),
   );
@@ -84,19 +92,21 @@ const runLoad = (runtime: string, words: LoadArguments): Promise<string> =>
 
 const common = { packages: flags.packages, keyCount, valueBytes, seconds: Number(flags.seconds) };
 
-async function startKv(): Promise<Store> {
-  const cluster = await BenchCluster.start(3);
-  process.once("exit", () => cluster.end());
-  await bulkFill(await cluster.leader(), { first: 0, end: keyCount, valueBytes });
+async function startKv(name: StoreName, version: KvVersion): Promise<Store> {
+  const cluster = await startThreeNodes(version, deployment);
+  const { access } = cluster;
+  await bulkFill(await cluster.leader(), { first: 0, end: keyCount, valueBytes, access });
   return {
-    name: "kv",
+    name,
+    access,
+    client: version.client,
     ports: cluster.nodes.map(({ httpPort }) => httpPort),
     processIds: cluster.nodes.map(({ process: { pid = 0 } }) => pid),
   };
 }
 
 async function startRedis(directory: string): Promise<Store> {
-  const store: Store = { name: "redis", ...(await spawnRedis(flags.redis, directory)) };
+  const store: Store = { name: "redis", ...(await spawnRedis(flags.redis, directory, deployment)) };
   await runLoad("node", { ...common, ...store, store: "redis", kind: "fill", calls: 512 });
   return store;
 }
@@ -104,11 +114,11 @@ async function startRedis(directory: string): Promise<Store> {
 async function startEtcd(directory: string): Promise<Store> {
   const bodies = new BodyFiles(directory);
   bodies.end();
-  const cluster = await EtcdCluster.start(directory, bodies, flags.etcd);
+  const cluster = await EtcdCluster.start(directory, bodies, flags.etcd, { deployment });
   process.once("exit", () => cluster.end());
   await cluster.fill(keyCount, valueBytes);
   const { processIds, ports } = cluster;
-  return { name: "etcd", ports, processIds };
+  return { name: "etcd", ports, processIds, access: deployment?.access };
 }
 
 /** Why a store cannot be measured. Null if it can. */
@@ -123,7 +133,11 @@ function missingFor(name: "redis" | "etcd"): string | null {
 }
 
 async function startAll(directory: string): Promise<Store[]> {
-  const stores = [await startKv()];
+  const { other, "other-client": client } = flags;
+  const stores = await Promise.all([
+    startKv("kv", { executable: kvExecutable }),
+    ...(other === undefined ? [] : [startKv("other", { executable: other, client })]),
+  ]);
   for (const [name, start] of [
     ["redis", startRedis],
     ["etcd", startEtcd],
@@ -139,9 +153,7 @@ type Results = Map<StoreName, Figures[]>;
 
 async function measure(cell: Cell, stores: readonly Store[], results: Results, round: number) {
   const { runtime, kind } = cell;
-  const asked = stores.filter(
-    ({ name }) => name === "kv" || (runtime === "node" && !isKvCase(kind)),
-  );
+  const asked = stores.filter(({ name }) => isKv(name) || (runtime === "node" && !isKvCase(kind)));
   for (const store of round % 2 === 0 ? asked : asked.toReversed()) {
     const { name } = store;
     const output = await runLoad(runtime, { ...common, ...store, ...cell, store: name });
@@ -156,7 +168,7 @@ async function measure(cell: Cell, stores: readonly Store[], results: Results, r
 
 /** The median of the ratios to plain puts, each within one round. Empty if these were not measured. */
 function putRatio(cell: Cell, all: ReadonlyMap<Cell, Results>): string {
-  const plainName = cellName({ ...cell, kind: "put", hasOwnRevisions: false });
+  const plainName = cellName({ ...cell, kind: "put", hasOwnRevisions: flags.deployed });
   const [, plain] = [...all].find(([other]) => cellName(other) === plainName) ?? [];
   const [own = [], puts] = [all.get(cell)?.get("kv"), plain?.get("kv")];
   if (puts === undefined || !isKvCase(cell.kind)) return "";
@@ -179,11 +191,12 @@ function rowsOf(cell: Cell, results: Results, ratio: string): string[][] {
         name,
         `${rate} (${least}-${most})`,
         (median("kv", "perSecond") / rates.median).toFixed(2),
-        ratio,
+        name === "kv" ? ratio : "",
         median(name, "p50Ms").toFixed(2),
         median(name, "p99Ms").toFixed(2),
         median(name, "clientUs").toFixed(0),
         median(name, "nodesUs").toFixed(0),
+        ...footprintCells(results.get(name) ?? []),
       ],
     ];
   });
@@ -205,7 +218,8 @@ for (let round = 0; round < Number(flags.rounds); round++) {
   for (const [cell, found] of results) await measure(cell, stores, found, round);
 }
 console.log(`\n${cpus().length} × ${cpus()[0]?.model ?? "unknown"}`);
-for (const { name } of stores) if (name !== "kv") console.log(versionOf(flags[name]));
+for (const { name } of stores) if (name !== "kv") console.log(versionOf(flags[name] ?? name));
+if (deployment !== undefined) console.log(await deployment.summary());
 console.log(`${flags.rounds} rounds of ${flags.seconds} s, medians (least-most)\n`);
 const head = [
   "cell",
@@ -217,6 +231,7 @@ const head = [
   "p99 ms",
   "client µs",
   "nodes µs",
+  ...footprintHead,
 ];
 printColumns([
   head,

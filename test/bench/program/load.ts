@@ -4,6 +4,7 @@
  */
 
 import { percentile } from "../disk-sync.ts";
+import { startFootprint, type Footprint } from "../footprint.ts";
 import { cpuUs } from "../processor-time.ts";
 import { keyOf } from "../subject.ts";
 import { isKvCase, kvCases, type CaseName } from "./cases.ts";
@@ -22,7 +23,7 @@ export interface LoadArguments extends StoreOptions {
   readonly processIds: readonly number[];
 }
 
-export interface Figures {
+export interface Figures extends Footprint {
   readonly perSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
@@ -39,7 +40,7 @@ const warmUpMs = 1_000;
 const given = JSON.parse(process.argv[2] ?? "") as LoadArguments;
 const { kind, keyCount } = given;
 const value = "x".repeat(given.valueBytes);
-const store = openStore(given.store, given);
+const store = await openStore(given.store, given);
 let latenciesMs: number[] = [];
 let missing = 0;
 const end = new AbortController();
@@ -70,6 +71,7 @@ const ownUs = (): number => {
 async function measure(): Promise<Figures> {
   await pause(warmUpMs);
   latenciesMs = [];
+  const footprintOf = startFootprint(given.processIds);
   const before = { ms: performance.now(), ownUs: ownUs(), nodesUs: cpuUs(given.processIds) };
   await pause(1_000 * given.seconds);
   const sorted = Float64Array.from(latenciesMs).sort();
@@ -81,6 +83,7 @@ async function measure(): Promise<Figures> {
     clientUs: (ownUs() - before.ownUs) / count,
     nodesUs: (cpuUs(given.processIds) - before.nodesUs) / count,
     missing,
+    ...footprintOf(count),
   };
 }
 

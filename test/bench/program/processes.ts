@@ -6,6 +6,8 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { freePort } from "../cluster.ts";
+import type { Access } from "../deployed/access.ts";
+import type { Deployment } from "../deployed/deployment.ts";
 
 /** Runs the program `file` with `words` as JSON, and returns what it prints. */
 export async function outputOfLoad(
@@ -32,18 +34,31 @@ export function directoryOfOthers(): string {
   return directory;
 }
 
+export interface Servers {
+  readonly ports: readonly number[];
+  readonly processIds: readonly number[];
+  readonly access: Access | undefined;
+}
+
+const secureFlags = ({ certificateFile, keyFile, access }: Deployment, port: number): string[] => [
+  ...["--port", "0", "--tls-port", String(port), "--tls-auth-clients", "no"],
+  ...["--tls-cert-file", certificateFile, "--tls-key-file", keyFile, "--requirepass", access.token],
+];
+
 /** Starts one redis that syncs every write. It ends with this process. */
 export async function spawnRedis(
   executable: string,
   directory: string,
-): Promise<{ readonly ports: readonly number[]; readonly processIds: readonly number[] }> {
+  deployment?: Deployment,
+): Promise<Servers> {
   mkdirSync(directory, { recursive: true });
   const port = await freePort();
   const words = [
-    ...["--port", String(port), "--bind", "127.0.0.1", "--dir", directory, "--save", ""],
+    ...(deployment === undefined ? ["--port", String(port)] : secureFlags(deployment, port)),
+    ...["--bind", "127.0.0.1", "--dir", directory, "--save", ""],
     ...["--appendonly", "yes", "--appendfsync", "always"],
   ];
   const server = spawn(executable, words, { stdio: "ignore" });
   process.once("exit", () => server.kill("SIGKILL"));
-  return { ports: [port], processIds: [server.pid ?? 0] };
+  return { ports: [port], processIds: [server.pid ?? 0], access: deployment?.access };
 }

@@ -1,14 +1,20 @@
 /** The clients that the benchmark compares, each with the two calls that it measures. */
 
+import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { connect, type Client } from "../../../client/client.ts";
+import type { Client } from "../../../client/client.ts";
+import { kvLogin, originAt, redisLogin, type Access } from "../deployed/access.ts";
+import { loadLibrary } from "../deployed/library.ts";
 
-export const storeNames = ["kv", "redis", "etcd"] as const;
+/** `other` is another build of kv. */
+export const storeNames = ["kv", "other", "redis", "etcd"] as const;
 export type StoreName = (typeof storeNames)[number];
 
+export const isKv = (name: StoreName): name is "kv" | "other" => name === "kv" || name === "other";
+
 /** The package with the client of each other store. kv does not depend on them. */
-export const packageOf: Readonly<Record<Exclude<StoreName, "kv">, string>> = {
+export const packageOf: Readonly<Record<"redis" | "etcd", string>> = {
   redis: "ioredis",
   etcd: "etcd3",
 };
@@ -50,15 +56,24 @@ export interface StoreOptions {
   readonly packages: string;
   /** Use the default client of kv. Otherwise the client has `sharedRevisions`. */
   readonly hasOwnRevisions?: boolean;
+  readonly access?: Access | undefined;
+  /** The `client/client.ts` of another version. */
+  readonly client?: string | undefined;
 }
 
-export function openStore(
+const etcdLogin = ({ token, caFile }: Access): object => ({
+  auth: { username: "root", password: token },
+  credentials: { rootCertificate: readFileSync(caFile) },
+});
+
+export async function openStore(
   name: StoreName,
-  { ports, packages, hasOwnRevisions = false }: StoreOptions,
-): Calls {
-  const hosts = ports.map((port) => `127.0.0.1:${port}`);
-  if (name === "kv") {
-    const kv = connect(hosts, { sharedRevisions: !hasOwnRevisions });
+  { ports, packages, hasOwnRevisions = false, access, client }: StoreOptions,
+): Promise<Calls> {
+  const hosts = ports.map((port) => originAt(port, access));
+  if (isKv(name)) {
+    const { connect } = await loadLibrary(client);
+    const kv = connect(hosts, { ...kvLogin(access), sharedRevisions: !hasOwnRevisions });
     return {
       put: (key, value) => kv.put(key, value),
       get: async (key) => (await kv.get(key))?.text(),
@@ -68,7 +83,10 @@ export function openStore(
   }
   if (name === "redis") {
     const { Redis: RedisClient } = load(packages, packageOf.redis) as { readonly Redis: Redis };
-    const redis = new RedisClient(ports[0] ?? 0, "127.0.0.1", { enableAutoPipelining: true });
+    const redis = new RedisClient(ports[0] ?? 0, "127.0.0.1", {
+      enableAutoPipelining: true,
+      ...redisLogin(access),
+    });
     return {
       put: (key, value) => redis.set(key, value),
       get: (key) => redis.get(key),
@@ -77,7 +95,7 @@ export function openStore(
     };
   }
   const { Etcd3: EtcdClient } = load(packages, packageOf.etcd) as { readonly Etcd3: Etcd };
-  const etcd = new EtcdClient({ hosts });
+  const etcd = new EtcdClient({ hosts, ...(access && etcdLogin(access)) });
   return {
     put: async (key, value) => etcd.put(key).value(value),
     get: (key) => etcd.get(key).string(),

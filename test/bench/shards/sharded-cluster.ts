@@ -19,6 +19,7 @@ const callersOfNode = 64;
 
 /** The cost of some puts. */
 export interface PutCost {
+  readonly perSecond: number;
   /** Processor time for a put. */
   readonly busiestUs: number;
   readonly allUs: number;
@@ -58,6 +59,10 @@ export class ShardedCluster {
 
   get size(): number {
     return this.#nodes.length;
+  }
+
+  get processIds(): number[] {
+    return this.#nodes.map(({ process }) => process.pid);
   }
 
   /** The space that the largest data directory takes. */
@@ -135,10 +140,13 @@ export class ShardedCluster {
     const spentUs = (): number[] => this.#nodes.map(({ process }) => cpuUs([process.pid]));
     const before = await this.#counts();
     const beforeUs = spentUs();
+    const startMs = performance.now();
     await Promise.all(callers.map((caller) => caller()));
+    const perSecond = (1_000 * puts) / (performance.now() - startMs);
     const ofPutUs = spentUs().map((us, at) => (us - (beforeUs[at] ?? NaN)) / puts);
     const after = await this.#counts();
     return {
+      perSecond,
       busiestUs: Math.max(...ofPutUs),
       allUs: sumOf(ofPutUs),
       putsInSync: (replicas * puts) / (after.syncs - before.syncs),
