@@ -14,6 +14,8 @@ const warmUpSecondsDefault = 1;
 /** How long the start of a process may take: more than the last, where that was too little. */
 const startSecondsMax = 0.25;
 let startSeconds = 1 / 60;
+/** With TLS on an overloaded machine, `h2load` may go on after its duration. It is stopped after this further time. */
+const lateSecondsMax = 30;
 
 export interface Generator {
   readonly clients: number;
@@ -45,14 +47,15 @@ function start(generator: Generator, seconds: number, log: string): Promise<Fini
   const words = ["-c", String(generator.clients), "-D", `${Math.ceil(1000 * seconds)}ms`];
   const child = spawn("h2load", [...words, `--log-file=${log}`, ...generator.words], {
     stdio: ["ignore", "pipe", "inherit"],
+    timeout: Math.ceil(1000 * (seconds + lateSecondsMax)),
   });
   let output = "";
   child.stdout.setEncoding("utf8").on("data", (text: string) => (output += text));
   return new Promise((resolve, reject) => {
     child.once("error", reject);
-    child.once("close", (code) => {
+    child.once("close", (code, signal) => {
       if (code === 0) resolve({ log, output });
-      else reject(new Error(`h2load ended with ${code}: ${output}`));
+      else reject(new Error(`h2load ended with ${code ?? signal}: ${output}`));
     });
   });
 }
