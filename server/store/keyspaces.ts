@@ -27,7 +27,7 @@ export interface KeyspacePort {
   /** Resolves when the keyspace can take no more writes, or after some seconds with the state `deleting`. */
   remove(name: string): Promise<Result<KeyspaceInfo>>;
   /** Resolves before replicas have moved. */
-  rebalance(isDryRun: boolean): Promise<Result<MovePlan>>;
+  rebalance(isDryRun: boolean, movesVotes?: boolean): Promise<Result<MovePlan>>;
   /** Resolves before replicas have moved. `isDrained: false` lets the node get replicas again. */
   drain(id: NodeId, isDrained: boolean): Promise<Result<MovePlan>>;
   moves(): Promise<Result<PendingMoves>>;

@@ -186,18 +186,19 @@ scopedTest("a machine with three nodes fails, and another one after a rebalance"
   await machines.kv("repair --after 5s");
   await machines.untilSaid(
     "health",
-    /default: host .* majority .* nodes 1, 4, 7, and run kv rebalance/,
+    /default: host .* majority .* nodes 1, 4, 7, and run kv rebalance --votes/,
   );
   await machines.untilSaid("move list", /no replica is moving/);
   await machines.kv("repair --off");
   for (const id of [1, 4, 7]) machines.start(id);
   await machines.untilReady(ids);
   const move = /^default: from node \d to node [147]$/m;
-  await machines.untilSaid("rebalance --dry-run", move);
+  await machines.untilSaid("rebalance --votes --dry-run", move);
+  assert.not.match(await machines.kv("rebalance --dry-run"), move);
   const [, heir] = /^member +([4-9]), voter/m.exec(await machines.kv("member list")) ?? [];
   // The node that is to lose its vote leads.
   await machines.untilSaid(`transfer ${heir}`, /leads/);
-  await machines.untilSaid("rebalance", /^(?![^]*vote)/);
+  await machines.untilSaid("rebalance --votes", /^(?![^]*vote)/);
   await machines.untilSaid("health", noWarning);
   assert.match(await machines.kv("member drain 3"), "run kv member promote 6");
 

@@ -223,7 +223,7 @@ export class ClusterKeyspaces implements KeyspacePort {
     return warnings.length === 0 ? info : { ...info, warning: warnings.join("; ") };
   }
 
-  async rebalance(isDryRun: boolean): Promise<Result<MovePlan>> {
+  async rebalance(isDryRun: boolean, movesVotes = false): Promise<Result<MovePlan>> {
     const endMs = this.#options.clock.monotonicMs() + outcomeMs;
     let plan: MovePlan = { moves: [], notes: [] };
     const planned = await this.#place((newest, topology) => {
@@ -240,6 +240,7 @@ export class ClusterKeyspaces implements KeyspacePort {
       return { ok: true, catalog: isDryRun ? newest : catalog };
     });
     if (!planned.ok) return planned;
+    if (!movesVotes) return { ok: true, ...plan };
     const { clock } = this.#options;
     const { replica } = this.#cluster;
     const votes = await moveVotes(await this.#clusterSurvey(), { replica, clock, endMs, isDryRun });

@@ -51,11 +51,17 @@ const rebalance = operation({
   route: "POST /v1/rebalance",
   body: {
     component: "Rebalance",
-    fields: { dryRun: optionalField(booleanField, "Only answer with the plan.") },
+    fields: {
+      dryRun: optionalField(booleanField, "Only answer with the plan."),
+      votes: optionalField(
+        booleanField,
+        "Also move votes in `default`, if that ends the majority of a zone or host.",
+      ),
+    },
     isOptional: true,
   },
   answer: planKind,
-  run: ({ keyspaces }, { dryRun = false }) => keyspaces.rebalance(dryRun),
+  run: ({ keyspaces }, { dryRun = false, votes }) => keyspaces.rebalance(dryRun, votes),
 });
 
 const ofDrain = { ...changingCatalog, path: { id: nodeIdField }, answer: planKind };
@@ -96,11 +102,14 @@ const watched = { isWrite: true, hasProgress: true, ifInterrupted: movesContinue
 const rebalanceCommand = ownCommand({
   ...watched,
   name: "rebalance",
-  fields: { dryRun: v.optional(booleanField) },
-  flags: { dryRun: "Print the plan, and change nothing" },
+  fields: { dryRun: v.optional(booleanField), votes: v.optional(booleanField) },
+  flags: {
+    dryRun: "Print the plan, and change nothing",
+    votes: "Also spread the votes in default over zones and hosts",
+  },
   onlyShows: ({ dryRun }) => dryRun === true,
-  async run(store, { dryRun }, signal, tell) {
-    const sent = await sendOperation(store, rebalance, { dryRun }, { signal });
+  async run(store, { dryRun, votes }, signal, tell) {
+    const sent = await sendOperation(store, rebalance, { dryRun, votes }, { signal });
     if (!sent.ok) return sent;
     const plan = sent.answer;
     const copies = counted(plan.moves.flatMap(({ to }) => to).length, "replica", "replicas");

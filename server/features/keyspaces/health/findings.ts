@@ -418,7 +418,8 @@ function concentrationOf({ survey: { topology }, shard, keyspace }: CheckedShard
     const down = allowed.filter(({ isUp }) => !isUp).map(({ id }) => id);
     const isShort = new Set(allowed.filter(({ isUp }) => isUp).map(placeOf)).size < 3;
     const first = isShort ? `start or replace ${nodesPhrase(down)}, and ` : "";
-    const advice = places < 3 ? `use three ${kind}s` : `${first}run kv rebalance`;
+    const command = group === 0 ? "kv rebalance --votes" : "kv rebalance";
+    const advice = places < 3 ? `use three ${kind}s` : `${first}run ${command}`;
     const ids = crowded.map(({ id }) => id);
     return [warning("concentrated", ids, `${where} a majority of the replicas; ${advice}`)];
   }

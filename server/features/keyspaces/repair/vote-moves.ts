@@ -34,7 +34,7 @@ export async function moveVotes(
   for (const [at, change] of handovers.entries()) {
     const failure = await handOver(change, revision, options);
     if (failure !== null) {
-      const note = `the handover of the vote of node ${change.id} to node ${change.to} was not confirmed (${failure}); run kv rebalance again`;
+      const note = `the handover of the vote of node ${change.id} to node ${change.to} was not confirmed (${failure}); run kv rebalance --votes again`;
       return { moves: moves.slice(0, at), notes: [note] };
     }
     revision = options.replica.configurations.committed.revision;

@@ -346,7 +346,7 @@ test("default is concentrated like a shard, unless the cluster is on one host", 
   const linesIn = (scene: Scene) => linesOf(surveyOfDefault(scene), 1);
   assert.match(
     linesIn({ hosts: "xxyz" }),
-    /^warning keyspace default: host x .*; run kv rebalance$/,
+    /^warning keyspace default: host x .*; run kv rebalance --votes$/,
   );
   assert.match(linesIn({ hosts: "xxyz", down: [4] }), /start or replace node 4, and run/);
   assert.match(linesIn({ hosts: "xxyy" }), /use three hosts$/);
