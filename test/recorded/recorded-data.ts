@@ -60,6 +60,8 @@ const varying: readonly (readonly [RegExp, string])[] = [
     "$1…",
   ],
   [/("(?:counts)": ?)\[[^\]]*\]/g, "$1[…]"],
+  // The standby's own report may be on its way during the promotion.
+  [/(?:,"warning":"|^! warning: )the source still answers, and has 1 entry [^"\n]*["\n]/gm, ""],
   [/(x-kv-age: )\d+/g, "$1…"],
   [/\d+( seconds ahead| MiB free)/g, "…$1"],
   [/is ready \(\d+ ms\)/g, "is ready (… ms)"],
