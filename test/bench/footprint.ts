@@ -4,15 +4,16 @@ import { existsSync, readFileSync } from "node:fs";
 import { memoryMb } from "./cluster.ts";
 
 export interface Footprint {
-  /** The bytes that all servers have written to their disks, for each call or job. */
+  /** The bytes that all servers have passed to `write`, for each call or job. */
   readonly writtenBytes: number;
   /** The resident memory of the largest server. */
   readonly memoryMb: number;
 }
 
+/** `write_bytes` would count a whole block of the page cache for each small write, and such a block can have megabytes. */
 function writtenBy(processId: number): number {
   const counters = readFileSync(`/proc/${processId}/io`, "latin1");
-  return Number(/^write_bytes: (\d+)/m.exec(counters)?.[1]);
+  return Number(/^wchar: (\d+)/m.exec(counters)?.[1]);
 }
 
 /** Starts to count. The function that it returns takes the number of calls or jobs since then. */
