@@ -311,6 +311,8 @@ export function lackText(catalog: Catalog, topology: Topology, keyspace: Keyspac
   const { name, replicas, zones } = keyspace;
   const shards = liveShards(catalog, topology);
   const own = shards.filter((shard) => shard.keyspace === keyspace.id);
+  const mayStay = (id: NodeId): boolean =>
+    topology.nodes.some((node) => node.id === id && mayHold(node, keyspace));
   const obstacleOf = (node: PlacementNode): string | null => {
     if (node.isDrained) return "drained";
     if (!mayHold(node, keyspace)) return `not in the zones ${zones?.join(", ")}`;
@@ -319,7 +321,7 @@ export function lackText(catalog: Catalog, topology: Topology, keyspace: Keyspac
     const count = shards.filter(({ wanted }) => wanted.includes(node.id)).length;
     if (count >= replicasOnNodeMax) return atLimit;
     const isPassedOver = own.some(
-      ({ wanted }) => wanted.length < replicas && !wanted.includes(node.id),
+      ({ wanted }) => wanted.filter(mayStay).length < replicas && !wanted.includes(node.id),
     );
     return isPassedOver && node.spareBytes !== undefined ? noSpace : null;
   };

@@ -53,6 +53,14 @@ test("a refusal says why each node cannot have a replica", () => {
   assert.match(refusal(create(full, "abc")), "nodes 1, 2, 3 are at the limit of 64 replicas");
 });
 
+test("a drain says if the other nodes lack space", () => {
+  const catalog = done(create(emptyCatalog, "aaa", { replicas: 1 }));
+  const topology = clusterOf("aaa");
+  const nodes = topology.nodes.map((node) => ({ ...node, spareBytes: 0 }));
+  const answer = withDrain(catalog, { ...topology, nodes }, { id: nodeId(1), isDrained: true });
+  assert.match(refusal(answer), "nodes 2, 3 are short of disk space");
+});
+
 test("the shards of a new keyspace are even in replicas and in leaders", () => {
   const spread = (ids: readonly number[], zones: string): number => {
     const counts = zones.split("").map((_, at) => ids.filter((id) => id === at + 1).length);
