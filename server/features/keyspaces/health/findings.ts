@@ -408,10 +408,12 @@ function concentrationOf({ survey: { topology }, shard, keyspace }: CheckedShard
   if (wanted.length === 1 || (group === 0 && isOnOneHost(topology))) return [];
   const nodes = wanted.flatMap((id) => nodeIn(topology, id) ?? []);
   const allowed = topology.nodes.filter((node) => mayHold(node, keyspace));
+  // With an even number of voters, the loss of half of them stops the group too.
+  const isEven = group === 0 && wanted.length >= 4 && wanted.length % 2 === 0;
   for (const kind of ["zone", "host"] as const) {
     const placeOf = (node: PlacementNode) => node[kind];
     const places = new Set(allowed.map(placeOf)).size;
-    const crowded = majorityIn(kind, nodes, wanted.length);
+    const crowded = majorityIn(kind, nodes, wanted.length - Number(isEven));
     const place = crowded[0]?.[kind];
     if (place === undefined || places < 2) continue;
     const where = place === null ? "the nodes without a zone have" : `${kind} ${place} has`;
@@ -421,7 +423,10 @@ function concentrationOf({ survey: { topology }, shard, keyspace }: CheckedShard
     const command = group === 0 ? "kv rebalance --votes" : "kv rebalance";
     const advice = places < 3 ? `use three ${kind}s` : `${first}run ${command}`;
     const ids = crowded.map(({ id }) => id);
-    return [warning("concentrated", ids, `${where} a majority of the replicas; ${advice}`)];
+    const fault = isEven
+      ? "at least half of the votes; get an odd number of voters with kv member promote or remove, then"
+      : "a majority of the replicas;";
+    return [warning("concentrated", ids, `${where} ${fault} ${advice}`)];
   }
   return [];
 }

@@ -354,6 +354,12 @@ test("default is concentrated like a shard, unless the cluster is on one host", 
   for (const scene of [{}, { zones: "aabc" }, { hosts: "xyzx" }]) assert.is(linesIn(scene), "");
 });
 
+test("a host with two of four votes is a warning", () => {
+  const linesWith = (hosts: string) => linesOf(surveyOfDefault({ hosts }, { voterCount: 4 }), 1);
+  assert.match(linesWith("xyzx"), /host x has at least half of the votes; get an odd number/);
+  assert.not.match(linesWith("wxyz"), /half of the votes/);
+});
+
 test("two voters of default need the vote of a learner", () => {
   const survey = surveyOfDefault({}, { voterCount: 2 });
   assert.match(linesOf(survey, 1), /^warning keyspace default: only 2 voters.* kv member promote/);
