@@ -1,6 +1,10 @@
 /**
  * Writes the texts of `kv licenses` as a module, which every form of the program loads in one way. The texts of the
  * runtimes are copies in `scripts/licenses`, because the packages of the runtimes lack most of them.
+ *
+ * If you update a runtime, list its components: read `LICENSE.md` and `Cargo.lock` in Bun's source, or run
+ * `cargo tree --locked --edges normal,no-proc-macro` in the crate `deno`. Copy the license files of each new or changed
+ * component from its package, and add only its name and copyright lines if the text is already there.
  */
 
 import { readFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** What the watchdog thread (`thread-main.ts`) shares with the thread of the node (`watchdog.ts`). */
+/** The data that the watchdog thread (`thread-main.ts`) shares with the thread of the node (`watchdog.ts`). */
 
 import type { EndedRun } from "../../server/protocol/block-notice.ts";
 import type { SocketAddress } from "../../server/socket/socket.ts";

@@ -5,6 +5,9 @@
  * `npm run check` tests that every bug can still be planted. `npm run test:long` plants a sample for each simulator. A seed counts
  * only if it passes without the bug. `planted-bugs.md` has the seed that found each bug, and `npm run sim -- bugs --write` renews
  * it. `--only TEXT` selects bugs by name, and `--seeds N` limits each search.
+ *
+ * If a bug is no longer found, first look for a check that notices the broken rule at once, because a check changes no seed.
+ * Otherwise add an _aim_, with which most seeds reach a rare state (`test/sim/aims.ts`).
  */
 
 import { must } from "../../server/base/assert.ts";

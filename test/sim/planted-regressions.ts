@@ -1,4 +1,14 @@
-/** Bugs that the product has had or that tests have missed, each with the scripted test that fails if the bug comes back. */
+/**
+ * Bugs that the product has had or that tests have missed, each with the scripted test that fails if the bug comes back.
+ *
+ * A seed is not a regression test, because most changes of the product or the simulator turn it into another run. If a seed
+ * finds a bug in the product:
+ *
+ * 1. Write a scripted test that sets up the situation step by step, such as a test with `SimulatedNodes` or `SimDisk`.
+ * 2. Add the bug to this list, as a change of the source, with the file and the name of that test.
+ * 3. Run `npm run sim -- bugs --only "regression: NAME"`. The test must pass without the bug and fail with it. `npm run
+ * test:long` checks this for the whole list.
+ */
 
 import { plantedBug, type PlantedBug } from "./planted-bugs.ts";
 
