@@ -218,11 +218,14 @@ scenario("the nodes and the standby of 2b670db5 open with everything in them", a
   const directory = unpackStored(scope, "2b670db5");
   const cluster = await openStored(scope, directory, { token: tokens.ops });
   if (cluster === null) return skipped(portsInUse);
+  // The report of the standby changes the hash, so the standby is compared with its source at the end.
+  for (const node of cluster.nodes)
+    assert.is((await node.status()).stateHash, stateHash, `node ${node.id}`);
   const standby = await openStandby(scope, directory, { tokens });
   await until("the standby is ready", commandMs, () => standby.isReady());
   for (const node of [...cluster.nodes, standby]) {
     const status = await node.status();
-    assert.equal([status.mending, status.stateHash], [null, stateHash], `node ${node.id}`);
+    assert.is(status.mending, null, `node ${node.id}`);
     for (const feature of features) assert.ok(status.features?.includes(feature), feature);
     assert.is(status.members.find(({ id }) => id === 4)?.role, members["4"]);
     await assertReads(node, true);
