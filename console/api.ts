@@ -5,6 +5,8 @@
 
 /** The longest time without a byte. A node holds a request, and is silent on a stream, for a shorter time. */
 const silenceMs = 15_000;
+/** The longest wait for a scan, which a busy node executes in small steps. */
+const scanSilenceMs = 300_000;
 /** The pause before a write whose outcome is unknown is sent again, and how often that happens. */
 const againMs = 1_000;
 const triesMax = 30;
@@ -32,6 +34,8 @@ export interface Request {
   readonly headers?: Readonly<Record<string, string>>;
   /** Sent as JSON. */
   readonly body?: unknown;
+  /** The node reads a whole range before it responds. */
+  readonly isScan?: boolean;
   readonly signal?: AbortSignal;
 }
 
@@ -81,7 +85,7 @@ async function* open(path: string, request: Request): AsyncGenerator<string> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const beginWait = (): void => {
     clearTimeout(timer);
-    timer = setTimeout(() => given.abort(), silenceMs);
+    timer = setTimeout(() => given.abort(), request.isScan ? scanSilenceMs : silenceMs);
   };
   try {
     beginWait();

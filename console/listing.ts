@@ -61,7 +61,7 @@ export const entryFrom = async (key: string, signal: AbortSignal): Promise<JsonE
 export const countAnswer = (prefix: string, signal: AbortSignal) =>
   askNode<{ count: number; revisions?: number[] }>(
     withQuery(dataPath("/v1/kv"), { prefix, count: "true" }),
-    { signal },
+    { signal, isScan: true },
   );
 
 export const countBelow = async (prefix: string, signal: AbortSignal): Promise<number> =>

@@ -45,7 +45,7 @@ const queuePath = (queue: string, rest: string): string =>
   dataPath(`/v1/jobs/${encodeURIComponent(queue)}/${rest}`);
 
 export const queueStatus = (queue: string, signal: AbortSignal): Promise<QueueStatus> =>
-  askNode(queuePath(queue, "status"), { signal });
+  askNode(queuePath(queue, "status"), { signal, isScan: true });
 
 /** Delayed and taken jobs lie among each other, so a response may be empty. One page asks at most this many times. */
 const requestsMax = 10;

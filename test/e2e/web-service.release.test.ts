@@ -6,7 +6,7 @@ import * as assert from "uvu/assert";
 import { object, Refusal, serve } from "../../node/service/service.ts";
 import { lacksProgram } from "../harness/skipped.ts";
 import { Cluster } from "./cluster.ts";
-import { scenario, type Scope, shared } from "./scope.ts";
+import { scenario, type Scope, scopedTest, shared } from "./scope.ts";
 import {
   answerDialog,
   browserPath,
@@ -136,32 +136,39 @@ function scenarios(path: string): void {
     assert.ok(bytes > 4e6 && bytes < 40e6, `${bytes} bytes`);
   });
 
-  scenario(`views of ${many} jobs and ${many} objects read a small part of them`, async (scope) => {
-    const { kv } = scene().service;
-    await addMany((id) => kv.jobs("video").add(`film ${id}`, { delay: id < "060000" ? 0 : "1h" }));
-    await addMany((id) => kv.put(`user/${id}`, `{"id":"${id}"}`, { contentType }));
-    const job = await kv.jobs("video").take();
-    scope.onEnd(() => job?.finish());
-    const page = await opened(scope, "#tokens");
-    const received = await meter(page);
-    await linkIn(page, "Queues").click();
-    await page.getByText("Large folders were not searched to the end: user/.").waitFor();
-    await linkIn(page, "59,999 due in video").click();
-    await linkIn(page, "Later 40,000").waitFor();
-    await page.getByRole("button", { name: "Next page of Jobs" }).click();
-    await tableRow(page, / film 000030 /).waitFor();
-    await linkIn(page, "Taken 1").click();
-    await tableRow(page, / film 000000 in /).waitFor();
-    await linkIn(page, "Objects").click();
-    await linkIn(page, "user").click();
-    await page.getByRole("button", { name: "Next page of Objects" }).click();
-    await tableRow(page, /^000025 \{"id":"000025"\} /).waitFor();
-    await page.getByRole("searchbox").fill("09999");
-    await page.keyboard.press("Enter");
-    await linkIn(page, "099999").waitFor();
-    const bytes = await received();
-    assert.ok(bytes < 5e6, `${bytes} bytes`);
-  });
+  scopedTest(
+    `views of ${many} jobs and ${many} objects read a small part of them`,
+    async (scope) => {
+      const { kv } = scene().service;
+      await addMany((id) =>
+        kv.jobs("video").add(`film ${id}`, { delay: id < "060000" ? 0 : "1h" }),
+      );
+      await addMany((id) => kv.put(`user/${id}`, `{"id":"${id}"}`, { contentType }));
+      const job = await kv.jobs("video").take({ ttl: "30m" });
+      scope.onEnd(() => job?.finish());
+      const page = await opened(scope, "#tokens");
+      // The time of a count depends on the machine. The deadline of the file remains.
+      page.setDefaultTimeout(0);
+      const received = await meter(page);
+      await linkIn(page, "Queues").click();
+      await page.getByText("Large folders were not searched to the end: user/.").waitFor();
+      await linkIn(page, "59,999 due in video").click();
+      await linkIn(page, "Later 40,000").waitFor();
+      await page.getByRole("button", { name: "Next page of Jobs" }).click();
+      await tableRow(page, / film 000030 /).waitFor();
+      await linkIn(page, "Taken 1").click();
+      await tableRow(page, / film 000000 in /).waitFor();
+      await linkIn(page, "Objects").click();
+      await linkIn(page, "user").click();
+      await page.getByRole("button", { name: "Next page of Objects" }).click();
+      await tableRow(page, /^000025 \{"id":"000025"\} /).waitFor();
+      await page.getByRole("searchbox").fill("09999");
+      await page.keyboard.press("Enter");
+      await linkIn(page, "099999").waitFor();
+      const bytes = await received();
+      assert.ok(bytes < 5e6, `${bytes} bytes`);
+    },
+  );
 }
 
 const found = browserPath();
