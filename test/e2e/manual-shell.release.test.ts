@@ -9,6 +9,7 @@ import { Cluster } from "./cluster.ts";
 import { Numbers, stepsIn } from "./console.ts";
 import { ManualShell } from "./manual-shell.ts";
 import { scenario, shared } from "./scope.ts";
+import { until } from "./wait.ts";
 
 test("steps are cut into commands and outputs", () => {
   const text = "```console\n$ a '{\n>  b}'\nc\nd\n$ e\n```\n```sh\n$ f\n```\n";
@@ -43,8 +44,13 @@ for (const { path, steps } of pages.filter((page) => page.steps.length > 0)) {
     const shell = new ManualShell(scope, nodes);
     const numbers = new Numbers();
     for (const { command, prints } of steps) {
-      const actual = await shell.run(numbers.inCommand(command));
-      assert.is(actual, numbers.inOutput(prints, actual), command);
+      const check = async (): Promise<true> => {
+        const actual = await shell.run(numbers.inCommand(command));
+        assert.is(actual, numbers.inOutput(prints, actual), command);
+        return true;
+      };
+      // The keys of a shard are counted in the background, and reported only while it has a leader.
+      await (command.startsWith("./kv keyspace show ") ? until(command, 10_000, check) : check());
     }
   });
 }
