@@ -140,8 +140,11 @@ async function fillAndEmptyDisk(site: Site): Promise<void> {
 
   site.disk.fill(20 << 20);
   await site.untilFinding(/cache.*rejected/, 1);
-  const rejection = await site.run("put page/new x --keyspace cache");
-  assert.match(rejection.stderr, /not_applied/);
+  // After a slow first attempt, the outcome is `unknown`. The count below shows that no attempt was applied.
+  await until("a put is rejected", yearWaitMs, async () => {
+    const { stderr } = await site.run("put page/new x --keyspace cache");
+    return /nearly full.*not_applied/.test(stderr);
+  });
   for (let at = 0; at < 10; at++) await main.put(`large/${at}`, largeValue);
   await site.untilStatus(full, "/readyz", { status: 503 });
   await replaceToken(site, "mail");
