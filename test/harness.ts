@@ -22,7 +22,7 @@ const endToEndTimeoutMs = isLongForm ? 1_500_000 : 900_000;
 
 /** These files run one after the other. They look at memory and at times under pressure, or their own load fills two cores. */
 const alone =
-  /^test\/(?:faults\/overload|e2e\/consistent-copies|e2e\/machines|e2e\/rolling-deploys|released\/upgrade-keyspaces)/;
+  /^test\/(?:faults\/overload|e2e\/consistent-copies|e2e\/machines|e2e\/rolling-deploys|e2e\/year|released\/upgrade-keyspaces)/;
 /** Unit tests with real sockets, processes and timers. Like end-to-end tests, they mostly wait. */
 const inRealTime = /^test\/(?:client|cmd|harness|node|runtime)\//;
 
