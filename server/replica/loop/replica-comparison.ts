@@ -111,7 +111,10 @@ interface Reply {
   readonly kind: "marks";
   readonly index: Index;
   readonly marks: Marks;
-  /** The sender rejects requests, until a verdict says that it is right. */
+  /**
+   * The last verdict that the sender has received names members, so the sender needs a new verdict. The leader cannot know
+   * that, because verdicts get lost and leaders change. Versions up to 1.1.0 set it only while the sender rejects requests.
+   */
   readonly isDoubted: boolean;
 }
 
@@ -255,7 +258,7 @@ export class ReplicaComparison {
     this.#question = null;
     const own = marks.at(question.index);
     if (own === null) return;
-    const { isDoubted } = this;
+    const isDoubted = this.#differing.length > 0;
     const reply: Reply = { kind: "marks", index: question.index, marks: own, isDoubted };
     network.send(question.from, asNotice(encodeMessage(reply)));
     network.flush();

@@ -3,6 +3,8 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Limits } from "../../../../server/limits.ts";
+import type { PeerMessage } from "../../../../server/protocol/peer-message.ts";
+import { decodeEnclosed } from "../../../../server/replica/loop/enclosed-message.ts";
 import { ReplicaDiffers } from "../../../../server/replica/loop/replica-comparison.ts";
 import { nodeId, type NodeId } from "../../../../server/raft/entry.ts";
 import { SimulatedNodes } from "../../simulated-nodes.ts";
@@ -205,6 +207,46 @@ test("the doubt ends under a leader that never had it", () => {
   nodes.time.until(() => nodes.leader === unaware, 10_000);
   nodes.time.until(() => !nodes.replica(right).info.isDoubted, 10_000);
   put(nodes, right, "c");
+});
+
+const isVerdict = (message: PeerMessage): boolean =>
+  message.type === "ask" && decodeEnclosed(message)?.type === "verdict";
+
+function repair(nodes: SimulatedNodes, wrong: NodeId): void {
+  nodes.host(wrong).stateDamage = "it differs";
+  nodes.start(wrong);
+  nodes.time.until(() => nodes.host(wrong).machine.rows.has("b"), 10_000);
+}
+
+test("a repaired node is no longer named under a leader that missed the verdict", () => {
+  const { nodes, leader: wrong, followers } = cluster();
+  const [aware, unaware] = followers as [NodeId, NodeId];
+  nodes.onMessage = (from, to, message) =>
+    (to === unaware && isVerdict(message)) || (from === aware && message.type === "preVote")
+      ? "lost"
+      : 1;
+  tamper(nodes, wrong);
+  put(nodes, wrong, "b");
+  nodes.time.until(() => nodes.replica(aware).info.differing.includes(wrong), 3_000);
+  nodes.time.until(() => nodes.leader === unaware, 10_000);
+  repair(nodes, wrong);
+  nodes.time.run(10_000);
+  assert.equal(differing(nodes, nodes.ids), [[], [], []]);
+});
+
+test("a repaired node is no longer named by a follower that missed the last verdict", () => {
+  const { nodes, leader, followers } = cluster();
+  const [wrong, right] = followers as [NodeId, NodeId];
+  tamper(nodes, wrong);
+  put(nodes, leader, "b");
+  nodes.time.until(() => nodes.host(wrong).died !== null, 3_000);
+  nodes.time.until(() => nodes.replica(right).info.differing.includes(wrong), 100);
+  nodes.onMessage = (_from, to, message) => (to === right && isVerdict(message) ? "lost" : 1);
+  repair(nodes, wrong);
+  nodes.time.until(() => nodes.replica(leader).info.differing.length === 0, 10_000);
+  nodes.onMessage = () => 1;
+  nodes.time.run(10_000);
+  assert.equal(differing(nodes, nodes.ids), [[], [], []]);
 });
 
 test("equal nodes say nothing, and an idle cluster is compared seldom", () => {
