@@ -23,6 +23,17 @@ export function whyNoInjection(): string | null {
   return looked.why;
 }
 
+/**
+ * A filter for `Tracing`: each sync hangs until the tracer is killed. A fixed delay would depend on the machine, because a node
+ * counts the age of a sync in ticks, and a traced node misses many ticks.
+ */
+export const hangingSyncs = [
+  "-e",
+  "trace=fdatasync",
+  "-e",
+  "inject=fdatasync:delay_enter=1000000000",
+];
+
 /** The system calls of a running node, as strace sees them. */
 export class Tracing {
   readonly #tracer: KvProcess;

@@ -3,8 +3,8 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster, electionMs, formationMs } from "../e2e/cluster.ts";
-import { Injection, whyNoInjection } from "../e2e/injection.ts";
-import { scenario } from "../e2e/scope.ts";
+import { hangingSyncs, Tracing, whyNoInjection } from "../e2e/injection.ts";
+import { scenario, scopedTest } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
 import { FaultClients } from "./clients.ts";
@@ -12,9 +12,7 @@ import { assertSound } from "./verdict.ts";
 import { whyNoVolumes } from "./volume.ts";
 import { World } from "./world.ts";
 
-const hangMs = 8_000;
-
-scenario("a leader whose sync hangs is replaced, and comes back as a follower", async (scope) => {
+scopedTest("a leader whose sync hangs is replaced, and comes back as a follower", async (scope) => {
   const why = whyNoInjection();
   if (why !== null) return skipped(why);
   const cluster = await Cluster.start(scope);
@@ -22,19 +20,17 @@ scenario("a leader whose sync hangs is replaced, and comes back as a follower", 
   const others = cluster.nodes.filter((node) => node !== old);
   const clients = FaultClients.start(cluster, { seed: 1 });
   scope.onEnd(() => clients.stop());
-  const what = `fdatasync:delay_enter=${hangMs * 1_000}:when=1`;
-  const injection = await Injection.attach(scope, old, what);
-  const next = await until("another leader", electionMs, async () => {
+  const tracing = await Tracing.attach(scope, old, hangingSyncs);
+  await until("a sync hangs", formationMs, () => tracing.text.includes("fdatasync("));
+  const next = await until("another leader", 4 * formationMs, async () => {
     const states = await Promise.all(others.map((node) => node.status()));
     const leading = states.find(({ role }) => role === "leader");
     return leading && cluster.node(leading.nodeId);
   });
   await next.mustPut("meanwhile", "x");
-  await clients.progresses(20, hangMs);
-  // The tracer reports a call when it returns. It would delay the first sync of each further thread too.
-  await until("the end of the hung sync", hangMs + formationMs, () => injection.count > 0);
-  await injection.detach();
-  await cluster.whole(hangMs + formationMs);
+  await clients.progresses(20, formationMs);
+  await tracing.kill();
+  await cluster.whole(2 * formationMs);
   await clients.stop();
   await cluster.assertSameState();
   await clients.readAll();

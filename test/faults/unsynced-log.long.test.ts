@@ -13,7 +13,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type ClusterNode, formationMs } from "../e2e/cluster.ts";
-import { Tracing, whyNoInjection } from "../e2e/injection.ts";
+import { hangingSyncs, Tracing, whyNoInjection } from "../e2e/injection.ts";
 import { createKeyspaceAt } from "../e2e/keyspaces.ts";
 import { scopedTest } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
@@ -24,7 +24,6 @@ import { World } from "./world.ts";
 
 /** A round misses its aim if the leader is replaced before the writes, or if the system writes the log back by itself. */
 const roundsMax = 8;
-const hangingSyncs = ["-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=1000000000"];
 
 /** Settles when the node has responded or ended. */
 type FlushRequest = (leader: ClusterNode) => Promise<unknown>;
