@@ -18,6 +18,7 @@ import {
   setHidden,
   startBrowser,
   tabTo,
+  visit,
 } from "./web-page.ts";
 
 /** The nodes of the cluster, so that every runtime serves the page. */
@@ -324,7 +325,7 @@ function scenarios(path: string): void {
       await page.getByText("Nothing was written.").waitFor();
       assert.is((await node.get("taken")).text, "theirs");
       for (const key of ["..", "odd//100% a+b/:"]) {
-        await page.goto(page.url().replace(/#.*/, "#key?new=yes&name="));
+        await visit(page, "#key?new=yes&name=");
         await page.getByLabel("Key", { exact: true }).fill(key);
         await value(page).fill("found");
         await button(page, "Save").click();
@@ -345,6 +346,7 @@ function scenarios(path: string): void {
     await page.getByText("Searched 3 keys, found 2.").waitFor();
     assert.equal(await page.locator("main td a").allInnerTexts(), ["a/old", "b/Older"]);
     await page.goBack();
+    await page.getByText("Searched 3 keys").waitFor({ state: "detached" });
     await button(page, "Delete folder…").click();
     assert.ok(await button(page, "Delete 3 keys").isDisabled());
     await page.getByLabel("Type bin/ to confirm").fill("bin/");
@@ -390,7 +392,7 @@ function scenarios(path: string): void {
     // Two of four nodes are no majority.
     await other.kill();
     await page.getByText("No leader: writes are refused").waitFor();
-    await editor.goto(`${consoleOf(follower)}#keys`);
+    await visit(editor, "#keys");
     await editor.getByRole("link", { name: "Show the data of this node" }).click();
     await editor.getByRole("link", { name: "steady" }).waitFor();
     leader.start();
@@ -450,7 +452,7 @@ function scenarios(path: string): void {
     scope.onEnd(() => page.unrouteAll({ behavior: "ignoreErrors" }));
     await page.route(/\/v1\/kv\?/, () => {});
     for (const view of ["#keys", "#key?name=steady", "#keys?prefix=page/"]) {
-      await page.goto(page.url().replace(/#.*/, view));
+      await visit(page, view);
       await page.getByText("Reading…").waitFor();
     }
   });
@@ -476,13 +478,12 @@ function scenarios(path: string): void {
     await cluster.node(1).ask("POST", "/v1/locks/by-keyboard", { headers, body: '{"ttl":"10m"}' });
     const page = await opened(scope, "", { look: phone });
     const { keyboard } = page;
-    const focused = (): Promise<string> =>
-      page.evaluate(() => document.activeElement?.textContent?.trim() ?? "");
+    const focused = (name: RegExp) => page.locator(":focus", { hasText: name });
     const press = async (...keys: readonly string[]): Promise<void> => {
       for (const key of keys) await keyboard.press(key);
     };
     await press("g", "k");
-    assert.is(await focused(), "Keys");
+    await focused(/^Keys$/).waitFor();
     await page.getByRole("link", { name: "keys/" }).waitFor();
     await press("/");
     await keyboard.type("keys/");
@@ -490,7 +491,7 @@ function scenarios(path: string): void {
     await page.getByRole("link", { name: "two" }).waitFor();
     await tabTo(page, "one");
     await press("ArrowDown");
-    assert.is(await focused(), "two");
+    await focused(/^two$/).waitFor();
     await press("Enter");
     await page.getByText("Edit").waitFor();
     await tabTo(page, "Edit");
@@ -509,9 +510,9 @@ function scenarios(path: string): void {
     // The page goes back to the folder.
     await page.getByRole("link", { name: "one", exact: true }).waitFor();
     await press("?");
-    assert.is(await page.getByRole("dialog").count(), 1);
+    await page.getByRole("dialog").waitFor();
     await press("Escape");
-    assert.is(await page.getByRole("dialog").count(), 0);
+    await page.getByRole("dialog").waitFor({ state: "detached" });
     await press("g", "h");
     await page.getByText("Waiting for changes.").waitFor();
     await tabTo(page, "Pause");
@@ -547,7 +548,7 @@ function scenarios(path: string): void {
       if (colorScheme === "light") await addJobsAndObjects(scope, node);
       const page = await opened(scope, "", { look: { ...phone, colorScheme } });
       for (const [view, shown] of Object.entries(views)) {
-        await page.goto(page.url().replace(/#.*/, "") + view);
+        await visit(page, view);
         await page.getByText(shown).first().waitFor();
         assert.equal(await findingsOf(page), [], view);
         const width = await page.evaluate(() => document.documentElement.scrollWidth);

@@ -17,13 +17,13 @@ import {
   setHidden,
   showLayout,
   startBrowser,
+  visit,
 } from "./web-page.ts";
 
 const phone = { viewport: { width: 320, height: 700 } };
 const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
 const link = (page: Page, name: string) => page.getByRole("link", { name, exact: true });
 const selector = (page: Page) => page.getByRole("combobox", { name: "Keyspace" });
-const visit = (page: Page, view: string) => page.goto(page.url().replace(/#.*/, "") + view);
 
 async function assertAccessible(page: Page): Promise<void> {
   assert.equal(await findingsOf(page), []);

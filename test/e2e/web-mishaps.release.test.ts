@@ -21,6 +21,7 @@ import {
   pressInRow,
   tableRow,
   startBrowser,
+  visit,
 } from "./web-page.ts";
 
 const contentType = "application/json";
@@ -226,7 +227,7 @@ function scenarios(path: string): void {
     await scene().kv.put("late/one", '{"is":"letter"}', { contentType });
     const page = await opened(scope, "#tokens");
     await page.route(/start=late\/one&end/, (route) => route.abort());
-    await page.evaluate(() => (location.hash = "#objects?kind=late"));
+    await visit(page, "#objects?kind=late");
     await tableRow(page, /not read/).waitFor();
     await page.unrouteAll();
     await tableRow(page, /"letter"/).waitFor();
@@ -243,7 +244,7 @@ function scenarios(path: string): void {
       await (++requests === 1 ? pauseFor(2_000) : added.promise);
       await route.continue();
     });
-    await page.evaluate(() => (location.hash = "#queues?name=slow"));
+    await visit(page, "#queues?name=slow");
     await linkIn(page, "Due 1").waitFor();
     await queue.add("second");
     added.resolve();
@@ -311,7 +312,7 @@ function scenarios(path: string): void {
     const page = await openConsole(scope, pages, { node, view: "#queues" });
     await logInWith(page, await tokenWith(node, { write: ["mail/eu/failed/", "show/hamlet"] }));
     await linkIn(page, "2 due in mail/eu/failed").waitFor();
-    await page.evaluate(() => (location.hash = "#objects?kind=show&id=hamlet"));
+    await visit(page, "#objects?kind=show&id=hamlet");
     await tableRow(page, /^A10 /).waitFor();
     await page.getByText("To see alarms and messages").or(alerts(page)).first().waitFor();
     assert.equal(await alerts(page).allInnerTexts(), []);

@@ -105,6 +105,15 @@ export async function openConsole(
   return page;
 }
 
+/** Opens another view. `page.goto` can return before `hashchange`, while the page still shows the previous view. */
+export const visit = (page: Page, view: string): Promise<void> =>
+  page.evaluate(async (hash) => {
+    const before = location.hash;
+    location.hash = hash;
+    if (location.hash === before) return;
+    await new Promise((resolve) => addEventListener("hashchange", resolve, { once: true }));
+  }, view);
+
 export async function logInWith(page: Page, token: string): Promise<void> {
   const dialog = page.getByRole("dialog", { name: "This cluster asks for a token" });
   await dialog.getByLabel("Token").fill(token);

@@ -16,6 +16,7 @@ import {
   pressInRow,
   tableRow,
   startBrowser,
+  visit,
 } from "./web-page.ts";
 
 const many = 100_000;
@@ -126,7 +127,7 @@ function scenarios(path: string): void {
       await kv.put(`large/${at}`, new Uint8Array(1 << 20).fill(at % 2 ? 255 : 120));
     const page = await opened(scope, "#tokens");
     const received = await meter(page);
-    await page.evaluate(() => (location.hash = "#keys?prefix=large/"));
+    await visit(page, "#keys?prefix=large/");
     await tableRow(page, /^100 x{80}… 1\.05 MB /).waitFor();
     await tableRow(page, /^107 (?:ff ){12}… 1\.05 MB /).waitFor();
     await linkIn(page, "199").scrollIntoViewIfNeeded();

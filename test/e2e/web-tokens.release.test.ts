@@ -14,6 +14,7 @@ import {
   Pages,
   startBrowser,
   tabTo,
+  visit,
 } from "./web-page.ts";
 
 const json = { "Content-Type": "application/json" };
@@ -102,7 +103,7 @@ function scenarios(path: string): void {
     assert.is(await page.getByRole("textbox", { name: "Value" }).inputValue(), "changed");
     await page.getByRole("heading").getByRole("link", { name: "Keys" }).click();
     await page.getByRole("cell", { name: "app/" }).waitFor();
-    await page.goto(page.url().replace(/#.*/, "#key?name=billing/7"));
+    await visit(page, "#key?name=billing/7");
     await page.getByText(/may not read/).waitFor();
     await page.getByRole("button", { name: "shop" }).click();
     await page.getByText("read app/, until").waitFor();
@@ -129,7 +130,7 @@ function scenarios(path: string): void {
     await other.getByRole("button", { name: `Revoke… shop ${id}` }).click();
     await other.getByRole("button", { name: "Revoke", exact: true }).click();
     await page.getByRole("dialog", { name: "This cluster asks for a token" }).waitFor();
-    assert.is(await other.getByRole("button", { name: `Revoke… shop ${id}` }).count(), 0);
+    await other.getByRole("button", { name: `Revoke… shop ${id}` }).waitFor({ state: "detached" });
     assert.equal(await findingsOf(other), []);
   });
 }
