@@ -156,8 +156,8 @@ export interface RepairStore {
 /** Stores the term and the vote of the node. */
 export interface HardStateStore {
   readonly current: HardState;
-  /** The state is durable on return. */
-  save(state: HardState): void;
+  /** "saved": the state is durable. "full": `current` is unchanged, and a restart finds the old state or the new one. */
+  saveIfRoom(state: HardState): "saved" | "full";
 }
 
 /** A complete snapshot file, and the state in it. */
@@ -252,7 +252,12 @@ export interface SnapshotStore {
   /** Saves, and stops receiving. What was built becomes the `part`. */
   suspend(): void;
   /**
-   * Replaces the state and the log, after `build` has returned "built". The new log is empty and begins
+   * Does the writes for `install` that need room, after `build` has returned "built". Call `install` or `drop` before the
+   * log is written again. "full": the snapshot was dropped.
+   */
+  prepareInstall(): "prepared" | "full";
+  /**
+   * Replaces the state and the log, after `prepareInstall`. The new log is empty and begins
    * after the snapshot. If the process crashes, either the old state and log remain, or the new ones.
    */
   install(): void;

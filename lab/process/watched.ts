@@ -86,6 +86,10 @@ export class WatchedLog implements LogStore {
     this.#log.prepareReset(base);
   }
 
+  cancelReset(): void {
+    this.#log.cancelReset();
+  }
+
   reset(base: LogBase): void {
     const { id, checks, coverage, machine } = this.#watched;
     this.#log.reset(base);
@@ -153,13 +157,14 @@ export class WatchedHardState implements HardStateStore {
     return this.#file.current;
   }
 
-  save(state: HardState): void {
+  saveIfRoom(state: HardState): "saved" | "full" {
     const { id, checks, disk, directory } = this.#watched;
     checks.saving(id, state);
-    this.#file.save(state);
+    if (this.#file.saveIfRoom(state) === "full") return "full";
     if (!disk.isSynced(`${directory}/hard-state`))
       throw new SimFailure(`node ${id} left its vote unsynced`);
     checks.saved(id, state);
+    return "saved";
   }
 }
 

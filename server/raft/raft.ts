@@ -308,6 +308,11 @@ export class Raft {
     if (isMember || !isCounted(message)) step(this, from, message, isMember);
   }
 
+  /** Follows a leader of a later term, before its message is passed to `step`. So the term can be saved first. */
+  learnTerm(leaderId: NodeId, leaderTerm: Term): void {
+    if (leaderTerm > this.#term) this.becomeFollower(leaderTerm, leaderId);
+  }
+
   /** Leader only: appends the proposals to the log, in order. */
   propose(proposals: readonly Proposal[]): ProposeResult {
     return leading.propose(this, proposals);
@@ -390,6 +395,16 @@ export class Raft {
    */
   holdWrites(): void {
     this.log.holdWrites();
+  }
+
+  /**
+   * The disk is full, and the term and vote of `ready` were not saved. The caller does no other work of `ready`. Its messages
+   * and reads are lost, as on a bad network. Its entries wait as after `holdWrites`. The next `Ready` has term and vote again.
+   */
+  holdHardState(ready: Ready): void {
+    assert(ready.snapshot === null, "the term of a snapshot is saved before the core accepts it");
+    this.#hardStateChanged = true;
+    if (ready.entries.length > 0) this.holdWrites();
   }
 
   /** The disk has space again. The next `Ready` contains the entries that were not written. */

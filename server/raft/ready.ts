@@ -20,7 +20,7 @@ export interface SnapshotToInstall {
  * The caller does the work in this order, without `await`:
  *
  * 1. Send `messages`.
- * 2. Write `hardState` and sync it.
+ * 2. Write `hardState` and sync it. If the disk is full, call `holdHardState` and stop.
  * 3. Install `snapshot`, and call `snapshotInstalled`.
  * 4. Append `entries`, and sync the log. Call `persisted` when the sync has ended, which may be after later steps.
  * 5. Send `messagesAfterSync`, as far as `withoutUnsynced` allows.

@@ -6,7 +6,7 @@
 import { crc32 } from "node:zlib";
 import { assert } from "../../server/base/assert.ts";
 import { nodeId, term, type HardState } from "../../server/raft/entry.ts";
-import { readFully, writeFully, type Disk, type DiskFile } from "../disk/disk.ts";
+import { isFullDisk, readFully, writeFully, type Disk, type DiskFile } from "../disk/disk.ts";
 import { foreignDetail, unowned, type Owner } from "../disk/owner.ts";
 import { readUint64, writeUint64 } from "../log/record.ts";
 import type { SyncedNote } from "../log/synced-note.ts";
@@ -44,6 +44,8 @@ export class HardStateFile {
   note: SyncedNote | null = null;
   #slot: Slot;
   #isBroken = false;
+  /** The copies in the order of their next writes. A copy whose write has failed may be invalid, so it stays first. */
+  #offsets: readonly number[] = slotOffsets;
 
   private constructor(file: DiskFile, slot: Slot) {
     this.#file = file;
@@ -127,16 +129,28 @@ export class HardStateFile {
     this.note?.savedVotes(this.#slot.sequence);
   }
 
+  /** On a copy-on-write file system, even an overwrite needs room. */
+  saveIfRoom(state: HardState): "saved" | "full" {
+    try {
+      this.save(state);
+      return "saved";
+    } catch (error) {
+      if (!isFullDisk(error)) throw error;
+      return "full";
+    }
+  }
+
   #saveSlot(slot: Slot): void {
     assert(!this.#isBroken, "a file that failed is not used again");
     const bytes = encodeSlot(slot);
     try {
-      for (const offset of slotOffsets) {
+      for (const offset of this.#offsets) {
         writeFully(this.#file, offset, bytes);
         this.#file.sync();
+        this.#offsets = this.#offsets.toReversed();
       }
     } catch (error) {
-      this.#isBroken = true;
+      this.#isBroken = !isFullDisk(error);
       throw error;
     }
     this.#slot = slot;

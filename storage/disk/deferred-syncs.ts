@@ -1,12 +1,12 @@
 /** Combines the syncs of new files that are discarded if a crash interrupts their creation. */
 
-import { assert } from "../../server/base/assert.ts";
+import { must } from "../../server/base/assert.ts";
 import { closingOnError, forwardingTo } from "./closing-on-error.ts";
-import type { Disk, DiskFile } from "./disk.ts";
+import { DiskError, type Disk, type DiskFile } from "./disk.ts";
 
 /**
  * Gives `run` a disk whose blocking syncs only take effect after `run`, once for each remaining file and directory. Until
- * this returns, a power loss may keep any part of the changes. `run` must close its files, and must not rename anything.
+ * this returns, a power loss may keep any part of the changes. `run` must close its files, and may rename only files that it has written.
  */
 export function deferringSyncs(target: Disk, run: (disk: Disk) => void): void {
   closingOnError(target, (disk) => {
@@ -29,7 +29,13 @@ export function deferringSyncs(target: Disk, run: (disk: Disk) => void): void {
         if (!files.has(path)) files.set(path, disk.open(path, "readWrite"));
         return withoutSync(file);
       },
-      rename: () => assert(false, "nothing is renamed while syncs are deferred"),
+      rename(from, to) {
+        const file = must(files.get(from), "the renamed file was written");
+        disk.rename(from, to);
+        forget(to);
+        files.delete(from);
+        files.set(to, file);
+      },
       remove(path) {
         forget(path);
         disk.remove(path);
@@ -40,12 +46,22 @@ export function deferringSyncs(target: Disk, run: (disk: Disk) => void): void {
       },
       syncDirectory: (path) => void directories.add(path),
     });
-    for (const file of files.values()) {
-      file.sync();
+    for (const [path, file] of files) {
+      syncAs(path, file);
       file.close();
     }
     for (const path of directories) disk.syncDirectory(path);
   });
+}
+
+/** An error names `path`, even if the file was opened under another name. */
+function syncAs(path: string, file: DiskFile): void {
+  try {
+    file.sync();
+  } catch (error) {
+    if (path === file.path || !(error instanceof DiskError)) throw error;
+    throw new DiskError(path, error.operation, error.code, error.message);
+  }
 }
 
 const withoutSync = (file: DiskFile): DiskFile => ({

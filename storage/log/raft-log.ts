@@ -47,8 +47,8 @@ import {
 } from "./recovery.ts";
 import {
   finishReset,
-  removeResetNote,
-  writeResetNote,
+  removeResetFiles,
+  writeResetFiles,
   replaceSegments,
   type LogBase,
 } from "./reset.ts";
@@ -102,6 +102,8 @@ export class RaftLog implements LogReader {
   #isRotating = false;
   /** The note is synced beside the next background sync. If it began later, that sync would have to wait for it. */
   #isNoteDue = false;
+  /** The header of the segment that `prepareReset` has written. Null if no reset is prepared. */
+  #prepared: SegmentHeader | null = null;
   readonly #background: BackgroundSegments;
 
   private constructor(options: Required<RaftLogOptions>, segments: Segment[]) {
@@ -335,37 +337,48 @@ export class RaftLog implements LogReader {
   /**
    * Notes that a snapshot will replace the whole log. Durable when this returns. Then the state machine
    * installs the snapshot, and then the caller calls `reset`. If the node crashes before the installation,
-   * the log stays as it is.
+   * the log stays as it is. If the disk is full, this throws, and the log can be used again.
    */
   prepareReset(base: LogBase): void {
     this.#assertReplaceable();
-    const { disk, directory } = this.#options;
-    this.#breakOnError(() => {
+    this.cancelReset();
+    try {
+      this.#prepared = writeResetFiles(this.#options, base);
       // The new log may end before the noted end.
       this.#options.synced?.lower(unknownEnd);
-      removeResetNote(disk, directory);
-      writeResetNote(disk, directory, base);
-    });
+    } catch (error) {
+      if (isFullDisk(error)) this.cancelReset();
+      else this.#failure ??= error as Error;
+      throw error;
+    }
+  }
+
+  /** Undoes `prepareReset`, if it was called. Otherwise a start whose state has reached the base would delete later entries. */
+  cancelReset(): void {
+    this.#prepared = null;
+    this.#breakOnError(() => removeResetFiles(this.#options));
   }
 
   /** Deletes all entries. The log continues after `base`, which was given to `prepareReset`. */
   reset(base: LogBase): void {
     this.#assertReplaceable();
-    const { disk, directory } = this.#options;
+    const header = must(this.#prepared, "the reset is prepared");
+    assert(header.firstIndex === base.lastIndex + 1, "the reset has the prepared base");
+    this.#prepared = null;
     this.#background.cancelRemovals();
     this.#segments.close();
     this.#breakOnError(() => {
-      const { header, file } = replaceSegments(this.#options, base);
-      removeResetNote(disk, directory);
-      const path = `${directory}/${segmentName(header.firstIndex)}`;
+      const file = replaceSegments(this.#options, header);
+      const { path } = file;
       const table = emptyTable();
       const bytes = segmentHeaderBytes;
       const segment = { path, header, file, table, isVerified: true, bytes };
-      this.#segments = new Segments(disk, [segment]);
+      this.#segments = new Segments(this.#options.disk, [segment]);
+      this.#startSegment();
     });
     this.#cache.truncate(index(0));
     this.#lastIndex = base.lastIndex;
-    this.#breakOnError(() => this.#startSegment());
+    this.#breakOnError(() => this.#noteNewSegment());
   }
 
   /** The file that `scrub` reads next. */
@@ -466,16 +479,31 @@ export class RaftLog implements LogReader {
     try {
       if (first <= kept) this.#truncate(first);
       kept = index(first - 1);
+      const segment = this.#active;
       for (let start = 0; start < entries.length;)
         start = this.#writeRun(entries, start, isElection);
+      // The note comes last, because a full disk may have no room to lower it again.
+      if (this.#active !== segment) this.#noteNewSegment();
     } catch (error) {
       if (!isFullDisk(error)) throw error;
-      // This syncs too. Otherwise the rejected entries could be found and replicated after a crash.
-      this.#verifyBefore(index(kept + 1));
-      this.#removeFrom(index(kept + 1));
+      this.#removeRejected(index(kept + 1));
       return "full";
     }
     return "written";
+  }
+
+  /** Removes the entries of a failed append, and syncs. Otherwise they could be found and replicated after a crash. */
+  #removeRejected(from: Index): void {
+    this.#verifyBefore(from);
+    let segmentsFrom = from;
+    try {
+      this.#noteShorterLog(from);
+    } catch (error) {
+      if (!isFullDisk(error)) throw error;
+      // The note has none of the entries, but it names the segment that begins with them. So that segment stays.
+      segmentsFrom = index(from + 1);
+    }
+    this.#removeFrom(from, segmentsFrom);
   }
 
   /** Whether the entries continue the log, include the first entry of a leader, and are small enough for the space for elections. */
@@ -569,8 +597,10 @@ export class RaftLog implements LogReader {
     let file: DiskFile | null = null;
     const created = (failure: Error | null): void => {
       const error = this.#continueAfter(isFullDisk(failure) ? null : failure, () => {
-        if (failure === null) this.#addSegment(header, must(file, "the file was created"));
-        else if (disk.exists(path)) removeSegment(disk, directory, path);
+        if (failure === null) {
+          this.#addSegment(header, must(file, "the file was created"));
+          this.#noteNewSegment();
+        } else if (disk.exists(path)) removeSegment(disk, directory, path);
       });
       if (file !== this.#active.file) file?.close();
       done(error);
@@ -608,14 +638,15 @@ export class RaftLog implements LogReader {
     this.#startSegment();
   }
 
-  /**
-   * The last segment is new and empty. From now on the noted end includes it, so that its loss would be
-   * noticed.
-   */
+  /** The last segment is new and empty. */
   #startSegment(): void {
     this.#syncedOffset = segmentHeaderBytes;
     this.#growing.bytes = this.#activeFile.size();
-    this.#options.synced?.synced(endOf(this.#active));
+  }
+
+  /** Notes the beginning of the last segment, so that the loss of that segment would be noticed. */
+  #noteNewSegment(): void {
+    this.#options.synced?.synced(endOf(this.#active, 0));
     if (this.#isRotating) this.#options.synced?.flushInBackground();
     else this.#options.synced?.flush();
   }
@@ -654,12 +685,11 @@ export class RaftLog implements LogReader {
     synced.lower(endOf(last, from - last.header.firstIndex));
   }
 
-  /** Removes all entries from `from` on: first whole segments, newest first, then the end of one segment. */
-  #removeFrom(from: Index): void {
+  /** Removes all entries from `from` on: the segments that begin at `segmentsFrom` or later, newest first, then the end of one segment. */
+  #removeFrom(from: Index, segmentsFrom = from): void {
     const { disk, directory } = this.#options;
-    this.#noteShorterLog(from);
     // An empty last segment is removed too. The one before it has space for elections.
-    while (this.#active.header.firstIndex >= from && this.#segments.all.length > 1) {
+    while (this.#active.header.firstIndex >= segmentsFrom && this.#segments.all.length > 1) {
       const { file, path } = this.#active;
       file?.close();
       removeSegment(disk, directory, path);

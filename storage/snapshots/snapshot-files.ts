@@ -13,7 +13,8 @@
  *
  * 1. `accept` begins or continues, and `write` takes the bytes as they arrive.
  * 2. `build` writes the rows to a new state database, which is not used yet. `save` makes them durable (`incoming.ts`).
- * 3. `install` replaces the state, and the log then continues after the snapshot. The log notes this step
+ * 3. `prepareInstall` does the last writes that need room.
+ * 4. `install` replaces the state, and the log then continues after the snapshot. The log notes this step
  *    (`storage/log/reset.ts`), so a crash leaves either the old state with its log, or the new one.
  *
  * A start deletes all files in this directory. So a sender that restarts makes a new snapshot.
@@ -29,8 +30,15 @@ import { assert, must } from "../../server/base/assert.ts";
 import type { Configuration } from "../../server/raft/configuration.ts";
 import type { Index } from "../../server/raft/entry.ts";
 import type { StateMachine, StateView } from "../../server/state/keys/port.ts";
-import { DiskError, readFully, writeFully, type Disk, type DiskFile } from "../disk/disk.ts";
-import type { LogBase } from "../log/reset.ts";
+import {
+  DiskError,
+  isFullDisk,
+  readFully,
+  writeFully,
+  type Disk,
+  type DiskFile,
+} from "../disk/disk.ts";
+import type { RaftLog } from "../log/raft-log.ts";
 import { isFullDatabase } from "../sqlite/port.ts";
 import { FileSource } from "./chunk-file.ts";
 import { FilelessSnapshot } from "./fileless-snapshot.ts";
@@ -49,7 +57,7 @@ export interface SnapshotFilesOptions {
   /** Returns a random integer below 2^48. */
   readonly drawId: () => number;
   readonly machine: StateMachine;
-  readonly log: { prepareReset(base: LogBase): void; reset(base: LogBase): void };
+  readonly log: Pick<RaftLog, "prepareReset" | "cancelReset" | "reset">;
   /** The members if no configuration was applied yet. */
   readonly formed: Configuration;
   /** Verify each file by reading it back, because its receivers cannot report damage. Default: false. */
@@ -384,14 +392,25 @@ export class SnapshotFiles implements SnapshotStore {
     this.#releaseSpace();
   }
 
+  prepareInstall(): "prepared" | "full" {
+    const { info } = must(this.#incoming, "a snapshot is being received");
+    this.#releaseSpace();
+    try {
+      this.#options.log.prepareReset(info);
+      return "prepared";
+    } catch (error) {
+      if (!isFullDisk(error)) throw error;
+      this.drop();
+      return "full";
+    }
+  }
+
   install(): void {
     const incoming = must(this.#incoming, "a snapshot is being received");
     const recovery = incoming.take();
     const { log } = this.#options;
     const { lastIndex, lastTerm } = incoming.info;
     this.#incoming = null;
-    this.#releaseSpace();
-    log.prepareReset({ lastIndex, lastTerm });
     recovery.install();
     log.reset({ lastIndex, lastTerm });
     // Snapshots of the old state are useless now.
@@ -405,6 +424,7 @@ export class SnapshotFiles implements SnapshotStore {
     if (!this.#incoming) return;
     const incoming = this.#incoming;
     this.#incoming = null;
+    this.#options.log.cancelReset();
     incoming.abandon();
     this.#releaseSpace();
   }

@@ -52,6 +52,7 @@ function place(puts: number): Place {
   const resets: string[] = [];
   const log = {
     prepareReset: () => void resets.push("prepared"),
+    cancelReset: () => {},
     reset: () => void resets.push("reset"),
   };
   const options = { disk, directory, group: 0, clusterId: "c", drawId: () => 1 };
@@ -97,6 +98,7 @@ export function checkTransfer(tape: Tape): void {
   }
   assert.is(step, "built");
   assert.equal(Buffer.from(changed), Buffer.from(bytes), "only what was made is taken in");
+  files.prepareInstall();
   files.install();
   assert.equal(resets, ["prepared", "reset"]);
   assert.equal(machine.digest(), digest);

@@ -103,9 +103,8 @@ const replicaBugs: readonly PlantedBug[] = [
   {
     name: "acknowledged before the sync",
     file: "server/replica/loop/ready-handler.ts",
-    find: "    this.#send(ready.messages);\n    if (ready.hardState)",
-    replace:
-      "    this.#send([...ready.messages, ...ready.messagesAfterSync]);\n    if (ready.hardState)",
+    find: "    this.#send(ready.messages);\n",
+    replace: "    this.#send([...ready.messages, ...ready.messagesAfterSync]);\n",
   },
   {
     name: "acknowledged before the background sync",
@@ -305,8 +304,8 @@ const replicaBugs: readonly PlantedBug[] = [
   },
   {
     name: "a snapshot's switch is not noted before it begins",
-    file: "storage/snapshots/snapshot-files.ts",
-    find: "    log.prepareReset({ lastIndex, lastTerm });\n",
+    file: "storage/log/reset.ts",
+    find: "  writeResetNote(disk, directory, base);\n",
     replace: "",
   },
   {

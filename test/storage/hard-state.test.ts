@@ -228,4 +228,24 @@ test("a slot whose checksum fits numbers that no node wrote is a bad slot, and n
   }
 });
 
+test("a save without room can be retried, and a power loss in the retry leaves a valid copy", () => {
+  for (const slot of slots) {
+    const { disk, file } = created();
+    file.save(state(5, 1));
+    // The disk takes half of this copy.
+    const taken = slot === 0 ? [20] : [40, 20];
+    disk.shorten = () => taken.shift() ?? 0;
+    assert.throws(() => file.save(state(6, 2)), /no bytes were taken/);
+    assert.equal(file.current, state(5, 1));
+    disk.shorten = (bytes) => bytes;
+    disk.beforeOperation = (operation) => {
+      if (operation === "sync") throw new Error("power loss");
+    };
+    assert.throws(() => file.save(state(7, 3)), /power loss/);
+    disk.beforeOperation = () => {};
+    disk.tear(path);
+    assert.equal(opened(disk).current, slot === 0 ? state(5, 1) : state(6, 2));
+  }
+});
+
 test.run();

@@ -82,6 +82,7 @@ test("a state arrives on another node as it was, and the log goes on behind it",
   assert.equal(info.configuration, formed);
   assert.is(carry(from, to.files), "built");
   assert.is(to.machine.applied.appliedIndex, 20, "nothing counts before it is installed");
+  to.files.prepareInstall();
   to.files.install();
   assert.equal(to.machine.digest(), from.machine.digest());
   assert.equal(to.machine.applied, { ...from.machine.applied, configuration: formed });
@@ -104,6 +105,7 @@ test("it is of the moment at which it was begun", () => {
   while (from.files.work() === "more");
   const to = place(0, 0);
   assert.is(carry(from, to.files), "built");
+  to.files.prepareInstall();
   to.files.install();
   assert.equal(to.machine.digest(), before);
 });
@@ -190,6 +192,7 @@ test("after a restart at any byte, a transfer continues after the last whole chu
     assert.ok(start <= end, `${start} of ${end} bytes`);
     starts.add(start);
     assert.is(carry(from, again), "built");
+    again.prepareInstall();
     again.install();
     assert.equal(to.machine.digest(), from.machine.digest());
     assert.is(files(to.disk, to.machine, to.log).part, null);
@@ -288,6 +291,7 @@ test("what has found room is installed, though not a byte is free any more", () 
   const to = place(10, 5);
   assert.is(carry(from, to.files), "built");
   to.disk.capacityBytes = usedBytes(to);
+  to.files.prepareInstall();
   to.files.install();
   assert.is(to.machine.applied.appliedIndex, 60);
   assert.is(to.log.firstIndex, 61);
@@ -352,6 +356,7 @@ test("power loss at every operation of taking one in leaves the old state and lo
       const to = place(90, 70);
       isKilled = killAt(to.disk, count, () => {
         assert.is(carry(from, to.files), "built");
+        to.files.prepareInstall();
         to.files.install();
         appendSynced(to.log, entries(121, 121, 4));
       });
@@ -366,6 +371,7 @@ test("power loss at every operation of taking one in leaves the old state and lo
       assert.equal(names(to), []);
       if (appliedIndex === 120) continue;
       assert.is(carry(from, again), "built", where);
+      again.prepareInstall();
       again.install();
       assert.equal(to.machine.digest(), from.machine.digest(), where);
       assert.is(openedLog(to.disk, 120).firstIndex, 121, where);
@@ -378,6 +384,17 @@ test("power loss at every operation of taking one in leaves the old state and lo
     [...seen].sort((a, b) => a - b),
     [70, 120],
   );
+});
+
+test("a prepared snapshot that is dropped deletes no entry at a later start", () => {
+  const from = place(0, 120);
+  const to = place(30, 20);
+  made(from);
+  assert.is(carry(from, to.files), "built");
+  assert.is(to.files.prepareInstall(), "prepared");
+  to.files.drop();
+  appendSynced(to.log, entries(31, 125, 4));
+  assert.is(openedLog(to.disk, 120).lastIndex, 125);
 });
 
 test.run();

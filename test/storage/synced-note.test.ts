@@ -6,7 +6,7 @@ import { DiskError } from "../../storage/disk/disk.ts";
 import { unowned } from "../../storage/disk/owner.ts";
 import { unknownEnd, type LogEnd } from "../../storage/log/log-end.ts";
 import { SyncedNote } from "../../storage/log/synced-note.ts";
-import { entries, filled, openTestLog } from "./log-scene.ts";
+import { all, appendSynced, base, entries, filled, openedLog, openTestLog } from "./log-scene.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 
 const path = "group/synced";
@@ -77,6 +77,60 @@ test("a note that a killed process left behind is as good as a synced one", () =
   assert.is(reopened(disk).end.index, 5);
   disk.crash(() => 0.99);
   assert.is(reopened(disk).end.index, 5);
+});
+
+/** From the write number `at` on, even overwrites find no room, as on a copy-on-write file system. */
+function fillAt(disk: MemoryDisk, at: number): void {
+  let writes = 0;
+  disk.beforeOperation = (operation, file) => {
+    if (operation === "write" && ++writes >= at)
+      throw new DiskError(file, operation, "ENOSPC", "no room");
+  };
+}
+
+for (const lastSegment of ["used", "empty"]) {
+  test(`an append is taken back without room for the note, if the last segment is ${lastSegment}`, () => {
+    for (let at = 1; ; at++) {
+      for (const losesPower of [false, true]) {
+        const { disk, log } = filled(20);
+        if (lastSegment === "empty") {
+          log.resize(1 / 4);
+          disk.inBackground = (sync) => sync();
+          log.syncInBackground((error) => assert.is(error, null));
+          assert.is(disk.list("log").length, 2);
+        }
+        fillAt(disk, at);
+        if (log.append(entries(21, 200)) === "written") return assert.ok(at > 5);
+        disk.beforeOperation = () => {};
+        if (!losesPower) appendSynced(log, entries(21, 200));
+        disk.crash(() => 0);
+        assert.equal(all(openedLog(disk)), entries(1, losesPower ? 20 : 200), `write ${at}`);
+      }
+    }
+  });
+}
+
+test("a reset without room leaves no file, and the log continues past its base", () => {
+  for (const at of [1, 2, 3]) {
+    const { disk, log } = filled(20);
+    const names = disk.list("log");
+    fillAt(disk, at);
+    assert.throws(() => log.prepareReset(base(25, 1)), /no room/);
+    assert.equal(disk.list("log"), names);
+    disk.beforeOperation = () => {};
+    appendSynced(log, entries(21, 30));
+    disk.crash(() => 0);
+    assert.equal(all(openedLog(disk, 25)), entries(1, 30));
+  }
+});
+
+test("a prepared reset needs no room", () => {
+  const { disk, log } = filled(20);
+  log.prepareReset(base(25, 1));
+  fillAt(disk, 1);
+  log.reset(base(25, 1));
+  disk.crash(() => 0);
+  assert.is(openedLog(disk, 25).firstIndex, 26);
 });
 
 test.run();

@@ -7,6 +7,8 @@
  * - A new term or vote waits until the whole log is synced, and all messages wait with it.
  * - Entries that replace others, or begin a new file, wait because they change what is being synced.
  *
+ * While a full disk cannot take a new term or vote, the replica sends no Raft message and writes no entry.
+ *
  * The leader sends to all followers before its own sync, because delaying the second follower gains nothing. A node sleeps
  * while it waits, because polling makes a single client slower on two cores.
  */
@@ -24,6 +26,7 @@ export interface ReadyHandlerOptions extends Pick<
   | "clock"
   | "comparison"
   | "conditions"
+  | "disk"
   | "freshness"
   | "hardState"
   | "log"
@@ -45,6 +48,8 @@ export interface ReadyHandlerOptions extends Pick<
 export class ReadyHandler {
   readonly #options: ReadyHandlerOptions;
   #saveMs = 0;
+  /** The disk had no room for term and vote. `resume` allows the next attempt. */
+  #isHeld = false;
 
   constructor(options: ReadyHandlerOptions) {
     this.#options = options;
@@ -61,11 +66,16 @@ export class ReadyHandler {
     for (;;) {
       const waits = raft.hasUnsavedHardState && !sync.isComplete;
       const ready = waits ? null : raft.ready(this.#mayWrite);
-      if (ready) this.#write(ready);
+      if (ready && !this.#write(ready)) return raft.holdHardState(ready);
       const hasSynced = sync.begin();
       if (ready) this.#finish(ready);
       else if (!hasSynced) return;
     }
+  }
+
+  /** Called when the disk may have room again. */
+  resume(): void {
+    this.#isHeld = false;
   }
 
   /** During a sync, new entries gather in memory for one write. Committed ones are written at once, to be applied. */
@@ -77,29 +87,36 @@ export class ReadyHandler {
     return !sync.isPending || (commitIndex > writtenIndex && log.appendsDuringSync === true);
   }
 
-  /** Steps 2 and 3, without the sync of the log. */
-  #write(ready: Ready): void {
+  /** Steps 2 and 3, without the sync of the log. Returns false if the disk has no room for term and vote. */
+  #write(ready: Ready): boolean {
     const { raft, logWriter, machine, maintenance, tracer, marks, logTime, sync } = this.#options;
     this.#send(ready.messages);
-    if (ready.hardState) this.#save(ready.hardState);
+    if (ready.hardState && !this.#save(ready.hardState)) return false;
     if (ready.snapshot) {
       maintenance.install(ready.snapshot);
       tracer.installed(ready.snapshot.lastIndex);
       marks.note(machine);
       logTime.observe(machine.applied.appliedTimeMs);
     }
-    if (ready.entries.length === 0) return;
+    if (ready.entries.length === 0) return true;
     const startMs = this.#options.clock.monotonicMs();
     if (logWriter.append(ready.entries) === "written") sync.wrote(ready.entries, startMs);
     else raft.holdWrites();
+    return true;
   }
 
-  #save(state: HardState): void {
-    const { clock, conditions, hardState } = this.#options;
+  #save(state: HardState): boolean {
+    if (this.#isHeld) return false;
+    const { clock, conditions, disk, hardState } = this.#options;
     const startMs = clock.monotonicMs();
-    hardState.save(state);
+    while (hardState.saveIfRoom(state) === "full") {
+      this.#isHeld = !disk.foundFull("vote");
+      if (this.#isHeld) return false;
+    }
+    disk.foundRoom("vote");
     this.#saveMs = clock.monotonicMs() - startMs;
     conditions.vitals.blocked(this.#saveMs);
+    return true;
   }
 
   /** Step 4. */

@@ -666,6 +666,7 @@ export class Replica {
     const { own } = this.#disk;
     if (own !== "ok") this.#maintenance.makeRoom(own);
     this.#raft.resumeWrites();
+    this.#ready.resume();
     this.#damageMarker.resume();
     // A snapshot may have replaced the entries that were held back.
     if (!this.#raft.log.hasUnwritten) this.#disk.foundRoom("log");

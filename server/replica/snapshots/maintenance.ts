@@ -32,24 +32,27 @@ import type { SharedResources } from "../sharing/shared-resources.ts";
 import { SnapshotTurn, TurnQueue } from "../sharing/snapshot-turns.ts";
 import { SnapshotReceiver } from "./receiver.ts";
 import { Returns } from "./returns.ts";
-import { SnapshotSender } from "./sender.ts";
+import { SnapshotSender, type SnapshotSenderOptions } from "./sender.ts";
 import type { PeerActivity } from "../condition/peer-activity.ts";
 import type { ReplicaPorts } from "../../ports.ts";
 import type { Raft } from "../../raft/raft.ts";
 
-export interface MaintenanceOptions extends Pick<
-  ReplicaPorts,
-  | "clock"
-  | "followedIndex"
-  | "inform"
-  | "limits"
-  | "log"
-  | "machine"
-  | "network"
-  | "self"
-  | "snapshots"
-  | "warn"
-> {
+export interface MaintenanceOptions
+  extends
+    Pick<
+      ReplicaPorts,
+      | "clock"
+      | "followedIndex"
+      | "inform"
+      | "limits"
+      | "log"
+      | "machine"
+      | "network"
+      | "self"
+      | "snapshots"
+      | "warn"
+    >,
+    Pick<SnapshotSenderOptions, "releaseSpace"> {
   readonly raft: Raft;
   /** The free space, and the free space below which the disk is low. */
   readonly disk: { readonly freeBytes: number; readonly neededBytes: number; readonly own: Room };
@@ -58,8 +61,6 @@ export interface MaintenanceOptions extends Pick<
   readonly activity: PeerActivity;
   /** False if the entries that a member lacks need not be kept for it. */
   readonly keepsLogFor: (id: NodeId, progress: Progress) => boolean;
-  /** Frees the space that the node keeps for a full disk. False if there is none. */
-  readonly releaseSpace: () => boolean;
   /** Called when the snapshot that this replica needs does not fit on its disk. */
   readonly foundNoRoom: () => void;
   /** The newest applied entry that is more than a time stamp. */
@@ -204,6 +205,8 @@ export class Maintenance {
     if (!this.sendsWithoutFile)
       this.#sender.abandon("the disk of this node is full; free space on it");
     this.#receiver.dropPart();
+    // A snapshot waits until its term is saved, and may occupy the room for that.
+    if (this.#options.raft.hasUnsavedHardState) this.#receiver.drop();
   }
 
   /** Called when this node's state may be wrong: no follower may get it. */
@@ -223,19 +226,23 @@ export class Maintenance {
       this.#returns.tick(raft.role, nowMs);
     }
     const built = this.#receiver.tick(nowMs);
-    if (
-      built &&
-      (handleReady || !raft.needsSnapshot(built.message.lastIndex, built.message.lastTerm))
-    ) {
-      raft.step(built.from, built.message);
-      handleReady?.();
-      // If the core did not need it any more, it was not installed, and is dropped.
-      this.#receiver.drop();
-    }
+    if (built) this.#passToCore(built.from, built.message, handleReady);
     this.#options.network.flush();
     this.#checkpointIdle(nowMs);
     this.#compact();
     this.#options.log.tick(nowMs);
+  }
+
+  /** The core cannot take back a snapshot that it has accepted. So all writes that need room come first. */
+  #passToCore(from: NodeId, message: Snapshot, handleReady: (() => void) | null): void {
+    const { raft } = this.#options;
+    if (message.term >= raft.term && raft.needsSnapshot(message.lastIndex, message.lastTerm)) {
+      raft.learnTerm(from, message.term);
+      if (!handleReady || raft.hasUnsavedHardState || !this.#receiver.prepareInstall()) return;
+    }
+    raft.step(from, message);
+    if (raft.log.pendingSnapshot) handleReady?.();
+    else this.#receiver.drop();
   }
 
   receive(from: NodeId, message: SnapshotMessage): void {

@@ -147,6 +147,13 @@ export class SnapshotReceiver {
     return null;
   }
 
+  /** Returns false if the disk has no room to install the complete snapshot. The sender then retries later. */
+  prepareInstall(): boolean {
+    const result = this.#options.store.prepareInstall();
+    if (result === "full") this.#fail(result);
+    return result === "prepared";
+  }
+
   /** The core has accepted the snapshot: replaces state and log. */
   install(lastIndex: number): void {
     const { from, info } = must(this.#incoming, "a snapshot was built");

@@ -34,7 +34,7 @@ export interface SnapshotSenderOptions extends Pick<ReplicaPorts, "inform" | "wa
   readonly canContinue: (to: NodeId, lastIndex: Index) => boolean;
   /** Called when a transfer has failed. `to` is null if the snapshot has failed for all followers. */
   readonly failed: (to: NodeId | null, reason: string) => void;
-  /** Frees the space that the node keeps for a full disk. False if there is none. */
+  /** Makes room on a full disk: deletes the history, or else the reserve. Returns false if nothing was left to delete. */
   readonly releaseSpace: () => boolean;
 }
 

@@ -20,7 +20,11 @@ import {
 const filesOf = ({ store }: Scene, disk = new MemoryDisk()): SnapshotFiles =>
   new SnapshotFiles({
     ...{ disk, directory: "group", group: 0, clusterId: "c", drawId: () => 7 },
-    ...{ machine: store, log: { prepareReset() {}, reset() {} }, formed: members },
+    ...{
+      machine: store,
+      log: { prepareReset() {}, cancelReset() {}, reset() {} },
+      formed: members,
+    },
   });
 
 /** The database and its journal. */
@@ -78,6 +82,7 @@ class Transfer {
   }
 
   assertInstalled(): void {
+    this.to.prepareInstall();
     this.to.install();
     this.#target.reopen();
     assert.equal(this.#target.store.digest(), this.#source.store.digest());
@@ -208,6 +213,7 @@ for (const lacking of ["file", "flush"])
       to.accept(info);
       to.write(bytes);
       while (to.build() === "more");
+      to.prepareInstall();
       to.install();
       assert.equal(target.store.digest(), digest);
       from.discard();

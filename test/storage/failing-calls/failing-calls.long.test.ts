@@ -45,8 +45,6 @@ function outcomesOf(scene: string): Outcome[] {
   }
 }
 
-/** The manual names these: overwrites in place, and the new log of a snapshot, whose room is reserved. */
-const needsNoRoom = /group-0\/(?:hard-state|synced)$|^node-2\/group-0\/log\//;
 const logOrDatabase = /\/(?:log\/.*|hard-state|synced|state\.sqlite(?:-wal)?)$/;
 
 function expectRightEnd(outcome: Outcome): void {
@@ -58,7 +56,7 @@ function expectRightEnd(outcome: Outcome): void {
     const name = file.replace(/-(?:wal|journal|before)$/, "");
     expect(lastLine.includes(name) && !/\bbug\b/.test(lastLine), "the last line names the file");
     expect(lastLine.includes(code) || lastLine.includes("SQLITE_"), "the last line has the cause");
-    expect(code === "EIO" || call === "sync" || needsNoRoom.test(file), "a full node continues");
+    expect(code === "EIO" || call === "sync", "a full node continues");
   } else if (call === "sync" && file.includes("/history/")) {
     expect(log.includes(file), "a warning names the file");
   } else if (call === "sync" && logOrDatabase.test(file)) {
@@ -72,7 +70,14 @@ const reached = {
   "a backup": ["state.sqlite-wal", "state.sqlite-before", "backup.sqlite"],
   "a compaction": ["state.sqlite-wal", "state.sqlite", "log"],
   "a sent snapshot": ["state.sqlite-before", "snapshots/new"],
-  "a received snapshot": ["state.sqlite-incoming", "state.sqlite", "resetting"],
+  "a received snapshot": [
+    "state.sqlite-incoming",
+    "state.sqlite",
+    "resetting",
+    "segment-new",
+    "hard-state",
+    "synced",
+  ],
   "the creation of a keyspace": ["group-1/hard-state", "group-1/state.sqlite"],
 };
 

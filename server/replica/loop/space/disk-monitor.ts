@@ -33,7 +33,7 @@ export interface DiskMonitorOptions extends Pick<ReplicaPorts, "limits" | "warn"
  * What the node writes. After a write that found the disk full, only a successful write of the same kind shows that
  * the disk has space for it.
  */
-export type DiskUse = "log" | "state" | "checkpoint" | "note";
+export type DiskUse = "log" | "state" | "checkpoint" | "note" | "vote";
 
 /** How much a replica can still store while its disk is short of space. */
 export interface Allowance {
