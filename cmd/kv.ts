@@ -6,8 +6,16 @@
 import { useSmallHeap } from "./serve/heap.ts";
 import { ignoreEnvFiles } from "../node/process/env-files.ts";
 
+/** Bun compiles a function after this multiple of the usual use. Old versions of Bun lack the setting. */
+function scaleCompilerThresholds(factor: number): void {
+  if ("Bun" in globalThis && "setJITPolicy" in Bun.unsafe) Bun.unsafe.setJITPolicy(factor);
+}
+
 ignoreEnvFiles();
 // A node is started without a command: `kv --nodeid 1`.
 const [command = "-"] = process.argv.slice(2);
 if (command.startsWith("-")) useSmallHeap();
+// The declarations of the commands run once, so compiling them only costs time.
+else scaleCompilerThresholds(100);
 await import("./program.ts");
+scaleCompilerThresholds(1);
