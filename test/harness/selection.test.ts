@@ -85,6 +85,11 @@ test("long end-to-end tests run the executable with its optimizing compilers", (
   assert.equal(changed, ["test/e2e/a.test.ts"]);
 });
 
+test("long tests of faults change no setting of the executable", () => {
+  const groups = cheapStages(["test/faults/a.long.test.ts"]);
+  assert.equal(runsIn(groupsOfCi(groups)), ["node test/faults/a.long.test.ts {}"]);
+});
+
 test("npm test has the main files, and the cheapest unit tests that fit", () => {
   const dear = Array.from({ length: 40 }, (_, number) => `test/${number}.test.ts`);
   const [cheap, waiting] = ["test/cheap.test.ts", "test/waiting.test.ts"];

@@ -54,12 +54,32 @@ const sharesSeeds = (path: string): boolean => path.endsWith(".seeds.test.ts");
  */
 export const withoutLastTier = { BUN_JSC_useFTLJIT: "0" };
 
-/** A node that runs for seconds under little load needs a fifth less time without both optimizing tiers. */
-const withoutOptimizers = { BUN_JSC_useDFGJIT: "0", BUN_JSC_numberOfGCMarkers: "1" };
+/**
+ * `cmd/serve/heap.ts` starts the first two tiers early, which takes up to half of the processor time of a node in a test.
+ * These are Bun's defaults for them. Code that stays hot still reaches every tier.
+ */
+const withLaterTiers = {
+  BUN_JSC_thresholdForJITAfterWarmUp: "500",
+  BUN_JSC_thresholdForOptimizeAfterWarmUp: "1000",
+  BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
+  // A second thread of the collector does not help while all cores are busy.
+  BUN_JSC_numberOfGCMarkers: "1",
+};
 
-/** Whether the processes of an end-to-end test do little work each. The other tests run the executable as users do. */
+/** A node that runs for seconds under little load needs a fifth less time without both optimizing tiers. */
+const withoutOptimizers = { ...withLaterTiers, BUN_JSC_useDFGJIT: "0" };
+
+/** Whether the processes of an end-to-end test do little work each. */
 const hasShortProcesses = (path: string): boolean =>
   !isLong(path) || path.startsWith("test/recorded/");
+
+/** The long tests of faults and of lasting load run the executable as users do. */
+const withOwnSettings = /^test\/(?:faults\/|e2e\/(?:consistent-copies|year))/;
+
+function endToEndEnvironment(path: string): Record<string, string> {
+  if (hasShortProcesses(path)) return withoutOptimizers;
+  return withOwnSettings.test(path) ? {} : withLaterTiers;
+}
 
 function unitGroup(runtime: Runtime, paths: readonly string[]): TestGroup {
   const share = shareOf(unitRuntimes.indexOf(runtime), unitRuntimes.length);
@@ -77,7 +97,7 @@ function endToEndGroup(paths: readonly string[]): TestGroup {
   return {
     runtime: "node",
     paths: paths.filter(isEndToEnd),
-    environmentOf: (path) => (hasShortProcesses(path) ? withoutOptimizers : {}),
+    environmentOf: endToEndEnvironment,
   };
 }
 
