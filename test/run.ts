@@ -15,7 +15,9 @@
  */
 
 import { execFile } from "node:child_process";
-import { availableParallelism } from "node:os";
+import { mkdtempSync, rmSync } from "node:fs";
+import { availableParallelism, tmpdir } from "node:os";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { endChildrenOnSignals, testFiles, testTasks } from "./harness.ts";
 import { itemsOfPart, parsePart } from "./harness/parts.ts";
@@ -32,6 +34,10 @@ const packageDirectory = fileURLToPath(
   new URL("../node_modules/.cache/test-package", import.meta.url),
 );
 
+/** Not in `node_modules`, where Node.js does not strip types. */
+const releasedDirectory = mkdtempSync(join(tmpdir(), "kv-released-"));
+process.once("exit", () => rmSync(releasedDirectory, { recursive: true, force: true }));
+
 const commands = {
   // Several checkers repeat each other's work, and the tests use the other cores.
   types: ["node_modules/.bin/tsc", "--project", "tsconfig.json", "--checkers", "1"],
@@ -39,7 +45,7 @@ const commands = {
   format: ["node_modules/.bin/oxfmt", "--check"],
   build: [process.execPath, "scripts/executable.ts"],
   package: [process.execPath, "test/harness/shared-builds.ts", "package", packageDirectory],
-  releases: [process.execPath, "test/harness/shared-builds.ts", "releases"],
+  releases: [process.execPath, "test/harness/shared-builds.ts", "releases", releasedDirectory],
 } as const;
 type CommandName = keyof typeof commands;
 
@@ -92,6 +98,7 @@ async function main(): Promise<void> {
   if (script.startsWith("test:") && script !== "test:medium") {
     await Promise.all([runCommand("package"), runCommand("releases")]);
     process.env["PACKED_DIRECTORY"] = packageDirectory;
+    process.env["RELEASED_DIRECTORY"] = releasedDirectory;
   }
   const scripts = testStages(findTests("test"), recordedTimes());
   const stages = scripts[script].map((groups) => testFiles(groups, part));

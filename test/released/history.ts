@@ -1,7 +1,15 @@
 /** The released versions, taken from the project's own history. */
 
 import { spawnSync } from "node:child_process";
-import { copyFileSync, existsSync, renameSync, rmSync, symlinkSync, utimesSync } from "node:fs";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+} from "node:fs";
 import { join } from "node:path";
 import { type Release, releasedExecutable, root } from "../e2e/executable.ts";
 import type { Scope } from "../e2e/scope.ts";
@@ -17,9 +25,19 @@ export function whyNoHistory(release: Release): string | null {
   return status === 0 ? null : `the history here does not go back to ${release}`;
 }
 
-/** Returns a directory with the released source, and with the packages of this checkout. */
+/**
+ * Returns a directory with the released source, which the caller must not change. `test/run.ts` shares the sources among
+ * all files in `RELEASED_DIRECTORY`, because the compile caches find a module by its path.
+ */
 export function checkOutReleased(scope: Scope, release: Release): string {
-  const directory = scope.temporaryDirectory();
+  const shared = process.env["RELEASED_DIRECTORY"];
+  if (shared !== undefined) return join(shared, release);
+  return checkOutInto(scope.temporaryDirectory(), release);
+}
+
+/** Returns `directory`, which then has the released source, and the packages of this checkout. */
+export function checkOutInto(directory: string, release: Release): string {
+  mkdirSync(directory, { recursive: true });
   const archive = join(directory, "released.tar");
   run("git", ["archive", "--output", archive, release]);
   run("tar", ["-xf", archive, "-C", directory]);
@@ -34,7 +52,7 @@ export function checkOutReleased(scope: Scope, release: Release): string {
 export function buildReleased(scope: Scope, release: Release): void {
   const executable = releasedExecutable(release);
   if (existsSync(executable)) return;
-  const source = checkOutReleased(scope, release);
+  const source = checkOutInto(scope.temporaryDirectory(), release);
   run("npm", ["run", "--silent", "build"], source);
   // Another test may build it at the same time, so the name must never stand for half a file.
   const whole = `${executable}.${process.pid}`;
