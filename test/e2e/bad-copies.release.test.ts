@@ -25,7 +25,7 @@ badScenario(
   async (scope) => {
     const cluster = await Cluster.prepare(scope);
     const remedy = new Remedy(scope, cluster);
-    await started(scope, cluster);
+    await started(cluster);
     const node = cluster.node(3);
     await node.stop();
     writeFileSync(fileIn(node, "group-1", /^identity$/), "damaged");
@@ -89,7 +89,7 @@ badScenario("a voter stays behind, because no snapshot fits on its disk", async 
   const remedy = new Remedy(scope, cluster);
   const poor = cluster.node(3);
   const disk = new SmallDisk(scope, poor, 320 << 20);
-  await started(scope, cluster);
+  await started(cluster);
   await poor.stop();
   for (const keyspace of ["mail", "default"]) await storeBeyondLog(cluster, keyspace);
   // The disk is low below 40 MiB, an eighth of the disk. A snapshot needs 84 MB.

@@ -22,7 +22,7 @@ badScenario("two voters cannot reach each other", async (scope) => {
   const cluster = await Cluster.prepare(scope, { behindProxies: true });
   const remedy = new Remedy(scope, cluster);
   const network = await ProxyNetwork.start(scope, cluster);
-  await started(scope, cluster);
+  await started(cluster);
   const node = cluster.node(1);
   // The metrics come from the leader, and only node 1 will reach both others.
   await until("node 1 leads", noticeMs, () => kvOutput(scope, [node], "transfer", "1"));
@@ -46,7 +46,7 @@ badScenario("a zone has most replicas, and a shard has most keys", async (scope)
   const cluster = await Cluster.prepare(scope);
   const remedy = new Remedy(scope, cluster);
   for (const node of cluster.nodes) node.flags = ["--zone", node.id === 3 ? "far" : "near"];
-  await started(scope, cluster);
+  await started(cluster);
   const node = cluster.node(1);
   await assertShown(scope, cluster, {
     cause: "concentrated",
@@ -97,7 +97,7 @@ badScenario("a zone has most replicas, and a shard has most keys", async (scope)
 badScenario("a shard cannot form, because a node has a damaged directory of it", async (scope) => {
   const cluster = await Cluster.prepare(scope);
   const remedy = new Remedy(scope, cluster);
-  await started(scope, cluster);
+  await started(cluster);
   const [node, late] = [cluster.node(1), cluster.node(3)];
   await late.stop();
   const directory = join(late.directory, "group-2");
@@ -122,7 +122,7 @@ badScenario("a shard cannot form, because a node has a damaged directory of it",
 
 badScenario("the console shows why self-repair waits, and then its decision", async (scope) => {
   const cluster = await Cluster.prepare(scope, { size: 4, founders: 3 });
-  await started(scope, cluster);
+  await started(cluster);
   const node = cluster.node(1);
   cluster.node(4).start();
   await cluster.join(cluster.node(4));

@@ -26,7 +26,7 @@ const groups = [
 badScenario("all logs are damaged, so the repair waits and no node leads", async (scope) => {
   const cluster = await Cluster.prepare(scope);
   const remedy = new Remedy(scope, cluster);
-  await started(scope, cluster);
+  await started(cluster);
   // A node that is killed before its first checkpoint restarts without features, so it asks no other node for a report.
   const { commitIndex } = await cluster.node(1).status();
   for (const node of cluster.nodes) {
@@ -91,7 +91,7 @@ badScenario("two replicas differ, and the third cannot decide", async (scope) =>
   const driver = await loadSqlite();
   const cluster = await Cluster.prepare(scope);
   const remedy = new Remedy(scope, cluster);
-  await started(scope, cluster);
+  await started(cluster);
   await store(cluster.node(1), 1);
   await cluster.node(1).mustPut("k", "v");
   await cluster.node(3).kill();

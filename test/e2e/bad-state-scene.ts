@@ -10,7 +10,8 @@ import { must } from "../../server/base/assert.ts";
 import { hasPromtool, rulesPath, runPromtool } from "../cmd/promtool.ts";
 import { lacksProgram } from "../harness/skipped.ts";
 import { type Cluster, type ClusterNode, formationMs } from "./cluster.ts";
-import { kvOutput, kvTo } from "./members-scene.ts";
+import { createKeyspaceAt } from "./keyspaces.ts";
+import { kvTo } from "./members-scene.ts";
 import { filesOf } from "./node-files.ts";
 import { isLineOf, type Remedy } from "./remedies.ts";
 import { scenario, type Scope, shared } from "./scope.ts";
@@ -95,13 +96,11 @@ export async function assertShown(scope: Scope, cluster: Cluster, state: BadStat
 }
 
 /** The voters 1, 2 and 3 have the keyspace `mail`. Further nodes do not run yet. */
-export async function started(scope: Scope, cluster: Cluster): Promise<void> {
+export async function started(cluster: Cluster): Promise<void> {
   const founders = cluster.nodes.slice(0, 3);
   for (const node of founders) node.start();
   for (const node of founders) await until("it is ready", noticeMs, () => node.isReady());
-  await until("the keyspace exists", noticeMs, () =>
-    kvOutput(scope, founders, "keyspace", "create", "mail"),
-  );
+  await createKeyspaceAt(cluster.node(1), { name: "mail" });
   await until("a node may be stopped", noticeMs, () => isSafe(cluster.node(1)));
 }
 

@@ -25,7 +25,7 @@ import { until } from "./wait.ts";
 badScenario("a node is down, then a majority, and then their data is lost", async (scope) => {
   const cluster = await Cluster.prepare(scope);
   const remedy = new Remedy(scope, cluster);
-  await started(scope, cluster);
+  await started(cluster);
   const keyspaces = ["default", "mail"];
   await cluster.node(3).kill();
   await assertShown(scope, cluster, {
@@ -134,7 +134,7 @@ badScenario("a shard is down and then lost, while default serves", async (scope)
 badScenario("a shard is above its quota, and then lacks a replica", async (scope) => {
   const cluster = await Cluster.prepare(scope);
   const remedy = new Remedy(scope, cluster);
-  await started(scope, cluster);
+  await started(cluster);
   const node = cluster.node(1);
   await store(node, 3);
   await kvOutput(scope, [node], "keyspace", "set", "mail", "--max-bytes", "2MB");
@@ -199,7 +199,7 @@ badScenario("one low disk is a warning, and a second one stops the writes", asyn
   const poor = cluster.node(3);
   const disk = new SmallDisk(scope, poor, 320 << 20);
   const second = new SmallDisk(scope, cluster.node(2), 320 << 20);
-  await started(scope, cluster);
+  await started(cluster);
   await store(cluster.node(1), 30);
   await until("the size of the shard counts", noticeMs, async () => {
     const { text } = await poor.ask("GET", "/metrics");
@@ -257,7 +257,7 @@ badScenario("a move to a node without room says so, and can be cancelled", async
   const [node, poor] = [cluster.node(1), cluster.node(4)];
   const network = await ProxyNetwork.start(scope, cluster);
   const disk = new SmallDisk(scope, poor, 320 << 20);
-  await started(scope, cluster);
+  await started(cluster);
   await store(node, 56);
   poor.start();
   await cluster.join(poor);

@@ -25,7 +25,7 @@ badScenario("the clock of a node is ahead", async (scope) => {
   const cluster = await Cluster.prepare(scope);
   const remedy = new Remedy(scope, cluster);
   fakeClocks(scope, cluster);
-  await started(scope, cluster);
+  await started(cluster);
   const wrong = cluster.node(2);
   await until("node 2 leads", noticeMs, () => kvOutput(scope, [wrong], "transfer", "2"));
   await putDated(wrong, "default");

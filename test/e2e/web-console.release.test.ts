@@ -15,6 +15,7 @@ import {
   type Look,
   openConsole,
   Pages,
+  pressDeleteFolder,
   setHidden,
   startBrowser,
   tabTo,
@@ -347,7 +348,7 @@ function scenarios(path: string): void {
     assert.equal(await page.locator("main td a").allInnerTexts(), ["a/old", "b/Older"]);
     await page.goBack();
     await page.getByText("Searched 3 keys").waitFor({ state: "detached" });
-    await button(page, "Delete folder…").click();
+    await pressDeleteFolder(page);
     assert.ok(await button(page, "Delete 3 keys").isDisabled());
     await page.getByLabel("Type bin/ to confirm").fill("bin/");
     await button(page, "Delete 3 keys").click();

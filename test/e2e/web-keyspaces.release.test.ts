@@ -6,6 +6,7 @@ import * as assert from "uvu/assert";
 import { largeLayout } from "../console/large-layout.ts";
 import { lacksProgram } from "../harness/skipped.ts";
 import { Cluster, formationMs } from "./cluster.ts";
+import { createKeyspaceAt } from "./keyspaces.ts";
 import { scenario, type Scope, shared } from "./scope.ts";
 import { until } from "./wait.ts";
 import {
@@ -14,6 +15,7 @@ import {
   logInWith,
   openConsole,
   Pages,
+  pressDeleteFolder,
   setHidden,
   showLayout,
   startBrowser,
@@ -64,8 +66,12 @@ function scenarios(path: string): void {
       assert.is(await page.getByRole("table").count(), 0);
       const asked: string[] = [];
       page.on("request", (request) => asked.push(request.url().replace(/.*\/v1/, "")));
-      await send("POST", "/v1/keyspaces", { name: "shop", maxBytes: "10MB" });
-      await send("POST", "/v1/keyspaces", { name: "cache", replicas: 1, zones: ["east"] });
+      await createKeyspaceAt(scene().cluster.node(1), { name: "shop", maxBytes: 10_000_000 });
+      await createKeyspaceAt(scene().cluster.node(1), {
+        name: "cache",
+        replicas: 1,
+        zones: ["east"],
+      });
       await page.getByText("All 2 keyspaces serve").waitFor();
       await page.getByRole("row", { name: /^shop ready .* of 10 MB .*: leader/ }).waitFor();
       await page.getByRole("row", { name: /^cache ready .* node 2: leader/ }).waitFor();
@@ -120,7 +126,7 @@ function scenarios(path: string): void {
     await button(page, "Release").click();
     await page.getByText("There are no locks now.").waitFor();
     await visit(page, "#keys?keyspace=cache&prefix=cart/");
-    await button(page, "Delete folder…").click();
+    await pressDeleteFolder(page);
     await page.getByLabel("Type cart/ to confirm").fill("cart/");
     await button(page, "Delete 1 key").click();
     await link(page, "flow").waitFor();
@@ -129,7 +135,7 @@ function scenarios(path: string): void {
   });
 
   scenario("the views of data cover all shards of a keyspace", async (scope) => {
-    await send("POST", "/v1/keyspaces", { name: "wide", shards: 3, replicas: 1 });
+    await createKeyspaceAt(scene().cluster.node(1), { name: "wide", shards: 3, replicas: 1 });
     const names = ["a", "b", "c", "d", "e", "f"];
     const writeAll = (value: object) =>
       Promise.all(names.map((name) => send("PUT", `/keyspaces/wide/v1/kv/cart/${name}`, value)));
@@ -172,7 +178,7 @@ function scenarios(path: string): void {
     await link(page, "Locks").click();
     await page.getByText("There are no leases now.").waitFor();
     await visit(page, "#keys?keyspace=wide&prefix=cart/");
-    await button(page, "Delete folder…").click();
+    await pressDeleteFolder(page);
     await page.getByLabel("Type cart/ to confirm").fill("cart/");
     await button(page, "Delete 6 keys").click();
     await page.getByText("There are no keys here.").waitFor();

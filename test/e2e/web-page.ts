@@ -129,6 +129,12 @@ export const tableRow = (page: Page, name: RegExp): Locator => page.getByRole("r
 export const pressInRow = (page: Page, row: RegExp, name: string): Promise<void> =>
   tableRow(page, row).getByRole("button", { name }).click();
 
+/** Waits for the keys first, because they move the button, and a click at that moment misses it. */
+export async function pressDeleteFolder(page: Page): Promise<void> {
+  await page.locator("main td a").first().waitFor();
+  await page.getByRole("button", { name: "Delete folder…" }).click();
+}
+
 export const answerDialog = (page: Page, name: string): Promise<void> =>
   page.getByRole("dialog").getByRole("button", { name }).click();
 
