@@ -74,7 +74,7 @@ export interface SqliteChanges {
 /** A prepared statement. All methods throw `SqliteError`. `run` is for statements without result rows. */
 export interface SqliteStatement {
   run(...values: SqliteValue[]): SqliteChanges;
-  /** The first row, or null if there is none. A change is committed after its last row, so only `all` reports a failed commit. */
+  /** Returns the first row, or null for an empty result. SQLite commits after the last row, so only `all` reports a failed commit. */
   get(...values: SqliteValue[]): SqliteRow | null;
   all(...values: SqliteValue[]): SqliteRow[];
   /** Frees a statement that is no longer needed before its database is closed. */

@@ -5,7 +5,7 @@
  *     client -> asked node -- askReport --> every connected member
  *                          <--- report ---
  *
- * Nothing is sent while no client asks. However many ask, there is at most one question a second, or ten for new reports.
+ * Clients and the periodic check for findings ask. However many do, there is at most one question a second, or ten for new reports.
  */
 
 import { delay } from "../../base/delay.ts";
