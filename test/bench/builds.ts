@@ -1,10 +1,10 @@
 /**
- * `npm run bench -- builds OTHER`: the processor time of a get and of a put, beside that of another executable.
+ * `npm run bench -- builds OTHER`: the processor time of a get and of a put, and the peak memory of a node, beside those of another executable.
  *
  * Each round starts three nodes of each build, and loads both clusters at the same time with `kv bench`. So
  * both meet the same noise of the machine. New processes in each round average out how well the
  * compiler has optimized one of them. A cluster first answers `--warm-up N` requests of each kind, because the compiler takes
- * half of the processor time during the first 10,000. Prints the medians, and fails if this build needs over 3 % more, or `--percent N`.
+ * half of the processor time during the first 10,000. Prints the medians, and fails if this build needs over 3 % more time, or `--percent N`.
  * With `--calls N`, the load is one JavaScript program with N calls in flight, as in `npm run bench -- program`.
  * With `--expiring`, another key expires in each millisecond, so that some key is nearly always overdue.
  */
@@ -13,7 +13,7 @@ import { execFile } from "node:child_process";
 import { parseArgs, promisify } from "node:util";
 import { connect } from "../../client/client.ts";
 import type { BenchReport } from "../../cmd/bench/report.ts";
-import { BenchCluster, kvExecutable } from "./cluster.ts";
+import { BenchCluster, kvExecutable, memoryMb } from "./cluster.ts";
 import { cpuUs } from "./processor-time.ts";
 import type { Figures, LoadArguments } from "./program/load.ts";
 import { outputOfLoad } from "./program/processes.ts";
@@ -107,6 +107,11 @@ async function keepExpiring(cluster: BenchCluster): Promise<() => Promise<unknow
 const median = (numbers: readonly number[]): number =>
   numbers.toSorted((a, b) => a - b)[Math.floor(numbers.length / 2)] ?? Number.NaN;
 
+/** The mean of the nodes' peaks. */
+const peakMbOf = ({ nodes }: BenchCluster): number =>
+  nodes.reduce((sum, { process }) => sum + memoryMb(process.pid ?? 0).most, 0) / nodes.length;
+
+const peaks: number[][] = [];
 const costs = { put: [] as number[][], get: [] as number[][] };
 for (let round = 0; round < Number(flags.rounds); round++) {
   const clusters = [
@@ -124,16 +129,23 @@ for (let round = 0; round < Number(flags.rounds); round++) {
     } while (answered < Number(flags["warm-up"]));
     costs[kind].push((await both(Number(flags.seconds))).map(({ costUs }) => costUs));
   }
+  peaks.push(clusters.map(peakMbOf));
   for (const stop of stops) await stop();
   for (const cluster of clusters) cluster.end();
 }
 
-for (const [kind, pairs] of Object.entries(costs)) {
+/** Returns the median ratio. */
+function printPairs(name: string, unit: string, pairs: readonly number[][]): number {
   const [own, others] = [0, 1].map((at) => median(pairs.map((pair) => pair[at] ?? 0)).toFixed(1));
   const ratios = pairs.map(([a = 0, b = 0]) => a / b);
   const spread = `${Math.min(...ratios).toFixed(3)} to ${Math.max(...ratios).toFixed(3)}`;
   console.log(
-    `${kind}  ${own} µs, the other build ${others} µs; ratio ${median(ratios).toFixed(3)} (${spread})`,
+    `${name}  ${own} ${unit}, the other build ${others} ${unit}; ratio ${median(ratios).toFixed(3)} (${spread})`,
   );
-  if (median(ratios) > ratioMax) process.exitCode = 1;
+  return median(ratios);
 }
+
+for (const [kind, pairs] of Object.entries(costs)) {
+  if (printPairs(kind, "µs", pairs) > ratioMax) process.exitCode = 1;
+}
+printPairs("memory", "MB", peaks);

@@ -7,6 +7,7 @@
  * of its cases, with the default client; with `--series N`, it adds values to N
  * series, as in `npm run bench -- series`. With `--jobs N`, it adds and does jobs with N in flight, as in
  * `npm run bench -- jobs`, and `--shared-revisions` gives the client of either program that option.
+ * `deployed/deployment.ts` describes `--deployed`, which does not go with `--series`.
  */
 
 import { execFile, spawnSync } from "node:child_process";
@@ -17,6 +18,7 @@ import { parseArgs, promisify } from "node:util";
 import { buildExecutable } from "../../scripts/executable.ts";
 import { must } from "../../server/base/assert.ts";
 import { keyCountFor } from "./cells.ts";
+import { Deployment, deploymentFlags, startThreeNodes } from "./deployed/deployment.ts";
 import { measure } from "./h2load.ts";
 import { isInstalled } from "./peers.ts";
 import { HttpWords } from "./http-words.ts";
@@ -31,6 +33,8 @@ import type { AskedRole } from "./subject.ts";
 
 const { values: flags } = parseArgs({
   options: {
+    deployed: deploymentFlags.deployed,
+    results: deploymentFlags.results,
     size: { type: "string", default: "100" },
     calls: { type: "string" },
     case: { type: "string" },
@@ -45,6 +49,8 @@ const { values: flags } = parseArgs({
     names: { type: "string", default: "30" },
   },
 });
+if (flags.deployed && flags.series !== undefined)
+  throw new Error("use --deployed or --series, not both");
 const valueBytes = Number(flags.size);
 const kind = flags.get ? "get" : "put";
 /** The unit of a load that needs no keys. */
@@ -189,7 +195,7 @@ async function loadFor(loadSeconds: number): Promise<number> {
   if (flags.jobs !== undefined) {
     const words: JobLoad = {
       ...{ store: "kv", ports: [await cluster.port("leader")], processIds: [], packages: "" },
-      ...{ concurrency: Number(flags.jobs), seconds: loadSeconds },
+      ...{ concurrency: Number(flags.jobs), seconds: loadSeconds, access: nodes.access },
       sharesRevisions: flags["shared-revisions"],
     };
     const output = await outputOfLoad("node", new URL("jobs/load.ts", import.meta.url), words);
@@ -202,7 +208,12 @@ async function loadFor(loadSeconds: number): Promise<number> {
   const words: LoadArguments = {
     ...{ store: "kv", ports, processIds: [], packages: "", seconds: loadSeconds },
     ...{ kind: (flags.case ?? kind) as CaseName, hasOwnRevisions: !flags["shared-revisions"] },
-    ...{ calls: Number(flags.calls), keyCount: profiled.keyCount, valueBytes },
+    ...{
+      calls: Number(flags.calls),
+      keyCount: profiled.keyCount,
+      valueBytes,
+      access: nodes.access,
+    },
   };
   const file = fileURLToPath(new URL("program/load.ts", import.meta.url));
   const { stdout } = await run("node", [file, JSON.stringify(words)]);
@@ -242,7 +253,9 @@ const problem = buildExecutable(executable, { isForProfile: true });
 if (problem !== null) throw new Error(problem);
 process.env["BUN_JSC_useJITDump"] = "1";
 process.env["BUN_JSC_jitDumpDirectory"] = scratch;
-const cluster = await OwnCluster.start(new HttpWords(scratch), executable);
+const deployment = flags.deployed ? new Deployment(Number(flags.results)) : undefined;
+const nodes = await startThreeNodes({ executable }, deployment);
+const cluster = new OwnCluster("kv", nodes, new HttpWords(scratch));
 if (ownUnit === undefined) await cluster.fill(profiled.keyCount, valueBytes);
 const generators = await cluster.generators(kind, profiled);
 await loadFor(Number(flags["warm-up"]));

@@ -28,11 +28,10 @@ export class OwnCluster implements Subject {
     this.#words = words;
   }
 
-  /** `other`: the executable of another build. */
-  static async start(words: HttpWords, other?: string): Promise<OwnCluster> {
-    const cluster = await BenchCluster.start(3, [], other);
+  static async start(words: HttpWords): Promise<OwnCluster> {
+    const cluster = await BenchCluster.start(3, []);
     await cluster.leader();
-    return new OwnCluster(other === undefined ? "kv" : "other", cluster, words);
+    return new OwnCluster("kv", cluster, words);
   }
 
   /** Where its data lies. */
