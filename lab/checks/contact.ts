@@ -23,6 +23,8 @@ export class Contact {
   readonly #restTicksMax: number;
   #ticks = 0;
   #isLeader = false;
+  /** The longest grace so far. After slow syncs, a node adds its grace to each election timeout. */
+  #graceTicks = 0;
   /**
    * Tick at which each node was last heard, by node id. When this node becomes leader, all voters count as
    * heard.
@@ -47,7 +49,12 @@ export class Contact {
    * follower drops a silent leader sooner.
    */
   get isCutOff(): boolean {
-    return this.#ticks - this.#lastHeardAt > this.#ticksMax;
+    return this.#lastHeardAt < this.#oldestTick;
+  }
+
+  /** A message before this tick no longer counts as contact. */
+  get #oldestTick(): number {
+    return this.#ticks - this.#ticksMax - 2 * this.#graceTicks;
   }
 
   /**
@@ -55,12 +62,13 @@ export class Contact {
    * ticks at once. Fails if the node still leads although it has not heard from a majority of the
    * voters for too long, or if it has waited beyond its election timeout.
    */
-  ticked({ role }: RoleStatus, voters: readonly NodeId[], count: number): void {
+  ticked({ role }: RoleStatus, voters: readonly NodeId[], count: number, graceTicks: number): void {
     claim(
       count <= this.#restTicksMax,
       () => `node ${this.#self} has rested for ${count} ticks, longer than any election timeout`,
     );
     this.#ticks += count;
+    this.#graceTicks = Math.max(this.#graceTicks, graceTicks);
     if (role !== "leader") {
       this.#isLeader = false;
       return;
@@ -68,8 +76,7 @@ export class Contact {
     if (!this.#isLeader) for (const id of voters) this.heard(id);
     this.#isLeader = true;
     this.heard(this.#self);
-    const oldest = this.#ticks - this.#ticksMax;
-    const inTouch = voters.filter((id) => (this.#heardAt[id] ?? 0) >= oldest);
+    const inTouch = voters.filter((id) => (this.#heardAt[id] ?? 0) >= this.#oldestTick);
     claim(
       inTouch.length >= majority(voters.length),
       () => `node ${this.#self} still leads, and has long heard of ${inTouch.join(",")} only`,

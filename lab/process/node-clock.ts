@@ -20,9 +20,10 @@ export function simulatedNodeClock({ clock, tickMs, coverage, life }: NodeClockO
   const ticked = (count: number): void => {
     const running = life();
     if (!running) return;
-    const { leadership, configuration } = running.replica;
+    const { leadership, configuration, conditions } = running.replica;
     if (count > 1) coverage.add(`a ${leadership.role} rested`);
-    running.contact.ticked(leadership, voters(configuration), count);
+    const graceTicks = conditions.vitals.graceMs / tickMs;
+    running.contact.ticked(leadership, voters(configuration), count, graceTicks);
   };
   const run = (count: number, tick: () => void): void => {
     tick();
