@@ -42,7 +42,8 @@ export function fatalMessage(error: unknown): { line: string; code: ExitCode } {
   const trouble = diskErrorIn(error);
   if (trouble) {
     const { path, what, code } = trouble;
-    const reason = whyNotWritable(path, code);
+    const lacksRoom = /^(?:ENOSPC|EDQUOT)$/.test(code) && !isDiskFailure(error);
+    const reason = lacksRoom ? "free some space and start it again" : whyNotWritable(path, code);
     const said =
       reason === null
         ? `the disk failed, so kv stops: ${path}: ${what}`

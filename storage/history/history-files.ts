@@ -38,6 +38,9 @@ import { SegmentReader } from "./segment-reader.ts";
 import { HistorySegment, type HistoryMark, type StatePoint } from "./segment.ts";
 import { TouchedKeys } from "./touched-keys.ts";
 
+/** The minimum time between two warnings. If writes fail although space seems free, a shortage begins at each retry. */
+const shortageWarningMs = 60_000;
+
 export interface HistoryFilesOptions extends Pick<HistoryPlace, "disk" | "directory"> {
   readonly machine: Pick<StateMachine, "applied" | "entryChainMark" | "flushedRow">;
   /** `server/limits.ts` explains them. */
@@ -120,6 +123,7 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
   readonly #touchedUnflushed = new Set<string>();
   /** The disk has no space for the size that the limits allow. */
   #isShortOfSpace = false;
+  #shortageWarnedMs = -Infinity;
 
   /** Opens the history that leads to the state of the machine, or begins an empty one. */
   constructor(options: HistoryFilesOptions) {
@@ -484,6 +488,9 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
   #noteShortOfSpace(): void {
     if (this.#isShortOfSpace) return;
     this.#isShortOfSpace = true;
+    const nowMs = this.#options.wallMs();
+    if (Math.abs(nowMs - this.#shortageWarnedMs) < shortageWarningMs) return;
+    this.#shortageWarnedMs = nowMs;
     this.#options.warn(
       "the node keeps less history than --history allows, because the disk has little space",
     );

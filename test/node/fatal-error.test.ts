@@ -19,6 +19,11 @@ test("a word that was typed can neither break the line nor drive the terminal", 
   assert.match(line, /^kv: the disk failed[ -~]*$/);
 });
 
+test("a rename without room does not blame the disk", () => {
+  const error = Object.assign(new Error("full"), { code: "ENOSPC", syscall: "rename", path: "f" });
+  assert.match(fatalMessage(error).line, /^kv: f cannot be used .*; free some space/);
+});
+
 test("a token that was typed in a wrong place is not repeated", () => {
   const token = `kv_${"0".repeat(12)}_${"A".repeat(43)}`;
   for (const error of [new UsageError(`"${token}" is not HOST:PORT`), new StartError(token)]) {

@@ -383,4 +383,14 @@ test("a watcher that falls behind the history on disk is ended", () => {
   assert.is(scene.watch(all, 0), "compacted");
 });
 
+test("a shortage that comes and goes causes one warning a minute", () => {
+  const scene = new HistoryScene();
+  for (let second = 0; second < 90; second++) {
+    scene.fit(-Infinity);
+    scene.fit();
+    scene.wallMs += 1_000;
+  }
+  assert.is(scene.warnings.length, 2);
+});
+
 test.run();

@@ -161,7 +161,10 @@ function outageOf(checked: CheckedShard): Fault | null {
   const silent = silentVoters(survey, shard);
   if (2 * silent.length < shard.voters.length) {
     const running = shard.voters.map(({ node }) => node).filter((id) => !silent.includes(id));
-    return problem("no_leader", running, `no leader among ${nodesPhrase(running)}`);
+    const full = nodesWith(survey, shard, "disk_full").filter((id) => running.includes(id));
+    const advice =
+      full.length > 0 ? `; the disk of ${nodesPhrase(full)} is full, so free space there` : "";
+    return problem("no_leader", running, `no leader among ${nodesPhrase(running)}${advice}`);
   }
   const down = silent.filter((id) => nodeIn(survey.topology, id) && !survey.reports.has(id));
   const lost = silent.filter((id) => !down.includes(id));

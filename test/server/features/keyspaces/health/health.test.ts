@@ -126,6 +126,18 @@ const cases: readonly (readonly [name: string, scene: Scene, asked: number, find
     4,
     /^problem.*no leader among nodes 1, 2, 3$/,
   ],
+  [
+    "a full disk may prevent the election",
+    {
+      replicas: {
+        1: { ...lagging, role: "candidate" },
+        2: { ...lagging, ...having("disk_full") },
+        3: lagging,
+      },
+    },
+    4,
+    /^problem.*no leader among nodes 1, 2, 3; the disk of node 2 is full, so free space there$/,
+  ],
   ["the shard is of another cluster", { shard: { clusterId: "old" } }, 1, /^problem.*missing/],
   ["a founder is down", { shard: { revision: 0 }, down: [3] }, 1, /^problem.*cannot form/],
   ["the asked node lags", { replicas: { 2: lagging } }, 2, /^problem.*node 2 has not caught up/],
