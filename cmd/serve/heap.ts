@@ -25,9 +25,11 @@ const threads = 16;
  * tier takes a quarter of the processor time of a node that has just started under load.
  */
 const lastTierThreshold = 1_000_000;
-/** The first two tiers begin after a fifth of Bun's default use. So the first 20,000 writes are cheaper, and a start takes 0.1 s more. */
+/** The first two tiers begin after a fifth of Bun's default use. So the first 20,000 writes are cheaper, and a start takes longer. */
 const firstTierThreshold = 100;
 const secondTierThreshold = 200;
+/** The heap grows by this factor between two full collections, instead of 2. That saves the memory which the early tiers need. */
+const heapGrowthFactor = 1.8;
 /** The allocator returns free pages to the system at this interval. With Bun's 100 ms, a busy node maps the same pages again and again. */
 const purgeIntervalMs = 2_000;
 
@@ -73,6 +75,7 @@ export function useSmallHeap(): void {
       BUN_JSC_thresholdForJITAfterWarmUp: String(firstTierThreshold),
       BUN_JSC_thresholdForOptimizeAfterWarmUp: String(secondTierThreshold),
       BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: String(lastTierThreshold),
+      BUN_JSC_smallHeapGrowthFactor: String(heapGrowthFactor),
       MIMALLOC_PURGE_HOLES_MIN_INTERVAL: String(purgeIntervalMs),
       ...env,
       [variable]: String(reckonedBytes),
