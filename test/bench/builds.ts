@@ -10,10 +10,13 @@
  */
 
 import { execFile } from "node:child_process";
+import { copyFileSync } from "node:fs";
+import { join } from "node:path";
 import { parseArgs, promisify } from "node:util";
 import { connect } from "../../client/client.ts";
 import type { BenchReport } from "../../cmd/bench/report.ts";
 import { BenchCluster, kvExecutable, memoryMb } from "./cluster.ts";
+import { scratchDirectory } from "./h2load.ts";
 import { cpuUs } from "./processor-time.ts";
 import type { Figures, LoadArguments } from "./program/load.ts";
 import { outputOfLoad } from "./program/processes.ts";
@@ -111,12 +114,20 @@ const median = (numbers: readonly number[]): number =>
 const peakMbOf = ({ nodes }: BenchCluster): number =>
   nodes.reduce((sum, { process }) => sum + memoryMb(process.pid ?? 0).most, 0) / nodes.length;
 
+/** The resident part of an executable differs by several megabytes with the way in which its file came into the page cache. */
+function freshCopyOf(executable: string): string {
+  const copy = join(scratchDirectory(), "kv");
+  copyFileSync(executable, copy);
+  return copy;
+}
+
+const [ownCopy, otherCopy] = [kvExecutable, other].map(freshCopyOf);
 const peaks: number[][] = [];
 const costs = { put: [] as number[][], get: [] as number[][] };
 for (let round = 0; round < Number(flags.rounds); round++) {
   const clusters = [
-    await BenchCluster.start(Number(flags.nodes), [], kvExecutable),
-    await BenchCluster.start(Number(flags.nodes), [], other),
+    await BenchCluster.start(Number(flags.nodes), [], ownCopy),
+    await BenchCluster.start(Number(flags.nodes), [], otherCopy),
   ];
   const stops = flags.expiring ? await Promise.all(clusters.map(keepExpiring)) : [];
   for (const kind of ["put", "get"] as const) {
