@@ -500,7 +500,7 @@ export class RaftLog implements LogReader {
       this.#noteShorterLog(from);
     } catch (error) {
       if (!isFullDisk(error)) throw error;
-      // The note has none of the entries, but it names the segment that begins with them. So that segment stays.
+      // The file `synced` cannot be changed, and it names the segment that begins at `from`. So that segment stays, empty.
       segmentsFrom = index(from + 1);
     }
     this.#removeFrom(from, segmentsFrom);
