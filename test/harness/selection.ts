@@ -56,11 +56,13 @@ export const withoutLastTier = { BUN_JSC_useFTLJIT: "0" };
 
 /**
  * `cmd/serve/heap.ts` starts the first two tiers early, which takes up to half of the processor time of a node in a test.
- * These are Bun's defaults for them. Code that stays hot still reaches every tier.
+ * Here the first begins as by default, and the second after 15 times the default use. Code that stays hot still reaches every tier.
  */
 const withLaterTiers = {
   BUN_JSC_thresholdForJITAfterWarmUp: "500",
-  BUN_JSC_thresholdForOptimizeAfterWarmUp: "1000",
+  BUN_JSC_thresholdForOptimizeAfterWarmUp: "15000",
+  BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "15000",
+  BUN_JSC_thresholdForOptimizeSoon: "15000",
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
   // A second thread of the collector does not help while all cores are busy.
   BUN_JSC_numberOfGCMarkers: "1",
