@@ -115,6 +115,8 @@ const cases: readonly (readonly [name: string, scene: Scene, outcome: RegExp])[]
   ["a drained target", { drained: [1] }, /^5,6,7$/],
   ["a target that has just returned", { probation: [1] }, /^5,6,7$/],
   ["a target without space for two copies", { spareBytes: { 1: 200 } }, /^5,6,7$/],
+  ["the vote skips learners of other zones", { down: [3] }, /^4,5,6 \| vote 3 to 6$/],
+  ["the learners of the zone lag", { down: [3], behind: [6, 9] }, /^4,5,6 \| vote 3 to 4$/],
   ["a whole zone is lost", { down: [1, 4, 7] }, /^2,5,6 \| vote 1 to 5$/],
   [
     "replica and vote stay on their machine",
