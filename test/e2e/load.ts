@@ -9,7 +9,7 @@ import * as assert from "uvu/assert";
 import { type Cluster, type ClusterNode, kvPath } from "./cluster.ts";
 import { type ReceivedAnswer, askPort, NoAnswer } from "./http.ts";
 import { Pace } from "./pace.ts";
-import { until } from "./wait.ts";
+import { until, untilMoreWrites } from "./wait.ts";
 
 interface LoadOptions {
   readonly clients?: number;
@@ -65,10 +65,9 @@ export class CheckedLoad {
 
   /** Waits until so many more writes are acknowledged: the cluster serves. */
   async progresses(writes: number, within: number): Promise<void> {
-    const goal = this.acknowledged + writes;
-    await until(`${writes} more writes acknowledged`, within, () => {
+    await untilMoreWrites(writes, within, () => {
       this.#pace.hurry();
-      return this.acknowledged >= goal;
+      return this.acknowledged;
     });
     this.assertClean();
   }

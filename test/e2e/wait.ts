@@ -68,6 +68,17 @@ export async function until<T>(
   }
 }
 
+/** Waits until `count` has grown by `writes`. `within` limits each pause, because the rate depends on the machine. */
+export async function untilMoreWrites(
+  writes: number,
+  within: number,
+  count: () => number,
+): Promise<void> {
+  const goal = count() + writes;
+  for (let seen = count(); seen < goal; seen = count())
+    await until(`${goal - seen} more writes acknowledged`, within, () => count() > seen);
+}
+
 /** Runs `look`, which throws where it finds something wrong, again and again for `during` milliseconds. */
 export async function throughout(during: number, look: () => void | Promise<void>): Promise<void> {
   const end = performance.now() + during;

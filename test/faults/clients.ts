@@ -6,7 +6,7 @@
 import { Agent } from "node:http";
 import { type Cluster, type ClusterNode, kvPath } from "../e2e/cluster.ts";
 import { type ReceivedAnswer, askPort, NoAnswer } from "../e2e/http.ts";
-import { pauseFor, until } from "../e2e/wait.ts";
+import { pauseFor, until, untilMoreWrites } from "../e2e/wait.ts";
 import { Random } from "../raft/random.ts";
 import { HistoryRecorder } from "../linearizability/history.ts";
 import { isLongForm } from "./form.ts";
@@ -99,8 +99,7 @@ export class FaultClients {
   }
 
   async progresses(writes: number, within: number): Promise<void> {
-    const goal = this.acknowledged + writes;
-    await until(`${writes} more writes acknowledged`, within, () => this.acknowledged >= goal);
+    await untilMoreWrites(writes, within, () => this.acknowledged);
   }
 
   /** Waits for the answers that are still out. */
