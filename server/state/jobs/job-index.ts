@@ -11,12 +11,11 @@
 import { Buffer } from "node:buffer";
 import type { Index } from "../../raft/entry.ts";
 import { dueKey, jobOfKey, tokenOfDueKey } from "../commands/job-rows.ts";
-import type { KeyRange } from "../commands/key-range.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
 import { HeldSchedules } from "./held-schedules.ts";
-import type { NewRow, Rows, ScanOptions } from "../rows/rows.ts";
+import type { NewRow, Rows } from "../rows/rows.ts";
+import { RowsLayer } from "../rows/rows-layer.ts";
 import { takenIndexPrefix, TakenJobs } from "./taken-jobs.ts";
-import type { JobEnd } from "../rows/job-ends.ts";
 
 /** The name of a queue follows, and then a NUL. */
 export const jobIndexPrefix = "\0job/";
@@ -32,7 +31,7 @@ export const tokenInIndex = ({ value }: Row): string => Buffer.from(value).toStr
 const encoder = new TextEncoder();
 
 /** The rows of one entry, which keep the index. Call `finish` after the last change. */
-export class IndexedJobs implements Rows {
+export class IndexedJobs extends RowsLayer {
   readonly #rows: Rows;
   readonly #hasJobTurns: boolean;
   /** The keys in the index whose jobs have lost their state. Most of these jobs get another state, and a replaced row costs less than a new one. */
@@ -42,6 +41,7 @@ export class IndexedJobs implements Rows {
   readonly #held: HeldSchedules | null;
 
   constructor(rows: Rows, hasJobTurns: boolean) {
+    super(rows);
     this.#rows = rows;
     this.#hasJobTurns = hasJobTurns;
     this.#taken = hasJobTurns ? new TakenJobs(rows) : null;
@@ -54,7 +54,7 @@ export class IndexedJobs implements Rows {
     return this.#hasJobTurns || job?.turn === 0 ? job : null;
   }
 
-  put(row: NewRow, revision: Index): RowRevisions | null {
+  override put(row: NewRow, revision: Index): RowRevisions | null {
     const before = this.#rows.put(row, revision);
     const job = this.#jobOf(row.key);
     if (job === null) {
@@ -71,7 +71,7 @@ export class IndexedJobs implements Rows {
     return before;
   }
 
-  remove(key: string, why?: "delete" | "expire"): RowRevisions | null {
+  override remove(key: string, why?: "delete" | "expire"): RowRevisions | null {
     const job = this.#jobOf(key);
     if (job !== null) this.#held?.beforeRemoval(job, key);
     const before = this.#rows.remove(key, why);
@@ -93,41 +93,5 @@ export class IndexedJobs implements Rows {
   finish(revision: Index): void {
     this.#held?.release(revision);
     for (const key of this.#removed ?? []) this.#rows.remove(key);
-  }
-
-  revisions(key: string): RowRevisions | null {
-    return this.#rows.revisions(key);
-  }
-
-  get(key: string): Row | null {
-    return this.#rows.get(key);
-  }
-
-  scan(range: KeyRange, options: ScanOptions): Iterable<Row> {
-    return this.#rows.scan(range, options);
-  }
-
-  touch(key: string, expiresMs: number | undefined): void {
-    this.#rows.touch(key, expiresMs);
-  }
-
-  jobEnded(queue: string, end: JobEnd): void {
-    this.#rows.jobEnded?.(queue, end);
-  }
-
-  get deadlines(): Rows["deadlines"] {
-    return this.#rows.deadlines;
-  }
-
-  get leased(): Rows["leased"] {
-    return this.#rows.leased;
-  }
-
-  get timeMs(): number {
-    return this.#rows.timeMs;
-  }
-
-  set timeMs(timeMs: number) {
-    this.#rows.timeMs = timeMs;
   }
 }
