@@ -50,6 +50,7 @@ import { lastingOf, MapRows, type Lasting } from "./map-rows.ts";
 import type { CommittedChanges } from "./changes.ts";
 import { readTrial, type Version } from "./versions.ts";
 import { SavedRows, type VolatileRecovery } from "./saved-rows.ts";
+import { IndexWork } from "../../server/state/indexes/indexed-values.ts";
 
 interface Bookkeeping {
   readonly applied: AppliedState;
@@ -199,6 +200,7 @@ export interface MachineOptions {
 }
 
 export class SimMachine implements StateMachine {
+  readonly indexWork = new IndexWork();
   readonly #file: MachineFile;
   readonly #onApplied: (point: AppliedPoint) => void;
   readonly #told: CommittedChanges | null;
@@ -549,7 +551,10 @@ export class SimMachine implements StateMachine {
     }
     const { configuration } = this.applied;
     const seriesTree = this.#seriesTree;
-    const result = applyCommand({ rows, watched, requests, configuration, seriesTree }, entry);
+    const result = applyCommand(
+      { rows, watched, requests, configuration, seriesTree, indexWork: this.indexWork },
+      entry,
+    );
     if (isRemembered(entry, result))
       this.#entryChain = crc32(this.#requests.hash, this.#entryChain);
     return result;

@@ -8,14 +8,16 @@ import { Overlay, type ReadTimer, type Rows } from "./rows/rows.ts";
 import { transact } from "./keys/transact.ts";
 import { seriesNamesIn } from "./series/series-names.ts";
 import { lookUpSeries } from "./series/series-reading.ts";
+import { IndexView, readsIndex } from "./indexes/index-view.ts";
 
 /** `revision` is that of the rows. */
 export function answerQuery(
-  state: Rows,
+  stored: Rows,
   query: Query,
   revision: Index,
   timer?: ReadTimer,
 ): QueryResult {
+  const state = readsIndex(query) ? new IndexView(stored) : stored;
   // An empty overlay has the other parts of `Rows`, which a transaction needs.
   const rows = timer === undefined ? state : Object.assign(new Overlay(state), timer.timed(state));
   switch (query.type) {

@@ -4,7 +4,8 @@
  *
  *   log entry ─► number ─┬─ 1 ─► the keys      `server/state/keys/`
  *                        ├─ 2 ─► the series    `series.ts`
- *                        └─ 3 ─► the catalog   `catalog-command.ts`
+ *                        ├─ 3 ─► the catalog   `catalog-command.ts`
+ *                        └─ 4 ─► the indexes   `index-machine.ts`
  *
  * All machines have their rows in the same table. So one hash covers all of them, and snapshots, backups and
  * standbys contain them without knowing them.
@@ -20,6 +21,7 @@ import {
   isOnce,
   takesRoom,
   isRepeatable,
+  refused,
 } from "./commands/command-codec.ts";
 import {
   commandHeaderBytes,
@@ -48,6 +50,10 @@ import {
 } from "./keys/write-effect.ts";
 import { treeLimits, type TreeLimits } from "./series/pending-values.ts";
 import { runSeriesCommand } from "./series/series.ts";
+import { decodeIndexCommand } from "./commands/field-index.ts";
+import { indexListIn } from "./indexes/index-list.ts";
+import { runIndexCommand } from "./indexes/index-machine.ts";
+import { IndexedValues, IndexWork } from "./indexes/indexed-values.ts";
 
 export interface MachineState {
   readonly rows: Rows;
@@ -58,6 +64,8 @@ export interface MachineState {
   readonly configuration: Pick<Configuration, "features"> | null;
   /** Default: `treeLimits`. All nodes of a cluster must have equal ones. */
   readonly seriesTree?: TreeLimits | undefined;
+  /** Default: the work is not counted. */
+  readonly indexWork?: IndexWork;
 }
 
 /** The bytes of a command are given without its header. */
@@ -73,14 +81,19 @@ interface Machine {
 }
 
 const keys: Machine = {
-  execute({ watched, requests, configuration }, entry) {
+  execute({ rows, watched, requests, configuration, indexWork: work = new IndexWork() }, entry) {
     const command = commandOf(entry);
     if (command.op === "refused") return command;
     watched.deadlines.isLimited = !isActive(configuration, "unlimited-expiry");
     const remembersCodes = isActive(configuration, "result-codes");
     const keepsKeys = isActive(configuration, "lasting-requests");
     const hasExactLeases = isActive(configuration, "exact-lease-counts");
-    return execute(watched, requests, {
+    const { indexes } = indexListIn(rows);
+    const indexed =
+      indexes.length === 0
+        ? null
+        : new IndexedValues(watched, { rows, revision: entry.index, indexes, work });
+    const result = execute(indexed ?? watched, requests, {
       command,
       entry,
       remembersCodes,
@@ -90,6 +103,8 @@ const keys: Machine = {
       hasJobOptions: isActive(configuration, "job-options"),
       hasJobTurns: isActive(configuration, "job-turns"),
     });
+    indexed?.finish();
+    return result;
   },
   isNewer: isNewerCommand,
   effectOf: (state, commands) =>
@@ -144,10 +159,32 @@ const catalog: Machine = {
   isRepeatable: () => false,
 };
 
+const fieldIndexes: Machine = {
+  execute({ rows, indexWork = new IndexWork() }, { data, index, timeMs }) {
+    const command = decodeIndexCommand(data, commandHeaderBytes);
+    if (command === "newer") throw new NewerEntry(index);
+    if (command === "invalid") return refused("command for an index");
+    rows.timeMs = timeMs;
+    return runIndexCommand({ rows, revision: index }, command, indexWork);
+  },
+  isNewer: (data, start) => decodeIndexCommand(data, start) === "newer",
+  effectOf(_, commands) {
+    const adds = commands
+      .map((bytes) => decodeIndexCommand(bytes, 0))
+      .some(
+        (command) =>
+          typeof command === "string" || command.op === "create" || command.op === "build",
+      );
+    return adds ? addsData : noEffect;
+  },
+  isRepeatable: () => false,
+};
+
 export const machines: Readonly<Record<MachineNumber, Machine>> = {
   [machineNumbers.keys]: keys,
   [machineNumbers.series]: series,
   [machineNumbers.catalog]: catalog,
+  [machineNumbers.indexes]: fieldIndexes,
 };
 
 /** Executes the command of an entry. Throws `NewerEntry` if only a later version knows it. */

@@ -53,6 +53,7 @@ import { SparseRanges } from "./sparse-ranges.ts";
 import { StoredRows } from "./stored-rows.ts";
 import { TableDeadlines } from "./table-deadlines.ts";
 import { TableLeases } from "./table-leases.ts";
+import { indexListKey } from "../../server/state/indexes/index-rows.ts";
 
 /** Approximate memory for a deleted row until its flush, without the key. */
 const deletedRowBytes = 200;
@@ -74,6 +75,8 @@ export class RowTable implements MachineRows {
   #left: Iterator<[string, WaitingRow]> | null = null;
   readonly #versions = new RowVersions();
   readonly #cache = new RowCache();
+  /** Every write reads this row, so it stays in memory, even if it is missing. Undefined until it is read. */
+  #indexList: Row | null | undefined = undefined;
   readonly #lastKey = new LastKey();
   readonly #sparse = new SparseRanges();
   readonly #backgroundCheck: BackgroundCheck;
@@ -142,6 +145,7 @@ export class RowTable implements MachineRows {
   }
 
   #change(key: string, { waiting, before, after }: Change): void {
+    if (key === indexListKey) this.#indexList = after;
     if (before !== null) this.#hash.remove(before.checksum, before.revision, before.createRevision);
     let checksum = 0;
     if (after !== null) {
@@ -198,6 +202,12 @@ export class RowTable implements MachineRows {
   }
 
   get(key: string): Row | null {
+    if (key !== indexListKey) return this.#read(key);
+    if (this.#indexList === undefined) this.#indexList = this.#read(key);
+    return this.#indexList;
+  }
+
+  #read(key: string): Row | null {
     const waiting = this.#buffer.get(key) ?? this.#frozen?.get(key);
     if (waiting !== undefined) return waiting.row && withTtl(waiting.row, this.timeMs);
     const row = this.#cache.get(key) ?? this.#storedRow(key);
@@ -407,6 +417,7 @@ export class RowTable implements MachineRows {
   rollBack(hash: StateHash): void {
     this.flushFailed();
     this.flushed();
+    this.#indexList = undefined;
     this.#hash = hash;
     this.#buffer = new RowBuffer();
     this.#keyScatter = new KeyScatter();

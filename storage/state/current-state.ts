@@ -28,12 +28,14 @@ import { asDamage, type StateMeta } from "../tables/schema.ts";
 import { hex32, stateMarkOf } from "../tables/state-hash.ts";
 import type { Statements } from "../tables/statements.ts";
 import type { TwinIndexes } from "../tables/twin-indexes.ts";
+import { IndexWork } from "../../server/state/indexes/indexed-values.ts";
 
 export class CurrentState {
   readonly #path: string;
   readonly #twins: TwinIndexes;
   readonly rows: RowTable;
   readonly requests: RequestTable;
+  readonly indexWork = new IndexWork();
   /** The rows for commands to change. They report each change to the sink, if there is one. */
   #watched: Rows;
   #sink: ChangeSink | null = null;
@@ -157,9 +159,12 @@ export class CurrentState {
   }
 
   #applyCommand(entry: LogEntry): CommandResult {
-    const { rows, requests } = this;
+    const { rows, requests, indexWork } = this;
     const { configuration } = this.#applied;
-    const result = applyCommand({ rows, watched: this.#watched, requests, configuration }, entry);
+    const result = applyCommand(
+      { rows, watched: this.#watched, requests, configuration, indexWork },
+      entry,
+    );
     // The result is stored and decides what a repeated request gets, so it is part of the chain.
     if (isRemembered(entry, result))
       this.#entryChain = crc32(this.requests.hash.toString(), this.#entryChain);

@@ -73,6 +73,7 @@ import {
 } from "./twin-migration.ts";
 
 export { StateDamaged } from "../tables/state-damaged.ts";
+import type { IndexWork } from "../../server/state/indexes/indexed-values.ts";
 
 interface Engine {
   readonly driver: SqliteDriver;
@@ -247,6 +248,10 @@ export class KeyValueStore implements StateMachine {
 
   get entryChainMark(): number {
     return this.#state.current.entryChainMark;
+  }
+
+  get indexWork(): IndexWork {
+    return this.#state.current.indexWork;
   }
 
   get stateMark(): number {

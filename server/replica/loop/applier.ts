@@ -200,7 +200,9 @@ export class Applier {
     while (results.length < entries.length && rows < rowsMax) {
       const entry = must(entries[results.length], "an entry is left");
       if (fetches?.isReady(entry) === false) break;
+      const indexRowsBefore = machine.indexWork?.rows ?? 0;
       const result = machine.apply(entry);
+      rows += (machine.indexWork?.rows ?? 0) - indexRowsBefore;
       marks.note(machine);
       results.push(result);
       if (result?.op !== "expired" || rowsOf(result) > 1) this.#changedIndex = entry.index;

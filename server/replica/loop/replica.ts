@@ -53,6 +53,7 @@ import { Expiry } from "./expiry.ts";
 import { Freshness } from "./freshness.ts";
 import { GroupSpace } from "./space/group-space.ts";
 import { Dispatcher } from "./dispatcher.ts";
+import { IndexSteps } from "./index-steps.ts";
 import { Inbox } from "./inbox.ts";
 import { isSameLeadership, leadershipOf, type RoleStatus } from "./leadership.ts";
 import { LeasePromise } from "./lease-promise.ts";
@@ -111,6 +112,7 @@ export class Replica {
   readonly #marks = new AppliedMarks();
   readonly #comparison: ReplicaComparison;
   readonly #expiry: Expiry;
+  readonly #indexSteps: IndexSteps;
   readonly #namedExpiry: NamedExpiry;
   readonly #overdueLeases: OverdueLeases;
   readonly #maintenance: Maintenance;
@@ -229,6 +231,7 @@ export class Replica {
       isWiped: (id) => this.#membership.isWiped(id),
     });
     this.#expiry = new Expiry({ ...parts, added: () => this.#schedule() });
+    this.#indexSteps = new IndexSteps({ ...parts, added: () => this.#schedule() });
     this.#overdueLeases = new OverdueLeases({ ...parts, added: () => this.#schedule() });
     this.#applier = new Applier({
       ...parts,
@@ -555,6 +558,7 @@ export class Replica {
       !this.#barriers.isEmpty ||
       this.#readLease.isWanted ||
       this.#historyExchange?.isCopying(this.#options.self) === true ||
+      this.#indexSteps.isBusy ||
       this.#promise.isHolding;
     if (isNeeded || !this.#maintenance.isAtRest) return 1;
     const untilExpiry = Math.ceil(this.#expiry.idleMs / this.#options.limits.tickMs);
@@ -591,6 +595,7 @@ export class Replica {
       if (!this.#isRejecting) {
         this.#expiry.tick();
         this.#overdueLeases.tick();
+        this.#indexSteps.tick();
       }
       this.#clusterRequests.tick();
       this.#comparison.tick(this.#maintenance.snapshotIndex);

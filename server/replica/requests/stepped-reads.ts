@@ -28,6 +28,7 @@ import type { ReadMeter, ResponseBudget, RoomWait } from "../../store/response-b
 import type { KeyFollower } from "../watch/watches.ts";
 import { KeptRows } from "./kept-rows.ts";
 import { needOf, ReadStep, stepMs, StepOver, type StepRules } from "./read-step.ts";
+import { readsIndex } from "../../state/indexes/index-view.ts";
 
 /** A read without effects. It may be called several times. */
 export type SteppedRead<T> = (meter: ReadMeter, step: ReadStep) => T;
@@ -72,7 +73,13 @@ export class SteppedReads {
     { query, newest, wait }: SteppedOptions,
   ): T | Promise<T | Failure> {
     const responses = this.#responses;
-    if (query?.type !== "list" || !newest || responses.keepingCount >= keepingMax) {
+    // Kept rows follow the changes of their keys, which are not reported for the entries of an index.
+    if (
+      query?.type !== "list" ||
+      readsIndex(query) ||
+      !newest ||
+      responses.keepingCount >= keepingMax
+    ) {
       return this.#run(read, wait, undefined);
     }
     const kept = new KeptRows(query, newest.timeMs);

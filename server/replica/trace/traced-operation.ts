@@ -21,6 +21,7 @@ export function operationOf(entry: LogEntry | undefined): TracedOperation {
   if (entry?.kind !== "command") return nothing;
   if (machineIn(entry.data) === machineNumbers.series) return ofSeries(entry);
   if (machineIn(entry.data) === machineNumbers.catalog) return { operation: "catalog", keys: [] };
+  if (machineIn(entry.data) === machineNumbers.indexes) return { operation: "index", keys: [] };
   const command = commandOf(entry);
   return command.op === "refused" ? nothing : nameOf(command);
 }

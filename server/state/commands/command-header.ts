@@ -18,10 +18,10 @@ import { nodeId, type NodeId } from "../../raft/entry.ts";
 export const commandHeaderBytes = 16;
 
 /** The state machines over the log (`server/state/machines.ts`). A number is never used for another one. */
-export const machineNumbers = { keys: 1, series: 2, catalog: 3 } as const;
+export const machineNumbers = { keys: 1, series: 2, catalog: 3, indexes: 4 } as const;
 export type MachineNumber = (typeof machineNumbers)[keyof typeof machineNumbers];
 
-const lastMachine = machineNumbers.catalog;
+const lastMachine = machineNumbers.indexes;
 const headerVersion = 1;
 
 export interface CommandHeader {

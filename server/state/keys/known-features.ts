@@ -44,6 +44,8 @@ export const knownFeatures = [
   "job-turns",
   /** Every member stores a timed idempotency key under the same name (`api/access/key-scope.ts`), so clients may send them. */
   "timed-keys",
+  /** The log may have commands for indexes of values, and every write keeps these indexes. */
+  "indexes",
   /** The log may have commands of the catalog, the cluster more than 16 members, and the peer port frames of shards. */
   "keyspaces",
   /** A keyspace may have several shards. An earlier version would take the first one for the whole keyspace. */

@@ -36,6 +36,7 @@ import type { Prefetcher } from "./prefetch.ts";
 import type { RequestReader } from "./stored-requests.ts";
 import type { ReadTimer, RowState } from "../rows/rows.ts";
 import { isActive } from "./known-features.ts";
+import type { IndexWork } from "../indexes/indexed-values.ts";
 
 /** The position of a state machine in the log. It is stored in the same SQLite transaction as the rows. */
 export interface AppliedState {
@@ -176,6 +177,8 @@ export interface StateMachine extends Prefetcher {
   readonly deadlineCount: number;
   /** The feature `twin-indexes` is in force, but the database has no second copies of its indexes yet. */
   readonly lacksTwins: boolean;
+  /** It begins at 0 again when another state is installed. */
+  readonly indexWork?: Readonly<IndexWork>;
   /** The stored requests. Valid until the next entry is applied. */
   readonly requests: RequestReader;
   /** Answers a query from the applied state. */

@@ -39,6 +39,7 @@ import {
 } from "./row-sizes.ts";
 import { Overlay, type RowReader, type RowState, type Rows } from "../rows/rows.ts";
 import { requestBytes, requestKnownMs, shortRequestKeptMs } from "./stored-requests.ts";
+import { indexGrowthOf } from "./index-growth.ts";
 
 /**
  * - `frees`: it makes the data smaller, or removes rows and stores little besides its idempotency key.
@@ -200,13 +201,15 @@ class Trial {
   effect(): WriteEffect {
     const changes = new SizeChanges(this.#rows, this.#overlay, this.#state.applied.appliedIndex);
     const keptBytes = this.#requestBytes + changes.resultBytes;
-    const rowGrowth = changes.growthDownTo(-keptBytes - 1);
+    const indexBytes = Math.max(0, indexGrowthOf(this.#rows, changes));
+    const rowGrowth = indexBytes + changes.growthDownTo(-keptBytes - indexBytes - 1);
     // `nextJobs` chooses its rows when it is applied, and stores little besides the rows that it replaces.
     const isJobStep = this.#done.length === 1 && this.#done[0]?.op === "nextJobs";
     return {
       purpose: isJobStep && rowGrowth > 0 ? "upkeep" : this.#purpose(changes, rowGrowth, keptBytes),
       growthBytes: Math.max(0, rowGrowth + keptBytes),
-      writtenBytes: (isJobStep ? Math.max(0, rowGrowth) : changes.writtenBytes) + keptBytes,
+      writtenBytes:
+        (isJobStep ? Math.max(0, rowGrowth) : changes.writtenBytes + indexBytes) + keptBytes,
       skippedBytes: this.#skippedBytes,
       changedKeys: [
         ...this.#overlay.changes.keys(),

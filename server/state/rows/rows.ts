@@ -148,6 +148,15 @@ export function rowOf(
   return { key, value, contentType, revision, createRevision, expiresMs };
 }
 
+/** The first `max` keys of a range. */
+export function firstKeysIn(rows: RowReader, range: KeyRange, max: number): string[] {
+  const keys: string[] = [];
+  for (const { key } of rows.scan(range, { reverse: false, keysOnly: true })) {
+    if (keys.push(key) === max) break;
+  }
+  return keys;
+}
+
 /** A key and its new row. Null if the row was deleted. */
 export type RowChange = readonly [key: string, row: Row | null];
 

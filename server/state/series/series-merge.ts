@@ -1,13 +1,13 @@
 /** Merges values into the rows of their series, and deletes pages that are too old. */
 
 import type { Index } from "../../raft/entry.ts";
-import type { Rows } from "../rows/rows.ts";
+import { firstKeysIn, type Rows } from "../rows/rows.ts";
 import { pageOfBucket, type PageWriter } from "./bucket-page.ts";
 import { groupedBy } from "../commands/grouped.ts";
 import { OpenBuckets } from "./open-buckets.ts";
 import type { NumberedValue } from "./packed.ts";
 import { keptLevelsIn, levels, levelsKey } from "./series-levels.ts";
-import { firstKeysIn, pageBuckets, pageKey, seriesKey } from "./series-rows.ts";
+import { pageBuckets, pageKey, seriesKey } from "./series-rows.ts";
 
 /** Maximum outdated pages that are deleted when a new page begins. After a long pause there are more. */
 const outdatedMax = 8;

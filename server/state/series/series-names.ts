@@ -1,9 +1,9 @@
 /** Lists series. A series exists if it has a row, or pending values. */
 
 import { compareKeys, type KeyRange } from "../commands/key-range.ts";
-import type { RowReader } from "../rows/rows.ts";
+import { firstKeysIn, type RowReader } from "../rows/rows.ts";
 import { pendingNamesIn } from "./pending-reading.ts";
-import { firstKeysIn, seriesKey, seriesNameOf } from "./series-rows.ts";
+import { seriesKey, seriesNameOf } from "./series-rows.ts";
 
 /** The first `max` names in `range`, in order. */
 export function seriesNamesIn(rows: RowReader, { start, end }: KeyRange, max: number): string[] {

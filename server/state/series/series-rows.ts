@@ -13,7 +13,6 @@
  */
 
 import type { KeyRange } from "../commands/key-range.ts";
-import type { RowReader } from "../rows/rows.ts";
 
 export const pageBuckets = 100;
 
@@ -36,12 +35,3 @@ export const pagesOfSeries = (name: string): KeyRange => ({
   start: `${pagePrefix}${name}\0`,
   end: `${pagePrefix}${name}\u0001`,
 });
-
-/** The first `max` keys of a range. */
-export function firstKeysIn(rows: RowReader, range: KeyRange, max: number): string[] {
-  const keys: string[] = [];
-  for (const { key } of rows.scan(range, { reverse: false, keysOnly: true })) {
-    if (keys.push(key) === max) break;
-  }
-  return keys;
-}

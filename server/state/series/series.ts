@@ -27,7 +27,7 @@ import type {
 } from "../commands/series.ts";
 import type { LogEntry } from "../../raft/entry.ts";
 import { expiredPerEntry } from "../rows/deadlines.ts";
-import type { Rows } from "../rows/rows.ts";
+import { firstKeysIn, type Rows } from "../rows/rows.ts";
 import { packedPageWith, plainPageWith } from "./bucket-page.ts";
 import { groupedBy } from "../commands/grouped.ts";
 import { numberedValue } from "./open-buckets.ts";
@@ -35,7 +35,7 @@ import { PendingValues, type TreeLimits } from "./pending-values.ts";
 import { lengthen } from "./series-levels.ts";
 import { SeriesMerge } from "./series-merge.ts";
 import { seriesNamesIn } from "./series-names.ts";
-import { firstKeysIn, pagesOfSeries, seriesKey } from "./series-rows.ts";
+import { pagesOfSeries, seriesKey } from "./series-rows.ts";
 import { runsOfCommand } from "./value-blocks.ts";
 
 export interface SeriesEntry extends Pick<LogEntry, "index" | "timeMs"> {

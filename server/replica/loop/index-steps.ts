@@ -1,0 +1,68 @@
+/**
+ * Proposes the steps that build, sweep and clear indexes of values (`server/state/indexes/steps.ts`), while this replica leads.
+ *
+ * A *round* begins with a tick, after the round before it was applied. It has one step of each kind that is due, so other
+ * requests wait for little work. If clients create keys quickly, a round has more steps. Otherwise a build might never end, and
+ * removed keys would pile up.
+ */
+
+import { machineNumbers } from "../../state/commands/command-header.ts";
+import { encodeIndexCommand, type IndexStep } from "../../state/commands/field-index.ts";
+import { dueSteps, stepKeys } from "../../state/indexes/steps.ts";
+import { isActive } from "../../state/keys/known-features.ts";
+import type { ReplicaParts } from "./replica-options.ts";
+
+export interface IndexStepsOptions extends Pick<
+  ReplicaParts,
+  "groupSpace" | "machine" | "nowMs" | "quota" | "raft" | "writes"
+> {
+  /** Called when a command was added to `writes`. */
+  readonly added: () => void;
+}
+
+/** Maximum steps of one kind in a round. */
+const roundMax = 32;
+
+export class IndexSteps {
+  readonly #options: IndexStepsOptions;
+  #inFlight = 0;
+  /** `IndexWork.newKeys` when the last round began. */
+  #newKeys = 0;
+  /** The last round had steps, so the replica must not skip ticks. */
+  isBusy = false;
+
+  constructor(options: IndexStepsOptions) {
+    this.#options = options;
+  }
+
+  tick(): void {
+    if (this.#inFlight > 0) return;
+    const newKeys = this.#options.machine.indexWork?.newKeys ?? 0;
+    const count = Math.min(
+      roundMax,
+      1 + Math.round(Math.max(0, newKeys - this.#newKeys) / stepKeys),
+    );
+    this.#newKeys = newKeys;
+    const due = this.#due();
+    this.isBusy = due.length > 0;
+    for (const step of due) for (let nth = 0; nth < count; nth++) this.#propose(step);
+  }
+
+  #due(): IndexStep[] {
+    const { groupSpace, machine, quota, raft } = this.#options;
+    if (raft.role.kind !== "leader" || raft.role.transfer !== null) return [];
+    if (!isActive(machine.applied.configuration, "indexes")) return [];
+    // A lack of space pauses builds. The other steps free space.
+    return machine
+      .readRows(dueSteps)
+      .filter((step) => step !== "build" || (groupSpace.shortage ?? quota.shortage) === null);
+  }
+
+  #propose(op: IndexStep): void {
+    const { added, nowMs, writes } = this.#options;
+    const done = (): void => void this.#inFlight--;
+    if (!writes.add(encodeIndexCommand({ op }), nowMs(), done, machineNumbers.indexes)) return;
+    this.#inFlight++;
+    added();
+  }
+}

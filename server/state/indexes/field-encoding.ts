@@ -1,0 +1,108 @@
+/**
+ * Encodes the fields of a JSON value as text that sorts in the order of an index. The encoding is stored, so it never changes.
+ *
+ * | value | text |
+ * |---|---|
+ * | null, a missing field, an array, an object | `a` |
+ * | false, true | `b0`, `b1` |
+ * | number | `c`, and 16 hex digits: the double with its sign bit inverted, or with all bits inverted if it is negative |
+ * | text | `d`, its first 257 code points, and U+0001. U+0000 to U+0002 become U+0002 and a digit |
+ *
+ * No encoded value is the beginning of another one, and none contains NUL. So encoded fields can be joined.
+ */
+
+import { fieldTextLengthMax, type FieldValue } from "../commands/field-index.ts";
+
+export type JsonObject = Readonly<Record<string, unknown>>;
+
+/** Runtimes differ in the nesting that they can parse, so a deeper value is not indexed. */
+export const depthMax = 64;
+
+const double = new DataView(new ArrayBuffer(8));
+/** Like the client, it ignores a byte order mark. */
+const utf8 = new TextDecoder("utf-8", { fatal: true });
+
+export function encodeField(value: FieldValue): string {
+  if (value === null) return "a";
+  if (typeof value === "boolean") return value ? "b1" : "b0";
+  return typeof value === "number" ? `c${encodeNumber(value)}` : `d${encodeText(value)}\u0001`;
+}
+
+/** The common beginning of all encoded values with the type of `value`. */
+export const typeMarkOf = (value: FieldValue): string => encodeField(value).charAt(0);
+
+function encodeNumber(value: number): string {
+  // Adding 0 turns -0 into 0.
+  double.setFloat64(0, value + 0);
+  const [high, low] = [double.getUint32(0), double.getUint32(4)];
+  return value < 0 ? hex(~high) + hex(~low) : hex(high ^ 0x8000_0000) + hex(low);
+}
+
+const hex = (word: number): string => (word >>> 0).toString(16).padStart(8, "0");
+
+function encodeText(text: string): string {
+  const lengthMax = fieldTextLengthMax + 1;
+  const kept =
+    text.length <= lengthMax
+      ? text
+      : Array.from(text.slice(0, 2 * lengthMax))
+          .slice(0, lengthMax)
+          .join("");
+  // SQLite cannot store half of a surrogate pair, so a flush would change the key.
+  return kept.toWellFormed().replace(/[^\u0003-\uffff]/g, (low) => `\u0002${low.charCodeAt(0)}`);
+}
+
+/** `paths` has the names that lead to each field. */
+export function encodeFields(object: JsonObject, paths: readonly (readonly string[])[]): string {
+  let encoded = "";
+  for (const path of paths) encoded += encodeField(fieldAt(object, path));
+  return encoded;
+}
+
+function fieldAt(object: JsonObject, path: readonly string[]): FieldValue {
+  let value: unknown = object;
+  for (const name of path)
+    value = isObject(value) && Object.hasOwn(value, name) ? value[name] : null;
+  return typeof value === "object" ? null : (value as FieldValue);
+}
+
+const isObject = (value: unknown): value is JsonObject =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
+
+/** The JSON object in a value, or the state in `["kv:version", N, state]`. Null for all other values. */
+export function objectIn(value: Uint8Array): JsonObject | null {
+  if (!hasIndexedDepth(value)) return null;
+  let json: unknown;
+  try {
+    json = JSON.parse(utf8.decode(value));
+  } catch (error) {
+    // Another error, such as a lack of memory, would not happen on every node.
+    if (error instanceof SyntaxError || error instanceof TypeError) return null;
+    throw error;
+  }
+  if (Array.isArray(json) && json.length === 3 && json[0] === "kv:version") json = json[2];
+  return isObject(json) ? json : null;
+}
+
+const [quote, backslash, openBracket, closeBracket, openBrace, closeBrace] = [
+  0x22, 0x5c, 0x5b, 0x5d, 0x7b, 0x7d,
+];
+
+/** Whether JSON has 1 to `depthMax` levels of objects and arrays. */
+function hasIndexedDepth(json: Uint8Array): boolean {
+  let depth = 0;
+  let hasLevel = false;
+  let isInText = false;
+  for (let at = 0; at < json.length; at++) {
+    const byte = json[at];
+    if (byte === quote) isInText = !isInText;
+    else if (isInText) {
+      if (byte === backslash) at++;
+    } else if (byte === closeBrace || byte === closeBracket) depth--;
+    else if (byte === openBrace || byte === openBracket) {
+      if (++depth > depthMax) return false;
+      hasLevel = true;
+    }
+  }
+  return hasLevel;
+}

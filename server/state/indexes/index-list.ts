@@ -1,0 +1,77 @@
+/** The row with the definitions of all indexes of a Raft group. */
+
+import {
+  fieldIndexesMax,
+  overlappingIndexesMax,
+  type FieldIndexDefinition,
+} from "../commands/field-index.ts";
+import type { Row } from "../commands/row.ts";
+import { isHidden } from "../rows/hidden-rows.ts";
+import type { RowReader } from "../rows/rows.ts";
+import { indexListKey, putText, textOf, type IndexWrite } from "./index-rows.ts";
+
+export interface StoredIndex extends FieldIndexDefinition {
+  /** An index that is dropped and created again gets a new id. */
+  readonly id: number;
+  /** The build has ended. */
+  readonly isReady: boolean;
+}
+
+export interface FieldIndex extends StoredIndex {
+  /** The names in each of `fields`. */
+  readonly paths: readonly (readonly string[])[];
+}
+
+export interface IndexList<Each = FieldIndex> {
+  readonly lastId: number;
+  readonly indexes: readonly Each[];
+  /** The dropped indexes that may still have rows. */
+  readonly dropped: readonly Each[];
+}
+
+const emptyList: IndexList = { lastId: 0, indexes: [], dropped: [] };
+
+/** Every write needs the list. This cache cannot be out of date after a snapshot or a rollback, because values never change. */
+const decoded = new WeakMap<Uint8Array, IndexList>();
+
+export function indexListOf(row: Row | null): IndexList {
+  if (row === null) return emptyList;
+  const known = decoded.get(row.value);
+  if (known !== undefined) return known;
+  const { lastId, indexes, dropped } = JSON.parse(textOf(row)) as IndexList<StoredIndex>;
+  const list = { lastId, indexes: indexes.map(withPaths), dropped: dropped.map(withPaths) };
+  decoded.set(row.value, list);
+  return list;
+}
+
+const withPaths = (stored: StoredIndex): FieldIndex => ({
+  ...stored,
+  paths: stored.fields.map((field) => field.split(".")),
+});
+
+export const indexListIn = (rows: RowReader): IndexList => indexListOf(rows.get(indexListKey));
+
+/** The stored properties of the list and of an index, in their stored order. */
+const storedNames = ["lastId", "indexes", "dropped", "id", "prefix", "fields", "flat", "isReady"];
+
+export function putIndexList(write: IndexWrite, list: IndexList<StoredIndex>): void {
+  putText(write, indexListKey, JSON.stringify(list, storedNames));
+}
+
+export const isSameIndex = (a: FieldIndexDefinition, b: FieldIndexDefinition): boolean =>
+  a.prefix === b.prefix && a.flat === b.flat && a.fields.join() === b.fields.join();
+
+export const covers = ({ prefix, flat }: FieldIndexDefinition, key: string): boolean =>
+  key.startsWith(prefix) && !isHidden(key) && !(flat && key.includes("/", prefix.length));
+
+/** The limit that one more index would exceed. Dropped indexes have a limit too, so that the row stays small. */
+export function exceededLimit(
+  { indexes, dropped }: IndexList,
+  added: FieldIndexDefinition,
+): "count" | "overlap" | "dropped" | null {
+  if (indexes.length >= fieldIndexesMax) return "count";
+  if (indexes.length + dropped.length >= 2 * fieldIndexesMax) return "dropped";
+  const prefixes = [...indexes, added].map(({ prefix }) => prefix);
+  const countAt = (key: string): number => prefixes.filter((each) => key.startsWith(each)).length;
+  return prefixes.some((prefix) => countAt(prefix) > overlappingIndexesMax) ? "overlap" : null;
+}

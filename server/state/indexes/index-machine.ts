@@ -1,0 +1,41 @@
+/** Executes the commands for indexes of values. */
+
+import type { CommandResult } from "../commands/command.ts";
+import type { FieldIndexCommand, FieldIndexDefinition } from "../commands/field-index.ts";
+import { exceededLimit, indexListIn, isSameIndex, putIndexList } from "./index-list.ts";
+import { progressIn, putProgress, type IndexWrite } from "./index-rows.ts";
+import type { IndexWork } from "./indexed-values.ts";
+import { steps } from "./steps.ts";
+
+/** The result is that of a transaction without operations. It has not succeeded if an index was not created or not dropped. */
+export function runIndexCommand(
+  write: IndexWrite,
+  command: FieldIndexCommand,
+  work: IndexWork,
+): CommandResult {
+  let succeeded = true;
+  if (command.op === "create") succeeded = create(write, command);
+  else if (command.op === "drop") succeeded = drop(write, command);
+  else work.rows += steps[command.op](write);
+  return { op: "transaction", succeeded, results: [], revision: write.revision };
+}
+
+function create(write: IndexWrite, definition: FieldIndexDefinition): boolean {
+  const list = indexListIn(write.rows);
+  if (list.indexes.some((each) => isSameIndex(each, definition))) return false;
+  if (exceededLimit(list, definition) !== null) return false;
+  const id = list.lastId + 1;
+  const indexes = [...list.indexes, { ...definition, id, isReady: false }];
+  putIndexList(write, { ...list, lastId: id, indexes });
+  return true;
+}
+
+function drop(write: IndexWrite, definition: FieldIndexDefinition): boolean {
+  const list = indexListIn(write.rows);
+  const found = list.indexes.find((each) => isSameIndex(each, definition));
+  if (found === undefined) return false;
+  const indexes = list.indexes.filter((each) => each !== found);
+  putIndexList(write, { ...list, indexes, dropped: [...list.dropped, found] });
+  putProgress(write, found.id, { ...progressIn(write.rows, found.id), after: null });
+  return true;
+}

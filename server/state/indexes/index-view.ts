@@ -1,0 +1,51 @@
+/**
+ * Reads an index. A query of an index is an ordinary list or count of a range of entries, so it has their paging and their
+ * limits of time and memory. The view shows each entry with the row that it leads to, and hides dead entries.
+ */
+
+import type { Query } from "../commands/command.ts";
+import type { FieldValue } from "../commands/field-index.ts";
+import { afterPrefix, type KeyRange } from "../commands/key-range.ts";
+import { noBytes, type Row } from "../commands/row.ts";
+import { RowsLayer } from "../rows/rows-layer.ts";
+import type { ScanOptions } from "../rows/rows.ts";
+import { encodeField, typeMarkOf } from "./field-encoding.ts";
+import { entriesPrefix, indexRowsPrefix, keyOfEntry } from "./index-rows.ts";
+import { hasRemovedKeys } from "./removed-keys.ts";
+
+export interface FieldSelection {
+  /** The values of the first fields. */
+  readonly equals: readonly FieldValue[];
+  /** The bounds of the next field. They have one type, and select only values of that type. `end` is exclusive. */
+  readonly start?: FieldValue | undefined;
+  readonly end?: FieldValue | undefined;
+}
+
+export function entryRange(id: number, { equals, start, end }: FieldSelection): KeyRange {
+  const fixed = entriesPrefix(id) + equals.map(encodeField).join("");
+  const bound = start === undefined ? end : start;
+  const all = bound === undefined ? fixed : fixed + typeMarkOf(bound);
+  return {
+    start: start === undefined ? all : fixed + encodeField(start),
+    end: end === undefined ? afterPrefix(all) : fixed + encodeField(end),
+  };
+}
+
+export const readsIndex = (query: Query): boolean =>
+  (query.type === "list" || query.type === "count") &&
+  query.range.start.startsWith(indexRowsPrefix);
+
+export class IndexView extends RowsLayer {
+  /** Each row has the key of its entry, so that the rows are in the order of their keys. */
+  override *scan(range: KeyRange, options: ScanOptions): Generator<Row> {
+    const { keysOnly, indexOnly = false, effort } = options;
+    const entries = super.scan(range, { ...options, keysOnly: true, indexOnly: true });
+    if (indexOnly && !hasRemovedKeys(this)) return yield* entries;
+    for (const entry of entries) {
+      const key = keyOfEntry(entry.key);
+      const row = indexOnly ? this.revisions(key) && entry : this.get(key);
+      if (row !== null) yield { ...row, key: entry.key, value: keysOnly ? noBytes : row.value };
+      else if (effort?.skip(entry.key) === false) return;
+    }
+  }
+}

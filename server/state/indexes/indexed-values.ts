@@ -1,0 +1,84 @@
+/**
+ * # Indexes of values
+ *
+ * An index orders the keys under a prefix by fields of their JSON values. It consists of ordinary hidden rows (`index-rows.ts`),
+ * so hashes, snapshots, backups and standbys have it without knowing it. An index never changes the result of a write.
+ *
+ *   put ───────────────────────────────► moves the entry of its key at once
+ *   removal ─► queue of removed keys ──► a *sweep* step deletes the entry later
+ *   create ──► *build* steps ──────────► add the entries of older keys; then the index is *ready*
+ *   drop ────► *clear* steps ──────────► delete its rows
+ *
+ * Invariant: in a ready index, each existing key has exactly the entry of its current value. Every other entry is *dead*: its
+ * key does not exist, and is in the queue. Queries skip dead entries (`index-view.ts`).
+ *
+ * A removal leaves its entries, because one command can remove 10,000 keys, whose entries are scattered over the disk.
+ *
+ * The leader proposes the steps (`server/replica/loop/index-steps.ts`). A step names no keys. It reads the rows when it is
+ * applied, so it may be lost or repeated (`steps.ts`).
+ */
+
+import type { Index } from "../../raft/entry.ts";
+import type { RowRevisions } from "../commands/row.ts";
+import { RowsLayer } from "../rows/rows-layer.ts";
+import type { NewRow, Rows } from "../rows/rows.ts";
+import { objectIn, type JsonObject } from "./field-encoding.ts";
+import { fieldsOf, IndexEntries } from "./index-entries.ts";
+import { covers, type FieldIndex } from "./index-list.ts";
+import type { IndexWrite } from "./index-rows.ts";
+import { addRemovedKeys } from "./removed-keys.ts";
+
+/** Counts the work for indexes since a state was opened. It paces the node, and is no part of the state. */
+export class IndexWork {
+  /** About the rows of indexes that were changed. */
+  rows = 0;
+  /** The keys that were created under the prefix of an index, once for each such index. Steps may have to visit them. */
+  newKeys = 0;
+}
+
+export interface IndexedWrite extends IndexWrite {
+  readonly indexes: readonly FieldIndex[];
+  readonly work: IndexWork;
+}
+
+/** The rows of one command for keys, which keep the indexes. Call `finish` after the last change. */
+export class IndexedValues extends RowsLayer {
+  readonly #write: IndexedWrite;
+  readonly #entries = new Map<number, IndexEntries>();
+  readonly #removed: string[] = [];
+
+  constructor(watched: Rows, write: IndexedWrite) {
+    super(watched);
+    this.#write = write;
+  }
+
+  override put(row: NewRow, revision: Index): RowRevisions | null {
+    const before = super.put(row, revision);
+    let object: JsonObject | null | undefined;
+    for (const fieldIndex of this.#write.indexes) {
+      if (before === null && row.key.startsWith(fieldIndex.prefix)) this.#write.work.newKeys++;
+      if (!covers(fieldIndex, row.key)) continue;
+      if (object === undefined) object = objectIn(row.value);
+      this.#entriesOf(fieldIndex.id).set(row.key, fieldsOf(fieldIndex, object));
+    }
+    return before;
+  }
+
+  override remove(key: string, why?: "delete" | "expire"): RowRevisions | null {
+    const before = super.remove(key, why);
+    if (before !== null && this.#write.indexes.some((each) => covers(each, key)))
+      this.#removed.push(key);
+    return before;
+  }
+
+  finish(): void {
+    for (const entries of this.#entries.values()) this.#write.work.rows += entries.finish();
+    if (this.#removed.length > 0) addRemovedKeys(this.#write, this.#removed);
+  }
+
+  #entriesOf(id: number): IndexEntries {
+    const entries = this.#entries.get(id) ?? new IndexEntries(this.#write, id);
+    this.#entries.set(id, entries);
+    return entries;
+  }
+}

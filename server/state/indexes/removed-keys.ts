@@ -1,0 +1,50 @@
+/**
+ * The queue of removed keys that indexes may still have. Each of its *parts* is a row with keys, separated by NUL. The parts
+ * have successive numbers, so no scan has to skip the deleted ones.
+ */
+
+import { must } from "../../base/assert.ts";
+import type { RowReader } from "../rows/rows.ts";
+import { putText, textOf, type IndexWrite } from "./index-rows.ts";
+
+/** Has `QueueEnds`, as JSON. */
+export const removedQueueKey = "\0index-removed";
+
+export const partKey = (number: number): string =>
+  `${removedQueueKey}/${number.toString(16).padStart(14, "0")}`;
+
+const partKeysMax = 64;
+
+/** The number of the first part, and the number after the last part. */
+type QueueEnds = readonly [first: number, end: number];
+
+export function queueEndsIn(rows: RowReader): QueueEnds {
+  const row = rows.get(removedQueueKey);
+  return row === null ? [0, 0] : (JSON.parse(textOf(row)) as QueueEnds);
+}
+
+export function hasRemovedKeys(rows: RowReader): boolean {
+  const [first, end] = queueEndsIn(rows);
+  return first < end;
+}
+
+export function addRemovedKeys(write: IndexWrite, keys: readonly string[]): void {
+  const [first, end] = queueEndsIn(write.rows);
+  let next = end;
+  for (let at = 0; at < keys.length; at += partKeysMax)
+    putText(write, partKey(next++), keys.slice(at, at + partKeysMax).join("\0"));
+  putText(write, removedQueueKey, JSON.stringify([first, next]));
+}
+
+/** The keys of each part, the oldest part first. */
+export function* partsIn(rows: RowReader): Generator<readonly string[]> {
+  const [first, end] = queueEndsIn(rows);
+  for (let number = first; number < end; number++)
+    yield textOf(must(rows.get(partKey(number)), "the queue has no gap")).split("\0");
+}
+
+export function removeFirstParts(write: IndexWrite, count: number): void {
+  const [first, end] = queueEndsIn(write.rows);
+  for (let at = 0; at < count; at++) write.rows.remove(partKey(first + at));
+  putText(write, removedQueueKey, JSON.stringify([first + count, end]));
+}

@@ -1,0 +1,142 @@
+/**
+ * The steps that build, sweep and clear indexes. Rows and bytes limit a step, never the time, so all nodes do equal work.
+ * A step without work changes nothing. Each step returns about the number of rows that it has visited.
+ */
+
+import type { IndexStep } from "../commands/field-index.ts";
+import { afterKey, afterPrefix, firstKey, type KeyRange } from "../commands/key-range.ts";
+import type { Row } from "../commands/row.ts";
+import { firstKeysIn, type RowReader } from "../rows/rows.ts";
+import { objectIn } from "./field-encoding.ts";
+import { fieldsOf, IndexEntries } from "./index-entries.ts";
+import { covers, indexListIn, putIndexList, type FieldIndex } from "./index-list.ts";
+import {
+  prefixOfIndex,
+  progressIn,
+  progressKey,
+  putProgress,
+  type IndexWrite,
+} from "./index-rows.ts";
+import { hasRemovedKeys, partsIn, removeFirstParts } from "./removed-keys.ts";
+
+/** These limits decide what a stored log entry does, so they never change. */
+export const stepKeys = 256;
+export const buildBytesMax = 1 << 20;
+export const clearRowsMax = 2 * stepKeys;
+
+/** The steps that have work. */
+export function dueSteps(rows: RowReader): IndexStep[] {
+  const { lastId, dropped } = indexListIn(rows);
+  const due: IndexStep[] = [];
+  if (lastId > 0 && hasRemovedKeys(rows)) due.push("sweep");
+  if (dropped.length > 0) due.push("clear");
+  if (nextToBuild(rows) !== undefined) due.push("build");
+  return due;
+}
+
+/** The unfinished index with the fewest keys so far, so that a small index does not wait for a large one. */
+export function nextToBuild(rows: RowReader): FieldIndex | undefined {
+  const sizeOf = ({ id }: FieldIndex): number => {
+    const { entries, skipped } = progressIn(rows, id);
+    return entries + skipped;
+  };
+  const unfinished = indexListIn(rows).indexes.filter(({ isReady }) => !isReady);
+  return unfinished.sort((a, b) => sizeOf(a) - sizeOf(b))[0];
+}
+
+/** The keys under `prefix` that the steps for an index have not passed yet. */
+export function rangeLeft(rows: RowReader, id: number, prefix: string): KeyRange {
+  const { after } = progressIn(rows, id);
+  return { start: after === null ? prefix || firstKey : afterKey(after), end: afterPrefix(prefix) };
+}
+
+/** The rows of the next build step. */
+export function rowsToBuild(
+  rows: RowReader,
+  { id, prefix }: FieldIndex,
+): { found: Row[]; isLast: boolean } {
+  const found: Row[] = [];
+  let bytes = 0;
+  for (const row of rows.scan(rangeLeft(rows, id, prefix), { reverse: false, keysOnly: false })) {
+    bytes += row.value.byteLength;
+    if (found.push(row) === stepKeys || bytes >= buildBytesMax) return { found, isLast: false };
+  }
+  return { found, isLast: true };
+}
+
+function build(write: IndexWrite): number {
+  const { rows } = write;
+  const built = nextToBuild(rows);
+  if (built === undefined) return 0;
+  const { found, isLast } = rowsToBuild(rows, built);
+  const entries = new IndexEntries(write, built.id);
+  for (const { key, value } of found)
+    if (covers(built, key)) entries.set(key, fieldsOf(built, objectIn(value)));
+  const changed = entries.finish();
+  const after = isLast ? null : (found.at(-1)?.key ?? null);
+  putProgress(write, built.id, { ...progressIn(rows, built.id), after });
+  if (isLast) {
+    const list = indexListIn(rows);
+    const indexes = list.indexes.map((each) =>
+      each.id === built.id ? { ...each, isReady: true } : each,
+    );
+    putIndexList(write, { ...list, indexes });
+  }
+  return Math.max(stepKeys, changed);
+}
+
+/** The parts of the next sweep step. A key counts once for each index that covers it. */
+export function partsToSweep(rows: RowReader): (readonly string[])[] {
+  const { indexes } = indexListIn(rows);
+  const parts: (readonly string[])[] = [];
+  let count = 0;
+  for (const keys of partsIn(rows)) {
+    parts.push(keys);
+    for (const key of keys)
+      count += Math.max(1, indexes.filter((each) => covers(each, key)).length);
+    if (count >= stepKeys) break;
+  }
+  return parts;
+}
+
+function sweep(write: IndexWrite): number {
+  const { rows } = write;
+  const parts = partsToSweep(rows);
+  if (parts.length === 0) return 0;
+  // If a key exists again, its put has replaced its entries.
+  const missing = parts.flat().filter((key) => rows.revisions(key) === null);
+  let changed = parts.length;
+  for (const fieldIndex of indexListIn(rows).indexes) {
+    const entries = new IndexEntries(write, fieldIndex.id);
+    for (const key of missing) if (covers(fieldIndex, key)) entries.set(key, null);
+    changed += entries.finish();
+  }
+  removeFirstParts(write, parts.length);
+  return changed;
+}
+
+function clear(write: IndexWrite): number {
+  const { rows } = write;
+  const list = indexListIn(rows);
+  const [cleared, ...dropped] = list.dropped;
+  if (cleared === undefined) return 0;
+  const { id } = cleared;
+  const keys = firstKeysIn(rows, rangeLeft(rows, id, prefixOfIndex(id)), clearRowsMax);
+  for (const key of keys) rows.remove(key);
+  const after = keys[clearRowsMax - 1];
+  if (after === undefined) {
+    rows.remove(progressKey(id));
+    putIndexList(write, { ...list, dropped });
+  } else {
+    // Back rows follow the entries, so `entries` counts down to 0 first.
+    const { entries, skipped } = progressIn(rows, id);
+    putProgress(write, id, { entries: Math.max(0, entries - keys.length), skipped, after });
+  }
+  return keys.length;
+}
+
+export const steps: Readonly<Record<IndexStep, (write: IndexWrite) => number>> = {
+  build,
+  sweep,
+  clear,
+};

@@ -1,0 +1,44 @@
+/** The bytes by which a write changes the indexes of values, for `write-effect.ts`. */
+
+import type { Row } from "../commands/row.ts";
+import { objectIn } from "../indexes/field-encoding.ts";
+import { fieldsOf, skippedFields, storedFields } from "../indexes/index-entries.ts";
+import { covers, indexListIn } from "../indexes/index-list.ts";
+import { backKey, entryKey } from "../indexes/index-rows.ts";
+import type { RowReader } from "../rows/rows.ts";
+import { keySize } from "./row-sizes.ts";
+
+/** A result at or below 0 is not exact, so that a large deletion reads few rows. */
+export function indexGrowthOf(
+  rows: RowReader,
+  {
+    written,
+    removedKeys,
+  }: { readonly written: readonly Row[]; readonly removedKeys: readonly string[] },
+): number {
+  const { indexes } = indexListIn(rows);
+  const indexesOf = (key: string) => indexes.filter((each) => covers(each, key));
+  let growth = 0;
+  for (const { key, value } of written) {
+    const covering = indexesOf(key);
+    const object = covering.length === 0 ? null : objectIn(value);
+    for (const fieldIndex of covering) {
+      const { id } = fieldIndex;
+      const before = storedFields(rows, id, key);
+      // A paused build must not keep an existing key from shrinking. Its entry is one that the build would add.
+      if (before === null && rows.revisions(key) !== null) continue;
+      growth += sizeOf(id, key, fieldsOf(fieldIndex, object)) - sizeOf(id, key, before);
+    }
+  }
+  for (const key of removedKeys) {
+    if (growth <= 0) break;
+    for (const { id } of indexesOf(key)) growth -= sizeOf(id, key, storedFields(rows, id, key));
+  }
+  return growth;
+}
+
+function sizeOf(id: number, key: string, fields: string | null): number {
+  if (fields === null) return 0;
+  const entryBytes = fields === skippedFields ? 0 : keySize(entryKey(id, fields, key));
+  return keySize(backKey(id, key) + fields) + entryBytes;
+}
