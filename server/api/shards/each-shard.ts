@@ -166,12 +166,13 @@ export function mergedMeta(parts: readonly ShardMeta[]): MergedMeta {
   };
 }
 
-/** Sends a deletion to all shards. If one fails, others may have executed it. */
-export async function mergedDeletion(
+/** Sends a write to all shards. If one fails, others may have executed it. `isChange` says whether a shard has changed. */
+export async function writeOnEachShard<Json>(
   shards: AllShards,
   call: Arrived,
-): Promise<HttpAnswer | Failure> {
-  const total = { deleted: 0, revisions: [] as number[] };
+  isChange: (json: Json) => boolean,
+): Promise<Result<{ readonly parts: readonly Json[]; readonly revisions: readonly number[] }>> {
+  const [parts, revisions] = [[] as Json[], [] as number[]];
   let isUnknown = false;
   const failure = await onEachShard(shardNumbers(shards), async (shard) => {
     const part = await jsonOfShard(shards, shard, call);
@@ -179,10 +180,38 @@ export async function mergedDeletion(
       isUnknown ||= part.outcome === "unknown";
       return part;
     }
-    total.deleted += (part.json as { readonly deleted: number }).deleted;
-    total.revisions[shard] = part.meta.revision;
+    parts[shard] = part.json as Json;
+    revisions[shard] = part.meta.revision;
     return null;
   });
-  if (failure === null) return jsonAnswer(200, total, revisionHeaderOf(total));
-  return isUnknown || total.deleted > 0 ? { ...failure, outcome: "unknown" } : failure;
+  if (failure === null) return { ok: true, parts, revisions };
+  return isUnknown || parts.some(isChange) ? { ...failure, outcome: "unknown" } : failure;
+}
+
+export const hasDeleted = ({ deleted }: { readonly deleted: number }): boolean => deleted > 0;
+
+export async function mergedDeletion(
+  shards: AllShards,
+  call: Arrived,
+): Promise<HttpAnswer | Failure> {
+  const done = await writeOnEachShard(shards, call, hasDeleted);
+  if (!done.ok) return done;
+  const deleted = done.parts.reduce((sum, part) => sum + part.deleted, 0);
+  return jsonAnswer(200, { deleted, revisions: done.revisions }, revisionHeaderOf(done));
+}
+
+/** Sends the read of the client to all shards. The responses must be small, because all are kept. */
+export async function readOnEachShard<Json>(
+  shards: AllShards,
+  call: Arrived,
+): Promise<Result<MergedMeta & { readonly parts: readonly Json[] }>> {
+  const [parts, metas] = [[] as Json[], [] as ShardMeta[]];
+  const failure = await onEachShard(shardNumbers(shards), async (shard) => {
+    const part = await jsonOfShard(shards, shard, readOfShard(shard, call, {}));
+    if (!part.ok) return part;
+    metas[shard] = part.meta;
+    parts[shard] = part.json as Json;
+    return null;
+  });
+  return failure ?? { ok: true, ...mergedMeta(metas), parts };
 }

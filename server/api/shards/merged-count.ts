@@ -9,15 +9,7 @@ import { lastOfCursor } from "../operations/listing-fields.ts";
 import type { Arrived } from "../operations/operation.ts";
 import type { AllShards } from "../operations/shard-concern.ts";
 import { cursorAfter } from "../query.ts";
-import {
-  jsonOfShard,
-  mergedMeta,
-  onEachShard,
-  readOfShard,
-  shardNumbers,
-  unfitRead,
-  type ShardMeta,
-} from "./each-shard.ts";
+import { jsonOfShard, readOfShard, readOnEachShard, unfitRead } from "./each-shard.ts";
 
 interface CountJson {
   readonly count: number;
@@ -38,17 +30,9 @@ export async function mergedCount(
 }
 
 async function countAll(shards: AllShards, call: Arrived): Promise<MergedCount> {
-  const metas: ShardMeta[] = [];
-  const parts: CountJson[] = [];
-  const failure = await onEachShard(shardNumbers(shards), async (shard) => {
-    const part = await jsonOfShard(shards, shard, readOfShard(shard, call, {}));
-    if (!part.ok) return part;
-    metas[shard] = part.meta;
-    parts[shard] = part.json as CountJson;
-    return null;
-  });
-  if (failure !== null) return failure;
-  const merged = { ok: true, ...mergedMeta(metas) } as const;
+  const found = await readOnEachShard<CountJson>(shards, call);
+  if (!found.ok) return found;
+  const { parts, ...merged } = found;
   let count = 0;
   for (const [shard, part] of parts.entries()) {
     count += part.count;

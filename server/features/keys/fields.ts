@@ -8,7 +8,7 @@ import {
   revisionHeaders,
   writtenKind,
 } from "../../api/operations/answer-kinds.ts";
-import { isKeyText, valueProperties } from "../../api/operations/common-fields.ts";
+import { isKeyText } from "../../api/operations/common-fields.ts";
 import { recencyFields, revisionField } from "../../api/operations/read-fields.ts";
 import type { ShardConcern } from "../../api/operations/shard-concern.ts";
 import { parseInteger } from "../../state/commands/integer.ts";
@@ -17,8 +17,6 @@ import { keyBytesMax } from "../../state/commands/row.ts";
 import { badRequest, type Result } from "../../store/failure.ts";
 import {
   documented,
-  namedObject,
-  natural,
   optionalField,
   parsedBy,
   positiveField,
@@ -135,19 +133,5 @@ export const integerField = withTraits(
 );
 
 export const writtenHeaders = { ...etagHeaders, ...revisionHeaders };
-
-export const rowSchema = namedObject("Row", {
-  key: v.string(),
-  ...valueProperties,
-  contentType: v.optional(v.string()),
-  revision: natural,
-  createRevision: v.optional(natural),
-  ttlMs: optionalField(natural, "The remaining TTL."),
-  expiresAtMs: optionalField(
-    natural,
-    "The date at which the key expires, in milliseconds since 1970.",
-  ),
-  lease: optionalField(natural, "The lease with which the key expires."),
-});
 
 export const deletedKind = writtenKind("The number of deleted keys.", deletedSchema);

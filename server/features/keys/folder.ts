@@ -26,8 +26,13 @@ import { folderOfPath } from "../../store/format/key-path.ts";
 import type { Store, DeleteRangeAnswer } from "../../store/store.ts";
 import { beyondHistory, deletedKind, keyReadFields } from "./fields.ts";
 import { deletedAnswer } from "./key.ts";
-import { mergedRows, type SourcePage, type RowSource } from "./merged-rows.ts";
-import { listingHeaders, pagedBody } from "./range.ts";
+import { mergedRows } from "./merged-rows.ts";
+import {
+  listingHeaders,
+  pagedBody,
+  type RowSource,
+  type SourcePage,
+} from "../../api/operations/row-listing.ts";
 
 /** Maximum keys in one page. */
 const pageKeysMax = defaultLimits.rangeRowsMax;

@@ -27,8 +27,9 @@ import { counted } from "../../store/format/counted.ts";
 import { rowJson, valueOfJson } from "../../store/format/json-row.ts";
 import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
 import { renderKey, renderListedValue } from "../../store/format/terminal-text.ts";
-import { beyondHistory, definedIn, keyParameter, rowSchema } from "./fields.ts";
+import { beyondHistory, definedIn, keyParameter } from "./fields.ts";
 import { keyCommand } from "./words.ts";
+import { rowSchema } from "../../api/operations/row-listing.ts";
 
 const versionSchema = namedObject("Version", {
   type: documented(v.picklist(["put", "delete", "expire"]), "Only a `put` has a value."),

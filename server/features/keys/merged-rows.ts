@@ -9,26 +9,9 @@ import { mergedPage } from "../../api/shards/merged-page.ts";
 import { defaultLimits } from "../../limits.ts";
 import { afterKey, afterPrefix, compareKeys } from "../../state/commands/key-range.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
-import type { Result } from "../../store/failure.ts";
 import { rowOfJson, type JsonRow } from "../../store/format/json-row.ts";
-import type {
-  CountOptions,
-  ListRowsOptions,
-  ReadMeta,
-  Revised,
-  RowSelection,
-} from "../../store/options.ts";
-import type { ListAnswer } from "../../store/store.ts";
-
-export type SourcePage = Omit<Extract<ListAnswer, { readonly ok: true }>, "revision"> & Revised;
-
-/** A store, or all shards. */
-export interface RowSource {
-  list(options: ListRowsOptions): Promise<Result<SourcePage>>;
-  count(
-    options: CountOptions,
-  ): Promise<Result<ReadMeta & Revised & { readonly count: number; readonly next?: string }>>;
-}
+import type { ListRowsOptions, RowSelection } from "../../store/options.ts";
+import type { RowSource } from "../../api/operations/row-listing.ts";
 
 interface ListingJson {
   readonly rows: readonly JsonRow[];

@@ -17,15 +17,9 @@ import {
 } from "../../store/field.ts";
 import { eventLines, serverSentEvents } from "../../store/format/event-json.ts";
 import type { WatchBatches, WatchEvent, WatchOver } from "../../store/watching.ts";
-import {
-  bySelection,
-  definedIn,
-  keyParameter,
-  rowSchema,
-  selectionFields,
-  selectionIn,
-} from "./fields.ts";
+import { bySelection, definedIn, keyParameter, selectionFields, selectionIn } from "./fields.ts";
 import { mergedWatch } from "./merged-watch.ts";
+import { rowSchema } from "../../api/operations/row-listing.ts";
 
 const change = namedObject("Change", {
   type: v.picklist(["put", "delete", "expire", "progress"]),
