@@ -29,6 +29,7 @@ import {
 } from "../../node/config/endpoints.ts";
 import { subcommand } from "../command-line/subcommand.ts";
 import { failureReason } from "../../server/store/failure.ts";
+import { indexCommands } from "./index-commands.ts";
 
 /** The last line of an export that cannot be completed. It is not JSON, so that no program takes the file for a whole one. */
 const incompleteLine = "kv export has failed here, and this file is incomplete\n";
@@ -138,6 +139,8 @@ async function runExport(
   }
   const left = await leftOut(store, prefix, statuses);
   if (left.length > 0) printStderr(`kv: left out: ${left.join(", ")}; kv backup has all data`);
+  if (statuses.some(({ features }) => features?.includes("indexes")))
+    for (const line of await indexCommands(store, prefix, target.keyspace)) printStderr(line);
   printStderr(`(${counted(count, "key", "keys")})`);
   process.exit(exitCodes.done);
 }

@@ -139,8 +139,9 @@ export async function ask(
   signal?: AbortSignal,
   tell?: (line: string) => void,
 ): Promise<ReplyForms | Failure> {
-  if (command.run !== undefined) return command.run(store, values, signal, tell);
   const rows = command.listing?.(values);
+  if (rows === undefined && command.run !== undefined)
+    return command.run(store, values, signal, tell);
   assert(rows !== undefined, "a command has `run`, `listing` or `follow`");
   const answer = await firstFoundPage(store, { ...rows, ...(signal && { signal }) });
   return answer.ok ? listReply(rows, answer) : answer;

@@ -44,18 +44,21 @@ const instantOverShards: Failure = {
 export const isSearching = (page: ListedPage): page is ListedPage & { readonly last: string } =>
   page.more && page.last !== null && page.rows.length + page.prefixes.length === 0;
 
+const pageOf = (store: CommandStore, { readPage, ...options }: PagedListOptions) =>
+  readPage?.(store, options) ?? store.list(options);
+
 /** The first page that is not empty, or the last page. It has the revision at which the search has begun. */
 export async function firstFoundPage(
   store: CommandStore,
   options: PagedListOptions,
 ): Promise<ListedPage | Failure> {
-  const first = await store.list(options);
+  const first = await pageOf(store, options);
   if (!first.ok) return first;
   const { revision, revisions } = first;
   const at = options.oneInstant === true && revisions === undefined ? { revision } : {};
   let page: ListedPage | Failure = first;
   while (page.ok && isSearching(page))
-    page = await store.list({ ...options, ...at, after: page.last });
+    page = await pageOf(store, { ...options, ...at, after: page.last });
   return page.ok ? { ...page, revision, ...(revisions && { revisions }) } : page;
 }
 
@@ -64,12 +67,12 @@ export async function* listingPages(
   store: CommandStore,
   { oneInstant = false, ...first }: PagedListOptions,
 ): AsyncGenerator<ListPage | Failure, void> {
-  let options: ListRowsOptions = first;
+  let options: PagedListOptions = first;
   let [rows, prefixes] = [0, 0];
   let after = options.after ?? null;
   for (let isLast = false; !isLast;) {
     const left = (options.limit ?? Infinity) - rows - prefixes;
-    const page = await store.list({ ...options, after, limit: Math.min(left, pageRowsMax) });
+    const page = await pageOf(store, { ...options, after, limit: Math.min(left, pageRowsMax) });
     if (!page.ok) {
       yield page;
       return;

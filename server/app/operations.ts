@@ -14,6 +14,7 @@ import { objectDeclarations } from "../features/objects/operations.ts";
 import { restoreDeclarations } from "../features/keyspaces/restore-operations.ts";
 import { showShardMap } from "../features/keyspaces/shard-map.ts";
 import { nodeDeclarations } from "./node-operations.ts";
+import { indexDeclarations } from "../features/indexes/commands.ts";
 
 /** Every keyspace has these paths. */
 const ofKeyspaces = (declarations: readonly Declaration[]): Declaration[] =>
@@ -23,6 +24,7 @@ const ofKeyspaces = (declarations: readonly Declaration[]): Declaration[] =>
 
 export const declared = sortedDeclarations([
   ...ofKeyspaces(keyDeclarations(addJobOperation)),
+  ...ofKeyspaces(indexDeclarations),
   ...ofKeyspaces(leaseDeclarations),
   ...ofKeyspaces(jobDeclarations),
   ...ofKeyspaces(seriesDeclarations),

@@ -5,7 +5,7 @@
 
 import { scopedTo } from "../api/access/key-scope.ts";
 import { writesUntil, changeMembersOf } from "../api/access/ending.ts";
-import { everyKey } from "../api/access/needs.ts";
+import { everyKey, onIndex } from "../api/access/needs.ts";
 import { allows, rightsFor } from "../api/access/rights.ts";
 import type { KnownToken } from "../api/access/token-table.ts";
 import { defaultKeyspace } from "../state/catalog/catalog.ts";
@@ -42,12 +42,14 @@ import { ownedSessions, type OwnedSessions } from "./owned-sessions.ts";
 import { withReportLimits } from "./report-limits.ts";
 import type { StoreSessions } from "../features/leases/sessions.ts";
 import { noStateHash } from "../replica/requests/status.ts";
+import type { IndexPort } from "../store/indexes.ts";
 
 /** The holder of a token. */
 export class TokenOwner {
   /** May use the leases of all owners. */
   readonly isAdmin: boolean;
   readonly maySeeAllKeys: boolean;
+  readonly mayReadIndex: (definition: { readonly prefix: string }) => boolean;
   /** Whether only the right for backups can allow a write to this election. */
   readonly mayOnlyReport: (name: string) => boolean;
   /** Aborts when the token is revoked or expires. */
@@ -62,6 +64,7 @@ export class TokenOwner {
     const rights = rightsFor(stored.rights, keyspace);
     this.isAdmin = rights.admin === true;
     this.maySeeAllKeys = allows(rights, everyKey);
+    this.mayReadIndex = (definition) => allows(rights, onIndex(definition));
     this.mayOnlyReport = (key) =>
       rights.mayReport === true && !allows(rights, { kind: "key", action: "write", key });
     this.ended = ended;
@@ -132,6 +135,7 @@ export class OwnedStore implements Store {
   readonly sessions: OwnedSessions;
   readonly tokens: TokenPort;
   readonly series: SeriesPort;
+  readonly indexes: IndexPort;
   readonly #store: Store;
   readonly #owner: TokenOwner;
 
@@ -141,7 +145,7 @@ export class OwnedStore implements Store {
     owner: TokenOwner,
     { sessions, self }: { readonly sessions: StoreSessions; readonly self: () => TokenInfo },
   ) {
-    const { tokens, series } = store;
+    const { tokens, series, indexes } = store;
     const writes = owner.writesOf(store);
     this.#store = store;
     this.#owner = owner;
@@ -161,6 +165,16 @@ export class OwnedStore implements Store {
       read: (asked) => whileKnown(asked, series.read(asked)),
       names: (part) => whileKnown(part, series.names(part)),
       levels: (options = {}) => whileKnown(options, series.levels(options)),
+    };
+    this.indexes = {
+      ...writes.indexes,
+      status: (definition) => indexes.status(definition),
+      rows: (query, options) => whileKnown(options, indexes.rows(query, options)),
+      count: (query, options) => whileKnown(options, indexes.count(query, options)),
+      async list(prefix, options) {
+        const found = await whileKnown(options, indexes.list(prefix, options));
+        return found.ok ? { ...found, indexes: found.indexes.filter(owner.mayReadIndex) } : found;
+      },
     };
   }
 

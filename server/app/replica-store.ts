@@ -149,6 +149,9 @@ import { StoreTokens } from "../features/tokens/tokens.ts";
 import { openWatch, watchAt } from "../replica/requests/watching.ts";
 import type { ClientPort } from "../api/access/client-port.ts";
 import { StoreSessionLists } from "../features/leases/session-lists.ts";
+import type { IndexPort } from "../store/indexes.ts";
+import { ReplicaIndexes } from "../features/indexes/replica-indexes.ts";
+import { encodeIndexCommand } from "../state/commands/field-index.ts";
 
 export interface ReplicaStoreOptions extends StatusOptions {
   /** Called when reading the state has failed: the state is damaged, and must not be read any more. */
@@ -175,6 +178,8 @@ const unformedRequestsMax = 64;
 
 const memberAttemptsMax = 5;
 
+const aboutJobs = "support this request about jobs";
+
 const newest: ReadMeta = { level: "linearizable" };
 
 const answerOfPut = (written: ExecutedWrite): PutAnswer =>
@@ -185,6 +190,7 @@ export class ReplicaStore implements Store, DenoBase {
   readonly waits: QueueWaits;
   readonly tokens: StoreTokens;
   readonly series: SeriesPort;
+  readonly indexes: IndexPort;
   readonly responses: ResponseBudget;
   /** The tokens in the state of this node. Pass it to `watchesOf`, which keeps it up to date. */
   readonly tokenTable = new TokenTable();
@@ -227,6 +233,15 @@ export class ReplicaStore implements Store, DenoBase {
       write: (command, asked) => this.#writeSeries(command, asked),
       read: (query, read) => this.#read(query, read),
       obstacle: () => this.#obstacleOf("series", "have series"),
+    });
+    this.indexes = new ReplicaIndexes({
+      write: (command, asked) =>
+        this.#writeBytes(() => encodeIndexCommand(command), asked, machineNumbers.indexes),
+      read: (query, read) => this.#read(query, read),
+      list: (entries) => this.#ranges.list(entries).then(this.#timeLeft.inRows),
+      count: (entries) => this.#ranges.count(entries),
+      obstacle: () => this.#currentObstacle("indexes", "have indexes"),
+      shortage: () => this.#formed?.replica.info.shortage ?? undefined,
     });
     this.#ranges = new RangeReads({
       clock,
@@ -513,17 +528,16 @@ export class ReplicaStore implements Store, DenoBase {
   }
 
   jobOptionsObstacle(): Promise<Failure | null> {
-    return this.#jobObstacle("job-options");
+    return this.#currentObstacle("job-options", aboutJobs);
   }
 
   jobTurnsObstacle(): Promise<Failure | null> {
-    return this.#jobObstacle("job-turns");
+    return this.#currentObstacle("job-turns", aboutJobs);
   }
 
-  async #jobObstacle(feature: Feature): Promise<Failure | null> {
+  async #currentObstacle(feature: Feature, what: string): Promise<Failure | null> {
     if (this.#isActive(feature)) return null;
-    const failure =
-      (await this.refresh()) ?? this.#obstacleOf(feature, "support this request about jobs");
+    const failure = (await this.refresh()) ?? this.#obstacleOf(feature, what);
     return failure && notApplied(failure);
   }
 

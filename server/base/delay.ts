@@ -22,3 +22,6 @@ export async function within<T>(
     timer.cancel();
   }
 }
+
+export const untilAborted = (over: AbortSignal): Promise<unknown> =>
+  new Promise((resolve) => over.addEventListener("abort", resolve, { once: true }));

@@ -55,6 +55,7 @@ import type {
   TransactionOperationResult,
   TransactionCommand,
 } from "../state/commands/transaction.ts";
+import type { IndexPort } from "./indexes.ts";
 
 export interface Store extends ClusterPort {
   /** Leases, locks and elections. */
@@ -63,6 +64,8 @@ export interface Store extends ClusterPort {
   readonly tokens: TokenPort;
   /** Values over time, summed up. */
   readonly series: SeriesPort;
+  /** Indexes of JSON values. */
+  readonly indexes: IndexPort;
   put(key: string, value: Uint8Array, options?: WriteOptions): Promise<PutAnswer>;
   get(key: string, options?: ReadOptions): Promise<GetAnswer>;
   /**

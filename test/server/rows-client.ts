@@ -83,6 +83,12 @@ import { transactionOf, type TransactionCommand } from "../../server/state/comma
 import { MapRequests } from "../../lab/state/map-requests.ts";
 import { MapRows } from "../../lab/state/map-rows.ts";
 import { JobEndTally } from "../../server/state/rows/job-ends.ts";
+import type { IndexPort } from "../../server/store/indexes.ts";
+import { ReplicaIndexes } from "../../server/features/indexes/replica-indexes.ts";
+import { indexListIn } from "../../server/state/indexes/index-list.ts";
+import { runIndexCommand } from "../../server/state/indexes/index-machine.ts";
+import { IndexedValues, IndexWork } from "../../server/state/indexes/indexed-values.ts";
+import { dueSteps, steps } from "../../server/state/indexes/steps.ts";
 
 const tooOld: Failure = {
   ok: false,
@@ -157,12 +163,27 @@ export class RowsClient implements DenoBase {
       const entry = { index: ++this.#revision as Index, timeMs: this.timeMs, tree: treeLimits };
       return { ok: true, result: runSeriesCommand(this.#reader, command, entry) };
     },
-    read: async (query, options) => {
-      if (this.failure !== null) return this.failure;
-      const answer = answerQuery(this.#reader, query, this.#revision as Index);
-      return { ok: true, answer, meta: metaOf(options), revision: this.#revision as Index };
-    },
+    read: (query, options) => this.#read(query, options),
     obstacle: () => null,
+  });
+  /** While it is set, indexes are neither built nor cleared. Otherwise that happens at once. */
+  holdsIndexSteps = false;
+  readonly indexes: IndexPort = new ReplicaIndexes({
+    write: async (command, { signal }) => {
+      this.writes += 1;
+      if (this.failure !== null) return this.failure;
+      if (signal?.aborted) return { ...nothingToWatch, outcome: "not_applied" };
+      const write = { rows: this.#reader, revision: ++this.#revision as Index };
+      const result = runIndexCommand(write, command, new IndexWork());
+      while (!this.holdsIndexSteps && dueSteps(write.rows).length > 0)
+        for (const step of Object.values(steps)) step(write);
+      return { ok: true, result };
+    },
+    read: (query, options) => this.#read(query, options),
+    list: (options) => this.list(options),
+    count: (options) => this.count(options),
+    obstacle: async () => null,
+    shortage: () => undefined,
   });
   #nextByte = 0;
   #clock: Clock | null = null;
@@ -226,6 +247,12 @@ export class RowsClient implements DenoBase {
   /** Deletes the history up to `revision`. */
   forgetHistory(revision = this.#revision): void {
     this.#history.past.history.compact(revision as Index);
+  }
+
+  async #read(query: Query, options: ReadOptions) {
+    if (this.failure !== null) return this.failure;
+    const answer = answerQuery(this.#reader, query, this.#revision as Index);
+    return { ok: true, answer, meta: metaOf(options), revision: this.#revision as Index } as const;
   }
 
   #lookUp(query: Query, options: ReadOptions) {
@@ -386,7 +413,14 @@ export class RowsClient implements DenoBase {
   #execute(command: Command): CommandResult {
     this.#revision += 1;
     const entry = { index: this.#revision as Index, timeMs: this.timeMs };
-    const result = execute(this.#written, this.#requests, {
+    const { indexes } = indexListIn(this.#reader);
+    const indexed = new IndexedValues(this.#written, {
+      rows: this.#reader,
+      revision: entry.index,
+      indexes,
+      work: new IndexWork(),
+    });
+    const result = execute(indexed, this.#requests, {
       command,
       entry,
       remembersCodes: true,
@@ -395,6 +429,7 @@ export class RowsClient implements DenoBase {
       hasJobOptions: this.hasJobOptions,
       hasJobTurns: this.hasJobTurns,
     });
+    indexed.finish();
     this.#history.recorder.applied(entry.index);
     this.#watches?.applied(entry.index);
     return result;

@@ -75,6 +75,7 @@ export class Audit {
     if (isOfOperator(needs)) return true;
     if (this.#options.scope !== "all") return false;
     if (method === "list") return (given[0] as ListRowsOptions).keysOnly !== true;
+    if (method === indexRows) return (given[1] as ListRowsOptions).keysOnly !== true;
     return method === revokeLease || listOf(needs).some(isWrite);
   }
 
@@ -93,7 +94,7 @@ export class Audit {
       this.#write(method, outcome, { ...who, from, ...givenText(given), ...at });
       return;
     }
-    if (method === "list") {
+    if (method === "list" || method === indexRows) {
       if (answer.ok) this.#listed({ ...who, ...keysOf(needs as Need), from });
       return;
     }
@@ -158,6 +159,9 @@ export const nameOf = ({ id, stored }: KnownToken): string => `${stored.name}(${
 
 /** It deletes the keys that are attached to the lease. */
 const revokeLease = "sessions.revokeLease";
+
+/** It is logged as a listing of its prefix, because a query has values. */
+const indexRows = "indexes.rows";
 
 const listOf = (needs: GuardedCall["needs"]): readonly Need[] =>
   "kind" in needs ? [needs] : needs;

@@ -10,6 +10,7 @@ import type { ClientPort, OperationsPort } from "./client-port.ts";
 import { notApplied, type Failure } from "../../store/failure.ts";
 import { wrappedMethods, type AnyMethod } from "./forward.ts";
 import {
+  indexNeeds,
   keyspaceNeeds,
   listNeeds,
   seriesNeeds,
@@ -64,6 +65,7 @@ export function portUntil(port: ClientPort, ended: AbortSignal, failure: Failure
       },
       tokens: { ...methodsOf(store.tokens, tokenNeeds), ...writes.tokens },
       series: { ...methodsOf(store.series, seriesNeeds), ...writes.series },
+      indexes: { ...methodsOf(store.indexes, indexNeeds), ...writes.indexes },
     },
     objects: { call: (asked) => objects.call({ ...asked, ended }) },
     keyspaces: methodsOf(port.keyspaces, keyspaceNeeds),
@@ -74,7 +76,11 @@ export function portUntil(port: ClientPort, ended: AbortSignal, failure: Failure
 }
 
 /** The writes that have several steps. They take no further step after `ended` aborts. */
-export function writesUntil({ tokens, series }: Store, ended: AbortSignal, failure: Failure) {
+export function writesUntil(
+  { tokens, series, indexes }: Store,
+  ended: AbortSignal,
+  failure: Failure,
+) {
   const until = { signal: ended };
   const answerOf = async <T extends { readonly ok: true }>(write: Promise<T | Failure>) =>
     unlessEnded(await write, ended, failure);
@@ -88,6 +94,10 @@ export function writesUntil({ tokens, series }: Store, ended: AbortSignal, failu
       remove: (selection) => answerOf(series.remove(selection, until)),
       lengthen: (levels) => answerOf(series.lengthen(levels, until)),
     } satisfies Partial<Store["series"]>,
+    indexes: {
+      create: (definition) => answerOf(indexes.create(definition, until)),
+      drop: (definition) => answerOf(indexes.drop(definition, until)),
+    } satisfies Partial<Store["indexes"]>,
   };
 }
 

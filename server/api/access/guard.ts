@@ -6,6 +6,7 @@ import { wrappedMethods } from "./forward.ts";
 import type { ClientPort } from "./client-port.ts";
 import {
   denoNeeds,
+  indexNeeds,
   objectNeeds,
   keyspaceNeeds,
   listNeeds,
@@ -87,6 +88,7 @@ export const guardedPort = (
     sessions: guarded(store.sessions, sessionNeeds, { guard, group: "sessions." }),
     tokens: guarded(store.tokens, tokenNeeds, { guard, group: "tokens." }),
     series: guarded(store.series, seriesNeeds, { guard, group: "series." }),
+    indexes: guarded(store.indexes, indexNeeds, { guard, group: "indexes." }),
   },
   objects: guarded(objects, objectNeeds, { guard, group: "objects." }),
   deno: guarded(deno, denoNeeds, { guard, group: "deno." }),

@@ -21,6 +21,7 @@ import type { Store } from "../../store/store.ts";
 import type { TokenPort } from "../../store/tokens.ts";
 import type { OperationsPort } from "./client-port.ts";
 import type { KeyAction, Need } from "./rights.ts";
+import type { IndexPort } from "../../store/indexes.ts";
 
 type Method = (...given: never[]) => Promise<unknown>;
 
@@ -191,6 +192,20 @@ export const seriesNeeds: NeedsOf<SeriesPort> = {
   // They say nothing about series.
   levels: reads(one("nothing")),
   lengthen: writes(one("admin")),
+};
+
+/** The `start` and `end` of a query are values, so they must not narrow the range of keys. */
+export const onIndex = ({ prefix }: { readonly prefix: string }): Need =>
+  onRange("read")({ prefix });
+
+export const indexNeeds: NeedsOf<IndexPort> = {
+  create: writes(one("admin")),
+  drop: writes(one("admin")),
+  status: reads(onIndex),
+  // A token sees only the indexes that it may read (`owned-store.ts`). With `nothing`, the gate would treat the list as public.
+  list: reads(() => []),
+  rows: reads(onIndex),
+  count: reads(onIndex),
 };
 
 /** A method may write all keys of its object. */

@@ -6,7 +6,7 @@
  */
 
 import type * as v from "valibot";
-import type { CommandStore } from "../../store/command-store.ts";
+import type { CommandStore, ListedPage } from "../../store/command-store.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import type { CommandForm, Field, FieldSet, ValuesOf, WordProblem } from "../../store/field.ts";
 import type { ReplyForms } from "../../store/format/reply-forms.ts";
@@ -88,8 +88,8 @@ export interface DeclaredCommand<Set extends FieldSet = FieldSet> extends Comman
     signal?: AbortSignal,
     tell?: (line: string) => void,
   ): Promise<ReplyForms | Failure>;
-  /** In place of `run`: the command prints these rows, page by page. */
-  listing?(values: ValuesOf<Set>): PagedListOptions;
+  /** In place of `run`: the command prints these rows, page by page. If it returns undefined, `run` is used. */
+  listing?(values: ValuesOf<Set>): PagedListOptions | undefined;
   /** In place of `run`: the command prints lines until `signal` aborts. The lines of a batch are printed together. */
   follow?(
     store: CommandStore,
@@ -101,6 +101,11 @@ export interface DeclaredCommand<Set extends FieldSet = FieldSet> extends Comman
 export interface PagedListOptions extends ListRowsOptions {
   /** Reads all pages at the revision of the first one. */
   readonly oneInstant?: boolean;
+  /** Default: `store.list`. */
+  readonly readPage?: (
+    store: CommandStore,
+    options: ListRowsOptions,
+  ) => Promise<ListedPage | Failure>;
 }
 
 /** An event of a stream. Without `text` it only shows progress, and only a shell prints it, as JSON. */

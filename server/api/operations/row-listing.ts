@@ -5,7 +5,13 @@ import { accepts, readHeaders, revisionHeaderOf } from "../headers.ts";
 import { guardedHeaders, type HttpAnswer } from "../http/answer.ts";
 import { BodyPieces, jsonBody, jsonPage, type BodyPage } from "../http/pieces.ts";
 import { booleanField, valueProperties } from "./common-fields.ts";
-import { limitField, listedPartOf, pageFields, revisedFields } from "./listing-fields.ts";
+import {
+  lastOfCursor,
+  limitField,
+  listedPartOf,
+  pageFields,
+  revisedFields,
+} from "./listing-fields.ts";
 import type { Arrived, OperationAnswer } from "./operation.ts";
 import { readOptionsIn, recencyHeaders, type RecencyValues } from "./read-fields.ts";
 import { cursorAfter, cursorIf } from "../query.ts";
@@ -26,6 +32,8 @@ import type {
 import { lacksResponseRoom } from "../../store/response-budget.ts";
 import type { ListAnswer } from "../../store/store.ts";
 import { expiringKeyJson, rowHeader } from "../../store/format/row-header.ts";
+import type { CommandStore } from "../../store/command-store.ts";
+import { counted } from "../../store/format/counted.ts";
 
 const { listRowsDefault } = defaultLimits;
 
@@ -114,7 +122,7 @@ export async function rowsAnswer(
   const { limit, keys = false, reverse = false, delimiter, selection, cursor } = values;
   const signal = requester.disconnectSignal();
   const read = { ...selection, ...readOptionsIn(values), signal };
-  if (values.count === true) return count(store, read, values);
+  if (values.count === true) return countAnswer(store, read, values);
   if (values.partial !== undefined)
     return badRequest("`partial` has no effect without `count`; remove it", "partial");
   const part = listedPartOf({ ...selection, cursor, limit: limit ?? listRowsDefault });
@@ -161,7 +169,7 @@ async function list(
   return { status: 200, headers: listingHeaders(answer, options), body };
 }
 
-async function count(
+async function countAnswer(
   store: RowSource,
   options: CountOptions,
   values: ListingValues,
@@ -251,4 +259,31 @@ function linesOf({ rows, prefixes }: SourcePage, { keysOnly, reverse }: ListRows
   }
   for (const prefix of prefixes.slice(at)) lines.push({ prefix });
   return lines;
+}
+
+type SentCount = Result<{
+  readonly answer: { readonly count: number; readonly cursor?: string | undefined };
+}>;
+export type AskCount = (part: {
+  readonly partial?: true;
+  readonly cursor?: string;
+}) => Promise<SentCount>;
+
+/** Counts for a command. The result has the revisions of the first part. */
+export async function countInParts(
+  ask: AskCount,
+  show: CommandStore["showProgress"],
+): Promise<SentCount> {
+  const first = await ask({ partial: true });
+  if (!first.ok) return first;
+  const { cursor: _, ...whole } = first.answer;
+  let { count, cursor } = first.answer;
+  while (cursor !== undefined) {
+    show?.(`counting, ${counted(count, "key", "keys")} so far`);
+    const next = await ask({ partial: true, cursor: lastOfCursor(cursor) });
+    if (!next.ok) return next;
+    count += next.answer.count;
+    cursor = next.answer.cursor;
+  }
+  return { ok: true, answer: { ...whole, count } };
 }

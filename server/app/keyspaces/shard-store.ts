@@ -11,6 +11,8 @@ import type { SeriesPort } from "../../store/series.ts";
 import { namedIn } from "../../store/transaction-keys.ts";
 import { ReplicaStore, type ReplicaStoreOptions } from "../replica-store.ts";
 import { ShardRules } from "./shard-rules.ts";
+import type { IndexPort } from "../../store/indexes.ts";
+import type { ReadOptions } from "../../store/options.ts";
 
 type Check = (rules: ShardRules) => Failure | null;
 type Given<Name extends keyof ReplicaStore> = ReplicaStore[Name] extends (
@@ -21,6 +23,7 @@ type Given<Name extends keyof ReplicaStore> = ReplicaStore[Name] extends (
 
 export class ShardStore extends ReplicaStore {
   declare readonly series: SeriesPort;
+  declare readonly indexes: IndexPort;
   readonly #place: () => ShardPlace | null;
   /** Null if the keyspace has one shard. Undefined until the catalog has named the place, which never changes. */
   #rules: ShardRules | null | undefined;
@@ -30,6 +33,7 @@ export class ShardStore extends ReplicaStore {
     super(options);
     this.#place = place;
     this.series = this.#checked(this.series);
+    this.indexes = this.#checkedIndexes(this.indexes);
   }
 
   override put(...[key, value, options]: Given<"put">) {
@@ -132,6 +136,26 @@ export class ShardStore extends ReplicaStore {
       levels: (options = {}) =>
         this.#refused((rules) => rules.read(options)) ?? series.levels(options),
       lengthen: (levels, options) => series.lengthen(levels, options),
+    };
+  }
+
+  #checkedIndexes(indexes: IndexPort): IndexPort {
+    const on =
+      (prefix: string, options: ReadOptions = {}): Check =>
+      (rules) =>
+        rules.selection({ prefix }) ?? rules.read(options);
+    return {
+      create: (asked, options) =>
+        this.#refusedWrite(on(asked.prefix)) ?? indexes.create(asked, options),
+      drop: (asked, options) =>
+        this.#refusedWrite(on(asked.prefix)) ?? indexes.drop(asked, options),
+      status: (asked) => this.#refused(on(asked.prefix)) ?? indexes.status(asked),
+      list: (prefix, options) =>
+        this.#refused(on(prefix, options)) ?? indexes.list(prefix, options),
+      rows: (query, options) =>
+        this.#refused(on(query.prefix, options)) ?? indexes.rows(query, options),
+      count: (query, options) =>
+        this.#refused(on(query.prefix, options)) ?? indexes.count(query, options),
     };
   }
 

@@ -3,7 +3,7 @@
 import * as v from "valibot";
 import type { StreamLine } from "../../api/operations/command.ts";
 import { booleanField, onceField, onceFlag } from "../../api/operations/common-fields.ts";
-import { lastOfCursor, limitField } from "../../api/operations/listing-fields.ts";
+import { limitField } from "../../api/operations/listing-fields.ts";
 import { revisionField } from "../../api/operations/read-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import type { CommandStore } from "../../store/command-store.ts";
@@ -11,7 +11,6 @@ import { deleteInSteps } from "../../store/delete-steps.ts";
 import { shardByShard, revisionsOfParts } from "../../store/shard-by-shard.ts";
 import { notApplied, partlyApplied, type Failure, type Result } from "../../store/failure.ts";
 import { withTraits } from "../../store/field.ts";
-import { counted } from "../../store/format/counted.ts";
 import { eventJson } from "../../store/format/event-json.ts";
 import { reply } from "../../store/format/reply-forms.ts";
 import { renderKey, renderListedValue, shorten } from "../../store/format/terminal-text.ts";
@@ -30,6 +29,7 @@ import {
   keyReadFlags,
   prefixWord,
 } from "./words.ts";
+import { countInParts, type AskCount } from "../../api/operations/row-listing.ts";
 
 const rangeFields = { prefix: v.optional(prefixWord), ...boundFlagFields };
 const limitFlag = { limit: "Maximum number of keys" };
@@ -104,27 +104,6 @@ export const countCommand = keyCommand({
     return sent.ok ? reply(() => String(sent.answer.count), sent.answer) : sent;
   },
 });
-
-type SentCount = Result<{
-  readonly answer: { readonly count: number; readonly cursor?: string | undefined };
-}>;
-type AskCount = (part: { readonly partial?: true; readonly cursor?: string }) => Promise<SentCount>;
-
-/** The result has the revisions of the first part. */
-async function countInParts(ask: AskCount, show: CommandStore["showProgress"]): Promise<SentCount> {
-  const first = await ask({ partial: true });
-  if (!first.ok) return first;
-  const { cursor: _, ...whole } = first.answer;
-  let { count, cursor } = first.answer;
-  while (cursor !== undefined) {
-    show?.(`counting, ${counted(count, "key", "keys")} so far`);
-    const next = await ask({ partial: true, cursor: lastOfCursor(cursor) });
-    if (!next.ok) return next;
-    count += next.answer.count;
-    cursor = next.answer.cursor;
-  }
-  return { ok: true, answer: { ...whole, count } };
-}
 
 const limitOverShards: Failure = {
   ok: false,

@@ -8,6 +8,7 @@ import { httpStatusOf, type Failure } from "../../store/failure.ts";
 import { pendingMovesJson, type PendingLeader, type PendingMove } from "../../store/keyspaces.ts";
 import { keyspacesPhrase } from "./placement/phrases.ts";
 import { groupedBy } from "../../state/commands/grouped.ts";
+import { untilAborted } from "../../base/delay.ts";
 
 export const listMoves = operation({
   id: "moves",
@@ -85,6 +86,3 @@ function obstacleOfAll(moves: readonly PendingMove[]): string | null {
   });
   return parts.join("; ");
 }
-
-export const untilAborted = (over: AbortSignal): Promise<unknown> =>
-  new Promise((resolve) => over.addEventListener("abort", resolve, { once: true }));

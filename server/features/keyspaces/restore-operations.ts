@@ -33,7 +33,7 @@ import { deadlineLines, heldDatesDeclarations } from "./held-dates.ts";
 import { nameField } from "./name-field.ts";
 import { listKeyspaces, settingFields, shardFields } from "./operations.ts";
 import { nodesPhrase, shardsPhrase } from "./placement/phrases.ts";
-import { untilAborted } from "./progress.ts";
+import { untilAborted } from "../../base/delay.ts";
 import { isIntact } from "./placement/restoring.ts";
 
 export const uploadPieceBytesMax = 1 << 20;

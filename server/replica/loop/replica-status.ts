@@ -152,6 +152,12 @@ export class ReplicaStatus {
     return this.#options.quota.shortage !== null;
   }
 
+  /** Why the group accepts no new data, as far as this replica knows. Null if it has space. */
+  get shortage(): "quota" | "disk" | null {
+    if (this.isOverQuota) return "quota";
+    return this.#options.groupSpace.lacksSpace ? "disk" : null;
+  }
+
   /** Whether the disk has no room for a snapshot that this replica needs, or has to send. */
   get lacksRoomForSnapshot(): boolean {
     const { lackedRoom, lacksRoomToSend } = this.#options.maintenance;

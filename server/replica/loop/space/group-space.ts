@@ -222,6 +222,15 @@ export class GroupSpace {
     network.flush();
   }
 
+  /** Whether the leader has a shortage. A follower does not hear from other followers, so it counts the connected voters. */
+  get lacksSpace(): boolean {
+    const { network, raft, self } = this.#options;
+    if (raft.role.kind === "leader") return this.shortage !== null;
+    const connected = raft.voters.filter((id) => id === self || network.isConnected(id));
+    const withRoom = connected.filter((id) => this.#roomOf(id) === "ok");
+    return withRoom.length < Math.min(connected.length, majority(raft.voters.length));
+  }
+
   // ------------------------------------------------------------------ on the leader
 
   /** "full" if every command is rejected. Null if there is enough space. */

@@ -1,0 +1,120 @@
+/** The parameters that name an index and select its entries, and their checks. */
+
+import * as v from "valibot";
+import type { CommandProblem } from "../../api/operations/command.ts";
+import { booleanField } from "../../api/operations/common-fields.ts";
+import {
+  fieldPathBytesMax,
+  fieldTextLengthMax,
+  indexFieldsMax,
+  isFieldPath,
+  isIndexPrefix,
+  type FieldValue,
+} from "../../state/commands/field-index.ts";
+import { compareKeys } from "../../state/commands/key-range.ts";
+import { keyBytesMax } from "../../state/commands/row.ts";
+import { encodeField } from "../../state/indexes/field-encoding.ts";
+import { documented, optionalField, parsedBy, withTraits } from "../../store/field.ts";
+import { counted } from "../../store/format/counted.ts";
+import type { IndexQuery } from "../../store/indexes.ts";
+
+export const indexPrefixField = withTraits(
+  parsedBy(
+    v.string(),
+    (text) => (isIndexPrefix(text) ? text : null),
+    `the beginning of keys: 0 to ${keyBytesMax} bytes without NUL`,
+  ),
+  { label: "PREFIX", word: "prefix", jsonSchema: { type: "string" } },
+);
+
+function pathsIn(text: string): readonly string[] | null {
+  const paths = text.split(",");
+  const fits = paths.length <= indexFieldsMax && new Set(paths).size === paths.length;
+  return fits && paths.every(isFieldPath) ? paths : null;
+}
+
+const pathsField = withTraits(
+  parsedBy(
+    v.string(),
+    pathsIn,
+    `1 to ${indexFieldsMax} different fields of at most ${fieldPathBytesMax} bytes, such as team,address.city`,
+  ),
+  { label: "FIELDS", toWire: (paths) => paths.join(), jsonSchema: { type: "string" } },
+);
+
+export const definitionFields = {
+  prefix: documented(indexPrefixField, "The beginning of the indexed keys. May be empty."),
+  fields: documented(pathsField, "The indexed fields, such as `team,address.city`."),
+  flat: documented(
+    v.optional(booleanField, false),
+    "The index omits keys with a slash after `prefix`.",
+  ),
+};
+
+/** Undefined if the text is not JSON. */
+export function jsonInText(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+export const isFieldValue = (value: unknown): value is FieldValue =>
+  typeof value === "string"
+    ? value.isWellFormed() && [...value].length <= fieldTextLengthMax
+    : value === null || typeof value === "boolean" || Number.isFinite(value);
+
+export const boundForm = `true, false, a number or valid Unicode text of at most ${fieldTextLengthMax} characters`;
+
+/** Null if the value is no bound. No range of nulls exists. */
+export const boundOf = (value: unknown) => (isFieldValue(value) ? value : null);
+
+const jsonParameter = <T>(check: (json: unknown) => T | null, form: string) =>
+  withTraits(
+    parsedBy(v.string(), (text) => check(jsonInText(text)), form),
+    {
+      toWire: (value) => JSON.stringify(value),
+      jsonSchema: { type: "string" },
+    },
+  );
+
+const equalsField = jsonParameter<readonly FieldValue[]>(
+  (json) => (Array.isArray(json) && json.every(isFieldValue) ? json : null),
+  `a JSON array in which each value is null, ${boundForm}`,
+);
+
+const boundField = jsonParameter(boundOf, `JSON: ${boundForm} in double quotes`);
+
+export const queryFields = {
+  ...definitionFields,
+  equals: documented(
+    v.optional(equalsField, "[]"),
+    "The values of the first fields, as a JSON array.",
+  ),
+  start: optionalField(boundField, "The smallest value of the next field, as JSON."),
+  end: optionalField(boundField, "The next field is less than this JSON value."),
+};
+
+/** Null if the parts of a query fit together. `named` writes the name of a parameter or a flag. */
+export function queryProblem(
+  { fields, equals, start, end }: IndexQuery,
+  named: (name: string) => string,
+): CommandProblem | null {
+  if (equals.length > fields.length) {
+    const detail = `the query has ${equals.length} values, but the index has ${counted(fields.length, "field", "fields")}`;
+    return { at: "equals", problem: [detail, "give at most one value for each field"] };
+  }
+  if ((start ?? end) !== undefined && equals.length === fields.length) {
+    const at = start === undefined ? "end" : "start";
+    const detail = `${named(at)} limits the next field, but all fields have a value`;
+    return { at, problem: [detail, "remove it, or the last value"] };
+  }
+  if (start === undefined || end === undefined) return null;
+  if (typeof start !== typeof end) {
+    const detail = `${named("start")} is a ${typeof start}, and ${named("end")} is a ${typeof end}`;
+    return { at: "end", problem: [detail, "use one type"] };
+  }
+  if (compareKeys(encodeField(start), encodeField(end)) <= 0) return null;
+  return { at: "end", problem: [`${named("end")} is before ${named("start")}`, "exchange them"] };
+}

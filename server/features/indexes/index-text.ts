@@ -1,0 +1,38 @@
+/** Indexes in messages and in the output of commands. */
+
+import {
+  fieldIndexesMax,
+  overlappingIndexesMax,
+  type FieldIndexDefinition,
+} from "../../state/commands/field-index.ts";
+import { counted } from "../../store/format/counted.ts";
+import { renderKey } from "../../store/format/terminal-text.ts";
+import type { IndexStatus } from "../../store/indexes.ts";
+
+/** The definition as the words of a command at the prompt. */
+export const definitionText = ({ prefix, fields, flat }: FieldIndexDefinition): string =>
+  `${renderKey(prefix)} ${renderKey(fields.join())}${flat ? " --flat" : ""}`;
+
+const pauseTexts = {
+  quota: "paused until the data is below its quota",
+  disk: "paused until the disks have space",
+};
+
+export function stateText({ state, paused }: IndexStatus): string {
+  if (state === "incomplete") return "incomplete (create or delete it again)";
+  return paused === undefined ? state : `${state} (${pauseTexts[paused]})`;
+}
+
+export function progressText(status: IndexStatus): string {
+  const { entries, skipped, builtThrough } = status;
+  const parts = [stateText(status), counted(entries, "entry", "entries")];
+  if (skipped > 0) parts.push(`${counted(skipped, "value", "values")} skipped (no JSON object)`);
+  if (builtThrough !== undefined) parts.push(`now at ${renderKey(builtThrough)}`);
+  return parts.join(", ");
+}
+
+export const limitTexts = {
+  count: `a keyspace can have at most ${fieldIndexesMax} indexes; delete one first`,
+  overlap: `a key can be under the prefixes of at most ${overlappingIndexesMax} indexes; delete one of them first`,
+  dropped: "too many deleted indexes still have entries; retry when fewer indexes are dropping",
+};

@@ -1,0 +1,245 @@
+/**
+ * The indexes of one replica. A query is a listing or a count of entries (`server/state/indexes/index-view.ts`):
+ *
+ *   1. Read the definitions, as recently as the caller asks. The index must be ready.
+ *   2. Read the entries from this node. That may take several steps, and a drop may clear entries between them.
+ *   3. Read the definitions again. If the id still exists, the result is whole, because no id is used twice.
+ */
+
+import { assert } from "../../base/assert.ts";
+import type { Index } from "../../raft/entry.ts";
+import type { CommandResult, Query } from "../../state/commands/command.ts";
+import type { FieldIndexCommand, FieldIndexDefinition } from "../../state/commands/field-index.ts";
+import { compareKeys } from "../../state/commands/key-range.ts";
+import {
+  exceededLimit,
+  indexListOf,
+  isSameIndex,
+  type FieldIndex,
+} from "../../state/indexes/index-list.ts";
+import {
+  entriesPrefix,
+  indexListKey,
+  keyOfEntry,
+  progressKey,
+  progressOf,
+} from "../../state/indexes/index-rows.ts";
+import { entryRange } from "../../state/indexes/index-view.ts";
+import { isHidden } from "../../state/rows/hidden-rows.ts";
+import { conflict, notApplied, type Failure, type Result } from "../../store/failure.ts";
+import type {
+  IndexCountOptions,
+  IndexPort,
+  IndexQuery,
+  IndexRowsOptions,
+  IndexStatus,
+} from "../../store/indexes.ts";
+import type {
+  Abortable,
+  QueryAnswer,
+  ReadMeta,
+  ReadOptions,
+  RowSelection,
+} from "../../store/options.ts";
+import type { Store } from "../../store/store.ts";
+import { definitionText, limitTexts, progressText } from "./index-text.ts";
+import { foreignPlace, markOf, placesIn } from "./places.ts";
+
+export interface ReplicaIndexesOptions extends Pick<Store, "list" | "count"> {
+  readonly write: (
+    command: FieldIndexCommand,
+    options: Abortable,
+  ) => Promise<Result<{ readonly result: CommandResult }>>;
+  readonly read: (query: Query, options: ReadOptions) => Promise<QueryAnswer>;
+  /** Why the cluster cannot have indexes yet. Null if it can. */
+  readonly obstacle: () => Promise<Failure | null>;
+  /** The lack of space that pauses builds. */
+  readonly shortage: () => IndexStatus["paused"];
+}
+
+type Seen = { readonly revision: Index };
+
+/** The options for a later read of a request. A node that has replaced damaged files meanwhile may have an older state. */
+const notBefore = ({ revision }: Seen): ReadOptions => ({ level: "local", minRevision: revision });
+
+const missingIndex = (definition: FieldIndexDefinition): Failure => ({
+  ok: false,
+  code: "not_found",
+  detail: `there is no index ${definitionText(definition)}; create it first, for example with kv index create`,
+  field: "index",
+});
+
+const unready = (definition: FieldIndexDefinition, progress: string): Failure => ({
+  ok: false,
+  code: "conflict",
+  detail: `the index ${definitionText(definition)} is ${progress}; retry when kv index list shows it as ready`,
+  field: "index",
+});
+
+const changedMeanwhile = conflict(
+  "another request has changed the indexes at the same time; retry",
+  "index",
+);
+
+export const compareDefinitions = (a: FieldIndexDefinition, b: FieldIndexDefinition): number =>
+  compareKeys(a.prefix, b.prefix) ||
+  compareKeys(a.fields.join(), b.fields.join()) ||
+  Number(a.flat) - Number(b.flat);
+
+export class ReplicaIndexes implements IndexPort {
+  readonly #options: ReplicaIndexesOptions;
+
+  constructor(options: ReplicaIndexesOptions) {
+    this.#options = options;
+  }
+
+  async create(definition: FieldIndexDefinition, options: Abortable = {}) {
+    const written = await this.#write("create", definition, options);
+    if (!written.ok) return written;
+    const { succeeded, revision } = written;
+    if (succeeded) {
+      const status = { ...definition, state: "building", entries: 0, skipped: 0 } as const;
+      return { ok: true, created: true, ...status, revision } as const;
+    }
+    const seen = await this.#definitions(notBefore(written));
+    if (!seen.ok) return notApplied(seen);
+    const found = seen.indexes.find((each) => isSameIndex(each, definition));
+    if (found === undefined) {
+      const limit = exceededLimit(seen, definition);
+      return limit === null ? changedMeanwhile : conflict(limitTexts[limit], "prefix");
+    }
+    const known = await this.#statusOf(found, seen);
+    return known.ok
+      ? ({ ok: true, created: false, ...known.status, revision } as const)
+      : notApplied(known);
+  }
+
+  async drop(definition: FieldIndexDefinition, options: Abortable = {}) {
+    const written = await this.#write("drop", definition, options);
+    if (!written.ok) return written;
+    return { ok: true, deleted: Number(written.succeeded), revision: written.revision } as const;
+  }
+
+  async status(definition: FieldIndexDefinition) {
+    const seen = await this.#find(definition, {});
+    if (!seen.ok) return seen;
+    const known = await this.#statusOf(seen.found, seen);
+    return known.ok ? ({ ok: true, ...known.status, revision: seen.revision } as const) : known;
+  }
+
+  async list(prefix: string, options: ReadOptions) {
+    const seen = await this.#definitions(options);
+    if (!seen.ok) return seen;
+    const indexes: IndexStatus[] = [];
+    for (const each of [...seen.indexes, ...seen.dropped]) {
+      if (!each.prefix.startsWith(prefix) || indexes.some((shown) => isSameIndex(shown, each)))
+        continue;
+      const known = await this.#statusOf(each, seen, seen.dropped.includes(each));
+      if (!known.ok) return known;
+      indexes.push(known.status);
+    }
+    indexes.sort(compareDefinitions);
+    return { ok: true, ...seen.meta, indexes, revision: seen.revision } as const;
+  }
+
+  async rows(query: IndexQuery, { after = null, ...options }: IndexRowsOptions) {
+    const mark = markOf(query, options.reverse === true ? "descending" : "ascending");
+    if (after?.startsWith(mark) === false) return foreignPlace;
+    return this.#whileReady(query, options, async (id, entries) => {
+      const { placeOf, entryAt } = placesIn(id, query, mark);
+      const page = await this.#options.list({
+        ...options,
+        ...entries,
+        after: after && entryAt(after),
+      });
+      if (!page.ok) return page;
+      return {
+        ...page,
+        rows: page.rows.map((row) => ({ ...row, key: keyOfEntry(row.key) })),
+        places: page.rows.map(({ key }) => placeOf(key)),
+        last: page.last && placeOf(page.last),
+      };
+    });
+  }
+
+  async count(query: IndexQuery, options: IndexCountOptions) {
+    const mark = markOf(query, "count");
+    const { from = mark } = options;
+    if (!from.startsWith(mark)) return foreignPlace;
+    return this.#whileReady(query, options, async (id, entries) => {
+      const { placeOf, entryAt } = placesIn(id, query, mark);
+      const part = await this.#options.count({ ...options, ...entries, from: entryAt(from) });
+      return part.ok && part.next !== undefined ? { ...part, next: placeOf(part.next) } : part;
+    });
+  }
+
+  async #whileReady<Found extends ReadMeta & Seen & { readonly ok: true }>(
+    query: IndexQuery,
+    options: ReadOptions,
+    read: (id: number, entries: RowSelection & ReadOptions) => Promise<Found | Failure>,
+  ): Promise<Found | Failure> {
+    const before = await this.#find(query, options);
+    if (!before.ok) return before;
+    const { id, isReady } = before.found;
+    if (!isReady) {
+      const known = await this.#statusOf(before.found, before);
+      return known.ok ? unready(query, progressText(known.status)) : known;
+    }
+    const entries = { prefix: entriesPrefix(id), ...entryRange(id, query) };
+    const answer = await read(id, { ...entries, ...notBefore(before) });
+    if (!answer.ok) return answer;
+    const after = await this.#find(query, notBefore(answer));
+    if (!after.ok) return after;
+    if (after.found.id !== id) return unready(query, "building again");
+    const { ageMs: _, ...found } = answer;
+    return { ...found, ...before.meta } as Found;
+  }
+
+  async #write(
+    op: "create" | "drop",
+    { prefix, fields, flat }: FieldIndexDefinition,
+    options: Abortable,
+  ) {
+    const obstacle = await this.#options.obstacle();
+    if (obstacle !== null) return obstacle;
+    const written = await this.#options.write({ op, prefix, fields, flat }, options);
+    if (!written.ok) return written;
+    assert(written.result.op === "transaction", "the result is that of a transaction");
+    return { ok: true, ...written.result } as const;
+  }
+
+  async #find(definition: FieldIndexDefinition, options: ReadOptions) {
+    const seen = await this.#definitions(options);
+    if (!seen.ok) return seen;
+    const found = seen.indexes.find((each) => isSameIndex(each, definition));
+    return found === undefined ? missingIndex(definition) : { ...seen, found };
+  }
+
+  async #definitions(options: ReadOptions) {
+    const seen = await this.#get(indexListKey, options);
+    return seen.ok ? { ...seen, ...indexListOf(seen.row) } : seen;
+  }
+
+  async #statusOf(
+    { id, prefix, fields, flat, isReady }: FieldIndex,
+    seen: Seen,
+    isDropped = false,
+  ): Promise<Result<{ readonly status: IndexStatus }>> {
+    const found = await this.#get(progressKey(id), notBefore(seen));
+    if (!found.ok) return found;
+    const { entries, skipped, after } = progressOf(found.row);
+    const state = isDropped ? "dropping" : isReady ? "ready" : "building";
+    // After a drop, which may have happened since `seen`, `after` is a hidden key.
+    const builtThrough = after === null || isHidden(after) ? undefined : after;
+    const build = state === "building" && { builtThrough, paused: this.#options.shortage() };
+    return { ok: true, status: { prefix, fields, flat, state, entries, skipped, ...build } };
+  }
+
+  async #get(key: string, options: ReadOptions) {
+    const found = await this.#options.read({ type: "get", key }, options);
+    if (!found.ok) return found;
+    const { answer, meta, revision } = found;
+    assert(answer.type === "get", "the result is that of a get");
+    return { ok: true, row: answer.row, meta, revision } as const;
+  }
+}
