@@ -6,6 +6,7 @@
  * compiler has optimized one of them. A cluster first answers `--warm-up N` requests of each kind, because the compiler takes
  * half of the processor time during the first 10,000. Prints the medians, and fails if this build needs over 3 % more time, or `--percent N`.
  * With `--calls N`, the load is one JavaScript program with N calls in flight, as in `npm run bench -- program`.
+ * `--cases A,B` then selects cases of that benchmark, and `--other-client FILE` is the client for the other build.
  * With `--expiring`, another key expires in each millisecond, so that some key is nearly always overdue.
  */
 
@@ -15,9 +16,11 @@ import { join } from "node:path";
 import { parseArgs, promisify } from "node:util";
 import { connect } from "../../client/client.ts";
 import type { BenchReport } from "../../cmd/bench/report.ts";
+import { must } from "../../server/base/assert.ts";
 import { BenchCluster, kvExecutable, memoryMb } from "./cluster.ts";
 import { scratchDirectory } from "./h2load.ts";
 import { cpuUs } from "./processor-time.ts";
+import { caseNames, isKvCase, type CaseName } from "./program/cases.ts";
 import type { Figures, LoadArguments } from "./program/load.ts";
 import { outputOfLoad } from "./program/processes.ts";
 
@@ -30,6 +33,8 @@ const { values: flags, positionals } = parseArgs({
     keys: { type: "string", default: "1000" },
     percent: { type: "string", default: "3" },
     calls: { type: "string" },
+    cases: { type: "string", default: "put,get" },
+    "other-client": { type: "string" },
     expiring: { type: "boolean", default: false },
     nodes: { type: "string", default: "3" },
   },
@@ -37,10 +42,18 @@ const { values: flags, positionals } = parseArgs({
 const [other] = positionals;
 if (other === undefined) throw new Error("name the executable of the other build");
 const ratioMax = 1 + Number(flags.percent) / 100;
-const reads = { put: "0", get: "100" };
+const known = caseNames.filter((name) => flags.calls !== undefined || !isKvCase(name));
+const kinds = flags.cases.split(",").map((name) =>
+  must(
+    known.find((each) => each === name),
+    `${name} is one of ${known.join(", ")}`,
+  ),
+);
 
 interface Load {
-  readonly kind: keyof typeof reads;
+  readonly kind: CaseName;
+  /** Default: the client of this checkout. */
+  readonly client: string | undefined;
   readonly seconds: number;
   /** Every key is written first. */
   readonly fills: boolean;
@@ -49,7 +62,7 @@ interface Load {
 /** Returns the number of requests, and the processor time of all nodes for one. The same program loads both builds. */
 async function loadOnce(
   cluster: BenchCluster,
-  { kind, seconds, fills }: Load,
+  { kind, client, seconds, fills }: Load,
 ): Promise<{ count: number; costUs: number }> {
   const port = (await cluster.leader()).httpPort;
   const ids = cluster.nodes.map(({ process }) => process.pid ?? 0);
@@ -57,6 +70,7 @@ async function loadOnce(
     const words: LoadArguments = {
       ...{ store: "kv", kind, seconds, ports: [port], processIds: ids, packages: "" },
       ...{ calls: Number(flags.calls), keyCount: Number(flags.keys), valueBytes: 100 },
+      client,
     };
     const run = (given: LoadArguments) =>
       outputOfLoad("node", new URL("program/load.ts", import.meta.url), given);
@@ -67,7 +81,7 @@ async function loadOnce(
   const more = ["--duration", `${seconds}`, ...(fills ? ["--fill"] : [])];
   const load = [
     "--reads",
-    reads[kind],
+    kind === "get" ? "100" : "0",
     "--keys",
     flags.keys,
     "--endpoints",
@@ -123,22 +137,33 @@ function freshCopyOf(executable: string): string {
 
 const [ownCopy, otherCopy] = [kvExecutable, other].map(freshCopyOf);
 const peaks: number[][] = [];
-const costs = { put: [] as number[][], get: [] as number[][] };
+const measured = kinds.map((kind) => ({ kind, costs: [] as number[][], rates: [] as number[][] }));
 for (let round = 0; round < Number(flags.rounds); round++) {
   const clusters = [
     await BenchCluster.start(Number(flags.nodes), [], ownCopy),
     await BenchCluster.start(Number(flags.nodes), [], otherCopy),
   ];
   const stops = flags.expiring ? await Promise.all(clusters.map(keepExpiring)) : [];
-  for (const kind of ["put", "get"] as const) {
+  for (const { kind, costs, rates } of measured) {
     const both = (seconds: number, fills = false) =>
-      Promise.all(clusters.map((cluster) => loadOnce(cluster, { kind, seconds, fills })));
+      Promise.all(
+        clusters.map((cluster, at) =>
+          loadOnce(cluster, {
+            kind,
+            client: at === 0 ? undefined : flags["other-client"],
+            seconds,
+            fills,
+          }),
+        ),
+      );
     let answered = 0;
     do {
-      const loads = await both(3, kind === "put" && answered === 0);
-      answered += Math.min(...loads.map(({ count }) => count));
+      const warm = await both(3, kind === kinds[0] && answered === 0);
+      answered += Math.min(...warm.map(({ count }) => count));
     } while (answered < Number(flags["warm-up"]));
-    costs[kind].push((await both(Number(flags.seconds))).map(({ costUs }) => costUs));
+    const loads = await both(Number(flags.seconds));
+    costs.push(loads.map(({ costUs }) => costUs));
+    rates.push(loads.map(({ count }) => count / Number(flags.seconds)));
   }
   peaks.push(clusters.map(peakMbOf));
   for (const stop of stops) await stop();
@@ -156,7 +181,8 @@ function printPairs(name: string, unit: string, pairs: readonly number[][]): num
   return median(ratios);
 }
 
-for (const [kind, pairs] of Object.entries(costs)) {
-  if (printPairs(kind, "µs", pairs) > ratioMax) process.exitCode = 1;
+for (const { kind, costs, rates } of measured) {
+  if (printPairs(kind, "µs", costs) > ratioMax) process.exitCode = 1;
+  printPairs(kind, "a second", rates);
 }
 printPairs("memory", "MB", peaks);
