@@ -24,6 +24,7 @@ import { checkCatalogCommand } from "./catalog.ts";
 import { checkSeriesLines } from "./series.ts";
 import { checkSeriesPage, checkSeriesRows } from "./series-rows.ts";
 import { checkClientDate } from "./client-dates.ts";
+import { checkFieldIndex } from "./field-index.ts";
 import { checkShardKey } from "./shard-key.ts";
 import * as smallFiles from "./small-files.ts";
 import * as snapshot from "./snapshot.ts";
@@ -86,6 +87,7 @@ export const targets: readonly Target[] = [
   onTape("control-copy", { tapeBytesMax: 128, testRuns: 500 }, checkControlCopy),
   onTape("client-dates", { tapeBytesMax: 16, testRuns: 5_000 }, checkClientDate),
   onTape("shard-key", { tapeBytesMax: 64, testRuns: 20_000 }, checkShardKey),
+  onTape("field-index", { tapeBytesMax: 128, testRuns: 9_000 }, checkFieldIndex),
   onTape("block-notice", { tapeBytesMax: 128, testRuns: 2_000 }, checkNotice),
   onTape("node-report", { tapeBytesMax: 128, testRuns: 2_000 }, checkReport),
   onTape("snapshot-transfer", { tapeBytesMax: 64, testRuns: 300 }, snapshot.checkTransfer),
