@@ -117,6 +117,7 @@ test("each operation takes the query parameters that it names, and no others", a
 });
 
 const requiredQueries = new Map([
+  ["/v1/indexes/rows", "prefix=a&fields=a&"],
   ["/v1/history", "key=a&"],
   ["/v1/jobs/{queue}/list", "state=due&"],
 ]);
