@@ -285,6 +285,26 @@ const aims = {
       historySegmentChanges: 3,
     },
   }),
+  /** Indexes of values are built, swept and cleared, while nodes crash and need snapshots of thousands of rows. */
+  indexes: ({ limits }) => ({
+    ...newerVersion,
+    faults: ["partition", "stateDamage", "handOver", "powerLossOfAll", "crashInDiskOperation"],
+    faultEveryMs: 4 * limits.electionTimeoutMs,
+    durationMs: 20 * limits.electionTimeoutMs,
+    hasIndexes: true,
+    clients: 1,
+    thinkMs: limits.electionTimeoutMs,
+    limits: {
+      ...shortLog,
+      pendingWritesMax: 64,
+      flushRows: 200,
+      snapshotChunkBytes: defaultLimits.snapshotChunkBytes,
+      snapshotWindowBytes: defaultLimits.snapshotWindowBytes,
+      snapshotTickBytes: defaultLimits.snapshotTickBytes,
+      snapshotLeisureBytes: defaultLimits.snapshotLeisureBytes,
+    },
+    logSizes: smallSegments,
+  }),
 } satisfies Record<string, (drawn: SimOptions) => Aimed>;
 
 export type Aim = keyof typeof aims;

@@ -95,6 +95,8 @@ export interface SimOptions extends QuietOptions, ProcessOptions {
   readonly batchShare: number;
   /** Machines lose their caches again and again, so that reads wait for prefetches. Default: no. */
   readonly dropsCaches?: boolean;
+  /** Indexes of values are created, dropped and checked (`index-load.ts`). Default: no. */
+  readonly hasIndexes?: boolean;
   /** Share of the syncs of the log that run in the background, and their mean duration. */
   readonly backgroundSyncShare: number;
   readonly backgroundSyncMs: number;

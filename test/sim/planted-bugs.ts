@@ -20,6 +20,7 @@ import { plantedDeadlineBugs } from "./planted-deadline-bugs.ts";
 import { plantedGuardBugs } from "./planted-guard-bugs.ts";
 import { plantedExampleBugs } from "./planted-example-bugs.ts";
 import { plantedHistoryBugs } from "./planted-history-bugs.ts";
+import { plantedIndexBugs } from "./planted-index-bugs.ts";
 import { plantedJobBugs } from "./planted-job-bugs.ts";
 import { plantedKeyspaceBugs } from "./planted-keyspace-bugs.ts";
 import { plantedLeaderBugs } from "./planted-leader-bugs.ts";
@@ -456,6 +457,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...plantedSessionBugs,
   ...plantedWatchBugs,
   ...plantedHistoryBugs,
+  ...plantedIndexBugs,
   ...plantedClientBugs,
   ...plantedJobBugs,
   ...plantedDeadlineBugs,

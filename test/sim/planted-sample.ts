@@ -20,6 +20,8 @@ export const sample = [
   "a condition on a revision is not looked at",
   "locks: whoever comes holds the lock",
   "watch: it goes on one revision late",
+  "indexes: an expired key is not queued",
+  "indexes: a sweep removes a key that exists again",
   "read lease: committed entries need not be applied",
   "read lease: it begins when the grant arrives",
   "client: a put stores bytes that were written after the call",

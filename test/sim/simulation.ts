@@ -30,6 +30,7 @@ import { Checks } from "../../lab/checks/checks.ts";
 import { SimClients } from "./clients.ts";
 import { afterPromotion, isMajority } from "../../lab/checks/electorates.ts";
 import { Faults } from "./faults.ts";
+import { IndexLoad } from "./index-load.ts";
 import { LocalReads } from "./local-reads.ts";
 import { Meetings } from "../../lab/process/meetings.ts";
 import { SimNetwork } from "../../lab/world/network.ts";
@@ -104,6 +105,7 @@ class Simulation {
   readonly #meetings: Meetings;
   readonly #operator: Operator;
   readonly #upgrades: Upgrades;
+  readonly #indexes: IndexLoad | null;
   #events = 0;
   /** After the healing: those that stay down, though they could start. */
   readonly #leftOut = new Set<NodeId>();
@@ -179,6 +181,7 @@ class Simulation {
       couldLive: (members) => this.#couldLive(members, []),
     });
     this.#upgrades = new Upgrades(worldOf("upgrades"));
+    this.#indexes = options.hasIndexes === true ? new IndexLoad(worldOf("indexes")) : null;
     this.#faults = new Faults({
       ...worldOf("faults"),
       network: this.#network,
@@ -225,6 +228,7 @@ class Simulation {
     this.#faults.start();
     this.#operator.start();
     this.#upgrades.start();
+    this.#indexes?.start();
     if (this.#options.dropsCaches === true) this.#dropCaches();
   }
 
@@ -247,6 +251,7 @@ class Simulation {
   #step(endMs: number): boolean {
     const isOne = this.#time.step(endMs);
     if (isOne) this.#events++;
+    this.#indexes?.look();
     return isOne;
   }
 
@@ -285,6 +290,7 @@ class Simulation {
     this.#trace.note(this.#time.nowMs, "the world is mended", 0);
     this.#faults.heal();
     this.#upgrades.finish();
+    this.#indexes?.stop();
     this.#operator.stop();
     const { requestDeadlineMs } = this.#options.limits;
     await this.#runFor(this.#operator.isBusy ? 4 * requestDeadlineMs : 0);
@@ -311,6 +317,10 @@ class Simulation {
     await this.#runUntil(
       () => this.#mortals === "",
       () => `what lasts for a time stays: ${this.#mortals}`,
+    );
+    await this.#runUntil(
+      () => !this.#indexes?.backlog,
+      () => `the steps for indexes do not end: ${this.#indexes?.backlog}`,
     );
     await this.#runUntil(
       () => this.#haveConverged(),
