@@ -3,7 +3,9 @@
  *
  * A *round* begins with a tick, after the round before it was applied. It has one step of each kind that is due, so other
  * requests wait for little work. If clients create keys quickly, a round has more steps. Otherwise a build might never end, and
- * removed keys would pile up.
+ * removed keys would pile up. These steps do about as much work as the writes since the last round, so they need no other limit.
+ *
+ * A replica with a pending write does not rest, so the tick after a round is never skipped.
  */
 
 import { machineNumbers } from "../../state/commands/command-header.ts";
@@ -20,16 +22,11 @@ export interface IndexStepsOptions extends Pick<
   readonly added: () => void;
 }
 
-/** Maximum steps of one kind in a round. */
-const roundMax = 32;
-
 export class IndexSteps {
   readonly #options: IndexStepsOptions;
   #inFlight = 0;
   /** `IndexWork.newKeys` when the last round began. */
   #newKeys = 0;
-  /** The last round had steps, so the replica must not skip ticks. */
-  isBusy = false;
 
   constructor(options: IndexStepsOptions) {
     this.#options = options;
@@ -38,14 +35,9 @@ export class IndexSteps {
   tick(): void {
     if (this.#inFlight > 0) return;
     const newKeys = this.#options.machine.indexWork?.newKeys ?? 0;
-    const count = Math.min(
-      roundMax,
-      1 + Math.round(Math.max(0, newKeys - this.#newKeys) / stepKeys),
-    );
+    const count = 1 + Math.round(Math.max(0, newKeys - this.#newKeys) / stepKeys);
     this.#newKeys = newKeys;
-    const due = this.#due();
-    this.isBusy = due.length > 0;
-    for (const step of due) for (let nth = 0; nth < count; nth++) this.#propose(step);
+    for (const step of this.#due()) for (let nth = 0; nth < count; nth++) this.#propose(step);
   }
 
   #due(): IndexStep[] {

@@ -558,7 +558,6 @@ export class Replica {
       !this.#barriers.isEmpty ||
       this.#readLease.isWanted ||
       this.#historyExchange?.isCopying(this.#options.self) === true ||
-      this.#indexSteps.isBusy ||
       this.#promise.isHolding;
     if (isNeeded || !this.#maintenance.isAtRest) return 1;
     const untilExpiry = Math.ceil(this.#expiry.idleMs / this.#options.limits.tickMs);

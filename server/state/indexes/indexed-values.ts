@@ -27,12 +27,16 @@ import { fieldsOf, IndexEntries } from "./index-entries.ts";
 import { covers, type FieldIndex } from "./index-list.ts";
 import type { IndexWrite } from "./index-rows.ts";
 import { addRemovedKeys } from "./removed-keys.ts";
+import { buildBytesMax, stepKeys } from "./steps.ts";
 
 /** Counts the work for indexes since a state was opened. It paces the node, and is no part of the state. */
 export class IndexWork {
   /** About the rows of indexes that were changed. */
   rows = 0;
-  /** The keys that were created under the prefix of an index, once for each such index. Steps may have to visit them. */
+  /**
+   * The keys that were created under the prefix of an index, once for each such index. Steps may have to visit them.
+   * During a build, a large value counts as several keys, because bytes limit a build step too.
+   */
   newKeys = 0;
 }
 
@@ -56,7 +60,10 @@ export class IndexedValues extends RowsLayer {
     const before = super.put(row, revision);
     let object: JsonObject | null | undefined;
     for (const fieldIndex of this.#write.indexes) {
-      if (before === null && row.key.startsWith(fieldIndex.prefix)) this.#write.work.newKeys++;
+      if (before === null && row.key.startsWith(fieldIndex.prefix))
+        this.#write.work.newKeys += fieldIndex.isReady
+          ? 1
+          : 1 + (stepKeys * row.value.byteLength) / buildBytesMax;
       if (!covers(fieldIndex, row.key)) continue;
       if (object === undefined) object = objectIn(row.value);
       this.#entriesOf(fieldIndex.id).set(row.key, fieldsOf(fieldIndex, object));

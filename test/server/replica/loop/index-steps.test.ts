@@ -1,0 +1,209 @@
+/** The leader proposes the steps for indexes of values. The nodes have real databases, and the time is simulated. */
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { must } from "../../../../server/base/assert.ts";
+import { defaultLimits } from "../../../../server/limits.ts";
+import type { Replica } from "../../../../server/replica/loop/replica.ts";
+import { encodeCommand } from "../../../../server/state/commands/command-codec.ts";
+import {
+  machineNumbers,
+  type MachineNumber,
+} from "../../../../server/state/commands/command-header.ts";
+import { encodeIndexCommand } from "../../../../server/state/commands/field-index.ts";
+import { afterEveryKey, prefixRange } from "../../../../server/state/commands/key-range.ts";
+import { transactionOf } from "../../../../server/state/commands/transaction.ts";
+import { progressIn } from "../../../../server/state/indexes/index-rows.ts";
+import { partsIn } from "../../../../server/state/indexes/removed-keys.ts";
+import { buildBytesMax, dueSteps, stepKeys } from "../../../../server/state/indexes/steps.ts";
+import { isActive, knownFeatures } from "../../../../server/state/keys/known-features.ts";
+import type { FileSyncs } from "../../../../storage/state/checkpoint.ts";
+import type { KeyValueStore } from "../../../../storage/state/key-value-store.ts";
+import { checkIndexes } from "../../../sim/index-checks.ts";
+import { Scene } from "../../../storage/store-scene.ts";
+import type { MemoryMachine } from "../../memory-machine.ts";
+import { SimulatedNodes } from "../../simulated-nodes.ts";
+
+const { tickMs } = defaultLimits;
+const root = mkdtempSync(join(tmpdir(), "kv-index-steps-"));
+const stores: KeyValueStore[] = [];
+test.after(() => {
+  for (const store of stores) store.close();
+  rmSync(root, { recursive: true });
+});
+
+/** A sync on another thread would never end in simulated time. */
+const noSyncs: FileSyncs = { begin: (_, done) => done(null), now: () => {}, start: null };
+
+function machine(): MemoryMachine {
+  const { store } = new Scene(join(root, `${stores.length}.sqlite`), noSyncs);
+  stores.push(store);
+  return store as unknown as MemoryMachine;
+}
+
+class Cluster extends SimulatedNodes {
+  #nextKey = 100_000;
+
+  constructor(count: number) {
+    const logSizes = { segmentBytes: 64 << 10, preallocateBytes: 64 << 10 };
+    super({ count, machine, features: knownFeatures, logSizes });
+    this.awaitLeader();
+    this.time.until(() => isActive(this.leading.configurations.committed, "indexes"), 5_000);
+  }
+
+  get leading(): Replica {
+    return this.replica(must(this.leader, "a node leads"));
+  }
+
+  get due(): string[] {
+    return this.leading.machine.readRows(dueSteps);
+  }
+
+  /** The number of entries in the first index. */
+  get entries(): number {
+    return this.leading.machine.readRows((rows) => progressIn(rows, 1).entries);
+  }
+
+  #write(command: Uint8Array, machineNumber?: MachineNumber): void {
+    const results: string[] = [];
+    this.leading.write(
+      command,
+      (answer) => results.push(answer.ok ? answer.result.op : answer.error),
+      machineNumber,
+    );
+    this.time.until(() => results.length > 0, 1_000);
+    assert.equal(results, ["transaction"]);
+  }
+
+  change(op: "create" | "drop", field = "a"): void {
+    this.#write(
+      encodeIndexCommand({ op, prefix: "k", fields: [field], flat: false }),
+      machineNumbers.indexes,
+    );
+  }
+
+  /** Creates keys that follow all earlier keys. */
+  append(count: number, text = '{"a":1}'): void {
+    const put = { op: "put", value: new TextEncoder().encode(text), contentType: null } as const;
+    const puts = Array.from({ length: count }, () => ({ ...put, key: `k${this.#nextKey++}` }));
+    while (puts.length > 0) {
+      const then = puts.splice(0, text.length > 1_000 ? 1 : 128);
+      this.#write(encodeCommand({ op: "transaction", conditions: [], then, otherwise: [] }));
+    }
+  }
+
+  remove(limit: number): void {
+    this.#write(
+      encodeCommand(transactionOf([], { op: "deleteRange", range: prefixRange("k"), limit })),
+    );
+  }
+
+  /** Waits for the last step, and recomputes the indexes. */
+  finish(limitMs = 1_000): void {
+    this.time.until(() => this.due.length === 0, limitMs);
+    const backlog = this.leading.machine.readRows((rows) =>
+      checkIndexes(
+        rows.scan({ start: "", end: afterEveryKey }, { reverse: false, keysOnly: false }),
+      ),
+    );
+    assert.equal(backlog, { builds: 0, clears: 0, removedKeys: 0 });
+  }
+}
+
+for (const [what, keysPerStep, text] of [
+  ["many keys", stepKeys, "{}"],
+  ["large values", 2, "x".repeat(0.99 * buildBytesMax)],
+] as const) {
+  test(`a build ends although ${what} are created ahead of it`, () => {
+    const cluster = new Cluster(1);
+    cluster.append(2 * keysPerStep, text);
+    cluster.change("create");
+    for (let ticks = 0; cluster.due.includes("build"); ticks++) {
+      assert.ok(ticks < 6, "the build does not catch up");
+      cluster.append(1.5 * keysPerStep, text);
+      cluster.time.run(tickMs);
+    }
+    cluster.finish();
+  });
+}
+
+for (const [fields, keysPerTick] of [
+  ["a", 600],
+  ["abcd", 2_200],
+] as const) {
+  test(`sweeps keep up with ${keysPerTick} created and deleted keys in each tick`, () => {
+    const cluster = new Cluster(1);
+    for (const field of fields) cluster.change("create", field);
+    cluster.finish();
+    cluster.time.run(tickMs / 2);
+    for (let tick = 0; tick < 2; tick++) {
+      cluster.append(keysPerTick, "skipped");
+      cluster.remove(keysPerTick);
+      cluster.time.run(tickMs);
+      assert.is(
+        cluster.leading.machine.readRows((rows) => [...partsIn(rows)].flat().length),
+        0,
+      );
+    }
+    cluster.finish();
+  });
+}
+
+test("an idle leader takes a step in each tick, and then rests again", () => {
+  const cluster = new Cluster(3);
+  const idleEvents = (): number => {
+    cluster.time.run(30_000);
+    const endMs = cluster.time.nowMs + 10_000;
+    let events = 0;
+    cluster.time.until(() => ++events > 0 && cluster.time.nowMs >= endMs, 20_000);
+    return events;
+  };
+  cluster.append(6 * stepKeys);
+  const before = idleEvents();
+  assert.ok(before < (3 * 10_000) / tickMs, `the nodes do not rest: ${before} events`);
+  for (const change of [
+    () => cluster.change("create"),
+    () => cluster.remove(3 * stepKeys),
+    () => cluster.change("drop"),
+  ]) {
+    change();
+    assert.is(cluster.due.length, 1);
+    cluster.finish(9 * tickMs);
+    const after = idleEvents();
+    assert.ok(after < 1.1 * before, `${after} events, and ${before} without an index`);
+  }
+});
+
+test("a quota pauses a build but no sweep or clear, and the build resumes without a request", () => {
+  const cluster = new Cluster(1);
+  cluster.append(3 * stepKeys);
+  cluster.change("create");
+  cluster.change("create", "b");
+  cluster.time.until(() => cluster.entries > 0, 1_000);
+  cluster.quotaBytes = 1;
+  cluster.remove(10);
+  cluster.change("drop", "b");
+  cluster.time.run(30_000);
+  assert.equal([cluster.due, cluster.entries], [["build"], stepKeys - 10]);
+  cluster.quotaBytes = null;
+  cluster.finish(5_000);
+  assert.is(cluster.entries, 3 * stepKeys - 10);
+});
+
+test("a new leader continues a build", () => {
+  const cluster = new Cluster(3);
+  cluster.append(5 * stepKeys);
+  cluster.change("create");
+  cluster.time.until(() => cluster.entries >= 2 * stepKeys, 1_000);
+  cluster.crash(cluster.awaitLeader());
+  cluster.awaitLeader();
+  assert.equal(cluster.due, ["build"]);
+  assert.ok(cluster.entries >= stepKeys);
+  cluster.finish();
+  assert.is(cluster.entries, 5 * stepKeys);
+});
+
+test.run();
