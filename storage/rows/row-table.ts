@@ -53,7 +53,7 @@ import { SparseRanges } from "./sparse-ranges.ts";
 import { StoredRows } from "./stored-rows.ts";
 import { TableDeadlines } from "./table-deadlines.ts";
 import { TableLeases } from "./table-leases.ts";
-import { indexListKey } from "../../server/state/indexes/index-rows.ts";
+import { indexListKey, indexRowsPrefix } from "../../server/state/indexes/index-rows.ts";
 
 /** Approximate memory for a deleted row until its flush, without the key. */
 const deletedRowBytes = 200;
@@ -94,7 +94,10 @@ export class RowTable implements MachineRows {
   #deadlineScatter = new KeyScatter<number>();
   /** Log time of the last applied entry in milliseconds. It determines the remaining time to live of rows. */
   timeMs = 0;
-  /** Bytes of all values that were ever written, and of the memory for rows that were deleted. */
+  /**
+   * Bytes of all values that were ever written, and of the memory for rows that were deleted. The keys in an index of values
+   * count too, because no log entry contains them.
+   */
   writtenBytes = 0;
 
   constructor(database: SqliteDatabase, statements: Statements, hash: StateHash) {
@@ -157,6 +160,7 @@ export class RowTable implements MachineRows {
     if (waiting === undefined) {
       const rowid = before === null ? 0 : before.rowid;
       if (after === null) this.writtenBytes += deletedRowBytes + key.length;
+      else if (key.startsWith(indexRowsPrefix)) this.writtenBytes += key.length;
       else if (before?.hasDeadline === true) {
         this.writtenBytes += Math.max(0, outdatedDeadlineBytes - after.value.byteLength);
       }

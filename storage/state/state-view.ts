@@ -284,6 +284,9 @@ function withPlaces(database: SqliteDatabase, table: StateTable): PlacedTable {
   return { ...table, place, saved: place.map((column) => `kv_${column}`) };
 }
 
+/** SQL: the bytes in a column. The length of a text ends at its first NUL, so it is 0 for every hidden key. */
+const bytesIn = (column: string): string => `ifnull(length(CAST(${column} AS BLOB)), 0)`;
+
 /** SQL: the place of `row` has changed. The `+` removes the affinity of a column, which would keep SQLite from using the index. */
 const hasChanged = ({ name, place, saved }: PlacedTable, row: string): string =>
   `EXISTS (SELECT 1 FROM scratch.${name}_before WHERE (${list(saved)}) = (${list(place, `+${row}.`)}))`;
@@ -310,9 +313,7 @@ function createCapture(
   );
   const trigger = (event: string, row: "NEW" | "OLD", values: string): string => {
     const at = list(place, `${row}.`);
-    const sizes = (row === "OLD" ? columns : place).map(
-      (each) => `ifnull(length(${row}.${each}), 0)`,
-    );
+    const sizes = (row === "OLD" ? columns : place).map((each) => bytesIn(`${row}.${each}`));
     const count = `UPDATE kv_saved SET kv_bytes = kv_bytes + ${savedRowBytes} + ${sizes.join(" + ")};`;
     // Not "INSERT OR IGNORE": the conflict clause of the statement that runs the trigger would replace it.
     database.exec(
@@ -351,7 +352,7 @@ function prepareScan(database: SqliteDatabase, table: PlacedTable) {
   const size = columns
     .map((column, at) =>
       at < table.keyCount
-        ? `ifnull(length(${column}), 0)`
+        ? bytesIn(column)
         : `iif(typeof(${column}) = 'blob', length(${column}), 8)`,
     )
     .join(" + ");
