@@ -10,7 +10,8 @@ import { prefixRange, type KeyRange } from "../../server/state/commands/key-rang
 import type { Row } from "../../server/state/commands/row.ts";
 import { compareDeadlines, expiredPerEntry } from "../../server/state/rows/deadlines.ts";
 import { leaseOfKey } from "../../server/state/rows/hidden-rows.ts";
-import type { Fetching, Need } from "../../server/state/keys/prefetch.ts";
+import { fetchRounds, roundsOf } from "../../server/state/keys/fetch-rounds.ts";
+import type { Fetching, Need, PlainNeed } from "../../server/state/keys/prefetch.ts";
 import type { RowState, ScanOptions } from "../../server/state/rows/rows.ts";
 
 export interface SlowReads {
@@ -54,6 +55,13 @@ export class ColdRows {
 
   /** Reading `rows` must cost nothing. */
   prefetch(needs: readonly Need[], rows: RowState): Fetching | null {
+    return fetchRounds(roundsOf(needs, rows), {
+      fetch: (round) => this.#fetch(round, rows),
+      canFetch: () => true,
+    });
+  }
+
+  #fetch(needs: readonly PlainNeed[], rows: RowState): Fetching | null {
     const wanted = needs.flatMap((need) => {
       const indexOnly = "use" in need && need.use === "count";
       return keysOf(need, rows).map((key) => ({ key, indexOnly }));
@@ -80,7 +88,7 @@ export class ColdRows {
   }
 }
 
-function keysOf(need: Need, rows: RowState): readonly string[] {
+function keysOf(need: PlainNeed, rows: RowState): readonly string[] {
   if (need.kind === "key") return [need.key];
   if (need.kind === "lease") return rows.leased.keysOf(need.lease);
   if (need.kind === "expiry") return dueKeys(rows, need.timeMs);

@@ -3,10 +3,16 @@
 import { unreachable } from "../base/assert.ts";
 import type { LogEntry } from "../raft/entry.ts";
 import { decodeCommand } from "./commands/command-codec.ts";
-import { machineIn, machineNumbers, type MachineNumber } from "./commands/command-header.ts";
+import {
+  commandHeaderBytes,
+  machineIn,
+  machineNumbers,
+  type MachineNumber,
+} from "./commands/command-header.ts";
 import type { ExpireCommand, Query } from "./commands/command.ts";
 import { expiresMsOf, storedDate, type NewDeadline } from "./commands/dates.ts";
 import { denoPrefix, type DenoWriteCommand } from "./commands/deno-write.ts";
+import { decodeIndexCommand } from "./commands/field-index.ts";
 import {
   dueKey,
   jobOfKey,
@@ -23,6 +29,8 @@ import {
   type TransactionOperation,
 } from "./commands/transaction.ts";
 import { heldDatesKey, leaseKey, leaseOfKey, placeKey, queuePrefix } from "./rows/hidden-rows.ts";
+import type { FieldIndex } from "./indexes/index-list.ts";
+import { needOfIndexCommand, trialNeedsOf, withIndexNeeds } from "./indexes/write-needs.ts";
 import { indexKeyOf } from "./jobs/job-index.ts";
 import { rangesOfStem } from "./jobs/reused-ids.ts";
 import { keysOfId } from "./jobs/single-jobs.ts";
@@ -30,22 +38,30 @@ import { decodedCommandOf } from "./keys/newer-entry.ts";
 import type { KeyNeed, Need, PlannedRow, RangeNeed } from "./keys/prefetch.ts";
 import { seriesKey } from "./series/series-rows.ts";
 
-/** Only commands for keys have needs. The catalog is small, and the rows of a command for series depend on other rows. */
-export function needsOfEntry(entry: LogEntry): Need[] {
-  if (entry.kind !== "command" || machineIn(entry.data) !== machineNumbers.keys) return [];
-  const command = decodedCommandOf(entry);
-  return command === null ? [] : needsOfCommand(command, entry.timeMs);
+/** Commands for the catalog and for series have no needs. The catalog is small, and the rows of a series depend on other rows. */
+export function needsOfEntry(entry: LogEntry, indexes: readonly FieldIndex[]): Need[] {
+  const machineNumber = entry.kind === "command" ? machineIn(entry.data) : null;
+  if (machineNumber === machineNumbers.indexes) {
+    const command = decodeIndexCommand(entry.data, commandHeaderBytes);
+    return typeof command === "string" ? [] : [needOfIndexCommand(command)];
+  }
+  const command = machineNumber === machineNumbers.keys ? decodedCommandOf(entry) : null;
+  const needs = command === null ? [] : needsOfCommand(command, entry.timeMs);
+  return indexes.length === 0 ? needs : withIndexNeeds(needs, indexes);
 }
 
-/** `command` has no header. */
-export const needsOfWrite = (
+/** The needs of the leader's trial of a write. `command` has no header. */
+export function needsOfWrite(
   write: { readonly command: Uint8Array; readonly machineNumber: MachineNumber },
   timeMs: number,
-): Need[] =>
-  write.machineNumber === machineNumbers.keys
-    ? needsOfCommand(decodeCommand(write.command), timeMs)
-    : [];
+  indexes: readonly FieldIndex[],
+): Need[] {
+  if (write.machineNumber !== machineNumbers.keys) return [];
+  const needs = needsOfCommand(decodeCommand(write.command), timeMs);
+  return [...needs, ...indexes.flatMap((each) => trialNeedsOf(needs, each))];
+}
 
+/** Without the rows of indexes of values. */
 export function needsOfCommand(command: ReturnType<typeof decodeCommand>, timeMs: number): Need[] {
   const list = new NeedList(timeMs);
   list.command(command);
@@ -149,7 +165,8 @@ class NeedList {
       case "put": {
         const { key, value, lease } = operation;
         if (lease !== undefined) this.#lease(lease, "count");
-        return this.#key(key, this.#row(value.byteLength, operation, lease));
+        const expiresMs = expiresMsOf(operation, this.#timeMs);
+        return this.#key(key, { valueBytes: value.byteLength, expiresMs, lease, value });
       }
       case "get":
       case "revision":
@@ -162,8 +179,13 @@ class NeedList {
         return this.#key(operation.key, this.#row(smallRow.valueBytes, operation));
       case "max":
       case "min":
-      case "append":
         return this.#key(operation.key, smallRow);
+      case "append":
+        return this.#key(operation.key, {
+          valueBytes: smallRow.valueBytes,
+          value: operation.value,
+          isAppended: true,
+        });
       case "range":
         this.needs.push(rangeNeed(operation.range, operation.limit, "read"));
         return;
@@ -239,8 +261,8 @@ class NeedList {
     }
   }
 
-  #row(valueBytes: number, deadline: NewDeadline = {}, lease?: number): PlannedRow {
-    return { valueBytes, expiresMs: expiresMsOf(deadline, this.#timeMs), lease };
+  #row(valueBytes: number, deadline: NewDeadline = {}): PlannedRow {
+    return { valueBytes, expiresMs: expiresMsOf(deadline, this.#timeMs) };
   }
 
   #key(key: string, use: KeyNeed["use"]): void {

@@ -14,7 +14,7 @@ import { unreachable } from "../../server/base/assert.ts";
 import { leaseKeysMax } from "../../server/state/commands/transaction.ts";
 import { expiredPerEntry, type Deadline } from "../../server/state/rows/deadlines.ts";
 import { leaseOfKey } from "../../server/state/rows/hidden-rows.ts";
-import type { KeyNeed, Need, RangeNeed } from "../../server/state/keys/prefetch.ts";
+import type { KeyNeed, PlainNeed, RangeNeed } from "../../server/state/keys/prefetch.ts";
 import {
   keyIndex,
   largeValueBytes,
@@ -36,8 +36,6 @@ export interface WalkedState {
   /** The deadlines that one entry at this time expires at most, in their order. */
   dueDeadlines(timeMs: number): readonly Deadline[];
 }
-
-type RowUse = KeyNeed["use"] | "keys";
 
 /** A scan of an index and its twin. `found` gets the key and the rowid of each row. */
 interface IndexScan extends Pick<TreeScan, "from" | "to" | "limit" | "ended"> {
@@ -76,7 +74,7 @@ export class NeedWalk {
     this.#stride = stride;
   }
 
-  add(need: Need): void {
+  add(need: PlainNeed): void {
     switch (need.kind) {
       case "key":
         return this.#key(columnOfKey(need.key), need.use);
@@ -115,7 +113,7 @@ export class NeedWalk {
         newBytes: use === "delete" ? 0 : null,
         found: ([, rowid = null]) => this.#row(key, rowid, use),
         missing: () => {
-          if (use === "read") this.#touch(twinNames[keyIndex], sought, null);
+          if (use === "read" || use === "keys") this.#touch(twinNames[keyIndex], sought, null);
           else if (use !== "delete") this.#touchBoth(keyIndex, sought, key.length + otherBytes);
         },
       });
@@ -129,7 +127,7 @@ export class NeedWalk {
   }
 
   /** A change needs the old value too, because the history stores it. */
-  #row(key: string, place: Column, use: RowUse): void {
+  #row(key: string, place: Column, use: KeyNeed["use"]): void {
     const isChanged = use !== "read" && use !== "keys";
     const newBytes = typeof use === "string" ? 0 : key.length + use.valueBytes + otherBytes;
     this.#trees.search(this.#state.rootOf(userTable.name), {

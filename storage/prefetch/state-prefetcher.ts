@@ -17,10 +17,18 @@
  *
  * - *warm*: it walks to a sample of the rows, and only tests whether their pages are cached.
  * - *cold*: it walks to all rows. This mode begins with a page that is not cached, and ends after `coldRows` rows without one.
+ *
+ * Needs that come in rounds get one walk for each round. If the mode changes meanwhile, their remaining rounds are still fetched.
  */
 
 import { expiredPerEntry } from "../../server/state/rows/deadlines.ts";
-import type { Fetching, Need, Prefetcher } from "../../server/state/keys/prefetch.ts";
+import {
+  fetchRounds,
+  isPlain,
+  roundsOf,
+  type RoundFetcher,
+} from "../../server/state/keys/fetch-rounds.ts";
+import type { Fetching, Need, PlainNeed, Prefetcher } from "../../server/state/keys/prefetch.ts";
 import {
   nextRequestEndMs,
   requestQueues,
@@ -36,6 +44,8 @@ import { PageWalk } from "./page-walk.ts";
 
 /** A sample has one of this many rows. It is prime, so that it does not follow a pattern of the requests. */
 const sampleStride = 61;
+/** A sample has at most this many needs of a round. */
+const roundSampleMax = 8;
 const coldRows = 256;
 /** In the cold mode, a smaller sample does not tell that the other rows are cached. */
 const tellingVisitsMin = 128;
@@ -61,6 +71,10 @@ export class StatePrefetcher implements Prefetcher {
   #walks = 0;
   /** For each queue of stored requests, the first number whose deletion is not prepared. */
   readonly #preparedEnds: number[] = [];
+  readonly #roundFetcher: RoundFetcher = {
+    fetch: (round) => this.#fetchRound(round),
+    canFetch: () => this.#walks < walksMax && this.#pages.open(),
+  };
 
   constructor(database: SqliteDatabase, twins: TwinIndexes, state: PrefetchedState) {
     this.#state = state;
@@ -83,7 +97,7 @@ export class StatePrefetcher implements Prefetcher {
 
   prefetch(needs: readonly Need[]): Fetching | null {
     try {
-      if (!this.isCold) {
+      if (!this.isCold && needs.every(allowsSample)) {
         if (this.#isSampleCached(needs)) return null;
         this.#coldRowsLeft = coldRows;
       }
@@ -109,6 +123,17 @@ export class StatePrefetcher implements Prefetcher {
     }
     if (sample === null || this.#skips(sample)) return true;
     this.#skippedSamples = 0;
+    if (sample.every(isPlain)) return this.#areCached(sample);
+    if (!this.#pages.open()) return true;
+    for (const round of roundsOf(sample, this.#state.rows)) {
+      const stride = Math.ceil(round.length / roundSampleMax);
+      if (!this.#areCached(round.filter((need, nth) => need.kind !== "key" || nth % stride === 0)))
+        return false;
+    }
+    return true;
+  }
+
+  #areCached(sample: readonly PlainNeed[]): boolean {
     return this.#walkOf(sample, sampleStride)?.isCached() ?? true;
   }
 
@@ -131,6 +156,11 @@ export class StatePrefetcher implements Prefetcher {
 
   #fetch(needs: readonly Need[]): Fetching | null {
     for (const need of needs) this.#coldRowsLeft -= rowsOf(need);
+    if (needs.every(isPlain)) return this.#fetchRound(needs);
+    return fetchRounds(roundsOf(needs, this.#state.rows), this.#roundFetcher);
+  }
+
+  #fetchRound(needs: readonly PlainNeed[]): Fetching | null {
     const walk = this.#walks < walksMax ? this.#walkOf(needs, 1) : null;
     if (walk === null || walk.run() === "done") return null;
     if (walk.hasMissed) this.#coldRowsLeft = coldRows;
@@ -147,7 +177,7 @@ export class StatePrefetcher implements Prefetcher {
   }
 
   /** Null if no page is needed, or none can be fetched. */
-  #walkOf(needs: readonly Need[], stride: number): PageWalk | null {
+  #walkOf(needs: readonly PlainNeed[], stride: number): PageWalk | null {
     const stored = needs.filter((need) => !this.#isInMemory(need));
     if (stored.length === 0 || !this.#pages.open()) return null;
     const pages = new PageWalk(this.#pages);
@@ -184,9 +214,12 @@ export class StatePrefetcher implements Prefetcher {
   }
 }
 
+const allowsSample = (need: Need): boolean => need.kind !== "rounds" || need.rowCount !== null;
+
 /** The weight of a need in the choice of the mode. A need that may concern many rows is always in the sample. */
 function rowsOf(need: Need): number {
   if (need.kind === "range") return Math.min(sampleStride, need.limit);
+  if (need.kind === "rounds") return Math.min(sampleStride, need.rowCount ?? Infinity);
   const isMany = need.kind === "expiry" || (need.kind === "lease" && need.use === "delete");
   return isMany ? sampleStride : 1;
 }

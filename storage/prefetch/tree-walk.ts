@@ -165,8 +165,11 @@ export class TreeWalk {
     const count = Math.ceil((payload.bytes - localBytes) / overflowBytes);
     if (count > 2 && (skipsValue || this.#recordBytes > recordBytesMax)) {
       // SQLite passes over consecutive overflow pages with the pointer map.
-      for (const page of [overflow, pointerMapOf(overflow), overflow + count - 1])
-        this.#pages.visit(page);
+      const last = overflow + count - 1;
+      for (const page of [overflow, pointerMapOf(overflow), last]) this.#pages.visit(page);
+      // A page of the pointer map may interrupt the chain.
+      if (pointerMapOf(last) > overflow)
+        for (const page of [pointerMapOf(last), last + 1]) this.#pages.visit(page);
       return;
     }
     const parts = [Buffer.from(bytes.subarray(start, start + localBytes))];

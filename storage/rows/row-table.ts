@@ -211,6 +211,12 @@ export class RowTable implements MachineRows {
     return this.#indexList;
   }
 
+  head(key: string): Row | null {
+    if (this.isWaiting(key)) return this.#read(key);
+    const row = this.#cache.get(key) ?? this.#stored.withoutValue(key);
+    return row && withTtl(row, this.timeMs);
+  }
+
   #read(key: string): Row | null {
     const waiting = this.#buffer.get(key) ?? this.#frozen?.get(key);
     if (waiting !== undefined) return waiting.row && withTtl(waiting.row, this.timeMs);

@@ -67,6 +67,11 @@ export class StoredRows {
     return found && readRow(key, found);
   }
 
+  withoutValue(key: string): Row | null {
+    const found = this.#head(key);
+    return found && readRow(key, found, noBytes);
+  }
+
   /** Call this when the table changes. */
   changed(): void {
     this.#last = this.#lastHead = null;

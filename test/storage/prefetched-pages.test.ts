@@ -3,7 +3,7 @@
  * a read of one of them fails.
  */
 
-import { Buffer } from "node:buffer";
+import type { Buffer } from "node:buffer";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -13,7 +13,6 @@ import type { Need } from "../../server/state/keys/prefetch.ts";
 import { needsOfCommand, needsOfQuery } from "../../server/state/needs.ts";
 import { firstTokenOf, putJobInTurn } from "../../server/store/new-jobs.ts";
 import type { WalkedState } from "../../storage/prefetch/need-walk.ts";
-import { pointerMapOf } from "../../storage/prefetch/tree-page.ts";
 import type { RowTable } from "../../storage/rows/row-table.ts";
 import { pageBytes } from "../../storage/tables/schema.ts";
 import {
@@ -23,6 +22,7 @@ import {
   scatteredLease,
   walkedState,
   walkThrough,
+  withPagesOnly,
 } from "./scattered-state.ts";
 import { driver, openedStore, wholeQuery, withScene, type Scene } from "./store-scene.ts";
 
@@ -68,13 +68,7 @@ function withOnly(needs: readonly Need[], pagesMax: number, run: (scene: Scene) 
     const { pages, rounds } = walkThrough(file, { ...state, dueDeadlines }, needs);
     assert.ok(pages.size <= pagesMax, `${pages.size} pages`);
     assert.ok(rounds <= 12 + pages.size / 16, `${rounds} rounds for ${pages.size} pages`);
-    const erased = Buffer.from(file);
-    for (let page = 2; page * pageBytes <= file.byteLength; page++) {
-      const start = (page - 1) * pageBytes;
-      const isInner = page === pointerMapOf(page) || file[start] === 2 || file[start] === 5;
-      if (!isInner && !pages.has(page)) erased.fill(0xff, start, start + pageBytes);
-    }
-    writeFileSync(scene.path, erased, { flag: "r+" });
+    writeFileSync(scene.path, withPagesOnly(file, pages), { flag: "r+" });
     run(scene);
   });
 }

@@ -1,11 +1,13 @@
 /** A database whose rows lie in another order than their keys, and walks through a copy of it in memory. */
 
-import type { Buffer } from "node:buffer";
+import { Buffer } from "node:buffer";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
+import { isPlain } from "../../server/state/keys/fetch-rounds.ts";
 import type { Need } from "../../server/state/keys/prefetch.ts";
 import { NeedWalk, type WalkedState } from "../../storage/prefetch/need-walk.ts";
 import { PageWalk } from "../../storage/prefetch/page-walk.ts";
 import { rootsIn } from "../../storage/prefetch/state-prefetcher.ts";
+import { pointerMapOf } from "../../storage/prefetch/tree-page.ts";
 import { pageBytes } from "../../storage/tables/schema.ts";
 import { driver, type Scene } from "./store-scene.ts";
 
@@ -47,6 +49,17 @@ interface Walked {
   readonly ends: number;
 }
 
+/** A copy of `file` without the leaves and overflow pages that are not in `pages`. A read of such a page fails. */
+export function withPagesOnly(file: Buffer, pages: ReadonlySet<number>): Buffer {
+  const erased = Buffer.from(file);
+  for (let page = 2; page * pageBytes <= file.byteLength; page++) {
+    const start = (page - 1) * pageBytes;
+    const isInner = page === pointerMapOf(page) || file[start] === 2 || file[start] === 5;
+    if (!isInner && !pages.has(page)) erased.fill(0xff, start, start + pageBytes);
+  }
+  return erased;
+}
+
 /** No page of `file` is cached at first. */
 export function walkThrough(file: Buffer, state: WalkedState, needs: readonly Need[]): Walked {
   const walked = { pages: new Set<number>(), rounds: 0, ends: 0 };
@@ -63,7 +76,7 @@ export function walkThrough(file: Buffer, state: WalkedState, needs: readonly Ne
     },
   });
   const needWalk = new NeedWalk(walk, state, 1);
-  for (const need of needs) needWalk.add(need);
+  for (const need of needs.filter(isPlain)) needWalk.add(need);
   walk.onEnd = () => void walked.ends++;
   if (walk.run() === "done") walked.ends++;
   for (; pending.length > 0; walked.rounds++) for (const run of pending.splice(0)) run();

@@ -2,11 +2,12 @@
  * Fetches the rows of log entries before they are applied (`server/state/keys/prefetch.ts`).
  *
  * While the state is cold, the keys of an entry are fetched as soon as the entry is in the log. So the reads of many entries
- * overlap with each other and with the sync. The rows of a range, of a lease and of expiry depend on earlier entries, so they
- * are fetched when their entry is the next one.
+ * overlap with each other and with the sync. The rows of a range, of a lease, of expiry and of a step for an index depend on
+ * earlier entries, so they are fetched when their entry is the next one.
  */
 
 import { index, type LogEntry, type Term } from "../../raft/entry.ts";
+import { indexListIn } from "../../state/indexes/index-list.ts";
 import type { Fetching, Need } from "../../state/keys/prefetch.ts";
 import { needsOfEntry } from "../../state/needs.ts";
 import type { ReplicaParts } from "./replica-options.ts";
@@ -28,7 +29,8 @@ interface EntryFetch {
 /** No further entries are fetched ahead beyond this number of needs. */
 const aheadNeedsMax = 1_024;
 
-const isEarly = ({ kind }: Need): boolean => kind === "key" || kind === "request";
+const isEarly = (need: Need): boolean =>
+  need.kind === "rounds" ? need.isEarly : need.kind === "key" || need.kind === "request";
 
 export class EntryFetches {
   readonly #options: EntryFetchesOptions;
@@ -48,7 +50,7 @@ export class EntryFetches {
   isReady(entry: LogEntry): boolean {
     let fetch = this.#fetches.size === 0 ? undefined : this.#fetches.get(entry.index);
     if (fetch?.term !== entry.term) {
-      const fetching = this.#options.machine.prefetch(needsOfEntry(entry));
+      const fetching = this.#options.machine.prefetch(this.#needsOf(entry));
       if (fetching === null) return true;
       fetch = this.#add(entry, 1, []);
       this.#follow(fetch, fetching);
@@ -73,11 +75,15 @@ export class EntryFetches {
     const through = Math.min(lastIndex, from + aheadNeedsMax / 2);
     for (const entry of raft.log.entries(index(from), index(through), limits.applyBytesMax)) {
       if (this.#needCount >= aheadNeedsMax) return;
-      const needs = needsOfEntry(entry);
+      const needs = this.#needsOf(entry);
       const late = needs.filter((need) => !isEarly(need));
       const fetch = this.#add(entry, Math.max(1, needs.length), late);
       this.#follow(fetch, machine.prefetch(needs.filter(isEarly)));
     }
+  }
+
+  #needsOf(entry: LogEntry): Need[] {
+    return needsOfEntry(entry, this.#options.machine.readRows(indexListIn).indexes);
   }
 
   #add(entry: LogEntry, needCount: number, late: readonly Need[]): EntryFetch {

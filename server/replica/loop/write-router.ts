@@ -27,6 +27,7 @@ import {
   machineIn,
   readCommandHeader,
 } from "../../state/commands/command-header.ts";
+import { indexListIn } from "../../state/indexes/index-list.ts";
 import type { Fetching, Prefetcher } from "../../state/keys/prefetch.ts";
 import { needsOfWrite } from "../../state/needs.ts";
 import { machines } from "../../state/machines.ts";
@@ -171,7 +172,8 @@ export class WriteRouter {
   #prefetch(writes: readonly OfferedWrite[]): Fetching | null {
     const { machine } = this.#options;
     const { appliedTimeMs } = machine.applied;
-    return machine.prefetch(writes.flatMap((write) => needsOfWrite(write, appliedTimeMs)));
+    const { indexes } = machine.readRows(indexListIn);
+    return machine.prefetch(writes.flatMap((write) => needsOfWrite(write, appliedTimeMs, indexes)));
   }
 
   #propose(frames: readonly Uint8Array[], timeMs: number): ReturnType<Raft["propose"]> {

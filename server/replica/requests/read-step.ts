@@ -4,11 +4,13 @@
  */
 
 import type { Clock } from "../../ports.ts";
-import type { Query } from "../../state/commands/command.ts";
+import type { CountQuery, ListQuery, Query } from "../../state/commands/command.ts";
 import type { KeyRange } from "../../state/commands/key-range.ts";
 import type { Row } from "../../state/commands/row.ts";
+import { readsIndex } from "../../state/indexes/index-view.ts";
+import { needOfIndexScan } from "../../state/indexes/query-needs.ts";
 import { rangeBehind } from "../../state/keys/listing.ts";
-import type { RangeNeed } from "../../state/keys/prefetch.ts";
+import type { Need, RangeNeed } from "../../state/keys/prefetch.ts";
 import type { ReadTimer, RowReader, ScanOptions } from "../../state/rows/rows.ts";
 import type { KeptRows } from "./kept-rows.ts";
 
@@ -160,7 +162,7 @@ export class ReadStep implements ReadTimer {
   }
 
   /** The rows that the interrupted scan would have read next. */
-  get need(): RangeNeed | null {
+  get need(): Need | null {
     const progress = this.#progress;
     if (!progress?.scan) return null;
     const rest = restOf(progress);
@@ -218,10 +220,16 @@ function restOf({ query, scan, rows, bytes }: Progress): Query | null {
 }
 
 /** The rows of a count, or of a listing without groups. Both read one more row, to see if there are more. */
-export function needOf(query: Query): RangeNeed | null {
+export function needOf(query: Query): Need | null {
+  if (query.type !== "list" && query.type !== "count") return null;
+  const scan = scanOf(query);
+  return scan !== null && readsIndex(query) ? needOfIndexScan(scan, query.goneMax) : scan;
+}
+
+function scanOf(query: ListQuery | CountQuery): RangeNeed | null {
   if (query.type === "count")
     return { kind: "range", range: query.range, limit: query.limit + 1, use: "count" };
-  if (query.type !== "list" || query.groups !== null) return null;
+  if (query.groups !== null) return null;
   const { after, bytesMax, keysOnly, limit, reverse } = query;
   const range = after === null ? query.range : rangeBehind(query.range, after, reverse);
   const need = { kind: "range", range, limit: limit + 1, reverse } as const;

@@ -8,7 +8,7 @@ import type { FieldValue } from "../commands/field-index.ts";
 import { afterPrefix, type KeyRange } from "../commands/key-range.ts";
 import { noBytes, type Row } from "../commands/row.ts";
 import { RowsLayer } from "../rows/rows-layer.ts";
-import type { ScanOptions } from "../rows/rows.ts";
+import type { Rows, ScanOptions } from "../rows/rows.ts";
 import { encodeField, typeMarkOf } from "./field-encoding.ts";
 import { entriesPrefix, indexRowsPrefix, keyOfEntry } from "./index-rows.ts";
 import { hasRemovedKeys } from "./removed-keys.ts";
@@ -35,7 +35,17 @@ export const readsIndex = (query: Query): boolean =>
   (query.type === "list" || query.type === "count") &&
   query.range.start.startsWith(indexRowsPrefix);
 
+/** The search for a row takes as long as skipping about this many deleted rows in a scan (`ScanEffort`). */
+export const searchEffort = 9;
+
 export class IndexView extends RowsLayer {
+  readonly #head: (key: string) => Row | null;
+
+  constructor(rows: Rows) {
+    super(rows);
+    this.#head = (key) => (rows.head === undefined ? rows.get(key) : rows.head(key));
+  }
+
   /** Each row has the key of its entry, so that the rows are in the order of their keys. */
   override *scan(range: KeyRange, options: ScanOptions): Generator<Row> {
     const { keysOnly, indexOnly = false, effort } = options;
@@ -43,9 +53,13 @@ export class IndexView extends RowsLayer {
     if (indexOnly && !hasRemovedKeys(this)) return yield* entries;
     for (const entry of entries) {
       const key = keyOfEntry(entry.key);
-      const row = indexOnly ? this.revisions(key) && entry : this.get(key);
+      const row = keysOnly ? this.#head(key) : this.get(key);
       if (row !== null) yield { ...row, key: entry.key, value: keysOnly ? noBytes : row.value };
-      else if (effort?.skip(entry.key) === false) return;
+      if (effort === undefined) continue;
+      effort.timer?.allow(1);
+      // The limit of a count is meant for keys that need no search.
+      if (row === null || indexOnly) effort.charge(searchEffort);
+      if ((row === null || effort.left < 0) && !effort.skip(entry.key)) return;
     }
   }
 }

@@ -14,18 +14,24 @@
  */
 
 import type { KeyRange } from "../commands/key-range.ts";
+import type { RowReader } from "../rows/rows.ts";
 
 /** The row that a write will store. It tells which pages the flush will change. */
 export interface PlannedRow {
   readonly valueBytes: number;
   readonly expiresMs?: number | undefined;
   readonly lease?: number | undefined;
+  /** It decides the entries in indexes of values. Missing if the write stores no new JSON object. */
+  readonly value?: Uint8Array | undefined;
+  /** `value` is added to the end of the stored value. */
+  readonly isAppended?: boolean;
 }
 
 export interface KeyNeed {
   readonly kind: "key";
   readonly key: string;
-  readonly use: "read" | "delete" | PlannedRow;
+  /** "keys" needs the row without a large value. */
+  readonly use: "keys" | "read" | "delete" | PlannedRow;
 }
 
 /** The first `limit` rows of a range, or the last ones if `reverse`. */
@@ -42,7 +48,23 @@ export interface RangeNeed {
   readonly related?: (key: string) => readonly KeyNeed[];
 }
 
-export type Need =
+/** Yields the needs of each round. It is resumed when they are fetched, and may read their rows then. */
+export type Rounds = Generator<readonly PlainNeed[], void, void>;
+
+/** Needs that depend on the content of other rows. While the rows are cached, `rounds` is called only for a sample. */
+export interface RoundsNeed {
+  readonly kind: "rounds";
+  /** About the rows of all rounds. Null if the rounds may read too many rows to rely on a sample. */
+  readonly rowCount: number | null;
+  /** The rounds may run before earlier log entries are applied. */
+  readonly isEarly: boolean;
+  /** `rows` may change between two rounds, so no scan may stay open. */
+  readonly rounds: (rows: RowReader) => Rounds;
+}
+
+export type Need = PlainNeed | RoundsNeed;
+
+export type PlainNeed =
   | KeyNeed
   | RangeNeed
   /** The keys that are attached to a lease. "count" needs only the index of leases and its twin. */

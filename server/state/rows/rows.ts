@@ -67,6 +67,11 @@ export class ScanEffort {
     this.timer?.allow(count);
   }
 
+  /** Like `spend`, but the timer allows no time for the work. */
+  charge(count: number): void {
+    this.#left -= count;
+  }
+
   /** Counts the deleted row `key`. Returns false if the scan must stop there. */
   skip(key: string): boolean {
     this.skipped++;
@@ -81,6 +86,8 @@ export interface RowReader {
   /** Null if the row does not exist. */
   revisions(key: string): RowRevisions | null;
   get(key: string): Row | null;
+  /** Like `get`, but the value may be empty, so that a large value is not read. */
+  head?(key: string): Row | null;
   /** Returns rows in the order of their keys. Rows must not be changed during the scan. */
   scan(range: KeyRange, options: ScanOptions): Iterable<Row>;
 }

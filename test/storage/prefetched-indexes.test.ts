@@ -1,0 +1,219 @@
+/**
+ * A prefetch finds the pages that indexes of values need. Only the pages of earlier rounds are readable: for the next round, for
+ * the command or query, and for the flush.
+ */
+
+import type { Buffer } from "node:buffer";
+import { readFileSync, writeFileSync } from "node:fs";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { must } from "../../server/base/assert.ts";
+import { nodeId, type LogEntry } from "../../server/raft/entry.ts";
+import { needOf } from "../../server/replica/requests/read-step.ts";
+import { encodeCommand } from "../../server/state/commands/command-codec.ts";
+import { frameCommand, machineNumbers } from "../../server/state/commands/command-header.ts";
+import type { Command, Query } from "../../server/state/commands/command.ts";
+import {
+  encodeIndexCommand,
+  type FieldIndexCommand,
+} from "../../server/state/commands/field-index.ts";
+import {
+  transactionOf,
+  type TransactionOperation,
+} from "../../server/state/commands/transaction.ts";
+import { indexListIn } from "../../server/state/indexes/index-list.ts";
+import { entryRange } from "../../server/state/indexes/index-view.ts";
+import { roundsOf } from "../../server/state/keys/fetch-rounds.ts";
+import type { Need } from "../../server/state/keys/prefetch.ts";
+import { machines } from "../../server/state/machines.ts";
+import { needsOfEntry, needsOfWrite } from "../../server/state/needs.ts";
+import type { WalkedState } from "../../storage/prefetch/need-walk.ts";
+import { scatteredKey, walkedState, walkThrough, withPagesOnly } from "./scattered-state.ts";
+import { openedStore, utf8Bytes, wholeQuery, withScene, type Scene } from "./store-scene.ts";
+
+const count = 2_000;
+const definition = (field: string) => ({ prefix: "k/", fields: [field], flat: false });
+const valueOf = (score: number, padding = 900): string =>
+  JSON.stringify({ score, rank: -score, padding: "x".repeat(padding) });
+const put = (nth: number, value: string) =>
+  ({ op: "put", key: scatteredKey(nth), value: utf8Bytes(value), contentType: null }) as const;
+
+function indexEntry(scene: Scene, command: FieldIndexCommand): LogEntry {
+  const header = { origin: nodeId(1), runId: 2, sequence: 3 };
+  return scene.entry(
+    "command",
+    frameCommand(header, encodeIndexCommand(command), machineNumbers.indexes),
+  );
+}
+
+let file: Buffer;
+let state: WalkedState;
+
+// The first index is ready, the second one is dropped, and the third one is partly built. Some removed keys are not swept.
+test.before(() =>
+  withScene((scene) => {
+    const run = (command: FieldIndexCommand) => scene.store.apply(indexEntry(scene, command));
+    scene.bringIntoForce(["twin-indexes", "indexes"]);
+    for (const field of ["score", "old"]) {
+      run({ op: "create", ...definition(field) });
+      run({ op: "build" });
+    }
+    scene.do(put(count, '{"score":'));
+    for (let step = 0; step < count; step++) {
+      scene.do(put((step * 7_919) % count, valueOf((step * 611) % count)));
+      // A flush sorts its rows.
+      if (step % 20 === 0) scene.store.flush();
+    }
+    run({ op: "drop", ...definition("old") });
+    run({ op: "create", ...definition("rank") });
+    for (let step = 0; step < 5; step++) run({ op: "build" });
+    for (let nth = 0; nth < count; nth += 50) scene.delete(scatteredKey(nth));
+    scene.store.flush();
+    for (let nth = 0; nth < 40; nth++) scene.do(put(2 * count + nth, valueOf(-1, 50_000)));
+    scene.store.sync();
+    scene.store.close();
+    file = readFileSync(scene.path);
+    state = walkedState(scene.path);
+    scene.store = openedStore(scene.path);
+  }),
+);
+
+function testStored(name: string, run: (scene: Scene) => void): void {
+  test(name, () =>
+    withScene((scene) => {
+      scene.store.close();
+      writeFileSync(scene.path, file);
+      scene.store = openedStore(scene.path);
+      scene.goOnAt(scene.store.applied.appliedIndex);
+      // New rows are added at the end of the table, which is always cached.
+      scene.put("z", "");
+      scene.store.flush();
+      run(scene);
+    }),
+  );
+}
+
+type Limits = readonly [roundsMax: number, pagesMax: number];
+
+function fetchOnly(
+  { path, store }: Scene,
+  needs: readonly Need[],
+  [roundsMax, pagesMax]: Limits,
+): void {
+  const pages = new Set<number>();
+  const erase = (): void => writeFileSync(path, withPagesOnly(file, pages), { flag: "r+" });
+  let rounds = 0;
+  erase();
+  for (const round of store.readRows((rows) => roundsOf(needs, rows))) {
+    for (const page of walkThrough(file, state, round).pages) pages.add(page);
+    erase();
+    rounds++;
+  }
+  assert.ok(rounds <= roundsMax && pages.size <= pagesMax, `${rounds} rounds, ${pages.size} pages`);
+}
+
+const indexesOf = ({ store }: Scene) => store.readRows(indexListIn).indexes;
+
+function testEntry(name: string, entryOf: (scene: Scene) => LogEntry, limits: Limits): void {
+  testStored(`${name} and its flush read only fetched pages`, (scene) => {
+    const [entry, before] = [entryOf(scene), scene.stateHash];
+    fetchOnly(scene, needsOfEntry(entry, indexesOf(scene)), limits);
+    scene.store.apply(entry);
+    assert.is(scene.store.flush(), "done");
+    assert.is.not(scene.stateHash, before);
+  });
+}
+
+const range = { start: scatteredKey(1_000), end: scatteredKey(1_100) };
+const deleteRange = { op: "deleteRange", range, limit: null } as const;
+const append = { op: "append", key: scatteredKey(count), value: utf8Bytes("700}") } as const;
+
+const allOf = (then: TransactionOperation[]): Command => ({
+  op: "transaction",
+  conditions: [],
+  then,
+  otherwise: [],
+});
+
+const commands: readonly [string, Command, Limits][] = [
+  ["a put that moves entries", put(777, valueOf(1_500)), [2, 60]],
+  ["a put of a new key", put(count + 1, valueOf(500)), [2, 60]],
+  ["a put of a skipped value", put(777, "text"), [2, 60]],
+  ["a transaction", allOf([111, 555, 999].map((nth) => put(nth, valueOf(nth)))), [2, 130]],
+  ["an append that completes an object", transactionOf([], append), [3, 60]],
+  ["a deletion", { op: "delete", key: scatteredKey(777) }, [2, 30]],
+  ["a deletion of a range", transactionOf([], deleteRange), [2, 200]],
+];
+for (const [name, command, limits] of commands)
+  testEntry(name, (scene) => scene.commandEntry(command), limits);
+
+const indexCommands: readonly [FieldIndexCommand, Limits][] = [
+  [{ op: "create", ...definition("new") }, [1, 30]],
+  [{ op: "drop", ...definition("score") }, [1, 30]],
+  [{ op: "build" }, [4, 450]],
+  [{ op: "sweep" }, [4, 600]],
+  [{ op: "clear" }, [3, 300]],
+];
+for (const [command, limits] of indexCommands)
+  testEntry(`"${command.op}"`, (scene) => indexEntry(scene, command), limits);
+
+testStored("the trial of a write reads only fetched pages", (scene) => {
+  const machineNumber = machineNumbers.keys;
+  const command = encodeCommand(
+    allOf([put(777, valueOf(1)), put(count + 1, valueOf(1)), deleteRange]),
+  );
+  fetchOnly(scene, needsOfWrite({ command, machineNumber }, 0, indexesOf(scene)), [1, 300]);
+  machines[machineNumber].effectOf(scene.store, [command]);
+});
+
+const page = {
+  ...wholeQuery,
+  range: entryRange(1, { equals: [], start: 500, end: 700 }),
+  limit: 20,
+};
+const large = { ...wholeQuery, range: entryRange(1, { equals: [] }) };
+const queries: readonly [string, Query, found: number, Limits][] = [
+  ["a page with dead entries", page, 20, [4, 80]],
+  ["a long page in reverse", { ...page, limit: 150, reverse: true }, 150, [8, 250]],
+  ["a page of large values", large, 20, [2, 450]],
+  ["a page of the keys of large values", { ...large, keysOnly: true, limit: 30 }, 30, [2, 120]],
+  ["a count", { type: "count", range: page.range, limit: 1_000 }, 196, [7, 300]],
+  [
+    "a part of a count",
+    { type: "count", range: page.range, limit: 1_000, goneMax: 200 },
+    22,
+    [3, 100],
+  ],
+];
+for (const [name, query, found, limits] of queries) {
+  testStored(`${name} reads only fetched pages`, (scene) => {
+    fetchOnly(scene, [must(needOf(query), "a scan has a need")], limits);
+    const result = scene.store.lookup(query);
+    if (result.type === "list") assert.equal([result.rows.length, result.more], [found, true]);
+    else assert.is(result.type === "count" && result.count, found);
+  });
+}
+
+testStored("a count fetches no rows after the sweep", (scene) => {
+  scene.store.apply(indexEntry(scene, { op: "sweep" }));
+  scene.store.flush();
+  const query = { type: "count", range: page.range, limit: 1_000 } as const;
+  fetchOnly(scene, [must(needOf(query), "a scan has a need")], [1, 30]);
+  scene.store.lookup(query);
+});
+
+testStored("while the rows are cached, only a sample of the rounds runs", (scene) => {
+  scene.put("z", "");
+  while (scene.store.isCold) scene.store.prefetch([{ kind: "key", key: "z", use: "read" }]);
+  const [need] = needsOfEntry(scene.commandEntry(put(1, "{}")), indexesOf(scene));
+  assert.ok(need?.kind === "rounds");
+  let runs = 0;
+  function* rounds() {
+    runs++;
+    yield [];
+  }
+  for (let nth = 0; nth < 1_000; nth++) scene.store.prefetch([{ ...need, rounds }]);
+  assert.ok(runs > 0 && runs <= 50, `${runs} runs`);
+});
+
+test.run();
