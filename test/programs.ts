@@ -23,6 +23,10 @@ const bench: Record<string, Program> = {
       "rates and stalls with slow disks and cold data, beside etcd and other builds; needs root",
     command: ["bun", "test/bench/disks/compare.ts"],
   },
+  indexes: {
+    summary: "cost of indexed puts and of pages, and a build on slow disks; needs root",
+    command: ["bun", "test/bench/indexes/goals.ts"],
+  },
   "sick-nodes": {
     summary: "what clients see while one node is slow, hung, full or cut off; needs root",
     command: ["bun", "test/bench/sick-nodes/table.ts"],

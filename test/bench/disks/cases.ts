@@ -34,9 +34,9 @@ export const fastData = { keyCount: 100_000, valueBytes: 100 };
 export const keyCountMin = 10_000;
 const oneCachedKey = { clients: 1, keyCount: 1, valueBytes: storedValueBytes, pauseMs: 10 };
 
-const setSpeed = ({ disks }: Scene, speed: Speed): Promise<unknown> =>
+export const setSpeed = ({ disks }: Scene, speed: Speed): Promise<unknown> =>
   Promise.all(disks.map((disk) => disk.setSpeed(speed)));
-const diskReads = ({ disks }: Scene): number =>
+export const diskReads = ({ disks }: Scene): number =>
   disks.reduce((sum, disk) => sum + disk.reads().count, 0);
 
 /** Lets the runtime compile. It uses few keys, so that the others stay out of the caches of the nodes. */

@@ -31,17 +31,17 @@ import { storedValueBytes, type Caller, type Contender, type Nodes } from "./sto
 
 const driver = await loadSqlite();
 const databaseName = "state.sqlite";
+const plainValue = Buffer.alloc(storedValueBytes, "x");
 
-function writeDatabase(path: string, keyCount: number): void {
+function writeDatabase(path: string, keyCount: number, nextValue: () => Uint8Array): void {
   const database = driver.open(path);
   makeShrinkable(database);
   const meta = openSchema(database);
   database.exec(`PRAGMA synchronous = OFF; PRAGMA cache_size = -600000; ${twinsSql}; BEGIN`);
   const insert = database.prepare(insertSql(userTable));
-  const value = Buffer.alloc(storedValueBytes, "x");
   const rowsHash = new StateHash(0, 0);
   for (const number of shuffled(0, keyCount)) {
-    const key = keyOf(number);
+    const [key, value] = [keyOf(number), nextValue()];
     const checksum = rowChecksum({ key, value, contentType: null }, 1, 1);
     insert.run(key, value, null, 1, 1, checksum, null, null);
     rowsHash.add(checksum, 1, 1);
@@ -102,12 +102,17 @@ function nodesOf(cluster: BenchCluster): Nodes {
   };
 }
 
-export function kvContender(name: string, executable: string, keyCount: number): Contender {
+export function kvContender(
+  name: string,
+  executable: string,
+  keyCount: number,
+  nextValue = (): Uint8Array => plainValue,
+): Contender {
   const backup = join(scratchDirectory(), "empty.sqlite");
   return {
     name,
     kind: "kv",
-    seed: async (directory) => writeDatabase(join(directory, databaseName), keyCount),
+    seed: async (directory) => writeDatabase(join(directory, databaseName), keyCount, nextValue),
     async start(disks) {
       if (disks.length === 0) return nodesOf(await BenchCluster.start(3, [], executable));
       if (!existsSync(backup)) await writeEmptyBackup(executable, backup);
