@@ -26,6 +26,7 @@
  *   keys/call-order.ts         calls on one key take effect in the order in which they were made
  *   keys/together.ts           small calls that share a request
  *   keys/transaction.ts        calls about several keys: transactions, updates, listings
+ *   indexes/field-index.ts     values in the order of their fields
  *   watch/watch.ts             changes as they happen, and live copies in memory
  *   locks/lock.ts              leases, locks and elections
  *   jobs/jobs.ts               jobs that one program adds and another one does
@@ -52,6 +53,7 @@ import { shardOfKey, type ShardLayout } from "./values/shard-key.ts";
 import { type Entry, entryOfJson } from "./values/entry.ts";
 import { errorWith, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
+import { indexPorts } from "./indexes/field-index.ts";
 import { JobBatches, type JobBatchPort } from "./jobs/job-batches.ts";
 import { JobCodecs } from "./jobs/job-codecs.ts";
 import { BatchSupport } from "./requests/batch-support.ts";
@@ -134,6 +136,10 @@ export { Entry } from "./values/entry.ts";
 export { KvError } from "./values/error.ts";
 export type { KvErrorCode, Outcome, ShardPart } from "./values/error.ts";
 export type { Integer } from "./values/integer.ts";
+export type { FieldIndex, IndexListing, IndexStatus } from "./indexes/field-index.ts";
+export type { IndexCreateOptions, IndexListOptions } from "./indexes/field-index.ts";
+export type { FieldValue, IndexFields, IndexSelection } from "./indexes/field-types.ts";
+export type { IndexOptions } from "./indexes/index-parameters.ts";
 export type { FinishOptions, GiveBackOptions, Job } from "./jobs/job.ts";
 export type { JobInfo, JobListOptions, JobResultOptions } from "./jobs/job-info.ts";
 export type { JobState, ListedJobState } from "./jobs/job-info.ts";
@@ -314,6 +320,7 @@ export class Client {
     };
     this.#jobBatches = new JobBatches(this.#jobPort, keysPort);
     this.#keys = new KeyCalls(keysPort, part === null ? undefined : part.whole.#keys);
+    indexPorts.set(this, { ...port, requests: this.#requests, keys: this.#keys });
     this.series = part?.whole.series ?? new Series(port);
     this.#objects = fetchedObjects(this, warn);
     const isDefault = this.#keyspace === nameOfDefault;

@@ -115,9 +115,14 @@ interface Derivation {
   /** Makes the value of the handle from the client of a request. */
   readonly derive: (client: object) => object;
   readonly isClient: boolean;
+  /** Whether the method `index` derives a value. On the stub of an object, it is a method of the program. */
+  readonly hasIndexes?: boolean;
 }
 
-function handleOf(clients: RequestClients, { derive, isClient }: Derivation): object {
+function handleOf(
+  clients: RequestClients,
+  { derive, isClient, hasIndexes = false }: Derivation,
+): object {
   const values = new WeakMap<object, Members>();
   /** The handles of properties, by name. */
   const derived = new Map<string, object>();
@@ -134,10 +139,11 @@ function handleOf(clients: RequestClients, { derive, isClient }: Derivation): ob
     return (value[name] as Method).apply(value, [...args]);
   };
   const call = (name: string | symbol, args: readonly unknown[]): unknown => {
-    if (isClient && derivingMethods.has(name)) {
+    if (isClient ? derivingMethods.has(name) : hasIndexes && name === "index") {
       const derivation = {
         derive: (client: object) => invoke(client, name, args) as object,
         isClient: name === "keyspace" || name === "shardOf",
+        hasIndexes: name === "typed" || name === "objects",
       };
       return handleOf(clients, derivation);
     }

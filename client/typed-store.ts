@@ -11,6 +11,9 @@ import type { Entry } from "./values/entry.ts";
 import { warnOfErasure, type Erasure } from "./values/erasures.ts";
 import { badArgument, decoded, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
+import { FieldIndex } from "./indexes/field-index.ts";
+import type { FieldValues, IndexFields } from "./indexes/field-types.ts";
+import { indexDefinition, type IndexOptions } from "./indexes/index-parameters.ts";
 import { gatheredSelection } from "./keys/deleted-selection.ts";
 import { listingWith, type FullListing, type Listing } from "./keys/listing.ts";
 import { checkChange, checkKeys, checkSelection } from "./known-options.ts";
@@ -233,6 +236,17 @@ export class TypedStore<T> {
 
   async count(selection: Selection & GetOptions = {}): Promise<number> {
     return this.#client.count({ ...selection, ...this.#selected("count", selection) });
+  }
+
+  /** The index of this store by one to four fields of its JSON values. This call sends nothing: see `create`. */
+  index<V, const Fields extends IndexFields<V>>(
+    // With `T` in this signature, a store would no longer be assignable to a store of a wider type.
+    this: TypedStore<V>,
+    fields: Fields,
+    options: IndexOptions = {},
+  ): FieldIndex<TypedEntry<V>, FieldValues<V, Fields>> {
+    const definition = indexDefinition(this.#prefix, fields, options);
+    return new FieldIndex(this.#client, definition, (entry) => this.#typed(entry));
   }
 
   history(key: string, options?: HistoryOptions): EntryVersions<TypedEntry<T>> {

@@ -13,7 +13,7 @@ import { deleteSelected } from "./delete-range.ts";
 import { isDotKey } from "./dot-keys.ts";
 import { KeyedWrites } from "./keyed-writes.ts";
 import { withoutDate } from "./lifetime.ts";
-import { pagesOf, type Page, type PageOptions } from "./listing.ts";
+import { pagesOf, type ListSource, type Page, type PageOptions } from "./listing.ts";
 import { partsOfKey, partsOfTxn, type PartNames } from "./part-names.ts";
 import { readKey, type WaitStart } from "./read-key.ts";
 import {
@@ -295,7 +295,7 @@ export class KeyCalls {
   }
 
   /** The first page waits for the earlier writes in the range. */
-  async *list(options: PageOptions): AsyncGenerator<Page, void> {
+  async *list(options: PageOptions, source?: ListSource): AsyncGenerator<Page, void> {
     // Released programs may share the options of a `get` that waits, in which `after` is a revision.
     if (typeof (options.after ?? "") !== "string")
       ignoreArgument(
@@ -304,7 +304,7 @@ export class KeyCalls {
         this.#port.warn,
       );
     await this.#onRange(options, "look", options, async () => {});
-    yield* pagesOf(this.#port.read, options);
+    yield* pagesOf(this.#port.read, options, source);
   }
 
   /** The first page waits for the earlier writes of the key. */
@@ -313,8 +313,8 @@ export class KeyCalls {
     return fetchVersions(key, options, { read: this.#port.read, turn });
   }
 
-  count(selection: Selection & GetOptions): Promise<number> {
-    const send = () => fetchCount(this.#port.read, selection);
+  count(selection: Selection & GetOptions, source?: ListSource): Promise<number> {
+    const send = () => fetchCount(this.#port.read, selection, source);
     return this.#onRange(selection, "look", selection, send);
   }
 
@@ -363,12 +363,13 @@ const readingOf = ({ wait, minRevision }: ReadOptions): Use =>
 async function fetchCount(
   read: RequestPort["read"],
   selection: Selection & GetOptions,
+  source: ListSource = { path: "/v1/kv", parameters: selectionParameters(selection) },
 ): Promise<number> {
-  const whole = { ...selectionParameters(selection), ...readParameters(selection), count: "true" };
+  const whole = { ...source.parameters, ...readParameters(selection), count: "true" };
   // The parts of one count must come from one cluster.
   const pin = ClusterPin.ofRevision();
   const ask = async (part: Readonly<Record<string, string | undefined>>) => {
-    const path = `/v1/kv${queryText({ ...whole, ...part })}`;
+    const path = source.path + queryText({ ...whole, ...part });
     const { count, cursor } = jsonOf(await read({ path, pin }, selection));
     if (typeof count !== "number") throw notOfNode();
     return { count, cursor: typeof cursor === "string" ? cursor : undefined };

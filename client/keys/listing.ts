@@ -43,6 +43,14 @@ export interface Page {
   readonly prefixes: readonly string[];
   /** The revision of the state that was read, for each shard. */
   readonly revisions: readonly number[];
+  /** Undefined on the last page of the selection. */
+  readonly cursor?: string | undefined;
+}
+
+/** The route of a listing or a count, and the parameters that select its rows. */
+export interface ListSource {
+  readonly path: string;
+  readonly parameters: Readonly<Record<string, string | undefined>>;
 }
 
 /** The revision of a page that has to be of one shard. `subject` is the feature that needs this. */
@@ -72,18 +80,21 @@ export const pageLength = (left: number): number =>
 export async function* pagesOf(
   read: RequestPort["read"],
   options: PageOptions,
+  source?: ListSource,
 ): AsyncGenerator<Page, void> {
   const { limit = Infinity, reverse, delimiter, keysOnly, oneInstant } = options;
   checkListLimit(limit);
   let instant = options.revision;
   const isOfInstant = oneInstant === true || instant !== undefined;
   const pin = isOfInstant ? ClusterPin.ofRevision(instant) : options.pin;
-  const beginning = beginningOf(options);
-  let cursor: string | undefined = beginning["cursor"];
+  const { path, parameters }: ListSource = source ?? {
+    path: "/v1/kv",
+    parameters: { ...selectionParameters(options), ...beginningOf(options) },
+  };
+  let cursor = parameters["cursor"];
   for (let left = limit; left > 0;) {
     const query = queryText({
-      ...selectionParameters(options),
-      ...beginning,
+      ...parameters,
       ...readParameters({ ...options, revision: instant }),
       reverse: reverse === true ? "true" : undefined,
       keys: keysOnly === true ? "true" : undefined,
@@ -91,14 +102,14 @@ export async function* pagesOf(
       limit: String(pageLength(left)),
       cursor,
     });
-    const json = jsonOf(await read({ path: `/v1/kv${query}`, pin }, options));
+    const json = jsonOf(await read({ path: path + query, pin }, options));
     const { rows, prefixes = [], revisions = [json["revision"]] } = json;
     if (!Array.isArray(rows) || !rows.every(isJsonRow)) throw notOfNode();
     if (!Array.isArray(prefixes) || !areRevisions(revisions)) throw notOfNode();
     if (isOfInstant) instant ??= onlyRevision(revisions, "`oneInstant`");
-    yield { rows, prefixes: prefixes as readonly string[], revisions };
-    left -= rows.length + prefixes.length;
     cursor = typeof json["cursor"] === "string" ? json["cursor"] : undefined;
+    yield { rows, prefixes: prefixes as readonly string[], revisions, cursor };
+    left -= rows.length + prefixes.length;
     if (cursor === undefined) return;
   }
 }

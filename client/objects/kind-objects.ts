@@ -4,9 +4,12 @@
  *   const shows = kv.objects(show);
  *   for await (const { id, state } of shows.list()) if (state.isOver) await shows.delete(id);
  *
- * It uses only keys and transactions, so the nodes need no code of the kind. No method runs.
+ * It uses only keys, indexes and transactions, so the nodes need no code of the kind. No method runs.
  */
 
+import { FieldIndex } from "../indexes/field-index.ts";
+import type { FieldValues, IndexFields } from "../indexes/field-types.ts";
+import { indexDefinition } from "../indexes/index-parameters.ts";
 import { checkListLimit, type Listing } from "../keys/listing.ts";
 import { checkOptions } from "../requests/option-names.ts";
 import { optionsAtCall, type CallOptions, type ListOptions } from "../requests/options.ts";
@@ -114,6 +117,23 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
       const afterGroup = page.prefixes.at(-1)?.replace(/\/$/, "0") ?? start;
       if (compareAsNodes(start, afterGroup) < 0) start = afterGroup;
     }
+  }
+
+  /** The index of the objects by fields of their stored states. `migrate` and `initial` apply only to the states that it yields. */
+  index<State, const Fields extends IndexFields<State>>(
+    // With `S` in this signature, the objects would no longer be assignable to objects of a wider type.
+    this: KindObjects<State>,
+    fields: Fields,
+  ): FieldIndex<ListedObject<State>, FieldValues<State, Fields>> {
+    const prefix = `${this.#name}/`;
+    // The keys of rows, results and alarms have a further slash.
+    const definition = indexDefinition(prefix, fields, { flat: true });
+    return new FieldIndex(this.#kv, definition, async (entry, options) => {
+      const get = (key: string) => this.#kv.get(key, options);
+      const state = await stateIn(this.#reader, { key: entry.key, json: entry.text() }, get);
+      const id = entry.key.slice(prefix.length);
+      return state === null ? null : { id, state: state as State, revision: entry.revision };
+    });
   }
 
   /** Yields any number of rows, with the options of `rows.list`. The pages are not of one instant. */

@@ -24,7 +24,7 @@ const tickMs = 250;
 const aliveMs = 1_000;
 
 const longPath =
-  /^\/v1\/(?:(?:kv|history|series)(?:\?|$)|kv\/[^?]*\?(?:.*&)?revision=|jobs\/[^/?]+$)/;
+  /^\/v1\/(?:(?:kv|history|series|indexes\/rows)(?:\?|$)|kv\/[^?]*\?(?:.*&)?revision=|jobs\/[^/?]+$)/;
 
 export const isLongRead = ({ method, path, waitMs = 0 }: Call): boolean =>
   method === "GET" && waitMs === 0 && longPath.test(path);

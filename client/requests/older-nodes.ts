@@ -1,4 +1,4 @@
-/** Recognizes how older nodes reject the newer requests about jobs. Their own errors would blame the caller. */
+/** Recognizes how older nodes reject the newer requests about jobs and indexes. Their own errors would blame the caller. */
 
 import { KvError } from "../values/error.ts";
 
@@ -35,3 +35,11 @@ export const explainOlderNodes =
   (error: unknown): never => {
     throw withOlderNodes(error, subject);
   };
+
+/** For `catch` of a request about indexes, whose paths older nodes do not know. */
+export function explainMissingIndexes(error: unknown): never {
+  if (!KvError.is(error, "not_found") || error.field !== undefined) throw error;
+  const detail = "indexes need nodes of version 1.2.0 or later; upgrade the nodes";
+  const { status, outcome } = error;
+  throw new KvError("not_implemented", detail, { status, outcome, cause: error });
+}

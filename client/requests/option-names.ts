@@ -97,11 +97,25 @@ const ofOtherWrites = {
   "rows.list": [...range, "after", "limit", "reverse"],
 } as const;
 
+const indexQuery = [...read, "equals", "start", "end"] as const;
+const indexList = [...indexQuery, "reverse", "limit", "cursor"] as const;
+const ofIndexWrites = { "index.create": [...call, "wait"], "index.drop": call } as const;
+const ofIndexes = {
+  ...ofIndexWrites,
+  index: ["flat"],
+  "index.status": call,
+  "index.list": indexList,
+  "index.keys": indexList,
+  "index.first": [...indexQuery, "reverse"],
+  "index.count": indexQuery,
+} as const;
+
 /** The options of each call. `test/client/option-names.test.ts` compares them with the types. */
 export const optionNames = {
   ...ofKeyWrites,
   ...ofKeyReads,
   ...ofOtherWrites,
+  ...ofIndexes,
   connect: [
     ...(["timeout", "token", "signal", "idempotencyKeys", "discover", "eachNodeOnce"] as const),
     ...(["warn", "onRequest", "fetch", "keyspace", "longReadTimeout", "sharedRevisions"] as const),
@@ -143,10 +157,11 @@ const strictMethods: ReadonlySet<Method> = new Set<Method>([
   ...(["objects.delete", "objects.retry", "objects.discard"] as const),
 ]);
 
-/** These calls reject every unknown option, because they would change other jobs or use other times without it. */
+/** These calls reject every unknown option, because they would change other jobs, use other times or find other values without it. */
 const exactMethods: ReadonlySet<Method> = new Set<Method>([
   ...(["jobs.retryFailed", "jobs.schedule", "job.commit"] as const),
   ...(["the times of jobs.schedule", "the rate of jobs.limit"] as const),
+  ...(Object.keys(ofIndexes) as Method[]),
 ]);
 
 /** In these calls, a number in place of the options can only mean a revision or a limit. */
@@ -188,8 +203,13 @@ const namesIn = (table: Readonly<Record<string, readonly string[]>>): string[] =
 const keyNames = [...namesIn(ofKeyWrites), ...namesIn(ofKeyReads), "since", "prev"].filter(
   (name) => name !== "revision",
 );
-/** `keyspace` is left out, because only `connect` has that option. */
-export const allOptionNames = namesIn(optionNames).filter((name) => name !== "keyspace");
+/** `keyspace` of `connect` and the options of indexes are left out, so that a call such as `objects.list({ equals })` is rejected. */
+export const allOptionNames = without(namesIn(optionNames), [
+  "keyspace",
+  "flat",
+  "equals",
+  "cursor",
+]);
 
 /** The `warn` of each client with `strictOptions`. */
 const strictClients = new WeakSet<Warn>();
@@ -289,4 +309,6 @@ function hasKnownName(method: Method, options: object): boolean {
 }
 
 const outcomeOf = (method: Method): "not_applied" | undefined =>
-  method in ofKeyWrites || method in ofOtherWrites ? "not_applied" : undefined;
+  method in ofKeyWrites || method in ofOtherWrites || method in ofIndexWrites
+    ? "not_applied"
+    : undefined;

@@ -10,6 +10,7 @@ export function workerOf(endpoint: string): (id: string) => Promise<unknown[]> {
   const kv: Client = connect(endpoint, { token: async () => "any" });
   const names = kv.keyspace("shop").typed(json<string>(), "name/");
   const [mail, visits, { series }] = [kv.jobs("mail"), kv.object(counter, "visits"), kv];
+  const byOwner = kv.keyspace("shop").typed(json<{ owner: string }>(), "cart/").index(["owner"]);
   return async (id) => {
     const changes = kv.watch({ key: `own/${id}` });
     // Other requests begin meanwhile. This request has to keep its client, which knows of the watch.
@@ -23,6 +24,13 @@ export function workerOf(endpoint: string): (id: string) => Promise<unknown[]> {
     const { value: change } = await changes.next();
     await changes.return();
     await Promise.all([names.put("shared", id), names.put(id, id), mail.add(id), visits.add()]);
+    await byOwner.create();
+    // The query waits for the write only if both use the client of this request.
+    const [, cart] = await Promise.all([
+      kv.keyspace("shop").update(`cart/${id}`, () => JSON.stringify({ owner: id })),
+      byOwner.first({ equals: [id] }),
+    ]);
+    if (cart?.key !== id) throw new Error(`the index lacks the cart ${id}`);
     series.count("requests");
     await series.flush();
     return [own?.text(), change?.text(), (await names.get(id))?.value];

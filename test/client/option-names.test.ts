@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { json, type Client, type connect, type Job, type Jobs } from "../../client/client.ts";
-import type { Entry, KindObjects, Series, Transaction } from "../../client/client.ts";
+import type { Entry, FieldIndex, KindObjects, Series, Transaction } from "../../client/client.ts";
 import type { ObjectRows } from "../../client/objects/kind.ts";
 import type { optionNames } from "../../client/requests/option-names.ts";
 import type { Service } from "../../node/service/service.ts";
@@ -20,6 +20,8 @@ type Methods = Omit<Client, "mirror"> &
   Pick<Service, "changes"> & { [M in keyof Jobs as `jobs.${M}`]: Jobs[M] } & {
     [M in keyof Series as `series.${M}`]: Series[M];
   } & { [M in keyof KindObjects as `objects.${M}`]: KindObjects[M] } & {
+    [M in keyof FieldIndex<Entry> as `index.${M}`]: FieldIndex<Entry>[M];
+  } & {
     "job.giveBack": Job["giveBack"];
     "job.finish": Job["finish"];
     "job.commit": Job["commit"];

@@ -1,4 +1,4 @@
-/** Today's client library with the simulated nodes of 1.1.0: a call about a deadline falls back, or says that it needs newer nodes. */
+/** Today's client library with the simulated nodes of 1.1.0: a call about a deadline or an index falls back, or says that it needs newer nodes. */
 
 import { join } from "node:path";
 import * as library from "@deno/kv";
@@ -6,7 +6,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { secondaryStorage } from "../../client/adapters/better-auth.ts";
 import { openKv } from "../../client/adapters/deno-kv.ts";
-import type { Client } from "../../client/client.ts";
+import { json, type Client } from "../../client/client.ts";
 import type { Lab, simulate } from "../../lab/simulate.ts";
 import { shared } from "../e2e/scope.ts";
 import { skipped } from "../harness/skipped.ts";
@@ -44,6 +44,15 @@ story("each newer call is rejected with `not_implemented`, and changes nothing",
     assert.match(message, "1.2.0");
   }
   assert.is(await kv.count(), 0);
+});
+
+story("each call of an index is rejected with `not_implemented`", async (kv) => {
+  const index = kv.typed(json(), "user/").index(["team"]);
+  const calls = [index.create(), index.drop(), index.status(), index.first(), index.count()];
+  for (const { code, message } of await Promise.all(calls.map(rejection))) {
+    assert.is(code, "not_implemented", message);
+    assert.match(message, "1.2.0");
+  }
 });
 
 story("updates and adapters with dates write a time to live", async (kv, lab) => {

@@ -1,0 +1,235 @@
+/**
+ * An index that the nodes maintain: the keys under a prefix, in the order of fields of their JSON values.
+ *
+ *   const ranking = kv.typed(json<User>(), "user/").index(["team", "score"]);
+ *   await ranking.create();
+ *   for await (const { key, value } of ranking.list({ equals: ["red"], reverse: true, limit: 20 })) …
+ *
+ * A `FieldIndex` holds only a definition, so making one sends nothing. The steps of a query:
+ *
+ *   1. The compiler checks the fields and the values (`field-types.ts`).
+ *   2. The call turns its selection into parameters at once (`index-parameters.ts`).
+ *   3. It waits for the client's earlier writes under the prefix, and reads pages as a listing of keys does (`keys/listing.ts`).
+ *   4. A *view* turns each entry into an item: a typed entry, or the state of an object.
+ */
+
+import type { KeyCalls } from "../keys/key-calls.ts";
+import type { ListSource, Page } from "../keys/listing.ts";
+import { abortedBy } from "../requests/limit.ts";
+import { explainMissingIndexes } from "../requests/older-nodes.ts";
+import { checkOptions } from "../requests/option-names.ts";
+import { optionsAtCall, type CallOptions, type RecencyOptions } from "../requests/options.ts";
+import type { RequestPort, Requests } from "../requests/port.ts";
+import { jsonOf, notOfNode } from "../requests/reply.ts";
+import { queryText } from "../requests/request-parts.ts";
+import { entryOfJson, type Entry, type JsonEntry } from "../values/entry.ts";
+import { badArgument, errorWith, KvError } from "../values/error.ts";
+import { pause } from "../values/time.ts";
+import type { FieldValue, IndexSelection } from "./field-types.ts";
+import { checkedFlag, definitionParameters, fieldParameters } from "./index-parameters.ts";
+import type { GivenSelection, IndexDefinition } from "./index-parameters.ts";
+
+export interface IndexStatus extends IndexDefinition {
+  /** `incomplete`: a shard lacks the index, because `create` or `drop` was interrupted. Repeat either. */
+  readonly state: "building" | "ready" | "dropping" | "incomplete";
+  /** The number of indexed keys. It may include keys that were just deleted. */
+  readonly entries: number;
+  /** The number of keys that are left out, because their values are not JSON objects. */
+  readonly skipped: number;
+  /** The whole key that the build has reached. */
+  readonly builtThrough?: string;
+}
+
+export interface IndexCreateOptions extends CallOptions {
+  /** With false, `create` does not wait until the index is ready. */
+  readonly wait?: boolean | undefined;
+}
+
+export interface IndexListOptions extends RecencyOptions {
+  readonly reverse?: boolean | undefined;
+  /** Maximum number of items. Default: all. */
+  readonly limit?: number | undefined;
+  /** The `cursor` of an earlier listing with the same selection and order. Null is the beginning. */
+  readonly cursor?: string | null | undefined;
+}
+
+export interface IndexListing<Item> extends AsyncGenerator<Item, void> {
+  /**
+   * Continues a listing that its `limit` has ended. Undefined if no items are left. Throws `bad_request` unless the loop has run
+   * to its end.
+   */
+  readonly cursor: string | undefined;
+}
+
+export interface IndexPort extends Pick<RequestPort, "read" | "closing"> {
+  readonly requests: Requests;
+  readonly keys: Pick<KeyCalls, "list" | "count">;
+}
+
+/** The port of each client. It is no member of the client, because programs could then depend on it. */
+export const indexPorts: WeakMap<object, IndexPort> = new WeakMap();
+
+/** Null leaves the entry out. */
+type IndexView<Item> = (entry: Entry, options: CallOptions) => Item | Promise<Item | null>;
+
+/** The pause between two looks at a build doubles from the first time to the second. */
+const [buildPauseMsMin, buildPauseMsMax] = [10, 1_000];
+
+/** A query rejects with `not_found` if the index does not exist, and with `conflict` if it is not ready. */
+export class FieldIndex<Item, Values extends readonly unknown[] = readonly FieldValue[]> {
+  readonly #port: IndexPort;
+  readonly #definition: IndexDefinition;
+  readonly #view: IndexView<Item>;
+
+  constructor(client: object, definition: IndexDefinition, view: IndexView<Item>) {
+    const port = indexPorts.get(client);
+    if (port === undefined) {
+      const advice = "use `typed` of a client from `connect`";
+      throw badArgument(`the client of this store has no indexes; ${advice}`, "client");
+    }
+    this.#port = port;
+    this.#definition = definition;
+    this.#view = view;
+  }
+
+  /**
+   * Creates the index unless it exists, and waits until it is ready, without a time limit. `signal` ends the wait, but not the
+   * build. It needs the right `admin`, or `read` if the index exists.
+   */
+  async create(options: IndexCreateOptions = {}): Promise<{ readonly created: boolean }> {
+    const { wait, signal } = checkOptions("index.create", options);
+    const waits = checkedFlag(wait, "wait") ?? true;
+    const { created, state } = await this.#change("PUT", signal);
+    if (typeof created !== "boolean") throw notOfNode("unknown");
+    try {
+      if (waits && state !== "ready") await this.#untilReady(signal);
+    } catch (error) {
+      throw KvError.is(error) ? errorWith(error, { outcome: "unknown" }) : error;
+    }
+    return { created };
+  }
+
+  async #untilReady(given: AbortSignal | undefined): Promise<void> {
+    const { closing } = this.#port;
+    const signal = given ? AbortSignal.any([given, closing]) : closing;
+    for (let ms = buildPauseMsMin; ; ms = Math.min(2 * ms, buildPauseMsMax)) {
+      await pause(ms, signal);
+      if (signal.aborted) throw abortedBy(signal);
+      const status = await this.status({ signal });
+      if (status?.state === "ready") return;
+      if (status?.state === "building") continue;
+      const detail = "the index was dropped before it was ready; create it again";
+      throw new KvError("conflict", detail, { field: "index" });
+    }
+  }
+
+  /** Deletes the index, and keeps the keys. The nodes free its space afterwards. It needs the right `admin`. */
+  async drop(options: CallOptions = {}): Promise<{ readonly deleted: boolean }> {
+    const { deleted } = await this.#change("DELETE", checkOptions("index.drop", options).signal);
+    if (typeof deleted !== "number") throw notOfNode("unknown");
+    return { deleted: deleted > 0 };
+  }
+
+  async #change(method: "PUT" | "DELETE", signal: AbortSignal | undefined) {
+    const path = `/v1/indexes${queryText(definitionParameters(this.#definition), "not_applied")}`;
+    const call = { method, path, signal, write: true, repeatable: true };
+    return jsonOf(await this.#port.requests.ask(call).catch(explainMissingIndexes));
+  }
+
+  /** Resolves to undefined if the index does not exist, or if the token may not read its whole prefix. */
+  async status(options: CallOptions = {}): Promise<IndexStatus | undefined> {
+    checkOptions("index.status", options);
+    const { prefix, fields, flat } = this.#definition;
+    const path = `/v1/indexes${queryText({ prefix })}`;
+    const reply = await this.#port.read({ path }, options).catch(explainMissingIndexes);
+    const { indexes } = jsonOf(reply);
+    if (!Array.isArray(indexes)) throw notOfNode();
+    const same = (indexes as IndexStatus[]).filter(
+      (each) =>
+        each.prefix === prefix && each.flat === flat && String(each.fields) === String(fields),
+    );
+    // An index can be created again while the nodes still remove its predecessor.
+    return same.find(({ state }) => state !== "dropping") ?? same[0];
+  }
+
+  /** Lists in the order of the fields, and then of the keys. A key whose fields change meanwhile can repeat or be missed. */
+  list(query?: IndexSelection<Values> & IndexListOptions): IndexListing<Item> {
+    return this.#items(checkOptions("index.list", query ?? {}));
+  }
+
+  /** Does what `list` does, and yields only the keys, without the prefix. */
+  keys(query?: IndexSelection<Values> & IndexListOptions): IndexListing<string> {
+    const pages = this.#pages(checkOptions("index.keys", query ?? {}), { keysOnly: true });
+    return indexListing(pages, ({ key }) => key.slice(this.#definition.prefix.length));
+  }
+
+  /** Resolves to the first item that `list` would yield, or to undefined. */
+  async first(
+    query?: IndexSelection<Values> & Omit<IndexListOptions, "limit" | "cursor">,
+  ): Promise<Item | undefined> {
+    const given: GivenQuery = checkOptions("index.first", query ?? {});
+    for await (const item of this.#items(given, 1)) return item;
+    return undefined;
+  }
+
+  /** The nodes scan the selected entries, so the time grows with the result. */
+  async count(query?: IndexSelection<Values> & RecencyOptions): Promise<number> {
+    const given: GivenQuery = checkOptions("index.count", query ?? {});
+    const counted = this.#port.keys.count(this.#keyRead(given), this.#source(given));
+    return counted.catch(explainMissingIndexes);
+  }
+
+  #items(query: GivenQuery, limit = query.limit): IndexListing<Item> {
+    const options = query.signal === undefined ? {} : { signal: query.signal };
+    const pages = this.#pages(query, { limit });
+    return indexListing(pages, (row) => this.#view(entryOfJson(row), options));
+  }
+
+  #pages(query: GivenQuery, { limit = query.limit ?? Infinity, keysOnly = false }: PageForm) {
+    const reverse = checkedFlag(query.reverse, "reverse") ?? false;
+    const options = { ...this.#keyRead(query), reverse, limit, keysOnly };
+    return this.#port.keys.list(options, this.#source(query));
+  }
+
+  /** A write of any key under the prefix can change the result, so a query counts as a read of all these keys. */
+  #keyRead(query: RecencyOptions) {
+    const { prefix } = this.#definition;
+    return { ...optionsAtCall(query), prefix, start: undefined, end: undefined };
+  }
+
+  #source(query: GivenQuery): ListSource {
+    const selection = { ...definitionParameters(this.#definition), ...fieldParameters(query) };
+    const cursor = query.cursor ?? undefined;
+    return { path: "/v1/indexes/rows", parameters: { ...selection, cursor } };
+  }
+}
+
+type GivenQuery = GivenSelection & IndexListOptions;
+type PageForm = Pick<IndexListOptions, "limit"> & { readonly keysOnly?: boolean };
+
+function indexListing<Item>(
+  pages: AsyncGenerator<Page, void>,
+  itemOf: (row: JsonEntry) => Item | Promise<Item | null>,
+): IndexListing<Item> {
+  let cursor: string | undefined;
+  let hasEnded = false;
+  async function* items(): AsyncGenerator<Item, void> {
+    for (;;) {
+      const page = await pages.next().catch(explainMissingIndexes);
+      if (page.done === true) break;
+      cursor = page.value.cursor;
+      for (const row of page.value.rows) {
+        const item = await itemOf(row);
+        if (item !== null) yield item;
+      }
+    }
+    hasEnded = true;
+  }
+  const get = (): string | undefined => {
+    if (hasEnded) return cursor;
+    // The cursor of a page would skip the items that the loop has not read.
+    const advice = "use `limit`, and read all items first";
+    throw badArgument(`\`cursor\` is known only at the end of a listing; ${advice}`, "cursor");
+  };
+  return Object.defineProperty(items(), "cursor", { get }) as IndexListing<Item>;
+}

@@ -1,0 +1,69 @@
+/** The types with which the compiler checks the fields of an index and the values in a query. */
+
+export type FieldValue = null | boolean | number | string;
+
+/** A value such as a `Date` is stored as the result of its `toJSON`. */
+type Stored<T> = T extends { toJSON(): infer Json } ? Json : T;
+
+/** A type may be recursive, so the compiler checks only this many names of a path. */
+type CheckedNames = 4;
+
+/** The paths in `T` that lead to a `FieldValue`, such as `address.city`. */
+type Paths<T, Above extends readonly unknown[] = []> = unknown extends T
+  ? string
+  : T extends FieldValue | undefined | bigint | readonly unknown[]
+    ? never
+    : Above["length"] extends CheckedNames
+      ? string
+      : { [Name in keyof T & string]: PathsFrom<Name, Stored<T[Name]>, Above> }[keyof T & string];
+
+type PathsFrom<Name extends string, Value, Above extends readonly unknown[]> =
+  | (unknown extends Value ? Name : Value extends NonNullable<FieldValue> ? Name : never)
+  | `${Name}.${Paths<Value, [...Above, Name]>}`;
+
+/** The fields of an index of values of the type `T`. */
+export type IndexFields<T> = readonly [Paths<T>, ...Paths<T>[]];
+
+type Member<T, Name> = unknown extends T
+  ? unknown
+  : T extends object
+    ? Name extends keyof T
+      ? Stored<T[Name]>
+      : undefined
+    : undefined;
+
+/** Missing fields, arrays and objects count as null. */
+type Indexed<T> = unknown extends T ? FieldValue : T extends FieldValue ? T : null;
+
+type ValueAt<T, Path> = Path extends `${infer Name}.${infer Rest}`
+  ? ValueAt<Member<T, Name>, Rest>
+  : Indexed<Member<T, Path>>;
+
+/** The types of the `Fields` of `T`, as a tuple. */
+export type FieldValues<T, Fields extends readonly unknown[]> = {
+  readonly [At in keyof Fields]: ValueAt<T, Fields[At]>;
+};
+
+/** A bound need not be a value that the field can have. */
+type Bound<T> = T extends string ? string : T extends number ? number : Extract<T, boolean>;
+
+interface Bounds<T> {
+  /** The lowest value of the first field that `equals` does not fix. Bounds select only values of their own type. */
+  readonly start?: Bound<T> | undefined;
+  /** The first value after the range. */
+  readonly end?: Bound<T> | undefined;
+}
+
+type Equals<Fixed extends readonly unknown[]> = Fixed extends readonly []
+  ? { readonly equals?: readonly [] | undefined }
+  : { readonly equals: Readonly<Fixed> };
+
+/** `equals` has the values of the first fields, and `start` and `end` bound the next field. */
+export type IndexSelection<
+  Values extends readonly unknown[],
+  Fixed extends readonly unknown[] = [],
+> = number extends Values["length"]
+  ? { readonly equals?: readonly FieldValue[] | undefined } & Bounds<FieldValue>
+  : Values extends readonly [infer Next, ...infer Rest]
+    ? (Equals<Fixed> & Bounds<Next>) | IndexSelection<Rest, [...Fixed, Next]>
+    : Equals<Fixed> & Bounds<never>;

@@ -1,0 +1,82 @@
+/** Turns the definition of an index and a query into parameters. Rejects what would change on the way. The nodes check the rest. */
+
+import { checkOptions } from "../requests/option-names.ts";
+import { isDate } from "../values/date.ts";
+import { badArgument } from "../values/error.ts";
+
+export interface IndexOptions {
+  /** Leave out the keys with a slash after the prefix. Default: false. */
+  readonly flat?: boolean | undefined;
+}
+
+/** These three identify an index. */
+export interface IndexDefinition {
+  readonly prefix: string;
+  readonly fields: readonly string[];
+  readonly flat: boolean;
+}
+
+/** A program without types may pass anything. */
+export interface GivenSelection {
+  readonly equals?: unknown;
+  readonly start?: unknown;
+  readonly end?: unknown;
+}
+
+type Parameters = Readonly<Record<string, string | undefined>>;
+
+export function indexDefinition(
+  prefix: string,
+  fields: unknown,
+  options: IndexOptions,
+): IndexDefinition {
+  const { flat } = checkOptions("index", options);
+  if (!Array.isArray(fields) || fields.length === 0 || !Array.from(fields).every(isPath)) {
+    const advice = 'use an array of paths without commas, such as ["team", "address.city"]';
+    throw badArgument(`\`fields\` is invalid; ${advice}`, "fields");
+  }
+  return { prefix, fields: [...(fields as string[])], flat: checkedFlag(flat, "flat") ?? false };
+}
+
+const isPath = (path: unknown): boolean => typeof path === "string" && /^[^,]+$/.test(path);
+
+export function checkedFlag(value: unknown, field: string): boolean | undefined {
+  if (value === undefined || typeof value === "boolean") return value;
+  throw badArgument(`\`${field}\` is not a boolean; use true or false`, field);
+}
+
+export const definitionParameters = ({ prefix, fields, flat }: IndexDefinition): Parameters => ({
+  prefix,
+  fields: fields.join(","),
+  flat: flat ? "true" : undefined,
+});
+
+export const fieldParameters = ({ equals, start, end }: GivenSelection): Parameters => ({
+  equals: equals === undefined ? undefined : equalsJson(equals),
+  start: start === undefined ? undefined : fieldJson(start, "start"),
+  end: end === undefined ? undefined : fieldJson(end, "end"),
+});
+
+function equalsJson(equals: unknown): string {
+  if (!Array.isArray(equals)) {
+    const advice = 'use an array with the values of the first fields, such as ["red"]';
+    throw badArgument(`\`equals\` is not an array; ${advice}`, "equals");
+  }
+  return `[${Array.from(equals, (value) => fieldJson(value, "equals")).join(",")}]`;
+}
+
+function fieldJson(value: unknown, field: string): string {
+  const problem = problemOfField(value);
+  if (problem !== null) throw badArgument(`\`${field}\` cannot take ${problem}`, field);
+  return JSON.stringify(value);
+}
+
+function problemOfField(value: unknown): string | null {
+  if (value === null || typeof value === "string" || typeof value === "boolean") return null;
+  if (typeof value === "number")
+    return Number.isFinite(value) ? null : `${value}; use a finite number`;
+  if (value === undefined) return "undefined; use null to find the values that lack the field";
+  if (typeof value === "bigint") return "a bigint; use the number or the string that is stored";
+  if (isDate(value)) return "a Date; use the stored form, such as toISOString() or getTime()";
+  return "this type of value; use a string, a number, a boolean or null";
+}
