@@ -1,5 +1,6 @@
 /** A table of folders and keys. A key has the start of its value, its size, its expiry and its revision. */
 
+import type { JsonEntry } from "../client/values/entry.ts";
 import type { QueryParameters } from "./api.ts";
 import { h, icon, row, stacked, table } from "./dom.ts";
 import { countText, keyText } from "./format.ts";
@@ -38,10 +39,23 @@ export class KeyTable {
   /** Returns the first new row. If `selection` lists just these items, their values come in one request. */
   append(items: readonly KeyOrFolder[], selection?: QueryParameters): HTMLElement | undefined {
     const before = this.#previews.length;
+    const first = this.#appendRows(items);
+    void this.#fill(this.#previews.slice(before), selection);
+    return first;
+  }
+
+  /** Appends keys whose values were read already, and returns the first new row. */
+  appendEntries(entries: readonly JsonEntry[]): HTMLElement | undefined {
+    const before = this.#previews.length;
+    const first = this.#appendRows(entries);
+    this.#previews.slice(before).forEach((preview, at) => preview.show(entries[at]));
+    return first;
+  }
+
+  #appendRows(items: readonly KeyOrFolder[]): HTMLElement | undefined {
     const rows = items.map((item) => this.#row(item));
     this.#body.append(...rows);
     stacked(this.element);
-    void this.#fill(this.#previews.slice(before), selection);
     return rows[0];
   }
 

@@ -6,6 +6,7 @@ import { readableBelow } from "./access.ts";
 import { change, codeOf, stream, withQuery } from "./api.ts";
 import { h, replace, searchField, setText } from "./dom.ts";
 import { amountText, countText, keyText } from "./format.ts";
+import { indexedKeys, indexSelector } from "./indexes.ts";
 import { KeyTable } from "./key-table.ts";
 import { dataPath } from "./keyspace-choice.ts";
 import { countAnswer, keysFrom, onlyKey } from "./listing.ts";
@@ -30,6 +31,8 @@ export function keysView(place: OpenView): View {
   const folder = query.get("prefix") ?? "";
   const text = query.get("find") ?? "";
   const revision = query.get("revision");
+  const hasIndex = query.has("fields") && !revision;
+  const ordered = hasIndex ? indexedKeys : listing;
   const said = h("div");
   const remove = (): void => void removeAll(place, folder, said).catch(tellIn(said));
   return {
@@ -38,11 +41,12 @@ export function keysView(place: OpenView): View {
     body: [
       revision && pastNote(revision, viewAddress("keys", { prefix: folder, find: text })),
       tools(place, folder, text),
-      text === "" ? listing(place, folder) : finds(place, folder, text),
+      text === "" ? ordered(place, folder) : finds(place, folder, text),
       said,
       folder !== "" &&
         text === "" &&
         !revision &&
+        !hasIndex &&
         h("div.actions", h("button.danger", { click: remove }, "Delete folder…")),
     ],
   };
@@ -84,7 +88,8 @@ export function keyCrumbs(key: string, revision?: string | null): HTMLElement {
 }
 
 /** The fields. Their text is in the address, so that Back and reload work. */
-function tools({ query, signal, fail }: OpenView, folder: string, text: string): HTMLElement {
+function tools(view: OpenView, folder: string, text: string): HTMLElement {
+  const { query, signal, fail } = view;
   const revision = query.get("revision");
   const open = async (key: string): Promise<void> => {
     if (key === "") return;
@@ -108,6 +113,7 @@ function tools({ query, signal, fail }: OpenView, folder: string, text: string):
         revision: typed.replaceAll(/[\s,.'’]/g, ""),
       }),
     ),
+    !revision && indexSelector(view, folder),
     !revision &&
       h("a.button", { href: viewAddress("key", { new: "yes", name: folder }) }, "New key"),
   );

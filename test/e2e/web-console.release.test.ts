@@ -113,6 +113,40 @@ function scenarios(path: string): void {
     assert.is(await text(reader), "on");
   });
 
+  scenario("an index shows its build, and then finds keys by their fields", async (scope) => {
+    const node = scene().cluster.node(1);
+    const [field, team] = ["<i>team", "<b>red</b>"];
+    for (const score of [1, 9, 10, 100])
+      await node.mustPut(`player/p${score}`, JSON.stringify({ [field]: team, score }));
+    await node.mustPut("player/other", '{"score":10}');
+    await node.ask("PUT", `/v1/indexes?prefix=player/&fields=${encodeURIComponent(field)},score`);
+    const page = await opened(scope, "#keys", { look: phone });
+    const selector = page.getByRole("combobox", { name: "Index" });
+    await selector.waitFor();
+    // A real build of five keys ends too early to be seen.
+    const index = { prefix: "player/", fields: [field, "score"], state: "building", entries: 2 };
+    const statuses = /\/v1\/indexes\?/;
+    await page.route(statuses, (route) => route.fulfill({ json: { indexes: [index] } }));
+    await selector.selectOption(`player/ by ${field}, score`);
+    await page.getByText("Building the index: 2 keys so far.").waitFor();
+    await page.unroute(statuses);
+    await page.getByText("Found 5 keys.").waitFor();
+    for (const [name, typed] of Object.entries({
+      [`${field} equals`]: team,
+      From: "9",
+      Below: "100",
+    }))
+      await page.getByRole("textbox", { name, exact: true }).fill(typed);
+    await page.getByRole("combobox", { name: "Order" }).selectOption("Descending");
+    await button(page, "Find").click();
+    await page.getByText("Found 2 keys.").waitFor();
+    const keys = page.getByRole("region", { name: "Keys" });
+    assert.equal(await keys.getByRole("link").allTextContents(), ["p10", "p9"]);
+    assert.is(await keys.getByText(team).count(), 2);
+    assert.is(await button(page, "Delete folder…").count(), 0);
+    assert.equal(await findingsOf(page), []);
+  });
+
   scenario(
     "the versions of a deleted key lead to its old value and its old folder",
     async (scope) => {
