@@ -1,6 +1,8 @@
 /**
  * `kv completion SHELL`: prints a script that completes commands, actions, flags and their values in a shell.
  * The script is made from the table of commands, so it always fits the version that printed it.
+ *
+ * It uses no package, because the package that was tried starts kv for each Tab.
  */
 
 import { flagHelp, type FlagDeclaration } from "../node/config/flag.ts";

@@ -3,6 +3,8 @@
  *
  * A view builds its elements once. After that it only changes texts, and only those that differ. So focus and
  * selection stay, and a screen reader does not read a state again that has not changed.
+ *
+ * A framework and a chart package would be larger than the whole page.
  */
 
 import { keyText } from "./format.ts";

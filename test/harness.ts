@@ -2,6 +2,8 @@
  * The test runner: `node test/harness.ts [--runtime node|bun|deno|all] [--jobs N] [path part …]` runs
  * the test files whose path contains one of the parts, or all but the end-to-end tests. It fails unless
  * every file registered tests, ran all of them, and all passed or said why they were skipped.
+ *
+ * The command of uvu is not used, because it lets a file pass that runs no test.
  */
 
 import { existsSync, statfsSync } from "node:fs";

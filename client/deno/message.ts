@@ -1,4 +1,8 @@
-/** Messages in the form of Protocol Buffers, as far as the messages of KV Connect need it. */
+/**
+ * Messages in the form of Protocol Buffers, as far as the messages of KV Connect need it.
+ *
+ * It uses no package, because the client has no dependencies, and needs few messages.
+ */
 
 import { joined, type UnsharedBytes } from "../values/bytes.ts";
 

@@ -14,6 +14,18 @@
  *
  * A deleted object has a tombstone in the place of its state until its rows are removed (`purge.ts`). Calls that find the
  * tombstone remove the rows first, and then see a new object.
+ *
+ * The other parts of objects:
+ *
+ *   method-run.ts                        the members of `self`
+ *   call-rows.ts                         the keys of alarms, messages and deletions
+ *   stored-state.ts                      versions and migrations of the state
+ *   node/service/runner/runner.ts        when and where a pending call runs
+ *   node/service/guard/method-guard.ts   the time limit of methods
+ *   node/watchdog/watchdog.ts            code that blocks its node
+ *   delivery.ts                          the delivery to another shard, which counts once
+ *   cut.ts                               the consistent cut of a backup or an export
+ *   purge.ts                             the removal of a deleted object's keys
  */
 
 import { KvError } from "../values/error.ts";

@@ -1,4 +1,8 @@
-/** Prepares the arguments for the parser `cac`, so that values stay exactly as they were typed. */
+/**
+ * Prepares the arguments for the parser `cac`, so that values stay exactly as they were typed.
+ *
+ * cac alone reads `0123` as 123, and `parseArgs` reads `-1` as a flag.
+ */
 
 import { UsageError } from "../../node/process/exit.ts";
 import { textIfUtf8 } from "../../server/store/format/json-row.ts";

@@ -1,6 +1,8 @@
 /**
  * Reads JSON as programs write it: one object on each line (NDJSON), or one document (`json-document.ts`). Lines are
  * read one by one, and a document as a whole.
+ *
+ * kv only finds the records, and `JSON.parse` reads them. A streaming parser is several times slower.
  */
 
 import { wranglerEnd } from "./dumps.ts";

@@ -1,4 +1,8 @@
-/** Renders tables. Columns are as wide as their content, but the table fits into the terminal. */
+/**
+ * Renders tables. Columns are as wide as their content, but the table fits into the terminal.
+ *
+ * Tables are printed page by page, and a package would save few lines.
+ */
 
 import type { Table } from "../../server/store/format/reply-forms.ts";
 import { shortenedTo } from "./display.ts";

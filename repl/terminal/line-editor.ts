@@ -1,4 +1,8 @@
-/** The line that is being typed: its text, the cursor and the position in the history. It does no I/O. */
+/**
+ * The line that is being typed: its text, the cursor and the position in the history. It does no I/O.
+ *
+ * `readline` is not used, because it has no Ctrl-R, and runs pasted lines.
+ */
 
 import type { Key } from "./keys.ts";
 import { lineBytesMax } from "../parse/words.ts";

@@ -19,6 +19,9 @@
  * start continues from the mark of its state (`recovery.ts`).
  *
  * Generations of other replicas can be put in front of the first one (`history-copies.ts`).
+ *
+ * `server/replica/history/history-exchange.ts` copies the history after a snapshot. `server/app/keyspaces/past-requests.ts`
+ * relays a request to a replica with more history.
  */
 
 import { assert } from "../../server/base/assert.ts";

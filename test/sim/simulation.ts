@@ -12,6 +12,10 @@
  * After every event the simulator checks the properties of Raft, and that nothing is said before it is on disk. At the end
  * the history of all clients has to be linearizable, and the nodes have to agree. What watchers and readers are told is
  * compared with what the entries did, by code that shares nothing with the product.
+ *
+ * The network, the clients, each disk and the faults draw from separate streams: give a new part its own
+ * `random.stream(NAME)`. No test relies on a certain seed: it names the states that it needs, and `seed-search.ts` searches
+ * for them.
  */
 
 import { must } from "../../server/base/assert.ts";

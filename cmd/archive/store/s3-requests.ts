@@ -1,4 +1,8 @@
-/** Signs, sends and retries the requests to an S3 server. */
+/**
+ * Signs, sends and retries the requests to an S3 server.
+ *
+ * kv needs seven kinds of request and the text of a few XML elements. The client of AWS is larger, and starts more slowly.
+ */
 
 import { Buffer } from "node:buffer";
 import { createHash, getFips } from "node:crypto";

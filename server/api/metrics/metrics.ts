@@ -1,4 +1,8 @@
-/** The text format of Prometheus, version 0.0.4, in which `/metrics` is answered. */
+/**
+ * The text format of Prometheus, version 0.0.4, in which `/metrics` is answered.
+ *
+ * prom-client would slow the start of a node, for a format of a few lines.
+ */
 
 import { bucketBounds, type Histogram } from "../../base/histogram.ts";
 

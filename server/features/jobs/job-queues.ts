@@ -22,6 +22,8 @@
  *   job-control.ts   cancels jobs, retries failed jobs, and sets the pause and the rate limit
  *   job-concurrency.ts sets the limit on taken jobs
  *   schedules.ts     adds a job for each occurrence of a schedule
+ *
+ * `server/state/jobs/next-jobs.ts` finishes and takes jobs in one entry, and `client/jobs/worker.ts` is the worker.
  */
 
 import { scopedTo } from "../../api/access/key-scope.ts";

@@ -1,4 +1,9 @@
-/** The operations and commands on keys: one key, ranges and folders, transactions, batches, watches, versions, and the paths for unstorage. */
+/**
+ * The operations and commands on keys: one key, ranges and folders, transactions, batches, watches, versions, and the paths for unstorage.
+ *
+ * Gets, puts, batches and transactions are most requests. So their declarations only describe them, and their handlers check
+ * them by hand.
+ */
 
 import type { Declaration } from "../../api/operations/command.ts";
 import type { HttpOperation } from "../../api/operations/operation.ts";

@@ -23,6 +23,8 @@
  * then uses the newer version, or disconnects.
  *
  * The watchdog of a blocked node sends JSON {notice} in the place of its identity (`block-notice.ts`). A then closes the connection.
+ *
+ * The handshake is kv's own, because it proves the shared secret. The encryption is the TLS of the runtime.
  */
 
 import {

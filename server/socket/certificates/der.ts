@@ -1,4 +1,8 @@
-/** The parts of DER, the encoding of certificates (ITU-T X.690), that kv needs. */
+/**
+ * The parts of DER, the encoding of certificates (ITU-T X.690), that kv needs.
+ *
+ * The packages for X.509 and DER are large, and need a global polyfill. `node:crypto` signs and verifies.
+ */
 
 import { Buffer } from "node:buffer";
 

@@ -24,6 +24,9 @@
  *
  * With the feature `job-turns`, the first token of a job is `TIME.TURN-ID` if its id alone would sort it before an earlier job of
  * the same millisecond (`jobs/job-turn.ts`). The *turn* has 14 digits too, because released clients find the id after 14 digits.
+ *
+ * Taking a job moves the key of its state to the end of the lease, so the job of a dead worker becomes due again without a
+ * timer.
  */
 
 import type { KeyRange } from "./key-range.ts";
