@@ -42,7 +42,7 @@ const { values: flags } = parseArgs({
     seconds: { type: "string", default: "5" },
     /** The calls in flight in `put-cost`. */
     calls: { type: "string", default: "64" },
-    /** A round of `put-cost` has 10,000 puts. */
+    /** A round of `put-cost` puts each of at most 10,000 keys once. */
     rounds: { type: "string", default: "5" },
     /** The executable of another build of kv. */
     beside: { type: "string" },
@@ -132,7 +132,12 @@ await report("no-index", async () => {
   return { "exit code": spawnSync("node", words, { stdio: "inherit" }).status ?? NaN };
 });
 await report("put-cost", () =>
-  putCost({ calls: Number(flags.calls), rounds: Number(flags.rounds), valueBytes }),
+  putCost({
+    keyCount: Math.min(10_000, Number(flags.keys)),
+    calls: Number(flags.calls),
+    rounds: Number(flags.rounds),
+    valueBytes,
+  }),
 );
 if (wanted.some((name) => name !== "no-index" && name !== "put-cost")) {
   const stores = resolve(flags.stores ?? scratch);

@@ -54,7 +54,11 @@ export const sending = (nodes: Nodes, send: Sender): Nodes => ({
   async connect(port) {
     const connection = await AwaitedConnection.open(port);
     return {
-      call: async (_, key) => (await send(connection, key)) < 300,
+      async call(_, key) {
+        const status = await send(connection, key);
+        if (status >= 300) console.error(`a request has failed with status ${status}`);
+        return status < 300;
+      },
       close: () => connection.close(),
     };
   },

@@ -12,8 +12,6 @@ import { buildIndex, randomPlayer, type Player } from "./players.ts";
 
 type Write = (kv: ReturnType<typeof connect>, key: string, player: Player) => Promise<unknown>;
 
-const keyCount = 10_000;
-
 const indexKeyOf = (key: string, { team, score }: Player): string =>
   `ranking/${team}/${String(score).padStart(10, "0")}/${key}`;
 
@@ -35,12 +33,13 @@ const putByHand: Write = async (kv, key, player) => {
 };
 
 interface PutLoad {
+  readonly keyCount: number;
   readonly calls: number;
   readonly rounds: number;
   readonly valueBytes: number;
 }
 
-async function start(write: Write, { calls, valueBytes }: PutLoad) {
+async function start(write: Write, { keyCount, calls, valueBytes }: PutLoad) {
   const cluster = await BenchCluster.start(3);
   const { httpPort } = await cluster.leader();
   if (write === put) await buildIndex(httpPort, 0);
@@ -67,7 +66,8 @@ export async function putCost(load: PutLoad): Promise<Figures> {
   for (let round = 0; round < load.rounds; round++)
     for (const { writeAll } of ways) await writeAll();
   const [own = NaN, byHand = NaN] = ways.map(
-    ({ processIds }, at) => (cpuUs(processIds) - (before[at] ?? NaN)) / (load.rounds * keyCount),
+    ({ processIds }, at) =>
+      (cpuUs(processIds) - (before[at] ?? NaN)) / (load.rounds * load.keyCount),
   );
   for (const { cluster, kv } of ways) {
     await kv.close();

@@ -122,19 +122,21 @@ export async function warm(scene: StoredScene): Promise<void> {
   for (const disk of scene.disks) disk.warm();
 }
 
-/** The processor time of the nodes for a page. The rows of 500 `same` pages fit the cache of a node; `any` page is in the cache of the system. */
+/** The processor time of the leader for a page. The rows of 500 `same` pages fit the cache of a node; `any` page is in the cache of the system. */
 export async function pageCostsUs(scene: StoredScene): Promise<{ same: number; any: number }> {
+  const port = await scene.nodes.leaderPort();
+  const leader = scene.nodes.processIds.filter((_, at) => scene.nodes.ports[at] === port);
   const costUs = async (places?: number): Promise<number> => {
-    const before = cpuUs(scene.nodes.processIds);
+    const before = cpuUs(leader);
     const { count, failed } = await serve(scene, {
       send: (connection) => connection.get(pagePath(places)),
       clients: 16,
     });
     if (failed > 0) throw new Error(`${failed} queries have failed`);
-    return (cpuUs(scene.nodes.processIds) - before) / count;
+    return (cpuUs(leader) - before) / count;
   };
   await warm(scene);
   // This lets the runtime compile.
-  await costUs(500);
+  for (let round = 0; round < 2; round++) await costUs(500);
   return { same: await costUs(500), any: await costUs() };
 }
