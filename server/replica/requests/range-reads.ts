@@ -14,6 +14,7 @@ import type { ListQuery, Query, QueryResult } from "../../state/commands/command
 import { afterKey, compareKeys, type KeyRange } from "../../state/commands/key-range.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
 import type { Row } from "../../state/commands/row.ts";
+import { readsIndex } from "../../state/indexes/index-view.ts";
 import { placeBefore } from "../../state/keys/page-place.ts";
 import type { Limits } from "../../limits.ts";
 import type { Clock } from "../../ports.ts";
@@ -66,6 +67,7 @@ export type PastRead<T> = (withPast: WithPast, meter: ReadMeter, step: ReadStep)
 const runningMax = 2;
 /** A step takes 10 to 40 ms. A page of 10,000 rows that have all changed since its revision needs 22 steps. */
 const partStepsMax = 24;
+const indexStepsMax = 3;
 /** If a read has waited this long for its slot, large reads give way to the others. */
 const congestedMs = 250;
 const behindPauseMs = 10;
@@ -233,7 +235,9 @@ export class RangeReads {
     let bytesLeft = query.bytesMax - bytesOf(rows);
     const isPast = options.revision !== undefined;
     const mayEndInGroup = options.earlyEnd === "anywhere";
-    const pageGoneMax = partStepsMax * this.#options.limits.listGoneMax;
+    // After a write, all steps are repeated as one. Each dead entry of an index needs a search then.
+    const stepsMax = readsIndex(query) ? indexStepsMax : partStepsMax;
+    const pageGoneMax = stepsMax * this.#options.limits.listGoneMax;
     for (let gone = goneMax; rest !== null && bytesLeft > 0; gone += goneMax) {
       const limit = query.limit - rows.length - prefixes.length;
       if (limit === 0) break;
