@@ -44,8 +44,8 @@ import { PageWalk } from "./page-walk.ts";
 
 /** A sample has one of this many rows. It is prime, so that it does not follow a pattern of the requests. */
 const sampleStride = 61;
-/** A sample has at most this many needs of a round. */
-const roundSampleMax = 8;
+/** A sample follows at most this many keys of a need through its rounds. */
+const sampledKeysMax = 8;
 const coldRows = 256;
 /** In the cold mode, a smaller sample does not tell that the other rows are cached. */
 const tellingVisitsMin = 128;
@@ -125,11 +125,8 @@ export class StatePrefetcher implements Prefetcher {
     this.#skippedSamples = 0;
     if (sample.every(isPlain)) return this.#areCached(sample);
     if (!this.#pages.open()) return true;
-    for (const round of roundsOf(sample, this.#state.rows)) {
-      const stride = Math.ceil(round.length / roundSampleMax);
-      if (!this.#areCached(round.filter((need, nth) => need.kind !== "key" || nth % stride === 0)))
-        return false;
-    }
+    for (const round of roundsOf(sample, this.#state.rows, sampledKeysMax))
+      if (!this.#areCached(round)) return false;
     return true;
   }
 

@@ -54,12 +54,13 @@ export function rangeLeft(rows: RowReader, id: number, prefix: string): KeyRange
 export function rowsToBuild(
   rows: RowReader,
   { id, prefix }: FieldIndex,
+  keysMax: number = stepKeys,
 ): { found: Row[]; isLast: boolean } {
   const found: Row[] = [];
   let bytes = 0;
   for (const row of rows.scan(rangeLeft(rows, id, prefix), { reverse: false, keysOnly: false })) {
     bytes += row.value.byteLength;
-    if (found.push(row) === stepKeys || bytes >= buildBytesMax) return { found, isLast: false };
+    if (found.push(row) === keysMax || bytes >= buildBytesMax) return { found, isLast: false };
   }
   return { found, isLast: true };
 }

@@ -136,15 +136,15 @@ function changesOfPut(
   return indexes.map((each) => ({ id: each.id, key, fields: fieldsOf(each, object) }));
 }
 
-function* build(rows: RowReader): Rounds {
+function* build(rows: RowReader, keysMax: number): Rounds {
   const unfinished = indexListIn(rows).indexes.filter(({ isReady }) => !isReady);
   yield [keyNeed(indexListKey, anyRow), ...unfinished.map(({ id }) => progressNeed(id))];
   const built = nextToBuild(rows);
   if (built === undefined) return;
   const range = rangeLeft(rows, built.id, built.prefix);
   yield [{ kind: "range", range, limit: stepKeys, bytesMax: buildBytesMax, use: "read" }];
-  const changes = rowsToBuild(rows, built).found.flatMap(({ key, value }) =>
-    covers(built, key) ? changesOfPut([built], key, value) : [],
+  const changes = rowsToBuild(rows, built, Math.min(keysMax, stepKeys)).found.flatMap(
+    ({ key, value }) => (covers(built, key) ? changesOfPut([built], key, value) : []),
   );
   const last = changes.at(-1);
   if (last === undefined) return;
@@ -154,11 +154,11 @@ function* build(rows: RowReader): Rounds {
   yield entryNeeds(rows, changes);
 }
 
-function* sweep(rows: RowReader): Rounds {
+function* sweep(rows: RowReader, keysMax: number): Rounds {
   yield [keyNeed(removedQueueKey, anyRow)];
   const [first, end] = queueEndsIn(rows);
   yield [changedRange({ start: partKey(first), end: partKey(end) }, stepKeys)];
-  const keys = partsToSweep(rows).flat();
+  const keys = partsToSweep(rows).flat().slice(0, keysMax);
   const changes = keys.flatMap((key) =>
     indexesOf(rows, key).map(({ id }) => ({ id, key, fields: null })),
   );

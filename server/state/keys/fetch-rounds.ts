@@ -6,8 +6,8 @@ import type { Fetching, Need, PlainNeed, Rounds } from "./prefetch.ts";
 export const isPlain = (need: Need): need is PlainNeed => need.kind !== "rounds";
 
 /** Joins the first rounds of all needs, then their second rounds, and so on. Plain needs belong to the first round. */
-export function* roundsOf(needs: readonly Need[], rows: RowReader): Rounds {
-  let open = needs.flatMap((need) => (isPlain(need) ? [] : [need.rounds(rows)]));
+export function* roundsOf(needs: readonly Need[], rows: RowReader, keysMax = Infinity): Rounds {
+  let open = needs.flatMap((need) => (isPlain(need) ? [] : [need.rounds(rows, keysMax)]));
   for (let round = needs.filter(isPlain); ; round = []) {
     const unfinished: Rounds[] = [];
     for (const rounds of open) {

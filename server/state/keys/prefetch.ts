@@ -58,8 +58,8 @@ export interface RoundsNeed {
   readonly rowCount: number | null;
   /** The rounds may run before earlier log entries are applied. */
   readonly isEarly: boolean;
-  /** `rows` may change between two rounds, so no scan may stay open. */
-  readonly rounds: (rows: RowReader) => Rounds;
+  /** `rows` may change between two rounds, so no scan may stay open. A sample needs to follow only `keysMax` keys. */
+  readonly rounds: (rows: RowReader, keysMax: number) => Rounds;
 }
 
 export type Need = PlainNeed | RoundsNeed;
