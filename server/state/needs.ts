@@ -30,7 +30,7 @@ import {
 } from "./commands/transaction.ts";
 import { heldDatesKey, leaseKey, leaseOfKey, placeKey, queuePrefix } from "./rows/hidden-rows.ts";
 import type { FieldIndex } from "./indexes/index-list.ts";
-import { needOfIndexCommand, trialNeedsOf, withIndexNeeds } from "./indexes/write-needs.ts";
+import { needOfIndexCommand, trialNeedsOf, withIndexNeeds } from "./keys/index-write-needs.ts";
 import { indexKeyOf } from "./jobs/job-index.ts";
 import { rangesOfStem } from "./jobs/reused-ids.ts";
 import { keysOfId } from "./jobs/single-jobs.ts";

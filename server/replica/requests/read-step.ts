@@ -8,7 +8,7 @@ import type { CountQuery, ListQuery, Query } from "../../state/commands/command.
 import type { KeyRange } from "../../state/commands/key-range.ts";
 import type { Row } from "../../state/commands/row.ts";
 import { readsIndex } from "../../state/indexes/index-view.ts";
-import { needOfIndexScan } from "../../state/indexes/query-needs.ts";
+import { needOfIndexScan } from "../../state/keys/index-query-needs.ts";
 import { rangeBehind } from "../../state/keys/listing.ts";
 import type { Need, RangeNeed } from "../../state/keys/prefetch.ts";
 import type { ReadTimer, RowReader, ScanOptions } from "../../state/rows/rows.ts";

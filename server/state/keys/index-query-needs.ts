@@ -1,15 +1,15 @@
 /**
- * The rows that a query of an index will read (`../keys/prefetch.ts`): a batch of entries, the rows that they lead to, the next
+ * The rows that a query of an index will read (`prefetch.ts`): a batch of entries, the rows that they lead to, the next
  * batch, and so on. The entries are read from the state, because the database file lacks the newest ones.
  */
 
 import type { KeyRange } from "../commands/key-range.ts";
-import { rangeBehind } from "../keys/listing.ts";
-import type { RangeNeed, Rounds, RoundsNeed } from "../keys/prefetch.ts";
+import { rangeBehind } from "./listing.ts";
+import type { RangeNeed, Rounds, RoundsNeed } from "./prefetch.ts";
 import { ScanEffort, type RowReader } from "../rows/rows.ts";
-import { keyOfEntry } from "./index-rows.ts";
-import { searchEffort } from "./index-view.ts";
-import { hasRemovedKeys, removedQueueKey } from "./removed-keys.ts";
+import { keyOfEntry } from "../indexes/index-rows.ts";
+import { searchEffort } from "../indexes/index-view.ts";
+import { hasRemovedKeys, removedQueueKey } from "../indexes/removed-keys.ts";
 
 /** The first batch is small, because a few large values may fill the page. */
 const [firstBatchEntries, batchEntriesMax] = [32, 256];

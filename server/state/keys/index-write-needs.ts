@@ -1,5 +1,5 @@
 /**
- * The rows of indexes that writes and steps will read and change (`../keys/prefetch.ts`).
+ * The rows of indexes that writes and steps will read and change (`prefetch.ts`).
  *
  * | command | rounds |
  * |---|---|
@@ -17,13 +17,19 @@ import { Buffer } from "node:buffer";
 import type { FieldIndexCommand } from "../commands/field-index.ts";
 import { afterKey, type KeyRange } from "../commands/key-range.ts";
 import { noBytes } from "../commands/row.ts";
-import type { KeyNeed, Need, PlannedRow, RangeNeed, Rounds, RoundsNeed } from "../keys/prefetch.ts";
+import type { KeyNeed, Need, PlannedRow, RangeNeed, Rounds, RoundsNeed } from "./prefetch.ts";
 import { firstKeysIn, type RowReader } from "../rows/rows.ts";
-import { objectIn } from "./field-encoding.ts";
-import { fieldsOf, skippedFields, storedFields } from "./index-entries.ts";
-import { covers, indexListIn, type FieldIndex } from "./index-list.ts";
-import { backKey, entryKey, indexListKey, prefixOfIndex, progressKey } from "./index-rows.ts";
-import { partKey, queueEndsIn, removedQueueKey } from "./removed-keys.ts";
+import { objectIn } from "../indexes/field-encoding.ts";
+import { fieldsOf, skippedFields, storedFields } from "../indexes/index-entries.ts";
+import { covers, indexListIn, type FieldIndex } from "../indexes/index-list.ts";
+import {
+  backKey,
+  entryKey,
+  indexListKey,
+  prefixOfIndex,
+  progressKey,
+} from "../indexes/index-rows.ts";
+import { partKey, queueEndsIn, removedQueueKey } from "../indexes/removed-keys.ts";
 import {
   buildBytesMax,
   clearRowsMax,
@@ -32,7 +38,7 @@ import {
   rangeLeft,
   rowsToBuild,
   stepKeys,
-} from "./steps.ts";
+} from "../indexes/steps.ts";
 
 const keyNeed = (key: string, use: KeyNeed["use"]): KeyNeed => ({ kind: "key", key, use });
 const changedRange = (range: KeyRange, limit: number): RangeNeed => ({
@@ -73,7 +79,7 @@ const removalNeed: RoundsNeed = {
   },
 };
 
-/** The back rows that the trial of a command reads (`../keys/index-growth.ts`). A trial without a put reads no back row. */
+/** The back rows that the trial of a command reads (`index-growth.ts`). A trial without a put reads no back row. */
 export function trialNeedsOf(needs: readonly Need[], fieldIndex: FieldIndex): Need[] {
   if (!needs.some((need) => need.kind === "key" && typeof need.use !== "string")) return [];
   const backOf = (key: string): string => backKey(fieldIndex.id, key);
