@@ -16,6 +16,7 @@ import { textIfUtf8 } from "../../store/format/json-row.ts";
 import type { ListedPart } from "../../store/options.ts";
 import { cursorAfter } from "../query.ts";
 import { lengthField } from "./common-fields.ts";
+import type { RequestHead } from "../http/answer.ts";
 
 const { listRowsMax, listRowsDefault } = defaultLimits;
 
@@ -72,4 +73,12 @@ export function listedPartOf(page: {
     "the `cursor` belongs to another `prefix`; use both from one listing",
     "cursor",
   );
+}
+
+/** Tells a shard how many bytes its page may have. Only nodes send it. */
+export const pageBytesHeader = "x-kv-page-bytes";
+
+export function pageBytesIn({ headers }: RequestHead): number | undefined {
+  const bytes = Number(headers.get(pageBytesHeader));
+  return bytes > 0 ? bytes : undefined;
 }

@@ -9,13 +9,13 @@ import {
   lastOfCursor,
   limitField,
   listedPartOf,
+  pageBytesIn,
   pageFields,
   revisedFields,
 } from "./listing-fields.ts";
 import type { Arrived, OperationAnswer } from "./operation.ts";
 import { readOptionsIn, recencyHeaders, type RecencyValues } from "./read-fields.ts";
 import { cursorAfter, cursorIf } from "../query.ts";
-import { pageBytesIn } from "../shards/merged-page.ts";
 import { defaultLimits } from "../../limits.ts";
 import { compareKeys } from "../../state/commands/key-range.ts";
 import { CutOff, type Failure, type Result, badRequest } from "../../store/failure.ts";

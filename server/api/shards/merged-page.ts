@@ -13,8 +13,8 @@ import { Buffer } from "node:buffer";
 import { compareKeys } from "../../state/commands/key-range.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import type { ResponseParts } from "../../store/response-budget.ts";
-import type { HttpAnswer, RequestHead } from "../http/answer.ts";
-import { lastOfCursor, listedPartOf } from "../operations/listing-fields.ts";
+import type { HttpAnswer } from "../http/answer.ts";
+import { lastOfCursor, listedPartOf, pageBytesHeader } from "../operations/listing-fields.ts";
 import type { Arrived } from "../operations/operation.ts";
 import { readOptionsIn, recentAnswer, type RecencyValues } from "../operations/read-fields.ts";
 import type { AllShards } from "../operations/shard-concern.ts";
@@ -56,14 +56,6 @@ export interface MergedPage<Item> extends MergedMeta {
 }
 
 type ShardPage = { readonly cursor?: string };
-
-/** Tells a shard how many bytes its page may have. Only nodes send it. */
-const pageBytesHeader = "x-kv-page-bytes";
-
-export function pageBytesIn({ headers }: RequestHead): number | undefined {
-  const bytes = Number(headers.get(pageBytesHeader));
-  return bytes > 0 ? bytes : undefined;
-}
 
 /** Bytes of the name and the value, as a store counts them. */
 function bytesOf({ name, item }: PageEntry<unknown>): number {

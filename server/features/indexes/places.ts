@@ -1,13 +1,12 @@
 /**
- * A cursor of an index has a *place*: a checksum of the query, and the part of an entry's key after the fields of `equals`.
+ * A cursor of an index has a *place*: a hash of the query, and the part of an entry's key after the fields of `equals`.
  *
  * A place has no id of an index, so it is valid on every shard, and the places of one query sort like their entries. It cannot
  * widen a query, because a listing never leaves its range. With the longest key and four long texts, a cursor has about 8,300
  * characters, which is half of the limit for the head of a request.
  */
 
-import { Buffer } from "node:buffer";
-import { crc32After } from "../../base/checksum.ts";
+import { shardHash } from "../../../client/values/shard-key.ts";
 import { entryRange } from "../../state/indexes/index-view.ts";
 import { badRequest, type Failure } from "../../store/failure.ts";
 import type { IndexQuery } from "../../store/indexes.ts";
@@ -18,7 +17,7 @@ export type PlaceUse = "ascending" | "descending" | "count" | "merged count";
 export function markOf(query: IndexQuery, use: PlaceUse): string {
   const { prefix, fields, flat, equals, start, end } = query;
   const text = JSON.stringify([use, prefix, fields, flat, equals, start, end]);
-  return crc32After(Buffer.from(text), 0).toString(16).padStart(8, "0");
+  return shardHash(text).toString(16).padStart(8, "0");
 }
 
 export const foreignPlace: Failure = badRequest(
