@@ -4,16 +4,17 @@ import { Buffer } from "node:buffer";
 import { nameOfDefault } from "../../client/keyspaces/keyspace-name.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { listIndexes } from "../../server/features/indexes/operations.ts";
-import type { CommandStore } from "../../server/store/command-store.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
+import { shardOfSelection } from "../../client/values/shard-key.ts";
+import type { RemoteStore } from "../remote/remote-store.ts";
 
 /** The lines about all indexes that can have keys with the prefix `exported`. */
 export async function indexCommands(
-  store: Pick<CommandStore, "send">,
+  store: RemoteStore,
   exported: string,
   keyspace: string = nameOfDefault,
 ): Promise<string[]> {
-  const sent = await sendOperation(store, listIndexes, {});
+  const sent = await sendOperation(await storeWith(store, exported), listIndexes, {});
   if (!sent.ok)
     return [`kv: left out: any indexes; they cannot be listed: ${renderLine(sent.detail)}`];
   const commands = sent.answer.indexes
@@ -34,9 +35,20 @@ export async function indexCommands(
     : ["kv: left out: indexes; create them after the import:", ...commands];
 }
 
+/** The export of one shard must not wait for another shard. Each shard has all indexes of its keys. */
+async function storeWith(store: RemoteStore, prefix: string): Promise<RemoteStore> {
+  const shard = store.layout && shardOfSelection({ prefix }, store.layout);
+  if (shard === null) return store;
+  const found = await store.shards();
+  return found.ok ? (found.stores[shard] ?? store) : store;
+}
+
+/** Control characters must not reach a terminal. A line feed stays, because a shell removes it from the output of `printf`. */
 function shellWord(text: string): string {
   if (/^[\w/.,:-]+$/.test(text)) return text;
-  const escaped = (controls: string): string =>
-    `'$'${Buffer.from(controls).toString("hex").replace(/../g, "\\x$&")}''`;
-  return `'${text.replaceAll("'", "'\\''").replace(/\p{C}+/gu, escaped)}'`;
+  const escaped = (controls: string): string => {
+    const octal = [...Buffer.from(controls)].map((byte) => `\\${byte.toString(8)}`).join("");
+    return `'"$(printf '${octal}')"'`;
+  };
+  return `'${text.replaceAll("'", "'\\''").replace(/[^\P{C}\n]+/gu, escaped)}'`;
 }

@@ -173,6 +173,11 @@ scenario("an export names the data that it leaves out", async (scope) => {
     "--after does not begin with the prefix",
   );
   assert.is((await run("$kv export app/")).err, "(1 key)\n");
+
+  const odd = `--flat -- "-it's\t" 'a b,c'`;
+  assert.is((await run(`$kv index create ${odd}`)).code, 0);
+  const [, words] = /^ {2}kv index create (.*)$/m.exec((await run("$kv export")).err) ?? [];
+  assert.match((await run(`$kv index create ${words}`)).out, /^exists/);
 });
 
 scenario("an export and an import keep dates, also with shards", async (scope) => {
