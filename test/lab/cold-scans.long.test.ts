@@ -68,6 +68,7 @@ const scansOf: Record<string, Read[]> = {
   listJobs: [ask("/v1/jobs/q/list?state=due&limit=1000")],
   listSchedules: [ask("/v1/jobs/later/schedules")],
   series: [ask("/v1/series?names&limit=1000")],
+  indexRows: ["", "&count"].map((shape) => ask(`/v1/indexes/rows?prefix=i/&fields=a${shape}`)),
   denoRead: [(server) => denoOf(server).read("", [denoRange])],
 };
 
@@ -78,6 +79,7 @@ const withoutScan = [
   "lease",
   "awaitJob",
   "getJob",
+  "indexes",
   "seriesLevels",
   "trace",
   "shardMap",
@@ -104,6 +106,10 @@ async function putAll({ process }: LabServer, keyOf: (at: number) => string, tex
 
 /** Returns a revision after which all keys below `k/` have changed. */
 async function fill(server: LabServer): Promise<number> {
+  assert.ok(
+    (await server.process.store.indexes.create({ prefix: "i/", fields: ["a"], flat: false })).ok,
+  );
+  await putAll(server, (at) => `i/${at}`, "{}");
   // Each version has a page of the history to itself.
   const page = "x".repeat(4_096);
   const revision = await putAll(server, (at) => `k/${at}/a`, page);

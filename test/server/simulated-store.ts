@@ -7,8 +7,8 @@ import { must } from "../../server/base/assert.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import type { SimulatedNodes } from "./simulated-nodes.ts";
 
-export function storeOf(nodes: SimulatedNodes, id: NodeId): ReplicaStore {
-  const common = { limits: defaultLimits, clock: nodes.time.clock() };
+export function storeOf(nodes: SimulatedNodes, id: NodeId, limits = defaultLimits): ReplicaStore {
+  const common = { limits, clock: nodes.time.clock() };
   const client = new ReplicaStore({
     ...common,
     self: id,

@@ -173,4 +173,18 @@ test("many listings hide neither a further listing nor a refusal", async () => {
   assert.match(String(lines()[4_100]), "get refused");
 });
 
+test("changes of indexes are logged, and a query with values as a listing of its prefix", async () => {
+  const { ask, lines } = await scene("all", { admin: true });
+  const named = "?prefix=app/&fields=a";
+  await ask("PUT", `/v1/indexes${named}`);
+  await ask("PUT", `/v1/indexes${named}`);
+  await ask("GET", `/v1/indexes/rows${named}&equals=["hidden"]`);
+  await ask("DELETE", `/v1/indexes${named}`);
+  assert.equal(
+    lines().map((line) => line.replace(/ \{.*app\/.*/, "")),
+    ["indexes.create ok", "list ok", "indexes.drop ok"],
+  );
+  assert.not.match(lines().join(), "hidden");
+});
+
 test.run();

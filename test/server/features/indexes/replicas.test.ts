@@ -1,0 +1,124 @@
+/** Indexes on simulated nodes: the feature, a lack of space, and reads in parts. Databases are real, because their size counts. */
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { must } from "../../../../server/base/assert.ts";
+import { defaultLimits } from "../../../../server/limits.ts";
+import { automaticFeatures } from "../../../../server/state/keys/known-features.ts";
+import type { Failure } from "../../../../server/store/failure.ts";
+import type { FileSyncs } from "../../../../storage/state/checkpoint.ts";
+import type { KeyValueStore } from "../../../../storage/state/key-value-store.ts";
+import { Scene } from "../../../storage/store-scene.ts";
+import type { MemoryMachine } from "../../memory-machine.ts";
+import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { storeOf, untilSettled } from "../../simulated-store.ts";
+
+const root = mkdtempSync(join(tmpdir(), "kv-indexes-"));
+const databases: KeyValueStore[] = [];
+test.after(() => {
+  for (const database of databases) database.close();
+  rmSync(root, { recursive: true });
+});
+
+/** A sync on another thread would never end in simulated time. */
+const noSyncs: FileSyncs = { begin: (_, done) => done(null), now: () => {}, start: null };
+const definition = { prefix: "", fields: ["name"], flat: false };
+const all = { ...definition, equals: [] };
+const value = Buffer.from(JSON.stringify({ name: "n".repeat(250) }));
+
+/** `store` is on a follower. Its reads have very small steps. */
+async function cluster(keyCount: number, features = automaticFeatures) {
+  const machine = (): MemoryMachine => {
+    const { store } = new Scene(join(root, `${databases.length}.sqlite`), noSyncs);
+    databases.push(store);
+    return store as unknown as MemoryMachine;
+  };
+  const logSizes = { segmentBytes: 64 << 10, preallocateBytes: 64 << 10 };
+  const nodes = new SimulatedNodes({ count: 3, machine, features, logSizes });
+  nodes.quotaBytes = 1e9;
+  const leader = nodes.awaitLeader();
+  nodes.time.run(2_000);
+  const follower = must(
+    nodes.ids.find((id) => id !== leader),
+    "there is a follower",
+  );
+  const store = storeOf(nodes, follower, { ...defaultLimits, countRowsMax: 2, listGoneMax: 2 });
+  const done = async <T extends { readonly ok: true }>(asked: Promise<T | Failure>): Promise<T> => {
+    const answer = await untilSettled(nodes, asked);
+    assert.ok(answer.ok, JSON.stringify(answer));
+    return answer;
+  };
+  const codeOf = async (asked: Promise<{ readonly ok: true } | Failure>) => {
+    const answer = await untilSettled(nodes, asked);
+    return answer.ok ? "ok" : answer.code;
+  };
+  const laterState = async () => {
+    nodes.time.run(10_000);
+    const { state, paused } = await done(store.indexes.status(definition));
+    return paused ?? state;
+  };
+  await untilSettled(
+    nodes,
+    Promise.all(Array.from({ length: keyCount }, (_, at) => store.put(`${1_000 + at}`, value))),
+  );
+  return { nodes, follower, store, done, codeOf, laterState, info: nodes.replica(leader).info };
+}
+
+test("nothing gets into the log before the feature is in force", async () => {
+  const { store, codeOf, info } = await cluster(
+    0,
+    automaticFeatures.filter((name) => name !== "indexes"),
+  );
+  const before = info.lastLogIndex;
+  assert.is(await codeOf(store.indexes.create(definition)), "conflict");
+  assert.is(await codeOf(store.indexes.drop(definition)), "conflict");
+  assert.is(info.lastLogIndex, before);
+});
+
+test("a build that exceeds the quota says that it is paused, and a drop frees its space", async () => {
+  const { nodes, store, done, codeOf, laterState, info } = await cluster(1_000);
+  nodes.time.run(10_000);
+  nodes.quotaBytes = info.dataBytes + 200_000;
+  await done(store.indexes.create(definition));
+  assert.is(await laterState(), "quota");
+  assert.is(await codeOf(store.put("new", value)), "no_space");
+  assert.is(await codeOf(store.indexes.create({ ...definition, flat: true })), "no_space");
+  await done(store.indexes.drop(definition));
+  nodes.time.run(10_000);
+  assert.equal((await done(store.indexes.list("", {}))).indexes, []);
+  await done(store.put("new", value));
+});
+
+test("a follower reports a shortage of disks only if the majority has it", async () => {
+  const { nodes, follower } = await cluster(0);
+  const shortages = [follower, ...nodes.ids.filter((id) => id !== follower)].map((id) => {
+    const { disk } = nodes.host(id);
+    disk.space = () => ({ freeBytes: 0.9 * defaultLimits.diskFreeBytesMin, totalBytes: 2 ** 40 });
+    nodes.time.run(10_000);
+    return nodes.replica(follower).info.shortage;
+  });
+  assert.equal(shortages, [null, "disk", "disk"]);
+});
+
+test("a count continues after a part, and a listing after a page with only deleted keys", async () => {
+  const { store, done, laterState } = await cluster(80);
+  await done(store.indexes.create(definition));
+  assert.is(await laterState(), "ready");
+  const first = await done(store.indexes.count(all, { isPartial: true }));
+  const from = must(first.next, "the count has ended early");
+  assert.is(first.count + (await done(store.indexes.count(all, { from }))).count, 80);
+
+  await done(store.deleteRange({ end: "1079" }));
+  const empty = await done(store.indexes.rows(all, { earlyEnd: "anywhere" }));
+  assert.equal([empty.rows, empty.more], [[], true]);
+  const { rows } = await done(store.indexes.rows(all, { after: empty.last }));
+  assert.equal(
+    rows.map(({ key }) => key),
+    ["1079"],
+  );
+});
+
+test.run();
