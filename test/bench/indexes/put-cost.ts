@@ -41,9 +41,10 @@ interface PutLoad {
 
 async function start(write: Write, { keyCount, calls, valueBytes }: PutLoad) {
   const cluster = await BenchCluster.start(3);
+  process.once("exit", () => cluster.end());
   const { httpPort } = await cluster.leader();
   if (write === put) await buildIndex(httpPort, 0);
-  const kv = connect(`127.0.0.1:${httpPort}`);
+  const kv = connect(`127.0.0.1:${httpPort}`, { timeout: "60s" });
   const processIds = cluster.nodes.map(({ process: { pid = 0 } }) => pid);
   /** Writes each key once, in a scattered order. */
   async function writeAll(): Promise<void> {
