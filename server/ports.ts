@@ -20,6 +20,16 @@
  *
  * A method that returns "full" has not changed anything because the disk has no space. All other disk
  * errors are thrown, and end the process.
+ *
+ * A node has five clocks:
+ *
+ * - `Clock.monotonicMs` never jumps, and is valid only in its process. Use it for timeouts and measurements.
+ * - Ticks (`server/replica/loop/ticker.ts`) stop while the process hangs. Use them for Raft, and the silence of peers.
+ * - Log time (`server/replica/loop/log-time.ts`) is stamped by the leader, and stops during an outage. Use it for stored durations:
+ *   times to live, leases, delays.
+ * - Agreed time of day (`server/replica/condition/wall-clocks.ts`) follows most members, and can go back. Use it for stored dates:
+ *   deadlines, alarms, schedules.
+ * - `Clock.wallMs` may be wrong. Use it for texts for people, and certificates.
  */
 
 import type { ShardLayout } from "../client/values/shard-key.ts";

@@ -1,6 +1,17 @@
 /**
  * Starts a benchmark, a soak test or a simulator by its name: `npm run bench -- latency`. The words after the name go to
  * the program, whose file describes them. Without a known name, it lists the names.
+ *
+ * These benchmarks need other programs or rights:
+ *
+ * - `archive`: `weed` (conda-forge: `seaweedfs`)
+ * - `etcd`, `hot`: `--etcd FILE`, and `h2load` (Debian: `nghttp2-client`)
+ * - `program`: `--redis FILE`, `--etcd FILE`, and `--packages DIR` with the npm packages `ioredis` and `etcd3`
+ * - `jobs`: `redis-server` or `--redis FILE`, and `--packages DIR` with the npm packages `bullmq` and `ioredis`
+ * - `keyspaces`: a C compiler, `cc`, and Linux with root, which limits the processor time of each node
+ * - `capacity`: Linux with root
+ * - `disks`: `cc`, `mkfs.ext4`, and Linux with root, `/dev/fuse` and loop devices. `--etcd FILE` is optional
+ * - `deno`: `denokv`
  */
 
 import { spawnSync } from "node:child_process";

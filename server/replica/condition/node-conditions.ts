@@ -13,6 +13,8 @@
  * is counted in beats, so a node does not blame its peers for a pause of its own.
  *
  * A node of an earlier version sends no pulses. It is never sick, and it is no witness.
+ *
+ * `peer-activity.ts` records when each peer has last responded, and defines the other words for a peer that does not keep up.
  */
 
 import type { Clock, ReplicaPorts, Timer } from "../../ports.ts";
