@@ -71,11 +71,12 @@ export function indexedKeys(view: OpenView, folder: string): HTMLElement {
 
 function unreadyNote(index: IndexStatus | undefined): HTMLElement {
   if (index === undefined) return note("warn", "There is no such index that you may read.");
-  const { state, entries, builtThrough } = index;
+  const { state, entries, builtThrough, paused } = index;
   if (state === "incomplete")
     return note("warn", "A shard lacks this index. Create or delete the index again.");
   const place = builtThrough ? `, up to ${keyText(builtThrough)}` : "";
-  return note("info", `Building the index: ${amountText(entries, "key")} so far${place}.`);
+  const progress = `Building the index: ${amountText(entries, "key")} so far${place}.`;
+  return paused ? note("warn", `${progress} The build waits for space.`) : note("info", progress);
 }
 
 function queryForm({ query }: OpenView, index: IndexStatus): HTMLElement {

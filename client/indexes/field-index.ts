@@ -38,6 +38,8 @@ export interface IndexStatus extends IndexDefinition {
   readonly skipped: number;
   /** The whole key that the build has reached. */
   readonly builtThrough?: string;
+  /** The lack of space for which the build waits. */
+  readonly paused?: "quota" | "disk";
 }
 
 export interface IndexCreateOptions extends CallOptions {
@@ -94,7 +96,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
 
   /**
    * Creates the index unless it exists, and waits until it is ready, without a time limit. `signal` ends the wait, but not the
-   * build. It needs the right `admin`, or `read` if the index exists.
+   * build. It needs the right `admin`, or `read` if the index exists. It rejects with `no_space` if the build pauses.
    */
   async create(options: IndexCreateOptions = {}): Promise<{ readonly created: boolean }> {
     const { wait, signal } = checkOptions("index.create", options);
@@ -117,6 +119,10 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
       if (signal.aborted) throw abortedBy(signal);
       const status = await this.status({ signal });
       if (status?.state === "ready") return;
+      if (status?.paused !== undefined) {
+        const advice = "free space, raise the quota, or drop the index";
+        throw new KvError("no_space", `the build of the index waits for space; ${advice}`);
+      }
       if (status?.state === "building") continue;
       const detail = "the index was dropped before it was ready; create it again";
       throw new KvError("conflict", detail, { field: "index" });

@@ -144,6 +144,12 @@ test("`create` waits for its own index until it is ready or dropped, or the sign
   assert.is((await kvErrorOf(ranking.create())).code, "conflict");
 });
 
+test("`create` does not wait for a build that lacks space", async () => {
+  const status = { ...definition, state: "building", paused: "quota" };
+  const { kv } = fakeClient(() => Response.json({ created: true, ...status, indexes: [status] }));
+  assert.is((await kvErrorOf(rankingOf(kv).create())).code, "no_space");
+});
+
 test("a count may take longer than a call", async () => {
   using _time = simulateTime();
   const { kv } = fakeClient(
