@@ -320,7 +320,7 @@ export class Client {
     };
     this.#jobBatches = new JobBatches(this.#jobPort, keysPort);
     this.#keys = new KeyCalls(keysPort, part === null ? undefined : part.whole.#keys);
-    indexPorts.set(this, { ...port, requests: this.#requests, keys: this.#keys });
+    indexPorts.set(this, { ...port, keys: this.#keys });
     this.series = part?.whole.series ?? new Series(port);
     this.#objects = fetchedObjects(this, warn);
     const isDefault = this.#keyspace === nameOfDefault;

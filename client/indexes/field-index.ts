@@ -19,7 +19,7 @@ import { abortedBy } from "../requests/limit.ts";
 import { explainMissingIndexes } from "../requests/older-nodes.ts";
 import { checkOptions } from "../requests/option-names.ts";
 import { optionsAtCall, type CallOptions, type RecencyOptions } from "../requests/options.ts";
-import type { RequestPort, Requests } from "../requests/port.ts";
+import type { RequestPort } from "../requests/port.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { queryText } from "../requests/request-parts.ts";
 import { entryOfJson, type Entry, type JsonEntry } from "../values/entry.ts";
@@ -63,8 +63,7 @@ export interface IndexListing<Item> extends AsyncGenerator<Item, void> {
   readonly cursor: string | undefined;
 }
 
-export interface IndexPort extends Pick<RequestPort, "read" | "closing"> {
-  readonly requests: Requests;
+export interface IndexPort extends Pick<RequestPort, "request" | "read" | "closing"> {
   readonly keys: Pick<KeyCalls, "list" | "count">;
 }
 
@@ -138,8 +137,9 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
 
   async #change(method: "PUT" | "DELETE", signal: AbortSignal | undefined) {
     const path = `/v1/indexes${queryText(definitionParameters(this.#definition), "not_applied")}`;
-    const call = { method, path, signal, write: true, repeatable: true };
-    return jsonOf(await this.#port.requests.ask(call).catch(explainMissingIndexes));
+    // It gets an idempotency key. Otherwise a late duplicate of a drop could delete an index that was created again.
+    const sent = this.#port.request({ method, path }, signal === undefined ? {} : { signal });
+    return jsonOf(await sent.catch(explainMissingIndexes));
   }
 
   /** Resolves to undefined if the index does not exist, or if the token may not read its whole prefix. */

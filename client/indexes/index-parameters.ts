@@ -66,7 +66,11 @@ function equalsJson(equals: unknown): string {
 }
 
 function fieldJson(value: unknown, field: string): string {
-  const problem = problemOfField(value);
+  const isOpen =
+    field !== "equals" && (value === null || value === Infinity || value === -Infinity);
+  const problem = isOpen
+    ? `${String(value)}; leave it out for an open range`
+    : problemOfField(value);
   if (problem !== null) throw badArgument(`\`${field}\` cannot take ${problem}`, field);
   return JSON.stringify(value);
 }

@@ -167,7 +167,9 @@ export class OwnedStore implements Store {
       levels: (options = {}) => whileKnown(options, series.levels(options)),
     };
     this.indexes = {
-      ...writes.indexes,
+      create: (definition, options) =>
+        writes.indexes.create(definition, owner.scopedWrite(options)),
+      drop: (definition, options) => writes.indexes.drop(definition, owner.scopedWrite(options)),
       status: (definition) => indexes.status(definition),
       rows: (query, options) => whileKnown(options, indexes.rows(query, options)),
       count: (query, options) => whileKnown(options, indexes.count(query, options)),

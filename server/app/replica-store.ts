@@ -99,6 +99,7 @@ import {
   deleteRangeAnswer,
   putAnswer,
   putCommand,
+  indexCommandForLog,
   seriesCommandForLog,
   transactionAnswer,
   getAnswer,
@@ -151,7 +152,6 @@ import type { ClientPort } from "../api/access/client-port.ts";
 import { StoreSessionLists } from "../features/leases/session-lists.ts";
 import type { IndexPort } from "../store/indexes.ts";
 import { ReplicaIndexes } from "../features/indexes/replica-indexes.ts";
-import { encodeIndexCommand } from "../state/commands/field-index.ts";
 
 export interface ReplicaStoreOptions extends StatusOptions {
   /** Called when reading the state has failed: the state is damaged, and must not be read any more. */
@@ -236,7 +236,7 @@ export class ReplicaStore implements Store, DenoBase {
     });
     this.indexes = new ReplicaIndexes({
       write: (command, asked) =>
-        this.#writeBytes(() => encodeIndexCommand(command), asked, machineNumbers.indexes),
+        this.#writeBytes(() => indexCommandForLog(command, asked), asked, machineNumbers.indexes),
       read: (query, read) => this.#read(query, read),
       list: (entries) => this.#ranges.list(entries).then(this.#timeLeft.inRows),
       count: (entries) => this.#ranges.count(entries),

@@ -16,6 +16,7 @@
 
 import { decodeCatalogCommand, runCatalogCommand } from "./catalog/catalog-command.ts";
 import {
+  decodeOnce,
   hasDayKey,
   isNewerCommand,
   isOnce,
@@ -112,8 +113,14 @@ const keys: Machine = {
   isRepeatable,
 };
 
-/** About the bytes that the deletion of a series stores if it has an idempotency key. */
+/** About the bytes that the deletion of a series or an index stores if it has an idempotency key. */
 const keyedDeleteBytes = 256;
+
+function effectOfDeletion(commands: readonly Uint8Array[]): WriteEffect {
+  const growthBytes = commands.filter((command) => isOnce(command, 0)).length * keyedDeleteBytes;
+  const sizes = { growthBytes, writtenBytes: growthBytes };
+  return { ...noEffect, ...sizes, hasDayKey: commands.some(hasDayKey) };
+}
 
 const series: Machine = {
   execute({ rows, requests, configuration, seriesTree = treeLimits }, entry) {
@@ -141,9 +148,7 @@ const series: Machine = {
   isNewer: (data, start) => seriesOperationIn(data, start) === "newer",
   effectOf(_, commands) {
     if (commands.some((command) => seriesOperationIn(command) !== "delete")) return addsData;
-    const growthBytes = commands.filter((command) => isOnce(command, 0)).length * keyedDeleteBytes;
-    const sizes = { growthBytes, writtenBytes: growthBytes };
-    return { ...noEffect, ...sizes, hasDayKey: commands.some(hasDayKey) };
+    return effectOfDeletion(commands);
   },
   isRepeatable(command) {
     const operation = seriesOperationIn(command);
@@ -160,12 +165,17 @@ const catalog: Machine = {
 };
 
 const fieldIndexes: Machine = {
-  execute({ rows, indexWork = new IndexWork() }, { data, index, timeMs }) {
+  execute({ rows, requests, indexWork = new IndexWork() }, { data, index, timeMs }) {
     const command = decodeIndexCommand(data, commandHeaderBytes);
     if (command === "newer") throw new NewerEntry(index);
     if (command === "invalid") return refused("command for an index");
     rows.timeMs = timeMs;
-    return runIndexCommand({ rows, revision: index }, command, indexWork);
+    const run = () => runIndexCommand({ rows, revision: index }, command, indexWork);
+    const whole = decodeOnce(data, commandHeaderBytes, () => command);
+    if (whole.op === "refused") return whole;
+    return whole.op === "once"
+      ? executeOnce(requests, whole, { index, timeMs, keepsKeys: true, run })
+      : run();
   },
   isNewer: (data, start) => decodeIndexCommand(data, start) === "newer",
   effectOf(_, commands) {
@@ -175,9 +185,9 @@ const fieldIndexes: Machine = {
         (command) =>
           typeof command === "string" || command.op === "create" || command.op === "build",
       );
-    return adds ? addsData : noEffect;
+    return adds ? addsData : { ...effectOfDeletion(commands), purpose: "frees" };
   },
-  isRepeatable: () => false,
+  isRepeatable: (command) => isOnce(command, 0),
 };
 
 export const machines: Readonly<Record<MachineNumber, Machine>> = {

@@ -14,7 +14,7 @@ import {
   type ValueOf,
 } from "./field.ts";
 import type {
-  Abortable,
+  OnceOptions,
   CountOptions,
   ListRowsOptions,
   ReadMeta,
@@ -53,10 +53,13 @@ export interface IndexPort {
   /** Does not wait for the build. */
   create(
     definition: FieldIndexDefinition,
-    options?: Abortable,
+    options?: OnceOptions,
   ): Answer<IndexStatus & { readonly created: boolean }>;
   /** The space becomes free later. */
-  drop(definition: FieldIndexDefinition, options?: Abortable): Answer<{ readonly deleted: number }>;
+  drop(
+    definition: FieldIndexDefinition,
+    options?: OnceOptions,
+  ): Answer<{ readonly deleted: number }>;
   /** Fails with `not_found` if the index does not exist, or was dropped. */
   status(definition: FieldIndexDefinition): Answer<IndexStatus>;
   /** The indexes whose prefix begins with `prefix`, with one status for each definition. */

@@ -95,8 +95,9 @@ export function writesUntil(
       lengthen: (levels) => answerOf(series.lengthen(levels, until)),
     } satisfies Partial<Store["series"]>,
     indexes: {
-      create: (definition) => answerOf(indexes.create(definition, until)),
-      drop: (definition) => answerOf(indexes.drop(definition, until)),
+      create: (definition, options) =>
+        answerOf(indexes.create(definition, { ...options, ...until })),
+      drop: (definition, options) => answerOf(indexes.drop(definition, { ...options, ...until })),
     } satisfies Partial<Store["indexes"]>,
   };
 }

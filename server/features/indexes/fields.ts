@@ -27,17 +27,20 @@ export const indexPrefixField = withTraits(
   { label: "PREFIX", word: "prefix", jsonSchema: { type: "string" } },
 );
 
+/** A space beside a comma, or the syntax of JSONPath. Such a field would be missing in every value. */
+const foreignPath = /^\s|\s$|^\$\.|\[.*\]/;
+
 function pathsIn(text: string): readonly string[] | null {
   const paths = text.split(",");
   const fits = paths.length <= indexFieldsMax && new Set(paths).size === paths.length;
-  return fits && paths.every(isFieldPath) ? paths : null;
+  return fits && paths.every((path) => isFieldPath(path) && !foreignPath.test(path)) ? paths : null;
 }
 
 const pathsField = withTraits(
   parsedBy(
     v.string(),
     pathsIn,
-    `1 to ${indexFieldsMax} different fields of at most ${fieldPathBytesMax} bytes, such as team,address.city`,
+    `1 to ${indexFieldsMax} different fields of at most ${fieldPathBytesMax} bytes, without $., [] or a space beside a comma, such as team,address.city`,
   ),
   { label: "FIELDS", toWire: (paths) => paths.join(), jsonSchema: { type: "string" } },
 );

@@ -59,15 +59,14 @@ export const createIndex = operation({
   route: "PUT /v1/indexes",
   query: definitionFields,
   shardBy: byPrefix,
-  ignoresKey: true,
   ifUnknownPath,
   answer: writtenKind("The index exists.", createdSchema),
   errors: { 409: "There are too many indexes, or a member runs an older version." },
-  async run({ store }, definition) {
+  async run({ store }, definition, call) {
     const found = await store.indexes.status(definition);
     if (found.ok) return { ...found, created: false };
     if (found.code !== "not_found") return notApplied(found);
-    const made = await store.indexes.create(definition);
+    const made = await store.indexes.create(definition, call.once);
     if (made.ok || made.code !== "forbidden") return made;
     return { ...made, detail: `the index must be created, and ${made.detail}` };
   },
@@ -89,11 +88,10 @@ export const deleteIndex = operation({
   route: "DELETE /v1/indexes",
   query: definitionFields,
   shardBy: byPrefix,
-  ignoresKey: true,
   ifUnknownPath,
   answer: writtenKind("1 if the index existed, otherwise 0.", v.object({ deleted: natural })),
   errors: { 409: "A member runs an older version." },
-  run: ({ store }, definition) => store.indexes.drop(definition),
+  run: ({ store }, definition, call) => store.indexes.drop(definition, call.once),
   async overShards(shards, _, call) {
     const done = await writeOnEachShard(shards, call, hasDeleted);
     if (!done.ok) return onSomeShards(done);

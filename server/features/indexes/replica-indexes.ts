@@ -35,7 +35,7 @@ import type {
   IndexStatus,
 } from "../../store/indexes.ts";
 import type {
-  Abortable,
+  OnceOptions,
   QueryAnswer,
   ReadMeta,
   ReadOptions,
@@ -48,7 +48,7 @@ import { foreignPlace, markOf, placesIn } from "./places.ts";
 export interface ReplicaIndexesOptions extends Pick<Store, "list" | "count"> {
   readonly write: (
     command: FieldIndexCommand,
-    options: Abortable,
+    options: OnceOptions,
   ) => Promise<Result<{ readonly result: CommandResult }>>;
   readonly read: (query: Query, options: ReadOptions) => Promise<QueryAnswer>;
   /** Why the cluster cannot have indexes yet. Null if it can. */
@@ -62,12 +62,17 @@ type Seen = { readonly revision: Index };
 /** The options for a later read of a request. A node that has replaced damaged files meanwhile may have an older state. */
 const notBefore = ({ revision }: Seen): ReadOptions => ({ level: "local", minRevision: revision });
 
-const missingIndex = (definition: FieldIndexDefinition): Failure => ({
-  ok: false,
-  code: "not_found",
-  detail: `there is no index ${definitionText(definition)}; create it first, for example with kv index create`,
-  field: "index",
-});
+/** Names only indexes under the asked prefix, which the caller may read. */
+function missingIndex(definition: FieldIndexDefinition, indexes: readonly FieldIndex[]): Failure {
+  const others = indexes.filter(({ prefix }) => prefix.startsWith(definition.prefix)).slice(0, 3);
+  const advice = others.map((each) => `, or use the index ${definitionText(each)}`).join("");
+  return {
+    ok: false,
+    code: "not_found",
+    detail: `there is no index ${definitionText(definition)}; create it first, for example with kv index create${advice}`,
+    field: "index",
+  };
+}
 
 const unready = (definition: FieldIndexDefinition, progress: string): Failure => ({
   ok: false,
@@ -93,7 +98,7 @@ export class ReplicaIndexes implements IndexPort {
     this.#options = options;
   }
 
-  async create(definition: FieldIndexDefinition, options: Abortable = {}) {
+  async create(definition: FieldIndexDefinition, options: OnceOptions = {}) {
     const written = await this.#write("create", definition, options);
     if (!written.ok) return written;
     const { succeeded, revision } = written;
@@ -114,7 +119,7 @@ export class ReplicaIndexes implements IndexPort {
       : notApplied(known);
   }
 
-  async drop(definition: FieldIndexDefinition, options: Abortable = {}) {
+  async drop(definition: FieldIndexDefinition, options: OnceOptions = {}) {
     const written = await this.#write("drop", definition, options);
     if (!written.ok) return written;
     return { ok: true, deleted: Number(written.succeeded), revision: written.revision } as const;
@@ -198,7 +203,7 @@ export class ReplicaIndexes implements IndexPort {
   async #write(
     op: "create" | "drop",
     { prefix, fields, flat }: FieldIndexDefinition,
-    options: Abortable,
+    options: OnceOptions,
   ) {
     const obstacle = await this.#options.obstacle();
     if (obstacle !== null) return obstacle;
@@ -212,7 +217,7 @@ export class ReplicaIndexes implements IndexPort {
     const seen = await this.#definitions(options);
     if (!seen.ok) return seen;
     const found = seen.indexes.find((each) => isSameIndex(each, definition));
-    return found === undefined ? missingIndex(definition) : { ...seen, found };
+    return found === undefined ? missingIndex(definition, seen.indexes) : { ...seen, found };
   }
 
   async #definitions(options: ReadOptions) {

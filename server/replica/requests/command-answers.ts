@@ -27,7 +27,8 @@ import {
 } from "../../store/options.ts";
 import { assert } from "../../base/assert.ts";
 import type { Index } from "../../raft/entry.ts";
-import { encodeCommand } from "../../state/commands/command-codec.ts";
+import { encodeIndexCommand, type FieldIndexCommand } from "../../state/commands/field-index.ts";
+import { encodeCommand, encodeOnce } from "../../state/commands/command-codec.ts";
 import type {
   Command,
   CommandResult,
@@ -82,6 +83,17 @@ export function seriesCommandForLog(
   const timeless = command.op === "add" ? { ...command, nowMs: 0 } : command;
   const own = fingerprint ?? fingerprintOf(encodeSeriesCommand(timeless));
   return withLife({ op: "once", requestKey, fingerprint: own, command }, options, knowsLives);
+}
+
+/** The command for an index as it goes into the log. A cluster with indexes has the feature `lasting-requests`. */
+export function indexCommandForLog(command: FieldIndexCommand, options: OnceOptions): Uint8Array {
+  const bytes = encodeIndexCommand(command);
+  const { idempotencyKey: requestKey, fingerprint = fingerprintOf(bytes) } = options;
+  if (requestKey === undefined) return bytes;
+  return encodeOnce(
+    withLife({ op: "once", requestKey, fingerprint, command }, options, true),
+    bytes,
+  );
 }
 
 function withLife<Inner>(

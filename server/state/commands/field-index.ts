@@ -2,10 +2,11 @@
  * The definition of an index of values, and the commands for such indexes (`server/state/indexes/indexed-values.ts`).
  *
  * A command is JSON: `{"v": 1, "op": "create", "prefix": "user/", "fields": ["team"], "flat": false}`, the same with
- * `"drop"`, or a step such as `{"v": 1, "op": "build"}`.
+ * `"drop"`, or a step such as `{"v": 1, "op": "build"}`. An idempotency key wraps it as in `command-codec.ts`.
  */
 
 import { Buffer } from "node:buffer";
+import { isOnce, readOnce } from "./command-codec.ts";
 import { keyBytesMax } from "./row.ts";
 
 /** These three identify an index. It has no name, so two releases of a program cannot dispute a definition. */
@@ -52,13 +53,14 @@ export const isFieldPath = (path: unknown): path is string =>
 export const encodeIndexCommand = (command: FieldIndexCommand): Uint8Array =>
   new TextEncoder().encode(JSON.stringify({ v: version, ...command }));
 
-/** Reads the command that begins at `start`. "newer": only a later version knows it. */
+/** Reads the command that begins at `start`, without its idempotency key. "newer": only a later version knows it. */
 export function decodeIndexCommand(
   data: Uint8Array,
   start: number,
 ): FieldIndexCommand | "newer" | "invalid" {
   try {
-    const text = new TextDecoder("utf-8", { fatal: true }).decode(data.subarray(start));
+    const jsonStart = isOnce(data, start) ? readOnce(data, start).commandStart : start;
+    const text = new TextDecoder("utf-8", { fatal: true }).decode(data.subarray(jsonStart));
     const { v, op, prefix, fields, flat } = JSON.parse(text) as Record<string, unknown>;
     if (v !== version) return typeof v === "number" && v > version ? "newer" : "invalid";
     const step = indexSteps.find((each) => each === op);

@@ -19,7 +19,7 @@ export type JsonObject = Readonly<Record<string, unknown>>;
 export const depthMax = 64;
 
 const double = new DataView(new ArrayBuffer(8));
-/** Like the client, it ignores a byte order mark. */
+/** It ignores a byte order mark, which some editors write. */
 const utf8 = new TextDecoder("utf-8", { fatal: true });
 
 export function encodeField(value: FieldValue): string {

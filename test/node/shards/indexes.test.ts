@@ -144,4 +144,15 @@ test("rows have the deadlines and revisions that a listing shows", async () => {
   assert.equal(found, await rowsAt("/v1/kv?prefix=due/"));
 });
 
+test("a late duplicate of a drop leaves the index that was created again", async () => {
+  const definition = "prefix=late/&fields=a";
+  const headers = { "Idempotency-Key": "drop-1" };
+  for (const id of [1, 2]) {
+    await ready(definition);
+    const answer = await nodes().ask(id, `DELETE ${shop}/v1/indexes?${definition}`, { headers });
+    assert.is(answer.json()["deleted"], 1, answer.text);
+  }
+  assert.equal(await statesOf("late/"), ["ready"]);
+});
+
 test.run();

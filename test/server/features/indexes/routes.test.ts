@@ -65,7 +65,18 @@ test("an invalid query is rejected, and the error names the parameter", async ()
 
 test("an invalid definition writes nothing", async () => {
   const { ask, store } = client();
-  const fields = ["", "a,a", "a,", "a..b", "a,b,c,d,e", "a%00", "a".repeat(257)];
+  const fields = [
+    "",
+    "a,a",
+    "a,",
+    "a..b",
+    "a,b,c,d,e",
+    "a%00",
+    "a,%20b",
+    "$.a",
+    "a[0]",
+    "a".repeat(257),
+  ];
   const wrong = [
     ...fields.map((text) => `fields=${text}&prefix=`),
     "prefix=%00&fields=a",
@@ -188,6 +199,14 @@ test("a token that may not read the whole prefix cannot tell whether an index ex
     await store.indexes.drop(definition);
     assert.equal(await seen(), before);
   }
+});
+
+test("a missing index names the others under its prefix, and none outside it", async () => {
+  const { ask } = await scene();
+  const detailOf = async (prefix: string) =>
+    String((await ask("GET", `/v1/indexes/rows?prefix=${prefix}&fields=team`)).json["detail"]);
+  assert.match(await detailOf("user"), "or use the index user/ team,score");
+  assert.not.match(await detailOf("user/a"), "score");
 });
 
 test.run();
