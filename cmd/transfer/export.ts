@@ -140,7 +140,7 @@ async function runExport(
   const left = await leftOut(store, prefix, statuses);
   if (left.length > 0) printStderr(`kv: left out: ${left.join(", ")}; kv backup has all data`);
   if (statuses.some(({ features }) => features?.includes("indexes")))
-    for (const line of await indexCommands(store, prefix, target.keyspace)) printStderr(line);
+    for (const line of await indexCommands(store, prefix)) printStderr(line);
   printStderr(`(${counted(count, "key", "keys")})`);
   process.exit(exitCodes.done);
 }

@@ -1,7 +1,6 @@
 /** An export has no indexes, so it prints the commands that create them. */
 
 import { Buffer } from "node:buffer";
-import { nameOfDefault } from "../../client/keyspaces/keyspace-name.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { listIndexes } from "../../server/features/indexes/operations.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
@@ -9,11 +8,7 @@ import { shardOfSelection } from "../../client/values/shard-key.ts";
 import type { RemoteStore } from "../remote/remote-store.ts";
 
 /** The lines about all indexes that can have keys with the prefix `exported`. */
-export async function indexCommands(
-  store: RemoteStore,
-  exported: string,
-  keyspace: string = nameOfDefault,
-): Promise<string[]> {
+export async function indexCommands(store: RemoteStore, exported: string): Promise<string[]> {
   const sent = await sendOperation(await storeWith(store, exported), listIndexes, {});
   if (!sent.ok)
     return [`kv: left out: any indexes; they cannot be listed: ${renderLine(sent.detail)}`];
@@ -22,17 +17,17 @@ export async function indexCommands(
     .filter(({ prefix }) => prefix.startsWith(exported) || exported.startsWith(prefix))
     .map(({ prefix, fields, flat }) => {
       const words = [prefix, fields.join()];
-      const flags = [
-        ...(flat ? ["--flat"] : []),
-        ...(keyspace === nameOfDefault ? [] : ["--keyspace", keyspace]),
-      ];
+      const flags = flat ? ["--flat"] : [];
       const hasDash = words.some((word) => word.startsWith("-"));
       const all = hasDash ? [...flags, "--", ...words] : [...words, ...flags];
       return `  kv index create ${all.map(shellWord).join(" ")}`;
     });
   return commands.length === 0
     ? []
-    : ["kv: left out: indexes; create them after the import:", ...commands];
+    : [
+        "kv: left out: indexes; create them after the import, with its --endpoints and --keyspace:",
+        ...commands,
+      ];
 }
 
 /** The export of one shard must not wait for another shard. Each shard has all indexes of its keys. */
