@@ -42,6 +42,7 @@ export function fatalMessage(error: unknown): { line: string; code: ExitCode } {
   const trouble = diskErrorIn(error);
   if (trouble) {
     const { path, what, code } = trouble;
+    // Unlike `isFull`, this includes operations that must end the process, such as a rename.
     const lacksRoom = /^(?:ENOSPC|EDQUOT)$/.test(code) && !isDiskFailure(error);
     const reason = lacksRoom ? "free some space and start it again" : whyNotWritable(path, code);
     const said =
