@@ -1,5 +1,6 @@
 /** Checks what the JSON file of a stored sample describes: the values of keys, and requests with their responses. */
 
+import { Agent } from "node:http";
 import * as assert from "uvu/assert";
 import { type ClusterNode, kvPath } from "../e2e/cluster.ts";
 import { watchUntilCurrent } from "../e2e/history-scene.ts";
@@ -134,10 +135,12 @@ export async function assertValues(
     const { status } = await node.ask("GET", `${path}/v1/kv?limit=1&level=local`);
     return status !== 503;
   });
-  for (const [key, value] of expected) {
-    const { status, body } = await node.ask("GET", `${path}${kvPath(key)}?level=local`);
+  const agent = new Agent({ keepAlive: true, maxSockets: 8 });
+  const reads = Array.from(expected, async ([key, value]) => {
+    const { status, body } = await node.ask("GET", `${path}${kvPath(key)}?level=local`, { agent });
     const what = `${path} ${key} on node ${node.id}`;
     assert.is(status, value === null ? 404 : 200, what);
     if (value !== null) assert.ok(body.equals(Buffer.from(value)), what);
-  }
+  });
+  await Promise.all(reads).finally(() => agent.destroy());
 }
