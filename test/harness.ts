@@ -9,7 +9,6 @@
 import { existsSync, statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { parseArgs } from "node:util";
-import { isLongForm } from "./faults/form.ts";
 import { itemsOfPart, wholeRun } from "./harness/parts.ts";
 import { killAll, type Runtime, runtimes } from "./harness/run-file.ts";
 import { closingLine, findTests, type TestFile, TestRun } from "./harness/run-files.ts";
@@ -18,13 +17,16 @@ import { isEndToEnd, isLong, type TestGroup } from "./harness/selection.ts";
 import { recordedTimes, timesKey, type TimesTable } from "./harness/times.ts";
 
 /** Against hangs alone: on a busy machine the longest file takes four times as long as on a free one. */
-const unitTimeoutMs = 600_000;
+const unitTimeoutMs = 1_200_000;
 /** A test of the executable may start and kill many processes. */
-const endToEndTimeoutMs = isLongForm ? 1_500_000 : 900_000;
+const endToEndTimeoutMs = 1_800_000;
 
-/** These files run one after the other. They look at memory and at times under pressure, or their own load fills two cores. */
+/**
+ * These files run one after the other. They look at memory and at times under pressure, or they need more than a share of a core.
+ * The ticks and heartbeats of 15 idle replicas take a quarter of a slow core. If a test gets little more, its calls stall.
+ */
 const alone =
-  /^test\/(?:faults\/overload|e2e\/consistent-copies|e2e\/machines|e2e\/rolling-deploys|e2e\/year|released\/upgrade-keyspaces)/;
+  /^test\/(?:faults\/overload|e2e\/archive\/lost-site|e2e\/consistent-copies|e2e\/machines|e2e\/rolling-deploys|e2e\/self-repair|e2e\/year|released\/upgrade-keyspaces)/;
 /** Unit tests with real sockets, processes and timers. Like end-to-end tests, they mostly wait. */
 const inRealTime = /^test\/(?:client|cmd|harness|node|runtime)\//;
 
