@@ -6,6 +6,7 @@ import type { Client } from "../../client/client.ts";
 import { Endpoints } from "../../client/requests/endpoints.ts";
 import { pauseFor, until } from "../e2e/wait.ts";
 import { simulateTimeInEachTest } from "../fake-time.ts";
+import { promised } from "../faults/form.ts";
 import { kvErrorOf } from "./errors.ts";
 import { FakeNetwork, type FakeNode } from "./fake-network.ts";
 
@@ -142,7 +143,7 @@ scene("a cluster that was started anew without its data is followed", async (net
     for (const at of [1, 2]) {
       network.at.set(members[at] ?? "", nodeOf("after", at + 1, { isOld, leaderId: 3 }));
     }
-    await until("the new cluster is used", 3_000, async () => {
+    await until("the new cluster is used", promised(3_000), async () => {
       await kv.put("k", "v");
       await pauseFor(1_000);
       return network.served.at(-1) === "a:3";

@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import { KvError, type Client } from "../../client/client.ts";
 import { until } from "../e2e/wait.ts";
 import { simulateTimeInEachTest, suspendMachine } from "../fake-time.ts";
+import { promised } from "../faults/form.ts";
 import { fakeClient, written, type FakeRequest } from "./fake-server.ts";
 
 simulateTimeInEachTest();
@@ -77,7 +78,9 @@ test("after a suspend that was longer than its time, a lock is lost at once", as
 test("a program that only listens hears soon that its lock was lost in a suspend", async () => {
   const { kv } = fakeClient((asked) => (asked.path === "/v1/locks/a" ? given() : silent()));
   const { signal } = await kv.lock("a", { ttl: "60s" });
-  await suspendedFor(61_000, () => until("it is lost", 5_000, async () => signal.aborted));
+  await suspendedFor(61_000, () =>
+    until("it is lost", promised(5_000), async () => signal.aborted),
+  );
   kv.close();
 });
 
@@ -85,7 +88,7 @@ test("after a suspend that was shorter, a lock is renewed without delay", async 
   const { kv, asked } = fakeClient(given);
   const { signal } = await kv.lock("a", { ttl: "60s" });
   await suspendedFor(40_000, () =>
-    until("it is renewed", 5_000, async () =>
+    until("it is renewed", promised(5_000), async () =>
       asked.some(({ path }) => path.endsWith("/keepalive")),
     ),
   );

@@ -8,6 +8,7 @@ import { callsPrefix } from "../../client/objects/call-rows.ts";
 import { restore } from "../../cmd/directory/restore.ts";
 import { account } from "../../examples/transfers.ts";
 import { NodeSettings } from "../../node/config/node-settings.ts";
+import { loadTimeoutMs } from "../faults/form.ts";
 import { freeCluster } from "../node/embedded-nodes.ts";
 import { Cluster, formationMs } from "./cluster.ts";
 import { root } from "./executable.ts";
@@ -47,7 +48,7 @@ export async function startBank(scope: Scope, program: string, replicas: number)
   });
   const created = await run(`$kv keyspace create bank --shards 4 --replicas ${replicas}`);
   assert.is(created.code, 0, created.err);
-  const kv = connect(endpoints, { keyspace: "bank", timeout: settleMs });
+  const kv = connect(endpoints, { keyspace: "bank", timeout: loadTimeoutMs });
   scope.onEnd(() => kv.close());
   await Promise.all(ids.map((id) => accountOf(kv, id).deposit(firstCents)));
   return { cluster, kv, run };

@@ -4,13 +4,17 @@
  */
 
 import { connect } from "../../client/client.ts";
+import { loadTimeoutMs } from "../faults/form.ts";
 
 const callers = 64;
 const tellEvery = 10 * callers;
 
 const [endpoints = "", prefix = ""] = process.argv.slice(2);
 const routes = new Set<string>();
-const kv = connect(endpoints, { onRequest: ({ route }) => routes.add(route) });
+const kv = connect(endpoints, {
+  timeout: loadTimeoutMs,
+  onRequest: ({ route }) => routes.add(route),
+});
 const over = new AbortController();
 process.stdin.on("end", () => over.abort()).resume();
 let rounds = 0;

@@ -6,6 +6,7 @@ import * as assert from "uvu/assert";
 import { openKv } from "../../client/adapters/deno-kv.ts";
 import { connect, type ConnectOptions } from "../../client/client.ts";
 import { kvErrorOf } from "../client/errors.ts";
+import { promised } from "../faults/form.ts";
 import { Cluster, formationMs, type ClusterNode } from "./cluster.ts";
 import { commandLineOf } from "./executable.ts";
 import { KvProcess } from "./process.ts";
@@ -57,7 +58,7 @@ scenario("waits leave a frozen leader", async (scope) => {
   assert.equal([(await changed)?.text(), (await taken)?.text()], ["new", "job"]);
   const { token } = await locked;
   await heldForCommand.release();
-  assert.is((await command.endsWithin(60_000)).code, 0);
+  assert.is((await command.endsWithin(promised(60_000))).code, 0);
 
   leader.process.signal("SIGCONT");
   await cluster.whole();

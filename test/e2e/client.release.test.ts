@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { kvErrorOf } from "../client/errors.ts";
+import { promised } from "../faults/form.ts";
 import { nodeOrigin, nodeOrigins, observedClient } from "./client-scene.ts";
 import { type Cluster, electionMs } from "./cluster.ts";
 import { root } from "./executable.ts";
@@ -150,7 +151,7 @@ scenario("without a majority a write fails in time and says it was not applied",
     const state = await cluster.running[0]?.status();
     return state?.leaderId === null;
   });
-  const error = await inTime("the write fails", 8_000, kvErrorOf(kv.put("k", "w")));
+  const error = await inTime("the write fails", promised(8_000), kvErrorOf(kv.put("k", "w")));
   assert.equal([error.code, error.outcome], ["no_leader", "not_applied"], error.message);
   assert.is((await kvErrorOf(kv.get("k"))).outcome, undefined);
   const local = await kv.get("k", { level: "local" });

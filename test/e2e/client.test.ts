@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { kvErrorOf } from "../client/errors.ts";
+import { promised } from "../faults/form.ts";
 import { nodeOrigin, nodeOrigins, observedClient } from "./client-scene.ts";
 import { Cluster, electionMs } from "./cluster.ts";
 import { freePorts } from "./ports.ts";
@@ -35,7 +36,11 @@ scenario("no write is lost or left in doubt while leaders are killed", async (sc
     const leader = await cluster.leader();
     await leader.kill();
     const after = acknowledged.size + 20;
-    await until("writes without the old leader", 2 * electionMs, () => acknowledged.size >= after);
+    await until(
+      "writes without the old leader",
+      promised(2 * electionMs),
+      () => acknowledged.size >= after,
+    );
     leader.start();
     await cluster.whole();
   }

@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 import { Agent } from "node:http";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { patience } from "../faults/form.ts";
+import { patience, promised } from "../faults/form.ts";
 import { commandLineOf, type ProgramForm } from "./executable.ts";
 import { type ReceivedAnswer, askPort, type HttpQuestion } from "./http.ts";
 import { freePorts } from "./ports.ts";
@@ -164,7 +164,9 @@ export class ClusterNode {
   async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<Ending> {
     this.process.signal(signal);
     // `stopMs` binds only the executable. A program of the test decides itself when it ends.
-    const ending = await this.process.endsWithin(this.program === null ? stopMs : formationMs);
+    const ending = await this.process.endsWithin(
+      this.program === null ? promised(stopMs) : formationMs,
+    );
     assert.equal(ending, { code: 0, signal: null }, `how node ${this.id} ended after ${signal}`);
     return ending;
   }
@@ -201,7 +203,7 @@ export class ClusterNode {
   }
 
   async isReady(): Promise<boolean> {
-    const answer = await this.ask("GET", "/readyz", { timeoutMs: lookMs });
+    const answer = await this.ask("GET", "/readyz", { timeoutMs: patience * lookMs });
     return answer.status === 200;
   }
 

@@ -7,6 +7,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { openKv } from "../../client/adapters/deno-kv.ts";
 import { connect, type Client } from "../../client/client.ts";
+import { loadTimeoutMs } from "../faults/form.ts";
 import { Cluster, electionMs } from "./cluster.ts";
 import { cleanEnvironment, executable, root } from "./executable.ts";
 import { scenario, shared, type Scope } from "./scope.ts";
@@ -17,7 +18,7 @@ const cluster = shared((scope) => Cluster.start(scope));
 function connected(scope: Scope): Client {
   const kv = connect(
     cluster().nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`),
-    { timeout: "30s" },
+    { timeout: loadTimeoutMs },
   );
   scope.onEnd(() => kv.close());
   return kv;

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { masterTokenOf } from "../../server/api/access/token-text.ts";
+import { promised } from "../faults/form.ts";
 import { Cluster } from "./cluster.ts";
 import { type Scope, scenario } from "./scope.ts";
 import { inTime, pauseFor, until } from "./wait.ts";
@@ -57,7 +58,7 @@ scenario("the secret is replaced while the cluster serves", async (scope) => {
   };
   await replaceBy([before, after], /two shared secrets are accepted now/);
   await replaceBy([after], /the shared secret has changed/);
-  assert.is(await inTime("the end of the watch", 5_000, watched), "it has broken off");
+  assert.is(await inTime("the end of the watch", promised(5_000), watched), "it has broken off");
   const goal = answered + 50;
   await until("the load goes on", secretMs, () => answered >= goal);
   end.abort();

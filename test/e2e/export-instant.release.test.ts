@@ -6,6 +6,7 @@ import { text } from "node:stream/consumers";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
+import { loadTimeoutMs } from "../faults/form.ts";
 import { Cluster, type ClusterOptions } from "./cluster.ts";
 import { cleanEnvironment, executable } from "./executable.ts";
 import { scenario, shared, type Scope } from "./scope.ts";
@@ -20,7 +21,7 @@ const keyOf = (at: number): string => `bank/${1_000 + at}/${"x".repeat(600)}`;
 async function startBank(scope: Scope, options: ClusterOptions) {
   const { nodes } = await Cluster.start(scope, options);
   const endpoints = nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`).join(",");
-  const kv = connect(endpoints);
+  const kv = connect(endpoints, { timeout: loadTimeoutMs });
   scope.onEnd(() => kv.close());
   await Promise.all(Array.from({ length: accounts }, (_, at) => kv.put(keyOf(at), `${balance}`)));
 

@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { promised } from "../faults/form.ts";
 import { Cluster, electionMs } from "./cluster.ts";
 import { CheckedLoad } from "./load.ts";
 import { scenario } from "./scope.ts";
@@ -20,7 +21,7 @@ scenario("the leader is stopped by signal again and again under load", async (sc
     const { term } = await leader.status();
     const others = cluster.nodes.filter((node) => node !== leader);
     const stopped = leader.stop(signal);
-    const next = await until("a successor", electionMs, async () => {
+    const next = await until("a successor", promised(electionMs), async () => {
       const states = await Promise.all(others.map((node) => node.status()));
       const state = states.find(({ role, term: now }) => role === "leader" && now > term);
       return state && cluster.node(state.nodeId);

@@ -4,6 +4,7 @@ import { readdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { promised } from "../faults/form.ts";
 import { Cluster, kvPath } from "./cluster.ts";
 import { askPort, ScopedConnection } from "./http.ts";
 import { assertProblem } from "./problem.ts";
@@ -23,7 +24,7 @@ const answerMs = 9_000;
 async function sendRaw(scope: Scope, bytes: string | Uint8Array): Promise<string> {
   const connection = await ScopedConnection.open(scope, cluster().node(1).httpPort);
   connection.write(bytes);
-  await until("an answer or the end", answerMs, () => {
+  await until("an answer or the end", promised(answerMs), () => {
     return connection.isClosed || connection.received.includes("\r\n\r\n");
   });
   connection.destroy();
@@ -105,7 +106,7 @@ hostileScenario("an undeclared body is refused where it grows too large", async 
   connection.write(`PUT /v1/kv/endless HTTP/1.1\r\n${host()}Transfer-Encoding: chunked\r\n\r\n`);
   const chunk = `10000\r\n${"x".repeat(0x10000)}\r\n`;
   for (let count = 0; count < 64 && !connection.isClosed; count++) connection.write(chunk);
-  await until("an answer or the end", answerMs, () => {
+  await until("an answer or the end", promised(answerMs), () => {
     return connection.isClosed || connection.received.includes("\r\n\r\n");
   });
   if (connection.received !== "") assert.match(connection.received, /^HTTP\/1\.1 413 /);
@@ -257,7 +258,11 @@ hostileScenario("connections that never finish a request do not keep others out"
     const connection = await ScopedConnection.open(scope, cluster().node(1).httpPort);
     connection.write(count % 2 === 0 ? "GET /v1/kv/k HTTP/1.1\r\nHos" : "");
   }
-  await inTime("a put is as fast as ever", 2_000, cluster().node(1).mustPut("crowded", "x"));
+  await inTime(
+    "a put is as fast as ever",
+    promised(2_000),
+    cluster().node(1).mustPut("crowded", "x"),
+  );
 });
 
 scenario("idle connections beyond the descriptors of a process keep nobody out", async (scope) => {

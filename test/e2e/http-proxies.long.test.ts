@@ -8,6 +8,7 @@ import { text } from "node:stream/consumers";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { keyBytesMax, valueBytesMax } from "../../server/state/commands/row.ts";
+import { promised } from "../faults/form.ts";
 import { ProxyNetwork } from "../faults/network.ts";
 import { lacksProgram } from "../harness/skipped.ts";
 import { Cluster, formationMs, kvPath } from "./cluster.ts";
@@ -214,7 +215,9 @@ function scenarios(name: ProxyName, program: string): void {
     }
     scope.onEnd(() => node.process.signal("SIGCONT"));
     node.process.signal("SIGSTOP");
-    await until("a watch ends", 2 * formationMs, () => watches.some(({ closed }) => closed));
+    await until("a watch ends", promised(2 * formationMs), () =>
+      watches.some(({ closed }) => closed),
+    );
     await untilServedWithout(node.id);
   });
 }

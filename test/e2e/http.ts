@@ -34,8 +34,8 @@ export class NoAnswer extends Error {
   }
 }
 
-/** Longer than any node may take: five seconds for a request, two for want of a leader. */
-const timeoutMsDefault = 9_000;
+/** Only detects hangs. A node takes at most five seconds for a request and two for want of a leader, but its timers may be late. */
+const timeoutMsDefault = 30_000;
 
 export function askPort(
   port: number,

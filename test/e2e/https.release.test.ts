@@ -9,6 +9,7 @@ import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
 import { useCertificates } from "../../node/outbound/certificates.ts";
 import { HttpTransport } from "../../node/outbound/http-transport.ts";
+import { loadTimeoutMs } from "../faults/form.ts";
 import { Cluster } from "./cluster.ts";
 import { root } from "./executable.ts";
 import { createdCertificates, renewal, runKv, tlsForms } from "./https-scene.ts";
@@ -93,6 +94,7 @@ function writeTo(endpoint: string): Load {
       fetch: transport.fetch,
       discover: false,
       eachNodeOnce: true,
+      timeout: loadTimeoutMs,
     });
     await kv.put(`load/${endpoint.slice(-5)}`, String(count));
     if (transport !== kept) transport.close();
@@ -186,7 +188,7 @@ scenario("a cluster changes to HTTPS while a client writes, and no call fails", 
   const places = cluster.nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`);
   const both = places.flatMap((place) => [`http://${place}`, `https://${place}`]);
   const { fetch } = new HttpTransport();
-  const kv = connect(both, { fetch });
+  const kv = connect(both, { fetch, timeout: loadTimeoutMs });
   scope.onEnd(() => kv.close());
   const load = new Load(async () => void (await kv.incr("count")));
   scope.onEnd(() => load.end());

@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { promised } from "../faults/form.ts";
 import { Cluster, type ClusterNode } from "./cluster.ts";
 import { keyspacesAt } from "./keyspaces.ts";
 import { joinMs, kvOutput } from "./members-scene.ts";
@@ -59,7 +60,7 @@ scenario("every request that needs a frozen node ends, and says so", async (scop
   ]);
   for (const { status, text } of [put, restore])
     assert.match(`${status} ${text}`, /^[45]\d\d .*"outcome":"(?:unknown|not_applied)"/);
-  const [downloaded] = await inTime("the streams end", joinMs, ended);
+  const [downloaded] = await inTime("the streams end", promised(joinMs), ended);
   assert.is(downloaded.status, "rejected", "a part of an archive must not look whole");
   await until("the backup names the keyspace", joinMs, async () =>
     /shard 0 of keyspace solo failed/.test((await asked.ask("GET", "/v1/backup")).text),

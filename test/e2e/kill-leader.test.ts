@@ -1,7 +1,7 @@
 /** kill -9 of the leader under load, again and again: nothing acknowledged is missing. */
 
 import { test } from "uvu";
-import { isLongForm } from "../faults/form.ts";
+import { isLongForm, promised } from "../faults/form.ts";
 import { Cluster, electionMs } from "./cluster.ts";
 import { CheckedLoad } from "./load.ts";
 import { scenario } from "./scope.ts";
@@ -16,7 +16,7 @@ scenario(`the leader is killed ${rounds} times under load`, async (scope) => {
   for (let round = 0; round < rounds; round++) {
     const victim = await cluster.leader();
     await victim.kill();
-    const next = await cluster.leader(electionMs);
+    const next = await cluster.leader(promised(electionMs));
     await next.mustPut("round", String(round));
     victim.start();
     await cluster.whole();

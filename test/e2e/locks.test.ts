@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, KvError } from "../../client/client.ts";
+import { loadTimeoutMs, promised } from "../faults/form.ts";
 import { Cluster, electionMs } from "./cluster.ts";
 import { scenario } from "./scope.ts";
 import { until } from "./wait.ts";
@@ -15,7 +16,7 @@ scenario("holders of a lock take turns while the leader is killed", async (scope
   let inside = 0;
   let counted = 0;
   const worker = async (): Promise<void> => {
-    const kv = connect(endpoints);
+    const kv = connect(endpoints, { timeout: loadTimeoutMs });
     scope.onEnd(() => kv.close());
     while (!over.signal.aborted) {
       await using lock = await kv.lock("l", { ttl: "15s" });
@@ -41,7 +42,7 @@ scenario("holders of a lock take turns while the leader is killed", async (scope
   await until("turns under another leader", 2 * electionMs, () => counted >= goal);
   over.abort();
   await Promise.all(workers);
-  const kv = connect(endpoints);
+  const kv = connect(endpoints, { timeout: loadTimeoutMs });
   scope.onEnd(() => kv.close());
   assert.is((await kv.get("n"))?.text(), String(counted));
   assert.equal(
@@ -70,7 +71,7 @@ scenario("a waiter who has gone is passed over, on whichever node he waited", as
   gone.abort();
   const error: unknown = await impatient.catch((reason: unknown) => reason);
   assert.ok(KvError.is(error, "aborted"));
-  await until("one has gone", electionMs, async () => (await waiting()) === 1);
+  await until("one has gone", promised(electionMs), async () => (await waiting()) === 1);
   await holder.release();
   await (await next).release();
 });

@@ -11,6 +11,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
 import { must } from "../../server/base/assert.ts";
+import { loadTimeoutMs } from "../faults/form.ts";
 import { formationMs } from "./cluster.ts";
 import { commandLineOf, root } from "./executable.ts";
 import { freePorts } from "./ports.ts";
@@ -131,7 +132,7 @@ class Machines {
 function startLoad(scope: Scope, machines: Machines) {
   const kv = connect(
     ids.map((id) => machines.http(id)),
-    { timeout: stepMs },
+    { timeout: loadTimeoutMs },
   );
   scope.onEnd(() => kv.close());
   const keyspaces = [kv.keyspace("default"), kv.keyspace("shop")];

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { test } from "uvu";
 import { connect, KvError } from "../../client/client.ts";
+import { promised } from "../faults/form.ts";
 import { Cluster, type ClusterNode } from "./cluster.ts";
 import { commandLineOf } from "./executable.ts";
 import { KvProcess } from "./process.ts";
@@ -108,7 +109,7 @@ scenario("watches end with their token on every node, and the client says why", 
     return metrics.every(({ text }) => /^kv_watchers 1$/m.test(text)) || null;
   });
   await one.ask("DELETE", `/v1/tokens/${page.id}`, { headers: bearer(ops.token) });
-  await inTime("the end of the watches", 5_000, ended);
+  await inTime("the end of the watches", promised(5_000), ended);
 });
 
 async function run(scope: Scope, words: readonly string[], environment: Record<string, string>) {

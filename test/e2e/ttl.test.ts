@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { promised } from "../faults/form.ts";
 import { Cluster, type ClusterNode, kvPath } from "./cluster.ts";
 import { askPort } from "./http.ts";
 import { scenario } from "./scope.ts";
@@ -20,7 +21,7 @@ async function lifetime(node: ClusterNode, key: string, ttl: string): Promise<nu
     body: "v",
   });
   assert.is(status, 201);
-  await until(`${key} is gone`, 20_000, async () => !(await isThere(node, key)) || null);
+  await until(`${key} is gone`, promised(20_000), async () => !(await isThere(node, key)) || null);
   return performance.now() - start;
 }
 

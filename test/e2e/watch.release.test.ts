@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { promised } from "../faults/form.ts";
 import { Cluster, type ClusterNode } from "./cluster.ts";
 import { scenario, type Scope } from "./scope.ts";
 import { until } from "./wait.ts";
@@ -53,7 +54,7 @@ scenario("watchers that read nothing are cut off, and take no memory that grows"
     socket.on("close", () => cutOff++);
     socket.resume();
   }
-  await until("all of the others are cut off", 10_000, () => cutOff === deaf.length);
+  await until("all of the others are cut off", promised(10_000), () => cutOff === deaf.length);
   // Each of them would wait for 60 MiB.
   assert.ok(grown < 200 << 20, `${(grown / 2 ** 20).toFixed(0)} MiB more for 20 watchers`);
   console.log(`60 MiB written, 20 deaf watchers: ${(grown / 2 ** 20).toFixed(1)} MiB more`);

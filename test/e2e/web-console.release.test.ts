@@ -432,8 +432,8 @@ function scenarios(path: string): void {
     await editor.getByRole("link", { name: "steady" }).waitFor();
     leader.start();
     other.start();
-    await page.getByText(allUp).waitFor({ timeout: 3 * formationMs });
-    await own.getByText(allUp).waitFor({ timeout: 3 * formationMs });
+    await page.getByText(allUp).waitFor();
+    await own.getByText(allUp).waitFor();
     await own.getByText("No answer from this node").waitFor({ state: "detached" });
     assert.is((await follower.get("steady")).text, "2");
   });

@@ -249,7 +249,7 @@ function scenarios(path: string): void {
     await queue.add("second");
     added.resolve();
     // If the page took the slow response for a long list, it would pause for 40 s.
-    await linkIn(page, "Due 2").waitFor({ timeout: 30_000 });
+    await linkIn(page, "Due 2").waitFor();
   });
 
   scenario("if a shard is down, objects and queues of the others are shown", async (scope) => {

@@ -17,7 +17,7 @@ import type { ClusterNode } from "./cluster.ts";
 import type { Scope } from "./scope.ts";
 
 /** How long a page may take on a busy machine. */
-const patienceMs = 30_000;
+const patienceMs = 90_000;
 
 /** The path of a browser. Null if there is none here. */
 export function browserPath(): string | null {

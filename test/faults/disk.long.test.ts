@@ -8,6 +8,7 @@ import { scenario, scopedTest } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
 import { FaultClients } from "./clients.ts";
+import { promised } from "./form.ts";
 import { assertSound } from "./verdict.ts";
 import { whyNoVolumes } from "./volume.ts";
 import { World } from "./world.ts";
@@ -22,7 +23,7 @@ scopedTest("a leader whose sync hangs is replaced, and comes back as a follower"
   scope.onEnd(() => clients.stop());
   const tracing = await Tracing.attach(scope, old, hangingSyncs);
   await until("a sync hangs", formationMs, () => tracing.text.includes("fdatasync("));
-  const next = await until("another leader", 4 * formationMs, async () => {
+  const next = await until("another leader", promised(4 * formationMs), async () => {
     const states = await Promise.all(others.map((node) => node.status()));
     const leading = states.find(({ role }) => role === "leader");
     return leading && cluster.node(leading.nodeId);

@@ -6,7 +6,7 @@ import { Cluster, electionMs } from "../e2e/cluster.ts";
 import { ScopedConnection } from "../e2e/http.ts";
 import { scenario } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
-import { isLongForm } from "./form.ts";
+import { isLongForm, promised } from "./form.ts";
 
 const rounds = isLongForm ? 20 : 5;
 
@@ -25,7 +25,7 @@ scenario(`a frozen leader wakes up with a read waiting, ${rounds} times`, async 
     frozen.process.signal("SIGSTOP");
     scope.onEnd(() => frozen.process.signal("SIGCONT"));
     const others = cluster.nodes.filter((node) => node !== frozen);
-    const next = await until("another leader", electionMs, async () => {
+    const next = await until("another leader", promised(electionMs), async () => {
       const states = await Promise.all(others.map((node) => node.status()));
       const leading = states.find(({ role }) => role === "leader");
       return leading && cluster.node(leading.nodeId);
@@ -63,7 +63,7 @@ scenario(
     connection.write(
       `PUT /v1/kv/queued HTTP/1.1\r\nHost: 127.0.0.1:${frozen.httpPort}\r\nContent-Length: 1\r\n\r\nx`,
     );
-    await until("another leader", electionMs, async () => {
+    await until("another leader", promised(electionMs), async () => {
       const states = await Promise.all(others.map((node) => node.status()));
       return states.some(({ role }) => role === "leader");
     });

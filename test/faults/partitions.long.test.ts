@@ -8,7 +8,7 @@ import { watchTerm } from "../e2e/machine-stalls.ts";
 import { scenario, shared } from "../e2e/scope.ts";
 import { throughout, until } from "../e2e/wait.ts";
 import { FaultClients } from "./clients.ts";
-import { isLongForm } from "./form.ts";
+import { isLongForm, promised } from "./form.ts";
 import type { Link } from "./pipe.ts";
 import { assertSound } from "./verdict.ts";
 import { World } from "./world.ts";
@@ -43,7 +43,7 @@ async function tryPut(
 
 /** A leader among the nodes other than `old`. */
 function nextLeader(old: ClusterNode): Promise<ClusterNode> {
-  return until("another leader", electionMs, async () => {
+  return until("another leader", promised(electionMs), async () => {
     const { cluster } = world();
     const others = cluster.nodes.filter((node) => node !== old);
     const states = await Promise.all(others.map((node) => node.status()));
@@ -98,7 +98,7 @@ for (const way of ["cannot receive", "cannot send"] as const) {
     await cut(way === "cannot receive" ? network.waysTo(old.id) : network.waysFrom(old.id));
     const next = await nextLeader(old);
     await next.mustPut("progress", way, progressMs);
-    await until("the old leader has stepped down", progressMs, async () => {
+    await until("the old leader has stepped down", promised(progressMs), async () => {
       return (await old.status()).role !== "leader";
     });
     network.heal();

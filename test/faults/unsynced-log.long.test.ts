@@ -49,7 +49,9 @@ const haveAny = (paths: readonly string[], keys: readonly string[]): boolean =>
 /** Puts five keys, each with its name as the value. Returns the acknowledged keys. */
 async function putKeys(leader: ClusterNode, round: number): Promise<string[]> {
   const keys = Array.from({ length: 5 }, (_, at) => `unsynced-${round}-${at}`);
-  const responses = await Promise.all(keys.map((key) => leader.put(key, key).catch(() => null)));
+  const responses = await Promise.all(
+    keys.map((key) => leader.put(key, key, { timeoutMs: 9_000 }).catch(() => null)),
+  );
   return keys.filter((_, at) => responses[at]?.status === 201);
 }
 

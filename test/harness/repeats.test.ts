@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { scenario, type Scope } from "../e2e/scope.ts";
+import { promised } from "../faults/form.ts";
 import { currentRuntime } from "./run-file.ts";
 import { TestRun, type TestRunOptions } from "./run-files.ts";
 import { isExcused, startWitness } from "./stalls.ts";
@@ -85,7 +86,7 @@ scenario("a real pause of the runner is measured, and the file is repeated", asy
   const body = `test("a", async () => {
     if (!isFirstRun) return;
     process.kill(${process.pid}, "SIGSTOP");
-    await until("never", 1_000, () => false).finally(() => process.kill(${process.pid}, "SIGCONT"));
+    await until("never", ${promised(1_000)}, () => false).finally(() => process.kill(${process.pid}, "SIGCONT"));
   });`;
   const { run, starts } = await runOf(scope, body, { stalls: witness.stalls });
   assert.equal([starts, run.tally.failed, run.summary.length], [2, 0, 1]);

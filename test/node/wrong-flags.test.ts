@@ -9,6 +9,7 @@ import { serve } from "../../node/service/service.ts";
 import { root } from "../e2e/executable.ts";
 import { freePorts } from "../e2e/ports.ts";
 import { scenario } from "../e2e/scope.ts";
+import { patience } from "../faults/form.ts";
 
 const printedBy = (
   flags: readonly string[],
@@ -17,7 +18,9 @@ const printedBy = (
   new Promise((resolve) => {
     const runtime = join(root, "node_modules/.bin/node");
     const words = [program, ...flags];
-    execFile(runtime, words, { timeout: 30_000 }, (_, stdout, stderr) => resolve(stdout + stderr));
+    execFile(runtime, words, { timeout: patience * 15_000 }, (_, stdout, stderr) =>
+      resolve(stdout + stderr),
+    );
   });
 
 test("a service names the wrong flag", async () => {

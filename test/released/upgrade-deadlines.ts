@@ -5,6 +5,7 @@ import { type Client, connect, KvError } from "../../client/client.ts";
 import { formationMs } from "../e2e/cluster.ts";
 import { urlOfNode } from "../e2e/standby-scene.ts";
 import { until } from "../e2e/wait.ts";
+import { loadTimeoutMs } from "../faults/form.ts";
 import { objectsKeyspace } from "./upgrade-service.ts";
 import type { Released } from "./upgrade.ts";
 
@@ -26,7 +27,7 @@ async function atEachNode(
   assert.ok(released);
   for (const node of cluster.nodes) {
     for (const keyspace of ["default", objectsKeyspace]) {
-      const options = { keyspace, discover: false, timeout: formationMs };
+      const options = { keyspace, discover: false, timeout: loadTimeoutMs };
       using older = released.connect(urlOfNode(node), options);
       using newer = connect(urlOfNode(node), options);
       await check({ older, newer, place: `node ${node.id}, ${keyspace}` });

@@ -24,6 +24,7 @@ import {
   urlOfNode,
 } from "../e2e/standby-scene.ts";
 import { until } from "../e2e/wait.ts";
+import { loadTimeoutMs } from "../faults/form.ts";
 import { skipped } from "../harness/skipped.ts";
 import withKeyspaces from "./1cac0c90.json" with { type: "json" };
 import { whyNoHistory } from "./history.ts";
@@ -169,7 +170,7 @@ function whileServing(
 
 /** Each key of each keyspace, with its value and its revision. */
 async function rowsAt(node: ClusterNode): Promise<string[]> {
-  using kv = connect(urlOfNode(node));
+  using kv = connect(urlOfNode(node), { timeout: loadTimeoutMs });
   const rows: string[] = [];
   for (const keyspace of Object.keys(shardCounts)) {
     for await (const entry of kv.keyspace(keyspace).list({}))

@@ -14,6 +14,7 @@ import { commandLineOf, releasesWithoutKeyspaces, root } from "../e2e/executable
 import { KvProcess } from "../e2e/process.ts";
 import { type Scope, scenario, shared } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
+import { loadTimeoutMs } from "../faults/form.ts";
 import { skipped } from "../harness/skipped.ts";
 import { assertSameDigest } from "./digest.ts";
 import { whyNoHistory } from "./history.ts";
@@ -48,7 +49,10 @@ for (const release of releasesWithoutKeyspaces) {
 
   if (!isOutdated) {
     stage("its nodes serve a worker of this version", async ({ cluster }, scope) => {
-      const kv = connect(cluster.nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`));
+      const kv = connect(
+        cluster.nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`),
+        { timeout: loadTimeoutMs },
+      );
       scope.onEnd(() => kv.close());
       const jobs = kv.jobs("batches");
       const values = Array.from({ length: 20 }, (_, at) => String(at));

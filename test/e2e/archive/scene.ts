@@ -8,6 +8,7 @@ import type { ArchivePoint } from "../../../cmd/archive/read/format.ts";
 import { DirectoryStore } from "../../../cmd/archive/store/directory-store.ts";
 import { s3SettingsOf } from "../../../cmd/archive/store/s3-settings.ts";
 import { S3Store } from "../../../cmd/archive/store/s3-store.ts";
+import { loadTimeoutMs } from "../../faults/form.ts";
 import { Cluster } from "../cluster.ts";
 import { commandLineOf, type ProgramForm } from "../executable.ts";
 import { KvProcess, type Input } from "../process.ts";
@@ -20,7 +21,7 @@ const addressesOf = ({ nodes }: Cluster): string =>
   nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`).join();
 
 export function clientOfCluster(scope: Scope, cluster: Cluster, keyspace = "default") {
-  const kv = connect(addressesOf(cluster), { keyspace, timeout: patienceMs });
+  const kv = connect(addressesOf(cluster), { keyspace, timeout: loadTimeoutMs });
   scope.onEnd(() => kv.close());
   return kv;
 }

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError } from "../../../client/client.ts";
+import { promised } from "../../faults/form.ts";
 import { currentRuntime, runtimeCommand } from "../../harness/run-file.ts";
 import { simulateTimeInEachTest } from "../../fake-time.ts";
 import { until } from "../../e2e/wait.ts";
@@ -57,7 +58,7 @@ test("the end of a block gives the lock back, whatever the server says", async (
 test("a lock whose lease is gone is lost at once", async () => {
   const { kv } = fakeClient(giving(() => problem(404, "not_found", { field: "lease" })));
   const lock = await kv.lock("a", { ttl: 300 });
-  await until("it is lost", 1_000, async () => lock.signal.aborted);
+  await until("it is lost", promised(1_000), async () => lock.signal.aborted);
   assert.ok(KvError.is(lock.signal.reason, "not_found"));
 });
 
