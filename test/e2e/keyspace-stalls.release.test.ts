@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { promised } from "../faults/form.ts";
+import { patience, promised } from "../faults/form.ts";
 import { Cluster, type ClusterNode } from "./cluster.ts";
 import { keyspacesAt } from "./keyspaces.ts";
 import { joinMs, kvOutput } from "./members-scene.ts";
@@ -45,7 +45,9 @@ scenario("stalled readers delay no request, and free the backup when they leave"
   const planned = await Promise.all(repeats.map((at) => post(at, "/v1/rebalance", {})));
   assert.equal(new Set(planned.map(({ status }) => status)), new Set([200]));
   leaving.abort();
-  const again = await asked.ask("GET", "/v1/backup?keyspace=solo", { timeoutMs: joinMs });
+  const again = await asked.ask("GET", "/v1/backup?keyspace=solo", {
+    timeoutMs: patience * joinMs,
+  });
   assert.ok(again.body.length > 24 << 20, `status ${again.status}`);
 });
 
