@@ -105,7 +105,7 @@ export class ArchiveScene {
     const said = await this.run(
       `restore @ --data-dir ${cluster.dataDirectory} --cluster ${cluster.spec} ${flags}`.trim(),
     );
-    assert.match(said, /^0 keyspace default reached /);
+    assert.match(said, /^0 keyspace default reached /, said);
     cluster.node(1).program = program;
     cluster.startAll();
     await cluster.whole();
