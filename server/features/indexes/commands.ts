@@ -254,6 +254,10 @@ export const indexDeclarations: readonly Declaration[] = [
     inShell: { help: "Indexes of JSON values" },
     subject: "key",
     checkWith: "index list",
+    extraWord: ({ usage }) => [
+      `unexpected word after ${usage}`,
+      "join fields with commas, as in team,score",
+    ],
   },
   listIndexes,
   createIndex,
