@@ -7,9 +7,27 @@
 
 import { createRequire } from "node:module";
 import type * as ffi from "bun:ffi";
+import { realMonotonicMs } from "./real-timers.ts";
 
 /** This is only a hint: a sync must follow, and reports the errors. */
 export type StartWriting = (descriptor: number, offset: number, bytes: number) => void;
+
+const sliceBytesMin = 1 << 20;
+const slicesMax = 256;
+const startMsMax = 10;
+
+/**
+ * The system call waits while the queue of the disk is full, and each scattered page takes a place in that queue. So a part
+ * begins in slices. After `startMsMax`, the other slices are left to the sync, which runs on another thread.
+ */
+export const inSlices =
+  (start: StartWriting, nowMs: () => number): StartWriting =>
+  (descriptor, offset, bytes) => {
+    const sliceBytes = Math.max(sliceBytesMin, Math.ceil(bytes / slicesMax));
+    const endMs = nowMs() + startMsMax;
+    for (let done = 0; done < bytes && nowMs() < endMs; done += sliceBytes)
+      start(descriptor, offset + done, Math.min(sliceBytes, bytes - done));
+  };
 
 /** `SYNC_FILE_RANGE_WRITE` of Linux. */
 const writeOnly = 2;
@@ -22,8 +40,9 @@ function linuxOnBun(): StartWriting | null {
     const { symbols } = dlopen("libc.so.6", {
       sync_file_range: { args: ["i32", "i64", "i64", "u32"], returns: "i32" },
     });
-    return (descriptor, offset, bytes) =>
+    const start: StartWriting = (descriptor, offset, bytes) =>
       void symbols.sync_file_range(descriptor, offset, bytes, writeOnly);
+    return inSlices(start, realMonotonicMs);
   } catch {
     // The system has another C library.
     return null;
