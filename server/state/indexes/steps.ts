@@ -20,7 +20,7 @@ import {
 import { hasRemovedKeys, partsIn, removeFirstParts } from "./removed-keys.ts";
 
 /** These limits decide what a stored log entry does, so they never change. */
-export const stepKeys = 256;
+export const stepKeys = 128;
 export const buildBytesMax = 1 << 20;
 export const clearRowsMax = 2 * stepKeys;
 

@@ -15,7 +15,7 @@
 
 import { Buffer } from "node:buffer";
 import type { FieldIndexCommand } from "../commands/field-index.ts";
-import { afterKey, type KeyRange } from "../commands/key-range.ts";
+import { afterKey, prefixRange, type KeyRange } from "../commands/key-range.ts";
 import { noBytes } from "../commands/row.ts";
 import type { KeyNeed, Need, PlannedRow, RangeNeed, Rounds, RoundsNeed } from "./prefetch.ts";
 import { firstKeysIn, type RowReader } from "../rows/rows.ts";
@@ -24,6 +24,7 @@ import { fieldsOf, skippedFields, storedFields } from "../indexes/index-entries.
 import { covers, indexListIn, type FieldIndex } from "../indexes/index-list.ts";
 import {
   backKey,
+  entriesPrefix,
   entryKey,
   indexListKey,
   prefixOfIndex,
@@ -157,7 +158,8 @@ function* build(rows: RowReader, keysMax: number): Rounds {
   // The back rows are neighbours, so one scan costs less than a search for each of them.
   const [start, end] = [backKey(built.id, range.start), backKey(built.id, afterKey(last.key))];
   yield [changedRange({ start, end }, stepKeys)];
-  yield entryNeeds(rows, changes);
+  // Many new entries shift each other between pages, up to the pages beside the first and the last entry.
+  yield [...entryNeeds(rows, changes), changedRange(prefixRange(entriesPrefix(built.id)), 1)];
 }
 
 function* sweep(rows: RowReader, keysMax: number): Rounds {

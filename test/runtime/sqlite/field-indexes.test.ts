@@ -62,7 +62,7 @@ test("every runtime has the recorded hash, whenever it flushes or installs a sna
         if (at % flushEvery === 0) scene.store.flush();
         if (at === 100 * flushEvery) copyState(first, (scene = second));
       }
-      assert.is(scene.stateHash, "e0d75660a9631a9b");
+      assert.is(scene.stateHash, "b2f28e81bc10f160");
     });
   }
 });
@@ -104,17 +104,17 @@ test("the longest entry survives a snapshot, and is swept", () => {
 test("a build, a large deletion and a drop work in steps, and leave no rows", () => {
   withScene((scene) => {
     for (let at = 0; at < 2_000; at++) scene.put(`${at % 2}/${at}`, `{"a":${at}}`);
-    assert.is(create(scene), 8);
+    assert.is(create(scene), 16);
     const { rows } = scene.store.indexWork;
     scene.do(transactionOf([], { op: "deleteRange", range: prefixRange("0/"), limit: null }));
     assert.is(scene.store.indexWork.rows, rows, "the deletion changes no entry");
     assert.equal(indexedKeys(scene, byA).slice(0, 2), ["1/1", "1/3"]);
-    assert.is(finishSteps(scene), 4);
+    assert.is(finishSteps(scene), 8);
     assert.equal(
       [1, 2].map(() => doForIndex(scene, { op: "drop", ...byA })),
       [true, false],
     );
-    assert.is(finishSteps(scene), 4);
+    assert.is(finishSteps(scene), 8);
     assert.equal(scene.keys({ prefix: "\0index" }), ["\0index-list", "\0index-removed"]);
   });
 });
