@@ -30,8 +30,9 @@ const bans: readonly Ban[] = [
     what: "reads a clock",
     pattern: time,
     where: /^(?:server|storage|repl)\//,
-    // No result depends on a prefetch, and the simulator has its own.
-    except: /^storage\/(?:disk\/real-timers|prefetch\/(?:cache-guess|database-pages))\.ts$/,
+    // No result depends on a prefetch or on the start of a write, and the simulator replaces both.
+    except:
+      /^storage\/(?:disk\/(?:real-timers|write-start)|prefetch\/(?:cache-guess|database-pages))\.ts$/,
   },
   { what: "draws a random number", pattern: chance, where: /^(?:server|storage|repl)\// },
   {
