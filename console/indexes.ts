@@ -110,7 +110,7 @@ function jsonOfTyped(typed: string): string {
   }
 }
 
-/** Null if a field has a value although a field before it has none. */
+/** Null if an empty field comes before a field with a value. */
 function selectionIn(query: URLSearchParams, index: IndexStatus): QueryParameters | null {
   const json = (name: string): string | null => {
     const typed = query.get(name);

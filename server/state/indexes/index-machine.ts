@@ -7,7 +7,7 @@ import { progressIn, putProgress, type IndexWrite } from "./index-rows.ts";
 import type { IndexWork } from "./indexed-values.ts";
 import { steps } from "./steps.ts";
 
-/** The result is that of a transaction without operations. It has not succeeded if an index was not created or not dropped. */
+/** Returns the result of an empty transaction. `succeeded` is false if a create or a drop has changed nothing. */
 export function runIndexCommand(
   write: IndexWrite,
   command: FieldIndexCommand,

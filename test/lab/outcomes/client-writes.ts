@@ -183,6 +183,25 @@ const spreadNames = (prefix: string): string[] =>
 
 const seriesNames = (lab: Lab, name: string) => () => allOf(lab.kv.series.list(`${name}/`));
 
+const indexOf = (kv: Client) => kv.typed(json(), "indexed/").index(["a"]);
+
+/** The steps that follow a write change the state of an index, but not whether a shard has it. */
+const hasIndex = (lab: Lab) => async () => {
+  const { state = "dropping" } = (await indexOf(lab.kv).status()) ?? {};
+  return state === "incomplete" ? state : state !== "dropping";
+};
+
+const indexWrites: WriteCases = {
+  "index.create": async ({ kv, lab }) => {
+    await indexOf(lab.kv).drop();
+    return { call: () => indexOf(kv).create(), state: hasIndex(lab) };
+  },
+  "index.drop": async ({ kv, lab }) => {
+    await indexOf(lab.kv).create();
+    return { call: () => indexOf(kv).drop(), state: hasIndex(lab) };
+  },
+};
+
 let keptDays = 1;
 
 const seriesWrites: WriteCases = {
@@ -253,6 +272,7 @@ export const clientWrites: WriteCases = {
   ...lockWrites,
   ...jobWrites,
   ...seriesWrites,
+  ...indexWrites,
   ...objectWrites,
   ...clusterWrites,
 };
@@ -283,6 +303,7 @@ const onShards =
 /** For a keyspace with two shards. */
 export const shardedWrites: WriteCases = {
   ...seriesWrites,
+  ...indexWrites,
   "client.deleteRange": onShards((kv) => kv.deleteRange({ prefix: "r" })),
   "client.deleteRange, with a limit": onShards((kv) =>
     kv.deleteRange({ prefix: "r" }, { limit: 4 }),

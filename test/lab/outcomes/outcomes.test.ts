@@ -45,7 +45,8 @@ const withoutWrites = {
     "connect json Client Entry KvError Refusal TypedStore keyvStore KeyvStore openKv secondaryStorage sessionStore rateLimiter",
   client:
     "get getMany list keys count history watch mirror leader status shards open follow keyspace shardOf txn typed jobs objects close",
-  typed: "get getMany list keys count history watch mirror txn",
+  index: "status list keys first count",
+  typed: "index get getMany list keys count history watch mirror txn",
   transaction: "when do otherwise",
   mirror: "get has keys subscribe reached close",
   cluster: "status members backup",
@@ -53,7 +54,7 @@ const withoutWrites = {
   jobs: "count status get list result schedules",
   addedJob: "result",
   job: "text json",
-  objects: "list rows pending failed",
+  objects: "index list rows pending failed",
   keyv: "get getMany iterator on",
   sessions: "get length all",
   auth: "get",
@@ -85,6 +86,7 @@ async function publicObjects(kv: Client): Promise<Record<string, unknown>> {
     // The fields of the client, such as `cluster` and `series`.
     ...Object.fromEntries(Object.entries(kv)),
     typed: kv.typed(json()),
+    index: kv.typed(json()).index(["a"]),
     transaction: kv.txn(),
     mirror: await kv.mirror(),
     lease: await kv.lease("1d"),
