@@ -24,7 +24,7 @@ const rankingOf = (kv: Client) => playersOf(kv).index(["team", "score"]);
 const definition = { prefix: "player/", fields: ["team", "score"], flat: false };
 
 const story = (name: string, run: (kv: Client) => Promise<void>): void =>
-  test(name, async () => void (await simulate({ nodes: 1, seeds: 1 }, (lab) => run(lab.kv))));
+  test(name, () => simulate({ nodes: 1, seeds: 1 }, (lab) => run(lab.kv)));
 
 story("an index is created, queried and dropped", async (kv) => {
   const [players, ranking] = [playersOf(kv), rankingOf(kv)];

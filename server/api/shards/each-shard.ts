@@ -201,16 +201,16 @@ export async function mergedDeletion(
 }
 
 /** Sends the read of the client to all shards. The responses must be small, because all are kept. */
-export async function readOnEachShard<Json>(
+export async function readOnEachShard(
   shards: AllShards,
   call: Arrived,
-): Promise<Result<MergedMeta & { readonly parts: readonly Json[] }>> {
-  const [parts, metas] = [[] as Json[], [] as ShardMeta[]];
+): Promise<Result<MergedMeta & { readonly parts: readonly unknown[] }>> {
+  const [parts, metas] = [[] as unknown[], [] as ShardMeta[]];
   const failure = await onEachShard(shardNumbers(shards), async (shard) => {
     const part = await jsonOfShard(shards, shard, readOfShard(shard, call, {}));
     if (!part.ok) return part;
     metas[shard] = part.meta;
-    parts[shard] = part.json as Json;
+    parts[shard] = part.json;
     return null;
   });
   return failure ?? { ok: true, ...mergedMeta(metas), parts };

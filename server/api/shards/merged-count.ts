@@ -30,11 +30,11 @@ export async function mergedCount(
 }
 
 async function countAll(shards: AllShards, call: Arrived): Promise<MergedCount> {
-  const found = await readOnEachShard<CountJson>(shards, call);
+  const found = await readOnEachShard(shards, call);
   if (!found.ok) return found;
   const { parts, ...merged } = found;
   let count = 0;
-  for (const [shard, part] of parts.entries()) {
+  for (const [shard, part] of (parts as readonly CountJson[]).entries()) {
     count += part.count;
     if (part.cursor !== undefined) return { ...merged, count, next: nextIn(shard, part.cursor) };
   }

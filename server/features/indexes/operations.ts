@@ -122,11 +122,11 @@ export const listIndexes = operation({
     return found.ok ? recentAnswer({ indexes: found.indexes }, found, options) : found;
   },
   async overShards(shards, asked, call) {
-    const found =
-      unfitRead(shards, call) ??
-      (await readOnEachShard<ValueOf<typeof indexesSchema>>(shards, call));
+    const found = unfitRead(shards, call) ?? (await readOnEachShard(shards, call));
     if (!found.ok) return found;
-    const all = found.parts.flatMap(({ indexes }) => indexes);
+    const all = (found.parts as readonly ValueOf<typeof indexesSchema>[]).flatMap(
+      ({ indexes }) => indexes,
+    );
     return recentAnswer(
       { indexes: mergedStatuses(all, shards.layout) },
       found,

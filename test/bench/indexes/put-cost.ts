@@ -71,7 +71,7 @@ export async function putCost(load: PutLoad): Promise<Figures> {
       (cpuUs(processIds) - (before[at] ?? NaN)) / (load.rounds * load.keyCount),
   );
   for (const { cluster, kv } of ways) {
-    await kv.close();
+    kv.close();
     cluster.end();
   }
   return { "µs with an index": own, "µs by hand": byHand, ratio: own / byHand };
