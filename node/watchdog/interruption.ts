@@ -22,8 +22,9 @@ export const isInspectable: boolean =
   isNode && process.getBuiltinModule?.("node:worker_threads").isMainThread;
 
 /**
- * If the end comes inside a call of `better-sqlite3`, that package aborts the process. So a run is ended this long after its limit.
- * Meanwhile a read of the database does not begin, and waits to be ended instead.
+ * If the end comes inside a call of `better-sqlite3`, that package aborts the process. So after the limit, a read of the database
+ * does not begin, and waits to be ended instead. A read that has begun gets this time. The watchdog waits longer if the read
+ * needs it, but a timeout of the runtime cannot.
  */
 export const readMarginMs = 150;
 
@@ -32,8 +33,9 @@ export type Ending<T> = { readonly value: T } | "ended";
 /** A time limit that another thread watches. */
 export interface OutsideLimit {
   readonly arm: (ms: number) => void;
-  /** Whether the limit has passed, so that the end is on its way. */
-  readonly isEnding: () => boolean;
+  /** Holds the end back until `endRead`. If the end is already on its way, it waits for the end. */
+  readonly beginRead: () => void;
+  readonly endRead: () => void;
   /** Returns false if it is too late. */
   readonly disarm: () => boolean;
 }
@@ -57,7 +59,7 @@ export function runWithin<T>(
   try {
     if (!ranInInspector(ms, run, outside)) runInScript(ms, run);
   } finally {
-    readHook.before = null;
+    readHook.before = readHook.after = null;
     mainGlobal[slot] = undefined;
   }
   if (ending === null) {
@@ -68,16 +70,12 @@ export function runWithin<T>(
   return ending;
 }
 
-function holdReads(isLate: () => boolean): void {
-  readHook.before = () => {
-    while (isLate());
-  };
-}
-
 /** Returns the timeout for the runtime. */
 function holdReadsAfter(ms: number): number {
   const lateMs = realMonotonicMs() + ms;
-  holdReads(() => realMonotonicMs() >= lateMs);
+  readHook.before = () => {
+    while (realMonotonicMs() >= lateMs);
+  };
   return Math.ceil(ms + readMarginMs);
 }
 
@@ -136,7 +134,10 @@ function ranInInspector(ms: number, run: () => void, outside: OutsideLimit | nul
     // If the end is on its way, it must not reach the code after this run.
     while (outside?.disarm() === false);
   };
-  if (outside !== null) holdReads(outside.isEnding);
+  if (outside !== null) {
+    readHook.before = outside.beginRead;
+    readHook.after = outside.endRead;
+  }
   const asked = outside === null ? { expression, timeout: holdReadsAfter(ms) } : { expression };
   // In its own thread, a session evaluates before `post` returns.
   session.post("Runtime.evaluate", asked);

@@ -103,6 +103,7 @@ function askForJob(asked: Block): void {
 }
 
 function endRun(): void {
+  if (Atomics.load(cells, cell.isReading) > 0) return void setTimeout(endRun, tickMs);
   inspect("Runtime.terminateExecution", {}, (error) => {
     if (!error) return;
     Atomics.store(cells, cell.armed, 0);

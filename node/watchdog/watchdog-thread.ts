@@ -19,6 +19,8 @@ export const cell = {
   /** The length of the name of the running method, with which its label begins. */
   methodLength: 5,
   isPending: 6,
+  /** 1 while the running method reads a database. It must not be ended then. */
+  isReading: 7,
 } as const;
 export const ending = -1;
 

@@ -133,10 +133,17 @@ export class ThreadWatchdog implements Watchdog {
 
   readonly #limit: OutsideLimit = {
     arm: (ms) => {
+      // The last run may have been ended inside `beginRead`.
+      this.#limit.endRead();
       Atomics.store(this.#cells, cell.limitMs, Math.ceil(ms));
       Atomics.store(this.#cells, cell.armed, this.#progress);
     },
-    isEnding: () => Atomics.load(this.#cells, cell.armed) === ending,
+    beginRead: () => {
+      // Each thread writes its own cell before it reads the other's, so at least one of them waits.
+      Atomics.store(this.#cells, cell.isReading, 1);
+      while (Atomics.load(this.#cells, cell.armed) === ending) this.#limit.endRead();
+    },
+    endRead: () => void Atomics.store(this.#cells, cell.isReading, 0),
     disarm: () => Atomics.compareExchange(this.#cells, cell.armed, this.#progress, 0) !== ending,
   };
 

@@ -39,8 +39,11 @@ export interface NativeModule {
   row(path: string, row: Record<string, SqliteValue>): SqliteRow;
 }
 
-/** `before` is called before each read of any database. It is set while a method of an object runs under a time limit. */
-export const readHook: { before: (() => void) | null } = { before: null };
+/** The hooks are called around each read of any database. They are set while a method of an object runs under a time limit. */
+export const readHook: Record<"before" | "after", (() => void) | null> = {
+  before: null,
+  after: null,
+};
 
 export const driverOf = (module: NativeModule): SqliteDriver => ({
   name: module.name,
@@ -132,6 +135,8 @@ class PreparedStatement implements SqliteStatement {
       return row ? this.#module.row(this.#path, row) : null;
     } catch (error) {
       throw this.#module.failure(this.#path, error);
+    } finally {
+      readHook.after?.();
     }
   }
 
@@ -143,6 +148,8 @@ class PreparedStatement implements SqliteStatement {
       return rows;
     } catch (error) {
       throw this.#module.failure(this.#path, error);
+    } finally {
+      readHook.after?.();
     }
   }
 }

@@ -144,6 +144,27 @@ scenario("runs are ended under the watchdog too", async (scope) => {
   assert.is(watchdog.method(runOf(10), reading), "ended");
 });
 
+scenario("the watchdog waits for a slow read, so the process survives the end", async (scope) => {
+  if (!isInspectable) return skipped("only on Node.js, the watchdog ends runs");
+  const watchdog = await startWatchdog(scope);
+  const [driver, path] = [await loadSqlite(), `${scope.temporaryDirectory()}/slow.sqlite`];
+  const [reader, writer] = [driver.open(path), driver.open(path)];
+  scope.onEnd(() => [reader, writer].forEach((database) => database.close()));
+  reader.exec(`CREATE TABLE t (a); PRAGMA busy_timeout = ${8 * readMarginMs}`);
+  const count = reader.prepare("SELECT count(*) AS n FROM t");
+  // The lock holds each read in native code, as a slow disk does.
+  writer.exec("BEGIN EXCLUSIVE");
+  for (const read of [() => count.get(), () => count.all()]) {
+    const readThenLoop = (): void => {
+      assert.throws(read, /locked|BUSY/);
+      for (;;);
+    };
+    assert.is(watchdog.method(runOf(10), readThenLoop), "ended");
+  }
+  writer.exec("COMMIT");
+  assert.is(count.get()?.["n"], 0);
+});
+
 scenario("an end that is on its way does not reach the code after the run", async (scope) => {
   if (!isInspectable) return skipped("only on Node.js, the watchdog ends runs");
   const watchdog = await startWatchdog(scope);
