@@ -86,6 +86,9 @@ const nextAtMs = documented(
 const droppedWarning =
   "the times have changed, so the missed occurrences of the old times get no jobs";
 
+const aheadWarning = (nextMs: number): string =>
+  `the occurrences before ${dateText(nextMs)} get no jobs, because the clocks have gone back; if they are right now, unschedule it and declare it again`;
+
 export const putSchedule = operation({
   id: "putSchedule",
   summary: "Declares a schedule, which adds a job for each of its occurrences",
@@ -126,7 +129,11 @@ export const putSchedule = operation({
     const wanted = { name, timing, catchUp, overlap, job };
     const done = await changeSchedule(accessTo(queue, call), { name, wanted }, call.once);
     if (!done.ok) return done;
-    const warnings = [cronWarning(fields.cron ?? ""), catchUp && done.dropsDue && droppedWarning];
+    const warnings = [
+      cronWarning(fields.cron ?? ""),
+      catchUp && done.dropsDue && droppedWarning,
+      done.isAhead && aheadWarning(done.nextMs),
+    ];
     const warning = warnings.filter(Boolean).join("; ") || undefined;
     return { ...done, nextAtMs: done.nextMs, warning };
   },

@@ -94,6 +94,8 @@ const ownFields = v.object({
 const unreadableMs = 60_000;
 /** An occurrence for which there is no space is tried again after this time. */
 const noSpaceMs = 10_000;
+/** A schedule can be ahead by less than this time although the clocks are right, for example after `unreadableMs`. */
+const aheadMsMin = 2 * unreadableMs;
 /** Maximum number of tries of a change while other requests change the schedule too. */
 const roundsMax = 20;
 const pageRowsMax = 100;
@@ -233,6 +235,8 @@ type Changed = Result<{
   readonly existed: boolean;
   /** Whether other times have replaced occurrences that `catchUp` had yet to add. */
   readonly dropsDue: boolean;
+  /** Whether the schedule skips future occurrences, because it has moved while the clocks showed a later time. */
+  readonly isAhead: boolean;
   readonly nextMs: number;
   readonly revision: number;
 }>;
@@ -260,6 +264,8 @@ export async function changeSchedule(
     const { wallMs } = clocksOf(node);
     const nextMs = wanted === null ? 0 : nextMsOf(wanted, stored, wallMs);
     const dropsDue = stored?.catchUp === true && stored.nextMs <= wallMs && nextMs > wallMs;
+    const isAhead =
+      wanted !== null && nextMs > (followingOf(wanted, wallMs + aheadMsMin) ?? nextMs);
     const key = jobValueKey(queue, id);
     const own = await store.get(key, local);
     if (!own.ok) return notApplied(own);
@@ -283,7 +289,8 @@ export async function changeSchedule(
     const done = await store.transact(change, scopedTo(`round ${round}`, once));
     if (!done.ok) return done;
     const existed = done.results.some((each) => each.op === "delete" && each.deleted === 1);
-    if (done.succeeded) return { ok: true, existed, dropsDue, nextMs, revision: done.revision };
+    if (done.succeeded)
+      return { ok: true, existed, dropsDue, isAhead, nextMs, revision: done.revision };
   }
   return contended;
 }

@@ -156,6 +156,23 @@ test("a step may follow a single number", async () => {
 const warningOf = async (scene: JobScene, body: object) =>
   (await scene.ok("PUT", "q/schedule?name=n", { value: "v", ...body }))["warning"];
 
+test("a schedule that wrong clocks have moved ahead gets a warning, whose advice works", async () => {
+  for (const timing of [{ every: "1s" }, { cron: "0 0 * * *" }]) {
+    const scene = sceneAt("2027-01-01T12:00Z");
+    await declare(scene, timing);
+    scene.setWall("2028-01-01T00:00Z");
+    await occurrences(scene);
+    scene.setWall("2027-12-31T23:59:30Z");
+    assert.is(await warningOf(scene, timing), undefined);
+    scene.setWall("2027-01-05T12:00Z");
+    assert.match(String(await warningOf(scene, timing)), /before 2028-01-0.* unschedule/);
+    await scene.ok("DELETE", "q/schedule?name=n");
+    assert.is(await warningOf(scene, timing), undefined);
+    scene.setWall("2027-01-06T00:00Z");
+    assert.is((await occurrences(scene)).length, 1);
+  }
+});
+
 test("a question mark as the month gets a warning", async () => {
   const scene = sceneAt("2027-01-01T00:00Z");
   assert.match(String(await warningOf(scene, { cron: "0 12 * * ? *" })), "? as its month");
