@@ -133,16 +133,18 @@ export async function awaitResult(
   const { wait = Infinity } = requests.options;
   const waitMs = wait === Infinity ? wait : pauseMsOf(wait, "wait");
   let name = `the job ${JSON.stringify(id)}`;
-  let wasSeen = false;
+  /** The state of the job in the last response, for the message of a timeout. */
+  let seen = "";
   // The node holds the first request only for a moment, so that the call does not wait for a job that keeps no result.
   const firstHoldMs = 1;
   const finished = await waitInParts(
     waitMs,
     async (part) => {
       const { job } = await requests.wait({ action: "job", query: { id } }, part);
-      if (job === null) throw new KvError("not_found", `${name} ${wasSeen ? isGone : isUnknown}`);
-      wasSeen = true;
+      if (job === null) throw new KvError("not_found", `${name} ${seen ? isGone : isUnknown}`);
       const json = checked(job);
+      seen = json.state === "due" ? "; it waits for a worker" : `; it is ${json.state}`;
+      if (json.error !== undefined) seen += `. Its last error: ${json.error}`;
       // The call may have used the id in the token of the job.
       name = `the job ${JSON.stringify(json.id)}`;
       if (json.state === "failed")
@@ -155,7 +157,10 @@ export async function awaitResult(
     firstHoldMs,
   );
   if (finished === undefined)
-    throw new KvError("timeout", `${name} has not ended within the \`wait\` of ${waitMs} ms`);
+    throw new KvError(
+      "timeout",
+      `${name} has not ended within the \`wait\` of ${waitMs} ms${seen}`,
+    );
   if (finished.result !== undefined) return codecs.resultOf(finished.result, id);
   if (!codecs.hasResultCodec) return undefined;
   throw new KvError("undecodable", `${name} has finished without a result`, { key: id });

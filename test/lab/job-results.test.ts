@@ -61,6 +61,30 @@ story(
   },
 );
 
+story(
+  "after the last lease has ended, `result` says so, and a slow worker can still finish",
+  async (lab) => {
+    const jobs = lab.kv.jobs("sum");
+    const added = await jobs.add("a", kept);
+    const post = async (action: string, body: object) => {
+      const headers = { "Content-Type": "application/json" };
+      const request = { method: "POST", path: `/v1/jobs/sum/${action}`, headers };
+      const { bytes } = await lab.kv.request({ ...request, body: JSON.stringify(body) });
+      return JSON.parse(new TextDecoder().decode(bytes));
+    };
+    // Unlike the library, this worker does not renew its lease.
+    const {
+      jobs: [job],
+    } = await post("next", { take: 1, ttl: "2s" });
+    const { code, message } = await rejection(added.result({ wait: "1m" }));
+    assert.is(code, "timeout");
+    assert.match(message, "it waits for a worker. Its last error: the lease has ended");
+    const late = added.result();
+    await post("next", { take: 0, finish: [job.token] });
+    assert.is(await late, undefined);
+  },
+);
+
 story("`result` tells why there is no result", async (lab) => {
   const jobs = lab.kv.jobs("sum");
   const assertRejected = async (call: Promise<unknown>, code: string, words: string) => {
