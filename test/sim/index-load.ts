@@ -71,7 +71,7 @@ export class IndexLoad {
     this.#isOver = true;
   }
 
-  /** Describes the work that is left for the steps. Empty if there is none. */
+  /** Describes the work that is left for the steps. Empty if no work is left. */
   get backlog(): string {
     return Object.values(this.#backlog).some((count) => count > 0)
       ? JSON.stringify(this.#backlog)

@@ -102,6 +102,7 @@ export class RangeReads {
     const groups = delimiter === undefined ? null : { prefix, delimiter };
     const shape = { after, reverse, limit, keysOnly, bytesMax, groups };
     const query = { type: "list", range: rangeOf(options), ...shape } as const;
+    if (earlyEnd === undefined && readsIndex(query)) return this.#firstPageWithRows(options);
     return this.#inSlot(
       options,
       (local) =>
@@ -212,6 +213,16 @@ export class RangeReads {
     } finally {
       // The node does its other work before the next listing.
       clock.soon(() => this.#slots.leave());
+    }
+  }
+
+  /** Pages of an index always end early, because one step over all its dead entries would block the node. */
+  async #firstPageWithRows(options: ListRowsOptions): Promise<ListAnswer> {
+    for (let { after = null } = options; ;) {
+      const page = await this.list({ ...options, after, earlyEnd: "anywhere" });
+      if (!page.ok || !page.more || page.rows.length > 0) return page;
+      if (isAbandoned(options, true)) return abortedRead;
+      after = page.last;
     }
   }
 

@@ -121,4 +121,15 @@ test("a count continues after a part, and a listing after a page with only delet
   );
 });
 
+test("a listing that may not be empty also ends early among deleted keys", async () => {
+  const { store, done, laterState } = await cluster(80);
+  await done(store.indexes.create(definition));
+  assert.is(await laterState(), "ready");
+  await done(store.deleteRange({ start: "1001", end: "1079" }));
+  const first = await done(store.indexes.rows(all, {}));
+  const second = await done(store.indexes.rows(all, { after: first.last }));
+  const keys = [first, second].map(({ rows }) => rows.map(({ key }) => key));
+  assert.equal(keys, [["1000"], ["1079"]]);
+});
+
 test.run();
