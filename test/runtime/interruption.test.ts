@@ -147,22 +147,19 @@ scenario("runs are ended under the watchdog too", async (scope) => {
 scenario("the watchdog waits for a slow read, so the process survives the end", async (scope) => {
   if (!isInspectable) return skipped("only on Node.js, the watchdog ends runs");
   const watchdog = await startWatchdog(scope);
-  const [driver, path] = [await loadSqlite(), `${scope.temporaryDirectory()}/slow.sqlite`];
-  const [reader, writer] = [driver.open(path), driver.open(path)];
-  scope.onEnd(() => [reader, writer].forEach((database) => database.close()));
-  reader.exec(`CREATE TABLE t (a); PRAGMA busy_timeout = ${8 * readMarginMs}`);
-  const count = reader.prepare("SELECT count(*) AS n FROM t");
-  // The lock holds each read in native code, as a slow disk does.
-  writer.exec("BEGIN EXCLUSIVE");
-  for (const read of [() => count.get(), () => count.all()]) {
-    const readThenLoop = (): void => {
-      assert.throws(read, /locked|BUSY/);
-      for (;;);
+  const database = (await loadSqlite()).open(`${scope.temporaryDirectory()}/slow.sqlite`);
+  scope.onEnd(() => database.close());
+  // A long count stays in native code, as a read of a slow disk does.
+  const count = database.prepare(`
+    WITH RECURSIVE c (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < ?)
+    SELECT count(*) AS n, x'00' AS bytes FROM c`);
+  for (const read of ["get", "all"] as const) {
+    const reading = (): void => {
+      for (;;) count[read](8_000_000);
     };
-    assert.is(watchdog.method(runOf(10), readThenLoop), "ended");
+    assert.is(watchdog.method(runOf(10), reading), "ended");
   }
-  writer.exec("COMMIT");
-  assert.is(count.get()?.["n"], 0);
+  assert.is(count.get(3)?.["n"], 3);
 });
 
 scenario("an end that is on its way does not reach the code after the run", async (scope) => {
