@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { z } from "zod";
 import { json, text } from "../../client/client.ts";
-import { hasState, startWorker, story, taken } from "./job-scene.ts";
+import { hasState, post, startWorker, story, taken } from "./job-scene.ts";
 import { rejection } from "./relayed-client.ts";
 
 const kept = { keepResult: "1m", retry: [] };
@@ -66,21 +66,12 @@ story(
   async (lab) => {
     const jobs = lab.kv.jobs("sum");
     const added = await jobs.add("a", kept);
-    const post = async (action: string, body: object) => {
-      const headers = { "Content-Type": "application/json" };
-      const request = { method: "POST", path: `/v1/jobs/sum/${action}`, headers };
-      const { bytes } = await lab.kv.request({ ...request, body: JSON.stringify(body) });
-      return JSON.parse(new TextDecoder().decode(bytes));
-    };
-    // Unlike the library, this worker does not renew its lease.
-    const {
-      jobs: [job],
-    } = await post("next", { take: 1, ttl: "2s" });
+    const { job } = await post(lab, "sum/take", { ttl: "2s" });
     const { code, message } = await rejection(added.result({ wait: "1m" }));
     assert.is(code, "timeout");
     assert.match(message, "it waits for a worker. Its last error: the lease has ended");
     const late = added.result();
-    await post("next", { take: 0, finish: [job.token] });
+    await post(lab, "sum/next", { take: 0, finish: [job.token] });
     assert.is(await late, undefined);
   },
 );

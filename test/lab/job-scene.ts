@@ -21,6 +21,18 @@ export async function taken<T, R, G>(jobs: Jobs<T, R, G>, ttl = "30s"): Promise<
   return job;
 }
 
+/** A request of a worker without the library, so nothing renews its leases. */
+export async function post(lab: Lab, path: string, json: object) {
+  const headers = { "Content-Type": "application/json" };
+  const { bytes } = await lab.kv.request(
+    { method: "POST", path: `/v1/jobs/${path}`, headers, body: JSON.stringify(json) },
+    { idempotencyKey: false },
+  );
+  return JSON.parse(new TextDecoder().decode(bytes)) as {
+    job: { token: string; lostLeases?: number };
+  };
+}
+
 /** Starts a worker that collects what `onError` and `onLost` get. `stop` resolves when `work` has. */
 export function startWorker<T, R, G>(
   jobs: Jobs<T, R, G>,

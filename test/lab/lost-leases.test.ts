@@ -4,19 +4,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Client, Job } from "../../client/client.ts";
 import type { Lab } from "../../lab/simulate.ts";
-import { startWorker, story, until } from "./job-scene.ts";
+import { post, startWorker, story, until } from "./job-scene.ts";
 import { rejection, relayedClient, type ClientRelay } from "./relayed-client.ts";
-
-async function post(lab: Lab, path: string, json: object) {
-  const headers = { "Content-Type": "application/json" };
-  const { bytes } = await lab.kv.request(
-    { method: "POST", path: `/v1/jobs/${path}`, headers, body: JSON.stringify(json) },
-    { idempotencyKey: false },
-  );
-  return JSON.parse(new TextDecoder().decode(bytes)) as {
-    job: { token: string; lostLeases?: number };
-  };
-}
 
 /** Adds jobs whose value is the name of their queue, and lets their first leases run out. */
 async function orphan(lab: Lab, queue: string, { count = 1, retries = 2, losses = 2 } = {}) {
