@@ -143,7 +143,7 @@ export async function awaitResult(
       const { job } = await requests.wait({ action: "job", query: { id } }, part);
       if (job === null) throw new KvError("not_found", `${name} ${seen ? isGone : isUnknown}`);
       const json = checked(job);
-      seen = json.state === "due" ? "; it waits for a worker" : `; it is ${json.state}`;
+      seen = json.state === "due" ? "; no worker has asked for it" : `; it is ${json.state}`;
       if (json.error !== undefined) seen += `. Its last error: ${json.error}`;
       // The call may have used the id in the token of the job.
       name = `the job ${JSON.stringify(json.id)}`;

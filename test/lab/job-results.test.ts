@@ -69,7 +69,7 @@ story(
     const { job } = await post(lab, "sum/take", { ttl: "2s" });
     const { code, message } = await rejection(added.result({ wait: "1m" }));
     assert.is(code, "timeout");
-    assert.match(message, "it waits for a worker. Its last error: the lease has ended");
+    assert.match(message, "no worker has asked for it. Its last error: the lease has ended");
     const late = added.result();
     await post(lab, "sum/next", { take: 0, finish: [job.token] });
     assert.is(await late, undefined);
