@@ -22,9 +22,9 @@ export const isInspectable: boolean =
   isNode && process.getBuiltinModule?.("node:worker_threads").isMainThread;
 
 /**
- * If the end comes inside a call of `better-sqlite3`, that package aborts the process. So after the limit, a read of the database
+ * If the end comes inside a call of `better-sqlite3`, that package can abort the process. So after the limit, a read of the database
  * does not begin, and waits to be ended instead. A read that has begun gets this time. The watchdog waits longer if the read
- * needs it, but a timeout of the runtime cannot.
+ * needs it. A timeout of the runtime cannot wait, so reads take a slower form under it (`storage/sqlite/text-rows.ts`).
  */
 export const readMarginMs = 150;
 
@@ -60,6 +60,7 @@ export function runWithin<T>(
     if (!ranInInspector(ms, run, outside)) runInScript(ms, run);
   } finally {
     readHook.before = readHook.after = null;
+    readHook.canBeEnded = false;
     mainGlobal[slot] = undefined;
   }
   if (ending === null) {
@@ -73,6 +74,7 @@ export function runWithin<T>(
 /** Returns the timeout for the runtime. */
 function holdReadsAfter(ms: number): number {
   const lateMs = realMonotonicMs() + ms;
+  readHook.canBeEnded = true;
   readHook.before = () => {
     while (realMonotonicMs() >= lateMs);
   };

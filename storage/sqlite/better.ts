@@ -9,12 +9,20 @@ import {
   type SqliteRow,
   type SqliteValue,
 } from "./port.ts";
+import { prepareInterruptible } from "./text-rows.ts";
 
 /** The caller passes the class, because an import of the package here would fail on Bun. */
 export const betterDriver = (Class: typeof Database): SqliteDriver =>
   driverOf({
     name: "better-sqlite3",
-    open: (path) => new Class(path),
+    open: (path) => {
+      const database = new Class(path);
+      return {
+        exec: (sql) => database.exec(sql),
+        prepare: (sql) => prepareInterruptible(database, sql),
+        close: () => database.close(),
+      };
+    },
     failure: (path, error) => asSqliteError(path, error),
     row: plainRow,
   });

@@ -39,11 +39,17 @@ export interface NativeModule {
   row(path: string, row: Record<string, SqliteValue>): SqliteRow;
 }
 
-/** The hooks are called around each read of any database. They are set while a method of an object runs under a time limit. */
-export const readHook: Record<"before" | "after", (() => void) | null> = {
-  before: null,
-  after: null,
-};
+interface ReadHook {
+  /** Called before each read of any database. */
+  before: (() => void) | null;
+  /** Called after each read, also if it fails. */
+  after: (() => void) | null;
+  /** Whether the runtime can end the method in the middle of a read. */
+  canBeEnded: boolean;
+}
+
+/** Set while a method of an object runs under a time limit. */
+export const readHook: ReadHook = { before: null, after: null, canBeEnded: false };
 
 export const driverOf = (module: NativeModule): SqliteDriver => ({
   name: module.name,

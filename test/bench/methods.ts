@@ -34,7 +34,12 @@ async function measure(checkout: string): Promise<Record<string, number>> {
   const counter = object(
     "counter",
     { value: 0 },
-    { add: ({ state }) => ++state.value, get: ({ state }) => state.value },
+    {
+      add: ({ state }) => ++state.value,
+      get: ({ state }) => state.value,
+      setRow: ({ rows }, key: string, bytes: number) => rows.set(key, "x".repeat(bytes)),
+      list: ({ rows }) => rows.list().length,
+    },
   );
   const dataDir = mkdtempSync(join(process.cwd(), "kv-data-bench-"));
   const members: string[] = [];
@@ -47,6 +52,10 @@ async function measure(checkout: string): Promise<Record<string, number>> {
     services.find(({ id }) => id === leaderId),
     "a ready node knows its leader",
   );
+  for (let row = 0; row < 100; row++) {
+    await leader.get(counter, "small").setRow(`${row}`, 100);
+    await leader.get(counter, "large").setRow(`${row}`, 30_000);
+  }
   const measureAll = async (): Promise<Record<string, number>> => ({
     "64 callers, one object": await costOf(many, () => leader.get(counter, "hot").add()),
     "64 callers, 64 objects": await costOf(many, (caller) =>
@@ -54,6 +63,8 @@ async function measure(checkout: string): Promise<Record<string, number>> {
     ),
     "one caller": await costOf(one, () => leader.get(counter, "hot").add()),
     "one caller that reads": await costOf(one, () => leader.get(counter, "hot").get()),
+    "100 rows of 100 bytes": await costOf(one, () => leader.get(counter, "small").list()),
+    "100 rows of 30 kB": await costOf(one, () => leader.get(counter, "large").list()),
   });
   // During the first pass, the compiler takes about half of the processor time.
   await measureAll();

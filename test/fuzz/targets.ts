@@ -38,6 +38,7 @@ import { Tape } from "./tape.ts";
 import type { Target } from "./target.ts";
 import { checkPem } from "./pem.ts";
 import { checkProxies } from "./proxies.ts";
+import { checkTextRows } from "./text-rows.ts";
 import { checkTokenRow } from "./tokens.ts";
 import { checkTraceRecord } from "./traces.ts";
 import { checkTreePages } from "./tree-pages.ts";
@@ -94,6 +95,7 @@ export const targets: readonly Target[] = [
   onTape("snapshot-forged", { tapeBytesMax: 128, testRuns: 400 }, snapshot.checkForged),
   onTape("snapshot-state", { tapeBytesMax: 64, testRuns: 20 }, checkState),
   onTape("tree-pages", { tapeBytesMax: 256, testRuns: 60 }, checkTreePages),
+  onTape("text-rows", { tapeBytesMax: 256, testRuns: 600 }, checkTextRows),
   onTape("series-lines", { tapeBytesMax: 64, testRuns: 200 }, checkSeriesLines),
   onTape("series-page", { tapeBytesMax: 128, testRuns: 500 }, checkSeriesPage),
   onTape("series-rows", { tapeBytesMax: 64, testRuns: 40 }, checkSeriesRows),

@@ -1,6 +1,8 @@
 /** Each runtime ends code after a time, and an end in the middle of a read leaves the rows whole. */
 
 import { spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { Worker } from "node:worker_threads";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { isInspectable, readMarginMs, runWithin } from "../../node/watchdog/interruption.ts";
@@ -14,6 +16,7 @@ import { RowCache } from "../../storage/rows/row-cache.ts";
 import { readHook } from "../../storage/sqlite/native.ts";
 import { scenario, type Scope } from "../e2e/scope.ts";
 import { skipped } from "../harness/skipped.ts";
+import { endSlowReads } from "./slow-reads.ts";
 
 const longMs = 600_000;
 const runOf = (timeoutMs: number) => ({ method: "a", label: "a", timeoutMs, isPending: false });
@@ -144,22 +147,27 @@ scenario("runs are ended under the watchdog too", async (scope) => {
   assert.is(watchdog.method(runOf(10), reading), "ended");
 });
 
-scenario("the watchdog waits for a slow read, so the process survives the end", async (scope) => {
-  if (!isInspectable) return skipped("only on Node.js, the watchdog ends runs");
-  const watchdog = await startWatchdog(scope);
-  const database = (await loadSqlite()).open(`${scope.temporaryDirectory()}/slow.sqlite`);
+scenario("the process survives a limit that passes during a slow read", (scope) =>
+  endSlowReads(scope.temporaryDirectory()),
+);
+
+scenario("the process also survives that limit in a worker thread", async (scope) => {
+  const workerData = scope.temporaryDirectory();
+  const worker = new Worker(new URL("slow-reads.ts", import.meta.url), { workerData });
+  scope.onEnd(() => void worker.terminate());
+  assert.equal(await once(worker, "message"), ["survived"]);
+});
+
+scenario("queries survive an end at any point, as after a pause of the process", async (scope) => {
+  const database = (await loadSqlite()).open(`${scope.temporaryDirectory()}/rows.sqlite`);
   scope.onEnd(() => database.close());
-  // A long count stays in native code, as a read of a slow disk does.
-  const count = database.prepare(`
-    WITH RECURSIVE c (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < ?)
-    SELECT count(*) AS n, x'00' AS bytes FROM c`);
-  for (const read of ["get", "all"] as const) {
-    const reading = (): void => {
-      for (;;) count[read](8_000_000);
-    };
-    assert.is(watchdog.method(runOf(10), reading), "ended");
-  }
-  assert.is(count.get(3)?.["n"], 3);
+  const read = () => database.prepare("SELECT ?, x'ff' FROM (VALUES (1), (2))").all("é");
+  const reading = (): void => {
+    readHook.before = null;
+    for (;;) read();
+  };
+  for (let round = 0; round < 200; round++) assert.is(endAfter(2, reading), "ended");
+  assert.is(read().length, 2);
 });
 
 scenario("an end that is on its way does not reach the code after the run", async (scope) => {
