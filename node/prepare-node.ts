@@ -17,6 +17,7 @@ import { loggedBlockMs } from "../server/protocol/block-notice.ts";
 import { formatAddress } from "../server/socket/address.ts";
 import { printStderr } from "./process/output.ts";
 import { keepingAlive } from "./process/real-time.ts";
+import { heldResponse } from "./single/held-response.ts";
 import type { SkippingClock } from "./single/skipping-clock.ts";
 import type { TemporaryDirectory } from "./single/temporary-directory.ts";
 import { skippables } from "./single/time-skips.ts";
@@ -112,13 +113,15 @@ export function prepareNode(
   void endAfterRemoval();
   const { directory, httpListen, isSingle, raftListen, tls } = server.config;
   const url = `${tls ? "https" : "http"}://${formatAddress(httpListen)}`;
+  const hasPort = !isSingle || setup.hasHttp;
+  const fetch: EmbeddedNode["fetch"] = (request) => server.http.fetch(request);
   const node: EmbeddedNode = {
     id: server.id,
     ...(isSingle && setup.hasHttp && { url }),
     kv,
     failed: failure.promise,
     ready: () => Promise.race([server.ready(), failure.promise]),
-    fetch: (request) => server.http.fetch(request),
+    fetch: hasPort ? fetch : (request) => heldResponse(fetch(request)),
     stop,
     [Symbol.asyncDispose]: stop,
   };
@@ -126,7 +129,7 @@ export function prepareNode(
   const { host, port } = isSingle ? httpListen : raftListen;
   const own: OwnNode = {
     directory: resolve(directory),
-    address: isSingle && !setup.hasHttp ? null : `${host}:${port}`,
+    address: hasPort ? `${host}:${port}` : null,
     isSingle,
     stop: () => {
       // Released programs expect `aborted` from the watches of other nodes.

@@ -27,6 +27,7 @@ import { setupOfCommandLine, setupOfService } from "../flags.ts";
 import { prepareNode } from "../prepare-node.ts";
 import { exitCodes } from "../process/exit.ts";
 import { report } from "../process/output.ts";
+import { keepingAlive } from "../process/real-time.ts";
 import type {
   EmbeddedNode,
   EmbeddedNodeOptions,
@@ -163,6 +164,7 @@ export async function serve(
     blocked: server.blocked,
     settings,
     exit,
+    keepingAlive: server.config.isSingle ? keepingAlive : undefined,
     logError,
     note: () => note,
     trials,

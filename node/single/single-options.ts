@@ -6,6 +6,7 @@
  *   sole-member.ts           rejects a directory that belongs to a larger cluster
  *   temporary-directory.ts   holds the data if there is no `dataDir`
  *   free-port.ts             chooses the port if `http` has port 0
+ *   held-response.ts         keeps the process alive while `fetch` of the node waits
  *   skipping-clock.ts        the clock of the node
  *   time-skips.ts            `skipTime`, which moves that clock
  */

@@ -49,6 +49,8 @@ export interface GuardOptions extends ConfinementOptions {
   readonly trials?: Pick<Trials, "find"> | undefined;
   /** Stops the node, and ends the process. */
   readonly exit: () => void;
+  /** Keeps the process alive during a pause, because the timers of `clock` do not. Only a single node needs it. */
+  readonly keepingAlive?: ((pause: Promise<void>) => Promise<void>) | undefined;
   readonly logError: (text: string) => void;
 }
 
@@ -166,14 +168,14 @@ export class MethodGuard implements ObjectGuard {
   }
 
   #beginPause(key: string): Promise<void> {
-    const { clock, kv } = this.#options;
+    const { clock, kv, keepingAlive = (pause) => pause } = this.#options;
     const pause = async (): Promise<void> => {
       await within(clock, majorityMsMax, kv.get(key)).catch(() => null);
       await delay(clock, commitMs);
       this.#pause = null;
     };
     this.#pausedAtMs = clock.monotonicMs();
-    return (this.#pause ??= pause());
+    return (this.#pause ??= keepingAlive(pause()));
   }
 }
 

@@ -25,4 +25,11 @@ for (const ending of ["return", "exit"]) {
   });
 }
 
+scenario("the process lives while the program waits for a method or a response", async (scope) => {
+  const path = fileURLToPath(new URL("single-waits.ts", import.meta.url));
+  const args = [...before, path, scope.temporaryDirectory()];
+  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 180_000 });
+  assert.is(stdout, "called\ncreated\nexpired\ncalled\n");
+});
+
 test.run();
