@@ -34,8 +34,8 @@ test("a task that has to be alone runs after all others", async () => {
   assert.equal(await starts({ w: 1, c: 1, a: 2 }), ["c", "cw", "a", "a"]);
 });
 
-test("each core gets two jobs, up to a limit", () => {
-  assert.equal([1, 2, 4, 64].map(jobsFor), [2, 4, 8, 16]);
+test("two cores get three jobs, up to a limit", () => {
+  assert.equal([1, 2, 4, 64].map(jobsFor), [2, 3, 6, 16]);
 });
 
 test.run();

@@ -1,6 +1,6 @@
 /**
- * When each task of a run begins. Tests with real processes and timers mostly wait, and leave a core idle even if four
- * run at once. Simulations and checks only compute, so one of them always runs beside the others:
+ * When each task of a run begins. Tests with real processes and timers often wait, and then leave a core idle.
+ * Simulations and checks only compute, so one of them always runs beside the others:
  *
  *   job 1        the computing tasks, then the waiting ones that are left
  *   other jobs   the waiting tasks, then the computing ones that are left
@@ -21,10 +21,10 @@ export interface TaskQueues {
 }
 
 /**
- * Two tasks keep a core busy. More would slow down the tests that have deadlines.
+ * Three tasks keep two cores busy. With more, each cluster lives longer, and spends more processor time on its ticks and heartbeats.
  * The upper limit is for the disk and the memory, which all tasks share.
  */
-export const jobsFor = (cores: number): number => Math.min(2 * cores, 16);
+export const jobsFor = (cores: number): number => Math.min(Math.ceil(1.5 * cores), 16);
 
 async function drain(...queues: RunTask[][]): Promise<void> {
   for (const queue of queues) {

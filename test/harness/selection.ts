@@ -127,7 +127,7 @@ function cheapFiles(paths: readonly string[], times: TimesTable): string[] {
   const files = paths.flatMap((path) => {
     const time = times.get(timesKey("bun", path));
     if (time === undefined || isEndToEnd(path) || mainFiles.includes(path)) return [];
-    // A file that only waits still occupies one of the two jobs of a core.
+    // A file that only waits still occupies a job, which has at least half a core.
     return [{ path, costMs: Math.max(time.processorMs, time.durationMs / 2) }];
   });
   const cheap: string[] = [];
