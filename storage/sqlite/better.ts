@@ -2,6 +2,7 @@
 
 import type Database from "better-sqlite3";
 import { driverOf } from "./native.ts";
+import { errorOfAddon, ownAddonOptions } from "./own-addon.ts";
 import {
   asSqliteError,
   checkRow,
@@ -11,21 +12,26 @@ import {
 } from "./port.ts";
 import { prepareInterruptible } from "./text-rows.ts";
 
-/** The caller passes the class, because an import of the package here would fail on Bun. */
-export const betterDriver = (Class: typeof Database): SqliteDriver =>
-  driverOf({
+/** Loaded once, because an instance of the native code is never freed. */
+let options: Database.Options | undefined;
+
+/** The caller passes the class, because an import of the package here would fail on Bun. Throws if the native code does not load. */
+export function betterDriver(Class: typeof Database): SqliteDriver {
+  options ??= ownAddonOptions(Class);
+  return driverOf({
     name: "better-sqlite3",
     open: (path) => {
-      const database = new Class(path);
+      const database = new Class(path, options);
       return {
         exec: (sql) => database.exec(sql),
         prepare: (sql) => prepareInterruptible(database, sql),
         close: () => database.close(),
       };
     },
-    failure: (path, error) => asSqliteError(path, error),
+    failure: (path, error) => asSqliteError(path, errorOfAddon(error)),
     row: plainRow,
   });
+}
 
 /**
  * Replaces `Buffer` values by plain `Uint8Array` values, because `slice` and `toJSON` of a `Buffer` behave

@@ -34,8 +34,6 @@ async function loadBetter(): Promise<SqliteDriver | null> {
       readonly default: typeof BetterDatabase;
     };
     requireNodeApi();
-    // The package loads its native code with the first database.
-    new Database(":memory:").close();
     return (await import("./better.ts")).betterDriver(Database);
   } catch (error) {
     if (isMissing(error)) return null;

@@ -9,7 +9,7 @@
  *   key | value   | revision | lease
  *   a   | x'6869' | 17       | NULL    ─►   t1:ab2:hii2:17n:
  *
- * The package also builds its errors in JavaScript, so this does not protect a read that fails.
+ * `own-addon.ts` protects a read that fails.
  */
 
 import { Buffer } from "node:buffer";

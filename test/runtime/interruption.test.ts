@@ -7,16 +7,15 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { isInspectable, readMarginMs, runWithin } from "../../node/watchdog/interruption.ts";
 import { cell, ending, tickMs } from "../../node/watchdog/watchdog-thread.ts";
-import { ThreadWatchdog } from "../../node/watchdog/watchdog.ts";
 import { afterEveryKey } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { RowBuffer } from "../../storage/rows/row-buffer.ts";
 import { RowCache } from "../../storage/rows/row-cache.ts";
 import { readHook } from "../../storage/sqlite/native.ts";
-import { scenario, type Scope } from "../e2e/scope.ts";
+import { scenario } from "../e2e/scope.ts";
 import { skipped } from "../harness/skipped.ts";
-import { endSlowReads } from "./slow-reads.ts";
+import { endSlowReads, startWatchdog } from "./slow-reads.ts";
 
 const longMs = 600_000;
 const runOf = (timeoutMs: number) => ({ method: "a", label: "a", timeoutMs, isPending: false });
@@ -130,14 +129,6 @@ test("the buffer of rows lists every key after ends in the middle of a listing",
   assert.is(listed(), at);
 });
 
-async function startWatchdog(scope: Scope): Promise<ThreadWatchdog> {
-  const quiet = { printMs: Infinity, isJson: false, warn: assert.unreachable };
-  const watchdog = new ThreadWatchdog({ ...quiet, contacts: () => null });
-  scope.onEnd(() => watchdog.stop());
-  await watchdog.start();
-  return watchdog;
-}
-
 scenario("runs are ended under the watchdog too", async (scope) => {
   const watchdog = await startWatchdog(scope);
   await assertEachEnds((work) => watchdog.method(runOf(10), work));
@@ -147,13 +138,13 @@ scenario("runs are ended under the watchdog too", async (scope) => {
   assert.is(watchdog.method(runOf(10), reading), "ended");
 });
 
-scenario("the process survives a limit that passes during a slow read", (scope) =>
-  endSlowReads(scope.temporaryDirectory()),
+scenario(
+  "the process survives a limit that passes during a slow read, also if that fails",
+  endSlowReads,
 );
 
 scenario("the process also survives that limit in a worker thread", async (scope) => {
-  const workerData = scope.temporaryDirectory();
-  const worker = new Worker(new URL("slow-reads.ts", import.meta.url), { workerData });
+  const worker = new Worker(new URL("slow-reads.ts", import.meta.url));
   scope.onEnd(() => void worker.terminate());
   assert.equal(await once(worker, "message"), ["survived"]);
 });
@@ -164,7 +155,11 @@ scenario("queries survive an end at any point, as after a pause of the process",
   const read = () => database.prepare("SELECT ?, x'ff' FROM (VALUES (1), (2))").all("é");
   const reading = (): void => {
     readHook.before = null;
-    for (;;) read();
+    for (;;) {
+      read();
+      assert.throws(() => database.prepare("SELECT json(?)").get("{"), /malformed JSON/);
+      assert.throws(() => database.prepare("SELECT absent"), /no such column/);
+    }
   };
   for (let round = 0; round < 200; round++) assert.is(endAfter(2, reading), "ended");
   assert.is(read().length, 2);

@@ -69,6 +69,24 @@ register("the driver is the one of this runtime", () => {
   assert.is(usual.name, isBun ? "bun:sqlite" : "better-sqlite3");
 });
 
+if (!isBun) {
+  register(
+    "a program's own better-sqlite3 keeps its errors, and sees the locks of kv",
+    async () => {
+      const { default: Database } = await import("better-sqlite3");
+      withDatabase((database, path) => {
+        database.exec("BEGIN EXCLUSIVE");
+        const own = new Database(path, { timeout: 0 });
+        assert.throws(
+          () => own.exec("BEGIN EXCLUSIVE"),
+          (error: unknown) => error instanceof Database.SqliteError && error.code === "SQLITE_BUSY",
+        );
+        own.close();
+      });
+    },
+  );
+}
+
 test("null, text and numbers come back as they went in", () => {
   assert.is(roundTrip("TEXT", null), null);
   assert.is(roundTrip("TEXT", "a text"), "a text");
