@@ -12,6 +12,7 @@ import { bodyTooLarge } from "../../server/api/http/rejections.ts";
 import { bodyBytesMax, type HttpApp } from "../../server/app/app.ts";
 import { badRequest, bugFailure, isCutOff, type Failure } from "../../server/store/failure.ts";
 import { withTurns } from "./event-loop-turns.ts";
+import { withObservedBody } from "./observed-body.ts";
 
 const unreadable = badRequest("the body cannot be read to its end; send the request again");
 
@@ -26,7 +27,8 @@ export async function servedFetch(
     const body = await bodyOf(request, target);
     const requester = { disconnectSignal: () => request.signal };
     const response = await withTurns(app.fetch(request, { target, body, requester }));
-    return isStreamed(response, target) ? reportingFailure(response, onBug) : response;
+    if (!isStreamed(response, target)) return response;
+    return withObservedBody(response, { onFailure: (error) => isCutOff(error) || onBug(error) });
   } catch (error) {
     onBug(error);
     return problemResponse(bugFailure, { write: isWrite(request.method, target) });
@@ -54,21 +56,3 @@ const isStreamed = ({ headers }: Response, target: string): boolean =>
   headers.has("x-accel-buffering") ||
   /ndjson|sqlite/.test(headers.get("content-type") ?? "") ||
   isFolderPath(pathOf(target));
-
-function reportingFailure(response: Response, onBug: (error: unknown) => void): Response {
-  const source = response.body?.getReader();
-  if (source === undefined) return response;
-  source.closed.catch((error: unknown) => isCutOff(error) || onBug(error));
-  const body = new ReadableStream<Uint8Array>(
-    {
-      async pull(controller) {
-        const { done, value } = await source.read();
-        if (done) controller.close();
-        else controller.enqueue(value);
-      },
-      cancel: () => source.cancel(),
-    },
-    { highWaterMark: 0 },
-  );
-  return new Response(body, response);
-}
