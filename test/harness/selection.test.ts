@@ -1,5 +1,6 @@
 /** `npm test` and `npm run test:rest`, which `.ci/run` calls, together leave out no file and no seed. */
 
+import { readFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { testFiles } from "../harness.ts";
@@ -83,6 +84,14 @@ test("long end-to-end tests run the executable with its optimizing compilers", (
     paths.filter((path) => environmentOf?.(path)["BUN_JSC_useDFGJIT"] === "0"),
   );
   assert.equal(changed, ["test/e2e/a.test.ts"]);
+});
+
+test("an end-to-end test that checks memory keeps the collector of the executable", () => {
+  const all = findTests("test").filter(
+    (path) => isEndToEnd(path) && readFileSync(path, "utf8").includes("VmRSS"),
+  );
+  assert.ok(all.length > 0);
+  assert.not.match(runsIn(groupsOfCi(cheapStages(all))).join("\n"), "BUN_GC_TIMER_DISABLE");
 });
 
 test("long tests of faults change no setting of the executable", () => {

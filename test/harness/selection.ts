@@ -50,9 +50,10 @@ const sharesSeeds = (path: string): boolean => path.endsWith(".seeds.test.ts");
 
 /**
  * In a process of a few seconds, the last compiler tier of Bun costs more processor time than it saves: a tenth to a
- * fifth of a unit test. The long tests keep it, except simulations, which save up to a third without it.
+ * fifth of a unit test. The long tests keep it, except simulations, which save up to a third without it. The other tiers
+ * are fast, and cost less in the main thread.
  */
-export const withoutLastTier = { BUN_JSC_useFTLJIT: "0" };
+export const withoutLastTier = { BUN_JSC_useFTLJIT: "0", BUN_JSC_useConcurrentJIT: "0" };
 
 /**
  * `cmd/serve/heap.ts` starts the first two tiers early, which takes up to half of the processor time of a node in a test.
@@ -69,7 +70,22 @@ const withLaterTiers = {
 };
 
 /** A node that runs for seconds under little load needs a fifth less time without both optimizing tiers. */
-const withoutOptimizers = { ...withLaterTiers, BUN_JSC_useDFGJIT: "0" };
+const withoutOptimizers = {
+  ...withLaterTiers,
+  BUN_JSC_useDFGJIT: "0",
+  BUN_JSC_useConcurrentJIT: "0",
+};
+
+/** Bun collects garbage on a timer and in other threads. A node needs a tenth less time if it only collects when its heap has grown. */
+const withFewerCollections = {
+  BUN_GC_TIMER_DISABLE: "1",
+  BUN_JSC_useConcurrentGC: "0",
+  BUN_JSC_useWarmUpMarkedBlocks: "0",
+  MIMALLOC_PURGE_DELAY: "10000",
+};
+
+/** These tests check the memory of a node, so they keep its collector as it is. */
+const checksMemory = /^test\/e2e\/(?:hostile-peer|watch\.release)/;
 
 /** Whether the processes of an end-to-end test do little work each. */
 const hasShortProcesses = (path: string): boolean =>
@@ -79,8 +95,11 @@ const hasShortProcesses = (path: string): boolean =>
 const withOwnSettings = /^test\/(?:faults\/|e2e\/(?:consistent-copies|year))/;
 
 function endToEndEnvironment(path: string): Record<string, string> {
-  if (hasShortProcesses(path)) return withoutOptimizers;
-  return withOwnSettings.test(path) ? {} : withLaterTiers;
+  if (isLong(path) && withOwnSettings.test(path)) return {};
+  return {
+    ...(hasShortProcesses(path) ? withoutOptimizers : withLaterTiers),
+    ...(checksMemory.test(path) ? {} : withFewerCollections),
+  };
 }
 
 function unitGroup(runtime: Runtime, paths: readonly string[]): TestGroup {
