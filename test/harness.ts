@@ -30,6 +30,10 @@ const alone =
 /** Unit tests with real sockets, processes and timers. Like end-to-end tests, they mostly wait. */
 const inRealTime = /^test\/(?:client|cmd|harness|node|runtime)\//;
 
+/** Long tests in simulated time. A real cluster pays for its heartbeats while it waits for a core, and these do not. */
+const canWait = (path: string): boolean =>
+  isLong(path) && /^test\/(?:sim\/|lab\/(?!bullmq|redis|runtimes))/.test(path);
+
 /** It keeps a core busy with its processes, so no simulation should run beside it. */
 const busyEndToEnd = /^test\/released\/differential\/differential\.long/;
 
@@ -77,7 +81,7 @@ export function testFiles(groups: readonly TestGroup[], part = wholeRun): TestFi
   return itemsOfPart(sorted, part).map(({ path, runtime, environmentOf }) => {
     const timeoutMs = isEndToEnd(path) ? endToEndTimeoutMs : unitTimeoutMs;
     const environment = { ...directoryFor(path), ...environmentOf?.(path) };
-    return { path, options: { runtime, timeoutMs, environment } };
+    return { path, options: { runtime, timeoutMs, environment, hasLowPriority: canWait(path) } };
   });
 }
 

@@ -2,8 +2,8 @@
 
 import { withoutAws } from "./aws-environment.ts";
 import { spawn } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { setPriority, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { type WorkerEnding, judge, type FileOutcome } from "./report.ts";
@@ -21,7 +21,7 @@ const binaries = join(modules, ".bin");
  * What Node.js has compiled is kept for the next process: half of the processor time of a short test file, and
  * of a node that a test starts from the source.
  */
-const compileCache = join(modules, ".cache", "node-compile");
+export const compileCache = join(modules, ".cache", "node-compile");
 const running = new Set<number>();
 
 export interface FileRun extends FileOutcome {
@@ -35,6 +35,8 @@ export interface FileOptions {
   timeoutMs: number;
   /** Variables besides those of this process. */
   environment?: Readonly<Record<string, string>>;
+  /** Other files get the processor first. */
+  hasLowPriority?: boolean;
 }
 
 /** The program and its first arguments, to which a script and its arguments are added. */
@@ -62,9 +64,22 @@ export function killAll(): void {
   for (const pid of running) killGroup(pid);
 }
 
+/** A third of the usual share of the processor. */
+const niceness = 5;
+
+function lowerPriority(pid: number): void {
+  try {
+    setPriority(pid, niceness);
+    // Linux can share the processor among the detached groups first. Then only the priority of the group counts.
+    writeFileSync(`/proc/${pid}/autogroup`, String(niceness));
+  } catch {
+    // The system has no such groups, or refuses the change. That only costs time.
+  }
+}
+
 function launch(
   command: string[],
-  { runtime, timeoutMs, environment }: FileOptions,
+  { runtime, timeoutMs, environment, hasLowPriority }: FileOptions,
 ): Promise<{ ending: WorkerEnding; output: string }> {
   const [program = "", ...args] = command;
   const child = spawn(program, args, {
@@ -81,6 +96,7 @@ function launch(
   });
   const pid = child.pid;
   if (pid !== undefined) running.add(pid);
+  if (pid !== undefined && hasLowPriority) lowerPriority(pid);
   let output = "";
   const keep = (chunk: Buffer) => {
     output = (output + chunk.toString()).slice(-outputCharactersMax);

@@ -10,6 +10,7 @@ import { root } from "../e2e/executable.ts";
 import { freePorts } from "../e2e/ports.ts";
 import { scenario } from "../e2e/scope.ts";
 import { patience } from "../faults/form.ts";
+import { compileCache } from "../harness/run-file.ts";
 
 const printedBy = (
   flags: readonly string[],
@@ -18,7 +19,8 @@ const printedBy = (
   new Promise((resolve) => {
     const runtime = join(root, "node_modules/.bin/node");
     const words = [program, ...flags];
-    execFile(runtime, words, { timeout: patience * 15_000 }, (_, stdout, stderr) =>
+    const env = { ...process.env, NODE_COMPILE_CACHE: compileCache };
+    execFile(runtime, words, { env, timeout: patience * 15_000 }, (_, stdout, stderr) =>
       resolve(stdout + stderr),
     );
   });
