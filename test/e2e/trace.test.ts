@@ -5,9 +5,10 @@ import { once } from "node:events";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { codeBlocks, manualPages } from "../style/manual.ts";
-import { Cluster } from "./cluster.ts";
+import { Cluster, electionMs } from "./cluster.ts";
 import { cleanEnvironment, commandLineOf } from "./executable.ts";
 import { scenario, shared } from "./scope.ts";
+import { until } from "./wait.ts";
 
 const cluster = shared((scope) => Cluster.start(scope));
 
@@ -42,16 +43,21 @@ scenario("the trace of a put has the lines of the manual", async () => {
     line.replaceAll(/node (\d)/g, (_, id: string) => `node ${ids[Number(id)]}`),
   );
   const printed = await run(asked.httpPort, command.replace("$ kv ", "").split(" "));
-  const lines = printed.split("\n");
   const head = new RegExp(
-    `^put greeting: revision (\\d+), term \\d+, leader ${leader.id}, [\\d.]+ ms$`,
+    `^put greeting: revision (\\d+), term \\d+, leader ${leader.id}, [\\d.]+ ms\n`,
   );
-  assert.match(lines[0] ?? "", head);
-  assert.equal(stepsIn(lines), stepsIn(expected));
-  const [, revision = ""] = head.exec(lines[0] ?? "") ?? [];
-  const again = await run(leader.httpPort, ["trace", revision, "-o", "json"]);
-  const { keys, steps } = JSON.parse(again) as { keys: unknown; steps: unknown[] };
-  assert.equal([keys, steps.length], [["greeting"], shown.length - 1]);
+  assert.match(printed, head);
+  assert.ok(stepsIn(printed.split("\n")).includes(`node ${asked.id}  answered`), printed);
+  const [, revision = ""] = head.exec(printed) ?? [];
+  // A trace waits only briefly for a slow node.
+  await until("the trace has all steps", electionMs, async () => {
+    const text = await run(asked.httpPort, ["trace", revision]);
+    assert.equal(stepsIn(text.split("\n")), stepsIn(expected));
+    const json = await run(leader.httpPort, ["trace", revision, "-o", "json"]);
+    const { keys, steps } = JSON.parse(json) as { keys: unknown; steps: unknown[] };
+    assert.equal([keys, steps.length], [["greeting"], shown.length - 1]);
+    return true;
+  });
   assert.match(await run(leader.httpPort, ["trace", "999999"]), "does not exist yet");
 });
 

@@ -75,10 +75,6 @@ const pendingMax = 64;
 /** The clock of this node is the one that the others are compared with. */
 const noLead = { from: 0, to: 0 };
 
-/** Whether no step is left to wait for. */
-const isComplete = (record: EntryRecord | null): boolean =>
-  record === null || (record.times.applied !== undefined && record.times.synced !== undefined);
-
 /** It takes the place of the node's network, and so sees all messages that are sent. */
 export class Tracer implements Network {
   readonly #options: TracerOptions;
@@ -190,7 +186,7 @@ export class Tracer implements Network {
       at,
       finish,
       askedMs: this.#nowMs(),
-      awaited: new Set(others),
+      awaited: new Set([self, ...others]),
       records: [{ id: self, record: own, lead: noLead }],
     };
     this.#collections.set(requestId, collection);
@@ -199,8 +195,7 @@ export class Tracer implements Network {
       if (!this.send(to, asRequest(requestId, body))) collection.awaited.delete(to);
     }
     this.flush();
-    if (own.times.synced === undefined) collection.awaited.add(self);
-    if (collection.awaited.size === 0) clock.soon(finish);
+    this.#answerWaiting();
   }
 
   /** Handles a question of another member. */
@@ -210,7 +205,7 @@ export class Tracer implements Network {
     const timer = clock.after(2 * limits.restHeartbeatMs, () => this.#reply(question));
     const question: Question = { from, requestId, at, arrivedMs: this.#nowMs(), timer };
     this.#questions.add(question);
-    if (isComplete(this.#times.recordOf(at))) this.#reply(question);
+    this.#answerWaiting();
   }
 
   /** Handles the response of another member. */
@@ -236,14 +231,21 @@ export class Tracer implements Network {
     const { clock, self } = this.#options;
     clock.soon(() => {
       for (const question of this.#questions)
-        if (isComplete(this.#times.recordOf(question.at))) this.#reply(question);
+        if (this.#isComplete(question.at)) this.#reply(question);
       for (const { at, awaited, finish, records } of this.#collections.values()) {
+        if (!this.#isComplete(at) || !awaited.delete(self)) continue;
         const record = this.#times.recordOf(at);
-        if (!isComplete(record) || !awaited.delete(self)) continue;
         if (record !== null) records[0] = { id: self, record, lead: noLead };
         if (awaited.size === 0) finish();
       }
     });
+  }
+
+  /** Whether no step is left to wait for. A question can arrive before its entry. */
+  #isComplete(at: Index): boolean {
+    const times = this.#times.recordOf(at)?.times;
+    if (times === undefined) return at <= this.#options.log.lastIndex;
+    return times.applied !== undefined && times.synced !== undefined;
   }
 
   #reply(question: Question): void {

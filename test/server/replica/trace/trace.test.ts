@@ -74,6 +74,54 @@ test("the trace of a write has the steps of all nodes", () => {
   }
 });
 
+/** A follower has applied a write, and its sync lasts until `endSync`. */
+function syncingFollower() {
+  const nodes = new SimulatedNodes({ count: 3 });
+  const leader = nodes.awaitLeader();
+  const follower = followerOf(nodes, leader);
+  nodes.time.run(100);
+  let endSync = (): void => {};
+  nodes.syncsInBackground = (id) => id === follower;
+  nodes.host(follower).disk.inBackground = (sync) => (endSync = sync);
+  const revision = put(nodes, follower);
+  return { nodes, leader, follower, revision, endSync };
+}
+
+function assertAcknowledged(answer: TraceAnswer, follower: NodeId): void {
+  if (!answer.ok) throw new Error(answer.detail);
+  assert.match(linesOf(answer.trace).join(), `${follower} acknowledged`);
+}
+
+test("a sync that ends as the question arrives has its acknowledgement in the trace", () => {
+  const { nodes, leader, follower, revision, endSync } = syncingFollower();
+  const { time } = nodes;
+  nodes.onMessage = (_from, to, { type }) => {
+    // After the arrival of the message, and before the turn that handles it.
+    if (type === "ask" && to === follower)
+      time.at(time.nowMs, () => time.at(time.nowMs + 1, endSync));
+    return 1;
+  };
+  assertAcknowledged(traced(nodes, leader, revision), follower);
+});
+
+test("a trace that begins between a sync and the next turn has the node's own acknowledgement", () => {
+  const { nodes, follower, revision, endSync } = syncingFollower();
+  // This schedules the turn, so the end of the sync does not run one.
+  nodes.put(follower, "other", "");
+  endSync();
+  assertAcknowledged(traced(nodes, follower, revision), follower);
+});
+
+test("a node that gets the question before the entry is not missing", () => {
+  const nodes = new SimulatedNodes({ count: 3 });
+  const leader = nodes.awaitLeader();
+  const late = followerOf(nodes, leader);
+  nodes.onMessage = (_from, to) => (to === late ? "lost" : 1);
+  const revision = put(nodes, leader);
+  nodes.onMessage = () => 1;
+  assertAcknowledged(traced(nodes, leader, revision), late);
+});
+
 test("a node that is down, and one of a version without traces, are missing", () => {
   const nodes = new SimulatedNodes({ count: 3 });
   const leader = nodes.awaitLeader();
