@@ -87,9 +87,12 @@ function scenarios(path: string): void {
       await page.getByText("This object has no stored state.").waitFor();
       await hamlet.hold("A1");
       await hamlet.order();
-      await tableRow(page, /^A1 "held" /).waitFor();
       await tableRow(page, /^deletion delete the object in 7 days/).waitFor();
       await tableRow(page, /^alarm ticket print\(\) .*out of paper.* failed /).waitFor();
+      await page.getByText('"printed": 0').waitFor();
+      // The parts above push the row out of sight, where its value is not read.
+      await linkIn(page, "A1").scrollIntoViewIfNeeded();
+      await tableRow(page, /^A1 "held" /).waitFor();
       hasPaper = true;
       await pressInRow(page, /^alarm ticket /, "Retry");
       await page.getByText('"printed": 1').waitFor();
@@ -152,7 +155,7 @@ function scenarios(path: string): void {
       page.setDefaultTimeout(0);
       const received = await meter(page);
       await linkIn(page, "Queues").click();
-      await page.getByText("Large folders were not searched to the end: user/.").waitFor();
+      await page.getByText(/Large folders were not searched to the end: .*user\/\./).waitFor();
       await linkIn(page, "59,999 due in video").click();
       await linkIn(page, "Later 40,000").waitFor();
       await page.getByRole("button", { name: "Next page of Jobs" }).click();
