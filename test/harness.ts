@@ -18,8 +18,8 @@ import { recordedTimes, timesKey, type TimesTable } from "./harness/times.ts";
 
 /** Against hangs alone: on a busy machine the longest file takes four times as long as on a free one. */
 const unitTimeoutMs = 1_200_000;
-/** A test of the executable may start and kill many processes. */
-const endToEndTimeoutMs = 1_800_000;
+/** A test of the executable may start and kill many processes, and a filler waits for a free core. */
+const longTimeoutMs = 1_800_000;
 
 /**
  * These files run one after the other. They look at memory and at times under pressure, or they need more than a share of a core.
@@ -33,6 +33,16 @@ const inRealTime = /^test\/(?:client|cmd|harness|node|runtime)\//;
 /** Long tests in simulated time. A real cluster pays for its heartbeats while it waits for a core, and these do not. */
 const canWait = (path: string): boolean =>
   isLong(path) && /^test\/(?:sim\/|lab\/(?!bullmq|redis|runtimes))/.test(path);
+
+/** These of them run no methods of objects, whose limits count real time. So no delay can change their result. */
+const isFiller = (path: string): boolean =>
+  canWait(path) && /^test\/sim\/(?!planted-sample-clients|planted-regressions)/.test(path);
+
+/** 15 gives a thirtieth of the usual share of the processor, and 5 a third. */
+function nicenessOf(path: string): number {
+  if (isFiller(path)) return 15;
+  return canWait(path) ? 5 : 0;
+}
 
 /** It keeps a core busy with its processes, so no simulation should run beside it. */
 const busyEndToEnd = /^test\/released\/differential\/differential\.long/;
@@ -70,6 +80,7 @@ export function longestFirst<T extends { readonly path: string; readonly runtime
 
 function queueOf(path: string): keyof TaskQueues {
   if (alone.test(path)) return "alone";
+  if (isFiller(path)) return "fillers";
   if (busyEndToEnd.test(path)) return "computing";
   return isEndToEnd(path) || inRealTime.test(path) ? "waiting" : "computing";
 }
@@ -79,15 +90,20 @@ export function testFiles(groups: readonly TestGroup[], part = wholeRun): TestFi
   const files = groups.flatMap(({ paths, ...group }) => paths.map((path) => ({ path, ...group })));
   const sorted = longestFirst(files, recordedTimes());
   return itemsOfPart(sorted, part).map(({ path, runtime, environmentOf }) => {
-    const timeoutMs = isEndToEnd(path) ? endToEndTimeoutMs : unitTimeoutMs;
+    const timeoutMs = isEndToEnd(path) || isFiller(path) ? longTimeoutMs : unitTimeoutMs;
     const environment = { ...directoryFor(path), ...environmentOf?.(path) };
-    return { path, options: { runtime, timeoutMs, environment, hasLowPriority: canWait(path) } };
+    return { path, options: { runtime, timeoutMs, environment, niceness: nicenessOf(path) } };
   });
 }
 
 /** A task for each file. */
 export function testTasks(files: readonly TestFile[], run: TestRun): TaskQueues {
-  const queues: Record<keyof TaskQueues, RunTask[]> = { waiting: [], computing: [], alone: [] };
+  const queues: Record<keyof TaskQueues, RunTask[]> = {
+    waiting: [],
+    computing: [],
+    alone: [],
+    fillers: [],
+  };
   for (const { path, options } of files) queues[queueOf(path)].push(() => run.run(path, options));
   return queues;
 }

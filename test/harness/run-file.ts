@@ -35,8 +35,8 @@ export interface FileOptions {
   timeoutMs: number;
   /** Variables besides those of this process. */
   environment?: Readonly<Record<string, string>>;
-  /** Other files get the processor first. */
-  hasLowPriority?: boolean;
+  /** As for `nice`: above 0, other files get the processor first. */
+  niceness?: number;
 }
 
 /** The program and its first arguments, to which a script and its arguments are added. */
@@ -64,10 +64,7 @@ export function killAll(): void {
   for (const pid of running) killGroup(pid);
 }
 
-/** A third of the usual share of the processor. */
-const niceness = 5;
-
-function lowerPriority(pid: number): void {
+function lowerPriority(pid: number, niceness: number): void {
   try {
     setPriority(pid, niceness);
     // Linux can share the processor among the detached groups first. Then only the priority of the group counts.
@@ -79,7 +76,7 @@ function lowerPriority(pid: number): void {
 
 function launch(
   command: string[],
-  { runtime, timeoutMs, environment, hasLowPriority }: FileOptions,
+  { runtime, timeoutMs, environment, niceness = 0 }: FileOptions,
 ): Promise<{ ending: WorkerEnding; output: string }> {
   const [program = "", ...args] = command;
   const child = spawn(program, args, {
@@ -96,7 +93,7 @@ function launch(
   });
   const pid = child.pid;
   if (pid !== undefined) running.add(pid);
-  if (pid !== undefined && hasLowPriority) lowerPriority(pid);
+  if (pid !== undefined && niceness > 0) lowerPriority(pid, niceness);
   let output = "";
   const keep = (chunk: Buffer) => {
     output = (output + chunk.toString()).slice(-outputCharactersMax);

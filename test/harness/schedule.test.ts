@@ -5,33 +5,50 @@ import * as assert from "uvu/assert";
 import { jobsFor, runTasks } from "./schedule.ts";
 
 /** Runs tasks that end in the order of their start. Returns, for each start, the kinds of the tasks under way. */
-async function starts(counts: { w: number; c: number; a: number }): Promise<string[]> {
+async function starts(
+  counts: { w: number; c: number; a: number; f?: number },
+  jobs = 3,
+): Promise<string[]> {
   const running: string[] = [];
   const seen: string[] = [];
   const tasks = (kind: keyof typeof counts) =>
-    Array.from({ length: counts[kind] }, () => async () => {
+    Array.from({ length: counts[kind] ?? 0 }, () => async () => {
       running.push(kind);
       seen.push(running.toSorted().join(""));
       await new Promise((resolve) => setImmediate(resolve));
       running.splice(running.indexOf(kind), 1);
     });
-  const queues = { waiting: tasks("w"), computing: tasks("c"), alone: tasks("a") };
-  await runTasks(queues, 3);
+  const queues = {
+    waiting: tasks("w"),
+    computing: tasks("c"),
+    alone: tasks("a"),
+    fillers: tasks("f"),
+  };
+  await runTasks(queues, jobs);
   assert.equal(running, []);
   return seen;
 }
 
 test("one task computes beside the waiting ones, and all jobs compute when those have begun", async () => {
-  const expected = ["c", "cw", "cww", "cww", "cww", "ccw", "ccw", "ccc"];
+  const expected = ["w", "ww", "cww", "cww", "ccw", "ccw", "ccc", "ccc"];
   assert.equal(await starts({ w: 3, c: 5, a: 0 }), expected);
 });
 
 test("all jobs take waiting tasks when the computing ones have ended", async () => {
-  assert.equal(await starts({ w: 4, c: 1, a: 0 }), ["c", "cw", "cww", "www", "www"]);
+  assert.equal(await starts({ w: 5, c: 1, a: 0 }), ["w", "ww", "cww", "cww", "cww", "www"]);
 });
 
-test("a task that has to be alone runs after all others", async () => {
-  assert.equal(await starts({ w: 1, c: 1, a: 2 }), ["c", "cw", "a", "a"]);
+test("a task that has to be alone runs first, and only a filler runs beside it", async () => {
+  const expected = ["a", "af", "af", "af", "af", "a", "w", "cw"];
+  assert.equal(await starts({ w: 1, c: 1, a: 4, f: 2 }), expected);
+});
+
+test("all jobs take the fillers that are left", async () => {
+  assert.equal(await starts({ w: 0, c: 0, a: 0, f: 3 }), ["f", "ff", "fff"]);
+});
+
+test("one job runs one task at a time", async () => {
+  assert.equal(await starts({ w: 1, c: 1, a: 1, f: 1 }, 1), ["a", "f", "c", "w"]);
 });
 
 test("two cores get three jobs, up to a limit", () => {
