@@ -91,8 +91,8 @@ const checksMemory = /^test\/e2e\/(?:hostile-peer|watch\.release)/;
 const hasShortProcesses = (path: string): boolean =>
   !isLong(path) || path.startsWith("test/recorded/");
 
-/** The long tests of faults and of lasting load run the executable as users do. */
-const withOwnSettings = /^test\/(?:faults\/|e2e\/(?:consistent-copies|year))/;
+/** The long tests of faults and the test of a year run the executable as users do. */
+const withOwnSettings = /^test\/(?:faults\/|e2e\/year)/;
 
 function endToEndEnvironment(path: string): Record<string, string> {
   if (isLong(path) && withOwnSettings.test(path)) return {};
@@ -102,6 +102,14 @@ function endToEndEnvironment(path: string): Record<string, string> {
   };
 }
 
+function bunEnvironment(path: string): Record<string, string> {
+  if (isLong(path) && !isSimulation(path)) return {};
+  // These run real nodes and clients, as end-to-end tests do.
+  if (/^test\/(?:client|node)\//.test(path))
+    return { ...withoutLastTier, ...withLaterTiers, ...withFewerCollections };
+  return withoutLastTier;
+}
+
 function unitGroup(runtime: Runtime, paths: readonly string[]): TestGroup {
   const share = shareOf(unitRuntimes.indexOf(runtime), unitRuntimes.length);
   return {
@@ -109,7 +117,7 @@ function unitGroup(runtime: Runtime, paths: readonly string[]): TestGroup {
     paths: paths.filter((path) => !isEndToEnd(path)),
     environmentOf: (path) => ({
       ...(sharesSeeds(path) ? share : {}),
-      ...(runtime === "bun" && (!isLong(path) || isSimulation(path)) ? withoutLastTier : {}),
+      ...(runtime === "bun" ? bunEnvironment(path) : {}),
     }),
   };
 }
