@@ -8,7 +8,7 @@ import * as assert from "uvu/assert";
 import { lacksProgram } from "../harness/skipped.ts";
 import { Cluster, formationMs } from "./cluster.ts";
 import { root } from "./executable.ts";
-import { finish, mustRun, packedArchive, projectWith } from "./package.ts";
+import { finish, mustRun, packedArchive, projectWith, typeChecker } from "./package.ts";
 import { KvProcess } from "./process.ts";
 import { scenario, type Scope, scopedTest, shared } from "./scope.ts";
 
@@ -24,7 +24,7 @@ scenario("the source calls no function of JavaScript that Node.js 20 lacks", asy
   writeFileSync(join(directory, "control.ts"), "Object.groupBy([], String);");
   include.push("control.ts");
   writeFileSync(join(directory, "tsconfig.json"), JSON.stringify(project));
-  const { output } = await finish(scope, directory, ["tsc", "--pretty", "false"]);
+  const { output } = await finish(scope, directory, [...typeChecker, "--pretty", "false"]);
   const lacking = /^.*error (?:TS2550|TS2339: .* on type '\w*Iterator<).*/gm;
   const found = output.match(lacking) ?? [];
   assert.equal(

@@ -12,7 +12,7 @@ import { checkOutReleased, whyNoHistory } from "../released/history.ts";
 import { Browser, findBrowser } from "./browser.ts";
 import { Cluster, formationMs } from "./cluster.ts";
 import { root } from "./executable.ts";
-import { finish, mustRun, packedArchive, projectWith } from "./package.ts";
+import { finish, mustRun, packedArchive, projectWith, typeChecker } from "./package.ts";
 import { freePorts } from "./ports.ts";
 import { KvProcess } from "./process.ts";
 import { scenario, shared, type Scope } from "./scope.ts";
@@ -92,7 +92,7 @@ async function startService(scope: Scope, programs: readonly Program[]) {
 
 const compile = (scope: Scope, files: readonly string[]): Promise<string> =>
   mustRun(scope, project(), [
-    ...["tsc", "--ignoreConfig", "--noEmit", "--strict", "--allowImportingTsExtensions"],
+    ...[...typeChecker, "--ignoreConfig", "--noEmit", "--strict", "--allowImportingTsExtensions"],
     ...["--module", "nodenext", "--target", "es2022", "--types", "node", ...files],
   ]);
 

@@ -17,7 +17,14 @@ import { skipped } from "../harness/skipped.ts";
 import { Cluster, formationMs } from "./cluster.ts";
 import { root } from "./executable.ts";
 import { assertPutAndGet, runtimeCommands, startInstalledNode } from "./installed-package.ts";
-import { finish, installedSource, mustRun, packedArchive, projectWith } from "./package.ts";
+import {
+  finish,
+  installedSource,
+  mustRun,
+  packedArchive,
+  projectWith,
+  typeChecker,
+} from "./package.ts";
 import { KvProcess } from "./process.ts";
 import { scenario, type Scope, shared } from "./scope.ts";
 import { until } from "./wait.ts";
@@ -198,7 +205,7 @@ scenario(
     ] as const) {
       for (const lib of ["es2022", "es2022,dom"]) {
         await mustRun(scope, project, [
-          ...["tsc", "--ignoreConfig", "--noEmit", "--strict", "--skipLibCheck", "false"],
+          ...[...typeChecker, "--ignoreConfig", "--noEmit", "--strict", "--skipLibCheck", "false"],
           ...["--module", module, "--moduleResolution", resolution, "--target", "es2022"],
           ...["--lib", lib, "--types", "", ...files],
         ]);

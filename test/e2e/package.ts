@@ -35,6 +35,9 @@ export const toolsEnvironment = {
   npm_config_update_notifier: "false",
 };
 
+/** Several checkers repeat each other's work, and the compiler's own declarations need no check. */
+export const typeChecker = ["tsc", "--checkers", "1", "--skipDefaultLibCheck"];
+
 export interface Finished {
   readonly code: number | null;
   readonly output: string;

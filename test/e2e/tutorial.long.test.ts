@@ -21,7 +21,14 @@ import { stepsIn } from "./console.ts";
 import { root } from "./executable.ts";
 import { assertPutAndGet, startInstalledNode } from "./installed-package.ts";
 import { ManualShell } from "./manual-shell.ts";
-import { finish, mustRun, packedArchive, sourceRepository, toolsEnvironment } from "./package.ts";
+import {
+  finish,
+  mustRun,
+  packedArchive,
+  sourceRepository,
+  toolsEnvironment,
+  typeChecker,
+} from "./package.ts";
 import { freePorts } from "./ports.ts";
 import { KvProcess } from "./process.ts";
 import { scenario, type Scope, shared } from "./scope.ts";
@@ -155,7 +162,7 @@ scenario("the files of the tutorial compile", async (scope) => {
   const project = projects()["npm pack"];
   for (const { code } of files) save(project, code);
   await mustRun(scope, project, [
-    ...["tsc", "--ignoreConfig", "--noEmit", "--strict", "--allowImportingTsExtensions"],
+    ...[...typeChecker, "--ignoreConfig", "--noEmit", "--strict", "--allowImportingTsExtensions"],
     ...["--module", "nodenext", "--typeRoots", join(root, "node_modules/@types")],
     ...["--types", "node", "server.ts", "show.test.ts"],
   ]);

@@ -13,6 +13,10 @@ import { scenario } from "../e2e/scope.ts";
 import { skipped } from "../harness/skipped.ts";
 import { buildReleased, checkOutReleased, whyNoHistory } from "./history.ts";
 
+/** Such a program uses no cluster, so its run with the new client on new nodes shows all that it can. */
+const onlySimulates = (code: string): boolean =>
+  code.includes('from "kv/testing"') && !/\bconnect\(|localhost/.test(code);
+
 for (const release of releases) {
   const pairs: [client: ProgramForm, nodes: ProgramForm][] = [
     [release, "executable"],
@@ -28,7 +32,9 @@ for (const release of releases) {
       if (reason !== null) return skipped(reason);
       const source = checkOutReleased(scope, release);
       if (form === release) buildReleased(scope, release);
-      const programs = readmePrograms("ts", source);
+      const programs = readmePrograms("ts", source).filter(
+        ({ code }) => client === form || !onlySimulates(code),
+      );
       assert.ok(programs.length >= 4);
       const { nodes } = await Cluster.start(scope, { forms: [form, form, form] });
       const project = client === release ? source : root;

@@ -273,6 +273,8 @@ stage("the standby is promoted with all data, and its service continues", async 
   assert.is(code, 0, text);
   assert.equal(await rowsAt(standby), rows);
   await Promise.all(callers.map((caller) => caller.continueAt([urlOfNode(standby)])));
+  // It would run beside the remaining tests.
+  await standby.kill();
 });
 
 scopedTest(
