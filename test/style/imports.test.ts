@@ -19,7 +19,16 @@ const statement =
   /\b(?:import|export)\s+(type\s+)?(?:[\w$*\s{},]+?\s+from\s+|(?=["']))["']([^"'\n]+)["']/g;
 const call = /\b(?:import|require)\s*\(\s*(?:["']([^"'\n]+)["'])?/g;
 
-function importsOf(text: string): Import[] {
+/** Most tests here read every file. */
+const importsByText = new Map<string, readonly Import[]>();
+
+function importsOf(text: string): readonly Import[] {
+  const found = importsByText.get(text) ?? parseImports(text);
+  importsByText.set(text, found);
+  return found;
+}
+
+function parseImports(text: string): Import[] {
   const code = codeOnly(text, true);
   const found: Import[] = [];
   for (const match of code.matchAll(statement)) {
