@@ -54,13 +54,13 @@ interface Collection {
   readonly requestId: number;
   readonly at: Index;
   readonly askedMs: number;
-  /** Members whose record is missing. This node is among them until it has synced the entry. */
+  /** Members whose record is missing. This node is among them until it has done all its steps. */
   readonly awaited: Set<NodeId>;
   readonly records: NodeRecord[];
   readonly finish: () => void;
 }
 
-/** A question of another member that waits until this node has synced and applied the entry. */
+/** A question of another member that waits until this node has done all its steps for the entry. */
 interface Question {
   readonly from: NodeId;
   readonly requestId: number;
@@ -102,6 +102,7 @@ export class Tracer implements Network {
     } else if (message.type === "appendAccepted") {
       // Acknowledgements leave as soon as the log is synced.
       this.#times.acknowledged(message.matchIndex, this.#syncedMs);
+      this.#answerWaiting();
     }
     const isSent = this.#options.network.send(to, message);
     if (isSent && this.#options.hooks) observeSent(this.#options.hooks, to, message);
@@ -205,7 +206,7 @@ export class Tracer implements Network {
     const timer = clock.after(2 * limits.restHeartbeatMs, () => this.#reply(question));
     const question: Question = { from, requestId, at, arrivedMs: this.#nowMs(), timer };
     this.#questions.add(question);
-    this.#answerWaiting();
+    if (this.#isComplete(at)) this.#reply(question);
   }
 
   /** Handles the response of another member. */
@@ -225,7 +226,7 @@ export class Tracer implements Network {
     for (const { finish } of this.#collections.values()) finish();
   }
 
-  /** The acknowledgement of a sync is a step too, and leaves later in the same turn. So the answers follow the turn. */
+  /** The answers follow the current turn, which may add further steps. */
   #answerWaiting(): void {
     if (this.#questions.size + this.#collections.size === 0) return;
     const { clock, self } = this.#options;
@@ -245,6 +246,7 @@ export class Tracer implements Network {
   #isComplete(at: Index): boolean {
     const times = this.#times.recordOf(at)?.times;
     if (times === undefined) return at <= this.#options.log.lastIndex;
+    if (times.received !== undefined && times.acknowledged === undefined) return false;
     return times.applied !== undefined && times.synced !== undefined;
   }
 

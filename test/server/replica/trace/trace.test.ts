@@ -112,6 +112,15 @@ test("a trace that begins between a sync and the next turn has the node's own ac
   assertAcknowledged(traced(nodes, follower, revision), follower);
 });
 
+test("a trace waits for an acknowledgement whose turn was scheduled later", () => {
+  const { nodes, follower, revision, endSync } = syncingFollower();
+  nodes.time.at(nodes.time.nowMs, () => {
+    nodes.put(follower, "other", "");
+    endSync();
+  });
+  assertAcknowledged(traced(nodes, follower, revision), follower);
+});
+
 test("a node that gets the question before the entry is not missing", () => {
   const nodes = new SimulatedNodes({ count: 3 });
   const leader = nodes.awaitLeader();
