@@ -17,11 +17,13 @@
 import { spawnSync } from "node:child_process";
 import { type Runtime, runtimeCommand } from "./harness/run-file.ts";
 
-interface Program {
+export interface Program {
   readonly summary: string;
   /** The runtime, its flags, and the file. */
   readonly command: readonly [Runtime, ...string[]];
   readonly environment?: Readonly<Record<string, string>>;
+  /** The shares of a simulator in the time of `npm run sim -- all`. 0 if it draws no seeds. Default: 1. */
+  readonly seedShares?: number;
 }
 
 const bench: Record<string, Program> = {
@@ -267,11 +269,17 @@ const soak: Record<string, Program> = {
   },
 };
 
-const sim: Record<string, Program> = {
+export const sim: Record<string, Program> = {
+  all: {
+    summary: "new seeds for every simulator and fuzz target: --minutes M in total, --jobs N",
+    command: ["node", "test/sim/new-seeds.ts"],
+    seedShares: 0,
+  },
   nodes: {
     summary:
       "whole nodes under faults: --minutes M, --seeds A-B, or --seed N [--shrink]; --aim NAME",
     command: ["node", "test/sim/run.ts"],
+    seedShares: 4,
   },
   leases: {
     summary: "like nodes, but only the seeds in which clients read with level=lease",
@@ -281,10 +289,12 @@ const sim: Record<string, Program> = {
   client: {
     summary: "the client library under faults: --minutes M, --seeds A-B, or --seed N",
     command: ["bun", "test/lab/client/run.ts"],
+    seedShares: 2,
   },
   keyspaces: {
     summary: "keyspaces whose replicas move under faults: --minutes M, --seeds A-B, or --seed N",
     command: ["bun", "test/sim/groups/run.ts"],
+    seedShares: 2,
   },
   shards: {
     summary:
@@ -294,10 +304,12 @@ const sim: Record<string, Program> = {
   work: {
     summary: "entries, syncs and messages of the busiest node for a put, with 3 nodes and with 48",
     command: ["bun", "test/sim/groups/work.ts"],
+    seedShares: 0,
   },
   rates: {
     summary: "puts in a simulated second to one keyspace and to three, with assumed costs",
     command: ["bun", "test/sim/groups/rates.ts"],
+    seedShares: 0,
   },
   standby: {
     summary: "a source and its standby under faults: --minutes M, --seeds A-B, or --seed N",
@@ -316,7 +328,7 @@ const sim: Record<string, Program> = {
     command: ["bun", "test/sim/groups/run-repair.ts"],
   },
   services: {
-    summary: "the example services, with as many seeds as the argument says",
+    summary: "the example services: --minutes M, --seeds A-B, or --seed N",
     command: ["node", "test/lab/run-stories.ts"],
   },
   guard: {
@@ -346,6 +358,7 @@ const sim: Record<string, Program> = {
   bugs: {
     summary: "plants known bugs in a copy of the source; the simulators have to find each",
     command: ["node", "test/sim/bite.ts"],
+    seedShares: 0,
   },
 };
 
@@ -361,16 +374,20 @@ function run(
   if (status !== 0) process.exit(status ?? 1);
 }
 
-const [script = "", name, ...args] = process.argv.slice(2);
-const programs = new Map(Object.entries(scripts.get(script) ?? {}));
-const program = programs.get(name ?? "");
-if (program === undefined) {
-  if (name !== undefined) console.error(`${script}: unknown name "${name}"`);
-  console.error(`use: npm run ${script} -- NAME [argument …]\n`);
-  for (const [each, { summary }] of programs) console.error(`  ${each.padEnd(16)}${summary}`);
-  process.exit(2);
+function main(): void {
+  const [script = "", name, ...args] = process.argv.slice(2);
+  const programs = new Map(Object.entries(scripts.get(script) ?? {}));
+  const program = programs.get(name ?? "");
+  if (program === undefined) {
+    if (name !== undefined) console.error(`${script}: unknown name "${name}"`);
+    console.error(`use: npm run ${script} -- NAME [argument …]\n`);
+    for (const [each, { summary }] of programs) console.error(`  ${each.padEnd(16)}${summary}`);
+    process.exit(2);
+  }
+  // The simulators run the source.
+  if (script !== "sim") run([process.execPath, "scripts/executable.ts"]);
+  const [runtime, ...words] = program.command;
+  run([...runtimeCommand(runtime), ...words, ...args], program.environment);
 }
-// The simulators run the source.
-if (script !== "sim") run([process.execPath, "scripts/executable.ts"]);
-const [runtime, ...words] = program.command;
-run([...runtimeCommand(runtime), ...words, ...args], program.environment);
+
+if (import.meta.main) main();

@@ -8,8 +8,8 @@ import { parseArgs } from "node:util";
 import { fuzz, tryInput, type FuzzFinding, type Target } from "./target.ts";
 import { targets } from "./targets.ts";
 
-/** How long a target runs before the next one has its turn. */
-const turnMs = 5_000;
+/** Maximum time that a target runs before the next one has its turn. */
+const turnMsMax = 5_000;
 
 const { values } = parseArgs({
   options: {
@@ -42,9 +42,11 @@ async function replay(target: Target, base64: string): Promise<void> {
   else report(target, { input, error: failed.reason });
 }
 
-async function turn(target: Target, seed: number, endMs: number): Promise<boolean> {
-  const end = Math.min(endMs, performance.now() + turnMs);
-  const { runs, finding } = await fuzz(target, { seed, isOver: () => performance.now() >= end });
+/** Tries at least one input. */
+async function turn(target: Target, seed: number, turnMs: number): Promise<boolean> {
+  const endMs = performance.now() + turnMs;
+  const isOver = (runs: number): boolean => runs > 0 && performance.now() >= endMs;
+  const { runs, finding } = await fuzz(target, { seed, isOver });
   console.log(`${finding ? "FAIL" : "ok  "} ${target.name} --seed ${seed}: ${runs} runs`);
   if (finding) report(target, finding);
   return finding === null;
@@ -62,14 +64,17 @@ async function main(): Promise<void> {
   if (values.input !== undefined) {
     for (const target of chosen) await replay(target, values.input);
   } else {
+    console.log(`seeds from ${seed} on`);
     let going = chosen;
     for (let round = 0; going.length > 0 && performance.now() < endMs; round++) {
       const unbroken: Target[] = [];
+      const turnMs = Math.min(turnMsMax, (endMs - performance.now()) / going.length);
       for (const target of going) {
-        if (await turn(target, seed + round, endMs)) unbroken.push(target);
+        if (await turn(target, seed + round, turnMs)) unbroken.push(target);
       }
       going = unbroken;
     }
+    console.log(`${chosen.length} targets, ${chosen.length - going.length} failed`);
   }
   for (const target of chosen) await target.close?.();
 }

@@ -1,14 +1,17 @@
-/** `npm run sim -- services SEEDS`: runs the stories of the example services with many seeds. */
+/** `npm run sim -- services …`: runs the stories of the example services. A number N means `--seeds 1-N`. */
 
-import { simulate } from "../../lab/simulate.ts";
 import { kinds, stories } from "./service-stories.ts";
+import { runStories } from "./story-seeds.ts";
 
-const seeds = Number(process.argv[2] ?? 100);
-for (const [name, story] of Object.entries(stories)) {
-  const startMs = performance.now();
-  await simulate({ objects: kinds, seeds }, story);
-  const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);
-  console.log(
-    `${name}: ${process.env["KV_SEED"] ? "the seed passes" : `${seeds} seeds pass`}, ${seconds} s`,
-  );
-}
+const [count = "100"] = process.argv.slice(2);
+if (!count.startsWith("-"))
+  process.argv.splice(2, 1, "--seeds", process.env["KV_SEED"] ?? `1-${count}`);
+
+await runStories(
+  "services",
+  Object.entries(stories).map(([name, story]) => ({
+    name,
+    options: { objects: kinds },
+    tell: async (lab) => story(lab),
+  })),
+);

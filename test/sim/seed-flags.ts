@@ -61,7 +61,10 @@ function seedsOf(flags: ReturnType<typeof givenFlags>): Seeds {
   const start = from === undefined ? Math.floor(Math.random() * 2 ** 31) : number(from, "from");
   const endMs = performance.now() + number(minutes, "minutes") * 60_000;
   console.log(`random seeds from ${start} on`);
-  return { seeds: counting(start, () => performance.now() < endMs), endsWithFirst };
+  return {
+    seeds: counting(start, (each) => each === start || performance.now() < endMs),
+    endsWithFirst,
+  };
 }
 
 function number(text: string, name: string): number {
@@ -89,8 +92,11 @@ export function describeCoverage({ counts, runs }: Coverage): string {
   return `reached:\n${countLines(new Map(named))}`;
 }
 
+export const describeSeed = (run: { seed: number; failure: string | null }): string =>
+  `seed ${run.seed} ${run.failure === null ? "passes" : `fails: ${run.failure}`}`;
+
 interface SeededRun {
-  readonly simulatedMs: number;
+  readonly simulatedMs?: number;
   readonly coverage: Coverage;
   readonly failure: unknown;
 }
@@ -112,7 +118,7 @@ export async function runChosenSeeds<Run extends SeededRun, Aim extends string =
   for (const seed of isReplay ? [choice.seed] : choice.seeds) {
     const run = await simulate(seed, choice.aim);
     seeds++;
-    simulatedMs += run.simulatedMs;
+    simulatedMs += run.simulatedMs ?? 0;
     coverage.merge(run.coverage);
     if (isReplay || run.failure) console.log(describe(run, isReplay ? 400 : 20));
     if (run.failure === null) continue;
@@ -120,8 +126,7 @@ export async function runChosenSeeds<Run extends SeededRun, Aim extends string =
     if (!isReplay && choice.endsWithFirst) break;
   }
   if (!isReplay) console.log(describeCoverage(coverage));
-  console.log(
-    `${seeds} seeds, ${(simulatedMs / 3_600_000).toFixed(2)} simulated hours, ${failed} failed`,
-  );
+  const hours = simulatedMs > 0 ? `${(simulatedMs / 3_600_000).toFixed(2)} simulated hours, ` : "";
+  console.log(`${seeds} seeds, ${hours}${failed} failed`);
   process.exitCode = failed === 0 ? 0 : 1;
 }

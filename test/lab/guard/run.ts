@@ -1,10 +1,6 @@
 /** `npm run sim -- guard …`: runs the stories of `stories.ts` with the seeds that the flags name. */
 
-import { runChosenSeeds } from "../../sim/seed-flags.ts";
+import { describeSeed, runChosenSeeds } from "../../sim/seed-flags.ts";
 import { runGuardSeed } from "./stories.ts";
 
-await runChosenSeeds("guard", {
-  simulate: runGuardSeed,
-  describe: ({ seed, failure }) =>
-    `seed ${seed} ${failure === null ? "passes" : `fails: ${failure}`}`,
-});
+await runChosenSeeds("guard", { simulate: runGuardSeed, describe: describeSeed });
