@@ -316,6 +316,7 @@ function createCapture(
     const sizes = (row === "OLD" ? columns : place).map((each) => bytesIn(`${row}.${each}`));
     const count = `UPDATE kv_saved SET kv_bytes = kv_bytes + ${savedRowBytes} + ${sizes.join(" + ")};`;
     // Not "INSERT OR IGNORE": the conflict clause of the statement that runs the trigger would replace it.
+    // Before SQLite 3.53, a trigger may not name the database of a table that it changes.
     database.exec(
       `CREATE TEMP TRIGGER ${name}_${event} AFTER ${event} ON main.${name}
        WHEN ${isWithinEnd(table, row)}
@@ -323,7 +324,7 @@ function createCapture(
         AND NOT ${hasChanged(table, row)}
         ${isLimited ? `AND NOT EXISTS (${overflowQuery})` : ""}
        BEGIN
-         INSERT INTO scratch.${name}_before VALUES (${at}, ${values});
+         INSERT INTO ${name}_before VALUES (${at}, ${values});
          ${isLimited ? count : ""}
        END`,
     );

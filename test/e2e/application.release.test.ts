@@ -9,18 +9,17 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster, formationMs } from "./cluster.ts";
 import { root } from "./executable.ts";
-import { mustRun, packedArchive, projectWith } from "./package.ts";
+import { mustRun, nodePackage, packedArchive, projectWith } from "./package.ts";
 import { freePorts } from "./ports.ts";
 import { scopedTest, type Scope } from "./scope.ts";
 import { until } from "./wait.ts";
 
-const node22 = `node-${process.platform === "darwin" && process.arch === "arm64" ? "bin-" : ""}${process.platform}-${process.arch}`;
 const packages = [
-  ...["express@5.3.0", "pino@10.4.0", `${node22}@22.24.0`],
+  ...["express@5.3.0", "pino@10.4.0", `${nodePackage}@22.24.0`],
   ...["@opentelemetry/api@1.10.0", "@opentelemetry/context-async-hooks@3.1.2"],
 ];
 
-/** Node.js 22 differs from 24 in its SQLite, its checksums and its contexts. Only this file installs it. */
+/** Node.js 22 differs from 24 in its SQLite, its checksums and its contexts. */
 const onNode22 = [
   "sqlite/conformance",
   "sqlite/key-value-store",
@@ -141,7 +140,7 @@ scopedTest("the application is right on Node.js 22 and 24, Bun and Deno", async 
   const file = join(project, "shop.js");
   writeFileSync(file, program);
   const tool = (name: string): string => join(root, "node_modules/.bin", name);
-  const older = join(project, "node_modules", node22, "bin/node");
+  const older = join(project, "node_modules", nodePackage, "bin/node");
   for (const name of onNode22) await mustRun(scope, root, [older, `test/runtime/${name}.test.ts`]);
   await shop(scope, [older, file]);
   await shop(scope, [tool("node"), file]);

@@ -20,6 +20,9 @@ const sourceNames = [
 /** The development tools that build the package, and the packages that become a part of it. */
 const buildTools = ["bun", "typescript", ...bundledPackages];
 
+/** The npm package with the executable of Node.js for this machine. */
+export const nodePackage = `node-${process.platform === "darwin" && process.arch === "arm64" ? "bin-" : ""}${process.platform}-${process.arch}`;
+
 /** An install of the development tools, on a busy machine. */
 const commandMs = 200_000;
 
