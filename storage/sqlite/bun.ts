@@ -7,6 +7,8 @@ import { asSqliteError, checkRow, type SqliteDriver } from "./port.ts";
 
 export const bunDriver: SqliteDriver = driverOf({
   name: "bun:sqlite",
+  // On macOS, Bun uses the SQLite of the system, which reports a link as SQLITE_IOERR_VNODE.
+  rejectsLinks: process.platform === "darwin",
   open(path) {
     // A bundler would move an import to the top of its output, where Node.js rejects it.
     const { Database } = createRequire(import.meta.url)("bun:sqlite") as typeof sqlite;

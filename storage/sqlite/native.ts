@@ -30,7 +30,7 @@ export interface NativeDatabase {
 }
 
 /** The differences between the modules. */
-export interface NativeModule {
+export interface NativeModule extends Pick<SqliteDatabase, "rejectsLinks"> {
   readonly name: string;
   open(path: string): NativeDatabase;
   /** Converts an error of the module to `SqliteError`. Other errors are returned unchanged. */
@@ -58,6 +58,7 @@ export const driverOf = (module: NativeModule): SqliteDriver => ({
 
 class OpenDatabase implements SqliteDatabase {
   readonly path: string;
+  readonly rejectsLinks: boolean;
   readonly #module: NativeModule;
   readonly #database: NativeDatabase;
   readonly #release: () => void;
@@ -66,6 +67,7 @@ class OpenDatabase implements SqliteDatabase {
 
   constructor(path: string, module: NativeModule) {
     this.path = path;
+    this.rejectsLinks = module.rejectsLinks ?? false;
     this.#module = module;
     // The modules do not report an SQLite code if the directory is missing.
     if (!existsSync(dirname(path))) {

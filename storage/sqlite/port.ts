@@ -84,6 +84,8 @@ export interface SqliteStatement {
 export interface SqliteDatabase {
   /** Absolute path of the database file. */
   readonly path: string;
+  /** The library treats a hard link to an open file as damage, and fails all later calls. */
+  readonly rejectsLinks?: boolean | undefined;
   /** Runs one or several statements that return no rows. */
   exec(sql: string): void;
   prepare(sql: string): SqliteStatement;

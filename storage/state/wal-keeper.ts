@@ -9,7 +9,7 @@
  * |---|---|
  * | delete the WAL when it closes | a second name (hard link), which the next start renames back (`wal-damage.ts`) |
  * | truncate it in the checkpoint that Bun runs at its end | an open transaction, in which SQLite rejects a checkpoint |
- * | truncate it when it closes, as Apple's SQLite does | no `journal_size_limit` |
+ * | truncate it when it closes, if it is built to keep the file | no `journal_size_limit` |
  */
 
 import { linkSync, rmSync } from "node:fs";
@@ -29,9 +29,10 @@ export class WalKeeper {
     this.#statements = statements;
   }
 
-  /** Call it before a checkpoint. False if the file system has no hard links, or no space for one. */
+  /** Call it before a checkpoint. False if SQLite or the file system allows no hard link, or if there is no space for one. */
   link(): boolean {
-    const { path } = this.#database;
+    const { path, rejectsLinks = false } = this.#database;
+    if (rejectsLinks) return false;
     try {
       if (!this.#isLinked) linkSync(`${path}-wal`, doubtedPath(path));
     } catch {

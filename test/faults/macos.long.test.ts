@@ -1,4 +1,4 @@
-/** Whole programs with the syncs of Bun on macOS, and a substitute for Apple's library. This proves nothing about a real drive. */
+/** Whole programs with the syncs of Bun on macOS, and substitutes for Apple's libraries. This proves nothing about a real drive. */
 
 import { execFileSync, spawnSync } from "node:child_process";
 import { join } from "node:path";
@@ -9,28 +9,49 @@ import { commandLineOf } from "../e2e/executable.ts";
 import { createKeyspaceAt } from "../e2e/keyspaces.ts";
 import { KvProcess } from "../e2e/process.ts";
 import { scopedTest, type Scope } from "../e2e/scope.ts";
+import { tinyLogFlags, writeUntilTrimmed } from "../e2e/trimmed-logs.ts";
 import { until } from "../e2e/wait.ts";
 import { lacksProgram, skipped } from "../harness/skipped.ts";
+import { buildFailingCalls } from "../storage/failing-calls/library.ts";
+import { Scene } from "../storage/store-scene.ts";
 import { Volume, whyNoVolumes } from "./volume.ts";
 
-const program = [commandLineOf("bun")[0], join(import.meta.dirname, "macos-program.ts")];
+const [bun, entry = ""] = commandLineOf("bun");
+const asMacos = ["--preload", join(import.meta.dirname, "as-macos.ts")];
+const program = [bun, ...asMacos, entry];
 const hasCompiler = spawnSync("cc", ["--version"]).status === 0;
 const patienceMs = 60_000;
 
 /** Only databases are still synced, because SQLite flushes the drive itself on macOS. */
 const idleSyncs = `
-int fsync(int file) {
+static int is_of_sqlite(int file) {
   char link[64], path[4096] = {0};
   sprintf(link, "/proc/self/fd/%d", file);
   readlink(link, path, sizeof path - 1);
-  return strstr(path, ".sqlite") ? syscall(SYS_fsync, file) : 0;
+  return strstr(path, ".sqlite") != NULL;
 }
+int fsync(int file) { return is_of_sqlite(file) ? syscall(SYS_fsync, file) : 0; }
 int fdatasync(int file) { return fsync(file); }`;
+
+/** Apple's SQLite rejects all access to an open file that has got a second name, or has lost its name. */
+const rejectedLinks = `
+static int is_rejected(int file) {
+  struct stat found;
+  if (!is_of_sqlite(file) || fstat(file, &found) != 0 || found.st_nlink == 1) return 0;
+  errno = EIO;
+  return 1;
+}
+ssize_t pread64(int file, void *bytes, size_t count, off_t at) {
+  return is_rejected(file) ? -1 : syscall(SYS_pread64, file, bytes, count, at);
+}
+ssize_t pwrite64(int file, const void *bytes, size_t count, off_t at) {
+  return is_rejected(file) ? -1 : syscall(SYS_pwrite64, file, bytes, count, at);
+}`;
 
 /** Returns the directory of the library. */
 function compile(scope: Scope, name: string, source: string): string {
   const cwd = scope.temporaryDirectory();
-  const headers = ["errno", "stdio", "string", "sys/syscall", "unistd"];
+  const headers = ["errno", "stdio", "string", "sys/stat", "sys/syscall", "unistd"];
   const input = headers.map((each) => `#include <${each}.h>\n`).join("") + source;
   execFileSync("cc", ["-shared", "-fPIC", "-o", name, "-x", "c", "-"], { cwd, input });
   return cwd;
@@ -43,15 +64,15 @@ const systemLibrary = (scope: Scope, flush: string): string =>
     `int *__error(void) { return &errno; } int fcntl(int file, int command) { ${flush} }`,
   );
 
-scopedTest("a node survives power losses although ordinary syncs do nothing", async (scope) => {
+scopedTest("a node survives power losses without ordinary syncs and hard links", async (scope) => {
   const why = whyNoVolumes();
   if (why !== null) return skipped(why);
   if (!hasCompiler) return lacksProgram("cc");
-  const cluster = await Cluster.prepare(scope, { size: 1 });
+  const cluster = await Cluster.prepare(scope, { size: 1, flags: tinyLogFlags });
   const node = cluster.node(1);
   node.program = program;
   node.environment = {
-    LD_PRELOAD: join(compile(scope, "idle.so", idleSyncs), "idle.so"),
+    LD_PRELOAD: join(compile(scope, "idle.so", idleSyncs + rejectedLinks), "idle.so"),
     LD_LIBRARY_PATH: systemLibrary(scope, "return command == 51 ? syscall(SYS_fsync, file) : 0;"),
   };
   const volume = new Volume(scope);
@@ -62,7 +83,10 @@ scopedTest("a node survives power losses although ordinary syncs do nothing", as
     // With a second replica, a node syncs in the background however fast its disk is.
     if (round === "background") await createKeyspaceAt(node, { name: "second", replicas: 1 });
     const keys = Array.from({ length: 50 }, (_, at) => `${round}-${at}`);
-    for (const key of keys) await node.mustPut(key, key);
+    // Only the database has the first keys, and only the log has the last ones.
+    for (const key of keys.slice(0, 40)) await node.mustPut(key, key);
+    await writeUntilTrimmed(cluster);
+    for (const key of keys.slice(40)) await node.mustPut(key, key);
     await node.kill();
     volume.cutPower();
     volume.restorePower();
@@ -70,6 +94,24 @@ scopedTest("a node survives power losses although ordinary syncs do nothing", as
     await cluster.whole();
     for (const key of keys) assert.is((await node.get(key)).text, key);
     assert.not.match(node.process.stderr, "cannot flush");
+  }
+});
+
+scopedTest("a checkpoint without a link reports a failed sync, and loses no row", async (scope) => {
+  if (process.platform !== "linux") return skipped("the preloaded library needs Linux");
+  if (!hasCompiler) return lacksProgram("cc");
+  const env = { LD_PRELOAD: buildFailingCalls(scope.temporaryDirectory()) };
+  const script = join(import.meta.dirname, "macos-checkpoint.ts");
+  for (const [at, file] of ["state-wal", "state"].entries()) {
+    for (const ending of ["exit", "kill", "close", "return"]) {
+      const path = join(scope.temporaryDirectory(), "state");
+      const args = [...asMacos, script, path, String(at + 1), ending];
+      const { stdout, stderr } = spawnSync(bun, args, { env, encoding: "utf8" });
+      assert.is(stdout + stderr, `${file} SQLITE_IOERR_FSYNC\n`);
+      const scene = new Scene(path);
+      assert.is(new TextDecoder().decode(scene.get("k")?.value), "NEW", `${file}, ${ending}`);
+      scene.store.close();
+    }
   }
 });
 

@@ -210,6 +210,7 @@ function withFaults(real: SqliteDriver): SqliteDriver {
       const database = real.open(path);
       return {
         path: database.path,
+        rejectsLinks: database.rejectsLinks,
         exec: (sql) => {
           if (failing.sql !== null && sql.startsWith(failing.sql)) throw full(database);
           database.exec(sql);

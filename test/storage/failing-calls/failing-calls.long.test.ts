@@ -10,27 +10,26 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { lacksProgram, skipped } from "../../harness/skipped.ts";
+import { buildFailingCalls } from "./library.ts";
 import type { Outcome } from "./program.ts";
 
 const beside = (name: string): string => join(import.meta.dirname, name);
 
-function outcomesOf(scene: string): Outcome[] {
+function outcomesOf(scene: string, flags: readonly string[]): Outcome[] {
   // A file system in memory may forbid executable files.
   const built = mkdtempSync(join(process.env["SHARED_TMPDIR"] ?? tmpdir(), "kv-calls-"));
   const cwd = mkdtempSync(join(tmpdir(), "kv-calls-"));
   try {
-    const library = join(built, "failing-calls.so");
-    execFileSync("cc", ["-shared", "-fPIC", "-o", library, beside("failing-calls.c")]);
     const output = execFileSync(
       beside("../../../node_modules/.bin/bun"),
-      ["--preload", beside("faults.ts"), beside("program.ts"), scene],
+      [...flags, "--preload", beside("faults.ts"), beside("program.ts"), scene],
       {
         cwd,
         env: {
           ...process.env,
           BUN_JSC_useFTLJIT: "0",
           BUN_JSC_numberOfGCMarkers: "1",
-          LD_PRELOAD: library,
+          LD_PRELOAD: buildFailingCalls(built),
         },
         maxBuffer: 64 << 20,
         timeout: 600_000,
@@ -81,15 +80,20 @@ const reached = {
   "the creation of a keyspace": ["group-1/hard-state", "group-1/state.sqlite"],
 };
 
-for (const [scene, files] of Object.entries(reached)) {
-  test(`each failed write and sync in ${scene} leaves the node whole, or ends it`, () => {
+function testScene(scene: string, files: readonly string[], isMacos = false): void {
+  const flags = isMacos ? ["--preload", beside("../../faults/as-macos.ts")] : [];
+  const work = isMacos ? `${scene} without a link of the WAL` : scene;
+  test(`each failed write and sync in ${work} leaves the node whole, or ends it`, () => {
     if (process.platform !== "linux") return skipped("the preloaded library needs Linux");
     if (spawnSync("cc", ["--version"]).status !== 0) return lacksProgram("cc");
-    const outcomes = outcomesOf(scene);
+    const outcomes = outcomesOf(scene, flags);
     for (const outcome of outcomes) expectRightEnd(outcome);
     const missed = files.filter((name) => !outcomes.some(({ file }) => file.endsWith(name)));
     assert.equal(missed, []);
   });
 }
+
+for (const [scene, files] of Object.entries(reached)) testScene(scene, files);
+testScene("a compaction", reached["a compaction"], true);
 
 test.run();
