@@ -6,7 +6,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { sharedNumbers } from "../harness/share.ts";
-import { fuzz, type Target } from "./target.ts";
+import { fuzz, type Target, tryInput } from "./target.ts";
 import { targets } from "./targets.ts";
 
 const fixedSeed = 20_261_121;
@@ -32,6 +32,12 @@ for (const target of targets) {
     }
   });
 }
+
+test("deno-kv accepts the rows of a damaged message that enqueues a value", async () => {
+  const target = targets.find(({ name }) => name === "deno-kv");
+  assert.ok(target);
+  assert.is(await tryInput(target, Buffer.from("AAAAAKh6", "base64"), { runMsMax }), null);
+});
 
 test("a fault is found and made small", async () => {
   const target: Target = {
