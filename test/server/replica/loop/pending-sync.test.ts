@@ -125,6 +125,14 @@ test("a leader whose sync hangs hands over, and votes only after the sync", () =
   assert.is(votes, 1);
 });
 
+test("an idle leader whose sync hangs still leads after 1.5 s, and is replaced after 2.5 s", () => {
+  const { nodes, id } = syncingCluster(3, "leader");
+  nodes.time.run(1_500);
+  assert.is(nodes.leader, id);
+  nodes.time.run(1_000);
+  assert.ok(nodes.leader !== null && nodes.leader !== id, "no other node leads");
+});
+
 test("if all syncs take longer than an election timeout, the leader stays", () => {
   const nodes = new SimulatedNodes({ count: 3 });
   const leader = nodes.awaitLeader();
