@@ -9,7 +9,6 @@ import { lacksProgram } from "../harness/skipped.ts";
 import { Cluster } from "./cluster.ts";
 import { createKeyspaceAt } from "./keyspaces.ts";
 import { scenario, type Scope, shared } from "./scope.ts";
-import { pauseFor } from "./wait.ts";
 import { addFailedJob, addJobsAndObjects, clientAt, tokenWith } from "./web-data.ts";
 import {
   answerDialog,
@@ -41,8 +40,8 @@ function scenarios(path: string): void {
     const node = cluster.node(1);
     await createKeyspaceAt(node, { name: "shop", shards: 3, replicas: 1 });
     await createKeyspaceAt(node, { name: "deep", shards: 3, shardDepth: 3, replicas: 1 });
-    const pages = await Pages.of(await startBrowser(scope, path));
-    return { cluster, node, kv: clientAt(scope, node), pages };
+    const browser = await startBrowser(scope, path);
+    return { cluster, node, kv: clientAt(scope, node), browser, pages: await Pages.of(browser) };
   });
   const opened = (scope: Scope, view: string): Promise<Page> =>
     openConsole(scope, scene().pages, { node: scene().node, view });
@@ -234,21 +233,23 @@ function scenarios(path: string): void {
   });
 
   scenario("after one slow answer, as in an election, a list still follows", async (scope) => {
-    const queue = scene().kv.jobs("slow");
+    const { browser, kv, node } = scene();
+    const queue = kv.jobs("slow");
     await queue.add("first");
-    const page = await opened(scope, "#tokens");
+    // A fake clock applies to all pages of a context, so this page has its own context.
+    const page = await openConsole(scope, await Pages.of(browser), { node, view: "#tokens" });
     scope.onEnd(() => page.unrouteAll({ behavior: "ignoreErrors" }));
-    const added = Promise.withResolvers<void>();
+    await page.clock.pauseAt(Date.now() + 3_600_000);
     let requests = 0;
     await page.route("**/v1/jobs/slow/status", async (route) => {
-      await (++requests === 1 ? pauseFor(2_000) : added.promise);
+      if (++requests === 1) await page.clock.runFor(2_000);
       await route.continue();
     });
     await visit(page, "#queues?name=slow");
     await linkIn(page, "Due 1").waitFor();
     await queue.add("second");
-    added.resolve();
-    // If the page took the slow response for a long list, it would pause for 40 s.
+    // The usual pause is 2 s. If the page took the slow response for a long list, it would pause for 40 s.
+    await page.clock.runFor(2_500);
     await linkIn(page, "Due 2").waitFor();
   });
 
