@@ -8,7 +8,14 @@ import { withoutAws } from "../harness/aws-environment.ts";
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 
 /** The commits that are released, oldest first. */
-export const releases = ["5eab9d2", "2b670db5", "1cac0c90", "4ab1c1f5", "6755b4cf"] as const;
+export const releases = [
+  "5eab9d2",
+  "2b670db5",
+  "1cac0c90",
+  "4ab1c1f5",
+  "6755b4cf",
+  "27f6b16c",
+] as const;
 export type Release = (typeof releases)[number];
 export const releasesWithoutKeyspaces = releases.slice(0, releases.indexOf("1cac0c90"));
 

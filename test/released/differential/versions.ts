@@ -10,7 +10,13 @@ import type { DrawnProgram } from "./program.ts";
 import type { ComparedVersion } from "./runner.ts";
 
 /** The releases that have what the programs and the runner use, oldest first. 5eab9d2 has no jobs, no series and no `last`. */
-export const comparableReleases = ["2b670db5", "1cac0c90", "4ab1c1f5", "6755b4cf"] as const;
+export const comparableReleases = [
+  "2b670db5",
+  "1cac0c90",
+  "4ab1c1f5",
+  "6755b4cf",
+  "27f6b16c",
+] as const;
 
 export function prepareVersion(scope: Scope, name: Release | "today"): ComparedVersion {
   if (name === "today") return { form: "executable", source: root };

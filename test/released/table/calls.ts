@@ -63,7 +63,7 @@ export const callPrograms: readonly TableProgram[] = [
       await kv.put("k2", "2");
       return kv.deleteRange({ prefix: "k", limit: 1 } as never);
     }),
-    results: { "4ab1c1f5": ["ok"], today: ["ok", "k2=2"] },
+    results: { "4ab1c1f5": ["ok"], "27f6b16c": ["ok", "k2=2"] },
   },
   {
     name: "delete with revision in place of ifMatch",
