@@ -48,6 +48,11 @@ function claim(port: number): boolean {
   }
 }
 
+/** Claims a fixed port, and returns the function that releases it. Null if another test has claimed the port. */
+export function claimPort(port: number): (() => void) | null {
+  return claim(port) ? () => rmSync(claimOf(port), { force: true }) : null;
+}
+
 export function isFree(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();

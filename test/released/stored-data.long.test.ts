@@ -1,54 +1,53 @@
-/** Data that the released versions have stored opens whole in this version. */
+/**
+ * The standbys, services, backups, exports and archives of each release work in this version.
+ * `stored-directories.long.test.ts` checks the content of the data directories.
+ */
 
-import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
 import { contentOf } from "../e2e/archive/scene.ts";
-import { builtInPorts, Cluster, type ClusterNode } from "../e2e/cluster.ts";
-import { commandLineOf, type Release, root } from "../e2e/executable.ts";
+import { Cluster, type ClusterNode } from "../e2e/cluster.ts";
+import { commandLineOf } from "../e2e/executable.ts";
 import { assertReplicasAgree, createKeyspaceAt } from "../e2e/keyspaces.ts";
-import { freePorts, isFree } from "../e2e/ports.ts";
+import { freePorts } from "../e2e/ports.ts";
 import { KvProcess } from "../e2e/process.ts";
 import { scenario, type Scope, scopedTest } from "../e2e/scope.ts";
 import { assertShardsCaughtUp, standbyInfoAt, urlOfNode } from "../e2e/standby-scene.ts";
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
-import withSpool from "./6755b4cf.json" with { type: "json" };
+import withDates from "./27f6b16c.json" with { type: "json" };
+import { allKinds, assertChanges, assertReads } from "./stored-2b670db5.ts";
+import { backupRevision, type ListedRow } from "./stored-5eab9d2.ts";
 import {
   assertArchiveContinues,
   resumeStoredStandby,
   startStoredArchiver,
-} from "./stored-6755b4cf.ts";
+} from "./stored-followers.ts";
 import {
   assertImportedQueues,
   assertKeyspaceChanges,
   assertKeyspaceReads,
+  assertLaterChanges,
+  assertPassedKeysMissing,
   assertPendingCalls,
-  assertStoredHistory,
   assertStoredService,
   keyspaceSamples,
 } from "./stored-keyspaces.ts";
 import { assertRequests } from "./stored-samples.ts";
-import { backupRevision, type ListedRow, stored, storedRows } from "./stored-5eab9d2.ts";
-import { allKinds, assertChanges, assertReads } from "./stored-2b670db5.ts";
-
-/** The row `years` was put with the longest time to live there is: ten years. */
-const yearsMs = 10 * 365 * 86_400_000;
-const commandMs = 20_000;
-
-/** Returns a directory with the files that the release has stored. */
-function unpackStored(scope: Scope, release: Release): string {
-  const directory = scope.temporaryDirectory();
-  const archive = join(root, `test/released/${release}.tgz`);
-  const { status, stderr } = spawnSync("tar", ["-xzf", archive, "-C", directory], {
-    encoding: "utf8",
-  });
-  assert.is(status, 0, stderr);
-  return directory;
-}
+import {
+  assertRows,
+  assertSessions,
+  assertStoredStatus,
+  claimBuiltInPorts,
+  commandMs,
+  openStandby,
+  openStored,
+  portsInUse,
+  unpackStored,
+} from "./stored-scene.ts";
 
 /** Returns the standard output of a command that succeeds. */
 async function kv(scope: Scope, ...words: readonly string[]): Promise<string> {
@@ -56,43 +55,6 @@ async function kv(scope: Scope, ...words: readonly string[]): Promise<string> {
   const child = new KvProcess(scope, { name: `kv ${words[0]}`, command });
   assert.is((await child.endsWithin(commandMs)).code, 0, child.stderr);
   return child.stdout;
-}
-
-async function arePortsFree(): Promise<boolean> {
-  for (const port of builtInPorts) if (port !== 0 && !(await isFree(port))) return false;
-  return true;
-}
-
-/** Starts the three stored nodes. Null if their ports are in use. */
-async function openStored(
-  scope: Scope,
-  directory: string,
-  { token = null, flags = [] }: { token?: string | null; flags?: readonly string[] } = {},
-): Promise<Cluster | null> {
-  if (!(await arePortsFree())) return null;
-  const cluster = await Cluster.prepare(scope, { ports: builtInPorts, flags });
-  cluster.dataDirectory = join(directory, "kv-data");
-  cluster.token = token;
-  cluster.startAll();
-  await cluster.whole();
-  return cluster;
-}
-
-const portsInUse = "the ports of the built-in cluster are in use, and the stored nodes need them";
-
-/** Starts the stored standby, whose source has the built-in ports. It is ready when it has reached that source. */
-async function openStandby(
-  scope: Scope,
-  directory: string,
-  { tokens, flags = [] }: { tokens: { ops: string; standby: string }; flags?: readonly string[] },
-): Promise<ClusterNode> {
-  const far = await Cluster.prepare(scope, { size: 1, flags });
-  far.dataDirectory = join(directory, "standby");
-  far.token = tokens.ops;
-  const standby = far.node(1);
-  standby.environment = { KV_TOKEN: tokens.standby };
-  standby.start();
-  return standby;
 }
 
 /** Starts a cluster of one node from a backup or an archive. `flags` are for `kv restore`. */
@@ -115,42 +77,6 @@ async function restored(
   cluster.token = token;
   cluster.startAll();
   return cluster.whole();
-}
-
-async function json(node: ClusterNode, path: string): Promise<Record<string, unknown>> {
-  const answer = await node.ask("GET", path);
-  assert.is(answer.status, 200, `${path}: ${answer.text}`);
-  return answer.json();
-}
-
-/** Compares all rows of a node with those that were stored up to `revision`. */
-async function assertRows(node: ClusterNode, revision = Infinity): Promise<void> {
-  const expected = storedRows();
-  for (const [key, row] of expected) if (row.revision > revision) expected.delete(key);
-  const { rows } = (await json(node, "/v1/kv?limit=1000")) as unknown as { rows: ListedRow[] };
-  for (const { ttlMs, ...row } of rows) {
-    assert.equal(row, expected.get(row.key), `${row.key} on node ${node.id}`);
-    expected.delete(row.key);
-    const isMortal = row.key === "years";
-    assert.is(ttlMs !== undefined, isMortal, `time to live of ${row.key}`);
-    if (isMortal) assert.ok(Number(ttlMs) > 0.99 * yearsMs && Number(ttlMs) <= yearsMs);
-  }
-  assert.equal([...expected.keys()], [], `missing on node ${node.id}`);
-  for (const key of stored.absent) assert.is((await node.get(key)).status, 404);
-}
-
-/** Leases, locks, elections, and the answer that an idempotency key remembers. */
-async function assertSessions(node: ClusterNode): Promise<void> {
-  const { lease, lock, election, idempotent } = stored;
-  const { remainingMs } = await json(node, `/v1/leases/${lease}`);
-  assert.ok(Number(remainingMs) > 0, `lease ${lease}`);
-  const held = await json(node, `/v1/locks/${lock.name}`);
-  assert.equal(held["holder"], { token: lock.token, lease: lock.token });
-  const { leader } = await json(node, `/v1/elections/${election.name}`);
-  assert.equal(leader, { value: election.value, token: election.token });
-  const [method = "", path = ""] = idempotent.request.split(" ");
-  const again = await node.ask(method, path, { headers: { "Idempotency-Key": idempotent.key } });
-  assert.is(again.json()["value"], idempotent.value, again.text);
 }
 
 /** The records of an export, without what each cluster chooses for itself. */
@@ -186,56 +112,11 @@ async function assertImported(
   assert.equal(rowsIn(await kv(scope, "export", ...target)), imported);
 }
 
-scenario("the data directories of 5eab9d2 open with everything in them", async (scope) => {
-  const cluster = await openStored(scope, unpackStored(scope, "5eab9d2"));
-  if (cluster === null) return skipped(portsInUse);
-  for (const node of cluster.nodes) {
-    const { mending, stateHash, members } = await node.status();
-    assert.is(mending, null, `node ${node.id}`);
-    assert.is(stateHash, stored.stateHash, `node ${node.id}`);
-    assert.is(members.find(({ id }) => id === 4)?.role, stored.members["4"]);
-    await assertRows(node);
-    await assertSessions(node);
-  }
-  const old = storedRows().get("visits")?.revision;
-  const conditional = await cluster.node(1).put("visits", "42", {
-    headers: { "If-Match": `"${old}"` },
-  });
-  assert.is(conditional.status, 200, conditional.text);
-  assert.ok(Number(conditional.json()["revision"]) > stored.appliedIndex, "revisions go on");
-  await cluster.assertSameState();
-});
-
 scenario("a backup of 5eab9d2 is restored", async (scope) => {
   const node = await restored(scope, join(unpackStored(scope, "5eab9d2"), "backup.sqlite"));
   await assertRows(node, backupRevision);
   await assertSessions(node);
   assert.ok((await node.mustPut("new", "")) > backupRevision, "revisions go on");
-});
-
-scenario("the nodes and the standby of 2b670db5 open with everything in them", async (scope) => {
-  const { tokens, stateHash, features, members } = allKinds;
-  const directory = unpackStored(scope, "2b670db5");
-  const cluster = await openStored(scope, directory, { token: tokens.ops });
-  if (cluster === null) return skipped(portsInUse);
-  // The report of the standby changes the hash, so the standby is compared with its source at the end.
-  for (const node of cluster.nodes)
-    assert.is((await node.status()).stateHash, stateHash, `node ${node.id}`);
-  const standby = await openStandby(scope, directory, { tokens });
-  await until("the standby is ready", commandMs, () => standby.isReady());
-  for (const node of [...cluster.nodes, standby]) {
-    const status = await node.status();
-    assert.is(status.mending, null, `node ${node.id}`);
-    for (const feature of features) assert.ok(status.features?.includes(feature), feature);
-    assert.is(status.members.find(({ id }) => id === 4)?.role, members["4"]);
-    await assertReads(node, true);
-  }
-  assert.is((await json(standby, "/v1/standby"))["copies"], 0, "the standby keeps its data");
-  await assertChanges(cluster.node(2));
-  await cluster.assertSameState();
-  await until("the standby has the changes", commandMs, async () => {
-    return (await standby.status()).stateHash === (await cluster.node(1).status()).stateHash;
-  });
 });
 
 scenario("a backup of 2b670db5 is restored", async (scope) => {
@@ -254,31 +135,23 @@ scenario("an export of 2b670db5 is imported, and exported again", async (scope) 
 for (const [release, sample] of keyspaceSamples) {
   // Each step has a deadline. Their sum depends on the machine.
   scopedTest(
-    `the nodes and the standby of ${release} open with everything in them`,
+    `the standby of ${release} opens whole, and follows the stored nodes and their service`,
     async (scope) => {
-      const { tokens, features, members, nodeFlags: flags } = sample;
+      const { tokens, nodeFlags: flags } = sample;
       const directory = unpackStored(scope, release);
       const cluster = await openStored(scope, directory, { token: tokens.ops, flags });
       if (cluster === null) return skipped(portsInUse);
       const standby = await openStandby(scope, directory, { tokens, flags });
       await assertReplicasAgree(cluster);
-      if (release === "6755b4cf") {
-        await resumeStoredStandby(standby, cluster);
-        await assertArchiveContinues(scope, directory, cluster);
+      if ("standby" in sample) {
+        await resumeStoredStandby(standby, cluster, sample);
+        await assertArchiveContinues(scope, { sample, directory }, cluster);
       }
       await assertShardsCaughtUp(standby, cluster);
-      for (const node of [...cluster.nodes, standby]) {
-        const status = await node.status();
-        assert.is(status.mending, null, `node ${node.id}`);
-        for (const feature of features) assert.ok(status.features?.includes(feature), feature);
-        assert.is(status.members.find(({ id }) => id === 4)?.role, members["4"]);
-        await assertKeyspaceReads(node, sample, { hasLater: true, isLocal: node === standby });
-      }
-      for (const node of cluster.nodes) await assertStoredHistory(node, sample);
-      await assertPendingCalls(cluster.node(1), sample);
+      for (const node of [...cluster.nodes, standby]) await assertStoredStatus(node, sample);
+      await assertKeyspaceReads(standby, sample, { hasLater: true, isLocal: true });
       await assertKeyspaceChanges(cluster.node(2), sample);
-      if ("laterChanges" in sample)
-        await assertRequests(cluster.node(2), sample.laterChanges, { tokens });
+      await assertLaterChanges(cluster.node(2), sample);
       await assertStoredService(scope, cluster.node(3), sample);
       await assertReplicasAgree(cluster);
       await assertShardsCaughtUp(standby, cluster);
@@ -288,8 +161,8 @@ for (const [release, sample] of keyspaceSamples) {
     },
   );
 
-  scenario(`the standby of ${release} is promoted without its source`, async (scope) => {
-    if (!(await arePortsFree())) return skipped(portsInUse);
+  scopedTest(`the standby of ${release} is promoted without its source`, async (scope) => {
+    if (!(await claimBuiltInPorts(scope))) return skipped(portsInUse);
     const { tokens, nodeFlags: flags } = sample;
     const standby = await openStandby(scope, unpackStored(scope, release), { tokens, flags });
     await until("the standby is promoted", commandMs, async () => {
@@ -334,6 +207,7 @@ for (const [release, sample] of keyspaceSamples) {
       await kv(scope, "archive", "verify", archive);
       const node = await restored(scope, archive, { token: sample.tokens.ops });
       await assertKeyspaceReads(node, sample, { hasLater: false, isLocal: false });
+      await assertPassedKeysMissing(node, sample);
     },
   );
 
@@ -373,25 +247,68 @@ for (const [release, sample] of keyspaceSamples) {
   );
 }
 
-scenario(
-  "the spool and the kept copy of 6755b4cf give their rows without a cluster",
-  async (scope) => {
-    const directory = unpackStored(scope, "6755b4cf");
-    const [closedPort] = await freePorts(1);
-    const archiver = startStoredArchiver(scope, directory, `127.0.0.1:${closedPort}`);
-    await archiver.endsWithin(commandMs);
-    const node = await restored(scope, join(directory, "archive"), { flags: ["--no-tokens"] });
-    using client = connect(urlOfNode(node));
-    for (const keyspace of Object.keys(withSpool.keyspaces)) {
-      for (const [key, value] of Object.entries(withSpool.archive.spool.rows))
-        assert.is((await client.keyspace(keyspace).get(key))?.text(), value, archiver.stderr);
-    }
+for (const [release, sample] of keyspaceSamples) {
+  if (!("standby" in sample)) continue;
 
-    const { keptCopy, keptRows } = withSpool.standby;
-    const file = join(directory, "kept.db");
-    await kv(scope, "standby", "save", join(directory, keptCopy), file);
-    await kv(scope, "keyspace", "restore", "kept", "--file", file, "--endpoints", urlOfNode(node));
-    assert.equal(await contentOf(client.keyspace("kept")), keptRows);
+  scenario(
+    `the spool and the kept copy of ${release} give their rows without a cluster`,
+    async (scope) => {
+      const directory = unpackStored(scope, release);
+      const [closedPort] = await freePorts(1);
+      const archiver = startStoredArchiver(scope, { sample, directory }, `127.0.0.1:${closedPort}`);
+      await archiver.endsWithin(commandMs);
+      const node = await restored(scope, join(directory, "archive"), { flags: ["--no-tokens"] });
+      using client = connect(urlOfNode(node));
+      for (const keyspace of Object.keys(sample.keyspaces)) {
+        for (const [key, value] of Object.entries(sample.archive.spool.rows))
+          assert.is((await client.keyspace(keyspace).get(key))?.text(), value, archiver.stderr);
+      }
+
+      const { keptCopy, keptRows } = sample.standby;
+      const file = join(directory, "kept.db");
+      await kv(scope, "standby", "save", join(directory, keptCopy), file);
+      await kv(
+        scope,
+        "keyspace",
+        "restore",
+        "kept",
+        "--file",
+        file,
+        "--endpoints",
+        urlOfNode(node),
+      );
+      assert.equal(await contentOf(client.keyspace("kept")), keptRows);
+    },
+  );
+}
+
+for (const source of ["backup.tar", "archive"]) {
+  scenario(`${source} of 27f6b16c is restored with --hold-dates`, async (scope) => {
+    const { held, tokens } = withDates;
+    const path = join(unpackStored(scope, "27f6b16c"), source);
+    const node = await restored(scope, path, { token: tokens.ops, flags: ["--hold-dates"] });
+    await assertKeyspaceReads(node, withDates, { hasLater: false, isLocal: false });
+    await assertRequests(node, held.steps, { tokens });
+  });
+}
+
+scenario(
+  "keys of 27f6b16c that are past their date are imported only with --hold-dates",
+  async (scope) => {
+    const { passed } = withDates;
+    const file = join(unpackStored(scope, "27f6b16c"), passed.export);
+    const endpoint = urlOfNode((await Cluster.start(scope, { size: 1 })).node(1));
+    using client = connect(endpoint);
+    const lasting = { "code/stays": '{"n":2}' };
+    await kv(scope, "import", file, "--endpoints", endpoint);
+    assert.equal(await contentOf(client), lasting);
+    assert.is(
+      (await client.get("code/stays"))?.expiresAtMs,
+      Date.parse("4000-01-01T00:00:00.123Z"),
+    );
+    await client.delete("code/stays");
+    await kv(scope, "import", file, "--hold-dates", "--endpoints", endpoint);
+    assert.equal(await contentOf(client), { ...lasting, ...passed.rows });
   },
 );
 

@@ -11,6 +11,7 @@ import { root } from "../e2e/executable.ts";
 import type { Scope } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
 import withKeyspaces from "./1cac0c90.json" with { type: "json" };
+import withDates from "./27f6b16c.json" with { type: "json" };
 import withArchive from "./4ab1c1f5.json" with { type: "json" };
 import withSpool from "./6755b4cf.json" with { type: "json" };
 import { serviceProgram } from "./service-program.ts";
@@ -20,9 +21,10 @@ export const keyspaceSamples = [
   ["1cac0c90", withKeyspaces],
   ["4ab1c1f5", withArchive],
   ["6755b4cf", withSpool],
+  ["27f6b16c", withDates],
 ] as const;
 
-type KeyspaceSample = (typeof keyspaceSamples)[number][1];
+export type KeyspaceSample = (typeof keyspaceSamples)[number][1];
 
 /** A standby leaves these reads to its source: locks, elections, jobs, Deno KV, self-repair, and whether a keyspace exists. */
 const ofSource =
@@ -41,6 +43,22 @@ export async function assertKeyspaceReads(
   await assertRequests(node, served, { tokens, isLocal });
 }
 
+/** The keys whose date has passed since they were stored are missing. */
+export async function assertPassedKeysMissing(
+  node: ClusterNode,
+  sample: KeyspaceSample,
+): Promise<void> {
+  if (!("passed" in sample)) return;
+  const requests = Object.entries(sample.keyspaces).flatMap(([name, { path }]) =>
+    Object.keys(sample.passed.rows).map((key) => ({
+      what: `${name}: ${key} is past its date`,
+      path: `${path}/v1/kv/${key}`,
+      status: 404,
+    })),
+  );
+  await assertRequests(node, requests, { tokens: sample.tokens });
+}
+
 /** Versions, reads at a revision, and watches from the past. Only the data directories of the nodes have them. */
 export async function assertStoredHistory(
   node: ClusterNode,
@@ -55,6 +73,12 @@ export async function assertKeyspaceChanges(
   { changes, tokens }: KeyspaceSample,
 ): Promise<void> {
   await assertRequests(node, changes, { tokens });
+}
+
+/** The entries from the moment before the nodes were killed. These requests change the data, so they work once. */
+export async function assertLaterChanges(node: ClusterNode, sample: KeyspaceSample): Promise<void> {
+  if ("laterChanges" in sample)
+    await assertRequests(node, sample.laterChanges, { tokens: sample.tokens });
 }
 
 /** The jobs, schedules and settings of queues that an import of the exports must have. */

@@ -1,4 +1,4 @@
-/** Checks what `6755b4cf.tgz` has beyond the earlier samples: a standby that its source has suspended, and the spool of an archiver. */
+/** Checks what the samples have from `6755b4cf.tgz` on: a standby that its source has suspended, and the spool of an archiver. */
 
 import { createHash } from "node:crypto";
 import { renameSync } from "node:fs";
@@ -13,10 +13,21 @@ import { KvProcess } from "../e2e/process.ts";
 import type { Scope } from "../e2e/scope.ts";
 import { urlOfNode } from "../e2e/standby-scene.ts";
 import { until } from "../e2e/wait.ts";
-import sample from "./6755b4cf.json" with { type: "json" };
+import type { KeyspaceSample } from "./stored-keyspaces.ts";
+
+type FollowerSample = Extract<KeyspaceSample, { standby: unknown }>;
+
+interface UnpackedSample {
+  readonly sample: FollowerSample;
+  readonly directory: string;
+}
 
 /** The stored pause must still hold, so the standby lacks the later rows until now. */
-export async function resumeStoredStandby(standby: ClusterNode, source: Cluster): Promise<void> {
+export async function resumeStoredStandby(
+  standby: ClusterNode,
+  source: Cluster,
+  sample: FollowerSample,
+): Promise<void> {
   await until("the source names the standby as suspended", patienceMs, async () => {
     const lists = await Promise.all(source.nodes.map((node) => node.ask("GET", "/v1/followers")));
     assert.match(lists.map(({ text }) => text).join(), '"state":"suspended"');
@@ -33,7 +44,11 @@ const spoolNameOf = (location: string): string =>
   `kv-archive-${createHash("sha256").update(` ${location}`).digest("hex").slice(0, 16)}`;
 
 /** Starts an archiver on the archive and the spool in `directory`. The name of a spool depends on the path of its archive. */
-export function startStoredArchiver(scope: Scope, directory: string, endpoints: string): KvProcess {
+export function startStoredArchiver(
+  scope: Scope,
+  { sample, directory }: UnpackedSample,
+  endpoints: string,
+): KvProcess {
   const [archive, spool] = [join(directory, "archive"), join(directory, "spool")];
   renameSync(
     join(spool, spoolNameOf(sample.archive.spool.location)),
@@ -49,13 +64,17 @@ export function startStoredArchiver(scope: Scope, directory: string, endpoints: 
 /** The archiver of this version continues the stored archive from its spool, without a gap. */
 export async function assertArchiveContinues(
   scope: Scope,
-  directory: string,
+  { sample, directory }: UnpackedSample,
   cluster: Cluster,
 ): Promise<void> {
   const location = join(directory, "archive");
   const archive = new Archive(new DirectoryStore(location));
   const { commitIndex } = await cluster.node(1).status();
-  const archiver = startStoredArchiver(scope, directory, cluster.nodes.map(urlOfNode).join());
+  const archiver = startStoredArchiver(
+    scope,
+    { sample, directory },
+    cluster.nodes.map(urlOfNode).join(),
+  );
   await until("the archive has the newest entry", patienceMs, async () => {
     const { head } = await archive.end(() => {});
     return Number(head?.keyspaces[0]?.point?.shards[0]?.revision) >= commitIndex;
