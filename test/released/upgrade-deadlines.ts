@@ -1,4 +1,4 @@
-/** Checks deadlines during and after an upgrade from a release without dates: at each node, in `default` and in a keyspace with shards. */
+/** Checks deadlines during and after an upgrade: at each node, in `default` and in a keyspace with shards. */
 
 import * as assert from "uvu/assert";
 import { type Client, connect, KvError } from "../../client/client.ts";
@@ -105,7 +105,7 @@ export function assertDatesRejected(released: Released): Promise<void> {
   });
 }
 
-/** Dates are stored, kept, removed and obeyed. The released library knows no dates, but must not make a dated key immortal. */
+/** Dates are stored, kept, removed and obeyed. The released library must not make a dated key immortal, even if it knows no dates. */
 export function assertDatesWork(released: Released): Promise<void> {
   const date = new Date(Date.now() + dayMs);
   return atEachNode(released, async ({ older, newer, place }) => {

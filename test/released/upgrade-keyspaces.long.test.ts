@@ -1,6 +1,6 @@
 /**
  * A service of 1cac0c90 with keyspaces and standbys is upgraded under load, by the steps of `docs/operate/upgrades.md`. The
- * stages use one cluster, each as the stage before has left it. The last tests upgrade the later releases.
+ * stages use one cluster, each as the stage before has left it. The last tests upgrade 1.0.0 and 1.1.0.
  */
 
 import { readFileSync } from "node:fs";
@@ -8,16 +8,12 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
-import { knownFeatures } from "../../server/state/keys/known-features.ts";
 import { Cluster, type ClusterNode, formationMs } from "../e2e/cluster.ts";
-import { commandLineOf, type Release, root } from "../e2e/executable.ts";
-import { createKeyspaceAt, shardStatusAt } from "../e2e/keyspaces.ts";
+import { commandLineOf, root } from "../e2e/executable.ts";
 import { KvProcess } from "../e2e/process.ts";
 import { type Scope, scopedTest, shared } from "../e2e/scope.ts";
 import {
   assertShardsCaughtUp,
-  farNode,
-  followFlags,
   kvAt,
   standbyCatchUpMs,
   standbyCommandMs,
@@ -26,68 +22,25 @@ import {
 import { until } from "../e2e/wait.ts";
 import { loadTimeoutMs } from "../faults/form.ts";
 import { skipped } from "../harness/skipped.ts";
-import withKeyspaces from "./1cac0c90.json" with { type: "json" };
 import { whyNoHistory } from "./history.ts";
-import { serviceProgram } from "./service-program.ts";
 import { batchStatusesAt } from "./shared-calls.ts";
-import { UpgradeClient } from "./upgrade-client.ts";
 import { assertDatesRejected, assertDatesWork, assertDeadlinesKept } from "./upgrade-deadlines.ts";
-import { objectsKeyspace, objectsLayout, TallyCaller, tallyService } from "./upgrade-service.ts";
 import {
-  forceSnapshot,
-  lead,
-  prepareReleased,
-  type Released,
-  replaceNode,
-  underLoad,
-} from "./upgrade.ts";
+  assertFollows,
+  assertNewFeatures,
+  mixVersions,
+  newFeatures,
+  replace,
+  type Scene,
+  shardCounts,
+  startScene,
+  upgradeLastNode,
+  upgradeStandby,
+  whileServing,
+} from "./upgrade-scene.ts";
+import { forceSnapshot, lead } from "./upgrade.ts";
 
-const releasedFeatures = withKeyspaces.features;
-const newFeatures = knownFeatures.filter((name) => !releasedFeatures.includes(name)).toSorted();
 const manual = readFileSync(join(root, "docs/operate/upgrades.md"), "utf8");
-
-/** Only the upgrade from this release runs at full load, because that takes much processor time. */
-const fullyLoaded: Release = "6755b4cf";
-
-const shardCounts = { default: 1, mail: 1, [objectsKeyspace]: objectsLayout.shards };
-const allShards = Object.entries(shardCounts).flatMap(([keyspace, length]) =>
-  Array.from({ length }, (_, shard) => [keyspace, shard] as const),
-);
-
-interface Scene extends Released {
-  /** The service with the released package, and with the package of this version. */
-  readonly programs: Readonly<Record<"old" | "new", readonly string[]>>;
-  /** It runs the service too, and is upgraded first. */
-  readonly standby: ClusterNode;
-  /** The released executable, which is never upgraded. */
-  readonly oldStandby: ClusterNode;
-  /** The file for the backup before the upgrade. */
-  readonly backup: string;
-  /** Of the loads so far. */
-  readonly callers: TallyCaller[];
-}
-
-async function startScene(scope: Scope, release: Release): Promise<Scene | null> {
-  const released = await prepareReleased(scope, release);
-  if (released === null) return null;
-  const { cluster, source } = released;
-  const programs = {
-    old: serviceProgram(scope, tallyService, source),
-    new: serviceProgram(scope, tallyService, root),
-  };
-  for (const node of cluster.nodes) node.program = programs.old;
-  cluster.startAll();
-  const leader = await cluster.whole();
-  await createKeyspaceAt(leader, { name: "mail" });
-  await createKeyspaceAt(leader, { name: objectsKeyspace, shards: objectsLayout.shards });
-  const standby = await farNode(scope, followFlags(...cluster.nodes));
-  standby.program = programs.old;
-  const oldStandby = await farNode(scope, followFlags(...cluster.nodes));
-  oldStandby.form = release;
-  for (const node of [standby, oldStandby]) node.start();
-  const backup = join(scope.temporaryDirectory(), "backup.tar");
-  return { ...released, programs, standby, oldStandby, backup, callers: [] };
-}
 
 const started = shared(async (scope) => ({ scene: await startScene(scope, "1cac0c90") }));
 
@@ -97,75 +50,6 @@ function stage(name: string, run: (scene: Scene, scope: Scope) => Promise<void>)
     if (scene === null) skipped(whyNoHistory("1cac0c90") ?? "");
     else await run(scene, scope);
   });
-}
-
-/** Waits until the standby has all entries that its source has committed by now. The load can continue. */
-async function assertFollows(standby: ClusterNode, cluster: Cluster): Promise<void> {
-  for (const [keyspace, shard] of allShards) {
-    const { commitIndex } = await until("a status", formationMs, () =>
-      shardStatusAt(cluster.node(1), keyspace, shard),
-    );
-    await until(`the standby follows ${keyspace}, shard ${shard}`, standbyCatchUpMs, async () => {
-      return (await shardStatusAt(standby, keyspace, shard)).appliedIndex >= commitIndex;
-    });
-  }
-}
-
-/** Each replica has exactly these of the features that 1cac0c90 lacks. */
-async function assertNewFeatures({ nodes }: Cluster, expected: readonly string[]): Promise<void> {
-  for (const node of nodes) {
-    for (const [keyspace, shard] of allShards) {
-      const { features = [] } = await shardStatusAt(node, keyspace, shard);
-      const found = features.filter((name) => !releasedFeatures.includes(name));
-      assert.equal(found, expected, `node ${node.id}, ${keyspace}, shard ${shard}`);
-    }
-  }
-}
-
-/** Restarts a node with another program, and waits for `kv health`. */
-async function replace(
-  scope: Scope,
-  { release, cluster, programs }: Scene,
-  id: number,
-  version: "old" | "new",
-): Promise<void> {
-  cluster.node(id).program = programs[version];
-  await replaceNode(cluster, id, version === "old" ? release : "executable");
-  await until("kv health reports all nodes as ready", formationMs, async () => {
-    const { code, text } = await kvAt(scope, cluster.nodes.map(urlOfNode), "health");
-    if (code !== 0) throw new Error(text);
-    return true;
-  });
-}
-
-async function upgradeStandby({ cluster, standby, programs }: Scene): Promise<void> {
-  await assertFollows(standby, cluster);
-  await standby.stop();
-  standby.program = programs.new;
-  standby.start();
-  await assertFollows(standby, cluster);
-}
-
-/** Takes the steps while clients use all keyspaces and call objects. */
-function whileServing(
-  scope: Scope,
-  scene: Scene,
-  seed: number,
-  steps: readonly (() => Promise<void>)[],
-): Promise<void> {
-  const endpoints = scene.cluster.nodes.map(urlOfNode);
-  const name = `load${seed}`;
-  const callers = scene.modules.map(
-    (module, at) => new TallyCaller(module, endpoints, `${name}-${at}`),
-  );
-  scene.callers.push(...callers);
-  const inMail = scene.modules.slice(0, 1).map((module) => {
-    return new UpgradeClient({ module, endpoints, name, keyspace: "mail", hasJobsAndSeries: true });
-  });
-  const programs = [...callers, ...inMail];
-  const isFull = scene.release === fullyLoaded;
-  const load = { name, seed, keyspaces: [objectsKeyspace], programs, isFull };
-  return underLoad(scope, scene, load, steps);
 }
 
 /** Each key of each keyspace, with its value and its revision. */
@@ -233,10 +117,7 @@ stage("the new features come into force after the last node", async (scene, scop
     () => replace(scope, scene, 2, "new"),
     async () => {
       await assertNewFeatures(cluster, []);
-      await replace(scope, scene, 3, "new");
-      await until("the features are in force", formationMs, () =>
-        assertNewFeatures(cluster, newFeatures).then(() => true),
-      );
+      await upgradeLastNode(scope, scene, 3);
     },
   ]);
   await assertShardsCaughtUp(standby, cluster);
@@ -283,13 +164,7 @@ scopedTest(
     const scene = await startScene(scope, "4ab1c1f5");
     if (scene === null) return skipped(whyNoHistory("4ab1c1f5") ?? "");
     const { cluster, standby, oldStandby } = scene;
-    await whileServing(scope, scene, 4, [
-      () => upgradeStandby(scene),
-      () => replace(scope, scene, 1, "new").then(() => lead(cluster, cluster.node(1))),
-      () => replace(scope, scene, 2, "new").then(() => lead(cluster, cluster.node(3))),
-      () => replace(scope, scene, 2, "old"),
-      () => replace(scope, scene, 3, "new"),
-    ]);
+    await whileServing(scope, scene, 4, mixVersions(scope, scene));
     for (const each of [standby, oldStandby]) {
       await assertShardsCaughtUp(each, cluster);
       await each.stop();
@@ -330,18 +205,12 @@ scopedTest(
 scopedTest(
   "a service of 6755b4cf is upgraded at full load, keeps its deadlines, and gets dates after the last node",
   async (scope) => {
-    const scene = await startScene(scope, "6755b4cf");
+    const scene = await startScene(scope, "6755b4cf", { isFull: true });
     if (scene === null) return skipped(whyNoHistory("6755b4cf") ?? "");
     const { cluster, standby, oldStandby } = scene;
     // The first start of the standbys is no part of the upgrade.
     for (const each of [standby, oldStandby]) await assertFollows(each, cluster);
-    await whileServing(scope, scene, 6, [
-      () => upgradeStandby(scene),
-      () => replace(scope, scene, 1, "new").then(() => lead(cluster, cluster.node(1))),
-      () => replace(scope, scene, 2, "new").then(() => lead(cluster, cluster.node(3))),
-      () => replace(scope, scene, 2, "old"),
-      () => replace(scope, scene, 3, "new"),
-    ]);
+    await whileServing(scope, scene, 6, mixVersions(scope, scene));
     for (const leader of [1, 2]) {
       await lead(cluster, cluster.node(leader));
       await assertDeadlinesKept(scene);
@@ -351,14 +220,7 @@ scopedTest(
     await oldStandby.stop();
     await forceSnapshot(cluster, cluster.node(2), cluster.node(3));
     await forceSnapshot(cluster, cluster.node(1), cluster.node(2));
-    await whileServing(scope, scene, 7, [
-      async () => {
-        await replace(scope, scene, 2, "new");
-        await until("the features are in force", formationMs, () =>
-          assertNewFeatures(cluster, newFeatures).then(() => true),
-        );
-      },
-    ]);
+    await whileServing(scope, scene, 7, [() => upgradeLastNode(scope, scene, 2)]);
     await assertDeadlinesKept(scene);
     await assertDatesWork(scene);
     await cluster.assertSameState();
