@@ -88,7 +88,7 @@ function rowsIn(text: string): string[] {
     .filter(({ key }) => key !== undefined)
     .map(({ key, value, valueBase64, contentType, ttlMs }) => [
       // The key of a job has a time, which each cluster counts by its own clock.
-      key.replace(/\/due\/(_r\d+\.)?\d+-/, "/due/$1"),
+      key.replace(/\/due\/(_r\d+\.)?\d+(\.\d+)?-/, "/due/$1$2"),
       value ?? valueBase64,
       contentType,
       ttlMs !== undefined,
