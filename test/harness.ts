@@ -14,11 +14,17 @@ import { killAll, type Runtime, runtimes } from "./harness/run-file.ts";
 import { closingLine, findTests, type TestFile, TestRun } from "./harness/run-files.ts";
 import { runTasks, type RunTask, type TaskQueues } from "./harness/schedule.ts";
 import { isEndToEnd, isLong, type TestGroup } from "./harness/selection.ts";
-import { recordedTimes, timesKey, type TimesTable } from "./harness/times.ts";
+import {
+  addTimes,
+  measuredFile,
+  recordedTimes,
+  timesKey,
+  type TimesTable,
+} from "./harness/times.ts";
 
 /** Against hangs alone: on a busy machine the longest file takes four times as long as on a free one. */
 const unitTimeoutMs = 1_200_000;
-/** A test of the executable may start and kill many processes, and a filler waits for a free core. */
+/** A test of the executable may start and kill many processes, and a simulation of low priority waits for a core. */
 const longTimeoutMs = 1_800_000;
 
 /**
@@ -26,7 +32,7 @@ const longTimeoutMs = 1_800_000;
  * The ticks and heartbeats of 15 idle replicas take a quarter of a slow core. If a test gets little more, its calls stall.
  */
 const alone =
-  /^test\/(?:faults\/overload|e2e\/archive\/lost-site|e2e\/consistent-copies|e2e\/machines|e2e\/rolling-deploys|e2e\/self-repair|e2e\/year|released\/upgrade-keyspaces)/;
+  /^test\/(?:faults\/(?:outages|overload)|e2e\/archive\/lost-site|e2e\/consistent-copies|e2e\/machines|e2e\/rolling-deploys|e2e\/self-repair|e2e\/year|released\/upgrade-(?:keyspaces|latest))/;
 /** Unit tests with real sockets, processes and timers. Like end-to-end tests, they mostly wait. */
 const inRealTime = /^test\/(?:client|cmd|harness|node|runtime)\//;
 
@@ -34,15 +40,8 @@ const inRealTime = /^test\/(?:client|cmd|harness|node|runtime)\//;
 const canWait = (path: string): boolean =>
   isLong(path) && /^test\/(?:sim\/|lab\/(?!bullmq|redis|runtimes))/.test(path);
 
-/** These of them run no methods of objects, whose limits count real time. So no delay can change their result. */
-const isFiller = (path: string): boolean =>
-  canWait(path) && /^test\/sim\/(?!planted-sample-clients|planted-regressions)/.test(path);
-
-/** 15 gives a thirtieth of the usual share of the processor, and 5 a third. */
-function nicenessOf(path: string): number {
-  if (isFiller(path)) return 15;
-  return canWait(path) ? 5 : 0;
-}
+/** 5 gives a third of the usual share of the processor. */
+const nicenessOf = (path: string): number => (canWait(path) ? 5 : 0);
 
 /** It keeps a core busy with its processes, so no simulation should run beside it. */
 const busyEndToEnd = /^test\/released\/differential\/differential\.long/;
@@ -78,9 +77,8 @@ export function longestFirst<T extends { readonly path: string; readonly runtime
   return files.toSorted((a, b) => msOf(b) - msOf(a));
 }
 
-function queueOf(path: string): keyof TaskQueues {
+export function queueOf(path: string): keyof TaskQueues {
   if (alone.test(path)) return "alone";
-  if (isFiller(path)) return "fillers";
   if (busyEndToEnd.test(path)) return "computing";
   return isEndToEnd(path) || inRealTime.test(path) ? "waiting" : "computing";
 }
@@ -90,7 +88,7 @@ export function testFiles(groups: readonly TestGroup[], part = wholeRun): TestFi
   const files = groups.flatMap(({ paths, ...group }) => paths.map((path) => ({ path, ...group })));
   const sorted = longestFirst(files, recordedTimes());
   return itemsOfPart(sorted, part).map(({ path, runtime, environmentOf }) => {
-    const timeoutMs = isEndToEnd(path) || isFiller(path) ? longTimeoutMs : unitTimeoutMs;
+    const timeoutMs = isEndToEnd(path) || canWait(path) ? longTimeoutMs : unitTimeoutMs;
     const environment = { ...directoryFor(path), ...environmentOf?.(path) };
     return { path, options: { runtime, timeoutMs, environment, niceness: nicenessOf(path) } };
   });
@@ -102,7 +100,6 @@ export function testTasks(files: readonly TestFile[], run: TestRun): TaskQueues 
     waiting: [],
     computing: [],
     alone: [],
-    fillers: [],
   };
   for (const { path, options } of files) queues[queueOf(path)].push(() => run.run(path, options));
   return queues;
@@ -150,6 +147,7 @@ async function main(): Promise<void> {
     // Two more for end-to-end tests, because they mostly wait.
     await runTasks(tasks, chosen.some(isEndToEnd) ? jobs + 2 : jobs);
   }
+  addTimes(measuredFile, run.times);
   const { tally } = run;
   console.log(closingLine(tally));
   process.exitCode = tally.failed === 0 && tally.passed > 0 ? 0 : 1;

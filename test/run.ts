@@ -1,12 +1,15 @@
 /**
  * Runs the npm script that the argument names. `harness/selection.ts` says which files each has.
  *
+ *   lint          types, lint, format
  *   check         types, lint, format, unit tests
  *   test          the build, the cheap unit tests, a simulation, the main end-to-end tests
  *   test:medium   the build, and the other files `NAME.test.ts`
  *   test:long     the build, types, lint, format, the other runtimes, the long tests
  *   test:release  the build, and the files `NAME.release.test.ts`
  *   test:rest     `test:medium`, `test:long` and `test:release` in one run: every file that `test` leaves out
+ *   test:gate     the builds, and the files of `test:rest` that are in no deep part
+ *   test:deep P   the builds, and the files of the deep part P, or of `all` parts
  *
  * The builds come first. `harness/schedule.ts` says what runs at the same time after them.
  * `--part K/N` runs one of N parts of the files and checks. A file without a result is a failure.
@@ -20,12 +23,13 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { endChildrenOnSignals, testFiles, testTasks } from "./harness.ts";
+import { deepPartNames } from "./harness/deep-parts.ts";
 import { itemsOfPart, parsePart } from "./harness/parts.ts";
 import { closingLine, findTests, seconds, TestRun, timesText } from "./harness/run-files.ts";
 import { jobsFor, runTasks } from "./harness/schedule.ts";
 import { testScripts, testStages } from "./harness/selection.ts";
 import { startWitness } from "./harness/stalls.ts";
-import { addTimes, recordedTimes, usedProcessorMs } from "./harness/times.ts";
+import { addTimes, measuredFile, recordedTimes, usedProcessorMs } from "./harness/times.ts";
 
 /** The longest election timeout. The load of the tests themselves causes shorter delays. */
 const stallMs = 2_000;
@@ -83,26 +87,29 @@ function leftOutText(scripts: ReturnType<typeof testStages>): string {
 
 async function main(): Promise<void> {
   const script = testScripts.find((name) => name === process.argv[2]);
-  const part = parsePart(process.argv.slice(3));
-  if (script === undefined || part === null) {
-    console.error(
-      `use: test/run.ts ${testScripts.join("|")} [--part K/N], with 1 <= K <= N <= 999`,
-    );
+  const args = process.argv.slice(3);
+  const deepPart = script === "test:deep" ? (args.shift() ?? "") : "all";
+  const part = parsePart(args);
+  const deepChoices = [...deepPartNames, "all"];
+  if (script === undefined || part === null || !deepChoices.includes(deepPart)) {
+    const words =
+      script === "test:deep" ? `${script} ${deepChoices.join("|")}` : testScripts.join("|");
+    console.error(`use: test/run.ts ${words} [--part K/N], with 1 <= K <= N <= 999`);
     process.exit(2);
   }
   process.chdir(fileURLToPath(new URL("..", import.meta.url)));
   endChildrenOnSignals();
   // The compiler and the linter are Go programs, and tests start the compiler too. Fewer collections make them faster.
   process.env["GOGC"] ??= "300";
-  if (script !== "check") await runCommand("build");
+  if (script.startsWith("test")) await runCommand("build");
   if (script.startsWith("test:") && script !== "test:medium") {
     await Promise.all([runCommand("package"), runCommand("releases")]);
     process.env["PACKED_DIRECTORY"] = packageDirectory;
     process.env["RELEASED_DIRECTORY"] = releasedDirectory;
   }
-  const scripts = testStages(findTests("test"), recordedTimes());
+  const scripts = testStages(findTests("test"), recordedTimes(), deepPart);
   const stages = scripts[script].map((groups) => testFiles(groups, part));
-  const hasChecks = ["check", "test:long", "test:rest"].includes(script);
+  const hasChecks = ["lint", "check", "test:long", "test:rest"].includes(script);
   for (const files of stages) {
     const tests = testTasks(files, run);
     const names = hasChecks && files === stages.at(-1) ? itemsOfPart(checks, part) : [];
@@ -115,8 +122,8 @@ async function main(): Promise<void> {
   const selected = scripts[script].flat().flatMap(({ paths }) => paths);
   const expected = part.count === 1 ? selected : stages.flat().map(({ path }) => path);
   run.requireResults([...new Set(expected)]);
-  console.log(`--- slowest files:\n${run.slowestFiles(10)}`);
-  addTimes("test-times.tsv", run.times);
+  if (expected.length > 0) console.log(`--- slowest files:\n${run.slowestFiles(10)}`);
+  addTimes(measuredFile, run.times);
   const total = { durationMs: performance.now(), processorMs: usedProcessorMs() };
   console.log(`--- time: ${timesText(total)}`);
   if (script === "test") console.log(leftOutText(scripts));

@@ -23,7 +23,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [1, 2, 3, 4]
+        arguments:
+          - "" # The gate.
+          - --deep releases
+          - --deep nodes
+          - --deep operations
+          - --deep programs
+          - --deep simulations
     # .ci/run installs packages of Debian. Tests of faults need root, mounts, loop devices and ptrace.
     # Some tests keep their data in /dev/shm, which comes from the host with the loop devices.
     container:
@@ -46,7 +52,7 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: .ci/run --part ${{ matrix.part }}/${{ strategy.job-total }}
+      - run: .ci/run ${{ matrix.arguments }}
 
   # The seeds of .ci/run are fixed. Each of these commands draws new ones.
   new-seeds:
@@ -57,18 +63,7 @@ jobs:
       fail-fast: false
       matrix:
         command:
-          - sim -- nodes --minutes 20
-          - sim -- client --minutes 10
-          - sim -- keyspaces --minutes 10
-          - sim -- shards --minutes 10
-          - sim -- standby --minutes 10
-          - sim -- standby-keyspaces --minutes 10
-          - sim -- recovery --minutes 10
-          - sim -- repair --minutes 10
-          - sim -- guard --minutes 10
-          - sim -- deadlines --minutes 10
-          - sim -- archive --minutes 10
-          - fuzz -- --minutes 20
+          - sim -- all --minutes 90
           - soak -- faults --minutes 20
           - soak -- keyspaces --minutes 20
           - soak -- releases

@@ -5,14 +5,11 @@ import * as assert from "uvu/assert";
 import { jobsFor, runTasks } from "./schedule.ts";
 
 /** Runs tasks that end in the order of their start. Returns, for each start, the kinds of the tasks under way. */
-async function starts(
-  counts: { w: number; c: number; a: number; f?: number },
-  jobs = 3,
-): Promise<string[]> {
+async function starts(counts: { w: number; c: number; a: number }, jobs = 3): Promise<string[]> {
   const running: string[] = [];
   const seen: string[] = [];
   const tasks = (kind: keyof typeof counts) =>
-    Array.from({ length: counts[kind] ?? 0 }, () => async () => {
+    Array.from({ length: counts[kind] }, () => async () => {
       running.push(kind);
       seen.push(running.toSorted().join(""));
       await new Promise((resolve) => setImmediate(resolve));
@@ -22,7 +19,6 @@ async function starts(
     waiting: tasks("w"),
     computing: tasks("c"),
     alone: tasks("a"),
-    fillers: tasks("f"),
   };
   await runTasks(queues, jobs);
   assert.equal(running, []);
@@ -38,17 +34,12 @@ test("all jobs take waiting tasks when the computing ones have ended", async () 
   assert.equal(await starts({ w: 5, c: 1, a: 0 }), ["w", "ww", "cww", "cww", "cww", "www"]);
 });
 
-test("a task that has to be alone runs first, and only a filler runs beside it", async () => {
-  const expected = ["a", "af", "af", "af", "af", "a", "w", "cw"];
-  assert.equal(await starts({ w: 1, c: 1, a: 4, f: 2 }), expected);
-});
-
-test("all jobs take the fillers that are left", async () => {
-  assert.equal(await starts({ w: 0, c: 0, a: 0, f: 3 }), ["f", "ff", "fff"]);
+test("a task that has to be alone runs first, and nothing runs beside it", async () => {
+  assert.equal(await starts({ w: 1, c: 1, a: 2 }), ["a", "a", "w", "cw"]);
 });
 
 test("one job runs one task at a time", async () => {
-  assert.equal(await starts({ w: 1, c: 1, a: 1, f: 1 }, 1), ["a", "f", "c", "w"]);
+  assert.equal(await starts({ w: 1, c: 1, a: 1 }, 1), ["a", "c", "w"]);
 });
 
 test("two cores get three jobs, up to a limit", () => {

@@ -2,11 +2,11 @@
  * When each task of a run begins. Tests with real processes and timers often wait, and then leave a core idle.
  * Simulations and checks only compute, so one of them always runs beside the others:
  *
- *   job 1        the fillers, the computing tasks, then the waiting ones that are left
- *   other jobs   the waiting tasks, then the computing ones and the fillers that are left
+ *   job 1        the computing tasks, then the waiting ones that are left
+ *   other jobs   the waiting tasks, then the computing ones that are left
  *
- * The longest files begin first, by the times in `times.tsv`. Copy `test-times.tsv` over it after `.ci/run` if they have changed
- * much. The package and the released executables are built once for a run. Short files and `test/recorded` turn off the
+ * The longest files begin first, by the times in `times.tsv`.
+ * The package and the released executables are built once for a run. Short files and `test/recorded` turn off the
  * optimizing compilers of Bun, which do not pay in a short process.
  */
 
@@ -16,10 +16,8 @@ export type RunTask = () => Promise<void>;
 export interface TaskQueues {
   readonly waiting: readonly RunTask[];
   readonly computing: readonly RunTask[];
-  /** These run first, one after the other. Only a filler runs beside them. */
+  /** These run first, one after the other. Nothing runs beside them. */
   readonly alone: readonly RunTask[];
-  /** Computing tasks of so low a priority that they use little more than idle cores. */
-  readonly fillers: readonly RunTask[];
 }
 
 /**
@@ -38,17 +36,7 @@ async function drain(...queues: RunTask[][]): Promise<void> {
 export async function runTasks(queues: TaskQueues, jobs: number): Promise<void> {
   const waiting = [...queues.waiting];
   const computing = [...queues.computing];
-  const fillers = [...queues.fillers];
-  const alone = drain([...queues.alone]);
-  if (jobs === 1) await alone;
-  const first = async (): Promise<void> => {
-    await drain(fillers);
-    await alone;
-    await drain(computing, waiting);
-  };
-  const other = async (): Promise<void> => {
-    await alone;
-    await drain(waiting, computing, fillers);
-  };
-  await Promise.all([first(), ...Array.from({ length: jobs - 1 }, other)]);
+  await drain([...queues.alone]);
+  const others = Array.from({ length: jobs - 1 }, () => drain(waiting, computing));
+  await Promise.all([...others, drain(computing, waiting)]);
 }

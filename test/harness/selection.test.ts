@@ -1,10 +1,11 @@
-/** `npm test` and `npm run test:rest`, which `.ci/run` calls, together leave out no file and no seed. */
+/** The gate and the deep parts together leave out no file and no seed. */
 
 import { readFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { testFiles } from "../harness.ts";
 import { codeOnly, projectFiles } from "../style/source.ts";
+import { deepPartNames } from "./deep-parts.ts";
 import { findTests } from "./run-files.ts";
 import { isEndToEnd, isLong, mainFiles, type TestGroup, testStages } from "./selection.ts";
 import { recordedTimes, timesKey, type TimesTable } from "./times.ts";
@@ -17,9 +18,9 @@ const timesOf = (
 
 const cheapStages = (paths: readonly string[]) => testStages(paths, timesOf(paths, 1));
 
-/** The groups of `.ci/run`. */
+/** The groups of `.ci/run` and `.ci/run --deep all`. */
 const groupsOfCi = (stages: ReturnType<typeof testStages>): TestGroup[] =>
-  [...stages.test, ...stages["test:rest"]].flat();
+  [...stages.test, ...stages["test:gate"], ...stages["test:deep"]].flat();
 
 const runsIn = (groups: readonly TestGroup[]): string[] =>
   groups
@@ -112,7 +113,7 @@ test("npm test has the main files, and the cheapest unit tests that fit", () => 
   assert.equal(chosen.sort(), [...mainFiles, cheap, ...dear.slice(0, 3)].sort());
 });
 
-test("test and test:rest have each run of a file once, with the same variables, whatever the times are", () => {
+test("the gate and the deep parts have each run of a file once, with the same variables, whatever the times are", () => {
   const all = findTests("test");
   const expected = all.flatMap((path) => {
     if (isEndToEnd(path)) return [`node ${path}`];
@@ -129,6 +130,9 @@ test("test and test:rest have each run of a file once, with the same variables, 
   for (const times of [recordedTimes(), timesOf([], 0), timesOf(all, 1_000), timesOf(all, NaN)]) {
     const stages = testStages(all, times);
     assert.equal(runsIn(groupsOfCi(stages)), runs);
+    assert.equal(runsIn([stages.test, stages["test:rest"]].flat(2)), runs);
+    const parts = deepPartNames.map((part) => testStages(all, times, part)["test:deep"]);
+    assert.equal(runsIn([stages.test, stages["test:gate"], ...parts].flat(2)), runs);
     const single = [
       stages.test,
       stages["test:medium"],
@@ -162,7 +166,7 @@ test("the parts of a run are disjoint and complete", () => {
   }
 });
 
-test("test and test:rest have every file that is named like a test or runs tests", () => {
+test("the gate and the deep parts have every file that is named like a test or runs tests", () => {
   const groups = cheapStages(findTests("test"));
   const chosen = new Set(groupsOfCi(groups).flatMap(({ paths }) => paths));
   const tests = projectFiles()

@@ -10,12 +10,16 @@
  * `npm run test:rest` has the files of `test:medium`, `test:long` and `test:release`. The recorded times only move a file
  * between `npm test` and `test:medium`. The path alone decides its runtimes, its seeds and its variables.
  *
+ * `.ci/run` divides the files of `test:rest` in another way. `test:deep` has the files that `deep-parts.txt` lists, and
+ * `test:gate` has the others. The gate is `lint`, `npm test` and `test:gate`.
+ *
  * End-to-end tests run on Node.js and start the executable. All others are unit tests, and run on Bun, because the
  * executable does.
  */
 
+import { deepPartOf } from "./deep-parts.ts";
 import type { Runtime } from "./run-file.ts";
-import { shareOf } from "./share.ts";
+import { shareOf, sharesSeeds } from "./share.ts";
 import { timesKey, type TimesTable } from "./times.ts";
 
 /** Test files that run on one runtime. */
@@ -27,12 +31,15 @@ export interface TestGroup {
 }
 
 export const testScripts = [
+  "lint",
   "check",
   "test",
   "test:medium",
   "test:long",
   "test:release",
   "test:rest",
+  "test:gate",
+  "test:deep",
 ] as const;
 type TestScript = (typeof testScripts)[number];
 
@@ -46,7 +53,6 @@ const isForRelease = (path: string): boolean => path.endsWith(".release.test.ts"
 export const isLong = (path: string): boolean =>
   path.endsWith(".long.test.ts") || isForRelease(path);
 const isSimulation = (path: string): boolean => /^test\/(sim|lab)\//.test(path);
-const sharesSeeds = (path: string): boolean => path.endsWith(".seeds.test.ts");
 
 /**
  * In a process of a few seconds, the last compiler tier of Bun costs more processor time than it saves: a tenth to a
@@ -173,20 +179,33 @@ function cheapFiles(paths: readonly string[], times: TimesTable): string[] {
 export function testStages(
   all: readonly string[],
   times: TimesTable,
+  deepPart = "all",
 ): Record<TestScript, TestGroup[][]> {
   const short = all.filter((path) => !isLong(path));
-  const quick = new Set([...mainFiles, ...cheapFiles(short, times)]);
+  const shortOfGate = short.filter((path) => deepPartOf("bun", path) === null);
+  const quick = new Set([...mainFiles, ...cheapFiles(shortOfGate, times)]);
   const long = all.filter((path) => isLong(path) && !isForRelease(path));
   const release = all.filter(isForRelease);
   const repeated = all.filter((path) => path.startsWith("test/runtime/") || sharesSeeds(path));
   const mediumStage = stageOf(short.filter((path) => !quick.has(path)));
   const longStage = [unitGroup("node", repeated), unitGroup("deno", repeated), ...stageOf(long)];
+  const rest = [mediumStage, [...longStage, ...stageOf(release)]];
+  const restIn = (isChosen: (part: string | null) => boolean): TestGroup[][] =>
+    rest.map((groups) =>
+      groups.map((group) => ({
+        ...group,
+        paths: group.paths.filter((path) => isChosen(deepPartOf(group.runtime, path))),
+      })),
+    );
   return {
+    lint: [[]],
     check: [[unitGroup("bun", short)]],
     test: [stageOf(short.filter((path) => quick.has(path)))],
     "test:medium": [mediumStage],
     "test:long": [longStage],
     "test:release": [stageOf(release)],
-    "test:rest": [mediumStage, [...longStage, ...stageOf(release)]],
+    "test:rest": rest,
+    "test:gate": restIn((part) => part === null),
+    "test:deep": restIn((part) => (deepPart === "all" ? part !== null : part === deepPart)),
   };
 }

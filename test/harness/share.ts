@@ -5,6 +5,8 @@
 
 const [, part = "1", parts = "1"] = /^(\d+)\/(\d+)$/.exec(process.env["KV_SHARE"] ?? "") ?? [];
 
+export const sharesSeeds = (path: string): boolean => path.endsWith(".seeds.test.ts");
+
 /** The environment of the run on the runtime at `position` of `count`. */
 export const shareOf = (position: number, count: number): { KV_SHARE: string } => ({
   KV_SHARE: `${position + 1}/${count}`,

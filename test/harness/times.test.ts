@@ -6,6 +6,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { scenario } from "../e2e/scope.ts";
 import { longestFirst } from "../harness.ts";
+import { renewedTimes } from "./record-times.ts";
 import { runtimeCommand } from "./run-file.ts";
 import { skipped } from "./skipped.ts";
 import { addTimes, readTimes, usedProcessorMs } from "./times.ts";
@@ -30,6 +31,13 @@ scenario("a run replaces the times of its files, and keeps the others", async (s
   addTimes(file, tableOf({ a: 1, b: 2 }));
   addTimes(file, tableOf({ b: 3, c: 4 }));
   assert.equal(readTimes(file), tableOf({ a: 1, b: 3, c: 4 }));
+});
+
+test("new and named files are recorded in the scale of the other files", () => {
+  const recorded = tableOf({ same: 10, changed: 2, idle: 7 });
+  const measured = tableOf({ same: 20, changed: 12, added: 8 });
+  const expected = tableOf({ same: 10, changed: 6, idle: 7, added: 4 });
+  assert.equal(renewedTimes(recorded, measured, ["changed"]), expected);
 });
 
 test("the longest files begin first, and the path of a new file gives an estimate", () => {

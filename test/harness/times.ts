@@ -1,7 +1,7 @@
 /**
  * The wall time and the processor time of each test file. Every npm script of the tests adds its times to `test-times.tsv`.
- * `times.tsv` beside this file is a copy, which decides the order of the files, and which are cheap enough for `npm test`.
- * `.ci/run` runs every file, whatever the copy says.
+ * `times.tsv` beside this file has the recorded times (`record-times.ts`). They decide the order of the files, which files are
+ * cheap enough for `npm test`, and whether the gate is within its budget. They never move a file out of the gate.
  */
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -27,11 +27,17 @@ export function readTimes(file: string | URL): TimesTable {
   );
 }
 
-export const recordedTimes = (): TimesTable => readTimes(new URL("times.tsv", import.meta.url));
+export const measuredFile = "test-times.tsv";
+export const recordedFile = new URL("times.tsv", import.meta.url);
+export const recordedTimes = (): TimesTable => readTimes(recordedFile);
 
 /** The other files keep their rows. */
 export function addTimes(file: string, times: TimesTable): void {
-  const rows = Array.from(new Map([...readTimes(file), ...times]), ([key, each]) => {
+  writeTimes(file, new Map([...readTimes(file), ...times]));
+}
+
+export function writeTimes(file: string | URL, times: TimesTable): void {
+  const rows = Array.from(times, ([key, each]) => {
     const seconds = [each.durationMs, each.processorMs].map((ms) => (ms / 1_000).toFixed(1));
     return `${key}\t${seconds.join("\t")}\n`;
   });

@@ -69,7 +69,7 @@ async function main(): Promise<void> {
     console.log(text);
     tally[hasPassed ? "passed" : "failed"] += 1;
   });
-  await runTasks({ computing, waiting: [], alone: [], fillers: [] }, jobs);
+  await runTasks({ computing, waiting: [], alone: [] }, jobs);
   console.log(closingLine(tally));
   process.exitCode = tally.failed === 0 ? 0 : 1;
 }
