@@ -306,6 +306,10 @@ export class NodeServer {
     return this.#following.link === null ? this.#config.tls !== null : this.#following.usesHttps;
   }
 
+  get lockWarning(): string | null {
+    return this.#directory?.lockWarning ?? null;
+  }
+
   get directoryPath(): string {
     return this.#config.directory;
   }

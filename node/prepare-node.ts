@@ -142,6 +142,7 @@ export function prepareNode(
       await replaceEarlier(own);
       temporary?.create();
       await server.start();
+      if (!temporary && server.lockWarning !== null) server.log.warn(server.lockWarning);
     } catch (error) {
       await server.abandon();
       await watchdog.stop();

@@ -91,6 +91,16 @@ export class NodeDirectory {
     return this.#parts;
   }
 
+  /** For a program that could read the files. Null if the lock survives that. */
+  get lockWarning(): string | null {
+    const { lock, path } = this.#parts;
+    if (lock.survivesReads) return null;
+    return (
+      `flock is not available, so ${path} loses its lock if this process reads or copies the file \`lock\` in it; ` +
+      "use a local disk and a current runtime, and for Node.js on Linux install the program flock"
+    );
+  }
+
   get identity(): Identity {
     return this.#identity;
   }

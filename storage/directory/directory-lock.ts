@@ -1,20 +1,27 @@
 /**
- * Prevents two processes from using one directory. The lock is SQLite's lock on an empty database file. The
- * system releases it when the process ends, even after a crash.
+ * Prevents two processes from using one directory. There are two locks, and the system releases both when the process ends,
+ * even after a crash:
+ *
+ * - SQLite's lock on the empty database `lock`. It also excludes other threads, other machines on a network disk, and versions
+ *   before 1.3.0. But it is a POSIX lock, which is lost if the program around a node reads or copies that file.
+ * - A `flock` on the directory, which survives such a read.
  */
 
 import { join } from "node:path";
+import { flockDirectory, type FlockResult } from "../disk/flock.ts";
 import { SqliteError, type SqliteDatabase, type SqliteDriver } from "../sqlite/port.ts";
 
-/**
- * Only SQLite may open the file `lock`. If other code of this process opened and closed it, the lock would
- * be released, because POSIX locks belong to the process and not to the descriptor.
- */
 export class DirectoryLock {
+  /** False if a read of the file `lock` by this process would unlock the directory. */
+  readonly survivesReads: boolean;
   readonly #database: SqliteDatabase;
+  #flock: FlockResult | null;
 
-  private constructor(database: SqliteDatabase) {
+  private constructor(database: SqliteDatabase, flock: FlockResult) {
     this.#database = database;
+    this.#flock = flock;
+    // On Windows, SQLite's lock belongs to its own descriptor.
+    this.survivesReads = flock !== "unavailable" || process.platform === "win32";
   }
 
   /**
@@ -33,12 +40,15 @@ export class DirectoryLock {
       // SQLite also opens a file that is read-only, but its lock then excludes no other process. This
       // statement fails for such a file. For others it has no effect, because it is never committed.
       database.exec("PRAGMA user_version = 1");
-      return new DirectoryLock(database);
     } catch (error) {
       database.close();
       if (error instanceof SqliteError && error.isBusy) return null;
       throw error;
     }
+    const flock = flockDirectory(directory);
+    if (flock !== "held") return new DirectoryLock(database, flock);
+    database.close();
+    return null;
   }
 
   /**
@@ -50,7 +60,9 @@ export class DirectoryLock {
     try {
       database.exec("PRAGMA busy_timeout = 0");
       database.prepare("SELECT 1 FROM sqlite_schema").get();
-      return false;
+      const flock = flockDirectory(directory);
+      if (typeof flock === "object") flock.close();
+      return flock === "held";
     } catch (error) {
       if (error instanceof SqliteError && error.isBusy) return true;
       throw error;
@@ -60,6 +72,8 @@ export class DirectoryLock {
   }
 
   release(): void {
+    if (typeof this.#flock === "object") this.#flock?.close();
+    this.#flock = null;
     this.#database.close();
   }
 }

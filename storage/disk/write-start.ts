@@ -5,8 +5,7 @@
  * them. If the pages were given to the disk little by little before, the other sync hardly waits.
  */
 
-import { createRequire } from "node:module";
-import type * as ffi from "bun:ffi";
+import { cFunctions } from "./c-library.ts";
 import { realMonotonicMs } from "./real-timers.ts";
 
 /** This is only a hint: a sync must follow, and reports the errors. */
@@ -35,9 +34,8 @@ const writeOnly = 2;
 /** Null if this runtime or system cannot do it. */
 function linuxOnBun(): StartWriting | null {
   if (process.versions["bun"] === undefined || process.platform !== "linux") return null;
-  const { dlopen } = createRequire(import.meta.url)("bun:ffi") as typeof ffi;
   try {
-    const { symbols } = dlopen("libc.so.6", {
+    const symbols = cFunctions({
       sync_file_range: { args: ["i32", "i64", "i64", "u32"], returns: "i32" },
     });
     const start: StartWriting = (descriptor, offset, bytes) =>

@@ -2,15 +2,26 @@
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { Worker } from "node:worker_threads";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { DirectoryLock } from "../../../storage/directory/directory-lock.ts";
 import { loadSqlite } from "../../../storage/sqlite/open.ts";
 import { SqliteError } from "../../../storage/sqlite/port.ts";
+import { until } from "../../e2e/wait.ts";
 
 const driver = await loadSqlite();
 const holderPath = fileURLToPath(new URL("lock-holder.ts", import.meta.url));
@@ -102,6 +113,37 @@ test("another process is kept out", async () => {
     await kill(child);
     assert.is(said, "held");
     lock.release();
+  });
+});
+
+test("a copy of the files leaves the directory locked, and is not locked itself", async () => {
+  await withDirectory((directory) =>
+    withDirectory(async (copy) => {
+      const lock = locked(directory);
+      assert.ok(lock.survivesReads);
+      cpSync(directory, copy, { recursive: true });
+      readFileSync(join(directory, "lock"));
+      assert.is(DirectoryLock.acquire(driver, directory), null);
+      const others = [await startHolder(directory), await startHolder(copy)];
+      for (const { child } of others) await kill(child);
+      assert.equal(
+        others.map(({ said }) => said),
+        ["held", "locked"],
+      );
+      lock.release();
+    }),
+  );
+});
+
+test("the end of a worker frees its lock", async () => {
+  await withDirectory(async (directory) => {
+    const worker = new Worker(new URL("lock-worker.ts", import.meta.url), {
+      workerData: directory,
+    });
+    assert.equal(await once(worker, "message"), [true]);
+    assert.is(DirectoryLock.acquire(driver, directory), null);
+    await worker.terminate();
+    (await until("the lock is free", 2_000, () => locked(directory))).release();
   });
 });
 
