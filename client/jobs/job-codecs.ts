@@ -1,5 +1,6 @@
 /** The form in which a queue shows the values and the results of its jobs. */
 
+import { isBytes } from "../values/realms.ts";
 import { base64Of, strictTextOf, type Value } from "../values/bytes.ts";
 import { bytes, codecOfPut, encodedBy, json, text, type Codec } from "../values/codec.ts";
 import { bytesOfJson, type JsonEntry } from "../values/entry.ts";
@@ -91,7 +92,7 @@ const anyJson = json<unknown>();
 
 function codecFor(result: unknown): Codec<unknown> {
   if (typeof result === "string") return text;
-  return result instanceof Uint8Array ? bytes : anyJson;
+  return isBytes(result) ? bytes : anyJson;
 }
 
 /** If `decode` throws, reading the member throws that error. The member is then not enumerable, so `target` can be logged. */

@@ -24,6 +24,7 @@
  *   schedules.ts        jobs that the nodes add at given times
  */
 
+import { isError } from "../values/realms.ts";
 import { jobIdText, newJobJson } from "../requests/new-job.ts";
 import type { AddOptions, JobId, NewJobJson } from "../requests/new-job.ts";
 import { withOlderNodes } from "../requests/older-nodes.ts";
@@ -101,8 +102,7 @@ export interface WorkOptions<T = Uint8Array, R = unknown> extends Pick<
 
 const ttlMsDefault = 30_000;
 
-const reasonOf = (error: unknown): string =>
-  error instanceof Error ? error.message : String(error);
+const reasonOf = (error: unknown): string => (isError(error) ? error.message : String(error));
 
 type Written = Promise<{ readonly revision: number }>;
 

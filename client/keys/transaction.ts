@@ -19,6 +19,7 @@
  * pages. `key-calls.ts` has the calls about one key.
  */
 
+import { isBytes } from "../values/realms.ts";
 import { newJobJson, type AddOptions } from "../requests/new-job.ts";
 import { base64Of, type Value } from "../values/bytes.ts";
 import { lifetimeJson, type Lifetime } from "./lifetime.ts";
@@ -315,7 +316,7 @@ function copyOf<Part extends object>(part: Part): Part {
 
 function withBytes(part: object): object {
   const { value } = part as { value?: unknown };
-  if (!(value instanceof Uint8Array)) return part;
+  if (!isBytes(value)) return part;
   return { ...part, value: undefined, valueBase64: base64Of(value) };
 }
 

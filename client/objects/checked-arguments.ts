@@ -1,5 +1,6 @@
 /** The arguments of methods as JSON, and their check by the schemas of a kind. */
 
+import { isError } from "../values/realms.ts";
 import { namesInPath, promiseProblem, validatedBy, type SchemaIssue } from "../values/codec.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import { callError } from "./call-error.ts";
@@ -56,7 +57,7 @@ export function checkedArguments(
       result = validatedBy(schema, given[at]);
     } catch (error) {
       if (error instanceof Refusal || KvError.is(error)) throw error;
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = isError(error) ? error.message : String(error);
       throw rejectedArgument(label, at, { message: `a check of its schema has thrown: ${reason}` });
     }
     if (result === null) {

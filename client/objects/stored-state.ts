@@ -5,6 +5,7 @@
  * reject every value that is not an object, so no old code overwrites a newer state.
  */
 
+import { isError } from "../values/realms.ts";
 import type { Entry } from "../values/entry.ts";
 import { KvError, errorWith } from "../values/error.ts";
 import { isRecord } from "./argument-copy.ts";
@@ -155,14 +156,14 @@ function migratedForReader(kind: StateKind, key: string, stored: StoredState): M
 /** Names the object, and keeps the blame from the method. It is no `KvError`, because a client over HTTP must not see its text. */
 class FailedMigration extends Error {
   constructor(key: string, cause: unknown) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = isError(cause) ? cause.message : String(cause);
     super(
       `\`migrate\` has failed for ${key}: ${reason}; the stored state is unchanged, so correct \`migrate\``,
       {
         cause,
       },
     );
-    if (cause instanceof Error) this.stack = `${this.message}\n${cause.stack}`;
+    if (isError(cause)) this.stack = `${this.message}\n${cause.stack}`;
   }
 }
 

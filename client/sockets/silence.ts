@@ -1,5 +1,6 @@
 /** Why a request has got no answer, and whether it may have reached the node. */
 
+import { isError } from "../values/realms.ts";
 import { isSignalBeforeRequest } from "../values/framework-signal.ts";
 
 export interface Silence {
@@ -78,7 +79,7 @@ const textOfCauses = (error: unknown): string =>
 /** Errors wrap others, on each runtime in a different way. */
 function causesOf(error: unknown): Error[] {
   const causes: Error[] = [];
-  for (let next = error; causes.length < 4 && next instanceof Error; next = next.cause) {
+  for (let next = error; causes.length < 4 && isError(next); next = next.cause) {
     causes.push(next);
   }
   return causes;

@@ -1,5 +1,6 @@
 /** Codecs between values and bytes. */
 
+import { isError } from "./realms.ts";
 import { bytesOf, strictTextOf } from "./bytes.ts";
 import { badArgument, reasonIn } from "./error.ts";
 import { jsonText, type Check } from "./read-back.ts";
@@ -155,7 +156,7 @@ function throwErrorOfZodCheck(schema: object, value: unknown): void {
   try {
     (schema as { safeParse?: (value: unknown) => unknown }).safeParse?.(value);
   } catch (error) {
-    if (!(error instanceof Error && zodAsyncMessage.test(error.message))) throw error;
+    if (!(isError(error) && zodAsyncMessage.test(error.message))) throw error;
   }
 }
 

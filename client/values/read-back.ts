@@ -5,6 +5,7 @@
  * that it would not change again, as a trim does. And a part whose type differs from that of its result is an input already.
  */
 
+import { isError } from "./realms.ts";
 import { changedInput, type InputChange } from "./changed-input.ts";
 import { hasFields, isAlike, kindOf, partOf } from "./likeness.ts";
 
@@ -40,7 +41,7 @@ export function readBack(check: Check, input: unknown): unknown {
   try {
     read = check(JSON.parse(text));
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message.replace(/\s+/g, " ") : String(cause);
+    const reason = isError(cause) ? cause.message.replace(/\s+/g, " ") : String(cause);
     throw new TypeError(`the schema rejects its JSON, so no read could decode it: ${reason}`, {
       cause,
     });

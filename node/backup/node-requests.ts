@@ -1,6 +1,7 @@
 /** The requests that backups and restores send to other nodes through the relay. */
 
 import { Buffer } from "node:buffer";
+import { isBytes } from "../../client/values/realms.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import type { Relay, RelayedAnswer, RelayResult } from "../../server/replica/relay/relay.ts";
 
@@ -27,7 +28,7 @@ export class NodeRequests {
 }
 
 export const responseOf = ({ status, headers, body }: RelayedAnswer): Response =>
-  new Response(body instanceof Uint8Array ? Buffer.from(body) : body, { status, headers });
+  new Response(isBytes(body) ? Buffer.from(body) : body, { status, headers });
 
 export const jsonAnswer = (status: number, json: unknown): RelayedAnswer => ({
   status,

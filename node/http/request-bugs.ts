@@ -1,5 +1,6 @@
 /** Exceptions in code that serves one request, stream or connection. Each is a bug, and the node continues. */
 
+import { isError } from "../../client/values/realms.ts";
 import { AssertionError } from "../../server/base/assert.ts";
 import { withoutTokens } from "../../server/store/failure.ts";
 import type { Log } from "../process/log.ts";
@@ -29,7 +30,7 @@ export class RequestBugs {
 
 /** Only an assertion has its text shown. That of another error may repeat a part of the request, such as a value. */
 function described(error: unknown): string {
-  if (!(error instanceof Error)) return `a thrown ${typeof error}`;
+  if (!isError(error)) return `a thrown ${typeof error}`;
   const { name, message, stack = "", code } = error as NodeJS.ErrnoException;
   const cause = error instanceof AssertionError ? withoutTokens(message) : code;
   const places = stack.split("\n").filter((line) => /^\s+at /.test(line));

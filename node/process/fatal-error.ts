@@ -1,5 +1,6 @@
 /** The last line and the exit code of a process that cannot continue. */
 
+import { isError } from "../../client/values/realms.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
 import { CommitLost } from "../../server/replica/loop/lost-commit.ts";
 import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
@@ -66,7 +67,7 @@ export function fatalMessage(error: unknown): { line: string; code: ExitCode } {
     const line = `kv: ${error.message}; start it with the version that the other nodes run`;
     return { line, code: exitCodes.outdated };
   }
-  const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
+  const stack = isError(error) ? (error.stack ?? error.message) : String(error);
   return { line: `kv: this is a bug, please report it: ${stack}`, code: exitCodes.refused };
 }
 
@@ -100,7 +101,7 @@ export function diskErrorIn(
   if (error instanceof SqliteError)
     return { path: error.path, what: error.detail, code: error.code };
   // Some files of the database are accessed without SQLite, and throw errors of the system.
-  if (!(error instanceof Error)) return null;
+  if (!isError(error)) return null;
   const { code: given, syscall, path } = error as NodeJS.ErrnoException;
   // `rmSync` reports a directory in the place of a file as ERR_FS_EISDIR.
   const code = given?.replace(/^ERR_FS_/, "");

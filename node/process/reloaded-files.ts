@@ -5,6 +5,7 @@
  */
 
 import { X509Certificate } from "node:crypto";
+import { isError } from "../../client/values/realms.ts";
 import { UsageError } from "./exit.ts";
 
 /** Returns the content to use now, as `ReloadedFiles.reload` does. */
@@ -55,8 +56,7 @@ export class ReloadedFiles<T> {
       this.#rejected = null;
     } catch (error) {
       // A file may vanish between its read and the check of its permissions.
-      if (!(error instanceof UsageError || (error instanceof Error && "code" in error)))
-        throw error;
+      if (!(error instanceof UsageError || (isError(error) && "code" in error))) throw error;
       const seen = content ?? error.message;
       const isRepeated = seen === this.#rejected?.seen;
       if (isComplete || (isRepeated && !this.hasFailed))

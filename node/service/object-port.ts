@@ -1,6 +1,7 @@
 /** The objects of this node for clients over HTTP, who must not see the errors of the methods. */
 
 import { Buffer } from "node:buffer";
+import { isError } from "../../client/values/realms.ts";
 import type { OnceCall } from "../../client/objects/object-host.ts";
 import { failureOf } from "../outbound/answers.ts";
 import type { Failure } from "../../server/store/failure.ts";
@@ -74,7 +75,7 @@ function failureFor(error: unknown, label: string, report: (text: string) => voi
       detail: `${error.cause.message}; the log of the node has its path`,
     };
   }
-  const said = error instanceof Error ? (error.stack ?? error.message) : String(error);
+  const said = isError(error) ? (error.stack ?? error.message) : String(error);
   report(`${label} has thrown an error: ${said}`);
   const detail = `${label} failed because of a bug in the service; see the log of the node`;
   return { ok: false, code: "internal", detail, outcome };

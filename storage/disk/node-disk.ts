@@ -16,6 +16,7 @@ import {
   type StatsFs,
 } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { isError } from "../../client/values/realms.ts";
 import { syncUrgently } from "./background-sync.ts";
 import { isUnsupported, syncDirectory } from "./directory-sync.ts";
 import { DiskError, type Disk, type DiskFile, type OpenMode } from "./disk.ts";
@@ -34,7 +35,7 @@ function call<T>(path: string, operation: string, run: () => T): T {
   try {
     return run();
   } catch (error) {
-    if (!(error instanceof Error)) throw error;
+    if (!isError(error)) throw error;
     const { code } = error as NodeJS.ErrnoException;
     throw diskError(path, operation, { code, message: error.message });
   }

@@ -1,6 +1,7 @@
 /** SQLite driver for Node.js and Deno, with the package `better-sqlite3`. */
 
 import type Database from "better-sqlite3";
+import { isBytes } from "../../client/values/realms.ts";
 import { driverOf } from "./native.ts";
 import { errorOfAddon, ownAddonOptions } from "./own-addon.ts";
 import {
@@ -40,7 +41,7 @@ export function betterDriver(Class: typeof Database): SqliteDriver {
 function plainRow(path: string, row: Record<string, SqliteValue>): SqliteRow {
   for (const name in row) {
     const value = row[name];
-    if (value instanceof Uint8Array) {
+    if (isBytes(value)) {
       row[name] = new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
     }
   }

@@ -4,6 +4,7 @@
  */
 
 import type { DatabaseSync, StatementSync } from "node:sqlite";
+import { isBytes } from "../../client/values/realms.ts";
 import type { NativeDatabase, NativeStatement } from "./native.ts";
 import type { SqliteValue } from "./port.ts";
 
@@ -29,7 +30,7 @@ export const repaired = (database: DatabaseSync): NativeDatabase => ({
 const emptyWithMemory = new Uint8Array(new ArrayBuffer(1), 0, 0);
 
 const bindable = (value: SqliteValue): SqliteValue =>
-  value instanceof Uint8Array && value.byteLength === 0 ? emptyWithMemory : value;
+  isBytes(value) && value.byteLength === 0 ? emptyWithMemory : value;
 
 /** A query reads its texts as JSON strings. Its first row with a text gives the names of the columns, and is then read again. */
 class RepairedStatement implements NativeStatement {

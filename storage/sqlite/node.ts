@@ -1,6 +1,7 @@
 /** SQLite driver for Node.js without the package `better-sqlite3`, with the built-in module `node:sqlite`. */
 
 import type { DatabaseSync } from "node:sqlite";
+import { isError } from "../../client/values/realms.ts";
 import { driverOf } from "./native.ts";
 import { hasFaults, repaired } from "./node-22.ts";
 import { asSqliteError, checkRow, SqliteError, type SqliteDriver } from "./port.ts";
@@ -55,7 +56,7 @@ export function codeName(extended: number): string {
 
 /** Converts an error of the module to `SqliteError`. Other errors are returned unchanged. */
 function failure(path: string, error: unknown): unknown {
-  if (!(error instanceof Error)) return error;
+  if (!isError(error)) return error;
   const { code, errcode } = error as { code?: unknown; errcode?: unknown };
   if (code === "ERR_OUT_OF_RANGE") {
     return new SqliteError(path, "SQLITE_MISMATCH", "a value is not a safe integer");

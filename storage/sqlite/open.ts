@@ -9,6 +9,7 @@
 
 import { createRequire } from "node:module";
 import type BetterDatabase from "better-sqlite3";
+import { isError } from "../../client/values/realms.ts";
 import type { SqliteDriver } from "./port.ts";
 
 /** Neither the runtime nor an installed package has an SQLite that works. The message says what to install. */
@@ -37,7 +38,7 @@ async function loadBetter(): Promise<SqliteDriver | null> {
     return (await import("./better.ts")).betterDriver(Database);
   } catch (error) {
     if (isMissing(error)) return null;
-    if (error instanceof SqliteMissing || !(error instanceof Error)) throw error;
+    if (error instanceof SqliteMissing || !isError(error)) throw error;
     const reason = error.message
       .replaceAll(/\s+/g, " ")
       .replace(/ (?:Tried:|Require stack:|Please try).*/, "");
@@ -80,7 +81,9 @@ export async function builtIn(): Promise<SqliteDriver> {
   }
 }
 
-const isMissing = (error: unknown): boolean =>
-  /^ERR_(?:MODULE_NOT_FOUND|UNKNOWN_BUILTIN_MODULE)$/.test(
-    (error as NodeJS.ErrnoException | null)?.code ?? "",
-  );
+/** Jest has its own loader, whose code lacks `ERR_`. A missing file inside the package has that code too. */
+function isMissing(error: unknown): boolean {
+  const { code = "", message = "" } = (error ?? {}) as Partial<NodeJS.ErrnoException>;
+  if (code === "MODULE_NOT_FOUND") return message.includes("module 'better-sqlite3'");
+  return /^ERR_(?:MODULE_NOT_FOUND|UNKNOWN_BUILTIN_MODULE)$/.test(code);
+}

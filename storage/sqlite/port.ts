@@ -11,6 +11,7 @@
  */
 
 import { rmSync, writeFileSync } from "node:fs";
+import { isError } from "../../client/values/realms.ts";
 
 /** Larger than every page size of SQLite. */
 const probeBytes = 128 << 10;
@@ -108,7 +109,7 @@ export function asSqliteError(
   error: unknown,
   isQuotaReached = quotaReached,
 ): unknown {
-  if (error instanceof SqliteError || !(error instanceof Error)) return error;
+  if (error instanceof SqliteError || !isError(error)) return error;
   const { code } = error as { code?: unknown };
   if (typeof code !== "string" || !code.startsWith("SQLITE_")) return error;
   // SQLite reports a used-up quota (EDQUOT) as an ordinary failed write. It recognizes only ENOSPC.

@@ -1,6 +1,7 @@
 /** A row of the table `request`: its columns, its checksum, and the statements for it. */
 
 import { crc32 } from "node:zlib";
+import { isBytes } from "../../client/values/realms.ts";
 import { crc32After } from "../../server/base/checksum.ts";
 import type { RequestRecord } from "../../server/state/keys/stored-requests.ts";
 import type { SqliteDatabase, SqliteRow, SqliteValue } from "../sqlite/port.ts";
@@ -37,8 +38,8 @@ export function requestDamage(columns: readonly SqliteValue[]): string | null {
   const isRecord =
     [number, timeMs, bytesEver].every(Number.isSafeInteger) &&
     typeof key === "string" &&
-    fingerprint instanceof Uint8Array &&
-    answer instanceof Uint8Array;
+    isBytes(fingerprint) &&
+    isBytes(answer);
   if (!isRecord) return "a stored request has a column with a wrong type";
   if (requestChecksum(columns) === checksum) return null;
   return `the stored request ${String(number)} does not match its checksum`;

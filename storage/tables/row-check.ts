@@ -1,5 +1,6 @@
 /** Reads and verifies rows: one row, or all rows of a database. */
 
+import { isBytes } from "../../client/values/realms.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { Index } from "../../server/raft/entry.ts";
 import type { RowBatch, StateDigest } from "../../server/state/keys/port.ts";
@@ -27,7 +28,7 @@ export function rowDamage(columns: readonly SqliteValue[]): string | null {
   ] = columns;
   const isRow =
     typeof key === "string" &&
-    value instanceof Uint8Array &&
+    isBytes(value) &&
     (contentType === null || typeof contentType === "string") &&
     typeof revision === "number" &&
     typeof createRevision === "number" &&

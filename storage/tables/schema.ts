@@ -15,6 +15,7 @@
 import { openSync, readSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { crc32 } from "node:zlib";
+import { isBytes } from "../../client/values/realms.ts";
 import { syncDirectory } from "../disk/directory-sync.ts";
 import { closeKeepingLocks } from "../disk/held-files.ts";
 import {
@@ -364,7 +365,7 @@ function metaChecksum(meta: StateMeta): number {
   const hashes = `${entryChain} ${rowsHash.high} ${rowsHash.low} ${requestsHash.high} ${requestsHash.low}`;
   const head = `${appliedIndex} ${appliedTerm} ${appliedTimeMs} ${hashes}`;
   const checksum = crc32(`${formatOf(meta)} ${head} ${configuration === null ? "-" : "+"}`);
-  return configuration instanceof Uint8Array ? crc32(configuration, checksum) : checksum;
+  return isBytes(configuration) ? crc32(configuration, checksum) : checksum;
 }
 
 /** The content of `row`, if it has this format. Nothing is verified. */

@@ -60,6 +60,11 @@ const bans: readonly Ban[] = [
     where: /^(?:cmd|node|repl|server|storage)\//,
     except: /^storage\/disk\/(?:file|background)-sync\.ts$/,
   },
+  {
+    what: "fails in Jest or with jsdom; use client/values/realms.ts",
+    pattern: /\binstanceof\s+(?:Uint8Array|Error)\b/g,
+    where: /^(?:node|server|storage)\//,
+  },
   { what: "exports a default", pattern: /\bexport\s+default\b|\bas\s+default\b/g, where: /./ },
   {
     what: "is not in Node.js 20",

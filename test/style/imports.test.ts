@@ -69,17 +69,19 @@ const table: readonly Rule[] = [
       ...["valibot", "@valibot/to-json-schema", "string-width", "croner"],
       // Nodes and clients must agree on the shard of each key.
       "client/values/shard-key.ts",
+      "client/values/realms.ts",
     ],
   },
   {
     from: "storage/sqlite/open.ts",
     // The computed name is `better-sqlite3`, which must stay out of bundles.
-    may: ["storage/sqlite/", "node:", "better-sqlite3", "(computed)"],
+    may: ["storage/sqlite/", "client/values/realms.ts", "node:", "better-sqlite3", "(computed)"],
   },
   {
     from: "storage/",
     may: [
       "storage/",
+      "client/values/realms.ts",
       "server/state/",
       "server/base/assert.ts",
       "server/base/checksum.ts",

@@ -1,6 +1,7 @@
 /** The lines of the log about pending calls. Their number is limited, because one mistake may make every call fail. */
 
 import { inspect } from "node:util";
+import { isError } from "../../../client/values/realms.ts";
 import { KvError } from "../../../client/client.ts";
 import type { Clock } from "../../../server/ports.ts";
 
@@ -58,9 +59,9 @@ export class RunnerLog {
 const textOf = (error: unknown): string => (typeof error === "string" ? error : inspect(error));
 
 const stackOf = (error: unknown): string =>
-  error instanceof Error ? (error.stack ?? error.message) : textOf(error);
+  isError(error) ? (error.stack ?? error.message) : textOf(error);
 
 export function firstErrorLine(error: unknown): string {
-  const [line = ""] = textOf(error instanceof Error ? error.message : error).split("\n", 1);
+  const [line = ""] = textOf(isError(error) ? error.message : error).split("\n", 1);
   return line.slice(0, errorCharactersMax).toWellFormed();
 }

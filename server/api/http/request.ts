@@ -18,6 +18,7 @@
  */
 
 import { Buffer } from "node:buffer";
+import { isBytes } from "../../../client/values/realms.ts";
 import type { Admission, Lane } from "./admission.ts";
 import type { AdmissionLimit } from "./admission-limit.ts";
 import {
@@ -270,7 +271,7 @@ export class HttpRequest implements Requester, RestingClient {
 
   #execute(body: Uint8Array | Failure): void {
     const services = this.#services;
-    const isRead = body instanceof Uint8Array;
+    const isRead = isBytes(body);
     if (!isRead) this.isLast = true;
     // A body that is larger than any value stays reserved: the store may keep it in memory until the answer.
     const isKept = isRead && body.byteLength > services.limits.valueBodyBytesMax;

@@ -31,6 +31,7 @@
  */
 
 import type { Buffer } from "node:buffer";
+import { isBytes } from "../../../client/values/realms.ts";
 import { assert } from "../../base/assert.ts";
 import type { Admission } from "./admission.ts";
 import type { AdmissionLimit } from "./admission-limit.ts";
@@ -322,7 +323,7 @@ class HttpServer implements Http2Services, Listener {
       request = new Request(`http://${plainHost.test(host) ? host : "localhost"}${path}`, {
         method,
         headers: [...head.headers],
-        body: takesBody && body instanceof Uint8Array ? (body as BodyInit) : null,
+        body: takesBody && isBytes(body) ? (body as BodyInit) : null,
       });
     } catch {
       // `Request` does not allow CONNECT, TRACE and TRACK.

@@ -2,6 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import * as v from "valibot";
+import { isBytes } from "../../../client/values/realms.ts";
 import { requestKeyBytesMax, waitMsMax } from "../../state/commands/command.ts";
 import { contentTypeBytesMax, keyBytesMax } from "../../state/commands/row.ts";
 import { badRequest } from "../../store/failure.ts";
@@ -104,7 +105,7 @@ export const valueProperties = {
 
 /** A value. A body has it as `value` or as `valueBase64`. */
 export const valueField = withTraits(
-  v.custom<Uint8Array>((input) => input instanceof Uint8Array),
+  v.custom<Uint8Array>((input) => isBytes(input)),
   {
     inBody: { properties: valueProperties, read: (fields) => fields.value(), write: valueJson },
     label: "VALUE",

@@ -1,5 +1,6 @@
 /** Checks a request by the fields of its operation, and runs the operation. */
 
+import { isBytes } from "../../../client/values/realms.ts";
 import { defaultKeyspace } from "../../state/catalog/catalog.ts";
 import { badRequest, type Failure, type Result } from "../../store/failure.ts";
 import {
@@ -199,7 +200,7 @@ export function writeIn(
   call: Omit<Arrived, "requester">,
 ): Result<Pick<CheckedCall, "body" | "once">> {
   const { head, target, body } = call;
-  if (!(body instanceof Uint8Array)) return body;
+  if (!isBytes(body)) return body;
   const repeated = idempotencyOf(head, { target, body });
   return repeated.ok ? { ok: true, body, once: repeated.idempotency } : repeated;
 }

@@ -3,6 +3,7 @@
  * shard, because the store of that shard checks all of them (`server/app/keyspaces/shard-store.ts`).
  */
 
+import { isBytes } from "../../../client/values/realms.ts";
 import type { ShardLayout } from "../../../client/values/shard-key.ts";
 import type { Limits } from "../../limits.ts";
 import type { Clock } from "../../ports.ts";
@@ -50,7 +51,7 @@ export interface ShardDeclaration<Input> {
 export const byKeyInBody =
   (firstKeyIn: (body: Uint8Array, call: Arrived) => string | undefined) =>
   (_: unknown, call: Arrived): ShardConcern => {
-    const key = call.body instanceof Uint8Array ? firstKeyIn(call.body, call) : undefined;
+    const key = isBytes(call.body) ? firstKeyIn(call.body, call) : undefined;
     return key === undefined ? "any" : { key };
   };
 

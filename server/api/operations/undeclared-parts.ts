@@ -7,6 +7,7 @@
  *   body         A write takes a body only if it declares one, or has `ignoresUnrelatedJson`. `input.ts` checks the fields of a declared body.
  */
 
+import { isBytes } from "../../../client/values/realms.ts";
 import { defaultKeyspace } from "../../state/catalog/catalog.ts";
 import { badRequest, notImplemented, shownName, type Failure } from "../../store/failure.ts";
 import { clusterIdHeader } from "../access/cluster-guard.ts";
@@ -153,7 +154,7 @@ function isUnrelatedJson(body: Uint8Array): boolean {
 function undeclaredBody(operation: HttpOperation, { head, body }: Request): Failure | null {
   if (operation.body !== undefined || operation.ownBody !== undefined) return null;
   if (isRead(head) || operation.checksBody === true) return null;
-  if (!(body instanceof Uint8Array)) return body;
+  if (!isBytes(body)) return body;
   const isIgnored =
     body.byteLength === 0 || (operation.ignoresUnrelatedJson && isUnrelatedJson(body));
   return isIgnored === true ? null : takesNoBody;

@@ -14,6 +14,7 @@
  * is not of one instant, so it has the revision of each shard.
  */
 
+import { isBytes } from "../../../client/values/realms.ts";
 import { shardOfRevision } from "../../../client/values/shard-key.ts";
 import {
   isCutOff,
@@ -99,7 +100,7 @@ export function unfitRead({ keyspace, layout }: AllShards, { target }: Arrived):
 async function jsonOf(answer: OperationAnswer): Promise<unknown> {
   if (answer instanceof Response) return answer.json();
   const body = wholeBody(answer.body);
-  return JSON.parse(body instanceof Uint8Array ? new TextDecoder().decode(body) : (body ?? ""));
+  return JSON.parse(isBytes(body) ? new TextDecoder().decode(body) : (body ?? ""));
 }
 
 /** Converts the problem document of a shard. The result names the shard, unless each shard would reject the request. */

@@ -14,6 +14,7 @@
 
 import { Buffer } from "node:buffer";
 import * as v from "valibot";
+import { isBytes } from "../../../client/values/realms.ts";
 import { tokenKeyStart, type TokenTable } from "../../api/access/token-table.ts";
 import { decodeJson } from "../../base/json.ts";
 import { neverAborted } from "../../base/never-aborted.ts";
@@ -130,7 +131,7 @@ export class ControlCopy {
       const body = encodeJson({ incarnation: incarnation(), digest: this.#digest });
       const sent = await relay().send(to, { ...head, body }, neverAborted);
       const bytes = sent.kind === "answered" && sent.answer.body;
-      const copy = bytes instanceof Uint8Array ? shaped(copyShape, decodeJson(bytes)) : null;
+      const copy = isBytes(bytes) ? shaped(copyShape, decodeJson(bytes)) : null;
       if (copy === null || !this.#take(copy)) continue;
       this.#last = { index: copy.index, asked };
       return null;

@@ -22,6 +22,7 @@
  * list of replicas only costs attempts, because a node without a serving replica rejects the request.
  */
 
+import { isBytes } from "../../../client/values/realms.ts";
 import { passedGate } from "../../api/access/gate.ts";
 import { KeyspaceGate } from "../../api/access/keyspace-gate.ts";
 import { laneOf } from "../../api/http/admission.ts";
@@ -448,7 +449,7 @@ export class KeyspaceRequests {
     if (result.kind === "answered") {
       // A stream takes only a window of memory, and the answer to a write must not be dropped.
       const { body } = result.answer;
-      const mayDrop = body instanceof Uint8Array && !isWrite(method, target);
+      const mayDrop = isBytes(body) && !isWrite(method, target);
       const failure = mayDrop ? node.responses.rejectionOf(body.byteLength) : null;
       return failure === null ? result.answer : refuse(failure);
     }

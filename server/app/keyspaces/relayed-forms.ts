@@ -1,6 +1,7 @@
 /** Converts requests and answers between their forms in the HTTP interface and in the relay. */
 
 import { Buffer } from "node:buffer";
+import { isBytes } from "../../../client/values/realms.ts";
 import { HeaderFields } from "../../api/http/head.ts";
 import { BodyPieces } from "../../api/http/pieces.ts";
 import { shardHeader } from "../../api/operations/keyspace-request.ts";
@@ -29,7 +30,7 @@ export function relayedContentOf({
   const given = head.headers as Iterable<[string, string]>;
   const headers = [...given].filter(([name]) => !ofFirstNode.test(name));
   headers.push([piecesHeader, "1"]);
-  if (body instanceof Uint8Array) return { headers, body };
+  if (isBytes(body)) return { headers, body };
   return { headers: [...headers, [unreadHeader, JSON.stringify(body)]], body: new Uint8Array() };
 }
 
@@ -102,7 +103,7 @@ export const hasCode = (answer: OperationAnswer, code: Failure["code"]): boolean
 export const saysSick = (answer: OperationAnswer): boolean => hasText(answer, '"sick":true');
 
 function hasText({ body }: OperationAnswer, part: string): boolean {
-  const text = body instanceof Uint8Array ? new TextDecoder().decode(body) : body;
+  const text = isBytes(body) ? new TextDecoder().decode(body) : body;
   return typeof text === "string" && text.includes(part);
 }
 

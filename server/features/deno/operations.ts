@@ -4,6 +4,7 @@
  */
 
 import * as v from "valibot";
+import { isBytes } from "../../../client/values/realms.ts";
 import { otherCluster } from "../../api/access/cluster-guard.ts";
 import type { GateAnswer } from "../../api/access/gate.ts";
 import { idempotencyOf } from "../../api/headers.ts";
@@ -54,7 +55,7 @@ async function answerDeno(
   if (!admission.ok && (action !== "metadata" || admission.code === "unauthorized")) {
     return denoFailure(admission);
   }
-  if (!(body instanceof Uint8Array)) return denoFailure(body);
+  if (!isBytes(body)) return denoFailure(body);
   const [, database = ""] = /^\/deno\/([^/?]+)/.exec(target) ?? [];
   const call = { head, target, body, requester, database, action };
   const metadata = () => answerMetadata(call, path?.prefix ?? "", options.wallMs());

@@ -1,6 +1,7 @@
 /** The times of a schedule. croner has the calendar, and the runtime the time zones. Only a node calls this, never `apply`. */
 
 import { Cron } from "croner";
+import { isError } from "../../../client/values/realms.ts";
 import { invalidValue, shownValue, badRequest, type Failure } from "../../store/failure.ts";
 
 export type Timing =
@@ -71,7 +72,7 @@ export function checkCron(cron: string, timeZone: string, nowMs: number): Failur
       "cron",
     );
   } catch (error) {
-    const reason = (error instanceof Error ? error.message : "").replace(/^Cron\w+: |\.$/g, "");
+    const reason = (isError(error) ? error.message : "").replace(/^Cron\w+: |\.$/g, "");
     return badRequest(
       `\`cron\` is ${shownValue(cron)}, which is invalid (${reason}); use ${cronForm}`,
       "cron",

@@ -12,6 +12,7 @@
  * Only writes whose results have no values are allowed, so that the answer is small.
  */
 
+import { isBytes } from "../../../client/values/realms.ts";
 import type { HttpAnswer, RequestHead } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { runOperation, targetValues } from "../../api/operations/input.ts";
@@ -130,7 +131,7 @@ export function concernOfRequests(
   { body, requester }: Arrived,
   addJob: HttpOperation,
 ): ShardConcern {
-  const batch = body instanceof Uint8Array ? requestsInBatch(body, addJob) : body;
+  const batch = isBytes(body) ? requestsInBatch(body, addJob) : body;
   const keys: string[] = [];
   for (const { operation, ...item } of batch.ok ? batch.requests : []) {
     const input = targetValues(operation, item.target);

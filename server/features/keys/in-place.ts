@@ -4,6 +4,7 @@
  */
 
 import * as v from "valibot";
+import { isBytes } from "../../../client/values/realms.ts";
 import type { HttpAnswer } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { anyBytesTypes } from "../../api/operations/byte-types.ts";
@@ -97,7 +98,7 @@ export function inPlaceCommand(declared: InPlace): Declaration[] {
       if (refused !== null) return refused;
       const request = sentRequestOf(sent, { ...(command.asRequest?.(values) ?? values), key, op });
       const received = await store.send(
-        { ...request, also: [404], ...(body instanceof Uint8Array && { body }) },
+        { ...request, also: [404], ...(isBytes(body) && { body }) },
         { signal, idempotencyKey },
       );
       if (!received.ok) return received;

@@ -7,6 +7,7 @@
  */
 
 import * as v from "valibot";
+import { isBytes } from "../../../client/values/realms.ts";
 import {
   conditionsOf,
   failedCondition,
@@ -222,7 +223,7 @@ function put({ head, target, body, port }: Admitted, key: string): Answering {
   const contentType = head.headers.get("content-type");
   const unsupported = unsupportedContent(head, contentType);
   if (unsupported !== null) return problemAnswer(unsupported, { write: true });
-  if (!(body instanceof Uint8Array)) return problemAnswer(body, { write: true });
+  if (!isBytes(body)) return problemAnswer(body, { write: true });
   const asked = conditionsOf(head);
   if (!asked.ok) return problemAnswer(asked, { write: true });
   const repeated = idempotencyOf(head, { target, body });
@@ -290,7 +291,7 @@ async function remove({ head, target, body, port }: Admitted, key: string): Prom
   if (!parsed.ok) return problemAnswer(parsed, { write: true });
   const asked = conditionsOf(head);
   if (!asked.ok) return problemAnswer(asked, { write: true });
-  if (!(body instanceof Uint8Array)) return problemAnswer(body, { write: true });
+  if (!isBytes(body)) return problemAnswer(body, { write: true });
   const repeated = idempotencyOf(head, { target, body });
   if (!repeated.ok) return problemAnswer(repeated, { write: true });
   const answer = await port.store.delete(key, { ...asked.conditions, ...repeated.idempotency });

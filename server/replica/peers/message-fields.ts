@@ -1,5 +1,6 @@
 /** Reads the fields of a decoded message, and checks the type and the range of each. */
 
+import { isBytes } from "../../../client/values/realms.ts";
 import { keptBytes } from "../../state/commands/msgpack.ts";
 import { index, term, type Index, type Term } from "../../raft/entry.ts";
 import { payloadBytesMax } from "./frame.ts";
@@ -108,7 +109,7 @@ function bounded(value: number, max: number, what: string): number {
 
 /** Copies small values, because the decoder returns views into the whole message. */
 export function readBytes(value: unknown): Uint8Array {
-  if (!(value instanceof Uint8Array)) throw new MalformedMessage("a field is not bytes");
+  if (!isBytes(value)) throw new MalformedMessage("a field is not bytes");
   if (value.byteLength > entryDataBytesMax)
     throw new MalformedMessage("an entry or a command is too large");
   return keptBytes(value);

@@ -8,6 +8,7 @@
  */
 
 import { Decoder, Encoder } from "@msgpack/msgpack";
+import { isError } from "../../../client/values/realms.ts";
 import {
   entryDataBytesMax,
   MessageFields,
@@ -285,7 +286,7 @@ export function decodePeerMessage(bytes: Uint8Array): Decoded {
     return { ok: true, message };
   } catch (error) {
     // The error is a `MalformedMessage`, or one of the msgpack decoder. Both mean that the message is invalid.
-    return { ok: false, detail: error instanceof Error ? error.message : String(error) };
+    return { ok: false, detail: isError(error) ? error.message : String(error) };
   }
 }
 

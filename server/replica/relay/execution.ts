@@ -1,5 +1,6 @@
 /** The executor's side of one exchange: it collects the request, executes it, and sends the answer. */
 
+import { isBytes } from "../../../client/values/realms.ts";
 import { assert } from "../../base/assert.ts";
 import type { RelayLoad } from "./load.ts";
 import type { RelayRequestHead } from "../../protocol/relay-message.ts";
@@ -84,7 +85,7 @@ export class RelayExecution extends RelayExchange {
   }
 
   #answer({ status, headers, body }: RelayedAnswer): void {
-    const isStream = body !== null && !(body instanceof Uint8Array);
+    const isStream = body !== null && !isBytes(body);
     if (this.isOver) {
       if (isStream) body.cancel().catch(ignore);
       return;

@@ -1,5 +1,6 @@
 /** Keeps a query within the allowance of its read, and counts the bytes of its result (`server/store/response-budget.ts`). */
 
+import { isBytes } from "../../../client/values/realms.ts";
 import { unreachable, assert } from "../../base/assert.ts";
 import type { Query, QueryResult } from "../../state/commands/command.ts";
 import { compareKeys } from "../../state/commands/key-range.ts";
@@ -104,7 +105,7 @@ function writtenBytesOf(
 export function waitOf({ conditions, then, otherwise }: TransactionCommand): RoomWait {
   let bytes = 0;
   for (const part of [...conditions, ...then, ...otherwise]) {
-    if ("value" in part && part.value instanceof Uint8Array) bytes += part.value.byteLength;
+    if ("value" in part && isBytes(part.value)) bytes += part.value.byteLength;
   }
   return { heldBytes: bytes };
 }

@@ -3,6 +3,7 @@
  * function that throws is logged and not called again.
  */
 
+import { isError } from "../../../client/values/realms.ts";
 import type { MemberRole, Configuration } from "../../raft/configuration.ts";
 import type { Index, LogEntry, NodeId } from "../../raft/entry.ts";
 import type { NodeObserver } from "./observer.ts";
@@ -98,7 +99,7 @@ export class Hooks {
   #off(name: HookName, error: unknown): void {
     if (this.#failed.has(name)) return;
     this.#failed.add(name);
-    const reason = error instanceof Error ? (error.stack ?? error.message) : String(error);
+    const reason = isError(error) ? (error.stack ?? error.message) : String(error);
     this.#warn(`\`observe.${name}\` has failed and is not called any more: ${reason}`);
   }
 }

@@ -1,5 +1,6 @@
 /** Saves the change history as rows of plain values, and restores it, so that watches can continue after a restart. */
 
+import { isBytes } from "../../../client/values/realms.ts";
 import { index, type Index } from "../../raft/entry.ts";
 import type { Row, RowRevisions } from "../../state/commands/row.ts";
 import type { HistoryRow, SavedHistory, SnapshotValue } from "../../state/keys/port.ts";
@@ -66,7 +67,7 @@ function changeOf(values: HistoryRow): Omit<RetainedChange, "bytes"> | null {
 function rowIn(key: string, values: HistoryRow): Row | null | undefined {
   if (values.every((value) => value === null)) return null;
   const [value, contentType, revision, createRevision, expiresMs, ttlMs, lease] = values;
-  if (!(value instanceof Uint8Array) || !isCount(revision) || !isCount(createRevision)) {
+  if (!isBytes(value) || !isCount(revision) || !isCount(createRevision)) {
     return undefined;
   }
   if (contentType !== null && typeof contentType !== "string") return undefined;

@@ -6,6 +6,7 @@
  * does not know, the node stops (`server/state/keys/newer-entry.ts`).
  */
 
+import { isBytes } from "../../../client/values/realms.ts";
 import { unreachable } from "../../base/assert.ts";
 import { ttlMsMax } from "./command.ts";
 import { dateMsMax, dateMsMin, type NewDeadline } from "./dates.ts";
@@ -112,7 +113,7 @@ function operationBytes(operation: TransactionOperation): number {
   }
   if ("queue" in operation) bytes += jobOperationBytes(operation);
   if ("contentType" in operation) bytes += (operation.contentType?.length ?? 0) * bytesPerUnit;
-  if ("value" in operation && operation.value instanceof Uint8Array) {
+  if ("value" in operation && isBytes(operation.value)) {
     bytes += operation.value.byteLength;
   }
   return bytes;
