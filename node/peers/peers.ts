@@ -33,6 +33,7 @@ import type { SocketAddress, SocketRuntime } from "../../server/socket/socket.ts
 import { formationListenMs } from "../../server/replica/members/data-holders.ts";
 import { PeerTransport } from "../../server/replica/peers/transport.ts";
 import { addressOf } from "../config/flag-parsers.ts";
+import { isLoopback } from "../config/node-config.ts";
 import { StartError } from "../process/exit.ts";
 import { RepeatedWarnings } from "../../server/replica/peers/repeated-warnings.ts";
 import { untilTrue } from "../running/last-requests.ts";
@@ -148,10 +149,21 @@ export class Peers {
     const waitMs = config.bootstrap ? bootstrapWaitMs : formationListenMs;
     this.#options.clock.after(waitMs, () => this.#mayForm());
     if (missing.length > 0) log.info(`waiting for ${namesOfNodes(missing)} to form a cluster`);
+    // No warnings, because a user may take a minute to start the other nodes.
+    const notes = new RepeatedWarnings(this.#options.clock, (text) => log.info(text));
     this.#advice = this.#options.clock.every(adviceMs, () => {
       const { obstacle } = this;
       if (obstacle !== null) this.#warnings.warn(obstacle);
+      for (const text of [this.#listening, ...this.transport.failures]) notes.warn(text);
     });
+  }
+
+  get #listening(): string {
+    const { host: given, port } = this.#options.config.raftListen;
+    const { host } = this.transport;
+    const fact = `this node listens for other nodes on ${formatAddress({ host, port })}`;
+    if (!isLoopback(host) || isLoopback(given)) return fact;
+    return `${fact}, which other machines cannot reach; in /etc/hosts, give ${given} the network address of this machine`;
   }
 
   /** Why this empty node forms no cluster, with the remedy. Null if it has a cluster, or only waits for missing nodes. */

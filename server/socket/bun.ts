@@ -181,12 +181,12 @@ class BunSocket implements RuntimeSocket {
     if (!this.#isClosed) this.#events?.ended();
   }
 
-  closed(): void {
+  closed(code?: string): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
     const events = this.#events;
     this.#release();
-    events?.closed();
+    events?.closed(code);
   }
 
   /** Drops all references, because the runtime may keep the native socket, and this object, for a while. */
@@ -256,7 +256,7 @@ const dialed: Bun.SocketHandler<BunSocket> = {
     native.data.open(native);
     native.data.connected();
   },
-  connectError: (native) => native.data.closed(),
+  connectError: (native, { code }: NodeJS.ErrnoException) => native.data.closed(code),
 };
 
 function listen(
@@ -279,7 +279,10 @@ function listen(
         },
       },
     });
-    resolve({ port: listener.port, close: () => listener.stop() });
+    // `hostname` only repeats the given name. The types of Bun lack this method.
+    const bound: { address?: string } = {};
+    (listener as { getsockname?: (into: object) => void }).getsockname?.(bound);
+    resolve({ host: bound.address, port: listener.port, close: () => listener.stop() });
   });
 }
 
@@ -290,7 +293,7 @@ export const bunSockets: SocketRuntime = {
     socket.attach(events);
     const options = { hostname: host, port, allowHalfOpen: true, data: socket, socket: dialed };
     // If the connection fails, `connectError` has already called `closed`, and this call has no effect.
-    Bun.connect(options).catch(() => socket.closed());
+    Bun.connect(options).catch(({ code }: NodeJS.ErrnoException) => socket.closed(code));
     return socket;
   },
 };

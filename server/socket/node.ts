@@ -40,14 +40,14 @@ class NodeSocket implements RuntimeSocket {
     this.#socket = socket;
     socket.on("data", this.#received);
     socket.on("end", this.#ended);
-    socket.on("error", () => this.#fail(socket));
+    socket.on("error", ({ code }: NodeJS.ErrnoException) => this.#fail(socket, code));
     socket.on("close", this.#closed);
   }
 
   /** After an error of TLS, Node.js reports no `close` by itself. */
-  #fail(socket: Socket): void {
+  #fail(socket: Socket, code?: string): void {
     socket.destroy();
-    this.#closed();
+    this.#close(code);
   }
 
   readonly #received = (chunk: Buffer): void => {
@@ -58,11 +58,13 @@ class NodeSocket implements RuntimeSocket {
     if (!this.#isClosed) this.#events?.ended();
   };
 
-  readonly #closed = (): void => {
+  readonly #closed = (): void => this.#close();
+
+  #close(code?: string): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#events?.closed();
-  };
+    this.#events?.closed(code);
+  }
 
   // ------------------------------------------------------------------ TLS
 
@@ -176,7 +178,8 @@ async function listen(
   });
   // If a connection cannot be accepted, because no file descriptor is left, the client has to retry.
   server.on("error", () => {});
-  return { port: (server.address() as AddressInfo).port, close: () => void server.close() };
+  const bound = server.address() as AddressInfo;
+  return { host: bound.address, port: bound.port, close: () => void server.close() };
 }
 
 export const nodeSockets: SocketRuntime = {

@@ -105,8 +105,8 @@ export interface SocketEvents {
    * before, `closed` may be reported instead.
    */
   ended(): void;
-  /** The connection is closed, for any reason, or a dialed connection could not be established. */
-  closed(): void;
+  /** The connection is closed, for any reason, or a dialed connection could not be established. `code` names an error of the system. */
+  closed(code?: string): void;
 }
 
 export interface SocketAddress {
@@ -115,6 +115,8 @@ export interface SocketAddress {
 }
 
 export interface SocketListener {
+  /** The bound IP address, if the runtime reports it. */
+  readonly host?: string | undefined;
   readonly port: number;
   /** Frees the port. Established connections stay open. */
   close(): void;

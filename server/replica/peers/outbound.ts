@@ -10,6 +10,7 @@
  */
 
 import { isIP } from "node:net";
+import type { DialFailure } from "./dial-failure.ts";
 import { emptyFrame, FrameAssembler } from "./frame.ts";
 import { DialerHandshake, type HandshakeOptions, type HandshakeStep } from "./handshake.ts";
 import { nonceBytes } from "./handshake-bytes.ts";
@@ -95,6 +96,10 @@ const pingFrame: FramePieces = [emptyFrame, new Uint8Array(0), null];
 
 export class Outbound {
   readonly address: SocketAddress;
+  /** Why the last attempt has failed at each of its IP addresses. Empty while the peer is connected. */
+  failures: readonly DialFailure[] = [];
+  /** The failures of the attempt that is in progress. */
+  #newFailures: DialFailure[] = [];
   readonly #options: OutboundOptions;
   readonly #outbox: Outbox;
   #state: State = closed;
@@ -182,6 +187,7 @@ export class Outbound {
     if (this.#state.kind !== "closed" && this.#state.kind !== "pausing") return;
     if (this.#state.kind === "pausing") this.#state.timer.cancel();
     this.#attempts++;
+    this.#newFailures = [];
     const { host } = this.address;
     if (isIP(host) === 0) this.#resolve(host);
     else this.#dialHost(host, []);
@@ -190,17 +196,18 @@ export class Outbound {
   /** Looks up the host name. If the name server does not answer in time, uses the addresses from the last lookup. */
   #resolve(name: string): void {
     const { clock, limits, lookUp } = this.#options;
-    const go = (found: readonly string[]): void => {
+    const go = (found: readonly string[], cause = "unknownName"): void => {
       if (this.#state !== state) return;
       state.deadline.cancel();
       const [last] = this.#hosts;
       const isLast = (host: string): number => Number(host === last);
       if (found.length > 0) this.#hosts = [...found].sort((a, b) => isLast(b) - isLast(a));
       const [host, ...others] = this.#hosts;
+      if (found.length === 0) this.#failed(name, cause);
       if (host === undefined) this.#pause();
       else this.#dialHost(host, others);
     };
-    const deadline = clock.after(limits.handshakeMs, () => go([]));
+    const deadline = clock.after(limits.handshakeMs, () => go([], "silentNameServer"));
     const state = { kind: "resolving", deadline } as const;
     this.#state = state;
     void lookUp(name).then(go);
@@ -225,10 +232,10 @@ export class Outbound {
         data: (chunk) => this.#receive(socket, chunk),
         drained: () => this.#drained(socket),
         ended: () => this.#lose(socket),
-        closed: () => this.#lose(socket),
+        closed: (code) => this.#lose(socket, code),
       },
     );
-    const deadline = clock.after(limits.handshakeMs, () => this.#lose(socket));
+    const deadline = clock.after(limits.handshakeMs, () => this.#lose(socket, "ETIMEDOUT"));
     const dialing = { host, otherHosts, socket, handshake: meeting, secret, deadline, attempt };
     this.#state = { kind: "dialing", ...dialing };
   }
@@ -276,13 +283,14 @@ export class Outbound {
   }
 
   /** The connection has failed. Events of a socket that is no longer in use are ignored. */
-  #lose(socket: RuntimeSocket): void {
+  #lose(socket: RuntimeSocket, cause = "ECONNRESET"): void {
     if (!this.#isCurrent(socket)) return;
     const { clock, limits } = this.#options;
     const state = this.#state;
     if (state.kind === "connected" && clock.monotonicMs() - state.sinceMs >= limits.stableMs) {
       this.#attempts = 0;
     }
+    if (state.kind === "dialing") this.#failed(state.host, cause);
     this.#drop();
     // The handler of `disconnected` may have dialed or closed this connection.
     if (this.#isEnded || this.#state.kind !== "closed") return;
@@ -291,7 +299,12 @@ export class Outbound {
     else this.#dialHost(host, others);
   }
 
+  #failed(host: string, cause: string): void {
+    this.#newFailures.push({ address: this.address, host, cause });
+  }
+
   #pause(): void {
+    this.failures = this.#newFailures;
     const { clock, limits, random } = this.#options;
     const doubled = limits.redialMinMs * 2 ** Math.min(this.#attempts, 16);
     const pauseMs = Math.min(limits.redialMaxMs, doubled) * (0.5 + random.fraction() / 2);
@@ -342,6 +355,7 @@ export class Outbound {
       return;
     }
     state.deadline.cancel();
+    this.failures = this.#newFailures = [];
     this.#hosts = [state.host, ...this.#hosts.filter((host) => host !== state.host)];
     this.#unansweredPings = 0;
     this.#state = {
@@ -374,7 +388,7 @@ export class Outbound {
     }
     const isForced = otherVersion !== undefined;
     if (isForced) this.#version = null;
-    this.#lose(socket);
+    this.#lose(socket, "rejected");
     events.rejected(to, {
       rejection: isForced ? { reason: "wrongVersion", detail: changedVersion } : rejection,
       identity,

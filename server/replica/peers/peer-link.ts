@@ -7,6 +7,7 @@
 import type { PeerIdentity } from "../../protocol/peer-identity.ts";
 import { type OutboundEvents, Outbound, type OutboundOptions } from "./outbound.ts";
 import type { LaneName } from "./fair-lanes.ts";
+import type { DialFailure } from "./dial-failure.ts";
 import type { FramePieces } from "./frame-queue.ts";
 import type { Timer } from "../../ports.ts";
 import { must } from "../../base/assert.ts";
@@ -54,6 +55,11 @@ export class PeerLink {
   /** Address of the connection; null if there is none. */
   get address(): SocketAddress | null {
     return this.#current?.address ?? null;
+  }
+
+  /** Of the last attempt at each address. Empty while the peer is connected. */
+  get failures(): readonly DialFailure[] {
+    return this.isConnected ? [] : this.#outbounds.flatMap(({ failures }) => failures);
   }
 
   get outbox(): { readonly count: number; readonly bytes: number } {

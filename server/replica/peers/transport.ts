@@ -43,6 +43,7 @@ import type {
   SocketRuntime,
   TlsServer,
 } from "../../socket/socket.ts";
+import { dialFailureText } from "./dial-failure.ts";
 import { defaultTransportLimits, type TransportLimits } from "./transport-limits.ts";
 
 export interface TransportOptions {
@@ -161,6 +162,18 @@ export class PeerTransport implements SharedNetwork {
   /** The open port; null before `listen` and after `close`. */
   get port(): number | null {
     return this.#listener?.port ?? null;
+  }
+
+  /** The IP address of the open port. Without one, the host that was given. */
+  get host(): string {
+    return this.#listener?.host ?? this.#options.listen.host;
+  }
+
+  /** A sentence for each address at which the last attempt to connect has failed. */
+  get failures(): string[] {
+    return [...this.#links].flatMap(([id, { failures }]) =>
+      failures.map((failure) => `cannot connect to node ${id} at ${dialFailureText(failure)}`),
+    );
   }
 
   /** Closes every connection and the port. Messages that were not flushed are lost. */

@@ -52,7 +52,7 @@ export function noLeader(replica: Replica | null): Failure {
   }
   const detail = replica
     ? "there is no leader: most of the nodes must be up and able to reach each other; try again"
-    : "the cluster has not formed yet: at the first start every node must be up; try again";
+    : "the cluster has not formed yet: at the first start every node must be up and reach the others; try again, or see the logs of the nodes";
   return { ok: false, code: "no_leader", detail, retryAfterSeconds: 1 };
 }
 

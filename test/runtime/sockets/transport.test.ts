@@ -11,6 +11,7 @@ import { nodeId } from "../../../server/raft/entry.ts";
 import { meaningOf } from "../../../server/replica/members/rejection-reasons.ts";
 import type { TransportOptions } from "../../../server/replica/peers/transport.ts";
 import { systemClock, systemRandom } from "../../../node/process/system.ts";
+import { freePorts } from "../../e2e/ports.ts";
 import { identityOf } from "../../server/peer-identities.ts";
 import { appendMessage, entryAt, everyPeerMessage, heartbeat } from "../../server/peer-messages.ts";
 import { DeafPeer, dialAs, RawSocket } from "../../server/raw-peer.ts";
@@ -420,6 +421,39 @@ test("every address of a name is tried, and the last ones are kept when nobody k
   await untilHolds("the loss", () => one.disconnected.length === 1);
   await station(2, { listen: { host: "127.0.0.1", port } });
   await one.reaches(2);
+});
+
+test("the transport names the reason of a failed connection, until the peer is connected", async () => {
+  const names = new Names();
+  const one = await station(1, {
+    lookUp: names.lookUp,
+    limits: { redialMinMs: 1, redialMaxMs: 1 },
+  });
+  const [port = 0] = await freePorts(1);
+  const says = (text: string) =>
+    untilHolds(text, () =>
+      one.transport.failures
+        .join()
+        .startsWith(`cannot connect to node 2 at two.test:${port}${text}`),
+    );
+  knowsByName(one, port);
+  await says(": the name cannot be resolved");
+  names.hosts = ["127.0.0.1"];
+  await says(" (127.0.0.1): connection refused");
+  await station(2, { listen: { host: "127.0.0.1", port } });
+  await one.reaches(2);
+  assert.equal(one.transport.failures, []);
+});
+
+test("a name server that does not respond is named as the reason", async () => {
+  const one = await station(1, { lookUp: () => new Promise(() => {}), limits: { handshakeMs: 1 } });
+  knowsByName(one, 1);
+  await untilHolds("the reason", () => one.transport.failures.join().includes("the name server"));
+});
+
+test("a transport that listens on a name knows its IP address", async () => {
+  const { transport } = await station(1, { listen: { host: "localhost", port: 0 } });
+  assert.match(transport.host, /^(?:127\.0\.0\.1|::1)$/);
 });
 
 test("a peer that does not answer at its first address is found at its second", async () => {
