@@ -139,7 +139,7 @@ export class TypedStore<T> {
     options: GetOptions | WaitOptions = {},
   ): Promise<TypedEntry<T> | undefined | null> {
     const entry: Entry | undefined | null = await this.#client.get(this.#prefix + key, options);
-    return entry === null ? null : readable(this.#typed(entry));
+    return entry === null ? null : readable(this.#typedIfFound(entry));
   }
 
   async getMany(
@@ -148,7 +148,7 @@ export class TypedStore<T> {
   ): Promise<(TypedEntry<T> | undefined)[]> {
     checkKeys(keys);
     const entries = await this.#client.getMany(keys.map(this.#keyOf), options);
-    return entries.map((entry) => this.#typed(entry));
+    return entries.map((entry) => this.#typedIfFound(entry));
   }
 
   /** Calls `change` with the value of the key, and writes what it returns. See `JsonOptions` for stored fields that a schema does not name. */
@@ -168,7 +168,7 @@ export class TypedStore<T> {
         if (entry !== undefined && names.length > 0)
           last.erasure = { key: entry.key, revision: entry.revision, names: [...new Set(names)] };
       };
-      const given = readable(this.#typed(entry))?.value;
+      const given = readable(this.#typedIfFound(entry))?.value;
       const codec = codecOfUpdate(this.#codec, entry && { bytes: entry.value, given }, {
         warn: this.#warn,
         onErased,
@@ -180,7 +180,7 @@ export class TypedStore<T> {
     };
     const more = { contentType, ...options };
     try {
-      return this.#typed(await this.#client.update(this.#prefix + key, encodedChange, more));
+      return this.#typedIfFound(await this.#client.update(this.#prefix + key, encodedChange, more));
     } catch (error) {
       if (KvError.is(error) && error.outcome === "not_applied") last.erasure = null;
       throw error;
@@ -194,7 +194,7 @@ export class TypedStore<T> {
   }
 
   async getAndDelete(key: string, options?: WriteCallOptions): Promise<TypedEntry<T> | undefined> {
-    return this.#typed(
+    return this.#typedIfFound(
       await this.#client.getAndDelete(this.#prefix + key, withoutIndex(options, arguments)),
     );
   }
@@ -210,7 +210,9 @@ export class TypedStore<T> {
     end: Duration | Date | null,
     options?: WriteCallOptions,
   ): Promise<TypedEntry<T> | undefined> {
-    return this.#typed(await this.#client.touch(this.#prefix + key, end as Duration, options));
+    return this.#typedIfFound(
+      await this.#client.touch(this.#prefix + key, end as Duration, options),
+    );
   }
 
   /** For stores of numbers. */
@@ -372,10 +374,12 @@ export class TypedStore<T> {
     };
   }
 
-  #typed(entry: Entry): TypedEntry<T>;
-  #typed(entry: Entry | undefined): TypedEntry<T> | undefined;
-  #typed(entry: Entry | undefined): TypedEntry<T> | undefined {
-    if (entry === undefined) return undefined;
+  /** Not an overload of `#typed`, because Node.js 22.18 cannot strip the overloads of a private method. */
+  #typedIfFound(entry: Entry | undefined): TypedEntry<T> | undefined {
+    return entry && this.#typed(entry);
+  }
+
+  #typed(entry: Entry): TypedEntry<T> {
     const { key, value, revision, ttlMs, expiresAtMs } = entry;
     const lives = ttlMs === undefined ? {} : { ttlMs };
     const dated = expiresAtMs === undefined ? {} : { expiresAtMs };
