@@ -6,8 +6,7 @@ import { NoRoomForCopy } from "../../storage/directory/state-copy.ts";
 import type { FileDamage } from "../../storage/disk/disk.ts";
 import { NodeDisk } from "../../storage/disk/node-disk.ts";
 import { exitCodes, StartError } from "../process/exit.ts";
-import { diskErrorIn } from "../process/fatal-error.ts";
-import { whyNotWritable } from "../process/permission.ts";
+import { diskErrorIn, fileErrorAdvice } from "../process/fatal-error.ts";
 
 /**
  * How to repair a damaged file. Never advise to restore an older copy: with an old term and vote, the node
@@ -73,8 +72,7 @@ export function explainDiskError(directory: string, error: unknown): unknown {
     return new StartError(`${where}; set TMPDIR to a writable directory`);
   }
   const where = path.startsWith(directory) ? path : `${directory}: ${path}`;
-  const reason = whyNotWritable(path, code);
-  const advice = reason ?? "see --data-dir";
+  const advice = fileErrorAdvice(error) ?? "see --data-dir";
   return new StartError(`${where} cannot be used (${what}); ${advice}`, exitCodes.refused, {
     cause: error,
   });

@@ -45,7 +45,7 @@ export function fatalMessage(error: unknown): { line: string; code: ExitCode } {
     const { path, what, code } = trouble;
     // Unlike `isFull`, this includes operations that must end the process, such as a rename.
     const lacksRoom = /^(?:ENOSPC|EDQUOT)$/.test(code) && !isDiskFailure(error);
-    const reason = lacksRoom ? "free some space and start it again" : whyNotWritable(path, code);
+    const reason = lacksRoom ? "free some space and start it again" : fileErrorAdvice(error);
     const said =
       reason === null
         ? `the disk failed, so kv stops: ${path}: ${what}`
@@ -69,6 +69,15 @@ export function fatalMessage(error: unknown): { line: string; code: ExitCode } {
   }
   const stack = isError(error) ? (error.stack ?? error.message) : String(error);
   return { line: `kv: this is a bug, please report it: ${stack}`, code: exitCodes.refused };
+}
+
+/** The cause and the remedy of a failed file operation. Null if the disk may have failed. */
+export function fileErrorAdvice(error: unknown): string | null {
+  if (error instanceof SqliteError && error.isOfStatement) {
+    return "SQLite has rejected a statement; if `kv check` finds no damage, please report this with the output of `kv --version`";
+  }
+  const trouble = diskErrorIn(error);
+  return trouble && whyNotWritable(trouble.path, trouble.code);
 }
 
 /** Prints why the process ends, and returns its exit code. */

@@ -55,6 +55,13 @@ export class SqliteError extends Error {
     return /^SQLITE_CONSTRAINT(?:_|$)/.test(this.code);
   }
 
+  /** SQLite rejects the statement or its values. The disk is not the cause. */
+  get isOfStatement(): boolean {
+    return /^SQLITE_(?:ERROR|CONSTRAINT|MISUSE|RANGE|SCHEMA|TOOBIG|LOCKED|ABORT|AUTH|INTERNAL)(?:_|$)/.test(
+      this.code,
+    );
+  }
+
   /** The file has other content than was written. Other errors mean that the file cannot be accessed. */
   get isDamage(): boolean {
     return /^SQLITE_(?:CORRUPT|NOTADB|MISMATCH)(?:_|$)/.test(this.code);

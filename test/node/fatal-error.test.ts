@@ -2,12 +2,14 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { explainDiskError } from "../../node/directory/directory-errors.ts";
 import { UsageError, StartError } from "../../node/process/exit.ts";
 import { fatalMessage } from "../../node/process/fatal-error.ts";
 import { index } from "../../server/raft/entry.ts";
 import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
 import { DiskError } from "../../storage/disk/disk.ts";
 import { SqliteMissing } from "../../storage/sqlite/open.ts";
+import { SqliteError } from "../../storage/sqlite/port.ts";
 import { StateMoved } from "../../storage/state/state-files.ts";
 
 test("a word that was typed can neither break the line nor drive the terminal", () => {
@@ -17,6 +19,17 @@ test("a word that was typed can neither break the line nor drive the terminal", 
   assert.equal(fatalMessage(new StartError(typed)), { line: `kv: ${shown}`, code: 1 });
   const { line } = fatalMessage(new DiskError(typed, "open", "EIO", "it failed"));
   assert.match(line, /^kv: the disk failed[ -~]*$/);
+});
+
+test("an error in SQL does not blame the disk, at the start or later", () => {
+  for (const code of ["SQLITE_ERROR", "SQLITE_CONSTRAINT_UNIQUE", "SQLITE_RANGE"]) {
+    const error = new SqliteError("data/f", code, "detail");
+    for (const each of [error, explainDiskError("data", error)]) {
+      assert.match(fatalMessage(each).line, /detail.*SQLite has rejected a statement/);
+      assert.not.match(fatalMessage(each).line, /disk|data-dir/);
+    }
+  }
+  assert.match(fatalMessage(new SqliteError("f", "SQLITE_IOERR", "")).line, "the disk failed");
 });
 
 test("a rename without room does not blame the disk", () => {
