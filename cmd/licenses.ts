@@ -21,6 +21,7 @@ export const licensesCommand = subcommand({
     });
     const runtime = globalThis.kvEmbeddedRuntime;
     const ofRuntime = runtime === undefined ? "" : licenseTexts[runtime];
-    await write(process.stdout, licenseTexts.program + ofRuntime);
+    const ofSqlite = globalThis.kvOwnSqlite === undefined ? "" : licenseTexts.sqlite;
+    await write(process.stdout, licenseTexts.program + ofSqlite + ofRuntime);
   },
 });

@@ -38,6 +38,7 @@ import { write } from "../node/process/output.ts";
 import { versionLine } from "../node/process/version.ts";
 import { equivalentLines, flagAdvice, nearestCommand } from "../repl/parse/misspellings.ts";
 import { switchWordWarning } from "../repl/parse/switch-words.ts";
+import { onSqliteFallback } from "../storage/sqlite/open.ts";
 import { onUnflushedSync } from "../storage/disk/file-sync.ts";
 import {
   knownFlagsOf,
@@ -78,6 +79,7 @@ function flagsIn(options: Options, table: FlagTable, literal: LiteralArguments):
 
 function run(command: Subcommand, given: Invocation, literal: LiteralArguments): Promise<unknown> {
   const text = (flag: string): string | undefined => given.flags[flag]?.toString();
+  onSqliteFallback(warn);
   if (command.startsNodes) {
     // The format is read before all other settings, because an error in them must be printed in this format.
     const format = new NodeSettings(given.flags, process.env).text("log-format");

@@ -54,9 +54,9 @@ function licenseTextOf(home: string, name: string): string {
 }
 
 /** Each text of a license stands once, after the packages that have it. */
-export function bundledLicenses(): string {
+export function bundledLicenses(homes: Iterable<string> = bundledFolders()): string {
   const packagesByText = new Map<string, string[]>();
-  for (const home of [...bundledFolders()].sort()) {
+  for (const home of [...homes].sort()) {
     const { license, name, version } = manifestOf(home);
     const text = licenseTextOf(home, name);
     packagesByText.set(text, [

@@ -37,13 +37,19 @@ function renameVariables(file: string): void {
 interface BuildOptions {
   /** The name of a platform in Bun. Default: this one. */
   readonly target?: string | undefined;
+  /** The executable of Bun for `target`. Default: Bun downloads it. */
+  readonly runtime?: string | undefined;
+  /** The platform of the binary of `better-sqlite3` that takes the place of `bun:sqlite`. Default: only for macOS. */
+  readonly ownSqlite?: string | undefined;
   /** Leaves out the bytecode, with which a profiler cannot name most functions. */
   readonly isForProfile?: boolean;
 }
 
 /** Returns what went wrong, or null. */
 export function buildExecutable(file: string, options: BuildOptions = {}): string | null {
-  const { target, isForProfile = false } = options;
+  const { target, runtime, isForProfile = false } = options;
+  const system = target ?? `${process.platform}-${process.arch}`;
+  const { ownSqlite = /darwin-\w+/.exec(system)?.[0] } = options;
   const directory = mkdtempSync(".build-");
   try {
     const built = join(directory, "kv");
@@ -59,6 +65,10 @@ export function buildExecutable(file: string, options: BuildOptions = {}): strin
         "--sourcemap=inline",
         commitFlag(),
         '--define=globalThis.kvEmbeddedRuntime="bun"',
+        ...(ownSqlite === undefined
+          ? []
+          : [`--define=globalThis.kvOwnSqlite="better-sqlite3/${ownSqlite}"`]),
+        ...(runtime === undefined ? [] : [`--compile-executable-path=${runtime}`]),
         ...ignoredFiles.map((kind) => `--no-compile-autoload-${kind}`),
         "--compile-exec-argv=--smol",
         "--outfile",
@@ -69,7 +79,6 @@ export function buildExecutable(file: string, options: BuildOptions = {}): strin
     );
     if (error !== undefined) return error.message;
     if (status !== 0) return (stderr + stdout).trim();
-    const system = target ?? process.platform;
     // On macOS the change would break the signature of the file, and on Windows it is not tested.
     if (system.includes("linux")) renameVariables(built);
     const suffix = /windows|win32/.test(system) ? ".exe" : "";

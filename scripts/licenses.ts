@@ -7,12 +7,16 @@
  * component from its package, and add only its name and copyright lines if the text is already there.
  */
 
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { writeModule } from "./built-module.ts";
 import { bundledLicenses, sectionBreak } from "./bundled.ts";
 
+const sqlitePackages = ["node_modules/better-sqlite3", "node_modules/node-addon-api"];
+
 const texts = {
   program: `kv: MIT\n\n${readFileSync("LICENSE", "utf8")}${sectionBreak}${bundledLicenses()}`,
+  // The install from a git URL lacks this package, and builds no executable.
+  sqlite: sectionBreak + bundledLicenses(sqlitePackages.filter((home) => existsSync(home))),
   bun: sectionBreak + readFileSync("scripts/licenses/bun.txt", "utf8"),
   deno: sectionBreak + readFileSync("scripts/licenses/deno.txt", "utf8"),
 };

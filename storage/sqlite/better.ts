@@ -1,4 +1,4 @@
-/** SQLite driver for Node.js and Deno, with the package `better-sqlite3`. */
+/** SQLite driver for Node.js, Deno and the macOS executable, with the package `better-sqlite3`. */
 
 import type Database from "better-sqlite3";
 import { isBytes } from "../../client/values/realms.ts";
@@ -16,7 +16,7 @@ import { prepareInterruptible } from "./text-rows.ts";
 /** Loaded once, because an instance of the native code is never freed. */
 let options: Database.Options | undefined;
 
-/** The caller passes the class, because an import of the package here would fail on Bun. Throws if the native code does not load. */
+/** The caller passes the class, because the package may be missing. Throws if the native code does not load. */
 export function betterDriver(Class: typeof Database): SqliteDriver {
   options ??= ownAddonOptions(Class);
   return driverOf({

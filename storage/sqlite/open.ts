@@ -5,8 +5,12 @@
  * If kv is installed as a package, `better-sqlite3` may be missing. Then Node.js uses its own module
  * `node:sqlite`. Deno's version of that module does not report SQLite's result codes, so it cannot be used.
  * Node.js 20 has no such module, and needs version 12 of the package.
+ *
+ * On macOS, `bun:sqlite` is Apple's library: it is old, rejects hard links, and does not flush the drive. So the executable and
+ * a clone use the binary of `better-sqlite3` there. A user's own Bun program keeps Apple's library.
  */
 
+import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import type BetterDatabase from "better-sqlite3";
 import { isError } from "../../client/values/realms.ts";
@@ -18,9 +22,51 @@ export class SqliteMissing extends Error {
 }
 
 export async function loadSqlite(): Promise<SqliteDriver> {
-  if (process.versions["bun"] !== undefined) return (await import("./bun.ts")).bunDriver;
+  if (process.versions["bun"] !== undefined) return (driverOfBun ??= loadOnBun());
   const better = await loadBetter();
   return better ?? builtIn();
+}
+
+declare global {
+  /** The entry of `better-sqlite3` that an executable contains: see `scripts/executable.ts`. */
+  var kvOwnSqlite: string | undefined;
+}
+
+let driverOfBun: Promise<SqliteDriver> | undefined;
+let warn: ((text: string) => void) | undefined;
+
+/** Calls `listener` once if kv cannot load its own SQLite. Call it before `loadSqlite`. */
+export function onSqliteFallback(listener: (text: string) => void): void {
+  warn = listener;
+}
+
+interface BetterModule {
+  readonly default: typeof BetterDatabase;
+}
+
+/** Null if this program has no SQLite of its own. */
+function importOwn(): Promise<unknown> | null {
+  // The build replaces the global by its text, so the bundler follows this import.
+  if (globalThis.kvOwnSqlite !== undefined) return import(globalThis.kvOwnSqlite);
+  // A path, because Bun would download a missing package.
+  const inClone = `${import.meta.dirname}/../../node_modules/better-sqlite3/lib/darwin-${process.arch}.js`;
+  const isSource = import.meta.url.endsWith("/storage/sqlite/open.ts");
+  return process.platform === "darwin" && isSource && existsSync(inClone)
+    ? importUnbundled(inClone)
+    : null;
+}
+
+async function loadOnBun(): Promise<SqliteDriver> {
+  try {
+    const own = (await importOwn()) as BetterModule | null;
+    if (own !== null) return (await import("./better.ts")).betterDriver(own.default);
+  } catch (error) {
+    warn?.(
+      `cannot load kv's own SQLite (${String(error).split("\n")[0]}), so the SQLite of the system is used, ` +
+        "with which checkpoints pause a node; set TMPDIR to a writable directory that allows executable files",
+    );
+  }
+  return (await import("./bun.ts")).bunDriver;
 }
 
 const installBetter = "npm install better-sqlite3@12";
@@ -31,9 +77,7 @@ const importUnbundled = (name: string): Promise<unknown> => import(name);
 /** Null if the package is not installed. */
 async function loadBetter(): Promise<SqliteDriver | null> {
   try {
-    const { default: Database } = (await importUnbundled("better-sqlite3")) as {
-      readonly default: typeof BetterDatabase;
-    };
+    const { default: Database } = (await importUnbundled("better-sqlite3")) as BetterModule;
     requireNodeApi();
     return (await import("./better.ts")).betterDriver(Database);
   } catch (error) {

@@ -33,7 +33,8 @@ function addonFileOf(database: Database.Database): string | undefined {
 export function ownAddonOptions(Class: typeof Database): Database.Options {
   // The package loads its native code with the first database.
   const file = addonFileOf(new Class(":memory:").close());
-  if (file === undefined) return {};
+  // Only V8 aborts. On Bun, kv loads an entry of the package that takes no other instance.
+  if (file === undefined || "Bun" in globalThis) return {};
   const module: { exports: Addon } = { exports: {} };
   process.dlopen(module, file);
   const { exports } = module;

@@ -94,6 +94,8 @@ scopedTest("a node survives power losses without ordinary syncs and hard links",
     await cluster.whole();
     for (const key of keys) assert.is((await node.get(key)).text, key);
     assert.not.match(node.process.stderr, "cannot flush");
+    // Linux cannot load the binary for macOS.
+    assert.is(node.process.stderr.match(/cannot load kv's own SQLite/g)?.length, 1);
   }
 });
 
