@@ -4,6 +4,7 @@ import type * as childProcess from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import { createRequire } from "node:module";
 import { readSystemFile } from "../../node/process/system-file.ts";
+import { cFunctions } from "../../storage/disk/c-library.ts";
 
 export type ShutdownSignal = "SIGINT" | "SIGTERM" | "SIGHUP";
 
@@ -30,7 +31,7 @@ export function signalled(reload: (() => void) | null): Promise<"signal"> {
 /** Whether SIGHUP was ignored when the process was started. If so, the first call keeps it ignored. */
 export function ignoresHangup(): boolean {
   if (isHangupIgnored !== null) return isHangupIgnored;
-  isHangupIgnored = isIgnoredBy(process.pid) || (!isBun && hasIgnoringStart());
+  isHangupIgnored = isIgnoredHere() || (!isBun && hasIgnoringStart());
   // Without a listener, Node.js and Deno end the process.
   if (isHangupIgnored) process.on("SIGHUP", () => {});
   return isHangupIgnored;
@@ -72,7 +73,22 @@ function isWriteOnly(descriptor: number): boolean {
   return flags !== undefined && (Number.parseInt(flags, 8) & 3) === 1;
 }
 
-/** Systems without /proc, such as macOS, need `ps`. */
+/** macOS has no /proc, and its `ps` shows no signals. So Bun asks the system there. */
+function isIgnoredHere(): boolean {
+  if (!isBun || process.platform !== "darwin") return isIgnoredBy(process.pid);
+  try {
+    const { sigaction } = cFunctions({
+      sigaction: { args: ["i32", "ptr", "ptr"], returns: "i32" },
+    });
+    // Larger than `struct sigaction`, whose first field is the handler. SIGHUP and SIG_IGN are both 1.
+    const action = new BigUint64Array(32);
+    return sigaction(1, null, action) === 0 && action[0] === 1n;
+  } catch {
+    return false;
+  }
+}
+
+/** Systems without /proc need `ps`. */
 function isIgnoredBy(pid: number): boolean {
   const status = readSystemFile(`/proc/${pid}/status`);
   const mask = status === null ? ignoredMaskOf(pid) : /^SigIgn:\s*(\w+)$/m.exec(status)?.[1];

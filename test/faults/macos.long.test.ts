@@ -117,6 +117,21 @@ scopedTest("a checkpoint without a link reports a failed sync, and loses no row"
   }
 });
 
+scopedTest("the library of the system tells whether SIGHUP is ignored", async (scope) => {
+  if (process.platform !== "linux") return skipped("the substitute library needs Linux");
+  if (!hasCompiler) return lacksProgram("cc");
+  const script = join(import.meta.dirname, "../runtime/process/hangup.ts");
+  const signalsWith = (flag: string, libraries: string): string =>
+    execFileSync("env", [flag, `LD_LIBRARY_PATH=${libraries}`, bun, ...asMacos, script], {
+      encoding: "utf8",
+    }).trim();
+  // The substitute takes `sigaction` from the C library, on which it depends.
+  const libraries = systemLibrary(scope, "return 0;");
+  assert.is(signalsWith("--ignore-signal=HUP", libraries), "SIGINT,SIGTERM");
+  assert.is(signalsWith("--default-signal=HUP", libraries), "SIGINT,SIGTERM,SIGHUP");
+  assert.is(signalsWith("--ignore-signal=HUP", ""), "SIGINT,SIGTERM,SIGHUP");
+});
+
 scopedTest("a command warns once if its syncs cannot flush the drive", async (scope) => {
   if (process.platform !== "linux") return skipped("the substitute library needs Linux");
   if (!hasCompiler) return lacksProgram("cc");

@@ -20,6 +20,8 @@ function signalsAfter(commands: string): string {
 }
 
 test("SIGHUP stays ignored where nohup has started the process, whatever the runtime does with it", () => {
+  if (process.platform === "darwin" && !("Bun" in globalThis))
+    return skipped("Node.js and Deno need /proc");
   // GNU nohup replaces a terminal by a /dev/null that is open for writing only.
   assert.is(signalsAfter('trap "" HUP; exec 0>/dev/null;'), "SIGINT,SIGTERM");
 });

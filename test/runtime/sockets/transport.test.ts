@@ -12,6 +12,7 @@ import { meaningOf } from "../../../server/replica/members/rejection-reasons.ts"
 import type { TransportOptions } from "../../../server/replica/peers/transport.ts";
 import { systemClock, systemRandom } from "../../../node/process/system.ts";
 import { freePorts } from "../../e2e/ports.ts";
+import { skipped } from "../../harness/skipped.ts";
 import { identityOf } from "../../server/peer-identities.ts";
 import { appendMessage, entryAt, everyPeerMessage, heartbeat } from "../../server/peer-messages.ts";
 import { DeafPeer, dialAs, RawSocket } from "../../server/raw-peer.ts";
@@ -19,6 +20,7 @@ import { VirtualTime } from "../../server/simulated-nodes.ts";
 import { closeStations, pair, secretOf, station, Station } from "../../server/station.ts";
 import { untilHolds } from "../../server/until-holds.ts";
 
+const oneLoopback = "only Linux has further addresses on loopback";
 const deaf: DeafPeer[] = [];
 
 test.after.each(() => {
@@ -392,6 +394,7 @@ const knowsByName = (one: Station, port: number): void =>
   one.transport.setPeers(new Map([[nodeId(2), [{ host: "two.test", port }]]]));
 
 test("a peer that comes back under its name with another address is found there", async () => {
+  if (process.platform !== "linux") return skipped(oneLoopback);
   const names = new Names();
   const one = await station(1, { lookUp: names.lookUp });
   const two = await station(2);
@@ -407,6 +410,7 @@ test("a peer that comes back under its name with another address is found there"
 });
 
 test("every address of a name is tried, and the last ones are kept when nobody knows the name", async () => {
+  if (process.platform !== "linux") return skipped(oneLoopback);
   const names = new Names();
   const limits = { redialMinMs: 1, redialMaxMs: 1 };
   const one = await station(1, { lookUp: names.lookUp, limits });
@@ -525,6 +529,7 @@ test("hundreds of idle sockets do not keep a peer out", async () => {
 });
 
 test("a machine that opens many sockets closes its own, and not those of others", async () => {
+  if (process.platform !== "linux") return skipped(oneLoopback);
   const one = await station(1, { limits: { handshakeMs: 600_000, strangersMax: 16 } });
   const member = await RawSocket.open(one.port);
   const idle: RawSocket[] = [];
