@@ -19,7 +19,7 @@ function requireSuccess({ status, error }) {
 
 /** On Windows, npm is a batch file, which needs a shell. @param {string} words */
 const npm = (words) =>
-  requireSuccess(spawnSync(`npm ${words} --loglevel=error`, { shell: true, stdio: "inherit" }));
+  spawnSync(`npm ${words} --loglevel=error`, { shell: true, stdio: "inherit" });
 
 if (isWindows && process.env["npm_lifecycle_event"] === "start") {
   console.error("kv: nodes do not run on Windows itself; run `npm start` in WSL");
@@ -27,8 +27,10 @@ if (isWindows && process.env["npm_lifecycle_event"] === "start") {
 }
 
 if (!existsSync(mark) || statSync(mark).mtimeMs <= statSync("package-lock.json").mtimeMs) {
-  npm("ci --ignore-scripts --no-audit --no-fund");
-  npm("rebuild bun deno node");
+  requireSuccess(npm("ci --ignore-scripts --no-audit --no-fund"));
+  requireSuccess(npm("rebuild bun node"));
+  if (npm("rebuild deno").status !== 0)
+    console.error("kv: continuing without Deno, which only tests and `npm run build:deno` need");
   writeFileSync(mark, "");
 }
 
