@@ -328,7 +328,9 @@ export class NodeServer {
       const deletion = opened.deletionError();
       if (deletion) this.#options.failed(deletion);
     });
-    if (!syncDirectory(this.#config.directory)) this.log.warn(unsyncedNames);
+    // On Windows, no disk can sync directories, so the advice would not help.
+    if (!syncDirectory(this.#config.directory) && process.platform !== "win32")
+      this.log.warn(unsyncedNames);
     const unflushed = driveFlushWarning();
     if (unflushed !== null) this.log.warn(unflushed);
     const {

@@ -139,7 +139,7 @@ export function prepareNode(
   };
   const open = async (): Promise<void> => {
     try {
-      await replaceEarlier(own);
+      await replaceEarlier(own, (text) => server.log.warn(text));
       temporary?.create();
       await server.start();
       if (!temporary && server.lockWarning !== null) server.log.warn(server.lockWarning);

@@ -23,14 +23,24 @@ const listKey = Symbol.for("kv.ownNodes");
 const holder = globalThis as { [listKey]?: Map<OwnNode, object> };
 const ownNodes = (): Map<OwnNode, object> => (holder[listKey] ??= new Map());
 
+/** A reload looks like a second module, so only the first replacement gets a warning. */
+let warnedDirectory: string | null = null;
+
 /** Adds the node to the list. Resolves when the nodes that it replaces have stopped. */
-export async function replaceEarlier(node: OwnNode): Promise<void> {
+export async function replaceEarlier(node: OwnNode, warn: (text: string) => void): Promise<void> {
   const earlier = [...ownNodes()].filter(([{ directory, address, isSingle }, its]) =>
     its === evaluation
       ? directory === node.directory && isSingle && node.isSingle
       : directory === node.directory || (address !== null && address === node.address),
   );
   ownNodes().set(node, evaluation);
+  if (earlier.some(([, its]) => its === evaluation) && warnedDirectory !== node.directory) {
+    warnedDirectory = node.directory;
+    warn(
+      `this node replaces the single node in ${node.directory}, whose workers, watches and calls end; ` +
+        "unless a module was reloaded, start the node once, and share it",
+    );
+  }
   await Promise.all(earlier.map(([each]) => each.stop()));
 }
 

@@ -46,6 +46,22 @@ scenario("a node replaces the single node of its directory, and keeps the data",
   assert.equal(readdirSync(options.dataDir), ["node-1"]);
 });
 
+scenario("an undefined `dataDir` and a replaced node get one warning each", async (scope) => {
+  const lines: string[] = [];
+  const options = { log: (line: string) => void lines.push(line) };
+  const counts = () =>
+    ["is undefined", "replaces"].map((text) => lines.filter((line) => line.includes(text)).length);
+  const stored = { ...options, dataDir: scope.temporaryDirectory() };
+  await startSingle(scope, options);
+  await (await startSingle(scope, stored)).stop();
+  await startSingle(scope, stored);
+  assert.equal(counts(), [0, 0]);
+  await startSingle(scope, { ...options, dataDir: undefined as never });
+  await startSingle(scope, stored);
+  await startSingle(scope, stored);
+  assert.equal(counts(), [1, 1]);
+});
+
 scenario("options that contradict `single` are rejected by name", async (scope) => {
   const names = "cluster raft bootstrap network follow followKeyspaces followRate discard";
   for (const name of names.split(" "))
