@@ -57,6 +57,7 @@ import { SharedResources } from "../server/replica/sharing/shared-resources.ts";
 import { driveFlushWarning } from "../storage/disk/file-sync.ts";
 import type { NodeContext } from "./running/node-context.ts";
 import { requireNoNeighbor, requireOwnCluster } from "./single/sole-member.ts";
+import { oldRuntimeWarning } from "./process/version.ts";
 import { BlockedNodes } from "./watchdog/blocked-nodes.ts";
 import type { Contacts } from "./watchdog/watchdog-thread.ts";
 
@@ -331,8 +332,8 @@ export class NodeServer {
     // On Windows, no disk can sync directories, so the advice would not help.
     if (!syncDirectory(this.#config.directory) && process.platform !== "win32")
       this.log.warn(unsyncedNames);
-    const unflushed = driveFlushWarning();
-    if (unflushed !== null) this.log.warn(unflushed);
+    for (const warning of [driveFlushWarning(), oldRuntimeWarning()])
+      if (warning !== null) this.log.warn(warning);
     const {
       formerOwner,
       members: [own],

@@ -7,7 +7,7 @@
 
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { installedBun } from "./build-inputs.js";
 import { commitFlag } from "./git-commit.js";
 
@@ -50,7 +50,7 @@ export function buildExecutable(file: string, options: BuildOptions = {}): strin
   const { target, runtime, isForProfile = false } = options;
   const system = target ?? `${process.platform}-${process.arch}`;
   const { ownSqlite = /darwin-\w+/.exec(system)?.[0] } = options;
-  const directory = mkdtempSync(".build-");
+  const directory = mkdtempSync(join(dirname(file), ".build-"));
   try {
     const built = join(directory, "kv");
     const { status, stdout, stderr, error } = spawnSync(

@@ -63,7 +63,7 @@ function emptyDirectory(): void {
   const names = isFolder && existsSync(directory) ? readdirSync(directory) : [];
   const listed = names.includes(checksums) ? readFileSync(join(directory, checksums), "utf8") : "";
   const isOwn = (name: string): boolean =>
-    name.startsWith("kv-") || name === checksums || listed.includes(`  ${name}\n`);
+    /^(?:kv|\.build)-/.test(name) || name === checksums || listed.includes(`  ${name}\n`);
   const other = names.find((name) => !isOwn(name));
   if (!isFolder || other !== undefined) {
     const path = join(directory, other ?? "");

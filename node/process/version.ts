@@ -21,12 +21,32 @@ export function versionLine(): string {
   return `kv/${version} ${platform}-${arch} ${runtime}-v${versions[runtime] ?? "?"} ${commit}`;
 }
 
+/** The oldest versions that pass the tests of `docs/start/install.md`, with the faults of older ones. */
+const oldestRuntimes = [
+  { name: "Bun", oldest: "1.4.0", fault: "nodes with a secret cannot connect" },
+  { name: "Deno", oldest: "2.7.13", fault: "syncs and encrypted connections can fail" },
+];
+
+/** Null if the runtime is new enough. This is no error, because some programs work on older versions. */
+export function oldRuntimeWarning(versions: NodeJS.Dict<string> = process.versions): string | null {
+  for (const { name, oldest, fault } of oldestRuntimes) {
+    const found = versions[name.toLowerCase()];
+    if (found !== undefined && rankOf(found) < rankOf(oldest))
+      return `${name} ${found} is too old, so ${fault}; use ${name} ${oldest} or newer`;
+  }
+  return null;
+}
+
+const rankOf = (text: string): number =>
+  text.split(".", 3).reduce((rank, part) => 1_000 * rank + Number.parseInt(part, 10), 0);
+
 /** Throws a `StartError` if the runtime is too old for a node. `storage/sqlite/open.ts` checks for SQLite. */
 export function requireRuntime(
   runtime: { readonly version: string; readonly getBuiltinModule?: unknown } = process,
 ): void {
   if (runtime.getBuiltinModule !== undefined) return;
   throw new StartError(
-    `Node.js ${runtime.version.slice(1)} is too old to run a node; use the newest Node.js 20 or 22, a later version, or Bun`,
+    oldRuntimeWarning() ??
+      `Node.js ${runtime.version.slice(1)} is too old to run a node; use the newest Node.js 20 or 22, a later version, or Bun`,
   );
 }

@@ -4,7 +4,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { commands } from "../../cmd/commands.ts";
 import { commandHelp } from "../../cmd/help.ts";
-import { requireRuntime } from "../../node/process/version.ts";
+import { oldRuntimeWarning, requireRuntime } from "../../node/process/version.ts";
+import { settingNamed, versionIn } from "../e2e/settings/table.ts";
 
 test("touch says that its time is needed, in either place", () => {
   assert.match(commandHelp("touch", commands), /needs \[time\] or --ttl/);
@@ -31,6 +32,15 @@ test("a runtime that is too old for a node says which one is not", () => {
     /^Node\.js 20\.15\.1 is too old .* newest Node\.js 20/,
   );
   requireRuntime();
+});
+
+test("a Bun or a Deno before the version of the manual gets a warning", () => {
+  for (const runtime of ["Bun", "Deno"]) {
+    const { name } = settingNamed(runtime);
+    const warningOf = (found?: string) => oldRuntimeWarning({ [runtime.toLowerCase()]: found });
+    assert.match(String(warningOf("1.3.14")), `use ${name} or newer`);
+    assert.equal([versionIn(name), "2.10.0+canary", undefined].map(warningOf), [null, null, null]);
+  }
 });
 
 test.run();

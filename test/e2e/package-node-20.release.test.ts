@@ -11,6 +11,7 @@ import { root } from "./executable.ts";
 import { finish, mustRun, packedArchive, projectWith, typeChecker } from "./package.ts";
 import { KvProcess } from "./process.ts";
 import { scenario, type Scope, scopedTest, shared } from "./scope.ts";
+import { compilingFor } from "./settings/installs.ts";
 
 /** Node.js 20 has these, but for `ArrayBuffer.transfer`, and `Promise.withResolvers`, which the build replaces. */
 const laterTypes = ["es2024.string", "es2024.arraybuffer", "esnext.disposable", "es2024.promise"];
@@ -107,10 +108,7 @@ function scenarios(prefix: string): void {
       onNode20(...install.split(" "), "--ignore-scripts", "--prefer-offline"),
     );
     const rebuild = await advice(scope, project, /better-sqlite3 cannot be loaded/);
-    // Nothing is downloaded, and without optimization the compiler is much faster.
-    const compiler = ["npm_config_build_from_source=true", `npm_config_nodedir=${prefix}`];
-    const fast = ["CFLAGS=-O0", "CXXFLAGS=-O0", "JOBS=2"];
-    await mustRun(scope, project, onNode20(...compiler, ...fast, ...rebuild.split(" ")));
+    await mustRun(scope, project, onNode20(...compilingFor(prefix), ...rebuild.split(" ")));
 
     const command = await clusterCommand(scope);
     const prompt = new KvProcess(scope, {

@@ -10,7 +10,11 @@ import { healed } from "../wipe.ts";
 
 export async function walk(scope: Scope, program: readonly string[]): Promise<void> {
   const cluster = await Cluster.prepare(scope, { flags: tinyLogFlags });
-  for (const node of cluster.nodes) node.program = program;
+  for (const node of cluster.nodes) {
+    node.program = program;
+    // As on a network, the connections between the nodes are then encrypted.
+    node.environment = { KV_SECRET: "the secret of the walk" };
+  }
   const endpoints = cluster.nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`);
   const run = async (...command: string[]): Promise<string> => {
     const environment = { KV_ENDPOINTS: endpoints.join() };
@@ -30,7 +34,8 @@ export async function walk(scope: Scope, program: readonly string[]): Promise<vo
   const stopAndCheck = async (): Promise<void> => {
     await cluster.assertSameState();
     await Promise.all(cluster.nodes.map((node) => node.stop()));
-    for (const { process } of cluster.nodes) assert.not.match(process.stderr, /ERROR|\bbug\b/);
+    for (const { process } of cluster.nodes)
+      assert.not.match(process.stderr, /ERROR|\bbug\b|cannot load/);
     await kv("check", "--data-dir", cluster.dataDirectory);
   };
 

@@ -507,4 +507,16 @@ test("the history hash tells entries apart that leave the same rows", () => {
   assert.is(hashes.size, 6);
 });
 
+test("a view that finds no room leaves the connection as it was", () => {
+  withScene((scene) => {
+    scene.put("k", "v");
+    failing.sql = "CREATE TEMP TRIGGER";
+    assert.is(scene.store.prepareSnapshot(), "full");
+    failing.sql = null;
+    const view = scene.store.prepareSnapshot();
+    assert.ok(typeof view === "object");
+    assert.is(view.read(1 << 20)?.rows.length, 1);
+  });
+});
+
 test.run();

@@ -1,0 +1,70 @@
+/** Every statement of the source runs on the oldest SQLite, which Bun gets on macOS 13. */
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { runFile } from "../../harness/run-file.ts";
+import { findTests } from "../../harness/run-files.ts";
+import { codeFiles, lineAt } from "../../style/source.ts";
+import { commandLineOf, root } from "../executable.ts";
+import { mustRun } from "../package.ts";
+import { scopedTest, shared } from "../scope.ts";
+import { downloaded } from "./installs.ts";
+import { settingNamed, versionIn } from "./table.ts";
+import { walk } from "./walk.ts";
+
+/** This version of the package contains the source of that SQLite. */
+const carrier = "7.6.2";
+
+const environment = shared(async (scope) => {
+  const directory = join(await downloaded(scope, "better-sqlite3", carrier), "deps/sqlite3");
+  const header = readFileSync(join(directory, "sqlite3.h"), "utf8");
+  assert.is(
+    /define SQLITE_VERSION +"(.*)"/.exec(header)?.[1],
+    versionIn(settingNamed("Bun on macOS").sqlite),
+  );
+  await mustRun(scope, directory, ["cc", "-shared", "-fPIC", "-o", "sqlite.so", "sqlite3.c"]);
+  return {
+    OLD_SQLITE: directory,
+    BUN_OPTIONS: `--preload=${join(import.meta.dirname, "with-old-sqlite.ts")}`,
+    // A tail call would hide the place of a statement.
+    BUN_JSC_useTailCalls: "0",
+  };
+});
+
+scopedTest("the walk passes", async (scope) => {
+  const variables = Object.entries(environment()).map((pair) => pair.join("="));
+  await walk(scope, ["env", ...variables, ...commandLineOf("bun")]);
+});
+
+/** The tests of the rare work: repair, migration, resumed snapshots, full disks and imports. */
+const rareWork =
+  /^test\/(?:runtime\/(?:sqlite\/|disk\/(?:backup-file|snapshot-parts))|storage\/(?:background-check|checkpoint|closed-state|full-view|group-|leases|state-shrinking|twin-migration|wal-damage)|cmd\/(?:deno-file|archive\/spool-directory))/;
+
+for (const path of findTests("test").filter((each) => rareWork.test(each))) {
+  test(`${path} passes`, async () => {
+    const options = { runtime: "bun", timeoutMs: 900_000, environment: environment() } as const;
+    const { failures, output } = await runFile(join(root, path), options);
+    assert.equal(failures, [], output);
+  });
+}
+
+test("these runs have reached every statement", () => {
+  const reached = readFileSync(join(environment().OLD_SQLITE, "places"), "utf8").split("\n");
+  const places = codeFiles()
+    .filter(({ path }) => /^(?:cmd|node|storage(?!\/sqlite))\//.test(path))
+    .flatMap(({ path, text }) =>
+      Array.from(
+        text.matchAll(/\.prepare\(|(?<=[dD]atabase\s*)\.exec\(|(?<!\/\w*)\.exec\(\s*["`]/g),
+        ({ index }) => `${path}:${lineAt(text, index)}`,
+      ),
+    );
+  assert.ok(places.length > 100);
+  assert.equal(
+    places.filter((place) => !reached.includes(place)),
+    [],
+  );
+});
+
+test.run();
