@@ -1,7 +1,7 @@
 /** Explains why a file cannot be used, if the process lacks a permission. */
 
 import { accessSync, constants, type Stats, statSync } from "node:fs";
-import { dirname } from "node:path";
+import { dirname, resolve } from "node:path";
 
 /** Error codes of a missing permission. SQLite reports it as a read-only file or a failed lock. */
 const accessCodes =
@@ -39,7 +39,19 @@ function ownerOf(denied: string, path: string): string {
     if ((stat.mode & readBits) === readBits) return `${what} is read-only; make it writable`;
     return `${what} is not readable; run chmod u+rwX ${found}`;
   }
-  return `${what} belongs to user ${stat.uid}, and kv runs as user ${own}; run kv as that user`;
+  const remedy = `${howToGrant(found, own)}, or run kv as user ${stat.uid}`;
+  return `${what} belongs to user ${stat.uid}, and kv runs as user ${own}; ${remedy}`;
+}
+
+/**
+ * Advises `chown` only for the directory of a node, because a directory above it may have the files of other programs.
+ * The user is a number, because a temporary user of systemd has no name while its unit is stopped.
+ */
+function howToGrant(path: string, uid: number): string {
+  const [directory] = /^.*\/node-\d+(?=\/|$)/.exec(resolve(path)) ?? [];
+  if (directory === undefined) return `give user ${uid} access to it`;
+  const word = /^[\w./-]+$/.test(directory) ? directory : `'${directory.replaceAll("'", "'\\''")}'`;
+  return `run chown -R ${uid} ${word}/ as root`;
 }
 
 /** Returns `path`, or the nearest directory above it if this process cannot see `path`. */

@@ -10,6 +10,7 @@ import { Cluster } from "./cluster.ts";
 import { commandLineOf } from "./executable.ts";
 import { KvProcess } from "./process.ts";
 import { scenario } from "./scope.ts";
+import { until } from "./wait.ts";
 
 const commandMs = 20_000;
 const nobody = 65_534;
@@ -59,6 +60,26 @@ scenario("a file of another user is named with its owner", async (scope) => {
     const denied = await run(node.command, "/tmp");
     assert.ok(denied.includes(`${group} belongs to user 0, and kv runs as user 65534`), denied);
   }
+  // The advice must not give away a directory above the node.
+  spawnSync("chown", ["-R", "0", cluster.dataDirectory]);
+  chmodSync(cluster.dataDirectory, 0o700);
+  assert.match(
+    await run(node.command, "/tmp"),
+    /; give user 65534 access to it, or run kv as user 0/,
+  );
+  // One command repairs a directory that root has copied.
+  chmodSync(cluster.dataDirectory, 0o755);
+  const [, advice = ""] = /; run (.*) as root/.exec(await run(node.command, "/tmp")) ?? [];
+  assert.is(advice, `chown -R ${nobody} ${node.directory}/`);
+  spawnSync("sh", ["-c", advice]);
+  const repaired = new KvProcess(scope, {
+    name: "repaired",
+    command: [...asNobody, ...node.command],
+  });
+  await until("the node serves", commandMs, async () => {
+    assert.not.match(repaired.stderr, /belongs to user/);
+    return (await fetch(`http://127.0.0.1:${node.httpPort}/v1/kv/k`)).ok;
+  });
 });
 
 scenario("a backup goes through a pipe into a new cluster", async (scope) => {
