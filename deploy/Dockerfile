@@ -21,7 +21,7 @@ RUN npm run build
 
 FROM debian:stable-slim
 COPY --from=build /source/kv /usr/local/bin/kv
-RUN useradd --uid 10001 kv && install --directory --owner kv /data
+RUN useradd --uid 10001 kv && install --directory --owner kv /data /archive
 USER kv
 VOLUME /data
 EXPOSE 8001 63001

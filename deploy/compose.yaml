@@ -33,23 +33,30 @@ services:
     environment: { <<: *environment, KV_NODEID: 3 }
     ports: ["127.0.0.1:8003:8001"]
     volumes: ["data-3:/data"]
-  # Starts only with --profile archive. Add ARCHIVE, KV_TOKEN and the variables AWS_… to deploy/.env first.
+  # Starts only with --profile archive. First add these variables to deploy/.env:
+  #   ARCHIVE=s3://bucket/prod and the variables AWS_…, or ARCHIVE=/archive/prod for the volume `archive`
+  #   ARCHIVE_TOKEN_FILE=/data/token. KV_TOKEN works too, but a new value needs a new container.
+  # This command stores or replaces the token:
+  #   docker compose --file deploy/compose.yaml run --rm -T --entrypoint sh archive -c 'umask 077; cat > /data/token' < token
   archive:
     <<: *node
     profiles: [archive]
     command: [archive, run, "${ARCHIVE:-}", --keep, 7d, --spool-dir, /data]
     environment:
       - KV_ENDPOINTS=kv-1:8001,kv-2:8001,kv-3:8001
+      # The KV_TOKEN_FILE of your shell names a file outside the container.
+      - KV_TOKEN_FILE=${ARCHIVE_TOKEN_FILE:-}
       - KV_TOKEN
       - AWS_ACCESS_KEY_ID
       - AWS_SECRET_ACCESS_KEY
       - AWS_REGION
       - AWS_ENDPOINT_URL
     healthcheck: { disable: true }
-    volumes: ["spool:/data"]
+    volumes: ["spool:/data", "archive:/archive"]
 
 volumes:
   data-1:
   data-2:
   data-3:
   spool:
+  archive:
