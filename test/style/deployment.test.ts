@@ -1,4 +1,4 @@
-/** Texts about things that no test runs: the scripts on Windows, the unit under systemd, and the comparison with etcd. */
+/** Texts about things that `npm test` does not run: the scripts on Windows, the unit under systemd, and the comparison with etcd. */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,0 +1,159 @@
+/** The units of `deploy` under the real systemd, with the commands of the manual. A tmpfs stands for a disk. */
+
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { must } from "../../../server/base/assert.ts";
+import { skipped } from "../../harness/skipped.ts";
+import { root } from "../executable.ts";
+import { scopedTest } from "../scope.ts";
+import { bootMachine, whyNoSystemd, type Machine } from "./systemd-machine.ts";
+
+const release = "27f6b16c";
+const variables = { KV_ENDPOINTS: "127.0.0.1:8001" };
+const page = readFileSync(join(root, "docs/operate/deployment.md"), "utf8");
+const asAdmin = "export KV_TOKEN_FILE=ops\n";
+const createAdmin = "kv token create ops --admin --secret-file /etc/kv-secret --out ops";
+const mountDisk = (path: string): string =>
+  `mkdir ${path}; mount -t tmpfs -o mode=755 disk ${path}; mkdir -m 700 ${path}/lost+found`;
+
+function stepsWith(text: string): string {
+  const blocks = page.match(/(?<=```sh\n)[^`]*/g) ?? [];
+  return must(
+    blocks.find((block) => block.includes(text)),
+    `the manual has ${text}`,
+  );
+}
+
+function machineTest(name: string, check: (machine: Machine) => Promise<void>): void {
+  scopedTest(name, async (scope) => {
+    const lacking = whyNoSystemd();
+    if (lacking !== null) return skipped(lacking);
+    const old = spawnSync("git", ["archive", "--format=tgz", `${release}:deploy`], { cwd: root });
+    if (old.status !== 0) return skipped(`the history here does not go back to ${release}`);
+    const machine = await bootMachine(scope, variables);
+    await machine.run(`
+      mkdir old; echo ${old.stdout.toString("base64")} | base64 -d | tar -xz -C old
+      sed -i 's/,.*//; s/10.0.0.1/127.0.0.1/g' deploy/kv.env
+      umask 077; systemd-id128 new > /etc/kv-secret`);
+    await check(machine);
+  });
+}
+
+async function install({ run, retry }: Machine): Promise<void> {
+  await run(stepsWith("cp deploy/kv.service"));
+  await retry("kv put k first");
+}
+
+async function installOld({ run, retry }: Machine, unit: string): Promise<void> {
+  await run(`cp old/*.service /etc/systemd/system; cp deploy/kv.env /etc; systemctl start ${unit}`);
+  await retry("kv put k first");
+}
+
+const changeUnits = (from: string, unit: string): string =>
+  `cp ${from}/*.service /etc/systemd/system; systemctl daemon-reload; systemctl restart ${unit}`;
+
+async function assertServes({ run, retry }: Machine): Promise<void> {
+  await retry("kv put other value");
+  assert.is(await run("kv get k"), "first");
+}
+
+/** Writes a key, and waits until a restore of the archive has its revision. */
+async function assertArchives({ run, retry }: Machine, location: string): Promise<void> {
+  const { revision } = JSON.parse(await run(`${asAdmin}kv put k next -o json`)) as {
+    revision: number;
+  };
+  await retry(`rm -rf new; kv restore ${location} --revision ${revision} --data-dir new`);
+}
+
+for (const [unit, disk] of [
+  ["kv", null],
+  ["kv@1", "/var/lib/private/kv"],
+] as const) {
+  machineTest(
+    `${unit} finds the data of its old unit on ${disk ?? "the root disk"}`,
+    async (machine) => {
+      if (disk !== null) await machine.run(mountDisk(disk));
+      await installOld(machine, unit);
+      const addUser = `systemctl stop ${unit}; useradd --system --user-group kv; systemctl start ${unit}`;
+      for (const change of [changeUnits("deploy", unit), addUser, changeUnits("old", unit)]) {
+        await machine.run(change);
+        await assertServes(machine);
+      }
+    },
+  );
+}
+
+machineTest("a node keeps its data on a disk at /var/lib/kv", async (machine) => {
+  await machine.run(mountDisk("/var/lib/kv"));
+  await install(machine);
+  assert.is(await machine.run("findmnt -no SOURCE -T /var/lib/kv/node-1"), "disk");
+  assert.is(await machine.run("stat -c '%U %a' /var/lib/kv"), "kv 700");
+});
+
+machineTest(
+  "a node serves HTTPS, and renews its certificate without a restart",
+  async (machine) => {
+    const steps = stepsWith("KV_TLS_KEY");
+    const [renewal] = steps.split("\n");
+    await install(machine);
+    for (const [ca, script] of [
+      ["a", steps],
+      ["b", `${renewal}; systemctl kill -s HUP kv`],
+    ]) {
+      await machine.run(
+        `kv cert ca --out ${ca}; kv cert node --ca ${ca} --host 127.0.0.1 --out tls --force\n${script}`,
+      );
+      await machine.retry(`kv get k --endpoints https://$KV_ENDPOINTS --ca-file ${ca}/ca.pem`);
+    }
+    assert.is(await machine.run("systemctl show --value -p NRestarts kv"), "0");
+  },
+);
+
+machineTest(
+  "the steps of a restore bring back the backup, and keep the old data",
+  async (machine) => {
+    await install(machine);
+    await machine.run("kv backup monday.sqlite; kv put k second");
+    await machine.run(`. /etc/kv.env; ${stepsWith("kv restore")}systemctl stop kv`);
+    await machine.run(stepsWith("cp -R new/"));
+    await assertServes(machine);
+    await machine.run("kv check --data-dir /var/lib/kv/old-*");
+  },
+);
+
+machineTest("the archiver fills a directory, and reloads its token", async (machine) => {
+  const location = "/srv/kv-archive/prod";
+  await install(machine);
+  await machine.run(`${createAdmin}; ${asAdmin}${stepsWith("cp deploy/kv-archive.service")}`);
+  await machine.retry(`kv restore ${location} --data-dir new`);
+  const whoami = await machine.run("kv token whoami --token-file /etc/kv-archive-token -o json");
+  await machine.run(`${asAdmin}
+    kv token create archiver --backup --out next
+    install -o kv-archive -m 600 next /etc/kv-archive-token
+    kv token revoke ${(JSON.parse(whoami) as { id: string }).id}
+    # The restart ends the connections of the old token.
+    systemctl restart kv`);
+  await machine.retry(`${asAdmin}kv get k`);
+  await assertArchives(machine, location);
+  assert.is(await machine.run("systemctl show --value -p NRestarts kv-archive"), "0");
+});
+
+machineTest(
+  "the archiver keeps the directory and the KV_TOKEN of its old unit",
+  async (machine) => {
+    // The old unit can write only to the directory of its spool.
+    const location = "/var/lib/kv-archive/store";
+    await installOld(machine, "kv");
+    await machine.run(`${createAdmin}
+    printf '%s\\n' ARCHIVE=${location} KV_ENDPOINTS=$KV_ENDPOINTS KV_TOKEN=$(cat ops) > /etc/kv-archive.env
+    systemctl start kv-archive`);
+    await machine.retry(`kv restore ${location} --data-dir new`);
+    await machine.run(changeUnits("deploy", "kv-archive"));
+    await assertArchives(machine, location);
+  },
+);
+
+test.run();
