@@ -30,6 +30,7 @@ jobs:
           - --deep operations
           - --deep programs
           - --deep simulations
+          - --deep settings
     # .ci/run installs packages of Debian. Tests of faults need root, mounts, loop devices and ptrace.
     # Some tests keep their data in /dev/shm, which comes from the host with the loop devices.
     container:
@@ -53,6 +54,22 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: .ci/run ${{ matrix.arguments }}
+
+  macos:
+    if: github.event_name != 'schedule'
+    runs-on: macos-15
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - run: npm test
+      - name: The walk through the life of a cluster
+        if: ${{ !cancelled() }}
+        run: npm run unit -- settings/this-machine
 
   # The seeds of .ci/run are fixed. Each of these commands draws new ones.
   new-seeds:

@@ -66,7 +66,8 @@ const isBun = process.versions["bun"] !== undefined;
 const isDeno = "Deno" in globalThis;
 
 register("the driver is the one of this runtime", () => {
-  assert.is(usual.name, isBun ? "bun:sqlite" : "better-sqlite3");
+  const hasOwn = process.platform === "darwin" || globalThis.kvOwnSqlite !== undefined;
+  assert.is(usual.name, isBun && !hasOwn ? "bun:sqlite" : "better-sqlite3");
 });
 
 if (!isBun) {
