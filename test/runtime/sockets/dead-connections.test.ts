@@ -118,7 +118,13 @@ test("a write is retried on a new connection, and the dead connections are close
 
 test("a write over `fetch` is retried on a new connection", () =>
   withForwarder({}, async ({ kv, forget, dropCount }) => {
+    const real = setTimeout;
     using time = stopTime();
+    const stopped = setTimeout;
+    // In Node.js 24.20, `fetch` waits for a timer of 0 ms before it reuses a connection.
+    const setEither = (run: () => void, ms: number, ...given: []) =>
+      (ms === 0 ? real : stopped)(run, ms, ...given);
+    Object.assign(globalThis, { setTimeout: setEither });
     const { signal } = new AbortController();
     // The runtime keeps more connections than one call has tries.
     await sixAtOnce(kv, { signal });
