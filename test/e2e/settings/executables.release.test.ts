@@ -1,7 +1,7 @@
 /** The walk with the executables for musl and for ARM. */
 
 import { spawnSync } from "node:child_process";
-import { readdirSync, symlinkSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -20,15 +20,18 @@ function testWith(program: string, name: string, run: (scope: Scope) => Promise<
   });
 }
 
-/** Debian has no libstdc++ for musl. NumPy's build for musl contains the library of Alpine. Returns its folder. */
+/**
+ * Debian has no libstdc++ for musl, but NumPy's build for musl contains the library of Alpine. Debian's musl loads only an older
+ * version of it, which lacks two functions that report fatal errors. Returns the folder of the completed library.
+ */
 async function muslLibraries(scope: Scope): Promise<string> {
   const directory = scope.temporaryDirectory();
   await mustRun(scope, directory, ["python3", "-m", "venv", "python"]);
   const wheel = [
-    "--platform=musllinux_1_2_x86_64",
+    "--platform=musllinux_1_1_x86_64",
     "--python-version=3.12",
     "--only-binary=:all:",
-    "numpy==2.2.6",
+    "numpy==2.0.2",
   ];
   await mustRun(scope, directory, [
     "python/bin/pip",
@@ -38,14 +41,15 @@ async function muslLibraries(scope: Scope): Promise<string> {
     ...wheel,
   ]);
   const libraries = join(directory, "wheel/numpy.libs");
-  for (const [stem, version] of [
-    ["libstdc++", 6],
-    ["libgcc_s", 1],
-  ] as const) {
-    const file = readdirSync(libraries).find((name) => name.startsWith(stem));
-    assert.ok(file, stem);
-    symlinkSync(file, join(libraries, `${stem}.so.${version}`));
-  }
+  const older = readdirSync(libraries).find((name) => name.startsWith("libstdc++"));
+  assert.ok(older);
+  const lacking = ["_ZSt28__throw_bad_array_new_lengthv", "_ZSt21__glibcxx_assert_failPKciS0_S0_"];
+  writeFileSync(
+    join(libraries, "lacking.c"),
+    lacking.map((name) => `void ${name}(void) { __builtin_trap(); }`).join("\n"),
+  );
+  const link = "cc -shared -nostdlib -Wl,--no-as-needed -o libstdc++.so.6 lacking.c";
+  await mustRun(scope, libraries, [...link.split(" "), older]);
   return libraries;
 }
 

@@ -28,7 +28,8 @@ const environment = shared(async (scope) => {
   return {
     OLD_SQLITE: directory,
     BUN_OPTIONS: `--preload=${join(import.meta.dirname, "with-old-sqlite.ts")}`,
-    // A tail call would hide the place of a statement.
+    // A tail call would hide the place of a statement, also in bytecode that another test has cached.
+    NODE_COMPILE_CACHE: scope.temporaryDirectory(),
     BUN_JSC_useTailCalls: "0",
   };
 });

@@ -3,7 +3,7 @@
  * The file `places` there gets each line of the source whose statement that library has accepted.
  */
 
-import { appendFileSync } from "node:fs";
+import { openSync, writeSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dlopen, type Pointer, toArrayBuffer } from "bun:ffi";
 import { codeName } from "../../../storage/sqlite/node.ts";
@@ -43,12 +43,14 @@ const [textType, nullType] = [3, 5];
 const copiesBytes = -1n;
 const created = new BigUint64Array(1);
 const withNul = (value: string | Uint8Array) => Buffer.concat([Buffer.from(value), Buffer.of(0)]);
+/** Opened first, because some tests change their user. */
+const placesFile = openSync(`${directory}/places`, "a");
 const places = new Set<string>();
 
 function notePlace(): void {
   const callers = new Error().stack?.replaceAll(`${process.cwd()}/`, "@");
   for (const place of callers?.match(/(?<=@)\S+\.ts:\d+/g) ?? []) {
-    if (!places.has(place)) appendFileSync(`${directory}/places`, `${place}\n`);
+    if (!places.has(place)) writeSync(placesFile, `${place}\n`);
     places.add(place);
   }
 }
