@@ -97,7 +97,7 @@ export class NodeDirectory {
     if (lock.survivesReads) return null;
     return (
       `flock is not available, so ${path} loses its lock if this process reads or copies the file \`lock\` in it; ` +
-      "use a local disk and a current runtime, and for Node.js on Linux install the program flock"
+      "use a local disk and a current runtime, and for Node.js on Linux, install the program flock and allow child processes"
     );
   }
 

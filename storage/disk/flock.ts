@@ -5,20 +5,20 @@
  * `node:fs` lacks the call, so each runtime needs its own way.
  */
 
-import { closeSync, constants, fstatSync, openSync, readdirSync } from "node:fs";
+import { Buffer } from "node:buffer";
+import { closeSync, constants, openSync } from "node:fs";
 import type * as ffi from "bun:ffi";
 import { cFunctions } from "./c-library.ts";
 
 /** `unavailable`: the runtime, its permissions or the file system do not allow such a lock. */
 export type FlockResult = { readonly close: () => void } | "held" | "unavailable";
 
-/** No running code of this process may hold the lock. */
 export function flockDirectory(path: string): FlockResult {
   if (process.platform === "win32") return "unavailable";
   try {
     if ("Deno" in globalThis) return lockOnDeno(path);
-    if ("Bun" in globalThis) return lockWith(path, lockOnBun);
-    return process.platform === "darwin" ? lockByOpening(path) : lockWith(path, lockByProgram);
+    if ("Bun" in globalThis) return (lockOnBun ??= loadForBun())(path);
+    return process.platform === "darwin" ? lockByOpening(path) : lockOnNode(path);
   } catch {
     return "unavailable";
   }
@@ -33,14 +33,6 @@ function keptIfLocked(close: () => void, tryLock: () => boolean): FlockResult {
   } finally {
     if (!isLocked) close();
   }
-}
-
-function lockWith(path: string, tryLock: (descriptor: number) => boolean): FlockResult {
-  const descriptor = openSync(path, "r");
-  return keptIfLocked(
-    () => closeSync(descriptor),
-    () => tryLock(descriptor),
-  );
 }
 
 declare const Deno: {
@@ -67,6 +59,14 @@ function lockByOpening(path: string): FlockResult {
   }
 }
 
+function lockOnNode(path: string): FlockResult {
+  const descriptor = openSync(path, "r");
+  return keptIfLocked(
+    () => closeSync(descriptor),
+    () => lockByProgram(descriptor),
+  );
+}
+
 /** The program `flock` of util-linux or BusyBox locks the descriptor that it inherits. The lock outlasts that program. */
 function lockByProgram(descriptor: number): boolean {
   const { spawnSync } = process.getBuiltinModule("node:child_process");
@@ -83,33 +83,34 @@ function lockByProgram(descriptor: number): boolean {
 /** `LOCK_EX | LOCK_NB`, and `LOCK_UN`. */
 const [lockAtOnce, unlock] = [6, 8];
 
-let flock: ((descriptor: number, operation: number) => boolean) | undefined;
+let lockOnBun: typeof flockDirectory | undefined;
 
-function loadFlock(): NonNullable<typeof flock> {
-  const { read } = process.getBuiltinModule("bun:ffi") as typeof ffi;
+function loadForBun(): typeof flockDirectory {
+  const { read, toArrayBuffer } = process.getBuiltinModule("bun:ffi") as typeof ffi;
   const { EAGAIN } = process.getBuiltinModule("node:os").constants.errno;
   const name = process.platform === "darwin" ? "__error" : "__errno_location";
   const errno = cFunctions({ [name]: { args: [], returns: "ptr" } })[name]?.() as ffi.Pointer;
-  const call = cFunctions({ flock: { args: ["i32", "i32"], returns: "i32" } }).flock;
-  return (descriptor, operation) => {
-    if (call(descriptor, operation) === 0) return true;
-    if (read.i32(errno) === EAGAIN) return false;
-    throw new Error("flock has failed");
+  const { opendir, dirfd, closedir, flock } = cFunctions({
+    opendir: { args: ["ptr"], returns: "ptr" },
+    dirfd: { args: ["ptr"], returns: "i32" },
+    closedir: { args: ["ptr"], returns: "i32" },
+    flock: { args: ["i32", "i32"], returns: "i32" },
+  });
+  return (path) => {
+    const directory = opendir(Buffer.from(`${path}\0`));
+    if (directory === null) return "unavailable";
+    const descriptor = dirfd(directory);
+    // Bun leaves the descriptors of a terminated worker open, but frees its buffers. So `closedir` is the deallocator of a buffer.
+    const given = [directory, 0, 1, Reflect.get(closedir, "ptr")];
+    const owner = Reflect.apply(toArrayBuffer, null, given) as ArrayBuffer;
+    const close = (): void => {
+      flock(descriptor, unlock);
+      owner.transfer(0);
+    };
+    return keptIfLocked(close, () => {
+      if (flock(descriptor, lockAtOnce) === 0) return true;
+      if (read.i32(errno) === EAGAIN) return false;
+      throw new Error("flock has failed");
+    });
   };
-}
-
-function lockOnBun(descriptor: number): boolean {
-  flock ??= loadFlock();
-  if (flock(descriptor, lockAtOnce)) return true;
-  // Bun leaves the descriptors of a terminated worker open, and with them its lock.
-  const { dev, ino } = fstatSync(descriptor, { bigint: true });
-  for (const other of readdirSync("/dev/fd").map(Number)) {
-    try {
-      const found = fstatSync(other, { bigint: true });
-      if (found.dev === dev && found.ino === ino) flock(other, unlock);
-    } catch {
-      // The descriptor has been closed since the listing.
-    }
-  }
-  return flock(descriptor, lockAtOnce);
 }

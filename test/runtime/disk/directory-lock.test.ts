@@ -143,7 +143,12 @@ test("the end of a worker frees its lock", async () => {
     assert.equal(await once(worker, "message"), [true]);
     assert.is(DirectoryLock.acquire(driver, directory), null);
     await worker.terminate();
-    (await until("the lock is free", 2_000, () => locked(directory))).release();
+    await until("another process gets the lock", 2_000, async () => {
+      const { child, said } = await startHolder(directory);
+      await kill(child);
+      return said === "locked";
+    });
+    locked(directory).release();
   });
 });
 
