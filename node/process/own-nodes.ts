@@ -41,7 +41,8 @@ export async function replaceEarlier(node: OwnNode, warn: (text: string) => void
         "unless a module was reloaded, start the node once, and share it",
     );
   }
-  await Promise.all(earlier.map(([each]) => each.stop()));
+  // The stop of a node fails if its directory was deleted. If it keeps a lock or a port, the start reports that.
+  await Promise.allSettled(earlier.map(([each]) => each.stop()));
 }
 
 export const forgetNode = (node: OwnNode): void => void ownNodes().delete(node);

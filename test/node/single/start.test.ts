@@ -62,6 +62,17 @@ scenario("an undefined `dataDir` and a replaced node get one warning each", asyn
   assert.equal(counts(), [1, 1]);
 });
 
+scenario("a node starts over in the deleted directory of a running node", async (scope) => {
+  const options = { dataDir: scope.temporaryDirectory(), log };
+  await (await startNode({ single: true, ...options })).kv.put("old", "1");
+  rmSync(options.dataDir, { recursive: true });
+  const next = await startSingle(scope, options);
+  assert.is(await next.kv.get("old"), undefined);
+  await next.kv.put("new", "2");
+  await next.stop();
+  assert.is((await (await startSingle(scope, options)).kv.get("new"))?.text(), "2");
+});
+
 scenario("options that contradict `single` are rejected by name", async (scope) => {
   const names = "cluster raft bootstrap network follow followKeyspaces followRate discard";
   for (const name of names.split(" "))
