@@ -177,6 +177,14 @@ const sharingAdvice =
 const usedHere = (directory: string): string =>
   `${directory} is in use by another node of this process; stop that one first, or if it has failed, start the process again`;
 
+/** With jsdom, the pool `vmThreads` of Vitest lacks these globals. Watches and backups need them. */
+function supplyWebStreams(): void {
+  for (const name of ["ReadableStream", "TransformStream", "TextDecoderStream"] as const) {
+    if (!(name in globalThis))
+      Reflect.set(globalThis, name, process.getBuiltinModule("node:stream/web")[name]);
+  }
+}
+
 function created(
   setup: NodeSetup,
   publicError: (cause: unknown) => Error,
@@ -184,6 +192,7 @@ function created(
 ): NodeServer {
   try {
     requireRuntime();
+    supplyWebStreams();
     return new NodeServer({
       ...setup,
       config: setup.config(),

@@ -72,6 +72,7 @@ test("an object", async () => {
 const runners = [
   ["--experimental-vm-modules", "node_modules/.bin/jest", "--transform={}"],
   ["node_modules/.bin/vitest", "run", "--globals", "--environment=jsdom"],
+  ["node_modules/.bin/vitest", "run", "--globals", "--environment=jsdom", "--pool=vmThreads"],
 ];
 
 scopedTest("both runners pass, without and with better-sqlite3", async (scope) => {
