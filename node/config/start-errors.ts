@@ -15,7 +15,11 @@ export function portError(error: unknown, address: string, purpose: string): unk
   // Bun reports an unknown host name without a code.
   if (code === undefined && !message.startsWith("Failed to listen")) return error;
   const reason = code ?? "no such address";
-  return new StartError(`${address}, the address for ${purpose}, cannot be opened (${reason})`);
+  const isOfHost = code === undefined || /^(?:ENOTFOUND|EAI_|EADDRNOTAVAIL)/.test(code);
+  const advice = isOfHost ? "; use an address of this machine, or check DNS and /etc/hosts" : "";
+  return new StartError(
+    `${address}, the address for ${purpose}, cannot be opened (${reason})${advice}`,
+  );
 }
 
 export function foreignDirectory({ directory }: NodeConfig, detail: string): StartError {

@@ -18,7 +18,8 @@ const reasons: Readonly<Record<string, string>> = {
   // Bun reports a missing route with this code too.
   ECONNREFUSED:
     "connection refused or no route; start that node, or check the address on which it listens",
-  ETIMEDOUT: "no response in time; check the firewall, and that the machine runs",
+  ETIMEDOUT:
+    "no response in time; check the firewall, that the machine runs, and that this is its port for other nodes",
   ECONNRESET:
     "the other side has closed the connection; check that this is its port for other nodes",
   rejected: "the handshake was rejected; see the logs of both nodes",
