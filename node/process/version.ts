@@ -24,7 +24,7 @@ export function versionLine(): string {
 /** The oldest versions that pass the tests of `docs/start/install.md`, with the faults of older ones. */
 const oldestRuntimes = [
   { name: "Bun", oldest: "1.4.0", fault: "nodes with a secret cannot connect" },
-  { name: "Deno", oldest: "2.7.13", fault: "syncs and encrypted connections can fail" },
+  { name: "Deno", oldest: "2.7.14", fault: "syncs and encrypted connections can fail" },
 ];
 
 /** Null if the runtime is new enough. This is no error, because some programs work on older versions. */

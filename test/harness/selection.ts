@@ -97,8 +97,8 @@ const checksMemory = /^test\/e2e\/(?:hostile-peer|watch\.release)/;
 const hasShortProcesses = (path: string): boolean =>
   !isLong(path) || path.startsWith("test/recorded/");
 
-/** The long tests of faults and the test of a year run the executable as users do. */
-const withOwnSettings = /^test\/(?:faults\/|e2e\/year)/;
+/** The long tests of faults, of settings and of a year run the program as users do. */
+const withOwnSettings = /^test\/(?:faults\/|e2e\/year|e2e\/settings\/)/;
 
 function endToEndEnvironment(path: string): Record<string, string> {
   if (isLong(path) && withOwnSettings.test(path)) return {};
