@@ -15,6 +15,7 @@ import { Buffer } from "node:buffer";
 import { read } from "node:fs";
 import { createRequire } from "node:module";
 import type * as ffi from "bun:ffi";
+import { cFunctions } from "../disk/c-library.ts";
 import { pageBytes } from "../tables/schema.ts";
 
 export interface FilePart {
@@ -60,8 +61,8 @@ function onLinux(library: Library, address: bigint, wait: SystemReads["read"]): 
 }
 
 function linuxOnBun(): SystemReads {
-  const { dlopen, ptr } = createRequire(import.meta.url)("bun:ffi") as typeof ffi;
-  const { symbols } = dlopen("libc.so.6", {
+  const { ptr } = createRequire(import.meta.url)("bun:ffi") as typeof ffi;
+  const symbols = cFunctions({
     preadv2: { args: ["i32", "ptr", "i32", "i64", "i32"], returns: "i32" },
     posix_fadvise: { args: ["i32", "i64", "i64", "i32"], returns: "i32" },
   });

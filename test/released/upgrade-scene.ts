@@ -35,7 +35,7 @@ export interface Scene extends Released {
   readonly oldStandby: ClusterNode;
   /** The file for the backup before the upgrade. */
   readonly backup: string;
-  /** Of the loads so far. */
+  /** The callers of all loads so far. */
   readonly callers: TallyCaller[];
   /** All clients keep their full rate, which takes much processor time. */
   readonly isFull: boolean;

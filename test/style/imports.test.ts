@@ -69,6 +69,7 @@ const table: readonly Rule[] = [
       ...["valibot", "@valibot/to-json-schema", "string-width", "croner"],
       // Nodes and clients must agree on the shard of each key.
       "client/values/shard-key.ts",
+      // The client needs these checks too, and imports only itself.
       "client/values/realms.ts",
     ],
   },

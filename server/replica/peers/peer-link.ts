@@ -57,7 +57,7 @@ export class PeerLink {
     return this.#current?.address ?? null;
   }
 
-  /** Of the last attempt at each address. Empty while the peer is connected. */
+  /** Why the last attempt has failed at each address. Empty while the peer is connected. */
   get failures(): readonly DialFailure[] {
     return this.isConnected ? [] : this.#outbounds.flatMap(({ failures }) => failures);
   }
