@@ -32,7 +32,7 @@ const longTimeoutMs = 1_800_000;
  * The ticks and heartbeats of 15 idle replicas take a quarter of a slow core. If a test gets little more, its calls stall.
  */
 const alone =
-  /^test\/(?:faults\/(?:outages|overload)|e2e\/archive\/lost-site|e2e\/consistent-copies|e2e\/machines|e2e\/rolling-deploys|e2e\/self-repair|e2e\/year|released\/upgrade-(?:keyspaces|latest))/;
+  /^test\/(?:faults\/(?:outages|overload)|e2e\/archive\/lost-site|e2e\/consistent-copies|e2e\/machines|e2e\/rolling-deploys|e2e\/self-repair|e2e\/settings\/executables|e2e\/year|released\/upgrade-(?:keyspaces|latest))/;
 /** Unit tests with real sockets, processes and timers. Like end-to-end tests, they mostly wait. */
 const inRealTime = /^test\/(?:client|cmd|harness|node|runtime)\//;
 

@@ -6,6 +6,7 @@ import { Cluster, formationMs } from "../cluster.ts";
 import { KvProcess } from "../process.ts";
 import type { Scope } from "../scope.ts";
 import { largeValue, tinyLogFlags, writeUntilTrimmed } from "../trimmed-logs.ts";
+import { until } from "../wait.ts";
 import { healed } from "../wipe.ts";
 
 export async function walk(scope: Scope, program: readonly string[]): Promise<void> {
@@ -18,18 +19,25 @@ export async function walk(scope: Scope, program: readonly string[]): Promise<vo
   const endpoints = cluster.nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`);
   const run = async (...command: string[]): Promise<string> => {
     const environment = { KV_ENDPOINTS: endpoints.join() };
-    const process = new KvProcess(scope, { name: command.join(" "), command, environment });
-    const { code } = await process.endsWithin(formationMs);
-    assert.is(code, 0, `${process.name}: ${process.stdout}${process.stderr}`);
+    // Exit code 3 is a timeout, which an emulated machine can cause. So each command here may be retried.
+    const process = await until(command.join(" "), formationMs, async () => {
+      const tried = new KvProcess(scope, { name: command.join(" "), command, environment });
+      if ((await tried.endsWithin(formationMs)).code === 3) throw new Error(tried.stderr);
+      return tried;
+    });
+    assert.is(process.ending?.code, 0, `${process.name}: ${process.stdout}${process.stderr}`);
     return process.stdout.trim();
   };
   const kv = (...words: string[]) => run(...program, ...words);
   const expectData = async (): Promise<void> => {
     assert.is(await kv("get", "player/ada"), '{"team":"red"}');
     assert.is(await kv("index", "find", "player/", "team", "red", "--count"), "1");
-    assert.is(await kv("job", "take", "mail", "--", "cat"), "to Ada");
+    assert.is(await kv("job", "take", "mail", "--wait", "1m"), "to Ada");
     for (const endpoint of endpoints)
-      assert.is(await run("curl", "-sS", "--noproxy", "*", `${endpoint}/v1/kv/large`), largeValue);
+      assert.is(
+        await run("curl", "-fsS", "--retry", "5", "--noproxy", "*", `${endpoint}/v1/kv/large`),
+        largeValue,
+      );
   };
   const stopAndCheck = async (): Promise<void> => {
     await cluster.assertSameState();
@@ -51,7 +59,7 @@ export async function walk(scope: Scope, program: readonly string[]): Promise<vo
   await (await cluster.leader()).mustPut("later", "value");
   killed.start();
   await cluster.whole();
-  assert.is((await killed.get("later")).text, "value");
+  assert.is(await kv("get", "later", "--endpoints", `127.0.0.1:${killed.httpPort}`), "value");
 
   await killed.kill();
   killed.wipe();
@@ -60,7 +68,7 @@ export async function walk(scope: Scope, program: readonly string[]): Promise<vo
   assert.match(killed.process.stderr, "snapshot");
 
   const backup = join(scope.temporaryDirectory(), "backup");
-  await kv("backup", backup);
+  await kv("backup", backup, "--force");
   await expectData();
   await stopAndCheck();
 
