@@ -59,7 +59,9 @@ scenario("a restore refuses to delete a copy that is newer than its source", asy
   const { revision } = await shop.put("k", "new");
   await Promise.all([scene.nodeOf(3), ...learners].map((node) => node.stop()));
   for (const id of [3, 4, 5]) rmSync(`${dataDir}/node-${id}/group-1`, { recursive: true });
-  await scene.startAgain(3);
+  // After a handover, node 1 would keep the vote of a stopped node, and lead for a moment when node 2 returns.
+  await scene.nodeOf(1).stop();
+  await Promise.all([1, 3].map((id) => scene.startAgain(id)));
   await Promise.all([4, 5].map((id) => loneNode(scope, optionsOf(id))));
   const server = scene.serverOf(1);
   await untilLost(server);
@@ -87,7 +89,7 @@ scenario("a restore refuses to delete a copy that is newer than its source", asy
   assert.match(await restoreAt(server, "shop", { file, force: true }), naming);
   assert.ok(existsSync(`${dataDir}/node-1/group-1`));
   assert.match(await restoreAt(server, "shop", from(1)), /is restored/);
-  assert.is((await shop.get("k"))?.text(), "new");
+  assert.is((await scene.nodeOf(1).kv.keyspace("shop").get("k"))?.text(), "new");
   assert.match(await restoreAt(server, "shop", from(1)), /; nothing to restore$/);
 });
 
