@@ -24,7 +24,7 @@ import {
 
 /** Against hangs alone: on a busy machine the longest file takes four times as long as on a free one. */
 const unitTimeoutMs = 1_200_000;
-/** A test of the executable may start and kill many processes, and a simulation of low priority waits for a core. */
+/** A test of the executable may start and kill many processes. */
 const longTimeoutMs = 1_800_000;
 
 /**
@@ -88,7 +88,7 @@ export function testFiles(groups: readonly TestGroup[], part = wholeRun): TestFi
   const files = groups.flatMap(({ paths, ...group }) => paths.map((path) => ({ path, ...group })));
   const sorted = longestFirst(files, recordedTimes());
   return itemsOfPart(sorted, part).map(({ path, runtime, environmentOf }) => {
-    const timeoutMs = isEndToEnd(path) || canWait(path) ? longTimeoutMs : unitTimeoutMs;
+    const timeoutMs = isEndToEnd(path) ? longTimeoutMs : unitTimeoutMs;
     const environment = { ...directoryFor(path), ...environmentOf?.(path) };
     return { path, options: { runtime, timeoutMs, environment, niceness: nicenessOf(path) } };
   });
