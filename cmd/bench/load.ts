@@ -172,20 +172,6 @@ export class Load {
     this.#free.delete(client);
   }
 
-  /** Resets all results, for example after a warm-up. Not for a load with `isFill`. */
-  recount(): void {
-    for (const { latencies, errors, refusals } of [this.put, this.get]) {
-      latencies.clear();
-      errors.clear();
-      refusals.clear();
-    }
-    this.recent.clear();
-    this.notFound = 0;
-    this.missed = 0;
-    this.#came = 0;
-    this.#startedMs = this.options.clock.monotonicMs();
-  }
-
   /** Stops immediately. Pending requests are not counted. */
   stop(): void {
     if (this.#endedMs !== null) return;

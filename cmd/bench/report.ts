@@ -35,8 +35,8 @@ function operationReport({ latencies, errors, refusals }: RequestTally, elapsedM
   };
 }
 
-export function benchReport(load: Load) {
-  const { elapsedMs, options } = load;
+export function benchReport(load: Load, elapsedMs = load.elapsedMs) {
+  const { options } = load;
   const count = load.put.latencies.count + load.get.latencies.count;
   return {
     seconds: rounded(elapsedMs / 1000, 2),

@@ -198,13 +198,8 @@ type SeedFiles = Parameters<typeof beginLogAfter>[0];
 type SeedPlace = Pick<SeedGroupOptions, "directory" | "members" | "index" | "log"> &
   DeadlineOptions;
 
-/** The part of `seedGroup` that works with any state machine. `files` are open and empty. */
-export function* fillSeed(files: SeedFiles, options: SeedPlace, source: GroupSource): MakingSteps {
-  yield* fillState(files.machine, { ...options, applied: source.head.applied }, source);
-  yield* beginSeed(files, options);
-}
-
-function* beginSeed(files: SeedFiles, options: SeedPlace): MakingSteps {
+/** The part of `seedGroup` that works with any state machine. `files` are open, and have the state of the source. */
+export function* beginSeed(files: SeedFiles, options: SeedPlace): MakingSteps {
   const { machine, hardState } = files;
   const { log } = options;
   if (log) yield* applyRest(options, { machine, log });

@@ -1,10 +1,11 @@
 /** A load of `kv bench`'s from within this process, and what the nodes spent on it. */
 
-import { benchReport, type BenchReport } from "../../cmd/bench/report.ts";
+import type { BenchReport } from "../../cmd/bench/report.ts";
 import { Load, type LoadOptions } from "../../cmd/bench/load.ts";
 import { systemClock, systemRandom } from "../../node/process/system.ts";
 import type { BenchCluster, Running } from "./cluster.ts";
 import { cpuUs } from "./processor-time.ts";
+import { recount } from "./recount.ts";
 
 export interface Drive extends Partial<LoadOptions> {
   readonly clients: number;
@@ -41,14 +42,14 @@ export async function drive(cluster: BenchCluster, node: Running, of: Drive): Pr
   load.start();
   await load.begun;
   await pause(1_000 * (of.warmUpSeconds ?? 0.5));
-  load.recount();
+  const counted = recount(load);
   const before = cpuUs(processIds);
   await pause(1_000 * of.seconds);
   load.stop();
   const spentUs = cpuUs(processIds) - before;
   // Until the node has noticed that they are gone.
   await pause(200);
-  const report = benchReport(load);
+  const report = counted();
   return { ...report, cpuUs: spentUs / report.count };
 }
 

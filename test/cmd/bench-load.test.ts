@@ -10,6 +10,7 @@ import { UsageError } from "../../node/process/exit.ts";
 import { systemClock } from "../../node/process/system.ts";
 import { sockets } from "../../server/socket/runtime.ts";
 import type { SocketAddress, StreamSocket } from "../../server/socket/socket.ts";
+import { recount } from "../bench/recount.ts";
 import { throughout, until } from "../e2e/wait.ts";
 import { withoutWaiting } from "../fake-time.ts";
 import { Random } from "../raft/random.ts";
@@ -242,16 +243,18 @@ test("what was counted before a recount is forgotten", async () => {
   const load = loadOf([address], { perSecond: 500, clients: 50, clock: time.clock() });
   load.start();
   await load.begun;
-  time.run(200);
+  // The warm-up includes the request that is due at 200 ms.
+  time.run(200.5);
   await until("some were answered", 10_000, () => load.put.latencies.count === 50);
-  load.recount();
+  const counted = recount(load);
   assert.equal([load.put.latencies.count, load.missed, load.errorCount], [0, 0, 0]);
-  assert.is(load.elapsedMs, 0);
+  assert.is(counted().seconds, 0);
   time.run(41);
   await until("more were answered", 10_000, () => load.put.latencies.count >= 20);
   load.stop();
   close();
   assert.equal([requests.length, load.missed], [70, 0]);
+  assert.is(counted().perSecond, Math.round(20 / 0.041));
 });
 
 test("a measurement ends when its duration is over", async () => {

@@ -15,7 +15,7 @@ import {
 import { must } from "../../../server/base/assert.ts";
 import { restoreConflict } from "../../../server/features/keyspaces/placement/restoring.ts";
 import type { NodeId } from "../../../server/raft/entry.ts";
-import { fillSeed } from "../../../storage/directory/group-making.ts";
+import { beginSeed, fillState } from "../../../storage/directory/group-making.ts";
 import { ReservedSpace } from "../../../storage/disk/reserved-space.ts";
 
 export interface RestoringWorld extends GroupCluster {
@@ -84,7 +84,8 @@ function seedFilesOn(
     *seed(place, source) {
       try {
         const files = create(place);
-        yield* fillSeed(files, { ...place, log: source.log }, source);
+        yield* fillState(files.machine, { ...place, applied: source.head.applied }, source);
+        yield* beginSeed(files, { ...place, log: source.log });
         world.seeded(id, place.group, files.machine);
         files.log.close();
         files.hardState.close();
