@@ -11,6 +11,7 @@
  * - `keyspaces`: a C compiler, `cc`, and Linux with root, which limits the processor time of each node
  * - `capacity`: Linux with root
  * - `disks`: `cc`, `mkfs.ext4`, and Linux with root, `/dev/fuse` and loop devices. `--etcd FILE` is optional
+ * - `shrinking`, and the soak test `life`: everything that `disks` needs
  * - `deno`: `denokv`
  */
 
@@ -39,6 +40,10 @@ const bench: Record<string, Program> = {
   indexes: {
     summary: "cost of indexed puts and of pages, and a build on slow disks; needs root",
     command: ["bun", "test/bench/indexes/goals.ts"],
+  },
+  shrinking: {
+    summary: "requests and free space after a large deletion, beside 1.2.0; needs root",
+    command: ["node", "test/bench/shrinking.ts"],
   },
   "sick-nodes": {
     summary: "what clients see while one node is slow, hung, full or cut off; needs root",
@@ -238,6 +243,10 @@ const soak: Record<string, Program> = {
   history: {
     summary: "a full history of 1 GB: reads at its oldest revision, watches, memory and kill -9",
     command: ["node", "test/soak/history.ts"],
+  },
+  life: {
+    summary: "a large store on slow disks, from its fill to a cold restart: --mb N; needs root",
+    command: ["node", "test/soak/life/life.ts"],
   },
   "later-keys": {
     summary: "kv list, count and export at an old revision, with 700,000 later keys",

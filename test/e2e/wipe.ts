@@ -6,12 +6,14 @@ import { until } from "./wait.ts";
 /** How long it may take to be taken in, to catch up and to be promoted. */
 const healedMs = 20_000;
 
+export async function isServingVoter(node: ClusterNode): Promise<boolean> {
+  const { members, role } = await node.status();
+  const own = members.find(({ id }) => id === node.id);
+  return own?.role === "voter" && role !== "learner" && (await node.isReady());
+}
+
 /** Everybody knows the node as a voter with the directory it has now, and it serves. */
 export async function healed(cluster: Cluster, node: ClusterNode): Promise<void> {
-  await until(`node ${node.id} is a voter again`, healedMs, async () => {
-    const { members, role } = await node.status();
-    const own = members.find(({ id }) => id === node.id);
-    return own?.role === "voter" && role !== "learner" && (await node.isReady());
-  });
+  await until(`node ${node.id} is a voter again`, healedMs, () => isServingVoter(node));
   await cluster.whole();
 }

@@ -6,16 +6,15 @@ import { Scope } from "../e2e/scope.ts";
 /** Runs it to its end, tells what its processes said where it fails, and exits. */
 export async function run(show: (scope: Scope) => Promise<void>): Promise<never> {
   const scope = new Scope();
-  let code = 0;
   try {
     await show(scope);
   } catch (error) {
     console.log(scope.testimony);
     console.log(error);
-    code = 1;
+    process.exitCode = 1;
   }
   await scope.end();
-  process.exit(code);
+  process.exit();
 }
 
 /** The flags of a script, all of them positive numbers. */

@@ -98,12 +98,17 @@ static void handle(struct fuse_in_header *in) {
     .max_background = 2048, .congestion_threshold = 2048, .max_write = REQUEST_BYTES, .max_pages = REQUEST_BYTES >> 12 };
   struct fuse_attr_out attributes = { .attr_valid = 1 << 30, .attr = { .ino = 1, .size = size, .mode = S_IFREG | 0600, .nlink = 1 } };
   struct fuse_open_out opened = { .open_flags = FOPEN_DIRECT_IO };
+  struct fuse_statfs_out sizes = { .st = { .bsize = 4096 } };
+  struct fuse_fallocate_in *hole = (void *)(in + 1);
   switch (in->opcode) {
   case FUSE_INIT: reply(in->unique, 0, &init, sizeof init); break;
   case FUSE_GETATTR: reply(in->unique, 0, &attributes, sizeof attributes); break;
   case FUSE_OPEN: reply(in->unique, 0, &opened, sizeof opened); break;
   case FUSE_WRITE: memcpy(content + io->offset, io + 1, io->size); /* fall through */
   case FUSE_READ: postpone((struct request){ 0, in->unique, io->offset, io->size, in->opcode == FUSE_WRITE }); break;
+  /* A loop device can discard blocks if it learns their size. With an image, discarded blocks would not read as zeros. */
+  case FUSE_STATFS: if (seed < 0) reply(in->unique, 0, &sizes, sizeof sizes); else reply(in->unique, ENOSYS, NULL, 0); break;
+  case FUSE_FALLOCATE: reply(in->unique, seed < 0 && !madvise(content + hole->offset, hole->length, MADV_DONTNEED) ? 0 : ENOSYS, NULL, 0); break;
   case FUSE_FORGET: case FUSE_BATCH_FORGET: case FUSE_INTERRUPT: break;
   default: reply(in->unique, ENOSYS, NULL, 0);
   }

@@ -64,10 +64,10 @@ export class SlowDisk {
     mounted.add(directory);
   }
 
-  /** The disk begins at full speed. It is empty, or has the files of `image`, an absolute path. It ends with this process. */
-  static async mount(image?: string): Promise<SlowDisk> {
+  /** The disk begins at full speed. `content` is the GiB of an empty disk, or the absolute path of an image. It ends with this process. */
+  static async mount(content: number | string = freeGib): Promise<SlowDisk> {
     const directory = mkdtempSync(join(home, "disk-"));
-    const child = spawn(compiled("slow-disk"), [directory, image ?? String(freeGib)], {
+    const child = spawn(compiled("slow-disk"), [directory, String(content)], {
       stdio: ["ignore", "pipe", "inherit"],
     });
     await Promise.race([once(child.stdout, "data"), once(child, "exit")]);
@@ -79,6 +79,11 @@ export class SlowDisk {
   async setSpeed({ readUs, writeUs, mbPerSecond }: Speed): Promise<void> {
     writeFileSync(`${this.directory}.speed`, `${readUs} ${writeUs} ${mbPerSecond}\n`);
     await pause(60);
+  }
+
+  /** From now on, deleted files return their memory to the machine. This needs a disk without an image. */
+  discardFreedBlocks(): void {
+    execFileSync("mount", ["-o", "remount,discard", this.directory]);
   }
 
   /** The reads that have reached the disk so far. */
