@@ -5,6 +5,7 @@ import type { Row, RowRevisions } from "../../server/state/commands/row.ts";
 import { Deadlines } from "../../server/state/rows/deadlines.ts";
 import { compareKeys, type KeyRange } from "../../server/state/commands/key-range.ts";
 import { LeasedKeys } from "../../server/state/rows/leased-keys.ts";
+import { QueuedRemovals } from "../../server/state/rows/queued-removals.ts";
 import {
   rowOf,
   withTtl,
@@ -20,6 +21,7 @@ export class MapRows implements MachineRows {
   readonly #changed: (key: string, before: Row | null, after: Row | null) => void;
   readonly deadlines: Deadlines;
   readonly leased: LeasedKeys;
+  readonly queuedRemovals: QueuedRemovals;
   timeMs = 0;
   /** Null if reads take no time. */
   cold: ColdRows | null = null;
@@ -27,10 +29,11 @@ export class MapRows implements MachineRows {
   constructor(
     rows: Map<string, Row>,
     changed: (key: string, before: Row | null, after: Row | null) => void = () => {},
-    { deadlines, leased }: Lasting = lastingOf(rows),
+    { deadlines, leased, queuedRemovals }: Lasting = lastingOf(rows),
   ) {
     this.deadlines = deadlines;
     this.leased = leased;
+    this.queuedRemovals = queuedRemovals;
     this.#rows = rows;
     this.#changed = changed;
   }
@@ -93,14 +96,19 @@ export class MapRows implements MachineRows {
   }
 }
 
-/** The deadlines of rows, and the keys that are attached to each lease. `MapRows` updates both with each change. */
+/** What a state knows beside its rows. `MapRows` updates the deadlines and the keys of each lease with each change. */
 export interface Lasting {
   readonly deadlines: Deadlines;
   readonly leased: LeasedKeys;
+  readonly queuedRemovals: QueuedRemovals;
 }
 
 export function lastingOf(rows: ReadonlyMap<string, Row>): Lasting {
-  const lasting = { deadlines: new Deadlines(), leased: new LeasedKeys() };
+  const lasting = {
+    deadlines: new Deadlines(),
+    leased: new LeasedKeys(),
+    queuedRemovals: new QueuedRemovals(),
+  };
   for (const { key, expiresMs, lease } of rows.values()) {
     lasting.deadlines.set(key, expiresMs);
     lasting.leased.set(key, lease);

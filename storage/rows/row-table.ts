@@ -31,6 +31,7 @@ import {
   type ScanOptions,
   type MachineRows,
 } from "../../server/state/rows/rows.ts";
+import { QueuedRemovals } from "../../server/state/rows/queued-removals.ts";
 import {
   SqliteError,
   type SqliteChanges,
@@ -65,6 +66,7 @@ const outdatedDeadlineBytes = 100;
 
 /** Invariant: when a row of a buffer is written, the table contains the version `stored` of that row. */
 export class RowTable implements MachineRows {
+  readonly queuedRemovals = new QueuedRemovals();
   readonly #path: string;
   readonly #statements: Statements;
   readonly #stored: StoredRows;

@@ -1,14 +1,18 @@
-/** The rows of an index of values have long keys, which no log entry contains. */
+/** The rows of an index of values: their long keys, which no log entry contains, and the rows that a count reads. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { must } from "../../server/base/assert.ts";
 import { nodeId } from "../../server/raft/entry.ts";
+import { needOf } from "../../server/replica/requests/read-step.ts";
 import { frameCommand, machineNumbers } from "../../server/state/commands/command-header.ts";
 import {
   encodeIndexCommand,
   type FieldIndexCommand,
 } from "../../server/state/commands/field-index.ts";
 import { keyBytesMax } from "../../server/state/commands/row.ts";
+import { entryRange } from "../../server/state/indexes/index-view.ts";
+import { roundsOf } from "../../server/state/keys/fetch-rounds.ts";
 import { checkIndexes } from "../sim/index-checks.ts";
 import { copyState, roomy, wholeQuery, withScene, type Scene } from "./store-scene.ts";
 
@@ -70,6 +74,60 @@ test("the keys of an index count for the size of a batch of a snapshot", () => {
       counts.push(batch.rows.filter(([key]) => String(key).length >= keyBytesMax).length);
     view.close();
     assert.is(Math.max(...counts), 2);
+  });
+});
+
+/** The index with the id 1 covers `a/`, and the index with the id 2 covers `b/`. */
+function buildTwoIndexes(scene: Scene): void {
+  for (const prefix of ["a/", "b/"]) {
+    apply(scene, { op: "create", prefix, fields: ["a"], flat: false });
+    apply(scene, { op: "build" });
+    for (let at = 0; at < 200; at++) scene.put(`${prefix}${at}`, "{}");
+  }
+}
+
+/** Counts an index. Also returns how many indexed keys the count prefetches, and how many it reads. */
+function counted({ store }: Scene, id: number) {
+  const query = { type: "count", range: entryRange(id, { equals: [] }), limit: 1_000 } as const;
+  return store.readRows((rows) => {
+    const needs = [...roundsOf([must(needOf(query), "a count has a need")], rows)].flat();
+    const fetched = needs.filter(
+      (need) => need.kind === "key" && !need.key.startsWith("\0"),
+    ).length;
+    let read = 0;
+    rows.head = (key) => {
+      read++;
+      return rows.get(key);
+    };
+    const result = store.lookup(query);
+    return { count: result.type === "count" && result.count, fetched, read };
+  });
+}
+
+test("a count reads no key while only other indexes have dead entries", () => {
+  withScene((scene) => {
+    buildTwoIndexes(scene);
+    scene.delete("b/0");
+    assert.equal(counted(scene, 1), { count: 200, fetched: 0, read: 0 });
+    assert.equal(counted(scene, 2), { count: 199, fetched: 200, read: 200 });
+    for (let at = 0; at < 150; at++) scene.delete(`a/${at}`);
+    assert.is(counted(scene, 2).count, 199);
+    apply(scene, { op: "sweep" });
+    assert.equal(counted(scene, 1), { count: 50, fetched: 73, read: 73 });
+    assert.equal(counted(scene, 2), { count: 199, fetched: 0, read: 0 });
+  });
+});
+
+test("a count skips the dead entries from before a restart", () => {
+  withScene((scene) => {
+    buildTwoIndexes(scene);
+    scene.delete("a/0");
+    scene.reopen();
+    assert.is(counted(scene, 1).count, 199);
+    for (let at = 0; at < 150; at++) scene.delete(`b/${at}`);
+    assert.is(counted(scene, 1).count, 199);
+    apply(scene, { op: "sweep" });
+    assert.equal(counted(scene, 1), { count: 199, fetched: 0, read: 0 });
   });
 });
 

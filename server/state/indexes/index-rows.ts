@@ -27,6 +27,10 @@ export const entriesPrefix = (id: number): string => `${indexRowsPrefix}${id}/e`
 export const entryKey = (id: number, fields: string, key: string): string =>
   `${entriesPrefix(id)}${fields}\0${key}`;
 
+/** The id of the index. `entry` may also be the start of a range of entries. */
+export const idOfEntry = (entry: string): number =>
+  Number.parseInt(entry.slice(indexRowsPrefix.length), 10);
+
 /** The key that an entry, or its position, leads to. */
 export const keyOfEntry = (entry: string): string => entry.slice(entry.lastIndexOf("\0") + 1);
 

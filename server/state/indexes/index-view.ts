@@ -10,8 +10,8 @@ import { noBytes, type Row } from "../commands/row.ts";
 import { RowsLayer } from "../rows/rows-layer.ts";
 import type { Rows, ScanOptions } from "../rows/rows.ts";
 import { encodeField, typeMarkOf } from "./field-encoding.ts";
-import { entriesPrefix, indexRowsPrefix, keyOfEntry } from "./index-rows.ts";
-import { hasRemovedKeys } from "./removed-keys.ts";
+import { entriesPrefix, idOfEntry, indexRowsPrefix, keyOfEntry } from "./index-rows.ts";
+import { mayHaveDeadEntries } from "./removed-keys.ts";
 
 export interface FieldSelection {
   /** The values of the first fields. */
@@ -39,18 +39,23 @@ export const readsIndex = (query: Query): boolean =>
 export const searchEffort = 9;
 
 export class IndexView extends RowsLayer {
-  readonly #head: (key: string) => Row | null;
+  readonly #stored: Rows;
 
   constructor(rows: Rows) {
     super(rows);
-    this.#head = (key) => (rows.head === undefined ? rows.get(key) : rows.head(key));
+    this.#stored = rows;
+  }
+
+  #head(key: string): Row | null {
+    return this.#stored.head === undefined ? this.get(key) : this.#stored.head(key);
   }
 
   /** Each row has the key of its entry, so that the rows are in the order of their keys. */
   override *scan(range: KeyRange, options: ScanOptions): Generator<Row> {
     const { keysOnly, indexOnly = false, effort } = options;
     const entries = super.scan(range, { ...options, keysOnly: true, indexOnly: true });
-    if (indexOnly && !hasRemovedKeys(this)) return yield* entries;
+    if (indexOnly && !mayHaveDeadEntries(this.#stored, idOfEntry(range.start)))
+      return yield* entries;
     for (const entry of entries) {
       const key = keyOfEntry(entry.key);
       const row = keysOnly ? this.#head(key) : this.get(key);

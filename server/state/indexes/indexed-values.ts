@@ -80,7 +80,11 @@ export class IndexedValues extends RowsLayer {
 
   finish(): void {
     for (const entries of this.#entries.values()) this.#write.work.rows += entries.finish();
-    if (this.#removed.length > 0) addRemovedKeys(this.#write, this.#removed);
+    if (this.#removed.length === 0) return;
+    const ids = this.#write.indexes
+      .filter((each) => this.#removed.some((key) => covers(each, key)))
+      .map(({ id }) => id);
+    addRemovedKeys(this.#write, this.#removed, ids);
   }
 
   #entriesOf(id: number): IndexEntries {

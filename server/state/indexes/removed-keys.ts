@@ -4,6 +4,7 @@
  */
 
 import { must } from "../../base/assert.ts";
+import type { QueueEnds } from "../rows/queued-removals.ts";
 import type { RowReader } from "../rows/rows.ts";
 import { putText, textOf, type IndexWrite } from "./index-rows.ts";
 
@@ -15,9 +16,6 @@ export const partKey = (number: number): string =>
 
 const partKeysMax = 64;
 
-/** The number of the first part, and the number after the last part. */
-type QueueEnds = readonly [first: number, end: number];
-
 export function queueEndsIn(rows: RowReader): QueueEnds {
   const row = rows.get(removedQueueKey);
   return row === null ? [0, 0] : (JSON.parse(textOf(row)) as QueueEnds);
@@ -28,12 +26,24 @@ export function hasRemovedKeys(rows: RowReader): boolean {
   return first < end;
 }
 
-export function addRemovedKeys(write: IndexWrite, keys: readonly string[]): void {
+/** If false, each entry of the index leads to an existing key. Replicas can differ in the result, so only queries may use it. */
+export function mayHaveDeadEntries(rows: RowReader, id: number): boolean {
+  const [first, end] = queueEndsIn(rows);
+  return first < end && rows.queuedRemovals?.excludes(id, first) !== true;
+}
+
+/** `ids` names each index that covers one of the keys. */
+export function addRemovedKeys(
+  write: IndexWrite,
+  keys: readonly string[],
+  ids: readonly number[],
+): void {
   const [first, end] = queueEndsIn(write.rows);
   let next = end;
   for (let at = 0; at < keys.length; at += partKeysMax)
     putText(write, partKey(next++), keys.slice(at, at + partKeysMax).join("\0"));
   putText(write, removedQueueKey, JSON.stringify([first, next]));
+  write.rows.queuedRemovals?.note([first, end], next, ids);
 }
 
 /** The keys of each part, the oldest part first. */

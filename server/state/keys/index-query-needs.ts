@@ -7,9 +7,9 @@ import type { KeyRange } from "../commands/key-range.ts";
 import { rangeBehind } from "./listing.ts";
 import type { RangeNeed, Rounds, RoundsNeed } from "./prefetch.ts";
 import { ScanEffort, type RowReader } from "../rows/rows.ts";
-import { keyOfEntry } from "../indexes/index-rows.ts";
+import { idOfEntry, keyOfEntry } from "../indexes/index-rows.ts";
 import { searchEffort } from "../indexes/index-view.ts";
-import { hasRemovedKeys, removedQueueKey } from "../indexes/removed-keys.ts";
+import { mayHaveDeadEntries, removedQueueKey } from "../indexes/removed-keys.ts";
 
 /** The first batch is small, because a few large values may fill the page. */
 const [firstBatchEntries, batchEntriesMax] = [32, 256];
@@ -22,7 +22,7 @@ export const needOfIndexScan = (scan: RangeNeed, goneMax = Infinity): RoundsNeed
   *rounds(rows) {
     if (scan.use === "count") {
       yield [scan, { kind: "key", key: removedQueueKey, use: "read" }];
-      if (!hasRemovedKeys(rows)) return;
+      if (!mayHaveDeadEntries(rows, idOfEntry(scan.range.start))) return;
     }
     yield* batches(rows, scan, new ScanEffort(goneMax));
   },

@@ -10,6 +10,7 @@ import type { DeadlinesReader } from "./deadlines.ts";
 import { compareKeys, type KeyRange } from "../commands/key-range.ts";
 import type { LeasedKeysReader } from "./leased-keys.ts";
 import type { JobEnd } from "./job-ends.ts";
+import type { QueuedRemovals } from "./queued-removals.ts";
 
 export interface ScanOptions {
   /** Begin with the greatest key. */
@@ -90,6 +91,8 @@ export interface RowReader {
   head?(key: string): Row | null;
   /** Returns rows in the order of their keys. Rows must not be changed during the scan. */
   scan(range: KeyRange, options: ScanOptions): Iterable<Row>;
+  /** Only the rows of a state machine have it, and no layer above them. */
+  readonly queuedRemovals?: QueuedRemovals;
 }
 
 /** The new content of a row. `value` must not be changed afterwards. */
