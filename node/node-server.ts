@@ -65,7 +65,7 @@ const unsyncedNames =
   "the file system of the data directory cannot sync directories: a power loss may remove new files, and " +
   "acknowledged writes with them; use a local disk to prevent this";
 
-/** Time between two checks that the data directory still exists. */
+/** Time between two checks that the data directory still exists, and is locked. */
 const directoryCheckMs = 1_000;
 
 export class NodeServer {
@@ -326,8 +326,8 @@ export class NodeServer {
     this.#directory = opened;
     if (this.#config.isSingle) requireOwnCluster(this.#config, opened);
     this.#directoryCheck = this.clock.every(directoryCheckMs, () => {
-      const deletion = opened.deletionError();
-      if (deletion) this.#options.failed(deletion);
+      const error = opened.deletionError() ?? opened.regainLock();
+      if (error) this.#options.failed(error);
     });
     // On Windows, no disk can sync directories, so the advice would not help.
     if (!syncDirectory(this.#config.directory) && process.platform !== "win32")

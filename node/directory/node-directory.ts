@@ -96,8 +96,18 @@ export class NodeDirectory {
     const { lock, path } = this.#parts;
     if (lock.survivesReads) return null;
     return (
-      `flock is not available, so ${path} loses its lock if this process reads or copies the file \`lock\` in it; ` +
+      `flock is not available, so ${path} loses its lock for a time if this process reads or copies the file \`lock\` in it; ` +
       "use a local disk and a current runtime, and for Node.js on Linux, install the program flock and allow child processes"
+    );
+  }
+
+  /** Restores the lock after the program has read the files. Returns the error that ends the node if that is too late. */
+  regainLock(): StartError | null {
+    const { lock, path } = this.#parts;
+    if (lock.regain()) return null;
+    return new StartError(
+      `another process has locked ${path} while this program read or copied its files, so this node stops; ` +
+        "stop the other process, and run kv check",
     );
   }
 

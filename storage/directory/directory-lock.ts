@@ -3,22 +3,25 @@
  * even after a crash:
  *
  * - SQLite's lock on the empty database `lock`. It also excludes other threads, other machines on a network disk, and versions
- *   before 1.3.0. But it is a POSIX lock, which is lost if the program around a node reads or copies that file.
- * - A `flock` on the directory, which survives such a read.
+ *   before 1.3.0. But it is a POSIX lock, which is lost if the program around a node reads or copies that file, until `regain`.
+ * - A `flock` on the directory, which survives such a read. It is taken first, so that a rejected process leaves the other lock alone.
  */
 
 import { join } from "node:path";
 import { flockDirectory, type FlockResult } from "../disk/flock.ts";
+import { lossOfLock } from "../disk/posix-lock.ts";
 import { SqliteError, type SqliteDatabase, type SqliteDriver } from "../sqlite/port.ts";
 
 export class DirectoryLock {
   /** False if a read of the file `lock` by this process would unlock the directory. */
   readonly survivesReads: boolean;
   readonly #database: SqliteDatabase;
+  readonly #isLost: (() => boolean) | null;
   #flock: FlockResult | null;
 
   private constructor(database: SqliteDatabase, flock: FlockResult) {
     this.#database = database;
+    this.#isLost = lossOfLock(database.path);
     this.#flock = flock;
     // On Windows, SQLite's lock belongs to its own descriptor.
     this.survivesReads = flock !== "unavailable" || process.platform === "win32";
@@ -29,10 +32,12 @@ export class DirectoryLock {
    * the file cannot be used.
    */
   static acquire(driver: SqliteDriver, directory: string): DirectoryLock | null {
-    const database = driver.open(join(directory, "lock"));
+    const flock = flockDirectory(directory);
+    if (flock === "held") return null;
+    let database: SqliteDatabase | undefined;
     try {
+      database = driver.open(join(directory, "lock"));
       database.exec("PRAGMA busy_timeout = 0");
-      database.exec("PRAGMA locking_mode = EXCLUSIVE");
       // Nothing is written, so no journal file is needed.
       database.exec("PRAGMA journal_mode = MEMORY");
       // This transaction is never committed. It is the lock.
@@ -40,15 +45,13 @@ export class DirectoryLock {
       // SQLite also opens a file that is read-only, but its lock then excludes no other process. This
       // statement fails for such a file. For others it has no effect, because it is never committed.
       database.exec("PRAGMA user_version = 1");
+      return new DirectoryLock(database, flock);
     } catch (error) {
-      database.close();
+      database?.close();
+      if (typeof flock === "object") flock.close();
       if (error instanceof SqliteError && error.isBusy) return null;
       throw error;
     }
-    const flock = flockDirectory(directory);
-    if (flock !== "held") return new DirectoryLock(database, flock);
-    database.close();
-    return null;
   }
 
   /**
@@ -56,18 +59,35 @@ export class DirectoryLock {
    * be read.
    */
   static isHeld(driver: SqliteDriver, directory: string): boolean {
+    const flock = flockDirectory(directory);
+    if (flock === "held") return true;
+    if (typeof flock === "object") flock.close();
     const database = driver.open(join(directory, "lock"));
     try {
       database.exec("PRAGMA busy_timeout = 0");
       database.prepare("SELECT 1 FROM sqlite_schema").get();
-      const flock = flockDirectory(directory);
-      if (typeof flock === "object") flock.close();
-      return flock === "held";
+      return false;
     } catch (error) {
       if (error instanceof SqliteError && error.isBusy) return true;
       throw error;
     } finally {
       database.close();
+    }
+  }
+
+  /** Takes SQLite's lock again if it is known to be lost. Returns false if that fails, as when another process has taken it. */
+  regain(): boolean {
+    if (this.#flock === null || this.#isLost?.() !== true) return true;
+    try {
+      this.#database.exec("ROLLBACK");
+    } catch {
+      // SQLite cannot downgrade a lock that another process has. The next statement tells.
+    }
+    try {
+      this.#database.exec("BEGIN EXCLUSIVE");
+      return true;
+    } catch {
+      return false;
     }
   }
 

@@ -22,6 +22,7 @@ import { DirectoryLock } from "../../../storage/directory/directory-lock.ts";
 import { loadSqlite } from "../../../storage/sqlite/open.ts";
 import { SqliteError } from "../../../storage/sqlite/port.ts";
 import { until } from "../../e2e/wait.ts";
+import { skipped } from "../../harness/skipped.ts";
 
 const driver = await loadSqlite();
 const holderPath = fileURLToPath(new URL("lock-holder.ts", import.meta.url));
@@ -44,10 +45,10 @@ function locked(directory: string): DirectoryLock {
 /** Starts another process on this runtime and waits for what it says of the lock. */
 async function startHolder(
   directory: string,
-  ...user: "nobody"[]
+  ...mode: ("nobody" | "sqlite")[]
 ): Promise<{ child: ChildProcess; said: string }> {
   const isDeno = process.versions["deno"] !== undefined;
-  const args = [...(isDeno ? ["run", "--allow-all"] : []), holderPath, directory, ...user];
+  const args = [...(isDeno ? ["run", "--allow-all"] : []), holderPath, directory, ...mode];
   const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"] });
   const said = await new Promise<string>((resolve, reject) => {
     child.stdout?.once("data", (data: Uint8Array) => resolve(String(data).trim()));
@@ -133,6 +134,37 @@ test("a copy of the files leaves the directory locked, and is not locked itself"
       lock.release();
     }),
   );
+});
+
+const onLinux = (name: string, run: () => Promise<void>) =>
+  test(name, () =>
+    process.platform === "linux" && !("Deno" in globalThis) ? run() : skipped("it reads /proc"),
+  );
+
+onLinux("after each read, the lock against processes without flock is regained", async () => {
+  await withDirectory(async (directory) => {
+    const lock = locked(directory);
+    for (let read = 0; read < 2; read++) {
+      readFileSync(join(directory, "lock"));
+      assert.ok(lock.regain());
+      const { child, said } = await startHolder(directory, "sqlite");
+      await kill(child);
+      assert.is(said, "SQLITE_BUSY");
+    }
+    lock.release();
+  });
+});
+
+onLinux("a process that has taken the lost lock is noticed", async () => {
+  await withDirectory(async (directory) => {
+    const lock = locked(directory);
+    readFileSync(join(directory, "lock"));
+    const { child, said } = await startHolder(directory, "sqlite");
+    const isRegained = lock.regain();
+    await kill(child);
+    assert.equal([said, isRegained], ["locked", false]);
+    lock.release();
+  });
 });
 
 test("the end of a worker frees its lock", async () => {

@@ -1,19 +1,22 @@
 /**
  * Locks the directory it is given, says so, and stays until it is killed. A superuser who is told to be
- * `nobody` is, from before it looks at the directory.
+ * `nobody` is, from before it looks at the directory. With `sqlite`, it takes only the lock of versions before 1.3.0.
  */
 
 import { DirectoryLock } from "../../../storage/directory/directory-lock.ts";
 import { loadSqlite } from "../../../storage/sqlite/open.ts";
 import { SqliteError } from "../../../storage/sqlite/port.ts";
 
-const [, , directory = "", user] = process.argv;
+const [, , directory = "", mode] = process.argv;
 const driver = await loadSqlite();
-if (user === "nobody" && process.getuid?.() === 0) process.setuid?.(65_534);
+if (mode === "nobody" && process.getuid?.() === 0) process.setuid?.(65_534);
 
-function take(): DirectoryLock | null {
+function take(): Pick<DirectoryLock, "release"> | null {
   try {
-    return DirectoryLock.acquire(driver, directory);
+    if (mode !== "sqlite") return DirectoryLock.acquire(driver, directory);
+    const database = driver.open(`${directory}/lock`);
+    database.exec("PRAGMA busy_timeout = 0; PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE");
+    return { release: () => database.close() };
   } catch (error) {
     if (!(error instanceof SqliteError)) throw error;
     process.stdout.write(`${error.code}\n`);
