@@ -268,7 +268,7 @@ export class GroupProcess implements ProcessPart {
       fatal: life.fatal,
       network: this.#world.linkOf?.(this, group) ?? wiring.network,
       report: async () => encodeJson({ shards: this.#report() }),
-      shared: group === 0 ? { conditions: shared.conditions, writes: shared.writes } : shared,
+      shared: group === 0 ? shared.ofFirstGroup : shared,
       syncsInBackground: (lastSyncMs) =>
         shared.hasSeveral && wiring.syncsInBackground?.(lastSyncMs) === true,
     });

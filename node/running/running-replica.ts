@@ -80,9 +80,7 @@ export class RunningReplica {
     this.replica = new Replica({
       ...given,
       limits,
-      // A node without group 0 serves no keyspace, so the snapshots of that group wait for no turn.
-      shared:
-        catalog === undefined ? shared : { conditions: shared.conditions, writes: shared.writes },
+      shared: catalog === undefined ? shared : shared.ofFirstGroup,
       random: systemRandom,
       hardState,
       machine,

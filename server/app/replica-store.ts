@@ -847,6 +847,7 @@ export class ReplicaStore implements Store, DenoBase {
     asked: { readonly query: Query; readonly meta: ReadMeta },
     wait?: RoomWait,
   ): QueryAnswer | Promise<QueryAnswer> {
+    replica.traffic.note();
     // A listing may skip most of its range, so `SteppedReads` fetches its rows.
     if (asked.query.type === "list") return this.#lookUpWithRoom(replica, asked, wait);
     const needs = needsOfQuery(asked.query);

@@ -53,6 +53,10 @@ export class PageWalk {
     if (page > 1 && this.#visitsLeft-- > 0) this.#visits.push({ page, read, count });
   }
 
+  visitHeader(read: Visit["read"]): void {
+    this.#visits.push({ page: 1, read, count: 1 });
+  }
+
   /** Visits `page` after all visits that wait now. */
   visitLast(page: number, read: Visit["read"]): void {
     if (page > 1 && this.#visitsLeft-- > 0) this.#visits.unshift({ page, read, count: 1 });

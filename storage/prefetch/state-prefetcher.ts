@@ -41,6 +41,7 @@ import { diskBlocks } from "./cache-guess.ts";
 import { DatabasePages } from "./database-pages.ts";
 import { NeedWalk, type WalkedState } from "./need-walk.ts";
 import { PageWalk } from "./page-walk.ts";
+import { visitFileEnd } from "./shrink-walk.ts";
 
 /** A sample has one of this many rows. It is prime, so that it does not follow a pattern of the requests. */
 const sampleStride = 61;
@@ -106,6 +107,18 @@ export class StatePrefetcher implements Prefetcher {
       // The database is damaged or cannot be opened. If that matters, the read that follows reports it.
       return null;
     }
+  }
+
+  /** Fetches the pages for releasing `count` pages up to `lastPage`. They say nothing about the rows of requests, so the mode stays. */
+  prefetchEnd(lastPage: number, count: number): Fetching | null {
+    try {
+      if (!this.#pages.open()) return null;
+    } catch {
+      return null;
+    }
+    const walk = new PageWalk(this.#pages);
+    visitFileEnd(walk, lastPage, count);
+    return walk.run() === "done" ? null : (done) => void (walk.onEnd = done);
   }
 
   /** Walks in flight end soon afterwards. */

@@ -312,6 +312,10 @@ export class KeyValueStore implements StateMachine {
     return this.#state.reusableBytes;
   }
 
+  prefetchShrinking(bytes: number): Fetching | null | "done" {
+    return this.#state.prefetchShrinking(bytes);
+  }
+
   shrinkSome(bytesMax: number): number {
     return this.#state.shrinkSome(bytesMax);
   }

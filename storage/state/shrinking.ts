@@ -41,7 +41,19 @@ export class StateShrinking {
 
   /** Number of pages with data, including those that are only in the write-ahead log. */
   get usedPages(): number {
-    return count(this.#pageCount, "page_count") - this.freePages;
+    return this.lastPage - this.freePages;
+  }
+
+  get lastPage(): number {
+    return count(this.#pageCount, "page_count");
+  }
+
+  isDue(): boolean {
+    if (!this.#isPossible) return false;
+    const { freePages } = this;
+    const part = this.#isUnderWay ? enoughPart : beginPart;
+    this.#isUnderWay = freePages >= freePagesMin && freePages > part * this.lastPage;
+    return this.#isUnderWay;
   }
 
   /**
@@ -49,12 +61,8 @@ export class StateShrinking {
    * disk is full.
    */
   step(bytesMax: number): number {
-    if (!this.#isPossible) return 0;
+    if (!this.isDue()) return 0;
     const before = this.freePages;
-    const part = this.#isUnderWay ? enoughPart : beginPart;
-    this.#isUnderWay =
-      before >= freePagesMin && before > part * count(this.#pageCount, "page_count");
-    if (!this.#isUnderWay) return 0;
     const pages = Math.max(1, Math.floor(bytesMax / pageBytes));
     try {
       this.#database.exec(`PRAGMA main.incremental_vacuum(${pages})`);

@@ -17,6 +17,7 @@ import type { CommandResult } from "../../server/state/commands/command.ts";
 import { assert, must } from "../../server/base/assert.ts";
 import { index, type LogEntry, type Index } from "../../server/raft/entry.ts";
 import type { StateView } from "../../server/state/keys/port.ts";
+import type { Fetching } from "../../server/state/keys/prefetch.ts";
 import { StatePrefetcher } from "../prefetch/state-prefetcher.ts";
 import { isFullDatabase, SqliteError, type SqliteDatabase } from "../sqlite/port.ts";
 import { damageInRow, hashesOf, verifyingRows } from "../tables/row-check.ts";
@@ -440,6 +441,16 @@ export class StateDatabase {
     this.current.rows.resize(Math.min(1, part));
     // A flush of everything at once blocks all replicas, so it has to stay rare.
     this.#bufferPart = Math.max(part, 1 / 4);
+  }
+
+  prefetchShrinking(bytes: number): Fetching | null | "done" {
+    const shrinking = this.#shrinking;
+    try {
+      if (!shrinking.isDue()) return "done";
+      return this.prefetcher.prefetchEnd(shrinking.lastPage, bytes / pageBytes);
+    } catch (error) {
+      throw asDamage(this.path, error);
+    }
   }
 
   shrinkSome(bytesMax: number): number {

@@ -60,8 +60,14 @@ export function withPagesOnly(file: Buffer, pages: ReadonlySet<number>): Buffer 
   return erased;
 }
 
+export const walkThrough = (file: Buffer, state: WalkedState, needs: readonly Need[]): Walked =>
+  coldWalk(file, (walk) => {
+    const needWalk = new NeedWalk(walk, state, 1);
+    for (const need of needs.filter(isPlain)) needWalk.add(need);
+  });
+
 /** No page of `file` is cached at first. */
-export function walkThrough(file: Buffer, state: WalkedState, needs: readonly Need[]): Walked {
+export function coldWalk(file: Buffer, begin: (walk: PageWalk) => void): Walked {
   const walked = { pages: new Set<number>(), rounds: 0, ends: 0 };
   const pending: (() => void)[] = [];
   const bytesOf = (page: number): Buffer => file.subarray((page - 1) * pageBytes, page * pageBytes);
@@ -75,8 +81,7 @@ export function walkThrough(file: Buffer, state: WalkedState, needs: readonly Ne
       });
     },
   });
-  const needWalk = new NeedWalk(walk, state, 1);
-  for (const need of needs.filter(isPlain)) needWalk.add(need);
+  begin(walk);
   walk.onEnd = () => void walked.ends++;
   if (walk.run() === "done") walked.ends++;
   for (; pending.length > 0; walked.rounds++) for (const run of pending.splice(0)) run();

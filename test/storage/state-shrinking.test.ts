@@ -1,11 +1,21 @@
 /** A state file that gets smaller when what was in it is deleted. */
 
-import { statSync } from "node:fs";
+import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { must } from "../../server/base/assert.ts";
 import { encodeConfiguration } from "../../server/raft/configuration.ts";
-import { failing, members, roomy, withScene, type Scene } from "./store-scene.ts";
+import { visitFileEnd } from "../../storage/prefetch/shrink-walk.ts";
+import { coldWalk, withPagesOnly } from "./scattered-state.ts";
+import {
+  driver,
+  failing,
+  members,
+  openedStore,
+  roomy,
+  withScene,
+  type Scene,
+} from "./store-scene.ts";
 
 const stepBytes = 256 << 10;
 
@@ -105,6 +115,25 @@ test("it waits for the end of a transaction, and for room", () => {
     assert.is(scene.store.shrinkSome(stepBytes), 0);
     failing.sql = null;
     assert.is(scene.store.shrinkSome(stepBytes), stepBytes);
+  });
+});
+
+test("a prefetch finds the pages that the next steps read", () => {
+  withScene((scene) => {
+    fill(scene, 200);
+    for (let i = 199; i >= 0; i -= 2) scene.delete(`k${i}`);
+    scene.store.sync();
+    scene.store.close();
+    const file = readFileSync(scene.path);
+    const { pages } = coldWalk(file, (walk) => visitFileEnd(walk, file.byteLength / 4096, 256));
+    assert.ok(pages.size < 200, `${pages.size} pages`);
+    writeFileSync(scene.path, withPagesOnly(file, pages));
+    const database = driver.open(scene.path);
+    database.exec("PRAGMA incremental_vacuum(250)");
+    database.close();
+    assert.ok(size(scene) <= file.byteLength - 250 * 4096);
+    writeFileSync(scene.path, file);
+    scene.store = openedStore(scene.path);
   });
 });
 

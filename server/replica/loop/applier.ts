@@ -15,6 +15,8 @@
  */
 
 import type { Quota } from "./space/quota.ts";
+import type { Shrinker } from "./space/shrinker.ts";
+import { machineIn, machineNumbers } from "../../state/commands/command-header.ts";
 import { must } from "../../base/assert.ts";
 import type { LogEntry, Index } from "../../raft/entry.ts";
 import type { CommandResult } from "../../state/commands/command.ts";
@@ -29,6 +31,8 @@ export interface ApplierOptions extends Pick<
 > {
   readonly clock: Pick<ReplicaParts["clock"], "monotonicMs">;
   readonly fetches?: Pick<EntryFetches, "isReady" | "lookAhead">;
+  readonly shrinker?: Pick<Shrinker, "tick">;
+  readonly traffic?: ReplicaParts["traffic"];
   readonly quota?: Pick<Quota, "needsFlush">;
   readonly history?: Pick<HistoryStore, "isBehind" | "catchUp">;
   readonly answer: (
@@ -92,8 +96,6 @@ export class Applier {
   #owesCheckpoint = false;
   /** A checkpoint is under way. */
   #isSyncing = false;
-  /** Bytes that the state's file no longer uses. The next checkpoint truncates the file by them. */
-  #shrunkBytes = 0;
   #nowMs = 0;
   /** End of the last flush, by the monotonic clock. */
   #flushedMs = -Infinity;
@@ -194,7 +196,7 @@ export class Applier {
 
   /** Applies entries until about `rowsMax` rows are changed, or until one has to wait for its rows. */
   #apply(entries: readonly LogEntry[], rowsMax: number): { count: number; rows: number } {
-    const { fetches, machine, marks, raft, answer } = this.#options;
+    const { fetches, machine, marks, raft, traffic, answer } = this.#options;
     const results: (CommandResult | null)[] = [];
     let rows = 0;
     while (results.length < entries.length && rows < rowsMax) {
@@ -205,6 +207,7 @@ export class Applier {
       rows += (machine.indexWork?.rows ?? 0) - indexRowsBefore;
       marks.note(machine);
       results.push(result);
+      if (isOfClient(entry, result)) traffic?.note();
       if (result?.op !== "expired" || rowsOf(result) > 1) this.#changedIndex = entry.index;
       rows += result?.op === "series" ? result.deleted + valuesIn(entry) : rowsOf(result);
     }
@@ -227,19 +230,8 @@ export class Applier {
       this.#flush(limits.flushRows);
       if (!machine.isFlushing || clock.monotonicMs() >= endMs) break;
     }
-    this.#shrink();
-  }
-
-  /** Returns the space of deleted rows to the disk, in small steps. A checkpoint then truncates the file. */
-  #shrink(): void {
-    const { machine, limits } = this.#options;
     if (this.#isPaused || this.#isSyncing || machine.isFlushing) return;
-    const bytes = machine.shrinkSome(limits.shrinkTickBytes);
-    this.#shrunkBytes += bytes;
-    const isDue = bytes === 0 ? this.#shrunkBytes > 0 : this.#shrunkBytes >= limits.shrinkBytes;
-    if (!isDue) return;
-    this.#shrunkBytes = 0;
-    this.#owesCheckpoint = true;
+    if (this.#options.shrinker?.tick() === true) this.#owesCheckpoint = true;
   }
 
   /** Continues the flush that is under way, or starts one if it is due. */
@@ -322,6 +314,9 @@ export class Applier {
     synced(outcome);
   }
 }
+
+const isOfClient = ({ data }: LogEntry, result: CommandResult | null): boolean =>
+  result !== null && result.op !== "expired" && machineIn(data) !== machineNumbers.indexes;
 
 /** About the number of values in a command for series. Each counts as a row. */
 const valuesIn = ({ data }: LogEntry): number => Math.ceil(data.byteLength / 32);

@@ -14,6 +14,7 @@ import type { HistoryStore } from "../../state/history/port.ts";
 import type { NodeConditions } from "../condition/node-conditions.ts";
 import type { Steer } from "../members/membership.ts";
 import type { SharedResources } from "../sharing/shared-resources.ts";
+import type { Traffic } from "../sharing/traffic.ts";
 import type { Hooks } from "../trace/hooks.ts";
 import type { RoleStatus } from "./leadership.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -40,7 +41,9 @@ export interface ReplicaOptions extends ReplicaPorts {
   readonly leaderPlan?: LeaderPlan;
   /** The resources that this replica shares with the other replicas of its process. Default: it is alone. */
   readonly shared?: Pick<SharedResources, "writes"> &
-    Partial<Pick<SharedResources, "conditions" | "hasSeveral" | "snapshotTurns">>;
+    Partial<
+      Pick<SharedResources, "conditions" | "hasSeveral" | "responses" | "snapshotTurns" | "traffic">
+    >;
   /** Has the timers of the ticks, and no others. Default: `clock`. */
   readonly tickClock?: Clock;
   /**
@@ -74,6 +77,7 @@ export interface ReplicaOptions extends ReplicaPorts {
 export interface ReplicaParts extends ReplicaOptions {
   readonly raft: Raft;
   readonly tracer: Tracer;
+  readonly traffic: Traffic;
   readonly activity: PeerActivity;
   readonly conditions: NodeConditions;
   readonly deadlines: DeadlineClock;

@@ -38,8 +38,10 @@ import type { PeerMessage } from "../../protocol/peer-message.ts";
 import type { Configuration, Configurations } from "../../raft/configuration.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
+import { ResponseBudget } from "../../store/response-budget.ts";
 import type { TraceAnswer } from "../../store/trace.ts";
 import { Tracer } from "../trace/tracer.ts";
+import { Traffic } from "../sharing/traffic.ts";
 import { WritePool } from "../sharing/write-pool.ts";
 import { Maintenance } from "../snapshots/maintenance.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
@@ -69,6 +71,7 @@ import { PeerActivity } from "../condition/peer-activity.ts";
 import { PendingReads, type ReadAnswer } from "./pending-reads.ts";
 import { PendingWrites, type WriteAnswer } from "./pending-writes.ts";
 import { Quota } from "./space/quota.ts";
+import { Shrinker } from "./space/shrinker.ts";
 import { ReadLease } from "./read-lease.ts";
 import { ReadyHandler } from "./ready-handler.ts";
 import { AppliedMarks, ReplicaComparison } from "./replica-comparison.ts";
@@ -83,6 +86,7 @@ export class Replica {
   /** Tells which nodes are sick. The replicas of a process share it. */
   readonly conditions: NodeConditions;
   readonly deadlines: DeadlineClock;
+  readonly traffic: Traffic;
   /** Null for a replica of a shard. */
   readonly #carrier: Carrier | null;
   readonly #measured: MeasuredReplica = {
@@ -109,6 +113,7 @@ export class Replica {
   readonly #ready: ReadyHandler;
   readonly #sync: LogSync;
   readonly #applier: Applier;
+  readonly #shrinker: Shrinker;
   readonly #marks = new AppliedMarks();
   readonly #comparison: ReplicaComparison;
   readonly #expiry: Expiry;
@@ -127,6 +132,8 @@ export class Replica {
   #leadership: RoleStatus;
   #configurations: Configurations;
   #isScheduled = false;
+  /** The heartbeats and the requests for a read index since the last tick. */
+  #readMessages = 0;
   /** The loop has ended: after `stop`, or after an error. */
   #isStopped = false;
   #isClosed = false;
@@ -149,6 +156,7 @@ export class Replica {
     refuseNewerFeatures(this.#configurations.committed, options.features);
 
     this.conditions = options.shared?.conditions ?? new NodeConditions(clock);
+    this.traffic = options.shared?.traffic ?? new Traffic();
     this.#carrier = options.steer ? null : { ...given, members: () => raft.configuration.members };
     this.#inbox = new Inbox(limits.inboxMessagesMax);
     this.#ticker = new Ticker({
@@ -204,6 +212,7 @@ export class Replica {
       ...options,
       raft,
       tracer,
+      traffic: this.traffic,
       activity: this.#activity,
       conditions: this.conditions,
       deadlines: this.deadlines,
@@ -233,8 +242,11 @@ export class Replica {
     this.#expiry = new Expiry({ ...parts, added: () => this.#schedule() });
     this.#indexSteps = new IndexSteps({ ...parts, added: () => this.#schedule() });
     this.#overdueLeases = new OverdueLeases({ ...parts, added: () => this.#schedule() });
+    const shares = options.shared?.responses ?? new ResponseBudget(limits, clock);
+    this.#shrinker = new Shrinker({ ...parts, shares });
     this.#applier = new Applier({
       ...parts,
+      shrinker: this.#shrinker,
       fetches: new EntryFetches({ ...parts, schedule: () => this.#schedule() }),
       answer: (entries, results) => {
         const nowMs = this.#nowMs();
@@ -344,6 +356,10 @@ export class Replica {
       const isUsual = this.#sync.pendingMs < 2 * this.#ready.saveMs;
       if (!isUsual || message.type !== "heartbeat" || this.#raft.hasUnsavedHardState) return;
     }
+    // Each member causes these messages now and then. More of them confirm the reads of other nodes' clients.
+    const confirmsRead = message.type === "heartbeat" || message.type === "readIndex";
+    if (confirmsRead && ++this.#readMessages > this.configuration.members.length + 1)
+      this.traffic.note();
     this.#tracer.received(from, message);
     this.#leaderChoice.heard(message);
     if (this.#inbox.add({ from, message, incarnation })) this.#schedule();
@@ -377,6 +393,7 @@ export class Replica {
    * write that was acknowledged before this call. Read it in `done`, without `await`.
    */
   read(done: (answer: ReadAnswer) => void): void {
+    this.traffic.note();
     const reject = (error: "stopping" | "overloaded" | "doubted" | "leftBehind"): void =>
       this.#options.clock.soon(() => done({ ok: false, error }));
     if (this.#isStopped || this.#isRejecting) reject("stopping");
@@ -557,6 +574,7 @@ export class Replica {
       !this.#clusterRequests.isEmpty ||
       !this.#barriers.isEmpty ||
       this.#readLease.isWanted ||
+      this.#shrinker.isUnderWay ||
       this.#historyExchange?.isCopying(this.#options.self) === true ||
       this.#promise.isHolding;
     if (isNeeded || !this.#maintenance.isAtRest) return 1;
@@ -572,6 +590,7 @@ export class Replica {
       deadlineMs: limits.requestDeadlineMs,
       hasLeader: this.#raft.leaderId !== null,
     };
+    this.#readMessages = 0;
     // Messages come first: they are older than this tick, and after a stall they show that the leader lives.
     this.#guarded(() => {
       // A standby is no member.

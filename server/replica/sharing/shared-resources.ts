@@ -16,6 +16,7 @@ import type { Clock } from "../../ports.ts";
 import { ResponseBudget } from "../../store/response-budget.ts";
 import { NodeConditions } from "../condition/node-conditions.ts";
 import { TurnQueue } from "./snapshot-turns.ts";
+import { Traffic } from "./traffic.ts";
 import { WritePool } from "./write-pool.ts";
 
 /** A replica with open files. */
@@ -31,6 +32,7 @@ export class SharedResources {
   readonly limits: Limits;
   readonly conditions: NodeConditions;
   readonly writes: WritePool;
+  readonly traffic: Traffic = new Traffic();
   readonly responses: ResponseBudget;
   readonly snapshotTurns: { readonly sending: TurnQueue; readonly receiving: TurnQueue };
   readonly #whole: Limits;
@@ -45,6 +47,12 @@ export class SharedResources {
     this.writes = new WritePool(limits.pendingWriteBytesMax, () => this.#sharers.size);
     this.responses = new ResponseBudget(limits, clock);
     this.snapshotTurns = { sending: new TurnQueue(limits), receiving: new TurnQueue(limits) };
+  }
+
+  /** A node without group 0 serves no keyspace, so the snapshots of that group wait for no turn. */
+  get ofFirstGroup(): Pick<SharedResources, "conditions" | "responses" | "traffic" | "writes"> {
+    const { conditions, responses, traffic, writes } = this;
+    return { conditions, responses, traffic, writes };
   }
 
   get hasSeveral(): boolean {

@@ -32,7 +32,7 @@ import type { Configuration } from "../../raft/configuration.ts";
 import type { LogEntry, Index, Term } from "../../raft/entry.ts";
 import type { ChangeSink } from "./changes.ts";
 import type { LeaseContent } from "../rows/leased-keys.ts";
-import type { Prefetcher } from "./prefetch.ts";
+import type { Fetching, Prefetcher } from "./prefetch.ts";
 import type { RequestReader } from "./stored-requests.ts";
 import type { ReadTimer, RowState } from "../rows/rows.ts";
 import { isActive } from "./known-features.ts";
@@ -248,6 +248,8 @@ export interface StateMachine extends Prefetcher {
    * The file becomes shorter at the next checkpoint.
    */
   shrinkSome(bytesMax: number): number;
+  /** Fetches the pages for shrinking by `bytes`. Null if they are cached. "done" if the file need not shrink. */
+  prefetchShrinking?(bytes: number): Fetching | null | "done";
 }
 
 /**

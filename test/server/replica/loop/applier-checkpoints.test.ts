@@ -33,7 +33,6 @@ function endless(
     writtenPart: 1,
     isFlushing: false,
     scatteredPages: (_bytes: number): number => 0,
-    shrinkSome: (_bytesMax: number): number => 0,
     apply(_entry: LogEntry) {
       applied++;
       this.unflushedBytes += entryBytes;
@@ -56,7 +55,9 @@ function endless(
     applied: () => {},
   };
   const clock = { nowMs: 0, monotonicMs: (): number => clock.nowMs };
+  const shrinker = { tick: () => false };
   const applier = new Applier({
+    shrinker,
     clock,
     machine: machine as unknown as StateMachine,
     raft: raft as unknown as Raft,
@@ -68,7 +69,7 @@ function endless(
       machine.unsyncedBytes = machine.unflushedBytes;
     },
   });
-  return { applier, clock, machine, applied: () => applied };
+  return { applier, shrinker, clock, machine, applied: () => applied };
 }
 
 test("whoever applies faster than the disk syncs waits for it, and goes on then", () => {
@@ -125,22 +126,13 @@ test("rows that are scattered are committed and synced before as much is gathere
   assert.is(syncs, others.length);
 });
 
-test("what is given back of the file is cut off by a checkpoint, on the way and at the end", () => {
-  const state = { freeBytes: 2.5 * limits.shrinkBytes };
+test("a checkpoint follows when the shrinking asks for one", () => {
   let syncs = 0;
-  const { applier, machine } = endless(() => {
-    syncs++;
-    return index(1);
-  });
-  machine.shrinkSome = (bytesMax) => {
-    const bytes = Math.min(state.freeBytes, bytesMax);
-    state.freeBytes -= bytes;
-    return bytes;
-  };
-  for (let ms = 25; state.freeBytes > 0; ms += 25) applier.tick(ms);
-  assert.is(syncs, 2);
-  for (let ms = 1; ms < 5; ms++) applier.tick(ms);
-  assert.is(syncs, 3);
+  const { applier, shrinker } = endless(() => index(++syncs));
+  let ticks = 0;
+  shrinker.tick = () => ++ticks === 3;
+  for (let ms = 25; ms < 250; ms += 25) applier.tick(ms);
+  assert.is(syncs, 1);
 });
 
 /** The number of entries between two flushes. */
