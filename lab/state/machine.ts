@@ -564,6 +564,10 @@ export class SimMachine implements StateMachine {
     return this.#lasting.deadlines.count;
   }
 
+  get addedDeadlines(): number {
+    return this.#lasting.deadlines.addedCount;
+  }
+
   get lacksTwins(): boolean {
     return false;
   }

@@ -31,6 +31,8 @@ const nearRows = 128;
 
 export class TableDeadlines implements DeadlinesReader, RowIndexView {
   isLimited = true;
+  /** See `StateMachine.addedDeadlines`. */
+  addedCount = 0;
   readonly #index: ExpiryIndex;
   readonly #rows: IndexedRows;
   readonly #count: IndexCount;
@@ -84,6 +86,7 @@ export class TableDeadlines implements DeadlinesReader, RowIndexView {
     const hadDeadline = before?.hasDeadline ?? false;
     const timeMs = after?.expiresMs;
     if (!hadDeadline && timeMs === undefined) return;
+    if (!hadDeadline) this.addedCount++;
     this.#count.changed(hadDeadline, timeMs !== undefined);
     this.#frozen?.set(key, undefined);
     this.#buffer.set(key, timeMs);

@@ -250,6 +250,10 @@ export class KeyValueStore implements StateMachine {
     return this.#state.current.entryChainMark;
   }
 
+  get addedDeadlines(): number {
+    return this.#state.current.rows.deadlines.addedCount;
+  }
+
   get indexWork(): IndexWork {
     return this.#state.current.indexWork;
   }

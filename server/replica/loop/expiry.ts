@@ -4,14 +4,14 @@
  * The sweep may fall behind. Writes (`named-expiry.ts`), reads (`requests/overdue-reads.ts`) and leases (`overdue-leases.ts`)
  * do not wait for it.
  *
- * While many keys are due, several such entries are under way together and share disk syncs and messages. Other
- * requests wait for such a round, so the number of its entries adapts to keep it short. The next round starts
- * with a tick, which gives slow followers time to catch up.
+ * An entry deletes about 400 keys, or a lease with all of its keys. While more are due, each tick begins a round of entries
+ * (`round-size.ts`), unless the last one is in flight:
+ *
+ * - A round has an entry for each 400 deadlines that writers have added since the last one, so the sweep keeps up with them.
+ * - Further entries work off the backlog. If that lasts long while clients use the node, a round has only one such entry,
+ *   and a pause follows it. A lack of space ends the pauses.
  *
  * The command also deletes stored requests whose life has ended (`server/state/keys/once.ts`).
- *
- * An entry deletes about 400 keys, or a lease with all of its keys. A few entries are sent every 25 ms, and fewer if they
- * take longer than 40 ms together.
  */
 
 import type { NodeId } from "../../raft/entry.ts";
@@ -21,6 +21,7 @@ import { expiredPerEntry } from "../../state/rows/deadlines.ts";
 import { isActive } from "../../state/keys/known-features.ts";
 import { nextRequestEndMs } from "../../state/keys/stored-requests.ts";
 import type { ReplicaParts } from "./replica-options.ts";
+import { nextRoundSize } from "./round-size.ts";
 
 /**
  * While any key has a TTL, the log gets time stamps, because a node that starts continues from the newest one. A stamp costs a
@@ -35,25 +36,36 @@ const command = encodeCommand({ op: "expire" });
 
 export interface ExpiryOptions extends Pick<
   ReplicaParts,
-  "deadlines" | "logTime" | "machine" | "nowMs" | "raft" | "writes"
+  | "deadlines"
+  | "groupSpace"
+  | "history"
+  | "logTime"
+  | "machine"
+  | "nowMs"
+  | "quota"
+  | "raft"
+  | "traffic"
+  | "writes"
 > {
   /** Called when a command was added to `writes`. */
   readonly added: () => void;
 }
 
-/** Maximum entries in one round. */
-const roundMax = 5;
-/** A faster round gets one more entry next time. */
-const fastRoundMs = 25;
-/** A slower round gets one entry less next time. */
-const slowRoundMs = 40;
+/** A backlog yields to requests after this time. */
+const yieldsAfterMs = 1_000;
+/** The pause is this many times the round. It has a maximum, because a round also waits for the network and for other writes. */
+const [pauseFactor, pauseMsMax] = [4, 200];
 
 export class Expiry {
   readonly #options: ExpiryOptions;
   #underWay = 0;
-  /** Current maximum of entries in a round. It starts again at one when a round has removed everything that was due. */
-  #roundMax = 1;
+  /** The entries of a round for the backlog. */
+  #roundSize = 1;
   #roundBeganMs = 0;
+  #backlogBeganMs = 0;
+  #pausedUntilMs = 0;
+  /** The part of `machine.addedDeadlines` that needs no further entries. */
+  #coveredDeadlines = 0;
   /** Every entry of the round that is applied has removed as many rows as it may. So more are due. */
   #isFull = false;
 
@@ -64,11 +76,38 @@ export class Expiry {
   tick(): void {
     this.#options.deadlines.update();
     if (this.#underWay > 0) return;
-    if (!this.#isFull) this.#roundMax = 1;
+    const nowMs = this.#options.nowMs();
+    if (!this.#isFull) {
+      this.#roundSize = 1;
+      this.#backlogBeganMs = nowMs;
+      this.#coveredDeadlines = this.#options.machine.addedDeadlines ?? 0;
+    }
+    const count = this.#entriesForWriters() + this.#entriesForBacklog(nowMs);
+    if (count === 0) return;
     this.#isFull = true;
-    this.#roundBeganMs = this.#options.nowMs();
-    while (this.#underWay < this.#roundMax && this.#isDue() && this.#propose());
+    this.#roundBeganMs = nowMs;
+    while (this.#underWay < count && this.#isDue() && this.#propose());
     if (this.#underWay === 0) this.#isFull = false;
+  }
+
+  #entriesForWriters(): number {
+    const added = (this.#options.machine.addedDeadlines ?? 0) - this.#coveredDeadlines;
+    const count = Math.floor(added / expiredPerEntry);
+    this.#coveredDeadlines += count * expiredPerEntry;
+    return Math.max(0, count);
+  }
+
+  #entriesForBacklog(nowMs: number): number {
+    const { groupSpace, history, quota, traffic } = this.#options;
+    // If the history falls far behind, all writes wait for it.
+    if (this.#isFull && history?.isBehind === true) return 0;
+    const yields =
+      nowMs - this.#backlogBeganMs >= yieldsAfterMs &&
+      !traffic.isIdle(nowMs) &&
+      (groupSpace.shortage ?? quota.shortage) === null;
+    if (!yields) return this.#roundSize;
+    this.#roundSize = 1;
+    return nowMs < this.#pausedUntilMs ? 0 : 1;
   }
 
   /** The time until this node has to remove a key. Infinity unless it leads. It reads no data, so it cannot fail. */
@@ -116,8 +155,11 @@ export class Expiry {
   }
 
   #adapt(): void {
-    const tookMs = this.#options.nowMs() - this.#roundBeganMs;
-    if (tookMs < fastRoundMs) this.#roundMax = Math.min(roundMax, this.#roundMax + 1);
-    else if (tookMs > slowRoundMs) this.#roundMax = Math.max(1, this.#roundMax - 1);
+    const nowMs = this.#options.nowMs();
+    const tookMs = nowMs - this.#roundBeganMs;
+    this.#roundSize = nextRoundSize(this.#roundSize, tookMs);
+    // A round for the writers alone does not prolong the pause, or the backlog would never end.
+    if (this.#roundBeganMs >= this.#pausedUntilMs)
+      this.#pausedUntilMs = nowMs + Math.min(pauseMsMax, pauseFactor * tookMs);
   }
 }

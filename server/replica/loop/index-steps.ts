@@ -4,6 +4,7 @@
  * A *round* begins with a tick, after the round before it was applied. It has one step of each kind that is due, so other
  * requests wait for little work. If clients create keys quickly, a round has more steps. Otherwise a build might never end, and
  * removed keys would pile up. These steps do about as much work as the writes since the last round, so they need no other limit.
+ * On an idle node, rounds grow while they stay short (`round-size.ts`).
  *
  * A replica with a pending write does not rest, so the tick after a round is never skipped.
  */
@@ -13,10 +14,11 @@ import { encodeIndexCommand, type IndexStep } from "../../state/commands/field-i
 import { dueSteps, stepKeys } from "../../state/indexes/steps.ts";
 import { isActive } from "../../state/keys/known-features.ts";
 import type { ReplicaParts } from "./replica-options.ts";
+import { nextRoundSize } from "./round-size.ts";
 
 export interface IndexStepsOptions extends Pick<
   ReplicaParts,
-  "groupSpace" | "machine" | "nowMs" | "quota" | "raft" | "writes"
+  "groupSpace" | "machine" | "nowMs" | "quota" | "raft" | "traffic" | "writes"
 > {
   /** Called when a command was added to `writes`. */
   readonly added: () => void;
@@ -25,6 +27,8 @@ export interface IndexStepsOptions extends Pick<
 export class IndexSteps {
   readonly #options: IndexStepsOptions;
   #inFlight = 0;
+  #roundSize = 1;
+  #roundBeganMs = 0;
   /** `IndexWork.newKeys` when the last round began. */
   #newKeys = 0;
 
@@ -34,10 +38,14 @@ export class IndexSteps {
 
   tick(): void {
     if (this.#inFlight > 0) return;
-    const newKeys = this.#options.machine.indexWork?.newKeys ?? 0;
-    const count = 1 + Math.round(Math.max(0, newKeys - this.#newKeys) / stepKeys);
+    const { machine, nowMs, traffic } = this.#options;
+    const due = this.#due();
+    this.#roundBeganMs = nowMs();
+    if (due.length === 0 || !traffic.isIdle(this.#roundBeganMs)) this.#roundSize = 1;
+    const newKeys = machine.indexWork?.newKeys ?? 0;
+    const count = this.#roundSize + Math.round(Math.max(0, newKeys - this.#newKeys) / stepKeys);
     this.#newKeys = newKeys;
-    for (const step of this.#due()) for (let nth = 0; nth < count; nth++) this.#propose(step);
+    for (const step of due) for (let nth = 0; nth < count; nth++) this.#propose(step);
   }
 
   #due(): IndexStep[] {
@@ -52,7 +60,10 @@ export class IndexSteps {
 
   #propose(op: IndexStep): void {
     const { added, nowMs, writes } = this.#options;
-    const done = (): void => void this.#inFlight--;
+    const done = (): void => {
+      if (--this.#inFlight === 0)
+        this.#roundSize = nextRoundSize(this.#roundSize, nowMs() - this.#roundBeganMs);
+    };
     if (!writes.add(encodeIndexCommand({ op }), nowMs(), done, machineNumbers.indexes)) return;
     this.#inFlight++;
     added();

@@ -175,6 +175,8 @@ export interface StateMachine extends Prefetcher {
   readonly nextDateMs: number | null;
   /** The number of rows that expire. The first use reads their whole index, and later uses read nothing. */
   readonly deadlineCount: number;
+  /** Counts the rows that have got their first deadline. It paces the sweep, is no part of the state, and may begin again. */
+  readonly addedDeadlines?: number;
   /** The feature `twin-indexes` is in force, but the database has no second copies of its indexes yet. */
   readonly lacksTwins: boolean;
   /** It begins at 0 again when another state is installed. */

@@ -42,6 +42,11 @@ export class Deadlines implements DeadlinesReader {
     return this.#ttls.count + this.#dates.count;
   }
 
+  /** See `StateMachine.addedDeadlines`. */
+  get addedCount(): number {
+    return this.#ttls.addedCount + this.#dates.addedCount;
+  }
+
   has(key: string): boolean {
     return this.#ttls.has(key) || this.#dates.has(key);
   }
@@ -69,6 +74,7 @@ export class Deadlines implements DeadlinesReader {
 
 /** The deadlines of one kind. */
 class DeadlineHeap {
+  addedCount = 0;
   readonly #times = new Map<string, number>();
   /**
    * A binary heap in two lists. Comparisons need only the times, which lie together in memory, unless two
@@ -90,7 +96,9 @@ class DeadlineHeap {
       this.#times.delete(key);
       return;
     }
-    if (this.#times.get(key) === timeMs) return;
+    const beforeMs = this.#times.get(key);
+    if (beforeMs === timeMs) return;
+    if (beforeMs === undefined) this.addedCount++;
     this.#times.set(key, timeMs);
     this.#push(key, timeMs);
     if (this.#heapTimes.length > 2 * this.#times.size + 1_000) this.#rebuild();

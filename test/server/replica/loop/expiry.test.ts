@@ -19,15 +19,27 @@ class Scene {
   entries = 0;
   waitingMax = Infinity;
   nowMs = 0;
+  isIdle = true;
+  addedDeadlines = 0;
+  readonly quota: { shortage: object | null } = { shortage: null };
+  readonly history = { isBehind: false };
 
   constructor(dueCount: number) {
     this.dueCount = dueCount;
     const nextDeadlineMs = (): number => (this.dueCount > 0 ? 5 : 1_000);
+    const added = () => this.addedDeadlines;
     const parts = {
+      traffic: { isIdle: () => this.isIdle },
+      groupSpace: { shortage: null },
+      quota: this.quota,
+      history: this.history,
       conditions: { timeOfDayMs: () => null },
       machine: {
         get nextDeadlineMs() {
           return nextDeadlineMs();
+        },
+        get addedDeadlines() {
+          return added();
         },
         nextDateMs: null,
         readRows: () => false,
@@ -119,6 +131,49 @@ test("while very many are due, as many entries go together as keep a round short
   let done = 0;
   const less = rounds(new Scene(30 * expiredPerEntry), () => (done++ < 2 ? 5 : 50));
   assert.equal(less.slice(0, 5), [1, 2, 3, 2, 1]);
+});
+
+/** Ticks beside requests. An entry takes 20 ms. Returns the share of the time that the sweep has taken. */
+function besideRequests(scene: Scene, ticks: number, keysPerTick = 0): number {
+  const [startMs, entries] = [scene.nowMs, scene.entries];
+  scene.isIdle = false;
+  for (let tick = 0; tick < ticks; tick++) {
+    const nextMs = scene.nowMs + 25;
+    scene.addedDeadlines += keysPerTick;
+    scene.dueCount += keysPerTick;
+    scene.expiry.tick();
+    scene.nowMs += 20 * scene.underWay;
+    while (scene.underWay > 0) scene.apply();
+    scene.nowMs = Math.max(scene.nowMs, nextMs);
+  }
+  return (20 * (scene.entries - entries)) / (scene.nowMs - startMs);
+}
+
+for (const keysPerTick of [150, 399, 1_600, 20_000]) {
+  test(`the sweep ends a backlog beside ${keysPerTick} new keys in each tick, and keeps up with them`, () => {
+    const scene = new Scene(50 * expiredPerEntry);
+    besideRequests(scene, 1_000, keysPerTick);
+    assert.ok(scene.dueCount <= Math.max(keysPerTick, expiredPerEntry), `${scene.dueCount}`);
+  });
+}
+
+test("a long burst yields to requests, unless space is short", () => {
+  const scene = new Scene(1e9);
+  scene.addedDeadlines = 1e9;
+  assert.ok(besideRequests(scene, 25) > 0.7);
+  const share = besideRequests(scene, 1_000);
+  assert.ok(share > 0.15 && share < 0.25, `${share}`);
+  scene.quota.shortage = {};
+  assert.ok(besideRequests(scene, 100) > 0.7);
+});
+
+test("a burst waits for the history", () => {
+  const scene = new Scene(1e9);
+  scene.history.isBehind = true;
+  besideRequests(scene, 10);
+  assert.is(scene.entries, 1);
+  scene.history.isBehind = false;
+  assert.ok(besideRequests(scene, 10) > 0.7);
 });
 
 test("after a burst it begins with one again", () => {

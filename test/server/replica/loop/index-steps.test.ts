@@ -47,9 +47,9 @@ function machine(): MemoryMachine {
 class Cluster extends SimulatedNodes {
   #nextKey = 100_000;
 
-  constructor(count: number) {
+  constructor(count: number, limits = {}) {
     const logSizes = { segmentBytes: 64 << 10, preallocateBytes: 64 << 10 };
-    super({ count, machine, features: knownFeatures, logSizes });
+    super({ count, machine, features: knownFeatures, logSizes, limits });
     this.awaitLeader();
     this.time.until(() => isActive(this.leading.configurations.committed, "indexes"), 5_000);
   }
@@ -86,9 +86,13 @@ class Cluster extends SimulatedNodes {
   }
 
   /** Creates keys that follow all earlier keys. */
-  append(count: number, text = '{"a":1}'): void {
+  append(count: number, text = '{"a":1}', more = {}): void {
     const put = { op: "put", value: new TextEncoder().encode(text), contentType: null } as const;
-    const puts = Array.from({ length: count }, () => ({ ...put, key: `k${this.#nextKey++}` }));
+    const puts = Array.from({ length: count }, () => ({
+      ...put,
+      ...more,
+      key: `k${this.#nextKey++}`,
+    }));
     while (puts.length > 0) {
       const then = puts.splice(0, text.length > 1_000 ? 1 : 128);
       this.#write(encodeCommand({ op: "transaction", conditions: [], then, otherwise: [] }));
@@ -151,6 +155,44 @@ for (const [fields, keysPerTick] of [
     cluster.finish();
   });
 }
+
+test("expiry, sweeps, checkpoints and the trimming of the log keep up with steady writers", () => {
+  const cluster = new Cluster(1, {
+    logEntriesMax: 64,
+    logTailBytesMin: 1 << 10,
+    logBytesMax: 256 << 10,
+  });
+  cluster.change("create");
+  const keysPerTick = 2_560;
+  for (let tick = 0; tick < 12; tick++) {
+    cluster.append(keysPerTick, "skipped", { ttlMs: 1 });
+    cluster.time.run(tickMs);
+  }
+  const { info, machine: state } = cluster.leading;
+  const removed = state.readRows((rows) => [...partsIn(rows)].flat().length);
+  assert.ok(state.deadlineCount <= 2 * keysPerTick, `${state.deadlineCount} overdue keys`);
+  assert.ok(removed <= 2 * keysPerTick, `${removed} removed keys`);
+  assert.ok(
+    info.firstLogIndex > info.lastLogIndex / 3,
+    `${info.firstLogIndex} to ${info.lastLogIndex}`,
+  );
+});
+
+test("a build takes several steps in a tick only while no client uses the node", () => {
+  const cluster = new Cluster(1);
+  cluster.append(60 * stepKeys);
+  cluster.change("create");
+  const stepsIn = (ticks: number, request = () => {}) => {
+    const before = cluster.entries;
+    for (let tick = 0; tick < ticks; tick++) {
+      request();
+      cluster.time.run(tickMs);
+    }
+    return (cluster.entries - before) / stepKeys;
+  };
+  assert.ok(stepsIn(15, () => cluster.leading.read(() => {})) <= 15);
+  assert.ok(stepsIn(15) > 25);
+});
 
 test("an idle leader takes a step in each tick, and then rests again", () => {
   const cluster = new Cluster(3);
