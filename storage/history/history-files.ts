@@ -249,12 +249,19 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
     return this.#backlog.length > 0;
   }
 
-  catchUp(): void {
+  owedKeys(limit: number): string[] {
+    const keys: string[] = [];
+    for (const key of this.#backlog[0]?.records.owed.keys() ?? [])
+      if (keys.push(key) === limit) break;
+    return keys;
+  }
+
+  catchUp(mayCopy = (): boolean => true): void {
     const { machine, limits } = this.#options;
     let bytes = 0;
     for (let next = this.#backlog[0]; next !== undefined; next = this.#backlog[0]) {
       for (const [key, revision] of next.records.owed) {
-        if (bytes >= limits.historyTurnBytes || !this.isBehind) return;
+        if (bytes >= limits.historyTurnBytes || !this.isBehind || !mayCopy()) return;
         const row = machine.flushedRow(key);
         assert(row?.revision === revision, "no flush has begun since the row was replaced");
         next.records.owed.delete(key);

@@ -204,7 +204,7 @@ export class StatePrefetcher implements Prefetcher {
   #isInMemory(need: Need): boolean {
     const { rows } = this.#state;
     if (need.kind === "lease") return need.use === "count" && rows.leased.isCounted(need.lease);
-    if (need.kind !== "key") return false;
+    if (need.kind !== "key" || need.isFlushed === true) return false;
     // The first change of a row has fetched the pages for its flush.
     return rows.isWaiting(need.key) || (need.use === "read" && rows.isCached(need.key));
   }
@@ -224,7 +224,9 @@ export class StatePrefetcher implements Prefetcher {
   }
 }
 
-const allowsSample = (need: Need): boolean => need.kind !== "rounds" || need.rowCount !== null;
+/** A sample tests only the ends of a long value. A large deletion has fetched these, so they say nothing about its flushed rows. */
+const allowsSample = (need: Need): boolean =>
+  need.kind === "key" ? need.isFlushed !== true : need.kind !== "rounds" || need.rowCount !== null;
 
 /** The weight of a need in the choice of the mode. A need that may concern many rows is always in the sample. */
 function rowsOf(need: Need): number {

@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { HistoryBacklog } from "../../server/replica/loop/history-backlog.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { ChangeEvent } from "../../server/store/watching.ts";
@@ -116,6 +117,32 @@ test("the rows of a large deletion are copied in steps, while later entries are 
   }
   assert.ok(steps > 9);
   for (let at = deleted - 1; at <= scene.revision; at++) assert.ok(scene.checkList(at));
+});
+
+test("a step copies only fetched rows, and for as long as other work has taken", () => {
+  const scene = new HistoryScene({ historyTurnBytes: 20_000 });
+  const deleted = deleteMany(scene);
+  const { history } = scene;
+  const owed = () => history.owedKeys(100).length;
+  const rows = owed();
+  const waiting: (() => void)[] = [];
+  let otherMs = 0;
+  const backlog = new HistoryBacklog({
+    history,
+    machine: { prefetch: () => (done) => waiting.push(done) },
+    nowMs: () => otherMs + rows - owed(),
+    schedule() {},
+  });
+  backlog.step();
+  assert.equal([owed(), backlog.needsTurn], [rows, false]);
+  waiting.pop()?.();
+  backlog.step();
+  assert.is(owed(), rows - 1);
+  otherMs += 4;
+  backlog.step();
+  assert.is(owed(), rows - 5);
+  while (backlog.needsTurn) backlog.step();
+  assert.ok(scene.checkList(deleted - 1));
 });
 
 test("a flush copies the rest of a large deletion first", () => {

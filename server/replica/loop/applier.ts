@@ -21,8 +21,8 @@ import { must } from "../../base/assert.ts";
 import type { LogEntry, Index } from "../../raft/entry.ts";
 import type { CommandResult } from "../../state/commands/command.ts";
 import { resultBytesOf } from "../../state/commands/result-bytes.ts";
-import type { HistoryStore } from "../../state/history/port.ts";
 import type { EntryFetches } from "./entry-fetches.ts";
+import type { HistoryBacklog } from "./history-backlog.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 
 export interface ApplierOptions extends Pick<
@@ -34,7 +34,7 @@ export interface ApplierOptions extends Pick<
   readonly shrinker?: Pick<Shrinker, "tick">;
   readonly traffic?: ReplicaParts["traffic"];
   readonly quota?: Pick<Quota, "needsFlush">;
-  readonly history?: Pick<HistoryStore, "isBehind" | "catchUp">;
+  readonly history?: HistoryBacklog | undefined;
   readonly answer: (
     entries: readonly LogEntry[],
     results: readonly (CommandResult | null)[],
@@ -132,11 +132,11 @@ export class Applier {
   /** Applies committed entries. Returns "more" if some are left for the next turn. */
   run(): "more" | "done" {
     const { fetches, history } = this.#options;
-    if (history?.isBehind === true) history.catchUp();
+    if (history?.needsTurn === true) history.step();
     if (this.#awaitsLog) this.#flush(this.#options.limits.flushRows);
     const outcome = this.#applyBatches();
     fetches?.lookAhead();
-    return outcome === "more" || history?.isBehind === true ? "more" : "done";
+    return outcome === "more" || history?.needsTurn === true ? "more" : "done";
   }
 
   /** The history copies old rows from the state of the last flush, so the next flush waits for it. */

@@ -58,7 +58,7 @@ export interface ReplicaOptions extends ReplicaPorts {
   /** The history on disk. The replica limits its size, and lets it copy old rows. Default: no history. */
   readonly history?: Pick<
     HistoryStore,
-    "bytes" | "fit" | "isBehind" | "catchUp" | "copies" | "floor"
+    "bytes" | "fit" | "isBehind" | "catchUp" | "owedKeys" | "copies" | "floor"
   >;
   readonly repairs: RepairStore;
   /** Default: after a crash, the replica knows only that the entries of its database were committed. */

@@ -55,6 +55,7 @@ import { Expiry } from "./expiry.ts";
 import { Freshness } from "./freshness.ts";
 import { GroupSpace } from "./space/group-space.ts";
 import { Dispatcher } from "./dispatcher.ts";
+import { HistoryBacklog } from "./history-backlog.ts";
 import { IndexSteps } from "./index-steps.ts";
 import { Inbox } from "./inbox.ts";
 import { isSameLeadership, leadershipOf, type RoleStatus } from "./leadership.ts";
@@ -142,7 +143,7 @@ export class Replica {
   constructor(given: ReplicaOptions) {
     const tracer = new Tracer(given);
     const options: ReplicaOptions = { ...given, network: tracer };
-    const { clock, limits, machine, random } = options;
+    const { clock, history, limits, machine, random } = options;
     this.#tracer = tracer;
     const raft = createRaft(options, {
       graceTicks: () => this.conditions.vitals.graceMs / limits.tickMs,
@@ -247,6 +248,8 @@ export class Replica {
     this.#applier = new Applier({
       ...parts,
       shrinker: this.#shrinker,
+      history:
+        history && new HistoryBacklog({ ...parts, history, schedule: () => this.#schedule() }),
       fetches: new EntryFetches({ ...parts, schedule: () => this.#schedule() }),
       answer: (entries, results) => {
         const nowMs = this.#nowMs();
@@ -281,7 +284,7 @@ export class Replica {
       sync: this.#sync,
       schedule: () => this.#schedule(),
     });
-    const copies = options.history?.copies ?? null;
+    const copies = history?.copies ?? null;
     this.#historyExchange =
       copies &&
       new HistoryExchange({

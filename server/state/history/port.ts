@@ -85,8 +85,10 @@ export interface HistoryStore {
   applied(changes: readonly RowChanged[]): void;
   /** Applied entries are missing, because many old rows are still to be copied. The reader must not be used then. */
   readonly isBehind: boolean;
-  /** Copies some of those rows. A flush would copy all of them at once. */
-  catchUp(): void;
+  /** Copies some of those rows, and asks `mayCopy` before each. A flush would copy all of them at once. */
+  catchUp(mayCopy?: () => boolean): void;
+  /** The keys of the rows that `catchUp` copies next. */
+  owedKeys(limit: number): string[];
   /** The state machine begins to flush the applied entries. After a crash it may start with this state. */
   flushing(): void;
   /** Deletes the changes up to `revision`, which must be applied. */

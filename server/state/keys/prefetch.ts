@@ -32,6 +32,8 @@ export interface KeyNeed {
   readonly key: string;
   /** "keys" needs the row without a large value. */
   readonly use: "keys" | "read" | "delete" | PlannedRow;
+  /** The row of the last flush is needed, although it has changed since. */
+  readonly isFlushed?: boolean;
 }
 
 /** The first `limit` rows of a range, or the last ones if `reverse`. */
