@@ -30,6 +30,7 @@ const variables: readonly string[] = [
   ...Object.keys({ ...nodeFlags, ...connectionFlags, ...keyspaceFlags }).map(variableOf),
   "KV_SECRET",
   "KV_TOKEN",
+  "KV_WARM_UP",
   // A service reads these.
   "KV_METHOD_TIMEOUT",
   "KV_AFTER_METHOD_TIMEOUT",
@@ -68,12 +69,15 @@ export function unknownVariables(environment: Environment): UnknownVariable[] {
   const names = Object.keys(environment).filter(
     (name) => name.startsWith("KV_") && !isKnownVariable(name) && !serviceVariable.test(name),
   );
-  return names.map((name) => {
+  const unknown = names.map((name) => {
     const meant = nearestTo(name);
     const advice = meant === null ? "kv --help lists the flags" : `did you mean ${meant}?`;
     const warning = `unknown variable ${name} has no effect; ${advice}`;
     return { name, warning, isMisspelled: meant !== null };
   });
+  if (/^[01]?$/.test(environment["KV_WARM_UP"] ?? "")) return unknown;
+  const warning = "this value of KV_WARM_UP has no effect; use 0 or 1";
+  return [...unknown, { name: "KV_WARM_UP", warning, isMisspelled: false }];
 }
 
 /** Warns only of variables similar to those of kv. Others may belong to programs around kv. */

@@ -1,7 +1,8 @@
 /** The pages of one database file, through a descriptor of their own. */
 
 import { Buffer } from "node:buffer";
-import { openSync, readSync } from "node:fs";
+import { openSync, readSync, statSync } from "node:fs";
+import { totalmem } from "node:os";
 import { prefetchFile } from "../disk/file-prefetch.ts";
 import { closeKeepingLocks } from "../disk/held-files.ts";
 import { pageBytes } from "../tables/schema.ts";
@@ -10,6 +11,7 @@ import { PageReads } from "./page-reads.ts";
 import type { PageSource } from "./page-walk.ts";
 import { pageBuffer, systemReads } from "./system-reads.ts";
 import { realMonotonicMs, realTimers } from "../disk/real-timers.ts";
+import { WarmUp, type WarmedFile } from "./warm-up.ts";
 
 type PageReader = (bytes: Buffer | null) => void;
 
@@ -33,7 +35,23 @@ function sharedReads(): PageReads | null {
   return (processReads = system && new PageReads(system));
 }
 
-export class DatabasePages implements PageSource {
+/** The memory of the machine or of the container. 0 if no file is to be warmed. */
+function warmUpBytes(): number {
+  try {
+    if (process.env["KV_WARM_UP"] === "0") return 0;
+    return Math.min(totalmem(), process.constrainedMemory() || Infinity);
+  } catch {
+    return 0;
+  }
+}
+
+const warmUp = new WarmUp({
+  memoryBytes: warmUpBytes,
+  nowMs: realMonotonicMs,
+  after: (ms, run) => void realTimers.setTimeout(run, ms).unref(),
+});
+
+export class DatabasePages implements PageSource, WarmedFile {
   readonly #path: string;
   /** Null before `open` and after `close`. */
   #file: OpenFile | null = null;
@@ -46,6 +64,7 @@ export class DatabasePages implements PageSource {
 
   constructor(path: string) {
     this.#path = path;
+    warmUp.add(this);
   }
 
   /** Opens the file at the first call. Returns whether pages can be fetched now. Throws if the file cannot be read. */
@@ -96,13 +115,38 @@ export class DatabasePages implements PageSource {
         const kept = bytes === pageBuffer && readers.length > 1 ? Buffer.from(bytes) : bytes;
         for (const reader of readers) reader(this.#isClosed ? null : kept);
       },
-      release: () => {
-        if (--this.#readCount === 0 && this.#isClosed) closeQuietly(descriptor);
-      },
+      release: () => this.#release(descriptor),
     });
+    warmUp.missed(this);
     const nowMs = realMonotonicMs();
     if (nowMs - this.#missedMs > walPauseMs) fetchWal(this.#path);
     this.#missedMs = nowMs;
+  }
+
+  #release(descriptor: number): void {
+    if (--this.#readCount === 0 && this.#isClosed) closeQuietly(descriptor);
+  }
+
+  bytes(): number {
+    try {
+      return statSync(this.#path).size;
+    } catch {
+      return 0;
+    }
+  }
+
+  read(offset: number, into: Buffer, done: (hasMore: boolean) => void): void {
+    if (this.#file === null) return done(false);
+    const { descriptor, reads } = this.#file;
+    this.#readCount++;
+    reads.system.read({ descriptor, offset, bytes: into.byteLength }, into, (bytes) => {
+      this.#release(descriptor);
+      done(bytes > 0);
+    });
+  }
+
+  isEvicted(offset: number): boolean {
+    return this.#file?.guess === null && this.#read(1 + offset / pageBytes) === null;
   }
 
   later(run: () => void): void {
@@ -110,6 +154,7 @@ export class DatabasePages implements PageSource {
   }
 
   close(): void {
+    warmUp.remove(this);
     if (this.#file !== null && this.#readCount === 0) closeQuietly(this.#file.descriptor);
     this.#file = null;
     this.#isClosed = true;
