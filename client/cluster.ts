@@ -164,20 +164,28 @@ export class ClusterAdmin {
   /**
    * A backup of all data: the bytes of an SQLite file, or of a tar file if the cluster has keyspaces. `kv restore` makes a new
    * cluster of it. With `keyspaces`, it has only these. With `level: "local"`, a standby does not ask its source.
+   * If the node has no room for the file, it fails with `no_space`. With `displaceHistory`, the node deletes history for room, and may reject writes.
    */
   async backup(
     given: CallOptions & {
       readonly keyspaces?: readonly string[];
       readonly level?: "linearizable" | "local";
+      readonly displaceHistory?: boolean;
     } = {},
   ): Promise<ReadableStream<Uint8Array>> {
-    const { keyspaces = [], level, signal } = checkOptions("cluster.backup", given, this.#warn);
+    const {
+      keyspaces = [],
+      level,
+      displaceHistory,
+      signal,
+    } = checkOptions("cluster.backup", given, this.#warn);
     if (!Array.isArray(keyspaces))
       throw badArgument('`keyspaces` is a list, such as ["mail"]', "keyspaces");
     for (const name of keyspaces) checkKeyspaceName(name);
     const query = [
       ...(keyspaces.length === 0 ? [] : [`keyspace=${keyspaces.join()}`]),
       ...(level === "local" ? ["level=local"] : []),
+      ...(displaceHistory === true ? ["displace_history=true"] : []),
     ];
     const path = `/v1/backup${query.length === 0 ? "" : `?${query.join("&")}`}`;
     const call = { method: "GET", path, isExclusive: true } as const;

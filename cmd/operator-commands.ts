@@ -34,10 +34,14 @@ const backupCommand = subcommand({
       value: "LEVEL",
       help: "A standby needs no source at the local level: linearizable, lease or local",
     },
+    "displace-history": {
+      help: "Let a node without room delete history; it may also reject writes",
+    },
     force: { help: "Replace the file if it exists" },
   },
   example: "kv backup monday.sqlite",
-  async run({ words, flags: { endpoints, force, keyspace, level = "linearizable" } }) {
+  async run({ words, flags }) {
+    const { endpoints, force, keyspace, level = "linearizable" } = flags;
     settingsOf({});
     if (!["linearizable", "lease", "local"].includes(level))
       throw new UsageError(`--level is ${level}; use linearizable, lease or local`);
@@ -45,7 +49,8 @@ const backupCommand = subcommand({
     const isLocal = level === "local";
     const options = { file, keyspaces: keyspacesIn(keyspace), isLocal, replaces: force === true };
     const { backup } = await import("./directory/backup.ts");
-    return backup({ ...options, endpoints: endpointsOf(endpoints) }).then(report);
+    const displacesHistory = flags["displace-history"] === true;
+    return backup({ ...options, displacesHistory, endpoints: endpointsOf(endpoints) }).then(report);
   },
 });
 

@@ -225,6 +225,14 @@ groups:
           summary: A token of {{ $labels.job }} expires soon
           description: Give its programs a new token of the same name. `kv health` names the token.
 
+      - alert: KvNoBackupRoom
+        expr: kv:finding{cause="no_room_for_backup"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: No node of {{ $labels.job }} has room for a backup
+          description: Backups and new bases of an archive may fail. `kv health` names the nodes that need space.
+
       - alert: KvStandbyLost
         expr: kv:finding{cause=~"standby_stopped|standby_incomplete"}
         for: 5m

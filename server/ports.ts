@@ -184,9 +184,9 @@ export interface SnapshotInfo {
 export interface BackupStore {
   /**
    * Begins a backup of the applied state. `layout` is given if the group is one of several shards. "busy": another backup or a
-   * snapshot is being made.
+   * snapshot is being made. `spareBytes` returns the space that the backup may still use only to be faster.
    */
-  begin(layout?: ShardLayout): BackupMaking | "busy" | "full";
+  begin(layout?: ShardLayout, spareBytes?: () => number): BackupMaking | "busy" | "full";
 }
 
 /** A backup that is being made. */
@@ -196,7 +196,7 @@ export interface BackupMaking {
    * snapshot: the backup was aborted.
    */
   work(bytesMax: number): "more" | "done" | "full" | "lost";
-  /** Size of the backup. Valid after `work` has returned "done". */
+  /** Size of the file so far. */
   readonly bytes: number;
   /** Reads a part of the backup. Valid after `work` has returned "done". Returns no bytes after the end. */
   read(offset: number, bytesMax: number): Uint8Array;

@@ -123,7 +123,7 @@ export const optionNames = {
   ],
   "the selection of watch": watched,
   "the selection of a typed watch": watched,
-  "cluster.backup": [...call, "keyspaces", "level"],
+  "cluster.backup": [...call, "keyspaces", "level", "displaceHistory"],
   leader: call,
   shards: call,
   request: write,
@@ -209,6 +209,7 @@ export const allOptionNames = without(namesIn(optionNames), [
   "flat",
   "equals",
   "cursor",
+  "displaceHistory",
 ]);
 
 /** The `warn` of each client with `strictOptions`. */

@@ -30,6 +30,10 @@ const archiveFlags = {
     default: "6h",
   },
   "new-base": { ...ofRun, help: "run: Make new bases at once, as after damage" },
+  "displace-history": {
+    ...ofRun,
+    help: "run: Let a node without room for a base delete history; it may also reject writes",
+  },
   "spool-bytes": {
     ...ofRun,
     value: "SIZE",
@@ -100,6 +104,7 @@ async function runAction(
       flags["base-every"] ?? archiveFlags["base-every"].default,
     ),
     makesNewBases: flags["new-base"] === true,
+    displacesHistory: flags["displace-history"] === true,
     spoolBytes: spoolBytesOf(flags["spool-bytes"] ?? archiveFlags["spool-bytes"].default),
     spoolParent: flags["spool-dir"],
   });

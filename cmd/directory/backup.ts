@@ -39,6 +39,8 @@ export interface BackupOptions {
   readonly keyspaces: readonly string[];
   /** Whether a standby uses the data that it has, without its source. Default: false. */
   readonly isLocal?: boolean;
+  /** Whether a node may delete history to have room for the backup. Default: false. */
+  readonly displacesHistory?: boolean;
   /** Whether an existing file may be replaced. */
   readonly replaces: boolean;
 }
@@ -135,7 +137,10 @@ function renameWithoutReplacing(temporary: string, path: string): void {
   rmSync(temporary);
 }
 
-interface Download extends Pick<BackupOptions, "endpoints" | "keyspaces" | "isLocal"> {
+interface Download extends Pick<
+  BackupOptions,
+  "endpoints" | "keyspaces" | "isLocal" | "displacesHistory"
+> {
   /** Selects one shard instead of `keyspaces`. */
   readonly shard?: { readonly name: string; readonly number: number } | null;
 }
@@ -157,7 +162,7 @@ export async function downloadBackup(options: Download, path: string): Promise<v
 /** Throws a `StartError`. Its exit code is `unreachable` if another node may succeed. */
 async function fetchFrom(
   endpoint: string,
-  { keyspaces, isLocal = false, shard }: Download,
+  { keyspaces, isLocal = false, displacesHistory = false, shard }: Download,
   path: string,
 ): Promise<void> {
   const { host } = new URL(endpoint);
@@ -176,10 +181,15 @@ async function fetchFrom(
   const transport = new HttpTransport();
   const route = shard && `${endpoint}/keyspaces/${shard.name}/shards/${shard.number}/v1/backup`;
   const fetch: HttpTransport["fetch"] = (url, init) =>
-    transport.fetch(route && url.includes("/v1/backup") ? route : url, init);
+    transport.fetch(route && url.includes("/v1/backup") ? route + new URL(url).search : url, init);
   const { cluster } = directClient([endpoint], {}, { fetch });
   const level = isLocal ? "local" : "linearizable";
-  const bytes = await cluster.backup({ signal: given.signal, keyspaces, level }).catch(fail);
+  const asked = {
+    keyspaces: shard ? [] : keyspaces,
+    level,
+    displaceHistory: displacesHistory,
+  } as const;
+  const bytes = await cluster.backup({ ...asked, signal: given.signal }).catch(fail);
   const sink = createWriteStream(path, { flags: "w", mode: 0o600, flush: true });
   try {
     await pipeline(untilSilent(bytes, idleMs, given), sink);

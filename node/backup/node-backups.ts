@@ -42,7 +42,7 @@ import type { NodeShards, NodeShardsOptions } from "../shards/node-shards.ts";
 import type { NodeObjects } from "../running/server-options.ts";
 import { KeyspaceCut, pauseTarget } from "./keyspace-cut.ts";
 import { jsonAnswer, NodeRequests, responseOf } from "./node-requests.ts";
-import { partTarget, ShardParts } from "./shard-parts.ts";
+import { partTarget, ShardParts, type PartRequest } from "./shard-parts.ts";
 import { KeyspaceRestorer } from "./keyspace-restorer.ts";
 import { seedFilesIn } from "./seed-sources.ts";
 import { unknownKeyspace } from "../../server/api/operations/keyspace-request.ts";
@@ -195,7 +195,7 @@ export class NodeBackups implements BackupPort {
   ): Promise<RelayedAnswer> | null {
     if (this.#restorer === null) return null;
     const json = (): unknown => JSON.parse(Buffer.from(body).toString());
-    if (target === partTarget) return this.#parts.answer((json() as { group: number }).group);
+    if (target === partTarget) return this.#parts.answer(json() as PartRequest);
     if (target === pauseTarget)
       return this.#cut.answerPause((json() as { keyspace: string }).keyspace, signal);
     if (target !== restoreTarget) return null;

@@ -193,7 +193,7 @@ export function sourceIn(
   const view = machine.prepareSnapshot();
   if (typeof view === "string")
     return staleFailure(`${path} cannot be copied now (${view}); try again`);
-  const rows = disk ? new SortedView(view, disk, path) : view;
+  const rows = disk ? new SortedView(view, { disk, directory: path }) : view;
   return { ok: true, head: view, batches: () => batchesOf(rows), log, close: () => rows.close() };
 }
 

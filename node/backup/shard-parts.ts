@@ -27,6 +27,11 @@ import { jsonAnswer, responseOf, type NodeRequests } from "./node-requests.ts";
 
 export const partTarget = "/backup-part";
 
+/** The body of a request for `partTarget`. Versions up to 1.2.0 send and read only `group`. */
+export interface PartRequest extends Pick<BackupLevel, "displacesHistory"> {
+  readonly group: number;
+}
+
 export interface ShardPartsOptions {
   readonly self: NodeId;
   readonly replicas: Pick<NodeShards["replicas"], "nodesFor" | "serving">;
@@ -73,7 +78,7 @@ export class ShardParts {
       for (const id of replicas.nodesFor(shard).filter((each) => !failed.has(each))) {
         const begun = await (id === self
           ? this.#beginHere(shard.group, level)
-          : this.#beginAt(id, shard, keyspace));
+          : this.#beginAt(id, shard, { ...level, keyspace }));
         if (begun?.ok !== true) {
           passOver(id, begun);
           continue;
@@ -111,10 +116,14 @@ export class ShardParts {
   }
 
   /** Null if the node does not answer. */
-  async #beginAt(id: NodeId, shard: Shard, keyspace: string): Promise<Result<BegunBackup> | null> {
+  async #beginAt(
+    id: NodeId,
+    shard: Shard,
+    { keyspace, displacesHistory }: BackupLevel & { readonly keyspace: string },
+  ): Promise<Result<BegunBackup> | null> {
     const { requests } = this.#options;
     const { group, number } = shard;
-    const asked = await requests.post(id, partTarget, { group });
+    const asked = await requests.post(id, partTarget, { group, displacesHistory });
     const target = `/keyspaces/${keyspace}/shards/${number}/v1/backup`;
     const isOlder = asked.kind === "rejected";
     const sent = isOlder ? await requests.get(id, group, target) : asked;
@@ -131,8 +140,8 @@ export class ShardParts {
   }
 
   /** Responds to `partTarget`. */
-  async answer(group: number): Promise<RelayedAnswer> {
-    const begun = await this.#beginHere(group, {});
+  async answer({ group, displacesHistory = false }: PartRequest): Promise<RelayedAnswer> {
+    const begun = await this.#beginHere(group, { displacesHistory });
     if (begun?.ok !== true) return jsonAnswer(503, begun);
     let file: ReadableStreamDefaultReader<Uint8Array> | null = null;
     const next = async (): Promise<Uint8Array | undefined> => {

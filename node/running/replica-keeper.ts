@@ -67,6 +67,7 @@ export abstract class ReplicaKeeper {
     this.log = options.log;
     this.backups = new Backups({
       clock: options.clock,
+      room: options.shared.backupRoom,
       source: () => this.backupSource(),
       isStandby: () => this.store.isStandby,
     });
@@ -109,7 +110,8 @@ export abstract class ReplicaKeeper {
     const { replica, group } = running;
     return {
       replica,
-      store: { begin: (layout) => this.flushing(() => group.backups.begin(layout)) },
+      space: group.space,
+      store: { begin: (...given) => this.flushing(() => group.backups.begin(...given)) },
     };
   }
 

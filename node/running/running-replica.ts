@@ -116,6 +116,7 @@ export class RunningReplica {
     this.#sharer = {
       watcherCount: () => this.watches.count,
       historyBytes: () => stored.bytes,
+      keptFreeBytes: () => this.replica.info.keptFreeBytes,
       resize: (part) => {
         group.log.resize(part);
         machine.resize(part * limits.flushFactor);

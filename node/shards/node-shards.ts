@@ -147,7 +147,19 @@ export class NodeShards {
       ofDefault.replica,
       (id) => id === config.nodeId || network.identityOf(id) !== null,
     );
-    return certificateWarning === null ? report : { ...report, certificateWarning };
+    return {
+      ...report,
+      backupRoomBytes: this.#backupRoomBytes,
+      ...(certificateWarning !== null && { certificateWarning }),
+    };
+  }
+
+  get #backupRoomBytes(): number {
+    const { ofDefault, shared } = this.#options;
+    let bytes = shared.backupRoom.wholeBytes;
+    for (const { backups } of [ofDefault, ...this.replicas.running.values()])
+      bytes += backups.savedBytes;
+    return Math.max(0, Math.floor(Math.min(Number.MAX_SAFE_INTEGER, bytes)));
   }
 
   /** A node with old data reports no such findings, because it may have missed a new token or a report. */

@@ -26,6 +26,8 @@ export type MadeBackup = Result<BackupBody & { readonly isArchive?: true }>;
 export interface BackupLevel {
   /** A standby uses the data that it has, and does not ask its source. A member ignores it. Default: false. */
   readonly isLocal?: boolean;
+  /** The backup may use all free space, so that the node deletes history and may reject writes. Default: false. */
+  readonly displacesHistory?: boolean;
 }
 
 export interface BackupPort {

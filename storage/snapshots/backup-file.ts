@@ -28,7 +28,14 @@ import {
 } from "../sqlite/port.ts";
 import { sizeOf } from "../state/state-replacement.ts";
 import { readRow, rowBatches, verifyRows } from "../tables/row-check.ts";
-import { asDamage, isTruncated, stateTables, stateTablesSql, insertSql } from "../tables/schema.ts";
+import {
+  asDamage,
+  fileBytes,
+  isTruncated,
+  stateTables,
+  stateTablesSql,
+  insertSql,
+} from "../tables/schema.ts";
 import { StateDamaged } from "../tables/state-damaged.ts";
 import { SortedView } from "./sorted-view.ts";
 
@@ -64,6 +71,15 @@ export const shardOfBackup = ({ applied, layout }: BackupHead): number =>
 export const isBackupOfShard = ({ applied }: BackupHead): boolean =>
   applied.configuration?.members.every(({ raft }) => raft === "") === true;
 
+interface BackupWriterOptions {
+  readonly driver: SqliteDriver;
+  readonly path: string;
+  readonly view: StateView;
+  readonly head: BackupHead;
+  /** Limits the growth of the file in which rows are sorted. */
+  readonly spareBytes?: (() => number) | undefined;
+}
+
 /**
  * Writes a backup from a view of the state, in small steps. Nothing is synced. If the node crashes, the
  * next start deletes the incomplete file.
@@ -77,10 +93,14 @@ export class BackupWriter {
   #isOpen = true;
 
   /** Takes over the view, and closes it even if this throws. */
-  constructor(options: { driver: SqliteDriver; path: string; view: StateView; head: BackupHead }) {
-    const { driver, path, view, head } = options;
+  constructor(options: BackupWriterOptions) {
+    const { driver, path, view, head, spareBytes } = options;
     this.#path = path;
-    this.#view = new SortedView(view, new NodeDisk(), dirname(path));
+    this.#view = new SortedView(view, {
+      disk: new NodeDisk(),
+      directory: dirname(path),
+      spareBytes,
+    });
     removeDatabase(path);
     this.#database = driver.open(path);
     const database = this.#database;
@@ -102,6 +122,10 @@ export class BackupWriter {
     this.#inserts = new Map(
       stateTables.map((table) => [table.name, database.prepare(insertSql(table))]),
     );
+  }
+
+  get bytes(): number {
+    return fileBytes(this.#path);
   }
 
   /**

@@ -23,7 +23,7 @@ export class BackupFiles implements BackupStore {
     this.#options = options;
   }
 
-  begin(layout?: BackupHead["layout"]): BackupMaking | "busy" | "full" {
+  begin(layout?: BackupHead["layout"], spareBytes?: () => number): BackupMaking | "busy" | "full" {
     if (this.#isBusy) return "busy";
     const { driver, machine, clusterId, formed } = this.#options;
     const view = machine.prepareSnapshot();
@@ -36,7 +36,7 @@ export class BackupFiles implements BackupStore {
       ...(layout && { layout }),
     };
     try {
-      const writer = new BackupWriter({ driver, path, view, head });
+      const writer = new BackupWriter({ driver, path, view, head, spareBytes });
       this.#isBusy = true;
       return this.#inProgress(writer);
     } catch (error) {
@@ -61,7 +61,7 @@ export class BackupFiles implements BackupStore {
         return result;
       },
       get bytes() {
-        return file?.size() ?? 0;
+        return file?.size() ?? writer.bytes;
       },
       read: (offset, bytesMax) => {
         const bytes = new Uint8Array(bytesMax);

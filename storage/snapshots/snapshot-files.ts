@@ -187,7 +187,7 @@ export class SnapshotFiles implements SnapshotStore {
 
   #beginFile(unsorted: StateView, head: SnapshotHead): "full" | null {
     const { disk } = this.#options;
-    const view = new SortedView(unsorted, disk, this.directory);
+    const view = new SortedView(unsorted, { disk, directory: this.directory });
     try {
       const writer = new SnapshotWriter({ disk, path: this.#path("new"), view, head });
       this.#outgoing = { head, view, writer, check: null };

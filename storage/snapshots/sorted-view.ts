@@ -48,6 +48,14 @@ const table = userTable.name;
 const keyOf = (row: Row | undefined): string => row?.[0] as string;
 const bytesOf = (row: Row): number => row.reduce<number>((sum, value) => sum + sizeOf(value), 0);
 
+/** The place of the temporary file. */
+interface SortPlace {
+  readonly disk: Disk;
+  readonly directory: string;
+  /** Returns the bytes by which the file may grow. Default: only `freePart` limits it. */
+  readonly spareBytes?: (() => number) | undefined;
+}
+
 export class SortedView implements StateView {
   readonly applied: StateView["applied"];
   readonly digest: StateView["digest"];
@@ -64,12 +72,12 @@ export class SortedView implements StateView {
   /** A merged batch has at most as many rows as a batch of the view has had. */
   #batchRowsMax = 1;
 
-  /** Takes over `view`. The temporary file is made in `directory`. */
-  constructor(view: StateView, disk: Disk, directory: string) {
+  /** Takes over `view`. */
+  constructor(view: StateView, place: SortPlace) {
     this.applied = view.applied;
     this.digest = view.digest;
     this.#view = view;
-    this.#file = new BlockFile(disk, directory);
+    this.#file = new BlockFile(place);
   }
 
   get isClosed(): boolean {
@@ -170,19 +178,21 @@ export class SortedView implements StateView {
 
 /** The temporary file. It is made by the first write, and has no name, so the system deletes it if the process ends. */
 class BlockFile {
-  readonly #disk: Disk;
-  readonly #directory: string;
+  readonly #place: SortPlace;
   /** Background syncs own the descriptor of `writing`, so `reading` frees the space. */
   #files: { readonly writing: DiskFile; readonly reading: DiskFile } | null = null;
   #offset = 0;
 
-  constructor(disk: Disk, directory: string) {
-    this.#disk = disk;
-    this.#directory = directory;
+  constructor(place: SortPlace) {
+    this.#place = place;
   }
 
   hasRoomFor(bytes: number): boolean {
-    return this.#offset + bytes <= freePart * this.#disk.space(this.#directory).freeBytes;
+    const { disk, directory, spareBytes } = this.#place;
+    const endBytes = this.#offset + bytes;
+    if (spareBytes && endBytes > (this.#files?.reading.size() ?? 0) + Math.max(0, spareBytes()))
+      return false;
+    return endBytes <= freePart * disk.space(directory).freeBytes;
   }
 
   /** The next write overwrites the first block. */
@@ -213,7 +223,7 @@ class BlockFile {
   }
 
   #open(): { writing: DiskFile; reading: DiskFile } {
-    const [disk, path] = [this.#disk, `${this.#directory}/sorted-rows`];
+    const [disk, path] = [this.#place.disk, `${this.#place.directory}/sorted-rows`];
     if (disk.exists(path)) disk.remove(path);
     const files = { writing: disk.open(path, "create"), reading: disk.open(path, "readWrite") };
     disk.remove(path);

@@ -63,6 +63,10 @@ export class SmallDisk {
     }
   }
 
+  resize(bytes: number): void {
+    assert.is(spawnSync("mount", ["-o", `remount,size=${bytes}`, this.#point]).status, 0);
+  }
+
   empty(): void {
     rmSync(this.#ballast, { force: true });
   }

@@ -8,6 +8,7 @@ import { Gate, type GateOptions } from "../../server/api/access/gate.ts";
 import { nodeId } from "../../server/raft/entry.ts";
 import type { Admission } from "../../server/api/http/admission.ts";
 import { unknownKeyspace } from "../../server/api/operations/keyspace-request.ts";
+import { BackupRoom } from "../../server/replica/sharing/backup-room.ts";
 import { Backups } from "../../server/replica/requests/backups.ts";
 import { StoreSessionLists } from "../../server/features/leases/session-lists.ts";
 import { bodyBytesMax, createApp, createDirect } from "../../server/app/app.ts";
@@ -72,7 +73,12 @@ export function gateOf(
       operations: {
         nodes: async () => ({ ok: true, answer: { nodes: [] } }),
         metrics: async () => ({ ok: true, text: "up 1\n" }),
-        backup: () => new Backups({ clock: systemClock, source: () => null }).make(),
+        backup: () =>
+          new Backups({
+            clock: systemClock,
+            room: new BackupRoom(systemClock, () => 0),
+            source: () => null,
+          }).make(),
         uploadBackup: async ({ bytes }) => ({ ok: true, bytes: bytes.byteLength }),
         restoreKeyspace: async ({ name }) => unknownKeyspace(name),
         source: (isNewest) => offer.source(isNewest),

@@ -70,10 +70,12 @@ test("shuffled rows are sorted, in several sequences if the disk has little room
     const descents = [1e12, 40 << 20, 0].map((freeBytes) => {
       const disk = new NodeDisk();
       disk.space = () => ({ freeBytes, totalBytes: 1e12 });
-      const view = new SortedView(roomy(scene.store.prepareSnapshot()), disk, directory);
+      const view = new SortedView(roomy(scene.store.prepareSnapshot()), { disk, directory });
       return readAll(view).descents;
     });
     assert.equal(descents, [1, 3, 6]);
+    const cramped = { disk: new NodeDisk(), directory, spareBytes: () => 0 };
+    assert.is(readAll(new SortedView(roomy(scene.store.prepareSnapshot()), cramped)).descents, 6);
     assert.not(readdirSync(directory).includes("sorted-rows"));
   });
 });

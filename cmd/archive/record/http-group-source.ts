@@ -32,6 +32,7 @@ const stateMs = 3_000;
 interface NamedCluster {
   readonly endpoints: readonly string[];
   readonly id: string | null;
+  readonly displacesHistory: boolean;
 }
 
 /** Why a node has not told the state of its group. */
@@ -58,7 +59,11 @@ export class HttpGroupSource implements GroupSource {
   }
 
   /** The source of group 0. With a `clusterId`, nodes of other clusters reject its requests. */
-  static ofCluster(endpoints: readonly string[], clusterId: string | null): HttpGroupSource {
+  static ofCluster(
+    endpoints: readonly string[],
+    clusterId: string | null,
+    { displacesHistory = false } = {},
+  ): HttpGroupSource {
     const http = new HttpSource({
       name: "archive",
       clusterId: () => clusterId,
@@ -69,7 +74,7 @@ export class HttpGroupSource implements GroupSource {
       responded: () => {},
       refused: () => {},
     });
-    return new HttpGroupSource({ endpoints, id: clusterId }, http, null);
+    return new HttpGroupSource({ endpoints, id: clusterId, displacesHistory }, http, null);
   }
 
   ofShard(shard: NamedShard): GroupSource {
@@ -139,7 +144,8 @@ export class HttpGroupSource implements GroupSource {
   /** The leader is asked last, because it has the most work. */
   async #download(path: string): ReturnType<GroupSource["backUp"]> {
     const endpoints = this.#endpoints.map((_, at) => this.#addressAt(this.#turns.state + 1 + at));
-    const asked = { endpoints, keyspaces: [defaultKeyspace], shard: this.#shard };
+    const { displacesHistory } = this.#cluster;
+    const asked = { endpoints, displacesHistory, keyspaces: [defaultKeyspace], shard: this.#shard };
     await downloadBackup(asked, path).catch((error: unknown) => this.fail(error));
     const backup = BackupReader.open(await loadSqlite(), path);
     backup.close();

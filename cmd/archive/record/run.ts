@@ -21,6 +21,8 @@ export interface RunSettings extends Pick<
   "archive" | "baseEveryMs" | "keepMs" | "makesNewBases" | "spoolBytes"
 > {
   readonly endpoints: readonly string[];
+  /** Whether a node may delete history to have room for a base. Default: false. */
+  readonly displacesHistory?: boolean;
   readonly spoolParent: string | undefined;
 }
 
@@ -53,7 +55,7 @@ export async function runArchiver(settings: RunSettings): Promise<Report> {
     void signalled(endsWithTerminal() ? null : reload).then(() => stop.abort());
     await archiveUntilStopped({
       ...parts,
-      cluster: HttpGroupSource.ofCluster(endpoints, clusterId),
+      cluster: HttpGroupSource.ofCluster(endpoints, clusterId, settings),
       clusterId,
       report: (figures) => lagReport.send(figures),
       signal: stop.signal,

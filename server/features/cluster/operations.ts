@@ -1,6 +1,7 @@
 /** The operation of the cluster: the transfer of leadership, compaction and backups, and the list of all its declarations. */
 
 import * as v from "valibot";
+import { booleanField } from "../../api/operations/common-fields.ts";
 import { shardOfRevision } from "../../../client/values/shard-key.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { plainKind } from "../../api/operations/answer-kinds.ts";
@@ -114,6 +115,10 @@ const backup = operation({
       v.string(),
       "`local`: a standby backs up the data that it has, without its source. A member ignores it.",
     ),
+    displace_history: optionalField(
+      booleanField,
+      "Use all free space. The node then deletes history for room, and may reject writes.",
+    ),
   },
   ignoresParameters: "unrelated",
   mayStream: true,
@@ -132,7 +137,13 @@ const backup = operation({
     const wrong = names.find((name) => !keyspaceNameForm.test(name));
     if (wrong !== undefined)
       return problemAnswer(invalidValue("keyspace", wrong, "names such as default,mail"));
-    const made = await port.operations.backup(names, { isLocal: query.get("level") === "local" });
+    const displaces = query.get("displace_history") ?? "false";
+    if (displaces !== "true" && displaces !== "false")
+      return problemAnswer(invalidValue("displace_history", displaces, "true or false"));
+    const made = await port.operations.backup(names, {
+      isLocal: query.get("level") === "local",
+      displacesHistory: displaces === "true",
+    });
     if (!made.ok) return problemAnswer(made);
     const headers = {
       "Content-Type": made.isArchive ? archiveType : sqliteType,

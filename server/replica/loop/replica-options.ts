@@ -42,7 +42,10 @@ export interface ReplicaOptions extends ReplicaPorts {
   /** The resources that this replica shares with the other replicas of its process. Default: it is alone. */
   readonly shared?: Pick<SharedResources, "writes"> &
     Partial<
-      Pick<SharedResources, "conditions" | "hasSeveral" | "responses" | "snapshotTurns" | "traffic">
+      Pick<
+        SharedResources,
+        "backupRoom" | "conditions" | "hasSeveral" | "responses" | "snapshotTurns" | "traffic"
+      >
     >;
   /** Has the timers of the ticks, and no others. Default: `clock`. */
   readonly tickClock?: Clock;

@@ -138,6 +138,11 @@ export class ReplicaStatus {
     return { freeBytes: disk.freeBytes, neededBytes: disk.neededBytes, room: disk.own };
   }
 
+  /** The free space that backups must leave. */
+  get keptFreeBytes(): number {
+    return this.#options.disk.keptFreeBytes;
+  }
+
   /** Size of the data, as the quota counts it. */
   get dataBytes(): number {
     return this.#options.machine.dataBytes;

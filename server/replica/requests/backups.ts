@@ -2,13 +2,18 @@
  * Makes backups for `GET /v1/backup`. A backup is a copy of the state at one revision. It includes every write that was
  * acknowledged before the request, unless a standby is asked for its local data. The node first makes a file on its own disk, in small pieces between other work, and
  * then sends it.
+ *
+ * The file may use only the room that the node can lend (`../sharing/backup-room.ts`). Its size is known only at the end: the
+ * pages of the data may be half empty, and have indexes that a backup lacks. So the node begins a backup that seems too large.
  */
 
 import type { ShardLayout } from "../../../client/values/shard-key.ts";
 import type { BackupLevel, BackupBody } from "../../store/backup.ts";
 import { CutOff, staleFailure, type Failure, type Result } from "../../store/failure.ts";
 import type { Replica } from "../loop/replica.ts";
-import type { BackupMaking, BackupStore, Clock } from "../../ports.ts";
+import type { BackupMaking, BackupStore, Clock, DiskSpace } from "../../ports.ts";
+import { byteSizeText } from "../../store/format/byte-size.ts";
+import type { BackupRoom, Loan } from "../sharing/backup-room.ts";
 import { whenCurrent } from "./replica-calls.ts";
 import { CopySlices } from "../../base/copy-slices.ts";
 import { delay } from "../../base/delay.ts";
@@ -16,12 +21,14 @@ import { delay } from "../../base/delay.ts";
 export interface BackupSource {
   readonly replica: Replica;
   readonly store: BackupStore;
+  readonly space: Pick<DiskSpace, "measure">;
   /** Set if the group is one of several shards. */
   readonly layout?: ShardLayout | undefined;
 }
 
 export interface BackupsOptions {
   readonly clock: Clock;
+  readonly room: BackupRoom;
   /** Null until the cluster has formed. */
   readonly source: () => BackupSource | null;
   /** Default: the node is no standby. */
@@ -35,6 +42,8 @@ const sliceMs = 5;
 /** Maximum time that a backup waits for another backup, or for a snapshot that is being made for another node. */
 const busyWaitMs = 10_000;
 const busyPollMs = 50;
+/** After a backup has not fitted, the next one is rejected for this time, if it lacks at least this part of the same bytes. */
+const [shortfallMs, shortfallPart] = [300_000, 0.9];
 
 const noLeader: Failure = {
   ok: false,
@@ -60,12 +69,18 @@ const busy: Failure = {
 };
 
 /** It names the node, because the request may have been relayed. */
-function noSpace({ info: { othersWithRoom, self } }: Replica): Failure {
+function noSpace({ info: { disk, othersWithRoom, self } }: Replica, missingBytes = 0): Failure {
   const advice =
     othersWithRoom.length > 0
       ? `ask node ${othersWithRoom.join(" or ")}`
       : "save the keys with kv export, which needs no room on the node";
-  const detail = `the disk of node ${self} has no room for the backup file; free space there, or ${advice}`;
+  const missing =
+    missingBytes > 0 ? `: about ${byteSizeText(Math.ceil(missingBytes))} are missing` : "";
+  const option =
+    missingBytes > 0 && disk.room === "ok"
+      ? "; --displace-history (displaceHistory, or displace_history=true over HTTP) lets the backup delete history for room"
+      : "";
+  const detail = `the disk of node ${self} has no room for the backup file${missing}; free space there, or ${advice}${option}`;
   return { ok: false, code: "no_space", detail };
 }
 
@@ -83,13 +98,36 @@ export interface BegunBackup {
   readonly cancel: () => void;
 }
 
+interface RunningBackup {
+  readonly source: BackupSource;
+  readonly making: BackupMaking;
+  /** Null if the backup may displace the history. */
+  readonly loan: Loan | null;
+  /** The size of the data at the start. When the file is complete: its size. */
+  expectedBytes: number;
+  /** Set when the room has run out. */
+  failure: Failure | null;
+}
+
+const unwrittenBytes = ({ expectedBytes, loan }: RunningBackup): number =>
+  Math.max(0, expectedBytes - (loan?.bytes ?? 0));
+
 export class Backups {
   readonly #options: BackupsOptions;
   /** Backups that are being made or sent. */
-  readonly #running = new Set<BackupMaking>();
+  readonly #running = new Set<RunningBackup>();
+  /** The last backup that has not fitted. Without it, a client that retries would keep the disk busy. */
+  #shortfall = { missingBytes: 0, untilMs: -Infinity };
+  /** The size of the last complete file, as a part of the size of its data. */
+  #filePart = 1;
 
   constructor(options: BackupsOptions) {
     this.#options = options;
+  }
+
+  /** The bytes by which a backup is expected to be smaller than the data. 0 before the first backup. */
+  get savedBytes(): number {
+    return (1 - this.#filePart) * (this.#options.source()?.replica.info.dataBytes ?? 0);
   }
 
   /** Waits until the group has every write that was acknowledged before, as `make` does. It also works on a standby. */
@@ -125,85 +163,153 @@ export class Backups {
     const { replica } = source;
     const obstacle = await this.#obstacle(replica, level);
     if (obstacle !== null) return obstacle;
-    if (replica.info.disk.room !== "ok") return noSpace(replica);
-    const begun = await this.#begin(source);
+    const isLent = level.displacesHistory !== true;
+    const missingBytes = isLent ? this.#knownMissingBytes(source) : 0;
+    if (missingBytes > 0 || replica.info.disk.room !== "ok") return noSpace(replica, missingBytes);
+    const begun = await this.#begin(source, isLent);
     if (begun === "busy") return busy;
     if (begun === "full") return noSpace(replica);
-    this.#running.add(begun);
-    return {
-      ok: true,
-      finish: () => this.#finish(begun, replica),
-      cancel: () => this.#close(begun),
-    };
+    return { ok: true, finish: () => this.#finish(begun), cancel: () => this.#close(begun) };
   }
 
-  async #finish(begun: BackupMaking, replica: Replica): Promise<Result<BackupBody>> {
-    const result = await this.#work(begun).catch((error: unknown) => {
-      this.#close(begun);
+  /** 0 if the backup may fit. */
+  #knownMissingBytes({ replica, space }: BackupSource): number {
+    const { clock, room } = this.#options;
+    room.measured(space.measure().freeBytes);
+    const { wholeBytes } = room;
+    const missingBytes = replica.info.dataBytes - wholeBytes;
+    const last = this.#shortfall;
+    const isAsBefore =
+      clock.monotonicMs() < last.untilMs && missingBytes >= shortfallPart * last.missingBytes;
+    return wholeBytes <= 0 || isAsBefore ? missingBytes : 0;
+  }
+
+  async #finish(backup: RunningBackup): Promise<Result<BackupBody>> {
+    const result = await this.#work(backup).catch((error: unknown) => {
+      this.#close(backup);
       throw error;
     });
-    if (result === "done") return { ok: true, bytes: begun.bytes, body: this.#stream(begun) };
-    this.#close(begun);
-    return result === "full" ? noSpace(replica) : replaced;
+    if (result === "done")
+      return { ok: true, bytes: backup.expectedBytes, body: this.#stream(backup) };
+    this.#close(backup);
+    return backup.failure ?? (result === "full" ? noSpace(backup.source.replica) : replaced);
   }
 
-  #stream(making: BackupMaking): ReadableStream<Uint8Array> {
+  #stream(backup: RunningBackup): ReadableStream<Uint8Array> {
     let offset = 0;
     return new ReadableStream<Uint8Array>(
       {
         pull: (controller) => {
-          const piece = this.#read(making, offset);
+          const piece = this.#read(backup, offset);
           offset += piece.byteLength;
           if (piece.byteLength > 0) {
             controller.enqueue(piece);
             return;
           }
-          this.#close(making);
+          this.#close(backup);
           controller.close();
         },
-        cancel: () => this.#close(making),
+        cancel: () => this.#close(backup),
       },
       { highWaterMark: 1 },
     );
   }
 
-  #read(making: BackupMaking, offset: number): Uint8Array {
-    if (!this.#running.has(making)) throw new CutOff("the node has closed its files");
+  #read(backup: RunningBackup, offset: number): Uint8Array {
+    if (backup.failure !== null) throw new CutOff(backup.failure.detail);
+    if (!this.#running.has(backup)) throw new CutOff("the node has closed its files");
     try {
-      return making.read(offset, pieceBytes);
+      return backup.making.read(offset, pieceBytes);
     } catch (error) {
-      this.#close(making);
+      this.#close(backup);
       throw error;
     }
   }
 
   /** Deletes the file. */
-  #close(making: BackupMaking): void {
-    this.#running.delete(making);
-    making.close();
+  #close(backup: RunningBackup): void {
+    this.#running.delete(backup);
+    if (backup.loan !== null) this.#options.room.end(backup.loan);
+    backup.making.close();
   }
 
   /** Aborts all backups, because the node stops or reopens its files. */
   closeAll(): void {
-    for (const making of this.#running) this.#close(making);
+    for (const backup of this.#running) this.#close(backup);
   }
 
-  async #begin({ store, layout }: BackupSource): Promise<BackupMaking | "busy" | "full"> {
+  async #begin(source: BackupSource, isLent: boolean): Promise<RunningBackup | "busy" | "full"> {
     const { clock } = this.#options;
     const endMs = clock.monotonicMs() + busyWaitMs;
     for (;;) {
-      const begun = store.begin(layout);
+      const begun = this.#tryToBegin(source, isLent);
       if (begun !== "busy" || clock.monotonicMs() >= endMs) return begun;
       await delay(clock, busyPollMs);
     }
   }
 
-  async #work(making: BackupMaking): Promise<"done" | "full" | "lost"> {
+  #tryToBegin(source: BackupSource, isLent: boolean): RunningBackup | "busy" | "full" {
+    const { clock, room } = this.#options;
+    const loan: Loan = {
+      bytes: 0,
+      recalled: (roomBytes) => {
+        this.#noteShortfall(backup, roomBytes);
+        clock.soon(() => this.#close(backup));
+      },
+    };
+    const spareBytes = (): number => room.bytes - unwrittenBytes(backup);
+    const making = source.store.begin(source.layout, isLent ? spareBytes : undefined);
+    if (typeof making === "string") return making;
+    const backup: RunningBackup = {
+      source,
+      making,
+      loan: isLent ? loan : null,
+      expectedBytes: source.replica.info.dataBytes,
+      failure: null,
+    };
+    this.#running.add(backup);
+    if (isLent) room.lend(loan);
+    return backup;
+  }
+
+  /** `roomBytes` is negative. */
+  #noteShortfall(backup: RunningBackup, roomBytes: number): void {
+    const missingBytes = unwrittenBytes(backup) - roomBytes;
+    const { replica } = backup.source;
+    backup.failure = noSpace(replica, missingBytes);
+    this.#shortfall = {
+      // `#knownMissingBytes` compares it with a number that follows from the size of the data.
+      missingBytes: Math.max(
+        missingBytes,
+        replica.info.dataBytes - (backup.loan?.bytes ?? 0) - roomBytes,
+      ),
+      untilMs: this.#options.clock.monotonicMs() + shortfallMs,
+    };
+  }
+
+  #step(backup: RunningBackup, bytesMax: number): ReturnType<BackupMaking["work"]> {
+    const { room } = this.#options;
+    const { loan, making, source } = backup;
+    const result = making.work(bytesMax);
+    if (result === "done") {
+      this.#filePart = Math.min(1, making.bytes / Math.max(1, backup.expectedBytes));
+      backup.expectedBytes = making.bytes;
+    }
+    if (loan === null || result === "full" || result === "lost") return result;
+    loan.bytes = making.bytes;
+    room.measured(source.space.measure().freeBytes);
+    if (room.bytes >= 0) return result;
+    this.#noteShortfall(backup, room.bytes);
+    room.end(loan);
+    return "full";
+  }
+
+  async #work(backup: RunningBackup): Promise<"done" | "full" | "lost"> {
     const { clock } = this.#options;
     const slices = new CopySlices(clock, sliceMs);
     for (;;) {
-      if (!this.#running.has(making)) return "lost";
-      const result = slices.run((bytesMax) => making.work(bytesMax));
+      if (!this.#running.has(backup) || backup.failure !== null) return "lost";
+      const result = slices.run((bytesMax) => this.#step(backup, bytesMax));
       if (result !== "more") return result;
       await delay(clock, sliceMs);
     }

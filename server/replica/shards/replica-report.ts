@@ -60,6 +60,8 @@ const replicasShape = v.object({
   clocksAhead: v.optional(v.array(count)),
   /** The free space above the watermark. 0 if the disk is low. An earlier version leaves it out. */
   spareBytes: v.optional(count),
+  /** The size of the data for whose backups the node has room. Versions up to 1.2.0 lack the field. */
+  backupRoomBytes: v.optional(count),
   /** The node obeys an eviction of its leaders. Versions up to 1.0.0 do not, and leave it out. */
   obeysEviction: v.optional(v.boolean()),
   /** Set if the certificate of the HTTP port is near its end. Versions up to 1.1.0 lack the field. */

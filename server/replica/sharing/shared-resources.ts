@@ -4,7 +4,8 @@
  * The limits of a node were made for one Raft group. With 64 replicas, 64 times these limits would not fit into a machine.
  * So the replicas of a process, including group 0, share them in one of three ways:
  *
- *   - a *pool*   any replica may use what the others leave: waiting writes (`write-pool.ts`), responses, watchers, the history on disk
+ *   - a *pool*   any replica may use what the others leave: waiting writes (`write-pool.ts`), responses, watchers, the history on disk,
+ *                the room for backups (`backup-room.ts`)
  *   - a *part*   each replica gets an equal part, which changes with their number: caches and buffers (`limitsOfOne`)
  *   - a *turn*   one replica at a time sends a snapshot, and one receives one (`snapshot-turns.ts`)
  *
@@ -15,6 +16,7 @@ import type { Limits } from "../../limits.ts";
 import type { Clock } from "../../ports.ts";
 import { ResponseBudget } from "../../store/response-budget.ts";
 import { NodeConditions } from "../condition/node-conditions.ts";
+import { BackupRoom } from "./backup-room.ts";
 import { TurnQueue } from "./snapshot-turns.ts";
 import { Traffic } from "./traffic.ts";
 import { WritePool } from "./write-pool.ts";
@@ -23,6 +25,8 @@ import { WritePool } from "./write-pool.ts";
 export interface Sharer {
   readonly watcherCount: () => number;
   readonly historyBytes: () => number;
+  /** The free space that backups must leave. Default: 0. */
+  readonly keptFreeBytes?: () => number;
   /** The caches of its files may have this part of their usual size, from 0 to 1. */
   readonly resize: (part: number) => void;
 }
@@ -33,6 +37,7 @@ export class SharedResources {
   readonly conditions: NodeConditions;
   readonly writes: WritePool;
   readonly traffic: Traffic = new Traffic();
+  readonly backupRoom: BackupRoom;
   readonly responses: ResponseBudget;
   readonly snapshotTurns: { readonly sending: TurnQueue; readonly receiving: TurnQueue };
   readonly #whole: Limits;
@@ -46,13 +51,19 @@ export class SharedResources {
     this.limits = { ...limits };
     this.writes = new WritePool(limits.pendingWriteBytesMax, () => this.#sharers.size);
     this.responses = new ResponseBudget(limits, clock);
+    this.backupRoom = new BackupRoom(clock, () =>
+      Math.max(0, ...[...this.#sharers].map((each) => each.keptFreeBytes?.() ?? 0)),
+    );
     this.snapshotTurns = { sending: new TurnQueue(limits), receiving: new TurnQueue(limits) };
   }
 
   /** A node without group 0 serves no keyspace, so the snapshots of that group wait for no turn. */
-  get ofFirstGroup(): Pick<SharedResources, "conditions" | "responses" | "traffic" | "writes"> {
-    const { conditions, responses, traffic, writes } = this;
-    return { conditions, responses, traffic, writes };
+  get ofFirstGroup(): Pick<
+    SharedResources,
+    "backupRoom" | "conditions" | "responses" | "traffic" | "writes"
+  > {
+    const { backupRoom, conditions, responses, traffic, writes } = this;
+    return { backupRoom, conditions, responses, traffic, writes };
   }
 
   get hasSeveral(): boolean {

@@ -13,6 +13,7 @@ const loggedCauses: ReadonlySet<Finding["cause"]> = new Set([
   "certificate_expiring",
   "token_expiring",
   "archive_behind",
+  "no_room_for_backup",
   "standby_stopped",
   "standby_incomplete",
 ]);

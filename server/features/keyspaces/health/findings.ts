@@ -69,6 +69,7 @@ export type UpkeepCause =
   | "certificate_expiring"
   | "token_expiring"
   | "archive_behind"
+  | "no_room_for_backup"
   | "standby_stopped"
   | "standby_incomplete";
 

@@ -17,6 +17,7 @@ import type { NodeId } from "../../../raft/entry.ts";
 import type { Sickness } from "../../../replica/condition/sickness.ts";
 import { isActive } from "../../../state/keys/known-features.ts";
 import type { KeyspaceHealth } from "../../../store/keyspaces.ts";
+import { backupFindings } from "./backup-findings.ts";
 import { clockFindings } from "./clock-findings.ts";
 import { defaultSurvey, withAssumedReports, type ClusterSurvey } from "./default-survey.ts";
 import { downLines, findingLines, identifiedLines } from "./finding-lines.ts";
@@ -112,6 +113,7 @@ export class ClusterHealth {
       ...(survey === null ? [] : clockFindings(survey.shards)),
       ...judged.flatMap((each) => findingsIn(each, self)),
       ...waits,
+      ...(survey === null ? [] : backupFindings(this.shown(survey.shards).reports)),
       ...this.#certificateFindings(survey),
       ...(this.#options.upkeep?.() ?? []),
       ...archives.flatMap(({ location, isWarning, text }) =>

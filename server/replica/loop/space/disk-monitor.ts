@@ -10,13 +10,14 @@
  *
  * A part of the disk is reserved. It is released when the disk is full, so that the node can still write what
  * frees space: a delete, a checkpoint. The history uses only space that is well above the watermark, and gives it back
- * before the disk is low.
+ * before the disk is low. Backups give their space back before the history does (`../../sharing/backup-room.ts`).
  */
 
 import type { Room } from "../../../protocol/peer-message.ts";
 import { assert, unreachable } from "../../../base/assert.ts";
 import type { HistoryStore } from "../../../state/history/port.ts";
 import type { StateMachine } from "../../../state/keys/port.ts";
+import type { BackupRoom } from "../../sharing/backup-room.ts";
 import { reserveBytesMax, type Shortage } from "./space-reserve.ts";
 import type { DiskSpace, ReplicaPorts } from "../../../ports.ts";
 
@@ -27,6 +28,7 @@ export interface DiskMonitorOptions extends Pick<ReplicaPorts, "limits" | "warn"
     "dataBytes" | "stateBytes" | "unsyncedBytes" | "reusableBytes"
   >;
   readonly history?: Pick<HistoryStore, "bytes" | "fit">;
+  readonly shared?: { readonly backupRoom?: BackupRoom };
 }
 
 /**
@@ -58,6 +60,8 @@ const keptPart = 1 / 2;
 const scarcePart = 1 / 2;
 /** The history leaves this many times the watermark free. */
 const historyFactor = 1.5;
+/** Backups leave this part of the smallest watermark as a margin, because their loans do not count their temporary files. */
+const backupMarginPart = 1 / 8;
 
 /** The free space is measured again after this many written bytes. */
 const measureBytes = 256 << 10;
@@ -100,6 +104,15 @@ export class DiskMonitor {
     return this.#neededBytes;
   }
 
+  /** The free space that backups must leave, so that the history stays and the disk is not low. */
+  get keptFreeBytes(): number {
+    const { limits, machine } = this.#options;
+    const watermark = this.#neededBytes;
+    const hasHistory = limits.historyBytesMax > 0;
+    const marginBytes = backupMarginPart * Math.min(watermark, limits.diskFreeBytesMin);
+    return machine.unsyncedBytes + (hasHistory ? historyFactor : 1) * watermark + marginBytes;
+  }
+
   /** The space on this node's own disk. */
   get own(): Room {
     if (this.#full.size > 0) return "full";
@@ -132,9 +145,12 @@ export class DiskMonitor {
     return false;
   }
 
-  /** Deletes the history, or else the reserve. False if neither is left. */
+  /** Deletes the history, or else the reserve. False if neither is left. The history stays while backups return their space. */
   releaseSpace(): boolean {
-    return this.#fitHistory(-Infinity, Infinity) > 0 || this.#options.space.release();
+    const { shared, space } = this.#options;
+    const hasLoans = (shared?.backupRoom?.lentBytes ?? 0) > 0;
+    if (hasLoans && this.#fitBackups(space.measure().freeBytes) > 0) return space.release();
+    return this.#fitHistory(-Infinity, Infinity) > 0 || space.release();
   }
 
   /** Called after a successful write. */
@@ -164,14 +180,15 @@ export class DiskMonitor {
     assert(measured >= 0 && totalBytes >= 0, "a disk has a size");
     const kept = Math.max(limits.diskFreeBytesMin, machine.stateBytes);
     const watermark = Math.min(kept, totalBytes * watermarkPart);
-    const spareBytes = measured - machine.unsyncedBytes - historyFactor * watermark;
+    this.#neededBytes = watermark;
+    const lentBytes = this.#fitBackups(measured);
+    const spareBytes = measured + lentBytes - machine.unsyncedBytes - historyFactor * watermark;
     const freeBytes = measured + this.#fitHistory(spareBytes, totalBytes);
     this.#freeBytes = freeBytes;
-    this.#neededBytes = watermark;
     const needed = this.#isLow ? watermark * easedFactor : watermark;
     // The next checkpoint writes `unsyncedBytes` to the state's file. That file reuses the space of deleted
     // rows, but the Raft log and the checkpoint need free space outside of it.
-    const left = freeBytes - machine.unsyncedBytes;
+    const left = freeBytes + lentBytes - machine.unsyncedBytes;
     const lacks = (bytes: number): boolean =>
       left + machine.reusableBytes < bytes || left < bytes / 2;
     const wasLow = this.#isLow;
@@ -188,6 +205,14 @@ export class DiskMonitor {
       usableBytes,
     };
     if (this.#full.size === 0 && freeBytes >= 2 * reserve) space.reserve(Math.floor(reserve));
+  }
+
+  /** Ends the backups that no longer fit. Returns the bytes that backups hold, or are about to return. */
+  #fitBackups(freeBytes: number): number {
+    const room = this.#options.shared?.backupRoom;
+    room?.measured(freeBytes);
+    room?.recall();
+    return room?.lentBytes ?? 0;
   }
 
   /** Returns the bytes that the history has deleted. */

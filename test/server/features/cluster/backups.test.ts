@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { BackupRoom } from "../../../../server/replica/sharing/backup-room.ts";
 import { Backups } from "../../../../server/replica/requests/backups.ts";
 import type { Replica } from "../../../../server/replica/loop/replica.ts";
 import type { Room } from "../../../../server/protocol/peer-message.ts";
@@ -59,6 +60,7 @@ function scene(): Scene {
     read: (done: (answer: { ok: boolean }) => void) => done({ ok: made.hasLeader }),
     info: {
       self: 1,
+      dataBytes: 300_000,
       othersWithRoom: [2, 3],
       disk: {
         get room() {
@@ -67,8 +69,13 @@ function scene(): Scene {
       },
     },
   } as unknown as Replica;
-  const source = () => ({ replica, store: { begin: () => made.begins() } });
-  const backups = new Backups({ clock: time.clock(), source });
+  const space = { measure: () => ({ freeBytes: 1e9, totalBytes: 1e9 }) };
+  const source = () => ({ replica, space, store: { begin: () => made.begins() } });
+  const backups = new Backups({
+    clock: time.clock(),
+    room: new BackupRoom(time.clock(), () => 0),
+    source,
+  });
   const store = new MapStore();
   const app = appOf(store, { gate: gateOf(store, { backup: () => backups.make() }) });
   const made: Scene = {
