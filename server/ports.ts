@@ -254,9 +254,9 @@ export interface SnapshotStore {
   readonly hasWork: boolean;
   /**
    * Checks the next received bytes, and adds their rows to a new state. "built": the state is complete.
-   * "full" or `damage`: the snapshot was dropped.
+   * "full" or `damage`: the snapshot was dropped. A step adds one chunk, or reads about `bytesMax` bytes of a resumed state back.
    */
-  build(): "more" | "built" | "full" | SnapshotDamage;
+  build(bytesMax?: number): "more" | "built" | "full" | SnapshotDamage;
   /** Makes what `build` has done durable. Waits for the disk. "full" or `damage`: the snapshot was dropped. */
   save(): "saved" | "full" | SnapshotDamage;
   /** Saves, and stops receiving. What was built becomes the `part`. */

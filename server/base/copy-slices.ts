@@ -54,3 +54,40 @@ export class CopySlices {
       this.#stepBytes = Math.min(stepBytesMax, 2 * this.#stepBytes);
   }
 }
+
+/** Reads may take this long in all before a pause. */
+const readsMs = 4;
+
+/**
+ * Paces a copy whose receiver asks for each piece. A fast receiver asks again at once, so reads from a cold disk would take
+ * the whole thread. With the pauses, they take at most half.
+ */
+export class ReadPauses {
+  readonly #clock: { monotonicMs(): number };
+  /** The time of all reads, minus the time between them. */
+  #owedMs = 0;
+  #endedMs = -Infinity;
+
+  constructor(clock: { monotonicMs(): number }) {
+    this.#clock = clock;
+  }
+
+  /** The pause before the next read. */
+  get waitMs(): number {
+    const owedMs = this.#owedAt(this.#clock.monotonicMs());
+    return owedMs < readsMs ? 0 : Math.ceil(owedMs);
+  }
+
+  timed<Result>(read: () => Result): Result {
+    const beganMs = this.#clock.monotonicMs();
+    const owedMs = this.#owedAt(beganMs);
+    const result = read();
+    this.#endedMs = this.#clock.monotonicMs();
+    this.#owedMs = owedMs + Math.min(stepMsMax, this.#endedMs - beganMs);
+    return result;
+  }
+
+  #owedAt(nowMs: number): number {
+    return Math.max(0, this.#owedMs - (nowMs - this.#endedMs));
+  }
+}

@@ -26,17 +26,21 @@ interface PlannedChunk extends ChunkPosition {
 const chunkBytes = 256 << 10;
 /** Limits the memory for the positions. A larger state needs a file. */
 const chunksMax = 1 << 17;
+/** Short steps make small chunks. These are so large that the state needs about this many at most. */
+const smallChunksMax = chunksMax / 8;
 
 export class FilelessSnapshot {
   readonly #readPart: NonNullable<StateView["readRepeatably"]>;
   readonly #chunks: PlannedChunk[] = [];
+  readonly #chunkBytesMin: number;
   #end: ChunkPosition = { offset: 0, number: 0, chain: 0 };
   #rows = 0;
   /** The chunk of the last read, in which the next read usually begins. */
   #cached: { readonly chunk: PlannedChunk; readonly bytes: Uint8Array } | null = null;
 
   /** The caller closes the view, after the last `read`. */
-  constructor(view: StateView, head: SnapshotHead) {
+  constructor(view: StateView, head: SnapshotHead, stateBytes: number) {
+    this.#chunkBytesMin = stateBytes / smallChunksMax;
     this.#readPart = must(view.readRepeatably?.bind(view), "the view can repeat its rows");
     this.#add("head", () => encodeHead(head));
   }
@@ -45,10 +49,10 @@ export class FilelessSnapshot {
     return this.#end.offset;
   }
 
-  /** One step of the first pass. */
-  step(): "more" | "done" | "tooLarge" {
+  /** One step of the first pass. It also fixes the rows that one `read` encodes. */
+  step(bytesMax = chunkBytes): "more" | "done" | "tooLarge" {
     if (this.#chunks.length >= chunksMax) return "tooLarge";
-    const readRows = this.#readPart(chunkBytes);
+    const readRows = this.#readPart(Math.min(chunkBytes, Math.max(bytesMax, this.#chunkBytesMin)));
     if (readRows === null) {
       this.#add("end", () => encodeEnd(this.#rows));
       return "done";

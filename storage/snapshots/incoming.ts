@@ -107,19 +107,21 @@ export class IncomingSnapshot {
   }
 
   /** Does one step. After damage, call `abandon`. */
-  build(): SnapshotDamage | null {
-    const damage = this.isBuilt ? null : this.#buildSome();
+  build(bytesMax?: number): SnapshotDamage | null {
+    const damage = this.isBuilt ? null : this.#buildSome(bytesMax);
     // An error of the old state must not count as damage of the part.
     if (this.isBuilt) this.#recovery?.prepareInstall?.();
     return damage;
   }
 
-  #buildSome(): SnapshotDamage | null {
+  #buildSome(bytesMax?: number): SnapshotDamage | null {
     const recovery = this.#recovery;
     if (recovery === null) return this.#begin();
     if (recovery.isBehind === true) return null;
     return this.#guarded(() =>
-      this.#phase === "reading" ? this.#addRows(recovery) : this.#verify(recovery),
+      this.#phase === "reading"
+        ? this.#addRows(recovery, bytesMax)
+        : this.#verify(recovery, bytesMax),
     );
   }
 
@@ -162,7 +164,7 @@ export class IncomingSnapshot {
     return null;
   }
 
-  #addRows(recovery: StateRecovery): SnapshotDamage | null {
+  #addRows(recovery: StateRecovery, bytesMax?: number): SnapshotDamage | null {
     const step = this.#reader.next();
     switch (step.kind) {
       case "waiting":
@@ -175,12 +177,12 @@ export class IncomingSnapshot {
         return { damage: step.detail };
       case "end":
         this.#phase = "verifying";
-        return this.#verify(recovery);
+        return this.#verify(recovery, bytesMax);
     }
   }
 
-  #verify(recovery: StateRecovery): SnapshotDamage | null {
-    const step = recovery.verify();
+  #verify(recovery: StateRecovery, bytesMax?: number): SnapshotDamage | null {
+    const step = recovery.verify(bytesMax);
     this.#isSaved = false;
     if (step === "more") return null;
     const damage = step === "done" ? recovery.finish() : step.damage;

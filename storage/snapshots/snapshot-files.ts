@@ -95,9 +95,6 @@ const fileRoomFactor = 1.25;
 /** Maximum space that is reserved for `install` when a transfer begins. */
 const installBytesMax = 4 << 20;
 
-/** Chunks that are verified in one step. Verifying a chunk takes much less time than writing its rows. */
-const chunksPerCheck = 4;
-
 const isFull = (error: unknown): boolean =>
   (error instanceof DiskError && error.code === "ENOSPC" && error.operation !== "fdatasync") ||
   isFullDatabase(error);
@@ -168,7 +165,12 @@ export class SnapshotFiles implements SnapshotStore {
     if (readsBack === true || !view.readRepeatably || this.#prefersFile)
       return this.#beginFile(view, head);
     this.discard();
-    this.#fileless = { head, view, snapshot: new FilelessSnapshot(view, head), info: null };
+    this.#fileless = {
+      head,
+      view,
+      snapshot: new FilelessSnapshot(view, head, this.#usedBytes),
+      info: null,
+    };
     return null;
   }
 
@@ -200,7 +202,7 @@ export class SnapshotFiles implements SnapshotStore {
   }
 
   work(bytesMax?: number): "more" | "done" | "full" {
-    if (this.#fileless) return this.#measureSome(this.#fileless);
+    if (this.#fileless) return this.#measureSome(this.#fileless, bytesMax);
     const outgoing = must(this.#outgoing, "a snapshot is being made");
     try {
       return outgoing.check
@@ -235,9 +237,9 @@ export class SnapshotFiles implements SnapshotStore {
     this.#options.disk.removeLarge(this.#path("outgoing"));
   }
 
-  #measureSome(fileless: Fileless): "more" | "done" | "full" {
+  #measureSome(fileless: Fileless, bytesMax?: number): "more" | "done" | "full" {
     const { head, snapshot } = fileless;
-    const result = unlessFull(() => snapshot.step()) ?? "full";
+    const result = unlessFull(() => snapshot.step(bytesMax)) ?? "full";
     if (result === "done") fileless.info = infoOf(head, snapshot.bytes);
     if (result === "done" || result === "more") return result;
     if (result === "tooLarge") this.#filelessBytesMax = this.#usedBytes / 2;
@@ -263,8 +265,7 @@ export class SnapshotFiles implements SnapshotStore {
   }
 
   #verify(outgoing: Outgoing, check: SnapshotReader): "more" | "done" {
-    let step = check.check();
-    for (let count = 1; step === null && count < chunksPerCheck; count++) step = check.check();
+    const step = check.check();
     if (step === null) return "more";
     if (step !== "end") throw this.#differsFromWritten(step.damage);
     check.close();
@@ -361,9 +362,11 @@ export class SnapshotFiles implements SnapshotStore {
     return this.#incoming?.hasWork ?? false;
   }
 
-  build(): "more" | "built" | "full" | SnapshotDamage {
+  build(bytesMax?: number): "more" | "built" | "full" | SnapshotDamage {
     const incoming = must(this.#incoming, "a snapshot is being received");
-    return this.#dropOnFailure(() => incoming.build()) ?? (incoming.isBuilt ? "built" : "more");
+    return (
+      this.#dropOnFailure(() => incoming.build(bytesMax)) ?? (incoming.isBuilt ? "built" : "more")
+    );
   }
 
   save(): "saved" | "full" | SnapshotDamage {

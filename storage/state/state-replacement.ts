@@ -48,7 +48,7 @@ import {
 
 /** `save` writes the changed pages of the cache and waits for the disk, so the cache is small. */
 const cacheKib = 4 << 10;
-/** Bytes of rows that one call of `verify` reads. */
+/** Default bytes of rows that one call of `verify` reads. */
 const verifyBytes = 256 << 10;
 
 export interface StateRecoveryOptions {
@@ -175,10 +175,10 @@ export class SqliteStateRecovery implements StateRecovery {
     this.#isSaved = true;
   }
 
-  verify(): "more" | "done" | { readonly damage: string } {
+  verify(bytesMax = verifyBytes): "more" | "done" | { readonly damage: string } {
     if (this.#options.resumed === null) return "done";
     this.#unverified ??= rowBatches(this.#database, this.#verified?.last);
-    for (let bytes = 0; bytes < verifyBytes;) {
+    for (let bytes = 0; bytes < bytesMax;) {
       const next = this.#unverified.next();
       if (next.done === true) return "done";
       const { table, rows } = next.value;

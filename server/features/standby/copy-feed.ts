@@ -6,7 +6,7 @@
  * it. It is deleted when none has used it for `keptMs`.
  */
 
-import { CopySlices } from "../../base/copy-slices.ts";
+import { CopySlices, ReadPauses } from "../../base/copy-slices.ts";
 import type { Clock, SnapshotInfo, SnapshotStore, Timer } from "../../ports.ts";
 import { index, term, type Index } from "../../raft/entry.ts";
 import type { FeedEnd, Fed } from "./feed.ts";
@@ -117,6 +117,7 @@ export class CopyFeed {
   readonly #copies: Copies;
   readonly #part: CopyPart | null;
   readonly #pace: SendRate;
+  readonly #pauses: ReadPauses;
   readonly #chunkBytes: number;
   #copy: SnapshotInfo | null = null;
   #isMaking = false;
@@ -133,6 +134,7 @@ export class CopyFeed {
     this.#copies = copies;
     this.#part = part;
     this.#pace = new SendRate(copies.clock, rateBytes);
+    this.#pauses = new ReadPauses(copies.clock);
     this.#chunkBytes = Math.min(chunkBytes, rateBytes ?? Infinity);
     copies.entered();
   }
@@ -143,7 +145,7 @@ export class CopyFeed {
   }
 
   next(done: (fed: Fed) => void): void {
-    const waitMs = this.#pace.waitMs;
+    const waitMs = Math.max(this.#pace.waitMs, this.#pauses.waitMs);
     if (this.#end !== null) done(this.#end);
     else if (waitMs > 0) this.#copies.clock.after(waitMs, () => this.#nextLater(done));
     else if (this.#copy !== null) done(this.#chunk(this.#copy));
@@ -198,7 +200,10 @@ export class CopyFeed {
 
   #chunk({ id, bytes }: SnapshotInfo): Fed {
     const offset = this.#offset;
-    const data = offset < bytes ? this.#copies.read(id, offset, this.#chunkBytes) : null;
+    const data =
+      offset < bytes
+        ? this.#pauses.timed(() => this.#copies.read(id, offset, this.#chunkBytes))
+        : null;
     if (data === null) {
       const isComplete = offset >= bytes;
       const detail = isComplete ? "the copy is complete" : "the copy was replaced by a newer one";

@@ -15,7 +15,7 @@ import type { BackupMaking, BackupStore, Clock, DiskSpace } from "../../ports.ts
 import { byteSizeText } from "../../store/format/byte-size.ts";
 import type { BackupRoom, Loan } from "../sharing/backup-room.ts";
 import { whenCurrent } from "./replica-calls.ts";
-import { CopySlices } from "../../base/copy-slices.ts";
+import { CopySlices, ReadPauses } from "../../base/copy-slices.ts";
 import { delay } from "../../base/delay.ts";
 
 export interface BackupSource {
@@ -196,11 +196,15 @@ export class Backups {
   }
 
   #stream(backup: RunningBackup): ReadableStream<Uint8Array> {
+    const { clock } = this.#options;
+    const pauses = new ReadPauses(clock);
     let offset = 0;
     return new ReadableStream<Uint8Array>(
       {
-        pull: (controller) => {
-          const piece = this.#read(backup, offset);
+        pull: async (controller) => {
+          const { waitMs } = pauses;
+          if (waitMs > 0) await delay(clock, waitMs);
+          const piece = pauses.timed(() => this.#read(backup, offset));
           offset += piece.byteLength;
           if (piece.byteLength > 0) {
             controller.enqueue(piece);

@@ -217,8 +217,8 @@ export class SnapshotReceiver {
     // Well before the sender would take the silence for a loss, and send its whole window again.
     if (nowMs - incoming.toldMs >= limits.snapshotRetryMs / 4) this.#sayBusy(incoming, nowMs);
     let steps = limits.snapshotTickSteps;
-    const result = this.#slices.run(() => {
-      const built = store.build();
+    const result = this.#slices.run((bytesMax) => {
+      const built = store.build(bytesMax);
       return built === "more" && (--steps <= 0 || !store.hasWork) ? "paced" : built;
     });
     this.#options.turn.keep(clock.monotonicMs());

@@ -88,6 +88,8 @@ export class SnapshotSender {
   /** Bytes in a tick that the writes of clients call for. */
   #paceBytes = 0;
   readonly #slices: CopySlices;
+  /** The receiver of the last chunk. */
+  #servedLast: NodeId | null = null;
   /** Transfers that had to wait for their receiver, since the last one that a receiver took. */
   #waits = 0;
 
@@ -214,11 +216,11 @@ export class SnapshotSender {
         transfer.movedMs = nowMs;
         this.#options.turn.keep(nowMs);
         this.#acknowledge(transfer, message.offset, nowMs);
-        this.#fill(from, transfer);
+        this.#fill();
         return;
       case "receiving":
         this.#acknowledge(transfer, message.offset, nowMs);
-        this.#fill(from, transfer);
+        this.#fill();
     }
   }
 
@@ -238,8 +240,8 @@ export class SnapshotSender {
         continue;
       }
       if (nowMs - transfer.movedMs >= limits.snapshotRetryMs) this.#sendAgain(to, transfer, nowMs);
-      this.#fill(to, transfer);
     }
+    this.#fill();
     const { newest } = this.#options.store;
     if (this.#transfers.size > 0 || !newest || this.#isAwaited(newest, nowMs)) return;
     if (nowMs - this.#usedMs >= limits.snapshotKeptMs) this.#options.store.discard();
@@ -370,24 +372,44 @@ export class SnapshotSender {
     else this.#options.send(to, transfer.offer);
   }
 
-  /** Sends chunks until the window is full or the budget of this tick is spent. */
-  #fill(to: NodeId, transfer: Transfer): void {
-    if (!transfer.isTaken) return;
-    const { limits, send, store } = this.#options;
-    const { id, bytes } = transfer.info;
-    assert(store.newest?.id === id, "a snapshot is kept while it is sent");
-    const narrow = limits.snapshotWindowBytes;
+  /** Sends chunks to the receivers in turn, until their windows are full, or the budget of this tick or the slice is spent. */
+  #fill(): void {
+    const ready = [...this.#transfers].filter(([, transfer]) => this.#maySend(transfer));
+    if (ready.length === 0) return;
+    ready.push(...ready.splice(0, ready.findIndex(([to]) => to === this.#servedLast) + 1));
+    this.#slices.run(() => {
+      const next = ready.shift();
+      if (next === undefined) return "done";
+      const [to, transfer] = next;
+      // A failed read ends all transfers.
+      const isDue = this.#transfers.has(to) && this.#maySend(transfer);
+      if (isDue && this.#sendChunk(to, transfer)) ready.push(next);
+      return "more";
+    });
+  }
+
+  #maySend({ acknowledged, info, isTaken, movedMs, narrowUntilMs, sent }: Transfer): boolean {
+    const narrow = this.#options.limits.snapshotWindowBytes;
     const wide = Math.min(windowFactor * narrow, windowTicks * this.#paceBytes);
-    const windowBytes = transfer.movedMs < transfer.narrowUntilMs ? narrow : Math.max(narrow, wide);
-    while (transfer.sent < bytes && this.#budget > 0) {
-      if (transfer.sent - transfer.acknowledged >= windowBytes) return;
-      const data = store.read(transfer.sent, limits.snapshotChunkBytes);
-      if (data.byteLength === 0) return this.abandon(noOwnRoom);
-      const chunk = { type: "snapshotChunk", id, offset: transfer.sent, data } as const;
-      if (!send(to, chunk)) return;
-      transfer.sent += data.byteLength;
-      this.#budget -= data.byteLength;
+    const windowBytes = movedMs < narrowUntilMs ? narrow : Math.max(narrow, wide);
+    return isTaken && sent < info.bytes && this.#budget > 0 && sent - acknowledged < windowBytes;
+  }
+
+  /** False if nothing was sent. */
+  #sendChunk(to: NodeId, transfer: Transfer): boolean {
+    const { limits, send, store } = this.#options;
+    const { id } = transfer.info;
+    assert(store.newest?.id === id, "a snapshot is kept while it is sent");
+    this.#servedLast = to;
+    const data = store.read(transfer.sent, limits.snapshotChunkBytes);
+    if (data.byteLength === 0) {
+      this.abandon(noOwnRoom);
+      return false;
     }
+    if (!send(to, { type: "snapshotChunk", id, offset: transfer.sent, data })) return false;
+    transfer.sent += data.byteLength;
+    this.#budget -= data.byteLength;
+    return true;
   }
 
   #fail(to: NodeId, reason: string): void {

@@ -115,7 +115,7 @@ export interface StateRecovery {
    * After the last batch: reads the next rows of a resumed state back, because they may have been damaged meanwhile.
    * Call it as long as it returns "more". `save` also saves the progress of this check.
    */
-  verify(): "more" | "done" | { readonly damage: string };
+  verify(bytesMax?: number): "more" | "done" | { readonly damage: string };
   /**
    * Makes the new state durable after the last batch. Returns an error text if the state does not have the
    * expected digest, otherwise null.

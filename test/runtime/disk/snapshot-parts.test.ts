@@ -221,6 +221,34 @@ for (const lacking of ["file", "flush"])
     });
   });
 
+test("a resumed state is read back in steps of the asked size", () => {
+  withScene((source, target) => {
+    const transfer = new Transfer(source, target, { rows: 320, bytes: 1_000 });
+    transfer.send(transfer.bytes - 1);
+    transfer.build();
+    transfer.to.suspend();
+    transfer.send();
+    let steps = 0;
+    while (transfer.to.build(8 << 10) === "more") steps++;
+    assert.ok(steps >= 20, `${steps} steps`);
+    transfer.assertInstalled();
+  });
+});
+
+test("a snapshot without a file is made in steps of the asked size", () => {
+  withScene((source) => {
+    for (let row = 0; row < 160; row++) source.put(`k${row}`, "v".repeat(1_000));
+    const disk = new MemoryDisk();
+    const from = filesOf(source, disk);
+    disk.capacityBytes = 0;
+    from.make();
+    let steps = 0;
+    while (from.work(8 << 10) === "more") steps++;
+    assert.ok(from.isFileless && steps >= 20, `${steps} steps`);
+    from.discard();
+  });
+});
+
 test("a view in memory fails if too many rows change, and the changes are flushed", () => {
   withScene((scene) => {
     for (let row = 0; row < 18; row++) scene.put(`k${row}`, new Uint8Array(1_000_000));

@@ -46,6 +46,7 @@ class Fake implements BackupMaking {
 
 interface Scene {
   readonly making: Fake;
+  readonly time: VirtualTime;
   readonly ask: (method?: string) => Promise<Response>;
   begins: () => BackupMaking | "busy" | "full";
   room: Room;
@@ -80,6 +81,7 @@ function scene(): Scene {
   const app = appOf(store, { gate: gateOf(store, { backup: () => backups.make() }) });
   const made: Scene = {
     making,
+    time,
     begins: () => making,
     room: "ok",
     hasLeader: true,
@@ -120,6 +122,25 @@ test("a client that goes away in the middle leaves nothing behind", async () => 
   await reader?.cancel();
   await making.whenClosed.promise;
   assert.is(making.closed, 1);
+});
+
+test("after a slow read, the download pauses for as long", async () => {
+  const { making, ask, time } = scene();
+  const [read, startsMs] = [making.read.bind(making), [] as number[]];
+  const answer = await ask();
+  making.read = (offset, bytesMax) => {
+    startsMs.push(time.nowMs);
+    time.nowMs += 20;
+    return read(offset, bytesMax);
+  };
+  const body = answer.arrayBuffer();
+  while (making.closed === 0) {
+    await new Promise((resolve) => setImmediate(resolve));
+    time.run(1);
+  }
+  await body;
+  const [first = 0, second = 0] = startsMs;
+  assert.is(second - first, 40);
 });
 
 test("only GET makes one", async () => {

@@ -5,6 +5,10 @@ import * as assert from "uvu/assert";
 import { must } from "../../../../server/base/assert.ts";
 import { CopySlices } from "../../../../server/base/copy-slices.ts";
 import type { Limits } from "../../../../server/limits.ts";
+import { Copies, CopyFeed } from "../../../../server/features/standby/copy-feed.ts";
+import type { SnapshotStore } from "../../../../server/ports.ts";
+import { index } from "../../../../server/raft/entry.ts";
+import { VirtualTime } from "../../simulated-nodes.ts";
 import { awaitEqual, cluster, lagging, other } from "../../snapshot-scene.ts";
 
 const logBytesMax = 12 << 10;
@@ -139,6 +143,47 @@ test("a snapshot from a slow disk is made in short steps, and leaves clients hal
   nodes.time.run(3_000);
   assert.is(stepsMs.at(-1), 4);
   assert.ok(stepsMs.reduce((sum, ms) => sum + ms) < 1_500);
+});
+
+test("a snapshot that is sent from a slow disk blocks briefly, and still overtakes the writes", () => {
+  const { nodes, leader, catchUp } = underWrites({
+    snapshotChunkBytes: 100,
+    snapshotWindowBytes: 1 << 20,
+    snapshotTickBytes: 1 << 20,
+  });
+  const store = must(nodes.host(leader).snapshots, "it runs");
+  const read = store.read.bind(store);
+  const blocked = { endMs: 0, ms: 0, longestMs: 0 };
+  store.read = (offset, bytesMax) => {
+    blocked.ms = 5 + (nodes.time.nowMs === blocked.endMs ? blocked.ms : 0);
+    blocked.endMs = nodes.time.nowMs += 5;
+    blocked.longestMs = Math.max(blocked.longestMs, blocked.ms);
+    return read(offset, bytesMax);
+  };
+  catchUp(4_000);
+  assert.ok(blocked.longestMs > 0 && blocked.longestMs <= 50, `${blocked.longestMs} ms`);
+});
+
+test("a copy for a fast standby leaves clients half of the time", () => {
+  const time = new VirtualTime();
+  let readMs = 0;
+  const read = (): Uint8Array => {
+    time.nowMs += 20;
+    readMs += 20;
+    return new Uint8Array(1);
+  };
+  const store = { newest: { id: 1, bytes: 100, lastIndex: 1 }, read } as unknown as SnapshotStore;
+  const copies = new Copies({
+    clock: time.clock(),
+    store: () => store,
+    firstLogIndex: () => index(1),
+  });
+  const feed = new CopyFeed(copies, { part: null, rateBytes: null });
+  const next = (): void => feed.next(({ type }) => type === "end" || next());
+  next();
+  assert.is(readMs, 20);
+  time.run(2_000);
+  assert.is(readMs, 1_020);
 });
 
 test("a copy keeps its share of the time, however long its steps and its pauses are", () => {
