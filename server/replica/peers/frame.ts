@@ -70,6 +70,17 @@ export function readRoute(payload: Uint8Array, group: number): ReplicaRoute {
 
 export const emptyFrame: Uint8Array = frameHeader(new Uint8Array(0), null);
 
+/** On Bun, the first view of a chunk costs more than a loop over this many bytes. */
+const loopedBytesMax = 512;
+
+function copy(
+  chunk: Uint8Array,
+  { start, end, target, at }: { start: number; end: number; target: Uint8Array; at: number },
+): void {
+  if (end - start > loopedBytesMax) target.set(chunk.subarray(start, end), at);
+  else for (let from = start; from < end; from++) target[at + from - start] = chunk[from] ?? 0;
+}
+
 /**
  * Splits a stream into payloads. It holds at most one incomplete frame. Each payload gets a buffer of its own, because
  * the caller may reuse the chunks.
@@ -116,7 +127,7 @@ export class FrameAssembler {
 
   #fillHeader(chunk: Uint8Array, offset: number): number {
     const end = Math.min(chunk.byteLength, offset + frameHeaderBytes - this.#headerFilled);
-    this.#header.set(chunk.subarray(offset, end), this.#headerFilled);
+    copy(chunk, { start: offset, end, target: this.#header, at: this.#headerFilled });
     this.#headerFilled += end - offset;
     return end;
   }
@@ -140,7 +151,7 @@ export class FrameAssembler {
     const payload = this.#payload;
     if (payload === null) return offset;
     const end = Math.min(chunk.byteLength, offset + payload.byteLength - this.#payloadFilled);
-    payload.set(chunk.subarray(offset, end), this.#payloadFilled);
+    copy(chunk, { start: offset, end, target: payload, at: this.#payloadFilled });
     this.#payloadFilled += end - offset;
     return end;
   }

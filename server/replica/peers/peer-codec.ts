@@ -3,8 +3,8 @@
  * the order of `layouts`. An entry is `[index, term, kind, timeMs, data]`. A configuration is encoded as in its
  * log entry.
  *
- * The decoder checks the type and the range of every field, and returns an error for an invalid message. Appends and
- * forwarded commands carry every write, so they have a faster encoder and decoder (`append-msgpack.ts`).
+ * The decoder checks the type and the range of every field, and returns an error for an invalid message. Appends, their
+ * acknowledgements and forwarded commands are part of every write, so they have a faster encoder and decoder (`append-msgpack.ts`).
  */
 
 import { Decoder, Encoder } from "@msgpack/msgpack";
@@ -37,7 +37,7 @@ import {
   type Index,
   type Term,
 } from "../../raft/entry.ts";
-import type { Append } from "../../raft/message.ts";
+import type { Append, AppendAccepted } from "../../raft/message.ts";
 
 /** Maximum entries, commands or sequence numbers in one message. */
 export const listLengthMax = 1 << 17;
@@ -185,6 +185,7 @@ export class PeerEncoder {
 
   /** `group` is the Raft group whose log has the entries of `message`. */
   encode(message: PeerMessage, group = 0): EncodedMessage {
+    if (message.type === "appendAccepted") return { head: encodeAccepted(message), tail: null };
     if (message.type !== "append")
       return { head: this.#encoder.encode(tuple(message)), tail: null };
     const head = encodeAppendHead(message);
@@ -233,6 +234,15 @@ function encodeAppendHead(message: Append): Uint8Array {
   writer.uint(message.previousTerm);
   writer.uint(message.commitIndex);
   if (message.entries.length === 0) writer.list(0);
+  return writer.done();
+}
+
+function encodeAccepted(message: AppendAccepted): Uint8Array {
+  const writer = new MsgpackWriter(headBytesMax + 3 * uintBytesMax);
+  writer.list(3);
+  writer.uint(typeNumbers.appendAccepted);
+  writer.uint(message.term);
+  writer.uint(message.matchIndex);
   return writer.done();
 }
 
@@ -291,11 +301,12 @@ export function decodePeerMessage(bytes: Uint8Array): Decoded {
 }
 
 /**
- * Decodes appends and forwarded commands fast. Returns null for any other message, and if anything is wrong. The general
+ * Decodes appends, acknowledgements and forwarded commands fast. Returns null for any other message, and if anything is wrong. The general
  * decoder then finds out what.
  */
 function decodeCommands(bytes: Uint8Array): PeerMessage | null {
   if (bytes[0] === 0x96 && bytes[1] === typeNumbers.append) return decodeAppend(bytes);
+  if (bytes[0] === 0x93 && bytes[1] === typeNumbers.appendAccepted) return decodeAccepted(bytes);
   if (bytes[0] !== 0x92 || bytes[1] !== typeNumbers.forward) return null;
   const reader = new MsgpackReader(bytes);
   reader.list(2);
@@ -305,6 +316,15 @@ function decodeCommands(bytes: Uint8Array): PeerMessage | null {
   while (commands.length < count && !reader.hasFailed)
     commands.push(reader.bytes(entryDataBytesMax));
   return reader.isAtEnd ? { type: "forward", commands } : null;
+}
+
+function decodeAccepted(bytes: Uint8Array): AppendAccepted | null {
+  const reader = new MsgpackReader(bytes);
+  reader.list(3);
+  reader.uint(typeNumbers.appendAccepted);
+  const ownTerm = term(reader.uint(termMax));
+  const matchIndex = index(reader.uint(indexMax));
+  return reader.isAtEnd ? { type: "appendAccepted", term: ownTerm, matchIndex } : null;
 }
 
 function decodeAppend(bytes: Uint8Array): Append | null {

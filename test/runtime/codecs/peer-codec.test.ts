@@ -55,6 +55,13 @@ test("an append is written as a general encoder would write it, at every size", 
   }
 });
 
+test("an acknowledgement is written as a general encoder would write it", () => {
+  for (const matchIndex of [0, 128, 256, 65_536, 2 ** 32, indexMax]) {
+    const message = { type: "appendAccepted", term: 300, matchIndex } as PeerMessage;
+    assert.equal([...bytesOf(message)], [...encode([6, 300, matchIndex])]);
+  }
+});
+
 test("a fraction in an append ends in an assertion, not on the wire", () => {
   const message = appendMessage(1, [{ ...entryAt(1), timeMs: 0.5 }]);
   assert.throws(() => new PeerEncoder().encode(message), /safe integer/);
@@ -94,7 +101,7 @@ test("a small entry does not keep the packet alive, a large one is not copied", 
 const unusual = (bytes: Uint8Array): Uint8Array =>
   Uint8Array.of(0xdc, 0, (bytes[0] ?? 0) & 0x0f, ...bytes.subarray(1));
 
-test("appends and forwards mean the same, or are refused, whichever way they are read", () => {
+test("appends, acknowledgements and forwards mean the same, or are refused, whichever way they are read", () => {
   const random = new Random(5);
   const configuration = entryAt(4, 30, "configuration");
   const commands = [new Uint8Array(0), new Uint8Array(300).fill(7), new Uint8Array(9_000)];
@@ -104,6 +111,8 @@ test("appends and forwards mean the same, or are refused, whichever way they are
     bytesOf(appendMessage(2 ** 33, [{ ...entryAt(2 ** 33), timeMs: 2 ** 52 }])),
     bytesOf(appendMessage(4, [configuration])),
     bytesOf({ type: "forward", commands }),
+    encode([6, 2 ** 48, indexMax]),
+    encode([6, 3, 70_000]),
   ];
   let taken = 0;
   for (const sample of samples) {
