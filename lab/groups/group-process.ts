@@ -269,6 +269,7 @@ export class GroupProcess implements ProcessPart {
       network: this.#world.linkOf?.(this, group) ?? wiring.network,
       report: async () => encodeJson({ shards: this.#report() }),
       shared: group === 0 ? shared.ofFirstGroup : shared,
+      isWatched: (): boolean => watches.isAwaited,
       syncsInBackground: (lastSyncMs) =>
         shared.hasSeveral && wiring.syncsInBackground?.(lastSyncMs) === true,
     });

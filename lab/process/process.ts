@@ -446,6 +446,7 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
     const wiring: Wiring = {
       network: host.network,
       fatal: host.fatal,
+      isWatched: () => watching?.watches.isAwaited === true,
       syncsInBackground: (lastSyncMs) => backgroundSyncs?.isUsed(lastSyncMs) ?? false,
       configurationChanged: (now) => {
         if (!host.isAlive()) return;

@@ -93,6 +93,7 @@ export class RunningReplica {
       // A custom log may inherit `syncInBackground` from the node's own, which would bypass its `sync`.
       syncsInBackground: (lastSyncMs) =>
         logStore === undefined && (shared.hasSeveral || lastSyncMs >= blockingSyncMsMax),
+      isWatched: () => this.watches.isAwaited,
       configurationChanged: (now) => {
         members.update(now.committed);
         options.configurationChanged(now);

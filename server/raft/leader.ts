@@ -420,6 +420,21 @@ function handleAccepted(
   if (isNews) maybeCommit(raft, leader);
 }
 
+/**
+ * Whether the acknowledgement leaves the leader nothing to do, so that no `Ready` has to follow it: other members have committed
+ * the whole log, and no message waits for this follower.
+ */
+export function isSurplusAcknowledgement(
+  { log, role, term }: Raft,
+  from: NodeId,
+  message: AppendAccepted,
+): boolean {
+  if (role.kind !== "leader" || message.term !== term || role.transfer !== null) return false;
+  if (message.matchIndex !== log.lastIndex || log.commitIndex !== log.lastIndex) return false;
+  const progress = role.progress.get(from);
+  return progress?.flow.kind === "replicate" && !progress.isPaused;
+}
+
 function handleRejected(raft: Raft, progress: Progress, message: AppendRejected): void {
   // The logs may be equal up to the follower's hint, or differ earlier.
   const agree = raft.log.lastNotAfterTerm(

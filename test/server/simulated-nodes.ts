@@ -118,6 +118,8 @@ export class SimulatedNodes {
   oldestCallMs: (id: NodeId) => number | null = () => null;
   /** Whether a node syncs its log in the background. `inBackground` of its disk decides when. */
   syncsInBackground: (id: NodeId) => boolean = () => false;
+  /** Whether a client watches a node. */
+  isWatched: (id: NodeId) => boolean = () => false;
   /** The history that a node gets at its next start. */
   readonly histories = new Map<NodeId, HistoryStore>();
   quotaBytes: number | null = null;
@@ -189,6 +191,7 @@ export class SimulatedNodes {
       network: this.#network(id),
       log: files.log,
       syncsInBackground: () => this.syncsInBackground(id),
+      isWatched: () => this.isWatched(id),
       quotaBytes: () => this.quotaBytes,
       hardState: files.hardState,
       machine: files.machine,

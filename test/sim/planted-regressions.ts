@@ -146,8 +146,8 @@ export const regressions: readonly Regression[] = [
   {
     name: "the history waits for a background sync",
     file: "server/replica/loop/replica.ts",
-    find: "    this.#apply();\n",
-    replace: "    if (this.#sync.isComplete) this.#apply();\n",
+    find: " this.#apply();\n",
+    replace: " if (this.#sync.isComplete) this.#apply();\n",
     testFile: "test/server/replica/loop/pending-sync.test.ts",
     testName: "the history catches up during the sync, because watchers poll until it has",
   },

@@ -54,6 +54,8 @@ export interface ReplicaOptions extends ReplicaPorts {
    * `syncInBackground` always blocks. Default: false.
    */
   readonly syncsInBackground?: (lastSyncMs: number) => boolean;
+  /** Whether a client waits for changes of this replica. If not, a follower gathers entries (`apply-gathering.ts`). Default: true. */
+  readonly isWatched?: () => boolean;
   readonly hardState: HardStateStore;
   readonly space: DiskSpace;
   /** Maximum size of the data (`quota.ts`). It may change at any time. Default: null, which is no limit. */

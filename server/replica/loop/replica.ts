@@ -37,6 +37,7 @@ import { barrierIdsAfter, drawRequestIds } from "../../protocol/envelope.ts";
 import type { PeerMessage } from "../../protocol/peer-message.ts";
 import type { Configuration, Configurations } from "../../raft/configuration.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
+import { isSurplusAcknowledgement } from "../../raft/leader.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { ResponseBudget } from "../../store/response-budget.ts";
 import type { TraceAnswer } from "../../store/trace.ts";
@@ -46,6 +47,7 @@ import { WritePool } from "../sharing/write-pool.ts";
 import { Maintenance } from "../snapshots/maintenance.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
 import { Applier } from "./applier.ts";
+import { ApplyGathering } from "./apply-gathering.ts";
 import { createRaft } from "./create-raft.ts";
 import { DamageMarker } from "./damage-marker.ts";
 import { DeadlineClock, type ExpiryState } from "./deadline-clock.ts";
@@ -57,7 +59,7 @@ import { GroupSpace } from "./space/group-space.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { HistoryBacklog } from "./history-backlog.ts";
 import { IndexSteps } from "./index-steps.ts";
-import { Inbox } from "./inbox.ts";
+import { Inbox, type Received } from "./inbox.ts";
 import { isSameLeadership, leadershipOf, type RoleStatus } from "./leadership.ts";
 import { LeasePromise } from "./lease-promise.ts";
 import { LogSync } from "./log-sync.ts";
@@ -115,6 +117,7 @@ export class Replica {
   readonly #sync: LogSync;
   readonly #applier: Applier;
   readonly #shrinker: Shrinker;
+  readonly #gathering = new ApplyGathering();
   readonly #marks = new AppliedMarks();
   readonly #comparison: ReplicaComparison;
   readonly #expiry: Expiry;
@@ -365,7 +368,14 @@ export class Replica {
       this.traffic.note();
     this.#tracer.received(from, message);
     this.#leaderChoice.heard(message);
-    if (this.#inbox.add({ from, message, incarnation })) this.#schedule();
+    const received = { from, message, incarnation };
+    if (
+      !this.#isScheduled &&
+      message.type === "appendAccepted" &&
+      isSurplusAcknowledgement(this.#raft, from, message)
+    )
+      this.#guarded(() => this.#dispatcher.deliver(received));
+    else if (this.#inbox.add(received)) this.#schedule();
   }
 
   /** Called when the connection to `peer` breaks. */
@@ -641,17 +651,17 @@ export class Replica {
     if (!isAwaited && this.#raft.role.kind !== "leader" && this.#ticker.tickEarly()) return;
     this.#guarded(() => {
       this.#tickRaft(this.#ticker.takePassed());
-      this.#stepInbox();
+      const messages = this.#stepInbox();
       this.#leaderChoice.beforeProposals();
       this.#router.route();
       this.#readLease.renew();
       if (this.#raft.leaderId !== null) this.#askForReads();
-      this.#finishTurn();
+      this.#finishTurn(messages);
     });
   }
 
   /** Steps 2 to 5 of a turn. */
-  #finishTurn(): void {
+  #finishTurn(messages: readonly Received[]): void {
     this.#ready.run();
     // A node that is removed stops, so it acts on new members only after their sync.
     if (this.#sync.isComplete || !this.#raft.hasUnsyncedConfiguration) {
@@ -661,7 +671,7 @@ export class Replica {
       this.#noteConfigurations();
     }
     this.#noteLeadership();
-    this.#apply();
+    if (this.#isApplyUrgent || !this.#gathering.mayWait(messages)) this.#apply();
     this.#barriers.settle();
     this.#damageMarker.update();
     this.#commitSaver.update();
@@ -681,10 +691,13 @@ export class Replica {
     }
   }
 
-  #stepInbox(): void {
-    for (const received of this.#inbox.takeAll()) this.#dispatcher.deliver(received);
-    if (!this.#promise.isHolding) return;
-    for (const received of this.#promise.takeDue()) this.#dispatcher.deliver(received);
+  /** Returns the messages that were in the inbox. */
+  #stepInbox(): readonly Received[] {
+    const messages = this.#inbox.takeAll();
+    for (const received of messages) this.#dispatcher.deliver(received);
+    if (this.#promise.isHolding)
+      for (const received of this.#promise.takeDue()) this.#dispatcher.deliver(received);
+    return messages;
   }
 
   /** Retries writes that found the disk full. */
@@ -725,8 +738,25 @@ export class Replica {
 
   // ------------------------------------------------------------------ applying
 
+  /** A client may wait for the committed entries, or their work overlaps with a sync or with reads of the disk. */
+  get #isApplyUrgent(): boolean {
+    const { hooks, isWatched, machine } = this.#options;
+    return (
+      this.#raft.role.kind !== "follower" ||
+      this.#writes.count > 0 ||
+      !this.#reads.isEmpty ||
+      !this.#barriers.isEmpty ||
+      hooks !== undefined ||
+      isWatched?.() !== false ||
+      this.#sync.isPending ||
+      machine.isCold
+    );
+  }
+
   #apply(): void {
-    if (this.#applier.run() === "more") this.#schedule();
+    const outcome = this.#applier.run();
+    this.#gathering.applied(outcome);
+    if (outcome === "more") this.#schedule();
     this.#namedExpiry.applied();
     this.#reads.applied(this.appliedIndex);
     this.#freshness.applied(this.appliedIndex);

@@ -176,6 +176,11 @@ export class Watches implements ChangeSink {
     return this.#all.size;
   }
 
+  /** Whether a watcher or a read waits for changes. */
+  get isAwaited(): boolean {
+    return this.#all.size > 0 || this.#waiting.size > 0;
+  }
+
   /** Whether the last places are left, which are for programs that may do more than watch. */
   get isCrowded(): boolean {
     return this.#countOnNode >= this.#options.limits.watchersMax * crowdShare;
