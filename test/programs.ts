@@ -12,6 +12,7 @@
  * - `capacity`: Linux with root
  * - `disks`: `cc`, `mkfs.ext4`, and Linux with root, `/dev/fuse` and loop devices. `--etcd FILE` is optional
  * - `shrinking`, and the soak test `life`: everything that `disks` needs
+ * - `scale`: Linux. Its cold cases need the same as `disks`
  * - `deno`: `denokv`
  */
 
@@ -80,6 +81,11 @@ const bench: Record<string, Program> = {
     summary: "the time of a lone call beside another checkout; fails from --percent N more",
     command: ["node", "test/bench/lone-calls.ts"],
   },
+  "lone-counts": {
+    summary:
+      "wake-ups, system calls and messages of a lone put, beside bare nodes; needs perf and root",
+    command: ["node", "test/bench/lone-counts.ts"],
+  },
   program: {
     summary: "one JavaScript program with 1, 64 and 512 calls under way, on each runtime",
     command: ["node", "test/bench/program/compare.ts"],
@@ -93,7 +99,7 @@ const bench: Record<string, Program> = {
     command: ["node", "test/bench/jobs/backlog.ts"],
   },
   scale: {
-    summary: "how cost grows with keys, sizes, nodes and connections",
+    summary: "how cost grows with cached and cold keys, sizes, nodes and connections",
     command: ["bun", "test/bench/scale.ts"],
   },
   keyspaces: {
