@@ -236,9 +236,14 @@ export class EtcdCluster implements Subject {
 
   /** Drops the history, which would fill the disk. */
   async tidy(): Promise<void> {
+    await this.compact().catch(() => {});
+  }
+
+  /** Begins a compaction, which continues in the background. Fails if no write has followed the last one. */
+  async compact(): Promise<void> {
     const port = await this.port("leader");
     const revision = await this.writeCount();
-    await this.#call(port, "kv/compaction", { revision }).catch(() => {});
+    await this.#call(port, "kv/compaction", { revision });
   }
 
   end(): void {

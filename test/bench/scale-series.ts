@@ -19,6 +19,22 @@ export interface ScaleSeries {
   readonly points: readonly Point[];
 }
 
+export interface ColdFigures {
+  readonly perSecond: number;
+  /** The processor time of all nodes for one request. */
+  readonly cpuUs: number;
+  /** The reads of the leader's disk for one request. */
+  readonly diskReads: number;
+}
+
+export interface ColdPoint {
+  readonly keyCount: number;
+  readonly valueBytes: number;
+  readonly warmsUp: boolean;
+  readonly put: ColdFigures;
+  readonly get: ColdFigures;
+}
+
 /** One line of a table that is not about requests. */
 export interface Fact {
   readonly what: string;
@@ -62,6 +78,20 @@ export function scaleTable(series: ScaleSeries): string {
   const isSmooth = rows.every((cells) => cells[cells.length - 1] === "");
   const all = [[series.name, ...head], ...rows];
   return tableOf(isSmooth ? all.map((cells) => cells.slice(0, -1)) : all);
+}
+
+export function coldTable(points: readonly ColdPoint[]): string {
+  const costs = ["CPU µs", "disk reads"];
+  const rows = points.map(({ keyCount, valueBytes, warmsUp, put, get }) => [
+    `${whole(keyCount)} × ${whole(valueBytes)} B`,
+    warmsUp ? "on" : "off",
+    ...[put, get].flatMap((each) => [
+      whole(each.perSecond),
+      cost(each.cpuUs),
+      each.diskReads.toFixed(2),
+    ]),
+  ]);
+  return tableOf([["cold keys", "warm-up", "puts/s", ...costs, "gets/s", ...costs], ...rows]);
 }
 
 export const factTable = (facts: readonly Fact[]): string =>

@@ -1,19 +1,31 @@
 /**
  * `npm run bench -- scale`: how cost grows with keys, the size of values, nodes and connections; and what a
  * node takes in memory, to start, and for nothing. Prints tables, and writes `scale.json` and the plot `scale.svg`.
+ *
+ * *Cached keys* are on a file system in memory, so no request reads a disk, whatever the size of the page cache. *Cold keys* and
+ * the *warm-up* (`scale-cold.ts`) need root, and are left out without it.
  */
 
 import { once } from "node:events";
 import { spawn } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
 import { bulkFill } from "./bulk-fill.ts";
 import { BenchCluster, kvExecutable, type Running } from "./cluster.ts";
 import { drive, fill, type Drive } from "./driven.ts";
 import { idleShares, settled } from "./idle.ts";
+import { coldPoints, coldRequestCount } from "./scale-cold.ts";
 import { plotOf } from "./scale-plot.ts";
-import { factTable, scaleTable, type Fact, type Point, type ScaleSeries } from "./scale-series.ts";
+import {
+  coldTable,
+  factTable,
+  scaleTable,
+  type ColdPoint,
+  type Fact,
+  type Point,
+  type ScaleSeries,
+} from "./scale-series.ts";
 
 const { values: flags } = parseArgs({
   options: {
@@ -21,6 +33,8 @@ const { values: flags } = parseArgs({
     seconds: { type: "string", default: "3" },
     /** 10 million keys besides, which takes a quarter of an hour more. */
     large: { type: "boolean", default: false },
+    /** Leaves out idle nodes and starts, which take two minutes. */
+    quick: { type: "boolean", default: false },
     /** Only these series, by a part of their names. */
     only: { type: "string", default: "" },
     output: { type: "string", default: "scale.json" },
@@ -30,12 +44,14 @@ const seconds = Number(flags.seconds);
 
 const startsTimed = 5;
 const keysFew = 10_000;
+const keyCounts = [keysFew, 100_000, 1_000_000, ...(flags.large ? [10_000_000] : [])];
 /** Values of all sizes are under as many keys as make this many bytes, or under `keysFew`. */
 const sizedBytesMax = 32 << 20;
 const clientsUsual = 64;
 const clientsOfSizes = 16;
 
 const series: ScaleSeries[] = [];
+const cold: ColdPoint[] = [];
 const facts: Fact[] = [];
 
 const isWanted = (name: string): boolean => name.includes(flags.only);
@@ -61,8 +77,12 @@ async function pointOf(
 }
 
 /** A cluster that has served for a while. */
-async function clusterOf(count: number, keyCount = keysFew): Promise<BenchCluster> {
-  const cluster = await BenchCluster.start(count);
+async function clusterOf(
+  count: number,
+  directories: readonly string[] = [],
+): Promise<BenchCluster> {
+  const keyCount = keysFew;
+  const cluster = await BenchCluster.start(count, [], kvExecutable, () => directories);
   const leader = await cluster.leader();
   await fill(leader, { keyCount });
   await drive(cluster, leader, { clients: clientsUsual, seconds: 1, readPercent: 50, keyCount });
@@ -120,28 +140,44 @@ async function members(): Promise<void> {
 }
 
 /** And, of the cluster with a million keys, everything that is told of a node. */
-async function keys(): Promise<void> {
-  await withCluster(3, async (cluster) => {
-    await tellIdle(cluster, `${whole(keysFew)} keys`);
-    const points: Point[] = [];
-    let filled = keysFew;
-    for (const keyCount of [keysFew, 100_000, 1_000_000, ...(flags.large ? [10_000_000] : [])]) {
-      const began = performance.now();
-      await bulkFill(await cluster.leader(), { first: filled, end: keyCount, valueBytes: 100 });
-      filled = keyCount;
-      const took = (performance.now() - began) / 1_000;
-      console.error(`${whole(keyCount)} keys written in ${took.toFixed(0)} s`);
-      await settled(cluster);
-      const how = { clients: clientsUsual, keyCount };
-      points.push(await pointOf(cluster, { x: keyCount, label: whole(keyCount) }, how));
-      tellMemory(cluster, `${whole(keyCount)} keys`);
-    }
-    const about = `100 B, ${clientsUsual} connections, 3 nodes`;
-    series.push({ name: "keys", about, isLogarithmic: false, points });
-    const most = `${points[points.length - 1]?.label} keys`;
+async function cachedKeys(): Promise<void> {
+  const directory = mkdtempSync("/dev/shm/kv-data-bench-");
+  const remove = (): void => rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
+  const cluster = await clusterOf(3, [directory, directory, directory]);
+  process.once("exit", remove);
+  if (!flags.quick) await tellIdle(cluster, `${whole(keysFew)} keys`);
+  const points: Point[] = [];
+  let filled = keysFew;
+  for (const keyCount of keyCounts) {
+    const began = performance.now();
+    await bulkFill(await cluster.leader(), { first: filled, end: keyCount, valueBytes: 100 });
+    filled = keyCount;
+    const took = (performance.now() - began) / 1_000;
+    console.error(`${whole(keyCount)} keys written in ${took.toFixed(0)} s`);
+    await settled(cluster);
+    const how = { clients: clientsUsual, keyCount };
+    points.push(await pointOf(cluster, { x: keyCount, label: whole(keyCount) }, how));
+    tellMemory(cluster, `${whole(keyCount)} keys`);
+  }
+  const about = `100 B, ${clientsUsual} connections, 3 nodes`;
+  series.push({ name: "cached keys", about, isLogarithmic: false, points });
+  const most = `${points[points.length - 1]?.label} keys`;
+  if (!flags.quick) {
     await tellIdle(cluster, most);
     await tellStarts(cluster, most);
-  });
+  }
+  cluster.end();
+  remove();
+}
+
+async function coldKeys(): Promise<void> {
+  for (const keyCount of keyCounts)
+    cold.push(...(await coldPoints({ keyCount, valueBytes: 100 }, [false])));
+}
+
+async function warmUp(): Promise<void> {
+  const points = await coldPoints({ keyCount: 200_000, valueBytes: 1_000 }, [false, true]);
+  cold.push(...points);
 }
 
 // ------------------------------------------------------------------ what a node takes
@@ -194,7 +230,16 @@ async function serves(node: Running): Promise<true | null> {
 const headingOf = (name: string): string => `### ${name.charAt(0).toUpperCase()}${name.slice(1)}`;
 
 const startMs = performance.now();
-for (const [name, measure] of Object.entries({ connections, sizes, nodes: members, keys })) {
+const isRoot = process.getuid?.() === 0;
+if (!isRoot) console.error("cold keys and the warm-up are not measured, because they need root");
+const measures = {
+  ...{ connections, sizes, nodes: members, "cached keys": cachedKeys },
+  ...(isRoot && { "cold keys": coldKeys, "warm-up": warmUp }),
+};
+// The listeners for the exit end the nodes, and free the memory of the cached keys.
+process.setMaxListeners(0);
+for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(1));
+for (const [name, measure] of Object.entries(measures)) {
   if (isWanted(name)) await measure();
 }
 const machine = `${cpus().length} × ${cpus()[0]?.model ?? "unknown"}`;
@@ -202,12 +247,22 @@ const minutes = ((performance.now() - startMs) / 60_000).toFixed(1);
 const text = [
   `Measured in one run of ${minutes} minutes on ${machine}, which all nodes and the load share; ${seconds} s a cell.`,
   ...series.map((each) => `${headingOf(each.name)}\n\n${scaleTable(each)}`),
+  ...(cold.length === 0
+    ? []
+    : [
+        headingOf(`each of the first ${whole(coldRequestCount)} cold requests, on cloud disks`),
+        coldTable(cold),
+        "The disk reads are counted on the leader. With the warm-up, the goal is at most 0.35.",
+      ]),
   ...(facts.length === 0
     ? []
     : [`${headingOf("memory, idle load and start")}\n\n${factTable(facts)}`]),
 ].join("\n\n");
 console.log(text);
-writeFileSync(flags.output, `${JSON.stringify({ machine, seconds, series, facts }, null, 2)}\n`);
+writeFileSync(
+  flags.output,
+  `${JSON.stringify({ machine, seconds, series, cold, facts }, null, 2)}\n`,
+);
 if (flags.only === "") {
   writeFileSync("scale.svg", plotOf(series, `kv on ${machine}, nodes and load together`));
 }

@@ -165,6 +165,17 @@ async function library({ nodes: { ports, processIds }, seconds }: Scene): Promis
   return { "puts/s": plain, "ttl ÷ puts": ttl / plain, "incr ÷ puts": incr / plain };
 }
 
+/** Leaves old versions all over the database, as steady writers do between two compactions of etcd. */
+async function coldAfterOverwrites(scene: Scene): Promise<void> {
+  await many("put")(scene);
+  await coldAfter(2)(scene);
+}
+
+async function putsDuringCompaction(scene: Scene): Promise<Figures> {
+  await scene.nodes.compact?.();
+  return many("put")(scene);
+}
+
 const justStarted: Record<string, Case> = {
   idle: rates({ ...oneCachedKey, operation: "get" }),
   count: stall("GET", `/v1/kv?prefix=${keyPrefix}&count`),
@@ -175,6 +186,7 @@ const justStarted: Record<string, Case> = {
 
 export const groups: readonly Group[] = [
   { prepare: coldAfter(2), cases: { "cold-gets": many("get"), "cold-puts": many("put") } },
+  { prepare: coldAfterOverwrites, cases: { "cold-puts-compacting": putsDuringCompaction } },
   {
     prepare: warm,
     cases: {

@@ -12,7 +12,6 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { cpus } from "node:os";
 import { basename, join, resolve } from "node:path";
-import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { kvExecutable, memoryMb } from "../cluster.ts";
 import { versionOf } from "../peers.ts";
@@ -22,8 +21,8 @@ import { summarize } from "../table.ts";
 import { fastData, groups, keyCountMin, type Case, type Figures, type Group } from "./cases.ts";
 import { etcdContender } from "./etcd-store.ts";
 import { kvContender } from "./kv-store.ts";
-import { makeImage, SlowDisk } from "./slow-disk.ts";
-import type { Contender, Nodes } from "./store.ts";
+import { makeImage } from "./slow-disk.ts";
+import { withNodes, type Contender } from "./store.ts";
 
 const { values: flags } = parseArgs({
   options: {
@@ -67,6 +66,8 @@ const etcds = flags.etcd === undefined ? [] : [flags.etcd];
 const versions = [kvExecutable, ...flags.beside, ...etcds].map(
   (file) => versionOf(file) ?? fail(`${file} cannot be run; name the path of an executable`),
 );
+// A node would otherwise read its whole database, and the cold cases would measure cached data.
+process.env["KV_WARM_UP"] ??= "0";
 const contenders = [
   kvContender("kv", kvExecutable, keyCount),
   ...flags.beside.map((file) => kvContender(basename(file), file, keyCount)),
@@ -105,14 +106,8 @@ async function runCases(
   group: Group,
   cases: readonly [string, Case][],
 ): Promise<void> {
-  const disks: SlowDisk[] = [];
-  let nodes: Nodes | null = null;
-  const end = (): void => nodes?.end();
-  process.once("exit", end);
-  try {
-    while (!group.isFastDisk && disks.length < 3)
-      disks.push(await SlowDisk.mount(await imageOf(contender)));
-    nodes = await contender.start(disks);
+  const image = group.isFastDisk ? null : await imageOf(contender);
+  await withNodes(contender, image, async (nodes, disks) => {
     if (group.isFastDisk) await nodes.fill(fastData.keyCount, fastData.valueBytes);
     const scene = { nodes, disks, keyCount, seconds };
     for (const [name, run] of cases) {
@@ -127,12 +122,7 @@ async function runCases(
       const texts = Object.entries(figures).map(([figure, value]) => `${figure} ${shown(value)}`);
       tell(`${name}, ${contender.name}: ${texts.join("; ")}`);
     }
-  } finally {
-    process.off("exit", end);
-    end();
-    for (const id of nodes?.processIds ?? []) while (existsSync(`/proc/${id}`)) await pause(20);
-    await Promise.all(disks.map((disk) => disk.unmount()));
-  }
+  });
 }
 
 function rowsOf(name: string): string[][] {

@@ -122,6 +122,7 @@ export function etcdContender(executable: string, keyCount: number): Contender {
         term: () => cluster.term(),
         connect: (port, valueBytes) => GrpcCaller.open(port, valueBytes),
         fill: (count, valueBytes) => cluster.fill(count, valueBytes),
+        compact: () => cluster.compact(),
         end: () => cluster.end(),
       };
     },
