@@ -4,12 +4,8 @@
  * The sweep may fall behind. Writes (`named-expiry.ts`), reads (`requests/overdue-reads.ts`) and leases (`overdue-leases.ts`)
  * do not wait for it.
  *
- * An entry deletes about 400 keys, or a lease with all of its keys. While more are due, each tick begins a round of entries
- * (`round-size.ts`), unless the last one is in flight:
- *
- * - A round has an entry for each 400 deadlines that writers have added since the last one, so the sweep keeps up with them.
- * - Further entries work off the backlog. If that lasts long while clients use the node, a round has only one such entry,
- *   and a pause follows it. A lack of space ends the pauses.
+ * An entry deletes about 400 keys, or a lease with all of its keys. While more are due, `round-pace.ts` decides the number of
+ * entries. A long backlog yields to requests, unless space is short.
  *
  * The command also deletes stored requests whose life has ended (`server/state/keys/once.ts`).
  */
@@ -21,7 +17,7 @@ import { expiredPerEntry } from "../../state/rows/deadlines.ts";
 import { isActive } from "../../state/keys/known-features.ts";
 import { nextRequestEndMs } from "../../state/keys/stored-requests.ts";
 import type { ReplicaParts } from "./replica-options.ts";
-import { nextRoundSize } from "./round-size.ts";
+import { RoundPace } from "./round-pace.ts";
 
 /**
  * While any key has a TTL, the log gets time stamps, because a node that starts continues from the newest one. A stamp costs a
@@ -51,21 +47,14 @@ export interface ExpiryOptions extends Pick<
   readonly added: () => void;
 }
 
-/** A backlog yields to requests after this time. */
-const yieldsAfterMs = 1_000;
-/** The pause is this many times the round. It has a maximum, because a round also waits for the network and for other writes. */
-const [pauseFactor, pauseMsMax] = [4, 200];
+/** A backlog yields to requests after this time, and then gets this share of the time. */
+const [yieldsAfterMs, yieldingShare] = [1_000, 1 / 5];
 
 export class Expiry {
   readonly #options: ExpiryOptions;
   #underWay = 0;
-  /** The entries of a round for the backlog. */
-  #roundSize = 1;
-  #roundBeganMs = 0;
+  readonly #pace = new RoundPace();
   #backlogBeganMs = 0;
-  #pausedUntilMs = 0;
-  /** The part of `machine.addedDeadlines` that needs no further entries. */
-  #coveredDeadlines = 0;
   /** Every entry of the round that is applied has removed as many rows as it may. So more are due. */
   #isFull = false;
 
@@ -77,24 +66,16 @@ export class Expiry {
     this.#options.deadlines.update();
     if (this.#underWay > 0) return;
     const nowMs = this.#options.nowMs();
+    const added = (this.#options.machine.addedDeadlines ?? 0) / expiredPerEntry;
     if (!this.#isFull) {
-      this.#roundSize = 1;
+      this.#pace.reset(added);
       this.#backlogBeganMs = nowMs;
-      this.#coveredDeadlines = this.#options.machine.addedDeadlines ?? 0;
     }
-    const count = this.#entriesForWriters() + this.#entriesForBacklog(nowMs);
+    const count = this.#pace.entriesForWriters(added) + this.#entriesForBacklog(nowMs);
     if (count === 0) return;
     this.#isFull = true;
-    this.#roundBeganMs = nowMs;
     while (this.#underWay < count && this.#isDue() && this.#propose());
     if (this.#underWay === 0) this.#isFull = false;
-  }
-
-  #entriesForWriters(): number {
-    const added = (this.#options.machine.addedDeadlines ?? 0) - this.#coveredDeadlines;
-    const count = Math.floor(added / expiredPerEntry);
-    this.#coveredDeadlines += count * expiredPerEntry;
-    return Math.max(0, count);
   }
 
   #entriesForBacklog(nowMs: number): number {
@@ -105,9 +86,7 @@ export class Expiry {
       nowMs - this.#backlogBeganMs >= yieldsAfterMs &&
       !traffic.isIdle(nowMs) &&
       (groupSpace.shortage ?? quota.shortage) === null;
-    if (!yields) return this.#roundSize;
-    this.#roundSize = 1;
-    return nowMs < this.#pausedUntilMs ? 0 : 1;
+    return this.#pace.entriesForBacklog(nowMs, yields ? yieldingShare : null);
   }
 
   /** The time until this node has to remove a key. Infinity unless it leads. It reads no data, so it cannot fail. */
@@ -146,20 +125,11 @@ export class Expiry {
       this.#underWay--;
       const keys = answer.ok && answer.result.op === "expired" ? answer.result.keys : [];
       this.#isFull &&= keys.length >= expiredPerEntry;
-      if (this.#underWay === 0 && this.#isFull) this.#adapt();
+      if (this.#underWay === 0) this.#pace.ended(nowMs());
     });
     if (!isAdded) return false;
     this.#underWay++;
     added();
     return true;
-  }
-
-  #adapt(): void {
-    const nowMs = this.#options.nowMs();
-    const tookMs = nowMs - this.#roundBeganMs;
-    this.#roundSize = nextRoundSize(this.#roundSize, tookMs);
-    // A round for the writers alone does not prolong the pause, or the backlog would never end.
-    if (this.#roundBeganMs >= this.#pausedUntilMs)
-      this.#pausedUntilMs = nowMs + Math.min(pauseMsMax, pauseFactor * tookMs);
   }
 }

@@ -1,12 +1,10 @@
 /**
  * Proposes the steps that build, sweep and clear indexes of values (`server/state/indexes/steps.ts`), while this replica leads.
  *
- * A *round* begins with a tick, after the round before it was applied. It has one step of each kind that is due, so other
- * requests wait for little work. If clients create keys quickly, a round has more steps. Otherwise a build might never end, and
- * removed keys would pile up. These steps do about as much work as the writes since the last round, so they need no other limit.
- * On an idle node, rounds grow while they stay short (`round-size.ts`).
+ * A round (`round-pace.ts`) has equally many steps of each kind that is due. They follow the keys that clients create. Otherwise a
+ * build might never end, and removed keys would pile up.
  *
- * A replica with a pending write does not rest, so the tick after a round is never skipped.
+ * A replica with a pending write does not rest, so the tick after a round is never skipped. A pause needs `isPausing`.
  */
 
 import { machineNumbers } from "../../state/commands/command-header.ts";
@@ -14,7 +12,7 @@ import { encodeIndexCommand, type IndexStep } from "../../state/commands/field-i
 import { dueSteps, stepKeys } from "../../state/indexes/steps.ts";
 import { isActive } from "../../state/keys/known-features.ts";
 import type { ReplicaParts } from "./replica-options.ts";
-import { nextRoundSize } from "./round-size.ts";
+import { RoundPace } from "./round-pace.ts";
 
 export interface IndexStepsOptions extends Pick<
   ReplicaParts,
@@ -24,13 +22,15 @@ export interface IndexStepsOptions extends Pick<
   readonly added: () => void;
 }
 
+/** The shares of the time beside requests. Queries wait for a build and a sweep, but not for the rows of a dropped index. */
+const [awaitedShare, clearShare] = [1 / 2, 1 / 5];
+
 export class IndexSteps {
   readonly #options: IndexStepsOptions;
   #inFlight = 0;
-  #roundSize = 1;
-  #roundBeganMs = 0;
-  /** `IndexWork.newKeys` when the last round began. */
-  #newKeys = 0;
+  readonly #pace = new RoundPace();
+  /** Steps are due, and wait for a later tick. */
+  isPausing = false;
 
   constructor(options: IndexStepsOptions) {
     this.#options = options;
@@ -38,14 +38,22 @@ export class IndexSteps {
 
   tick(): void {
     if (this.#inFlight > 0) return;
-    const { machine, nowMs, traffic } = this.#options;
+    const { machine, nowMs } = this.#options;
     const due = this.#due();
-    this.#roundBeganMs = nowMs();
-    if (due.length === 0 || !traffic.isIdle(this.#roundBeganMs)) this.#roundSize = 1;
-    const newKeys = machine.indexWork?.newKeys ?? 0;
-    const count = this.#roundSize + Math.round(Math.max(0, newKeys - this.#newKeys) / stepKeys);
-    this.#newKeys = newKeys;
+    const added = (machine.indexWork?.newKeys ?? 0) / stepKeys;
+    this.isPausing = false;
+    if (due.length === 0) return this.#pace.reset(added);
+    const count =
+      this.#pace.entriesForWriters(added) +
+      this.#pace.entriesForBacklog(nowMs(), this.#shareOf(due));
+    this.isPausing = count === 0;
     for (const step of due) for (let nth = 0; nth < count; nth++) this.#propose(step);
+  }
+
+  #shareOf(due: readonly IndexStep[]): number | null {
+    const { groupSpace, nowMs, quota, traffic } = this.#options;
+    if (traffic.isIdle(nowMs()) || (groupSpace.shortage ?? quota.shortage) !== null) return null;
+    return due.every((step) => step === "clear") ? clearShare : awaitedShare;
   }
 
   #due(): IndexStep[] {
@@ -61,8 +69,7 @@ export class IndexSteps {
   #propose(op: IndexStep): void {
     const { added, nowMs, writes } = this.#options;
     const done = (): void => {
-      if (--this.#inFlight === 0)
-        this.#roundSize = nextRoundSize(this.#roundSize, nowMs() - this.#roundBeganMs);
+      if (--this.#inFlight === 0) this.#pace.ended(nowMs());
     };
     if (!writes.add(encodeIndexCommand({ op }), nowMs(), done, machineNumbers.indexes)) return;
     this.#inFlight++;

@@ -588,6 +588,7 @@ export class Replica {
       !this.#barriers.isEmpty ||
       this.#readLease.isWanted ||
       this.#shrinker.isUnderWay ||
+      this.#indexSteps.isPausing ||
       this.#historyExchange?.isCopying(this.#options.self) === true ||
       this.#promise.isHolding;
     if (isNeeded || !this.#maintenance.isAtRest) return 1;

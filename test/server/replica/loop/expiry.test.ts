@@ -133,7 +133,7 @@ test("while very many are due, as many entries go together as keep a round short
   assert.equal(less.slice(0, 5), [1, 2, 3, 2, 1]);
 });
 
-/** Ticks beside requests. An entry takes 20 ms. Returns the share of the time that the sweep has taken. */
+/** Ticks beside requests. An entry takes 40 ms, and its round 10 ms more. Returns the share of the time that the sweep has taken. */
 function besideRequests(scene: Scene, ticks: number, keysPerTick = 0): number {
   const [startMs, entries] = [scene.nowMs, scene.entries];
   scene.isIdle = false;
@@ -142,11 +142,11 @@ function besideRequests(scene: Scene, ticks: number, keysPerTick = 0): number {
     scene.addedDeadlines += keysPerTick;
     scene.dueCount += keysPerTick;
     scene.expiry.tick();
-    scene.nowMs += 20 * scene.underWay;
+    scene.nowMs += 40 * scene.underWay + 10;
     while (scene.underWay > 0) scene.apply();
     scene.nowMs = Math.max(scene.nowMs, nextMs);
   }
-  return (20 * (scene.entries - entries)) / (scene.nowMs - startMs);
+  return (40 * (scene.entries - entries)) / (scene.nowMs - startMs);
 }
 
 for (const keysPerTick of [150, 399, 1_600, 20_000]) {
@@ -160,7 +160,7 @@ for (const keysPerTick of [150, 399, 1_600, 20_000]) {
 test("a long burst yields to requests, unless space is short", () => {
   const scene = new Scene(1e9);
   scene.addedDeadlines = 1e9;
-  assert.ok(besideRequests(scene, 25) > 0.7);
+  assert.ok(besideRequests(scene, 20) > 0.7);
   const share = besideRequests(scene, 1_000);
   assert.ok(share > 0.15 && share < 0.25, `${share}`);
   scene.quota.shortage = {};

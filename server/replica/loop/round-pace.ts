@@ -1,0 +1,57 @@
+/**
+ * Paces background work that goes through the log. The size of an entry is fixed, because all replicas must do equal work. So
+ * the leader paces their number. A *round* is some entries that are in flight together. It begins with a tick, and has:
+ *
+ * - *Entries for the writers*: as much work as they have added since the last round. So the work keeps up with them.
+ * - *Entries for the backlog*: as many as keep the round short, because requests wait for it. While the backlog *yields* to
+ *   requests, that is one entry, and a pause follows it.
+ */
+
+const entriesMax = 5;
+const [fastRoundMs, slowRoundMs] = [25, 40];
+/** About the part of a round that is syncs and messages. It holds up no request, so it causes no pause. */
+const commitMs = 10;
+/** A longer round has mostly waited for the network, or for other writes. */
+const workMsMax = 60;
+
+export class RoundPace {
+  #size = 1;
+  /** The part of the writers' work that needs no further entries. */
+  #covered = 0;
+  /** Null unless the round in flight has entries for the backlog. */
+  #beganMs: number | null = null;
+  #last = { endMs: -Infinity, workMs: 0 };
+
+  /** Call it while no backlog exists. `added` is all work that writers have added so far, in entries. */
+  reset(added: number): void {
+    this.#size = 1;
+    this.#covered = added;
+  }
+
+  entriesForWriters(added: number): number {
+    const count = Math.floor(added - this.#covered);
+    this.#covered += count;
+    return Math.max(0, count);
+  }
+
+  /** `share` is the part of the time for a backlog that yields. Null if it does not yield. */
+  entriesForBacklog(nowMs: number, share: number | null): number {
+    if (share !== null) {
+      const { endMs, workMs } = this.#last;
+      if (nowMs < endMs + workMs / share - workMs) return 0;
+      this.#size = 1;
+    }
+    this.#beganMs = nowMs;
+    return this.#size;
+  }
+
+  /** Call it when the last entry of a round has its result. */
+  ended(nowMs: number): void {
+    if (this.#beganMs === null) return;
+    const tookMs = nowMs - this.#beganMs;
+    this.#beganMs = null;
+    this.#last = { endMs: nowMs, workMs: Math.min(workMsMax, tookMs - commitMs) };
+    if (tookMs < fastRoundMs) this.#size = Math.min(entriesMax, this.#size + 1);
+    else if (tookMs > slowRoundMs) this.#size = Math.max(1, this.#size - 1);
+  }
+}
