@@ -253,7 +253,7 @@ const defaults = {
   snapshotWindowBytes: 2 << 20,
   /** Bytes of snapshots that are sent in a tick while no client writes, to all followers together. */
   snapshotTickBytes: 512 << 10,
-  /** Bytes of snapshots that are sent in a tick while clients write, or four times what they write if that is more. */
+  /** Bytes of snapshots that are sent in a tick while clients write, or four times what they write if that is more. Rare writes that do not have to wait allow `snapshotTickBytes`. */
   snapshotLeisureBytes: 128 << 10,
   /** Maximum steps of work on snapshots in a tick. A step is at most 128 KiB or one row. */
   snapshotTickSteps: 64,

@@ -4,7 +4,8 @@
  * `snapshotWindowBytes` are under way without an acknowledgement, or `windowFactor` times that under heavy writes.
  *
  * Making and sending take processor time, disk and network away from clients. So the *pace* is low while clients write little. It
- * grows with their rate, because the log has to keep all that they write meanwhile.
+ * grows with their rate, because the log has to keep all that they write meanwhile. It also grows while writes are
+ * rare, until one of them has to wait.
  *
  * If a transfer is interrupted, the snapshot is kept for `snapshotResumeMs`, so that the receiver can continue after the part
  * that it has saved.
@@ -40,6 +41,8 @@ export interface SnapshotSenderOptions extends Pick<ReplicaPorts, "inform" | "wa
 
 /** The pace as a multiple of the bytes that clients write. */
 const paceFactor = 4;
+/** Writes are rare if they call for less than this part of the lowest pace. The pace then grows by that part in each tick. */
+const rarePart = 1 / 8;
 /** Making a snapshot may handle each row twice, because it sorts the rows. */
 const makingFactor = 2;
 /** The window holds what is sent in this many ticks, because a busy receiver acknowledges late. */
@@ -85,6 +88,8 @@ export class SnapshotSender {
   readonly #awaited = new Map<NodeId, number>();
   /** Bytes that may still be sent before the next tick. */
   #budget = 0;
+  /** Bytes in a tick that have not delayed any write. */
+  #harmlessBytes = 0;
   /** Bytes in a tick that the writes of clients call for. */
   #paceBytes = 0;
   readonly #slices: CopySlices;
@@ -225,14 +230,18 @@ export class SnapshotSender {
   }
 
   /** Call only while this node leads. */
-  tick(nowMs: number, writes: Pick<CatchUp, "bytesPerTick" | "isQuiet">): void {
+  tick(nowMs: number, writes: Pick<CatchUp, "bytesPerTick" | "isQuiet" | "isStrained">): void {
     const { limits } = this.#options;
     this.#endWithoutTurn();
     const leisureBytes = Math.min(limits.snapshotTickBytes, limits.snapshotLeisureBytes);
     this.#paceBytes = paceFactor * writes.bytesPerTick;
+    const mayGrow = !writes.isStrained && this.#paceBytes < rarePart * leisureBytes;
+    this.#harmlessBytes = mayGrow
+      ? Math.min(limits.snapshotTickBytes, this.#harmlessBytes + rarePart * leisureBytes)
+      : 0;
     this.#budget = writes.isQuiet
       ? limits.snapshotTickBytes
-      : Math.max(leisureBytes, this.#paceBytes);
+      : Math.max(leisureBytes, this.#paceBytes, this.#harmlessBytes);
     this.#make(nowMs);
     for (const [to, transfer] of this.#transfers) {
       if (nowMs - transfer.heardMs >= limits.snapshotTimeoutMs) {

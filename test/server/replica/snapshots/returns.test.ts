@@ -69,6 +69,34 @@ test("the pace of a snapshot follows the writes, and both nodes log its start an
   assert.match(nodes.notices.join("; "), story);
 });
 
+test("beside rare writes, a snapshot has its full pace unless they have to wait", () => {
+  const bytesPerTick = (commitMs: number): number => {
+    const nodes = cluster({
+      snapshotChunkBytes: 1_000,
+      snapshotWindowBytes: 1e6,
+      snapshotLeisureBytes: 2_000,
+      snapshotTickBytes: 8_000,
+    });
+    const down = lagging(nodes);
+    const leader = nodes.awaitLeader();
+    for (let nth = 0; nth < 200; nth++) nodes.put(leader, `large${nth}`, "x".repeat(1_000));
+    const chunkTimes: number[] = [];
+    nodes.onMessage = (from, to, message) => {
+      if (message.type === "snapshotChunk") chunkTimes.push(nodes.time.nowMs);
+      if (message.type !== "append") return 1;
+      nodes.time.at(nodes.time.nowMs + commitMs, () => nodes.deliver(to, from, message));
+      return "lost";
+    };
+    nodes.time.clock().every(100, () => nodes.put(leader, "k", ""));
+    nodes.time.run(6_000);
+    nodes.start(down);
+    nodes.time.until(() => chunkTimes.length > 160, 20_000);
+    return (160_000 * 25) / (Number(chunkTimes[160]) - Number(chunkTimes[0]));
+  };
+  assert.ok(bytesPerTick(1) > 7_000);
+  assert.ok(bytesPerTick(60) < 2_200);
+});
+
 test("the window of a snapshot follows the writes", () => {
   underWrites({ snapshotChunkBytes: 20, snapshotWindowBytes: 20 }).catchUp(4_000);
 });
