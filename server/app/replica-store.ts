@@ -37,7 +37,9 @@ import {
   readsOnly,
   transactionOf,
   type TransactionCommand,
+  rangeRowsMax,
 } from "../state/commands/transaction.ts";
+import { awaitHistory } from "../store/delete-steps.ts";
 import { notApplied, staleFailure, type Failure, type Result } from "../store/failure.ts";
 import type { MemberChange, CompactAnswer, MembersAnswer } from "../store/cluster.ts";
 import { barrierMs } from "../replica/members/barriers.ts";
@@ -324,6 +326,9 @@ export class ReplicaStore implements Store, DenoBase {
   ): Promise<DeleteRangeAnswer> {
     const { limit = null } = options;
     const command = transactionOf([], { op: "deleteRange", range: rangeOf(selection), limit });
+    const history = this.#watches?.stored;
+    if (limit === rangeRowsMax && history?.isBehind)
+      await awaitHistory(history, this.#options.clock);
     // Once the deletion is in the log, all later writes would wait for its rows.
     const fetching = this.prefetch(needsOfCommand(command, 0));
     if (fetching !== null) await new Promise<void>(fetching);

@@ -1,5 +1,6 @@
 /** Deletes more keys than one transaction can. */
 
+import type { Clock } from "../ports.ts";
 import { rangeRowsMax } from "../state/commands/transaction.ts";
 import type { DeleteRowsOptions, RowSelection } from "./options.ts";
 import type { DeleteRangeAnswer, Store } from "./store.ts";
@@ -23,4 +24,19 @@ export async function deleteInSteps(
     const deleted = before + answer.deleted;
     if (answer.deleted < rangeRowsMax) return { answer: { ...answer, deleted }, before };
   }
+}
+
+const [pollMs, waitMsMax] = [10, 3_000];
+
+/**
+ * A step waits while the history copies the rows of the step before. Otherwise unflushed rows would pile up until all writes have
+ * to wait. The limit leaves time for the write within the default timeout of a client.
+ */
+export async function awaitHistory(
+  history: { readonly isBehind: boolean },
+  clock: Pick<Clock, "after" | "monotonicMs">,
+): Promise<void> {
+  const endMs = clock.monotonicMs() + waitMsMax;
+  while (history.isBehind && clock.monotonicMs() < endMs)
+    await new Promise<void>((resolve) => void clock.after(pollMs, resolve));
 }
