@@ -11,8 +11,8 @@
  * - `keyspaces`: a C compiler, `cc`, and Linux with root, which limits the processor time of each node
  * - `capacity`: Linux with root
  * - `disks`: `cc`, `mkfs.ext4`, and Linux with root, `/dev/fuse` and loop devices. `--etcd FILE` is optional
- * - `shrinking`, and the soak test `life`: everything that `disks` needs
  * - `scale`: Linux. Its cold cases need the same as `disks`
+ * - `shrinking`, `warm-up`, and the soak test `life`: everything that `disks` needs
  * - `deno`: `denokv`
  */
 
@@ -45,6 +45,11 @@ const bench: Record<string, Program> = {
   shrinking: {
     summary: "requests and free space after a large deletion, beside 1.2.0; needs root",
     command: ["node", "test/bench/shrinking.ts"],
+  },
+  "warm-up": {
+    summary:
+      "lone puts beside cold gets on a disk of 25 MB/s, with and without the warm-up; needs root",
+    command: ["node", "test/bench/warm-up.ts"],
   },
   "sick-nodes": {
     summary: "what clients see while one node is slow, hung, full or cut off; needs root",

@@ -45,11 +45,7 @@ function warmUpBytes(): number {
   }
 }
 
-const warmUp = new WarmUp({
-  memoryBytes: warmUpBytes,
-  nowMs: realMonotonicMs,
-  after: (ms, run) => void realTimers.setTimeout(run, ms).unref(),
-});
+const warmUp = new WarmUp({ memoryBytes: warmUpBytes, nowMs: realMonotonicMs });
 
 export class DatabasePages implements PageSource, WarmedFile {
   readonly #path: string;

@@ -18,15 +18,14 @@ export interface WarmedFile {
 export interface WarmUpSystem {
   readonly memoryBytes: () => number;
   readonly nowMs: () => number;
-  readonly after: (ms: number, run: () => void) => void;
 }
 
 /** A file is cold after this many misses, with at most `gapMsMax` between two of them. */
 const [missesMin, gapMsMax] = [256, 1_000];
 const firstPauseMs = 600_000;
 const pieceBytes = 4 << 20;
-/** If a piece takes longer, the disk is slow or busy. It then gets several times the excess for other work, such as syncs. */
-const [pieceMsMax, restFactor] = [50, 4];
+/** A disk below about 35 MB/s needs its bandwidth for syncs. So the warm-up ends after this many slow pieces in a row. */
+const [slowPieceMs, slowPiecesMax] = [120, 2];
 
 interface Misses {
   count: number;
@@ -69,17 +68,16 @@ export class WarmUp {
   }
 
   #read(file: WarmedFile): void {
-    const { after, nowMs } = this.#system;
+    const { nowMs } = this.#system;
     const piece = Buffer.allocUnsafe(pieceBytes);
+    let slowPieces = 0;
     const readFrom = (offset: number): void => {
       const startMs = nowMs();
       file.read(offset, piece, (hasMore) => {
+        slowPieces = nowMs() - startMs > slowPieceMs ? slowPieces + 1 : 0;
         // Each test takes another page, because a test keeps its page in the cache.
-        this.#isReading = hasMore && !file.isEvicted(offset / 8);
-        if (!this.#isReading) return;
-        const restMs = restFactor * (nowMs() - startMs - pieceMsMax);
-        if (restMs > 0) after(restMs, () => readFrom(offset + pieceBytes));
-        else readFrom(offset + pieceBytes);
+        this.#isReading = hasMore && slowPieces < slowPiecesMax && !file.isEvicted(offset / 8);
+        if (this.#isReading) readFrom(offset + pieceBytes);
       });
     };
     this.#isReading = true;

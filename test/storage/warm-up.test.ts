@@ -7,10 +7,10 @@ import { WarmUp } from "../../storage/prefetch/warm-up.ts";
 const mib = 1 << 20;
 
 function machine({ memoryMib = 1_000, cacheMib = Infinity, mibPerSecond = 250 } = {}) {
-  const time = { nowMs: 0, readingMs: 0 };
+  const time = { nowMs: 0 };
   const pending: [number, () => void][] = [];
   const after = (ms: number, run: () => void) => pending.push([ms, run]);
-  const warmUp = new WarmUp({ memoryBytes: () => memoryMib * mib, nowMs: () => time.nowMs, after });
+  const warmUp = new WarmUp({ memoryBytes: () => memoryMib * mib, nowMs: () => time.nowMs });
   const open = (sizeMib: number) => {
     const file = {
       readMib: 0,
@@ -20,7 +20,6 @@ function machine({ memoryMib = 1_000, cacheMib = Infinity, mibPerSecond = 250 } 
         const pieceMib = Math.min(into.byteLength / mib, sizeMib - offset / mib);
         const ms = (1_000 * pieceMib) / mibPerSecond;
         file.readMib += pieceMib;
-        time.readingMs += ms;
         after(ms, () => done(pieceMib > 0));
       },
       miss(count = 256) {
@@ -85,11 +84,12 @@ test("it ends when the cache loses its first pages", () => {
   assert.ok(file.readMib < 125);
 });
 
-test("a slow disk keeps most of its time for other work", () => {
-  const { time, open, finish } = machine({ mibPerSecond: 25 });
-  open(100).miss();
+test("a slow disk is left to the syncs", () => {
+  const { open, finish } = machine({ mibPerSecond: 25 });
+  const file = open(100);
+  file.miss();
   finish();
-  assert.ok(time.readingMs < 0.3 * time.nowMs);
+  assert.is(file.readMib, 8);
 });
 
 test.run();

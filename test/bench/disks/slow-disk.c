@@ -46,6 +46,7 @@ static int waiting_count, fuse, seed = -1;
 static char *content, speed_path[4096];
 static uint64_t size;
 static double read_us, write_us, mb_per_s, busy_until[2];
+static int has_one_queue;
 
 static int must(int result, const char *what) {
   if (result < 0) { perror(what); exit(1); }
@@ -76,18 +77,19 @@ static void read_speed(double now) {
   last = now;
   FILE *file = fopen(speed_path, "r");
   if (!file) return;
-  if (fscanf(file, "%lf %lf %lf", &read_us, &write_us, &mb_per_s) == 2) mb_per_s = 0;
+  if (fscanf(file, "%lf %lf %lf %d", &read_us, &write_us, &mb_per_s, &has_one_queue) == 2) mb_per_s = 0;
   fclose(file);
   if (read_us + write_us + mb_per_s == 0) /* Full speed also ends a hang. */
     for (int i = 0; i < waiting_count; i++) waiting[i].due = now;
 }
 
-/* Reads and writes each have the whole bandwidth. A request of up to 16 KiB uses it, but overtakes large ones. */
+/* Reads and writes each have the whole bandwidth. A request of up to 16 KiB uses it, but overtakes large ones.
+ * With a 1 as the fourth number of the speed, all requests wait in one queue. */
 static void postpone(struct request r) {
-  double now = now_us(), *busy = &busy_until[r.is_write];
+  double now = now_us(), *busy = &busy_until[r.is_write && !has_one_queue];
   read_speed(now);
   *busy = (*busy > now ? *busy : now) + (mb_per_s > 0 ? r.bytes / mb_per_s : 0);
-  r.due = (r.bytes > 16 << 10 ? *busy : now) + (r.is_write ? write_us : read_us);
+  r.due = (has_one_queue || r.bytes > 16 << 10 ? *busy : now) + (r.is_write ? write_us : read_us);
   if (waiting_count == WAITING_MAX) complete(r);
   else waiting[waiting_count++] = r;
 }

@@ -14,6 +14,8 @@ export interface Speed {
   readonly writeUs: number;
   /** 0: no limit. */
   readonly mbPerSecond: number;
+  /** Reads and writes share the bandwidth, and no request overtakes another. */
+  readonly hasOneQueue?: boolean;
 }
 
 export const cloudSpeed: Speed = { readUs: 1_000, writeUs: 2_000, mbPerSecond: 250 };
@@ -76,8 +78,11 @@ export class SlowDisk {
     return new SlowDisk(directory, child);
   }
 
-  async setSpeed({ readUs, writeUs, mbPerSecond }: Speed): Promise<void> {
-    writeFileSync(`${this.directory}.speed`, `${readUs} ${writeUs} ${mbPerSecond}\n`);
+  async setSpeed({ readUs, writeUs, mbPerSecond, hasOneQueue = false }: Speed): Promise<void> {
+    writeFileSync(
+      `${this.directory}.speed`,
+      `${readUs} ${writeUs} ${mbPerSecond} ${Number(hasOneQueue)}\n`,
+    );
     await pause(60);
   }
 
