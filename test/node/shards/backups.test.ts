@@ -17,7 +17,7 @@ import { inDirectory } from "../../../node/directory/node-directory.ts";
 import { encodeCommand } from "../../../server/state/commands/command-codec.ts";
 import { frameCommand } from "../../../server/state/commands/command-header.ts";
 import { index, nodeId } from "../../../server/raft/entry.ts";
-import { withoutKeyspace } from "../../../server/state/catalog/catalog.ts";
+import { indexByClock, withoutKeyspace } from "../../../server/state/catalog/catalog.ts";
 import { abandonFiles, openAlone } from "../../../storage/directory/group-making.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
@@ -114,6 +114,7 @@ scenario("a restore brings back all that the file has, also onto fewer nodes", a
   await scene.stopAll();
 
   const three = await restoredCluster(scope, all, 3);
+  const clockIndex = indexByClock(Date.now());
   assert.match(three.text, /^keyspace shop with 1 row: nodes 1, 2, 3$/m);
   const checked = await check(three.dataDir);
   assert.equal([checked.code, checked.lines.length], [0, 7], checked.lines.join("\n"));
@@ -125,6 +126,7 @@ scenario("a restore brings back all that the file has, also onto fewer nodes", a
   assert.equal(cluster.server.shards.replicas.problems, []);
   await cluster.stop();
 
+  await until("the next second begins", 2_000, () => indexByClock(Date.now()) > clockIndex);
   const one = await restoredCluster(scope, all, 1);
   assert.match(one.text, /^keyspace shop .* node 1; only 1 of its 3 replicas/m);
   const alone = await one.start();
