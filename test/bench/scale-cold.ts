@@ -23,6 +23,11 @@ const clients = 64;
 interface ColdData {
   readonly keyCount: number;
   readonly valueBytes: number;
+  /**
+   * The requests follow the start of the nodes, as after a reboot. A node that has run for seconds may have had its warm-up
+   * already, and does not repeat it.
+   */
+  readonly isAfterStart?: true;
 }
 
 type ColdLoad = ColdData & { readonly operation: BenchOperation };
@@ -46,12 +51,14 @@ async function measure(
   disks: readonly SlowDisk[],
   load: ColdLoad,
 ): Promise<ColdFigures> {
-  // Lets the runtime compile. More keys would fill the caches of the nodes, or begin their warm-up.
-  await loadFor(nodes, { ...load, clients, keyCount: 10 }, 1);
+  await Promise.all(disks.map((disk) => disk.setSpeed(cloudSpeed)));
+  if (!load.isAfterStart) {
+    // Lets the runtime compile. More keys would fill the caches of the nodes.
+    await loadFor(nodes, { ...load, clients, keyCount: 10 }, 1);
+    for (const disk of disks) disk.cool();
+  }
   const port = await nodes.leaderPort();
   const leaderDisk = must(disks[nodes.ports.indexOf(port)], "the leader has a disk");
-  await Promise.all(disks.map((disk) => disk.setSpeed(cloudSpeed)));
-  for (const disk of disks) disk.cool();
   const readsBefore = leaderDisk.reads().count;
   const [usBefore, startMs] = [cpuUs(nodes.processIds), performance.now()];
   await sendAll(nodes, port, load);

@@ -176,8 +176,8 @@ async function coldKeys(): Promise<void> {
 }
 
 async function warmUp(): Promise<void> {
-  const points = await coldPoints({ keyCount: 200_000, valueBytes: 1_000 }, [false, true]);
-  cold.push(...points);
+  const data = { keyCount: 200_000, valueBytes: 1_000, isAfterStart: true } as const;
+  cold.push(...(await coldPoints(data, [false, true])));
 }
 
 // ------------------------------------------------------------------ what a node takes
