@@ -1,6 +1,6 @@
 /** Deletes more keys than one transaction can. */
 
-import type { Clock } from "../ports.ts";
+import { delay } from "../base/delay.ts";
 import { rangeRowsMax } from "../state/commands/transaction.ts";
 import type { DeleteRowsOptions, RowSelection } from "./options.ts";
 import type { DeleteRangeAnswer, Store } from "./store.ts";
@@ -34,9 +34,8 @@ const [pollMs, waitMsMax] = [10, 3_000];
  */
 export async function awaitHistory(
   history: { readonly isBehind: boolean },
-  clock: Pick<Clock, "after" | "monotonicMs">,
+  clock: { after(ms: number, run: () => void): unknown; monotonicMs(): number },
 ): Promise<void> {
   const endMs = clock.monotonicMs() + waitMsMax;
-  while (history.isBehind && clock.monotonicMs() < endMs)
-    await new Promise<void>((resolve) => void clock.after(pollMs, resolve));
+  while (history.isBehind && clock.monotonicMs() < endMs) await delay(clock, pollMs);
 }

@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { HistoryBacklog } from "../../server/replica/loop/history-backlog.ts";
+import { awaitHistory } from "../../server/store/delete-steps.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { ChangeEvent } from "../../server/store/watching.ts";
@@ -143,6 +144,24 @@ test("a step copies only fetched rows, and for as long as other work has taken",
   assert.is(owed(), rows - 5);
   while (backlog.needsTurn) backlog.step();
   assert.ok(scene.checkList(deleted - 1));
+});
+
+test("the next step of a deletion waits for the copy, but at most three seconds", async () => {
+  const scene = new HistoryScene({ historyTurnBytes: 5_000 });
+  deleteMany(scene);
+  const waitedMs = async (meanwhile: () => void): Promise<number> => {
+    let nowMs = 0;
+    const after = (ms: number, run: () => void) => {
+      nowMs += ms;
+      meanwhile();
+      run();
+    };
+    await awaitHistory(scene.history, { after, monotonicMs: () => nowMs });
+    return nowMs;
+  };
+  assert.is(await waitedMs(() => {}), 3_000);
+  assert.ok((await waitedMs(() => scene.history.catchUp())) < 500);
+  assert.not(scene.history.isBehind);
 });
 
 test("a flush copies the rest of a large deletion first", () => {
