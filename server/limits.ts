@@ -232,7 +232,7 @@ const defaults = {
   diskReserveBytes: 4 << 20,
   /** Time between two checks of the free space, and between two attempts to write to a full disk. */
   diskCheckMs: 500,
-  /** Unused bytes of the database file that are released in a tick, if much of the file is unused. */
+  /** Maximum unused bytes of the database file that are released in a tick, if much of the file is unused. */
   shrinkTickBytes: 256 << 10,
   /** Start a checkpoint after this many bytes were released, because it makes the file shorter. */
   shrinkBytes: 32 << 20,
