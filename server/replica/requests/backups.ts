@@ -70,15 +70,16 @@ const busy: Failure = {
 
 /** It names the node, because the request may have been relayed. */
 function noSpace({ info: { disk, othersWithRoom, self } }: Replica, missingBytes = 0): Failure {
+  // A disk that is not low may still lack the room for a backup.
   const advice =
-    othersWithRoom.length > 0
+    othersWithRoom.length > 0 && (missingBytes <= 0 || disk.room !== "ok")
       ? `ask node ${othersWithRoom.join(" or ")}`
       : "save the keys with kv export, which needs no room on the node";
   const missing =
     missingBytes > 0 ? `: about ${byteSizeText(Math.ceil(missingBytes))} are missing` : "";
   const option =
     missingBytes > 0 && disk.room === "ok"
-      ? "; --displace-history (displaceHistory, or displace_history=true over HTTP) lets the backup delete history for room"
+      ? "; --displace-history (displaceHistory, or displace_history=true over HTTP) uses all free space, but deletes history and may reject writes"
       : "";
   const detail = `the disk of node ${self} has no room for the backup file${missing}; free space there, or ${advice}${option}`;
   return { ok: false, code: "no_space", detail };

@@ -60,7 +60,7 @@ const keptPart = 1 / 2;
 const scarcePart = 1 / 2;
 /** The history leaves this many times the watermark free. */
 const historyFactor = 1.5;
-/** Backups leave this part of the smallest watermark as a margin, because their loans do not count their temporary files. */
+/** Backups leave this part of the smallest watermark as a margin, but at most the size of the data, because their loans do not count their temporary files. */
 const backupMarginPart = 1 / 8;
 
 /** The free space is measured again after this many written bytes. */
@@ -106,10 +106,13 @@ export class DiskMonitor {
 
   /** The free space that backups must leave, so that the history stays and the disk is not low. */
   get keptFreeBytes(): number {
-    const { limits, machine } = this.#options;
+    const { history, limits, machine } = this.#options;
     const watermark = this.#neededBytes;
-    const hasHistory = limits.historyBytesMax > 0;
-    const marginBytes = backupMarginPart * Math.min(watermark, limits.diskFreeBytesMin);
+    const hasHistory = (history?.bytes ?? 0) > 0;
+    const marginBytes = Math.min(
+      machine.dataBytes,
+      backupMarginPart * Math.min(watermark, limits.diskFreeBytesMin),
+    );
     return machine.unsyncedBytes + (hasHistory ? historyFactor : 1) * watermark + marginBytes;
   }
 

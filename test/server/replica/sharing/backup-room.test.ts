@@ -50,7 +50,7 @@ class SmallNode {
     const monitor = new DiskMonitor({
       ...{ limits: shared.limits, machine, shared, space, warn: () => {} },
       history: {
-        bytes: mb,
+        bytes: Math.min(mb, shared.limits.historyBytesMax),
         fit: ({ spareBytes }) => void (spareBytes < 0 && harms.add("history")),
       },
     });
@@ -207,6 +207,11 @@ test("health warns if the copies of all shards cannot be placed on their nodes",
   assert.equal([findingsAt(20, 0), findingsAt(19, 10), findingsAt(10, undefined)], ["", "", ""]);
   assert.match(findingsAt(19, 9), /free space on nodes 1.* 2,/);
   assert.match(findingsAt(9, 99), "free space on node 1,");
+});
+
+test("a small backup needs only a small margin above the watermark", async () => {
+  const node = new SmallNode(83 - keptMb, { historyBytesMax: 0 });
+  assert.is(textOf(await node.run(node.replica(1).backups.make())), "made");
 });
 
 test.run();
