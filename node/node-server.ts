@@ -65,7 +65,7 @@ const unsyncedNames =
   "the file system of the data directory cannot sync directories: a power loss may remove new files, and " +
   "acknowledged writes with them; use a local disk to prevent this";
 
-/** Time between two checks that the data directory still exists, and is locked. */
+/** Time between two checks that the data directory still exists. */
 const directoryCheckMs = 1_000;
 
 export class NodeServer {
@@ -307,8 +307,9 @@ export class NodeServer {
     return this.#following.link === null ? this.#config.tls !== null : this.#following.usesHttps;
   }
 
-  get lockWarning(): string | null {
-    return this.#directory?.lockWarning ?? null;
+  /** Call it after the start, if a program around the node could read its files. */
+  guardLock(): void {
+    this.#directory?.guardLock((text) => this.log.warn(text));
   }
 
   get directoryPath(): string {
@@ -326,8 +327,8 @@ export class NodeServer {
     this.#directory = opened;
     if (this.#config.isSingle) requireOwnCluster(this.#config, opened);
     this.#directoryCheck = this.clock.every(directoryCheckMs, () => {
-      const error = opened.deletionError() ?? opened.regainLock();
-      if (error) this.#options.failed(error);
+      const deletion = opened.deletionError();
+      if (deletion) this.#options.failed(deletion);
     });
     // On Windows, no disk can sync directories, so the advice would not help.
     if (!syncDirectory(this.#config.directory) && process.platform !== "win32")

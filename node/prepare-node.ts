@@ -142,7 +142,7 @@ export function prepareNode(
       await replaceEarlier(own, (text) => server.log.warn(text));
       temporary?.create();
       await server.start();
-      if (!temporary && server.lockWarning !== null) server.log.warn(server.lockWarning);
+      if (!temporary) server.guardLock();
     } catch (error) {
       await server.abandon();
       await watchdog.stop();

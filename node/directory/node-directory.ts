@@ -21,6 +21,7 @@ import { groupDirectory, ReplicaFiles } from "../../storage/directory/replica-di
 import { ReservedSpace } from "../../storage/disk/reserved-space.ts";
 import { fileAt, type FileIdentity } from "../../storage/disk/held-files.ts";
 import { NodeDisk } from "../../storage/disk/node-disk.ts";
+import { realMonotonicMs } from "../../storage/disk/real-timers.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { SqliteError, type SqliteDriver } from "../../storage/sqlite/port.ts";
 import { DirectoryInUse, exitCodes, StartError } from "../process/exit.ts";
@@ -33,10 +34,14 @@ interface Parts extends DiskPlace {
   readonly identity: Identity;
 }
 
+/** Another process needs longer from taking the lock to reading the log. */
+const lockCheckMs = 2;
+
 export class NodeDirectory {
   readonly #parts: Parts;
   #identity: Identity;
   readonly #lockFile: FileIdentity | undefined;
+  #nextLockCheckMs: number | null = null;
   /** The files of group 0. */
   readonly group: GroupDirectory;
   readonly space: ReservedSpace;
@@ -91,21 +96,24 @@ export class NodeDirectory {
     return this.#parts;
   }
 
-  /** For a program that could read the files. Null if the lock survives that. */
-  get lockWarning(): string | null {
+  /** For a program that could read the files. It enables `checkLock`. */
+  guardLock(warn: (text: string) => void): void {
     const { lock, path } = this.#parts;
-    if (lock.survivesReads) return null;
-    return (
+    this.#nextLockCheckMs = 0;
+    if (lock.survivesReads) return;
+    warn(
       `flock is not available, so ${path} loses its lock for a time if this process reads or copies the file \`lock\` in it; ` +
-      "use a local disk and a current runtime, and for Node.js on Linux, install the program flock and allow child processes"
+        "use a local disk and a current runtime, and for Node.js on Linux, install the program flock and allow child processes",
     );
   }
 
-  /** Restores the lock after the program has read the files. Returns the error that ends the node if that is too late. */
-  regainLock(): StartError | null {
+  /** Restores the lock after the program has read the files. Throws if that is too late. */
+  checkLock(): void {
+    if (this.#nextLockCheckMs === null || realMonotonicMs() < this.#nextLockCheckMs) return;
     const { lock, path } = this.#parts;
-    if (lock.regain()) return null;
-    return new StartError(
+    this.#nextLockCheckMs = realMonotonicMs() + lockCheckMs;
+    if (lock.regain()) return;
+    throw new StartError(
       `another process has locked ${path} while this program read or copied its files, so this node stops; ` +
         "stop the other process, and run kv check",
     );

@@ -78,7 +78,7 @@ export abstract class ReplicaKeeper {
   protected abstract wire(formed: Formed): GroupWiring;
 
   #open(formed: Formed, suspect: Suspect | undefined): RunningReplica {
-    const { clock, config, hooks, log, shared } = this.#options;
+    const { clock, config, directory, hooks, log, shared } = this.#options;
     const { nodeId: self, limits } = config;
     const warn = (message: string): void => log.warn(message);
     const group = this.files.open(formedConfiguration(formed), { limits, suspect, warn });
@@ -93,6 +93,7 @@ export abstract class ReplicaKeeper {
       clock,
       hooks,
       log,
+      checkLock: () => directory()?.checkLock(),
       followedIndex: () => this.offer.keptIndex,
       fatal: (error) => this.failed(error),
     });

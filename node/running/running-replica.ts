@@ -32,6 +32,7 @@ export interface RunningReplicaOptions
   extends
     Pick<
       ReplicaOptions,
+      | "checkLock"
       | "configurationChanged"
       | "fatal"
       | "followedIndex"

@@ -56,6 +56,8 @@ export interface ReplicaOptions extends ReplicaPorts {
   readonly syncsInBackground?: (lastSyncMs: number) => boolean;
   /** Whether a client waits for changes of this replica. If not, a follower gathers entries (`apply-gathering.ts`). Default: true. */
   readonly isWatched?: () => boolean;
+  /** Called before each turn and tick. It throws if the replica may no longer write to its files. */
+  readonly checkLock?: () => void;
   readonly hardState: HardStateStore;
   readonly space: DiskSpace;
   /** Maximum size of the data (`quota.ts`). It may change at any time. Default: null, which is no limit. */

@@ -684,6 +684,7 @@ export class Replica {
   #guarded(run: () => void): void {
     if (this.#isStopped) return;
     try {
+      this.#options.checkLock?.();
       run();
     } catch (error) {
       this.#isStopped = true;

@@ -7,6 +7,7 @@ import {
   cpSync,
   existsSync,
   mkdtempSync,
+  openSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -18,6 +19,7 @@ import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { startNode } from "../../../node/start-node.ts";
 import { DirectoryLock } from "../../../storage/directory/directory-lock.ts";
 import { loadSqlite } from "../../../storage/sqlite/open.ts";
 import { SqliteError } from "../../../storage/sqlite/port.ts";
@@ -155,15 +157,30 @@ onLinux("after each read, the lock against processes without flock is regained",
   });
 });
 
-onLinux("a process that has taken the lost lock is noticed", async () => {
-  await withDirectory(async (directory) => {
-    const lock = locked(directory);
+onLinux("a node acknowledges no write after another process has taken the lost lock", async () => {
+  await withDirectory(async (dataDir) => {
+    const node = await startNode({ single: true, dataDir, log() {} });
+    await node.kv.put("before", "1");
+    const [directory, saidPath] = [join(dataDir, "node-1"), join(dataDir, "said")];
     readFileSync(join(directory, "lock"));
-    const { child, said } = await startHolder(directory, "sqlite");
-    const isRegained = lock.regain();
-    await kill(child);
-    assert.equal([said, isRegained], ["locked", false]);
-    lock.release();
+    const child = spawn(process.execPath, [holderPath, directory, "sqlite"], {
+      stdio: ["ignore", openSync(saidPath, "w"), "inherit"],
+    });
+    try {
+      // The thread stays busy, as during a long copy.
+      for (const endMs = Date.now() + 120_000; readFileSync(saidPath, "utf8") !== "locked\n";)
+        assert.ok(Date.now() < endMs, "the other process gets the lock");
+      assert.is(
+        await node.kv
+          .put("after", "1", { signal: AbortSignal.timeout(1_000) })
+          .catch(() => "failed"),
+        "failed",
+      );
+      assert.match(await node.failed.catch(String), /another process has locked/);
+    } finally {
+      await kill(child);
+      await node.stop();
+    }
   });
 });
 
