@@ -130,18 +130,26 @@ export class NodeBackups implements BackupPort {
     const selected = selectedIn(this.#options.shards.catalog.table, names, clusterId);
     if (!selected.ok) return selected;
     if (first !== null && selected.found.length === 0) return first;
-    const keyspaces: ArchivedKeyspace[] = [];
+    const partsByName = new Map<string, readonly BackupBody[]>();
     const inconsistent: string[] = [];
-    for (const { keyspace, shards } of selected.found) {
+    // Shards with few replicas come first, because the others can use the room of other nodes.
+    const inTurn = selected.found.toSorted((a, b) => a.keyspace.replicas - b.keyspace.replicas);
+    for (const { keyspace, shards } of inTurn) {
       const { name } = keyspace;
       const sources = shards.map((shard) => this.#parts.sourceOf(shard, name, level));
       const made = await this.#cut.make(name, sources);
       if (!made.ok) return withoutShard(made, `shard ${made.shard} of keyspace ${name}`);
       parts.push(...made.parts);
       if (!made.isConsistent) inconsistent.push(name);
-      const shardBytes = made.parts.map(({ bytes }) => bytes);
+      partsByName.set(name, made.parts);
+    }
+    const keyspaces: ArchivedKeyspace[] = [];
+    const ordered: BackupBody[] = first === null ? [] : [first];
+    for (const { keyspace } of selected.found) {
       const { isDeleted: _, ...settings } = keyspace;
-      keyspaces.push({ ...settings, shardBytes });
+      const own = must(partsByName.get(keyspace.name), "its parts are made");
+      ordered.push(...own);
+      keyspaces.push({ ...settings, shardBytes: own.map(({ bytes }) => bytes) });
     }
     const defaultBytes = first?.bytes ?? null;
     const createdMs = Math.floor(clock.wallMs());
@@ -149,7 +157,7 @@ export class NodeBackups implements BackupPort {
     const doubts = inconsistent.length > 0 && { inconsistent };
     const { bytes, frames } = archiveLayout({ ...contents, ...doubts });
     for (const name of inconsistent) this.#options.log.warn(inconsistencyOf(name));
-    return { ok: true, bytes, body: joined(frames, parts), isArchive: true };
+    return { ok: true, bytes, body: joined(frames, ordered), isArchive: true };
   }
 
   /** Why this node cannot restore a keyspace at all. */
@@ -231,7 +239,7 @@ const withoutShard = ({ code, detail }: Failure, name: string): Failure => ({
   ok: false,
   code,
   retryAfterSeconds: 5,
-  detail: `no backup was made, because ${name} failed: ${detail}`,
+  detail: `no backup was made, because ${name} failed: ${detail}${code === "no_space" ? "; one keyspace at a time (--keyspace) needs less room" : ""}`,
 });
 
 /** The parts between their frames. The stream fails if a part does, or has another size than it has announced. */

@@ -66,6 +66,7 @@ export abstract class ReplicaKeeper {
     this.#options = options;
     this.log = options.log;
     this.backups = new Backups({
+      warn: (text) => options.log.warn(text),
       clock: options.clock,
       room: options.shared.backupRoom,
       source: () => this.backupSource(),

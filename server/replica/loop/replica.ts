@@ -459,6 +459,11 @@ export class Replica {
     return exchange?.survey.collect() ?? Promise.resolve(new Map());
   }
 
+  /** Requests a checkpoint soon. `info.checkpointIndex` shows its end. */
+  wantCheckpoint(): void {
+    this.#applier.wantCheckpoint();
+  }
+
   /** Deletes log entries up to `through` that no member needs. `done` is called later. */
   compactLog(through: Index, done: () => void): void {
     this.#maintenance.compactLog(through, done);

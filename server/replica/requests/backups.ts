@@ -31,6 +31,7 @@ export interface BackupsOptions {
   readonly room: BackupRoom;
   /** Null until the cluster has formed. */
   readonly source: () => BackupSource | null;
+  readonly warn?: (text: string) => void;
   /** Default: the node is no standby. */
   readonly isStandby?: () => boolean;
 }
@@ -42,6 +43,7 @@ const sliceMs = 5;
 /** Maximum time that a backup waits for another backup, or for a snapshot that is being made for another node. */
 const busyWaitMs = 10_000;
 const busyPollMs = 50;
+const checkpointWaitMs = 5_000;
 /** After a backup has not fitted, the next one is rejected for this time, if it lacks at least this part of the same bytes. */
 const [shortfallMs, shortfallPart] = [300_000, 0.9];
 
@@ -165,12 +167,26 @@ export class Backups {
     const obstacle = await this.#obstacle(replica, level);
     if (obstacle !== null) return obstacle;
     const isLent = level.displacesHistory !== true;
+    if (isLent) await this.#checkpointIfTight(source);
+    if (this.#options.source()?.replica !== replica) return replaced;
     const missingBytes = isLent ? this.#knownMissingBytes(source) : 0;
     if (missingBytes > 0 || replica.info.disk.room !== "ok") return noSpace(replica, missingBytes);
     const begun = await this.#begin(source, isLent);
     if (begun === "busy") return busy;
     if (begun === "full") return noSpace(replica);
     return { ok: true, finish: () => this.#finish(begun), cancel: () => this.#close(begun) };
+  }
+
+  /** The node keeps room for its next checkpoint. After a large deletion, that estimate and the size of the data are far too high. */
+  async #checkpointIfTight({ replica, space }: BackupSource): Promise<void> {
+    const { clock, room } = this.#options;
+    const { appliedIndex, info } = replica;
+    const isPending = (): boolean => info.checkpointIndex < appliedIndex;
+    room.measured(space.measure().freeBytes);
+    if (room.wholeBytes >= info.dataBytes || !isPending()) return;
+    replica.wantCheckpoint();
+    const endMs = clock.monotonicMs() + checkpointWaitMs;
+    while (isPending() && clock.monotonicMs() < endMs) await delay(clock, busyPollMs);
   }
 
   /** 0 if the backup may fit. */
@@ -259,6 +275,9 @@ export class Backups {
       bytes: 0,
       recalled: (roomBytes) => {
         this.#noteShortfall(backup, roomBytes);
+        this.#options.warn?.(
+          "a backup was aborted, because the node needs its disk space; free space, and repeat it",
+        );
         clock.soon(() => this.#close(backup));
       },
     };

@@ -39,13 +39,13 @@ class SmallNode {
     );
   }
 
-  replica(copyMb: number, { dataMb = copyMb, fileMb = 0 } = {}) {
+  replica(copyMb: number, { dataMb = copyMb, fileMb = 0, unsyncedMb = 0 } = {}) {
     const { clock, harms, shared, space } = this;
     const machine = {
       dataBytes: dataMb * mb,
       stateBytes: fileMb * mb,
       reusableBytes: 0,
-      unsyncedBytes: 0,
+      unsyncedBytes: unsyncedMb * mb,
     };
     const monitor = new DiskMonitor({
       ...{ limits: shared.limits, machine, shared, space, warn: () => {} },
@@ -64,9 +64,22 @@ class SmallNode {
       monitor.wrote(mb);
       if (monitor.own !== "ok") harms.add(monitor.own);
     });
+    const info = {
+      ...machine,
+      self: 1,
+      checkpointIndex: 0,
+      othersWithRoom: [2],
+      disk: { room: "ok" },
+    };
     const replica = {
       read: (done: (answer: object) => void) => done({ ok: true }),
-      info: { ...machine, self: 1, othersWithRoom: [2], disk: { room: "ok" } },
+      appliedIndex: unsyncedMb,
+      wantCheckpoint: () =>
+        clock.after(300, () => {
+          info.checkpointIndex = unsyncedMb;
+          machine.unsyncedBytes = 0;
+        }),
+      info,
     } as unknown as Replica;
     const source = () => ({ replica, space, store: { begin: () => this.#file(copyMb) } });
     return { monitor, backups: new Backups({ clock, room: shared.backupRoom, source }) };
@@ -212,6 +225,11 @@ test("health warns if the copies of all shards cannot be placed on their nodes",
 test("a small backup needs only a small margin above the watermark", async () => {
   const node = new SmallNode(83 - keptMb, { historyBytesMax: 0 });
   assert.is(textOf(await node.run(node.replica(1).backups.make())), "made");
+});
+
+test("a backup waits for a checkpoint whose estimate takes its room", async () => {
+  const node = new SmallNode(50);
+  assert.is(textOf(await node.run(node.replica(20, { unsyncedMb: 50 }).backups.make())), "made");
 });
 
 test.run();
