@@ -37,9 +37,8 @@ import {
   readsOnly,
   transactionOf,
   type TransactionCommand,
-  rangeRowsMax,
 } from "../state/commands/transaction.ts";
-import { awaitHistory } from "../store/delete-steps.ts";
+import { awaitHistory, smallStepRows } from "../store/delete-steps.ts";
 import { notApplied, staleFailure, type Failure, type Result } from "../store/failure.ts";
 import type { MemberChange, CompactAnswer, MembersAnswer } from "../store/cluster.ts";
 import { barrierMs } from "../replica/members/barriers.ts";
@@ -327,7 +326,7 @@ export class ReplicaStore implements Store, DenoBase {
     const { limit = null } = options;
     const command = transactionOf([], { op: "deleteRange", range: rangeOf(selection), limit });
     const history = this.#watches?.stored;
-    if (limit === rangeRowsMax && history?.isBehind)
+    if ((limit ?? 0) >= smallStepRows && history?.isBehind)
       await awaitHistory(history, this.#options.clock);
     // Once the deletion is in the log, all later writes would wait for its rows.
     const fetching = this.prefetch(needsOfCommand(command, 0));

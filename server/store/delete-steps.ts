@@ -12,17 +12,25 @@ export interface StepsAnswer {
   readonly before: number;
 }
 
+/** Other writes wait for a step. If its rows are cold or large, it should have only this many. */
+export const smallStepRows = 500;
+
 /** Deletes in steps, so other clients see the keys disappear in parts. Keys that are written meanwhile may remain. */
 export async function deleteInSteps(
   store: Pick<Store, "deleteRange">,
   selection: RowSelection,
-  options: DeleteRowsOptions = {},
+  {
+    stepRows = () => rangeRowsMax,
+    ...options
+  }: DeleteRowsOptions & { readonly stepRows?: () => number } = {},
 ): Promise<StepsAnswer> {
-  for (let before = 0; ; before += rangeRowsMax) {
-    const answer = await store.deleteRange(selection, { ...options, limit: rangeRowsMax });
+  for (let before = 0; ;) {
+    const limit = stepRows();
+    const answer = await store.deleteRange(selection, { ...options, limit });
     if (!answer.ok) return { answer, before };
     const deleted = before + answer.deleted;
-    if (answer.deleted < rangeRowsMax) return { answer: { ...answer, deleted }, before };
+    if (answer.deleted < limit) return { answer: { ...answer, deleted }, before };
+    before = deleted;
   }
 }
 

@@ -120,7 +120,7 @@ async function replaceFollower({ cluster, phases }: LifeScene): Promise<void> {
 /** All keys get one date, which must lie after the last `touch`. The time of the fill gives an estimate for that. */
 async function expireQuarter(scene: LifeScene, fillMs: number): Promise<void> {
   const { kv, phases } = scene;
-  const date = new Date(Date.now() + 2_000 + 0.4 * fillMs);
+  const date = new Date(Date.now() + 2_000 + 1.1 * fillMs);
   await phases.run("set dates", "disruptive", () => documents.expireAt(kv, expiredQuarter, date));
   const leftMs = date.getTime() - Date.now();
   if (leftMs < 0) phases.misses.push(`set dates: the expiry began ${-leftMs} ms before its phase`);

@@ -1,4 +1,4 @@
-/** The message of `delrange` when it fails after some shards. */
+/** The steps of `delrange`, and its message when it fails after some shards. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -16,7 +16,12 @@ function storeWith(answers: (number | Failure["code"])[], stores: readonly Comma
     const bytes = new TextEncoder().encode(JSON.stringify({ deleted: next, revision: 1 }));
     return { ok: true, status: 200, headers: new Headers(), bytes };
   };
-  return { send, shards: async () => ({ ok: true, stores }) } as unknown as CommandStore;
+  const signalAfter = () => new AbortController().signal;
+  return {
+    send,
+    signalAfter,
+    shards: async () => ({ ok: true, stores }),
+  } as unknown as CommandStore;
 }
 
 test("a deletion that fails on the second shard says that the first one is done", async () => {
@@ -34,6 +39,16 @@ test("a deletion that fails on the second shard says that the first one is done"
     const failure = await delrange?.run?.(store, { prefix: "a" });
     assert.equal(failure, { ok: false, code: "no_leader", detail, outcome: "unknown" });
   }
+});
+
+test("after a slow transaction, the remaining ones are small", async () => {
+  const delrange = declared.commands.find(({ name }) => name === "delrange");
+  const answers: Parameters<typeof storeWith>[0] = ["too_large", 500, 500, 7, "no_leader"];
+  await delrange?.run?.(
+    { ...storeWith(answers), signalAfter: () => AbortSignal.abort() },
+    { prefix: "a" },
+  );
+  assert.equal(answers, ["no_leader"]);
 });
 
 test.run();
