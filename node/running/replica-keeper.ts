@@ -38,15 +38,13 @@ export interface LocalReader {
 /** Maximum number of repairs of one group in one process. More damage means that the disk is failing. */
 const repairsMax = 8;
 
-export type ReplicaKeeperOptions = Omit<NodeContext, "directory">;
-
 /** The options that the stores of all replicas of a node have in common. */
 export type CommonStoreOptions = Omit<ReplicaStoreOptions, "plan" | "identityOf" | "failed">;
 
 /** The options of a replica that depend on its group. */
 export type GroupWiring = Omit<
   RunningReplicaOptions,
-  keyof ReplicaKeeperOptions | "fatal" | "followedIndex" | "formed" | "group" | "history" | "self"
+  keyof NodeContext | "fatal" | "followedIndex" | "formed" | "group" | "history" | "self"
 >;
 
 export abstract class ReplicaKeeper {
@@ -54,7 +52,7 @@ export abstract class ReplicaKeeper {
   abstract readonly offer: Offer;
   readonly backups: Backups;
   readonly log: Log;
-  readonly #options: ReplicaKeeperOptions;
+  readonly #options: NodeContext;
   #running: RunningReplica | null = null;
   #repairs = 0;
   /** The files are being replaced. */
@@ -62,7 +60,7 @@ export abstract class ReplicaKeeper {
   /** The files are closed for good, so late errors mean nothing, and no repair opens them again. */
   #isEnded = false;
 
-  constructor(options: ReplicaKeeperOptions) {
+  constructor(options: NodeContext) {
     this.#options = options;
     this.log = options.log;
     this.backups = new Backups({

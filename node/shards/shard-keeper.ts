@@ -13,10 +13,10 @@ import {
   ReplicaKeeper,
   type CommonStoreOptions,
   type GroupWiring,
-  type ReplicaKeeperOptions,
 } from "../running/replica-keeper.ts";
+import type { NodeContext } from "../running/node-context.ts";
 
-export interface ShardKeeperOptions extends Omit<ReplicaKeeperOptions, "hooks"> {
+export interface ShardKeeperOptions extends Omit<NodeContext, "hooks"> {
   readonly wiring: ReplicaWiring;
   /** The directory of the node. */
   readonly place: DiskPlace;
