@@ -96,7 +96,7 @@ export class MapRows implements MachineRows {
   }
 }
 
-/** What a state knows beside its rows. `MapRows` updates the deadlines and the keys of each lease with each change. */
+/** The parts of a state beside its rows. `MapRows` updates the deadlines and the keys of each lease with each change. */
 export interface Lasting {
   readonly deadlines: Deadlines;
   readonly leased: LeasedKeys;

@@ -16,7 +16,7 @@ export class ApplyGathering {
   /** The bytes of the appends since entries were applied. Infinity if the next turn must apply. */
   #bytes = 0;
 
-  /** Whether the committed entries may wait for a later turn. `messages` are those of this turn. */
+  /** Whether the committed entries may wait for a later turn. This turn has received `messages`. */
   mayWait(messages: readonly Received[]): boolean {
     for (const { message } of messages) {
       if (message.type !== "append" || message.entries.length === 0) return false;
