@@ -109,6 +109,7 @@ test("a node does other work between the steps of a listing, which is of one ins
     });
     const node = {
       machine: scene.store,
+      traffic: { note: () => {} },
       deadlines: { update: () => {}, mayHaveOverdue: false },
       leadership: { leaderId: nodeId(1) },
       info: { repairs: null, isDoubted: false, isFailing: false, ageMs: 0 },
