@@ -138,10 +138,11 @@ test("a copy of the files leaves the directory locked, and is not locked itself"
   );
 });
 
-const onLinux = (name: string, run: () => Promise<void>) =>
-  test(name, () =>
-    process.platform === "linux" && !("Deno" in globalThis) ? run() : skipped("it reads /proc"),
-  );
+/** A node on Deno does not read `/proc`, and so never takes the lock again. */
+function onLinux(name: string, run: () => Promise<void>): void {
+  if ("Deno" in globalThis) return;
+  test(name, () => (process.platform === "linux" ? run() : skipped("it reads /proc")));
+}
 
 onLinux("after each read, the lock against processes without flock is regained", async () => {
   await withDirectory(async (directory) => {
