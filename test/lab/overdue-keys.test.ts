@@ -8,7 +8,7 @@ import { must } from "../../server/base/assert.ts";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
 import { withCluster as withStory } from "./cold-disks.ts";
 
-const backlogMs = 20_000;
+const backlogMs = 30_000;
 const value = new TextEncoder().encode("7");
 
 /** The simulated time passes only while a call of `lab` waits, and these stories also call the stores of the nodes. */
@@ -53,6 +53,7 @@ const behindBacklog = (
       });
     });
     await prepare(lab, () => Math.round(dueMs + 100 - lab.now), cluster);
+    assert.ok(lab.now < dueMs - 500, "the preparation has ended before the backlog is due");
     await lab.sleep(dueMs - 500 - lab.now);
     for (const node of lab.nodes) node.slowDisk(150);
     await lab.sleep(700);
