@@ -7,6 +7,7 @@ import { prefetchFile } from "../disk/file-prefetch.ts";
 import { closeKeepingLocks } from "../disk/held-files.ts";
 import { pageBytes } from "../tables/schema.ts";
 import { CacheGuess } from "./cache-guess.ts";
+import { cgroupBytes } from "./memory-limit.ts";
 import { PageReads } from "./page-reads.ts";
 import type { PageSource } from "./page-walk.ts";
 import { pageBuffer, systemReads } from "./system-reads.ts";
@@ -39,7 +40,7 @@ function sharedReads(): PageReads | null {
 function warmUpBytes(): number {
   try {
     if (process.env["KV_WARM_UP"] === "0") return 0;
-    return Math.min(totalmem(), process.constrainedMemory() || Infinity);
+    return Math.min(totalmem(), process.constrainedMemory() || Infinity, cgroupBytes());
   } catch {
     return 0;
   }

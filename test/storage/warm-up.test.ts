@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { cgroupBytes } from "../../storage/prefetch/memory-limit.ts";
 import { WarmUp } from "../../storage/prefetch/warm-up.ts";
 
 const mib = 1 << 20;
@@ -90,6 +91,18 @@ test("a slow disk is left to the syncs", () => {
   file.miss();
   finish();
   assert.is(file.readMib, 8);
+});
+
+test("the memory limit of a parent cgroup counts", () => {
+  const files: Record<string, string> = {
+    "/sys/fs/cgroup/a/b/memory.max": "max\n",
+    "/sys/fs/cgroup/a/memory.max": "200\n",
+    "/sys/fs/cgroup/memory/a/memory.limit_in_bytes": "100\n",
+  };
+  const limits = ["0::/a/b\n", "4:memory:/a/b\n0::/\n", ""].map((own) =>
+    cgroupBytes((path) => (path.endsWith("self/cgroup") ? own : (files[path] ?? ""))),
+  );
+  assert.equal(limits, [200, 100, Infinity]);
 });
 
 test.run();
