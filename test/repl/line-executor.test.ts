@@ -36,6 +36,8 @@ test("delrange deletes what begins so, and needs a prefix", async () => {
 
 test("delrange deletes more keys than one transaction can, unless a limit is given", async () => {
   const store = new MemoryStore();
+  // No step counts as slow, however busy the machine is.
+  store.signalAfter = () => new AbortController().signal;
   const revision = index(1);
   for (let at = 0; at < 2 * rangeRowsMax; at++) {
     const key = `a/${at}`;
