@@ -172,6 +172,8 @@ function lockOf(driver: SqliteDriver, path: string): DirectoryLock | null | unde
   try {
     return DirectoryLock.acquire(driver, path);
   } catch (error) {
+    // SQLite has found no lock, but could not delete the `lock-wal` of a copy or of a killed program.
+    if (error instanceof SqliteError && error.code === "SQLITE_IOERR_DELETE") return undefined;
     const isForbidden = error instanceof SqliteError && error.code.startsWith("SQLITE_READONLY");
     if (!isForbidden) throw error;
     return DirectoryLock.isHeld(driver, path) ? null : undefined;

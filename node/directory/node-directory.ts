@@ -99,7 +99,15 @@ export class NodeDirectory {
   /** For a program that could read the files. It enables `checkLock`. */
   guardLock(warn: (text: string) => void): void {
     const { lock, path } = this.#parts;
-    this.#nextLockCheckMs = 0;
+    try {
+      lock.guard();
+      this.#nextLockCheckMs = 0;
+    } catch (error) {
+      // A node must start on a full disk.
+      warn(
+        `${(error as Error).message}; until the next start, do not read or copy ${path}/lock in this process`,
+      );
+    }
     if (lock.survivesReads) return;
     warn(
       `flock is not available, so ${path} loses its lock for a time if this process reads or copies the file \`lock\` in it; ` +
@@ -112,9 +120,9 @@ export class NodeDirectory {
     if (this.#nextLockCheckMs === null || realMonotonicMs() < this.#nextLockCheckMs) return;
     const { lock, path } = this.#parts;
     this.#nextLockCheckMs = realMonotonicMs() + lockCheckMs;
-    if (lock.regain()) return;
+    if (lock.confirm()) return;
     throw new StartError(
-      `another process has locked ${path} while this program read or copied its files, so this node stops; ` +
+      `another process has locked ${path} after this program read or copied its files, or lock-wal was deleted, so this node stops; ` +
         "stop the other process, and run kv check",
     );
   }

@@ -3,25 +3,27 @@
  * even after a crash:
  *
  * - SQLite's lock on the empty database `lock`. It also excludes other threads, other machines on a network disk, and versions
- *   before 1.3.0. But it is a POSIX lock, which is lost if the program around a node reads or copies that file, until `regain`.
+ *   before 1.3.0. But it is a POSIX lock, which is lost if the program around a node reads or copies that file.
  * - A `flock` on the directory, which survives such a read. It is taken first, so that a rejected process leaves the other lock alone.
+ *
+ * So after such a read, a process that takes no `flock` can get in. `confirm` tells the node, which must then write nothing more.
  */
 
 import { join } from "node:path";
 import { flockDirectory, type FlockResult } from "../disk/flock.ts";
 import { lossOfLock } from "../disk/posix-lock.ts";
 import { SqliteError, type SqliteDatabase, type SqliteDriver } from "../sqlite/port.ts";
+import { LockWitness } from "./lock-witness.ts";
 
 export class DirectoryLock {
   /** False if a read of the file `lock` by this process would unlock the directory. */
   readonly survivesReads: boolean;
   readonly #database: SqliteDatabase;
-  readonly #isLost: (() => boolean) | null;
+  #guard: { readonly witness: LockWitness; readonly isLost: (() => boolean) | null } | null = null;
   #flock: FlockResult | null;
 
   private constructor(database: SqliteDatabase, flock: FlockResult) {
     this.#database = database;
-    this.#isLost = lossOfLock(database.path);
     this.#flock = flock;
     // On Windows, SQLite's lock belongs to its own descriptor.
     this.survivesReads = flock !== "unavailable" || process.platform === "win32";
@@ -75,16 +77,20 @@ export class DirectoryLock {
     }
   }
 
-  /** Takes SQLite's lock again if it is known to be lost. Returns false if that fails, as when another process has taken it. */
-  regain(): boolean {
-    if (this.#flock === null || this.#isLost?.() !== true) return true;
+  /** Enables `confirm`. Call it before the program can read the files. Throws if no file can be created. */
+  guard(): void {
+    const { path } = this.#database;
+    this.#guard = { witness: new LockWitness(path), isLost: lossOfLock(path) };
+  }
+
+  /** False if another process has had the lock since `guard`. Takes SQLite's lock again if it is known to be lost. */
+  confirm(): boolean {
+    if (this.#guard === null) return true;
+    const { witness, isLost } = this.#guard;
+    if (witness.hasSeenAnother) return false;
+    if (isLost?.() !== true) return true;
     try {
-      this.#database.exec("ROLLBACK");
-    } catch {
-      // SQLite cannot downgrade a lock that another process has. The next statement tells.
-    }
-    try {
-      this.#database.exec("BEGIN EXCLUSIVE");
+      witness.keepDuring(() => this.#database.exec("ROLLBACK; BEGIN EXCLUSIVE"));
       return true;
     } catch {
       return false;
@@ -92,6 +98,8 @@ export class DirectoryLock {
   }
 
   release(): void {
+    this.#guard?.witness.close();
+    this.#guard = null;
     if (typeof this.#flock === "object") this.#flock?.close();
     this.#flock = null;
     this.#database.close();

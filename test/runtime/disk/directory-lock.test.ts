@@ -28,6 +28,7 @@ import { skipped } from "../../harness/skipped.ts";
 
 const driver = await loadSqlite();
 const holderPath = fileURLToPath(new URL("lock-holder.ts", import.meta.url));
+const holder = "Deno" in globalThis ? ["run", "--allow-all", holderPath] : [holderPath];
 
 async function withDirectory(run: (directory: string) => void | Promise<void>): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "kv-lock-"));
@@ -49,8 +50,7 @@ async function startHolder(
   directory: string,
   ...mode: ("nobody" | "sqlite")[]
 ): Promise<{ child: ChildProcess; said: string }> {
-  const isDeno = process.versions["deno"] !== undefined;
-  const args = [...(isDeno ? ["run", "--allow-all"] : []), holderPath, directory, ...mode];
+  const args = [...holder, directory, ...mode];
   const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"] });
   const said = await new Promise<string>((resolve, reject) => {
     child.stdout?.once("data", (data: Uint8Array) => resolve(String(data).trim()));
@@ -123,6 +123,7 @@ test("a copy of the files leaves the directory locked, and is not locked itself"
   await withDirectory((directory) =>
     withDirectory(async (copy) => {
       const lock = locked(directory);
+      lock.guard();
       assert.ok(lock.survivesReads);
       cpSync(directory, copy, { recursive: true });
       readFileSync(join(directory, "lock"));
@@ -147,24 +148,40 @@ function onLinux(name: string, run: () => Promise<void>): void {
 onLinux("after each read, the lock against processes without flock is regained", async () => {
   await withDirectory(async (directory) => {
     const lock = locked(directory);
+    lock.guard();
     for (let read = 0; read < 2; read++) {
       readFileSync(join(directory, "lock"));
-      assert.ok(lock.regain());
+      assert.ok(lock.confirm());
       const { child, said } = await startHolder(directory, "sqlite");
       await kill(child);
       assert.is(said, "SQLITE_BUSY");
     }
+    assert.ok(lock.confirm());
+    lock.release();
+    assert.equal(readdirSync(directory), ["lock"]);
+  });
+});
+
+test("a process that has taken the lost lock is noticed after its end", async () => {
+  await withDirectory(async (directory) => {
+    const lock = locked(directory);
+    lock.guard();
+    readFileSync(join(directory, "lock"));
+    assert.ok(lock.confirm());
+    readFileSync(join(directory, "lock"));
+    await kill((await startHolder(directory, "sqlite")).child);
+    assert.not.ok(lock.confirm());
     lock.release();
   });
 });
 
-onLinux("a node acknowledges no write after another process has taken the lost lock", async () => {
+test("a node acknowledges no write after another process has taken the lost lock", async () => {
   await withDirectory(async (dataDir) => {
     const node = await startNode({ single: true, dataDir, log() {} });
     await node.kv.put("before", "1");
     const [directory, saidPath] = [join(dataDir, "node-1"), join(dataDir, "said")];
     readFileSync(join(directory, "lock"));
-    const child = spawn(process.execPath, [holderPath, directory, "sqlite"], {
+    const child = spawn(process.execPath, [...holder, directory, "sqlite"], {
       stdio: ["ignore", openSync(saidPath, "w"), "inherit"],
     });
     try {
