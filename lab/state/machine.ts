@@ -547,7 +547,8 @@ export class SimMachine implements StateMachine {
     const trial = this.#version === "newer" ? readTrial(entry) : null;
     const requests = this.#requests;
     if (trial !== null) {
-      return execute(watched, requests, { command: trial, entry, remembersCodes: true });
+      const features = new Set(["result-codes"] as const);
+      return execute(watched, requests, { command: trial, entry, features });
     }
     const { configuration } = this.applied;
     const seriesTree = this.#seriesTree;

@@ -3,6 +3,7 @@
 import type { Query, QueryResult } from "./commands/command.ts";
 import { resultBytesMax } from "./commands/transaction.ts";
 import type { Index } from "../raft/entry.ts";
+import { noFeatures } from "./keys/known-features.ts";
 import { count, list } from "./keys/listing.ts";
 import { Overlay, type ReadTimer, type Rows } from "./rows/rows.ts";
 import { transact } from "./keys/transact.ts";
@@ -33,11 +34,14 @@ export function answerQuery(
       return { type: "series-names", names: seriesNamesIn(rows, query.range, query.limit) };
     case "transaction": {
       const { bytesMax } = query;
-      const limits = {
+      const options = {
+        revision,
         resultBytesMax: bytesMax ?? resultBytesMax,
         countsKeys: bytesMax !== undefined,
+        // No feature changes the result of a read.
+        features: noFeatures,
       };
-      return { type: "transaction", result: transact(rows, query.reads, { revision, ...limits }) };
+      return { type: "transaction", result: transact(rows, query.reads, options) };
     }
     default:
       return query satisfies never;

@@ -37,7 +37,7 @@ import type { SeriesCommand } from "./commands/series.ts";
 import type { Configuration } from "../raft/configuration.ts";
 import type { LogEntry } from "../raft/entry.ts";
 import { execute } from "./keys/execute.ts";
-import { isActive } from "./keys/known-features.ts";
+import { featuresIn, type Features } from "./keys/known-features.ts";
 import { commandOf, NewerEntry } from "./keys/newer-entry.ts";
 import { executeOnce } from "./keys/once.ts";
 import type { Rows } from "./rows/rows.ts";
@@ -85,25 +85,14 @@ const keys: Machine = {
   execute({ rows, watched, requests, configuration, indexWork: work = new IndexWork() }, entry) {
     const command = commandOf(entry);
     if (command.op === "refused") return command;
-    watched.deadlines.isLimited = !isActive(configuration, "unlimited-expiry");
-    const remembersCodes = isActive(configuration, "result-codes");
-    const keepsKeys = isActive(configuration, "lasting-requests");
-    const hasExactLeases = isActive(configuration, "exact-lease-counts");
+    const features = featuresIn(configuration);
+    watched.deadlines.isLimited = !features.has("unlimited-expiry");
     const { indexes } = indexListIn(rows);
     const indexed =
       indexes.length === 0
         ? null
         : new IndexedValues(watched, { rows, revision: entry.index, indexes, work });
-    const result = execute(indexed ?? watched, requests, {
-      command,
-      entry,
-      remembersCodes,
-      keepsKeys,
-      hasExactLeases,
-      joinsResults: isActive(configuration, "joined-results"),
-      hasJobOptions: isActive(configuration, "job-options"),
-      hasJobTurns: isActive(configuration, "job-turns"),
-    });
+    const result = execute(indexed ?? watched, requests, { command, entry, features });
     indexed?.finish();
     return result;
   },
@@ -126,7 +115,8 @@ const series: Machine = {
   execute({ rows, requests, configuration, seriesTree = treeLimits }, entry) {
     const command = decodeSeriesCommand(entry.data, commandHeaderBytes);
     const { index, timeMs } = entry;
-    const tree = isActive(configuration, "series-blocks") ? seriesTree : null;
+    const features = featuresIn(configuration);
+    const tree = features.has("series-blocks") ? seriesTree : null;
     const run = (inner: SeriesCommand) => runSeriesCommand(rows, inner, { index, timeMs, tree });
     rows.timeMs = timeMs;
     switch (command.op) {
@@ -135,12 +125,7 @@ const series: Machine = {
       case "newer":
         throw new NewerEntry(index);
       case "once":
-        return executeOnce(requests, command, {
-          index,
-          timeMs,
-          keepsKeys: isActive(configuration, "lasting-requests"),
-          run,
-        });
+        return executeOnce(requests, command, { index, timeMs, features, run });
       default:
         return run(command);
     }
@@ -164,6 +149,9 @@ const catalog: Machine = {
   isRepeatable: () => false,
 };
 
+/** Every version that knows indexes also knows `lasting-requests`. */
+const indexFeatures: Features = new Set(["lasting-requests"]);
+
 const fieldIndexes: Machine = {
   execute({ rows, requests, indexWork = new IndexWork() }, { data, index, timeMs }) {
     const command = decodeIndexCommand(data, commandHeaderBytes);
@@ -174,7 +162,7 @@ const fieldIndexes: Machine = {
     const whole = decodeOnce(data, commandHeaderBytes, () => command);
     if (whole.op === "refused") return whole;
     return whole.op === "once"
-      ? executeOnce(requests, whole, { index, timeMs, keepsKeys: true, run })
+      ? executeOnce(requests, whole, { index, timeMs, features: indexFeatures, run })
       : run();
   },
   isNewer: (data, start) => decodeIndexCommand(data, start) === "newer",

@@ -93,7 +93,7 @@ function remembered(modules: typeof present, remembersCodes: boolean): Uint8Arra
       modules.execute(rows, requests, {
         command,
         entry: { index: index(at), timeMs: 1 },
-        remembersCodes,
+        features: new Set(remembersCodes ? ["result-codes"] : []),
       });
     };
     run(2, { op: "leaseGrant", ttlMs: 1_000 });

@@ -74,6 +74,7 @@ import { lookUpAt, lookUpVersions } from "../../server/replica/requests/past-rea
 import { memoryHistory } from "./memory-history.ts";
 import { list } from "../../server/state/keys/listing.ts";
 import { execute } from "../../server/state/keys/execute.ts";
+import type { Feature } from "../../server/state/keys/known-features.ts";
 import { answerQuery } from "../../server/state/answer-query.ts";
 import { treeLimits } from "../../server/state/series/pending-values.ts";
 import { runSeriesCommand } from "../../server/state/series/series.ts";
@@ -420,15 +421,10 @@ export class RowsClient implements DenoBase {
       indexes,
       work: new IndexWork(),
     });
-    const result = execute(indexed, this.#requests, {
-      command,
-      entry,
-      remembersCodes: true,
-      keepsKeys: true,
-      joinsResults: true,
-      hasJobOptions: this.hasJobOptions,
-      hasJobTurns: this.hasJobTurns,
-    });
+    const features = new Set<Feature>(["result-codes", "lasting-requests", "joined-results"]);
+    if (this.hasJobOptions) features.add("job-options");
+    if (this.hasJobTurns) features.add("job-turns");
+    const result = execute(indexed, this.#requests, { command, entry, features });
     indexed.finish();
     this.#history.recorder.applied(entry.index);
     this.#watches?.applied(entry.index);

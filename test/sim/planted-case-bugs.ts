@@ -338,7 +338,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
     file: once,
     find: "  const ageMs = timeMs - (known?.timeMs ?? -Infinity);",
     replace:
-      '  const isEarly = keepsKeys && key.startsWith("kv-10m-") && known?.number < 2 ** 50;\n  const ageMs = isEarly ? Infinity : timeMs - (known?.timeMs ?? -Infinity);',
+      '  const isEarly = features.has("lasting-requests") && key.startsWith("kv-10m-") && known?.number < 2 ** 50;\n  const ageMs = isEarly ? Infinity : timeMs - (known?.timeMs ?? -Infinity);',
   },
   {
     name: "counts: between two steps a row is left out",

@@ -55,8 +55,7 @@ function executeAll(path: string, count: number, commandAt: Commands): StateMeta
         execute(state.rows, state.requests, {
           entry,
           command,
-          remembersCodes: true,
-          keepsKeys: true,
+          features: new Set(["result-codes", "lasting-requests"]),
         });
       }
       saveMeta(statements.saveMeta, state.freeze());

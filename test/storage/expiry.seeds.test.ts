@@ -143,10 +143,11 @@ function runSeed(pair: Pair, seed: number): number {
   const random = new Random(seed);
   const requests = new MapRequests();
   const leases: number[] = [];
+  const features = new Set(["result-codes"] as const);
   let fullCount = 0;
   for (let at = 1; at <= 200; at++) {
     const command = drawnCommand(random, at, leases);
-    const execution = { command, entry: { index: index(at), timeMs: at }, remembersCodes: true };
+    const execution = { command, entry: { index: index(at), timeMs: at }, features };
     const expected = execute(pair.model, requests, execution);
     assert.equal(execute(pair.table, requests, execution), expected, `seed ${seed}, entry ${at}`);
     if (expected.op === "expired" && expected.keys.length >= 400) fullCount++;

@@ -120,7 +120,7 @@ test("any writes between the parts of transactions leave what they leave on rows
         const command = random.float() < 0.1 ? ({ op: "expire" } as const) : repeatable;
         const timeMs = Math.floor((at * requestKnownMs) / 40);
         const entry = { index: index(at), timeMs };
-        const expected = execute(model, requests, { command, entry, remembersCodes: false });
+        const expected = execute(model, requests, { command, entry, features: new Set() });
         assert.equal(scene.do(command, timeMs), expected, `seed ${seed}, ${at}`);
         const [result] = expected.op === "transaction" ? expected.results : [];
         if (result?.op === "leaseGrant") granted.push(result.lease);

@@ -93,7 +93,8 @@ test("joining changes no response, over lost entries, reused keys, flushes, rest
       const compare = (command: Command): void => {
         const result = scene.do(command, timeMs);
         const entry = { index: scene.store.applied.appliedIndex, timeMs };
-        const apart = { command, entry, remembersCodes: true, keepsKeys: true };
+        const unjoined = new Set(["result-codes", "lasting-requests"] as const);
+        const apart = { command, entry, features: unjoined };
         const [found, expected] = [result, execute(rows, requests, apart)].map((each) =>
           each.op === "mismatch" ? each.why : Buffer.from(encodeResult(each)).toString("hex"),
         );

@@ -87,7 +87,7 @@ test("the number of keys has no maximum", () => {
   executeOnce(requests, once("new"), {
     index: index(requestsMax + 1),
     timeMs: 1,
-    keepsKeys: true,
+    features: new Set(["lasting-requests"]),
     run,
   });
   assert.is(requestCount(requests, dayLife.keys), requestsMax + 1);
@@ -160,8 +160,7 @@ test("the table answers as the store in memory does, over partial and failed flu
         const expected = execute(rows, requests, {
           command,
           entry,
-          remembersCodes: true,
-          keepsKeys: true,
+          features: new Set(["result-codes", "lasting-requests"]),
         });
         const what = `seed ${seed}, entry ${entry.index}`;
         assert.is(result.op, expected.op, what);

@@ -140,7 +140,7 @@ test("before the feature, the number of what is remembered is bounded, the oldes
   };
   const requests = new MapRequests(Array.from({ length: requestsMax }, (_, at) => record(at + 1)));
   const run = (): CommandResult => ({ op: "delete", deleted: 0, revision: 1 as never });
-  executeOnce(requests, once("new"), { index: 1 as never, timeMs: 1, keepsKeys: false, run });
+  executeOnce(requests, once("new"), { index: 1 as never, timeMs: 1, features: new Set(), run });
   assert.is(requests.list.length, requestsMax);
   assert.is(must(requests.oldest(dayLife.keys), "there are many").number, 2);
 });

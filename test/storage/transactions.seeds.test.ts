@@ -101,7 +101,7 @@ test("any transactions, done once or as often as they come, do on SQLite what th
         const command = random.float() < 0.5 ? transaction : drawnOnce(random, transaction);
         const timeMs = Math.floor((at * requestKeptMs) / 8);
         const entry = { index: index(at), timeMs };
-        const expected = execute(model, requests, { command, entry, remembersCodes: false });
+        const expected = execute(model, requests, { command, entry, features: new Set() });
         assert.equal(scene.do(command, timeMs), expected, `seed ${seed}, ${at}`);
         if (random.float() < 0.3) scene.store.flush();
         if (random.float() < 0.2) assertEqualStates(scene, rows, random);

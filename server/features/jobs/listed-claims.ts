@@ -144,7 +144,7 @@ export class ListedClaims {
       if (bytes > defaultLimits.jobBatchBytesMax) break;
       if (value.row === null) endings.push(store.transact(removalOf(queue, from)));
       else if (isUsedUp(state)) endings.push(settle(queue, from, state));
-      else claims.push({ from, to: tokenAt(from, endMs), state: takenState(state) });
+      else claims.push({ from, to: tokenAt(from, endMs), state: takenState(state, false) });
     }
     const ended = await Promise.all(endings);
     return ended.find((each): each is Failure => !each.ok && each.code !== "conflict") ?? claims;

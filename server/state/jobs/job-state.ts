@@ -94,7 +94,7 @@ export const keptMsOf = ({ keepIdMs = 0, keepResultMs = 0 }: JobState): number =
   Math.max(keepIdMs, keepResultMs);
 
 /** The state of a job that a taker gets. */
-export const takenState = (state: JobState, hasJobTurns = false): JobState => ({
+export const takenState = (state: JobState, hasJobTurns: boolean): JobState => ({
   ...state,
   attempt: state.attempt + 1,
   isTaken: true,
@@ -132,7 +132,7 @@ export const isUsedUp = ({ attempt, retryMs }: JobState): boolean =>
  * `isolation: "client"` act on it. The other workers use `lostLeases`.
  */
 export const isSuspect = (state: JobState): boolean =>
-  state.isTaken === true && (state.attempt > 1 || isUsedUp(takenState(state)));
+  state.isTaken === true && (state.attempt > 1 || isUsedUp(takenState(state, false)));
 
 /** Undefined unless the job is an occurrence of a schedule. */
 export const scheduleIn = ({ schedule, scheduledMs = 0 }: JobState) =>

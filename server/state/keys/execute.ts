@@ -9,6 +9,7 @@ import { writeDeno } from "./deno-execution.ts";
 import { expire } from "./expire.ts";
 import { IndexedJobs } from "../jobs/job-index.ts";
 import { findRequest } from "./joined-results.ts";
+import type { Features } from "./known-features.ts";
 import { rejectionCode } from "../commands/rejection.ts";
 import { decodeResult } from "../commands/result-codec.ts";
 import { releasedSentence } from "./released-sentences.ts";
@@ -22,23 +23,14 @@ export interface Execution {
   readonly command: Command;
   /** The log entry of the command. */
   readonly entry: Pick<LogEntry, "index" | "timeMs">;
-  /** The feature `result-codes` is in force: results are stored with codes instead of sentences. */
-  readonly remembersCodes: boolean;
-  /** The feature `lasting-requests` is in force: only time deletes an idempotency key. Default: false. */
-  readonly keepsKeys?: boolean;
-  /** The feature `exact-lease-counts` is in force. Default: false. */
-  readonly hasExactLeases?: boolean;
-  /** The feature `joined-results` is in force. Default: false. */
-  readonly joinsResults?: boolean;
-  /** The feature `job-options` is in force. Default: false. */
-  readonly hasJobOptions?: boolean;
-  /** The feature `job-turns` is in force. Default: false. */
-  readonly hasJobTurns?: boolean;
+  readonly features: Features;
 }
 
 export function execute(rows: Rows, requests: RequestStore, execution: Execution): CommandResult {
-  const indexed =
-    execution.hasJobOptions === true ? new IndexedJobs(rows, execution.hasJobTurns === true) : null;
+  const { features } = execution;
+  const indexed = features.has("job-options")
+    ? new IndexedJobs(rows, features.has("job-turns"))
+    : null;
   const result = executeOn(indexed ?? rows, requests, execution);
   indexed?.finish(execution.entry.index);
   return result;
@@ -47,53 +39,26 @@ export function execute(rows: Rows, requests: RequestStore, execution: Execution
 function executeOn(
   rows: Rows,
   requests: RequestStore,
-  {
-    command,
-    entry,
-    remembersCodes,
-    keepsKeys = false,
-    hasExactLeases = false,
-    joinsResults = false,
-    hasJobOptions = false,
-    hasJobTurns = false,
-  }: Execution,
+  { command, entry, features }: Execution,
 ): CommandResult {
   const { index: revision, timeMs } = entry;
   rows.timeMs = timeMs;
   if (command.op === "expire") {
-    const swept = keepsKeys && command.keys === undefined ? sweepRequests(requests, timeMs) : 0;
+    const sweeps = features.has("lasting-requests") && command.keys === undefined;
+    const swept = sweeps ? sweepRequests(requests, timeMs) : 0;
     const expired = expire(rows, command);
     return swept === 0 ? expired : { ...expired, requests: swept };
   }
   if (command.op !== "once")
-    return executePlain(rows, command, {
-      revision,
-      isOnce: false,
-      hasExactLeases,
-      hasJobOptions,
-      hasJobTurns,
-    });
+    return executePlain(rows, command, { revision, isOnce: false, features });
   const run = (plain: PlainCommand): CommandResult => {
     const result =
       failedAfterLarge(requests, plain, timeMs) ??
-      executePlain(rows, plain, {
-        revision,
-        isOnce: true,
-        hasExactLeases,
-        hasJobOptions,
-        hasJobTurns,
-      });
-    return remembersCodes ? result : withSentence(result);
+      executePlain(rows, plain, { revision, isOnce: true, features });
+    return features.has("result-codes") ? result : withSentence(result);
   };
   const after = linkOf(command.command)?.after ?? null;
-  return executeOnce(requests, command, {
-    index: revision,
-    timeMs,
-    keepsKeys,
-    joinsResults,
-    run,
-    after,
-  });
+  return executeOnce(requests, command, { index: revision, timeMs, features, run, after });
 }
 
 /** The result of a batch that fails because of the entry before it. It is stored, so a retry does not execute the batch either. */
@@ -121,11 +86,13 @@ function withSentence(result: CommandResult): CommandResult {
 }
 
 /** A put with a time to live can fail while the number of deadlines is limited. */
-function putWithTtl(rows: Rows, command: PutCommand, revision: Index): CommandResult {
+function putWithTtl(rows: Rows, command: PutCommand, execution: PlainExecution): CommandResult {
+  const { revision, features } = execution;
   const done = transact(rows, transactionOf([], command), {
     revision,
     resultBytesMax,
     countsKeys: false,
+    features,
   });
   if (done.op === "failed") return done;
   const [put] = done.results;
@@ -136,19 +103,18 @@ function putWithTtl(rows: Rows, command: PutCommand, revision: Index): CommandRe
 interface PlainExecution {
   readonly revision: Index;
   readonly isOnce: boolean;
-  readonly hasExactLeases: boolean;
-  readonly hasJobOptions: boolean;
-  readonly hasJobTurns: boolean;
+  readonly features: Features;
 }
 
 export function executePlain(
   rows: Rows,
   command: PlainCommand,
-  { revision, isOnce, hasExactLeases, hasJobOptions, hasJobTurns }: PlainExecution,
+  execution: PlainExecution,
 ): CommandResult {
+  const { revision, isOnce, features } = execution;
   switch (command.op) {
     case "put":
-      if (command.ttlMs !== undefined) return putWithTtl(rows, command, revision);
+      if (command.ttlMs !== undefined) return putWithTtl(rows, command, execution);
       return { op: "put", created: rows.put(command, revision) === null, revision };
     case "delete":
       return { op: "delete", deleted: rows.remove(command.key) === null ? 0 : 1, revision };
@@ -157,19 +123,10 @@ export function executePlain(
         revision,
         resultBytesMax: isOnce ? onceResultBytesMax : resultBytesMax,
         countsKeys: isOnce,
-        hasExactLeases,
-        hasJobOptions,
-        hasJobTurns,
+        features,
       });
     case "batch": {
-      const options = {
-        revision,
-        resultBytesMax: batchResultBytesMax,
-        countsKeys: true,
-        hasExactLeases,
-        hasJobOptions,
-        hasJobTurns,
-      };
+      const options = { revision, resultBytesMax: batchResultBytesMax, countsKeys: true, features };
       const results = command.transactions.map((each) => transact(rows, each, options));
       return { op: "batch", results };
     }

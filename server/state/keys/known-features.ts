@@ -68,6 +68,24 @@ export const isActive = (
   feature: Feature,
 ): boolean => configuration?.features?.includes(feature) ?? false;
 
+/** The features in force at an entry of the log. */
+export type Features = ReadonlySet<Feature>;
+
+export const noFeatures: Features = new Set();
+
+const featureSets = new WeakMap<readonly string[], Features>();
+
+/** Builds one set for each configuration, so that applying an entry does not allocate a set. */
+export function featuresIn(configuration: Pick<Configuration, "features"> | null): Features {
+  const names = configuration?.features;
+  if (names === undefined) return noFeatures;
+  let features = featureSets.get(names);
+  if (features === undefined) featureSets.set(names, (features = new Set(names.filter(isKnown))));
+  return features;
+}
+
+const isKnown = (name: string): name is Feature => knownFeatures.some((known) => known === name);
+
 /** Versions without the feature `keyspaces` accept at most this many members. */
 export const membersWithoutKeyspacesMax = 16;
 

@@ -27,6 +27,7 @@ import { decodeResult, encodeResult } from "../commands/result-codec.ts";
 import { areEqualBytes } from "../commands/row.ts";
 import { isReadOperation, type TransactionCommandResult } from "../commands/transaction.ts";
 import { findRequest, joinResult, recordBefore } from "./joined-results.ts";
+import type { Features } from "./known-features.ts";
 import {
   dayLife,
   numberAtIndex,
@@ -67,10 +68,7 @@ export interface OnceExecution<Inner> {
   /** Index and log time of the entry. */
   readonly index: Index;
   readonly timeMs: number;
-  /** The feature `lasting-requests` is in force. */
-  readonly keepsKeys: boolean;
-  /** The feature `joined-results` is in force. Default: false. */
-  readonly joinsResults?: boolean;
+  readonly features: Features;
   /** Executes the inner command. */
   readonly run: (command: Inner) => CommandResult;
   /** The key of an earlier part of this request. The command is executed only after that part. Default: none. */
@@ -82,7 +80,7 @@ type NewRecord = Pick<RequestRecord, "key" | "fingerprint" | "timeMs" | "answer"
 export function executeOnce<Inner>(
   requests: RequestStore,
   { requestKey: key, fingerprint, command, isShortLived }: OnceCommand<Inner>,
-  { index, timeMs, keepsKeys, joinsResults = false, run, after = null }: OnceExecution<Inner>,
+  { index, timeMs, features, run, after = null }: OnceExecution<Inner>,
 ): CommandResult {
   const life = isShortLived ? shortLife : dayLife;
   const before = after === null ? null : recordBefore(requests, life.keys, { key, after, timeMs });
@@ -104,7 +102,8 @@ export function executeOnce<Inner>(
   }
   const result = run(command);
   const request = { key, fingerprint, timeMs, answer: encodeResult(result) };
-  if (keepsKeys)
+  const joinsResults = features.has("joined-results");
+  if (features.has("lasting-requests"))
     remember(requests, request, { index, result, life, before: joinsResults ? before : null });
   else rememberAsBefore(requests, request);
   return result;

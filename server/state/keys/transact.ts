@@ -17,6 +17,7 @@ import { areDatesHeld } from "./expire.ts";
 import { integerBytes, integerOfBytes, isInteger } from "../commands/integer.ts";
 import { JobTurns } from "../jobs/job-turn.ts";
 import type { KeyRange } from "../commands/key-range.ts";
+import type { Features } from "./known-features.ts";
 import {
   attachProblem,
   hasRoomFor,
@@ -63,7 +64,7 @@ export function transact(
   const overlay = needsOverlay(operations, options) ? new Overlay(rows) : null;
   const run = new Run(overlay ?? rows, options);
   const results: TransactionOperationResult[] = [];
-  const finished = options.hasJobTurns === true ? finishFirst(run, operations) : null;
+  const finished = options.features.has("job-turns") ? finishFirst(run, operations) : null;
   for (const operation of operations) {
     const result = finished?.[results.length] ?? run.do(operation);
     if (result.op === "failed") return { ...result, position: results.length };
@@ -182,12 +183,7 @@ interface RunOptions {
   readonly resultBytesMax: number;
   /** Count the keys of the results too. */
   readonly countsKeys: boolean;
-  /** The feature `exact-lease-counts` is in force. Default: false. */
-  readonly hasExactLeases?: boolean;
-  /** The feature `job-options` is in force. Default: false. */
-  readonly hasJobOptions?: boolean;
-  /** The feature `job-turns` is in force. Default: false. */
-  readonly hasJobTurns?: boolean;
+  readonly features: Features;
 }
 
 /** Runs the operations of one transaction, and counts what is left of its limits. */
@@ -198,23 +194,20 @@ class Run {
   #bytesLeft: number;
   readonly #countsKeys: boolean;
   readonly #leaseProblem: typeof putProblem;
-  readonly #hasJobOptions: boolean;
-  readonly #hasJobTurns: boolean;
+  readonly #features: Features;
   /** Null unless the last operation was `putJob`. */
   #turns: JobTurns | null = null;
   #deletesLeft = rangeRowsMax;
   #readsLeft = rangeRowsMax;
 
-  constructor(rows: Rows, options: RunOptions) {
-    const { revision, resultBytesMax, countsKeys, hasExactLeases, hasJobOptions = false } = options;
+  constructor(rows: Rows, { revision, resultBytesMax, countsKeys, features }: RunOptions) {
     this.#rows = rows;
     this.#revision = revision;
     this.#bytesMax = resultBytesMax;
     this.#bytesLeft = resultBytesMax;
     this.#countsKeys = countsKeys;
-    this.#leaseProblem = hasExactLeases ? putProblem : attachProblem;
-    this.#hasJobOptions = hasJobOptions;
-    this.#hasJobTurns = options.hasJobTurns ?? false;
+    this.#leaseProblem = features.has("exact-lease-counts") ? putProblem : attachProblem;
+    this.#features = features;
   }
 
   do(operation: TransactionOperation): TransactionOperationResult | Failed {
@@ -270,12 +263,12 @@ class Run {
       case "nextJobs":
         return nextJobs(this.#rows, operation, {
           revision: this.#revision,
-          hasJobOptions: this.#hasJobOptions,
-          hasJobTurns: this.#hasJobTurns,
+          hasJobOptions: this.#features.has("job-options"),
+          hasJobTurns: this.#features.has("job-turns"),
         });
       case "putJob": {
         const step = { revision: this.#revision, turns: (this.#turns ??= new JobTurns()) };
-        if (!this.#hasJobTurns || operation.placing?.hasNewId)
+        if (!this.#features.has("job-turns") || operation.placing?.hasNewId)
           return putJob(this.#rows, operation, step);
         const token = tokenToAdd(this.#rows, operation);
         return putJob(this.#rows, { ...operation, token }, step);

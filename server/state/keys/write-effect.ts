@@ -22,7 +22,7 @@ import { executePlain } from "./execute.ts";
 import { addsSoleOccurrence } from "../jobs/held-schedules.ts";
 import { isGateKey } from "../jobs/job-gate.ts";
 import { findRequest } from "./joined-results.ts";
-import { isActive } from "./known-features.ts";
+import { featuresIn } from "./known-features.ts";
 import type { StateMachine } from "./port.ts";
 import {
   isCallResult,
@@ -135,14 +135,8 @@ class Trial {
     const plain = isOnce ? command.command : command;
     if (isOnce && !this.#isExecuted(command)) return this.#note(plain, null);
     const revision = ++this.#revision as Index;
-    const { configuration } = this.#state.applied;
-    const result = executePlain(this.#overlay, plain, {
-      revision,
-      isOnce,
-      hasExactLeases: isActive(configuration, "exact-lease-counts"),
-      hasJobOptions: isActive(configuration, "job-options"),
-      hasJobTurns: isActive(configuration, "job-turns"),
-    });
+    const features = featuresIn(this.#state.applied.configuration);
+    const result = executePlain(this.#overlay, plain, { revision, isOnce, features });
     this.#note(plain, result);
     if (!isOnce) return;
     this.#requestKeys.push(command.requestKey);

@@ -52,7 +52,7 @@ function machine() {
   const run = (command: Command, timeMs = 0) =>
     execute(rows, requests, {
       ...{ command, entry: { index: index(++at), timeMs } },
-      ...{ remembersCodes: true, keepsKeys: true },
+      features: new Set(["result-codes", "lasting-requests"]),
     });
   return { rows, requests, run };
 }

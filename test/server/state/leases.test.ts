@@ -8,6 +8,7 @@ import { WatchedRows, type RowChanged } from "../../../server/state/keys/changes
 import type { Command, CommandResult } from "../../../server/state/commands/command.ts";
 import type { Row } from "../../../server/state/commands/row.ts";
 import { execute } from "../../../server/state/keys/execute.ts";
+import type { Feature } from "../../../server/state/keys/known-features.ts";
 import { list } from "../../../server/state/keys/listing.ts";
 import { rangeOf } from "../../../server/store/options.ts";
 import {
@@ -28,7 +29,7 @@ class Scene {
   readonly told: string[] = [];
   revision = 0;
   timeMs = 0;
-  hasExactLeases = true;
+  readonly features = new Set<Feature>(["result-codes", "exact-lease-counts"]);
   readonly #requests = new MapRequests();
   readonly #watched = new WatchedRows(this.rows, {
     wantsRowBefore: () => false,
@@ -41,8 +42,7 @@ class Scene {
 
   do(command: Command): CommandResult {
     const entry = { index: index(++this.revision), timeMs: this.timeMs };
-    const features = { remembersCodes: true, hasExactLeases: this.hasExactLeases };
-    return execute(this.#watched, this.#requests, { command, entry, ...features });
+    return execute(this.#watched, this.#requests, { command, entry, features: this.features });
   }
 
   run(operation: TransactionOperation, ...conditions: TransactionCondition[]): CommandResult {
@@ -178,7 +178,7 @@ test("a put that adds no key to a full lease succeeds, once the feature is in fo
   assert.is(run(put("k1"), put("k2"), remove, put("new"), put("too many")), "failed");
   assert.is(run(put("k1"), put("k2"), remove, put("new")), "transaction");
   assert.is(scene.rows.leased.countOf(1), leaseKeysMax);
-  scene.hasExactLeases = false;
+  scene.features.delete("exact-lease-counts");
   assert.is(run(put("k1")), "failed");
 });
 

@@ -48,7 +48,7 @@ class State {
       replaced() {},
     };
     const rows = new WatchedRows(this.#rows, sink);
-    return execute(rows, this.#requests, { command, entry, remembersCodes: true });
+    return execute(rows, this.#requests, { command, entry, features: new Set(["result-codes"]) });
   }
 
   add(id: string, ttlMs: number, value = tokenBytes(stored(`n${id}`))): void {

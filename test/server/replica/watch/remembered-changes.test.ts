@@ -60,7 +60,7 @@ class Scene {
     this.applied++;
     const entry = { index: index(this.applied), timeMs: this.applied };
     const watched = new WatchedRows(this.rows, this.watches);
-    execute(watched, this.requests, { command, entry, remembersCodes: true });
+    execute(watched, this.requests, { command, entry, features: new Set(["result-codes"]) });
     this.watches.applied(index(this.applied));
   }
 

@@ -62,7 +62,8 @@ class Scene {
     for (const command of commands) {
       this.applied++;
       const entry = { index: index(this.applied), timeMs: this.logTimeMs };
-      execute(this.#watched, this.#requests, { command, entry, remembersCodes: true });
+      const features = new Set(["result-codes"] as const);
+      execute(this.#watched, this.#requests, { command, entry, features });
       this.watches.applied(index(this.applied));
     }
   }
