@@ -35,6 +35,7 @@
  *   objects/remote-stub.ts     methods of replicated objects, which run on the nodes
  *   keyspaces/connections.ts   what the clients of several keyspaces share
  *   keyspaces/shard-map.ts     which node gets the requests of each shard
+ *   edition.ts                 the exact rules of an edition, or the guesses of `lenient/`
  *   cluster.ts                 status, members and backups, for operators
  *   typed-store.ts             the keys under one prefix, with values of one type
  *   per-request.ts             one client for each request of a Cloudflare Worker
@@ -64,9 +65,10 @@ import type { Leader, LockOptions, LockPort } from "./locks/lock.ts";
 import { newLease } from "./locks/new-lease.ts";
 import { Mirror, type MirrorOptions, type MirrorPort } from "./watch/mirror.ts";
 import type { MirrorView } from "./watch/mirror-copy.ts";
+import { CallbackIndexes, newRules } from "./edition.ts";
+import { rulesKey, type Rules } from "./requests/rules.ts";
 import { RequestSender } from "./requests/sender.ts";
 import { optionsAtCall } from "./requests/options.ts";
-import { CallbackIndexes } from "./requests/deletion-guards.ts";
 import { checkOptions } from "./requests/option-names.ts";
 import type {
   CallOptions,
@@ -255,6 +257,7 @@ export class Client {
   readonly #eachNodeOnce: boolean;
   readonly #timeoutMs: number;
   readonly #warn: (message: string) => void;
+  readonly #rules: Rules;
   readonly #indexes = new CallbackIndexes();
   readonly #keys: KeyCalls;
   readonly #objects: ObjectsInUse;
@@ -274,16 +277,20 @@ export class Client {
     const way = isLater ? null : local;
     const from = way !== null && "whole" in way ? way.whole.#connections : way;
     const isShared = from instanceof Connections;
+    const rules = (isShared ? from : earlier)?.rules ?? newRules(options);
     const connections = isShared
       ? from
-      : new Connections<Client>(endpoints, options, { local: from, closing, earlier });
-    const { warn, timeoutMs, sharesRequests } = connections;
+      : new Connections<Client>(endpoints, options, { local: from, rules, closing, earlier });
+    const { timeoutMs, sharesRequests } = connections;
+    const { warn } = rules;
     this.#connections = connections;
     this.#keyspace = options.keyspace ?? nameOfDefault;
     this.#whole = part?.whole ?? this;
     if (part !== null) this.#signal = part.whole.#signal;
     else this.#signal = isShared ? AbortSignal.any([closing, from.signal]) : connections.signal;
     this.#warn = warn;
+    this.#rules = rules;
+    Object.defineProperty(this, rulesKey, { value: rules, configurable: true });
     this.#timeoutMs = timeoutMs;
     this.#eachNodeOnce = connections.eachNodeOnce;
     const { channel, map } =
@@ -304,6 +311,7 @@ export class Client {
       layout: part === null && map !== null ? () => map.layout : () => null,
       shards: () => this.#shards().map((shard) => shard.#port),
       warn,
+      rules,
       closing: this.#signal,
     };
     this.#port = port;
@@ -672,6 +680,7 @@ export class Client {
         return this.#sender.read(read, { signal });
       },
       warn: this.#warn,
+      rules: this.#rules,
       closing: this.#signal,
     };
   }

@@ -34,6 +34,8 @@ import type {
 import { withoutIndex } from "./requests/deletion-guards.ts";
 import { checkOptions } from "./requests/option-names.ts";
 import { optionsAtCall } from "./requests/options.ts";
+import type { Rules } from "./requests/rules.ts";
+import { rulesOf } from "./edition.ts";
 import type { OfAnyRelease } from "./values/released-type.ts";
 import type { Selection } from "./values/selection.ts";
 import type { Duration } from "./values/time.ts";
@@ -110,7 +112,7 @@ export class TypedStore<T> {
   readonly #client: UntypedStore;
   readonly #codec: Codec<T>;
   readonly #prefix: string;
-  readonly #warn: ((message: string) => void) | undefined;
+  readonly #rules: Rules;
 
   constructor(
     client: UntypedStore,
@@ -119,7 +121,7 @@ export class TypedStore<T> {
     warn?: (message: string) => void,
   ) {
     this.#client = client;
-    this.#warn = warn;
+    this.#rules = rulesOf(client, warn);
     this.#codec = codec;
     this.#prefix = prefix;
   }
@@ -127,7 +129,7 @@ export class TypedStore<T> {
   async put(key: string, value: T, options: PutOptions = {}): Written {
     checkOptions("put", options);
     const { contentType } = this.#codec;
-    const encoded = encodedBy(codecOfPut(this.#codec, this.#warn), value);
+    const encoded = encodedBy(codecOfPut(this.#codec, this.#rules.warn), value);
     return this.#client.put(this.#prefix + key, encoded, { contentType, ...options });
   }
 
@@ -158,7 +160,7 @@ export class TypedStore<T> {
     options: UpdateOptions = {},
   ): Promise<TypedEntry<T> | undefined> {
     checkChange(change);
-    options = checkOptions("update", options, this.#warn);
+    options = checkOptions("update", options, this.#rules.warn);
     const { contentType } = this.#codec;
     /** Only the last try can have been stored. */
     const last: { erasure: Erasure | null } = { erasure: null };
@@ -170,7 +172,7 @@ export class TypedStore<T> {
       };
       const given = readable(this.#typedIfFound(entry))?.value;
       const codec = codecOfUpdate(this.#codec, entry && { bytes: entry.value, given }, {
-        warn: this.#warn,
+        warn: this.#rules.warn,
         onErased,
       });
       const encoded = (changed: T | undefined): Uint8Array | undefined =>
@@ -185,7 +187,7 @@ export class TypedStore<T> {
       if (KvError.is(error) && error.outcome === "not_applied") last.erasure = null;
       throw error;
     } finally {
-      if (last.erasure !== null) warnOfErasure(last.erasure, this.#warn);
+      if (last.erasure !== null) warnOfErasure(last.erasure, this.#rules.warn);
     }
   }
 
@@ -289,7 +291,7 @@ export class TypedStore<T> {
   #watch(given: WatchSelection, options: CallOptions): AsyncGenerator<Change, void> {
     const selection = optionsAtCall(given);
     checkSelection(selection);
-    checkOptions("the selection of a typed watch", selection, this.#warn);
+    checkOptions("the selection of a typed watch", selection, this.#rules.warn);
     const { since, prev, signal } = selection;
     const where =
       "key" in selection ? { key: this.#prefix + selection.key } : this.#within(selection);
@@ -344,7 +346,7 @@ export class TypedStore<T> {
           contentType,
           ...operation,
           key,
-          value: encodedBy(codecOfPut(this.#codec, this.#warn), operation.value),
+          value: encodedBy(codecOfPut(this.#codec, this.#rules.warn), operation.value),
         };
       },
       entry: (entry) => this.#typed(entry),

@@ -7,6 +7,7 @@ import type { JobIsolation } from "../requests/job-isolation.ts";
 import type { LocalWorkers } from "../requests/local-workers.ts";
 import type { WaitPart } from "../requests/long-wait.ts";
 import type { RequestPort } from "../requests/port.ts";
+import type { Rules } from "../requests/rules.ts";
 import type { Moment } from "../values/time.ts";
 
 export type JobWriteCall = Pick<Call, "method" | "path" | "headers" | "body">;
@@ -45,6 +46,7 @@ export interface JobPort {
   /** Knows whether the nodes accept `next` and the other batches of jobs. */
   readonly support: BatchSupport;
   readonly isolation: JobIsolation;
+  readonly rules: Rules;
   readonly warn: (message: string) => void;
   readonly closing: AbortSignal;
 }

@@ -23,11 +23,12 @@ import { Endpoints } from "../requests/endpoints.ts";
 import { newIdempotencyKey } from "../requests/idempotency-key.ts";
 import type { Exchange } from "../requests/exchange.ts";
 import { observed } from "../requests/observer.ts";
-import { checkOptions, withStrictOptions } from "../requests/option-names.ts";
+import { checkOptions } from "../requests/option-names.ts";
 import type { ConnectOptions } from "../requests/options.ts";
 import type { RequestChannel } from "../requests/port.ts";
 import { RequestLoop, type RequestLoopOptions } from "../requests/request-loop.ts";
 import type { Fetch, FetchInit } from "../requests/request-parts.ts";
+import type { Rules } from "../requests/rules.ts";
 import { TokenSource } from "../requests/token.ts";
 import { Turns } from "../requests/turns.ts";
 import { fetchOfRuntime, isFetchReplaced } from "../sockets/runtime.ts";
@@ -49,6 +50,7 @@ export interface LocalPort extends DirectPort {
 
 export interface ConnectionsOptions {
   readonly local: LocalPort | null;
+  readonly rules: Rules;
   /** Aborts when the client that `connect` has returned is closed. */
   readonly closing: AbortSignal;
   /** Connections with the same addresses and options. The new ones share their knowledge of the nodes, and nothing that waits. */
@@ -58,7 +60,7 @@ export interface ConnectionsOptions {
 export class Connections<C> {
   /** Aborts the calls of all keyspaces. */
   readonly signal: AbortSignal;
-  readonly warn: (message: string) => void;
+  readonly rules: Rules;
   readonly timeoutMs: number;
   readonly idempotencyKeys: boolean;
   readonly eachNodeOnce: boolean;
@@ -83,11 +85,9 @@ export class Connections<C> {
   constructor(
     addresses: string | readonly string[],
     options: ConnectOptions,
-    { local, closing, earlier }: ConnectionsOptions,
+    { local, rules, closing, earlier }: ConnectionsOptions,
   ) {
-    const print = options.warn ?? ((message: string) => console.warn(message));
-    const warn =
-      earlier?.warn ?? (options.strictOptions === true ? withStrictOptions(print) : print);
+    const { warn } = rules;
     options = checkOptions("connect", options, warn);
     if (options.keyspace !== undefined) checkKeyspaceName(options.keyspace);
     const { onRequest, fetch: given = fetchOfRuntime } = options;
@@ -109,7 +109,7 @@ export class Connections<C> {
       signal,
     };
     this.signal = signal;
-    this.warn = warn;
+    this.rules = rules;
     this.timeoutMs = millisecondsOf(options.timeout ?? timeoutMsDefault, "timeout");
     this.idempotencyKeys = options.idempotencyKeys ?? true;
     this.eachNodeOnce = options.eachNodeOnce ?? false;

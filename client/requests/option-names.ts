@@ -120,6 +120,7 @@ export const optionNames = {
     ...(["timeout", "token", "signal", "idempotencyKeys", "discover", "eachNodeOnce"] as const),
     ...(["warn", "onRequest", "fetch", "keyspace", "longReadTimeout", "sharedRevisions"] as const),
     "strictOptions",
+    "edition",
   ],
   "the selection of watch": watched,
   "the selection of a typed watch": watched,
@@ -206,6 +207,7 @@ const keyNames = [...namesIn(ofKeyWrites), ...namesIn(ofKeyReads), "since", "pre
 /** `keyspace` of `connect` and the options of indexes are left out, so that a call such as `objects.list({ equals })` is rejected. */
 export const allOptionNames = without(namesIn(optionNames), [
   "keyspace",
+  "edition",
   "flat",
   "equals",
   "cursor",

@@ -4,12 +4,15 @@ import type { ExpiryDate } from "../values/date.ts";
 import type { Integer } from "../values/integer.ts";
 import type { RequestEvent } from "./observer.ts";
 import { allOptionNames } from "./option-names.ts";
+import type { Edition } from "./rules.ts";
 import type { Token } from "./token.ts";
 import type { Fetch } from "./request-parts.ts";
 import type { Selection } from "../values/selection.ts";
 import type { Duration } from "../values/time.ts";
 
 export interface ConnectOptions {
+  /** Use 2027 in new programs: calls then follow exact rules, and reject unknown options. Default: the lenient rules of 1.2.0. */
+  readonly edition?: Edition | undefined;
   /** The keyspace whose data the client reads and writes. Default: `default`. */
   readonly keyspace?: string | undefined;
   /** The maximum time of one call, including all retries. Default: 10 s. */

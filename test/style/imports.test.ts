@@ -271,6 +271,7 @@ const clientRooms: Readonly<Record<string, readonly string[]>> = {
     "client/indexes/",
     "client/locks/",
   ],
+  "client/lenient/": ["client/values/", "client/requests/", "client/keys/"],
   "client/v8/": ["client/values/"],
   "client/deno/": [
     "client/values/",

@@ -1,0 +1,45 @@
+/**
+ * Picks the rules of a client. With an edition, the rules are exact: a call does what its arguments say, or is rejected.
+ * Without an edition, the library guesses what released programs mean. Those guesses are in `lenient/`, and only this file
+ * imports them. They are frozen: a better default goes into an edition.
+ */
+
+import type { ConnectOptions } from "./requests/options.ts";
+import { withStrictOptions } from "./requests/option-names.ts";
+import { rulesIn, type Rules } from "./requests/rules.ts";
+import { badArgument } from "./values/error.ts";
+import { warnOnConsole, type Warn } from "./values/warning.ts";
+
+export { CallbackIndexes } from "./lenient/callback-indexes.ts";
+
+const newestEdition = 2027;
+
+function exactRules(warn: Warn): Rules {
+  return {
+    edition: newestEdition,
+    warn,
+  };
+}
+
+function lenientRules(warn: Warn): Rules {
+  return {
+    edition: undefined,
+    warn,
+  };
+}
+
+/** Throws `bad_request` for the edition of a later version. */
+export function newRules(options: ConnectOptions): Rules {
+  const warn = options.warn ?? ((message: string) => console.warn(message));
+  const edition: unknown = options.edition;
+  if (edition === newestEdition) return exactRules(withStrictOptions(warn));
+  if (typeof edition === "number" && edition > newestEdition) {
+    const detail = `this version of kv has no edition ${edition}; use ${newestEdition}, or upgrade kv`;
+    throw badArgument(detail, "edition");
+  }
+  return lenientRules(options.strictOptions === true ? withStrictOptions(warn) : warn);
+}
+
+/** The rules of a client. An object that only stands in for a client gets lenient rules with `warn`. */
+export const rulesOf = (client: unknown, warn: Warn = warnOnConsole): Rules =>
+  rulesIn(client) ?? lenientRules(warn);
