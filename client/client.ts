@@ -37,6 +37,7 @@
  *   keyspaces/shard-map.ts     which node gets the requests of each shard
  *   edition.ts                 the exact rules of an edition, or the guesses of `lenient/`
  *   cluster.ts                 status, members and backups, for operators
+ *   json.ts                    the codec for JSON, with or without a schema
  *   typed-store.ts             the keys under one prefix, with values of one type
  *   per-request.ts             one client for each request of a Cloudflare Worker
  *   adapters/                  kv as the storage of other libraries
@@ -131,7 +132,8 @@ export type {
   MemberAddresses,
   MemberChangeOptions,
 } from "./cluster.ts";
-export { bytes, json, text } from "./values/codec.ts";
+export { json } from "./json.ts";
+export { bytes, text } from "./values/codec.ts";
 export type { Codec, JsonOptions, StandardSchema } from "./values/codec.ts";
 export type { ExpiryDate } from "./values/date.ts";
 export { Entry } from "./values/entry.ts";
@@ -646,7 +648,7 @@ export class Client {
   /** A queue of jobs. Its jobs are keys that begin with `name` and a slash. */
   jobs(name: string): Jobs;
   jobs(name: string, codec?: Codec<unknown>, results?: Codec<unknown>): unknown {
-    const codecs = new JobCodecs(codecsOfQueue(codec, results, this.#warn), this.#warn);
+    const codecs = new JobCodecs(codecsOfQueue(codec, results, this.#warn), this.#rules.codecs);
     return new Jobs(name, { port: this.#jobPort, batches: this.#jobBatches, codecs });
   }
 

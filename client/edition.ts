@@ -8,15 +8,19 @@ import type { ConnectOptions } from "./requests/options.ts";
 import { withStrictOptions } from "./requests/option-names.ts";
 import { rulesIn, type Rules } from "./requests/rules.ts";
 import { badArgument } from "./values/error.ts";
+import { exactCodecs } from "./values/schema-output.ts";
+import { lenientCodecs } from "./lenient/codecs.ts";
 import { warnOnConsole, type Warn } from "./values/warning.ts";
 
 export { CallbackIndexes } from "./lenient/callback-indexes.ts";
+export { encodeWithoutClient } from "./lenient/codecs.ts";
 
 const newestEdition = 2027;
 
 function exactRules(warn: Warn): Rules {
   return {
     edition: newestEdition,
+    codecs: exactCodecs,
     warn,
   };
 }
@@ -24,6 +28,7 @@ function exactRules(warn: Warn): Rules {
 function lenientRules(warn: Warn): Rules {
   return {
     edition: undefined,
+    codecs: lenientCodecs(warn),
     warn,
   };
 }

@@ -1,14 +1,7 @@
 /** The keys under one prefix, with values of one type. */
 
-import {
-  codecOfCondition,
-  codecOfPut,
-  codecOfUpdate,
-  encodedBy,
-  type Codec,
-} from "./values/codec.ts";
+import { encodedBy, type Codec, type UpdateEncoder } from "./values/codec.ts";
 import type { Entry } from "./values/entry.ts";
-import { warnOfErasure, type Erasure } from "./values/erasures.ts";
 import { badArgument, decoded, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
 import { FieldIndex } from "./indexes/field-index.ts";
@@ -122,6 +115,7 @@ export class TypedStore<T> {
   ) {
     this.#client = client;
     this.#rules = rulesOf(client, warn);
+    this.#rules.codecs.checkOptions(codec);
     this.#codec = codec;
     this.#prefix = prefix;
   }
@@ -129,7 +123,7 @@ export class TypedStore<T> {
   async put(key: string, value: T, options: PutOptions = {}): Written {
     checkOptions("put", options);
     const { contentType } = this.#codec;
-    const encoded = encodedBy(codecOfPut(this.#codec, this.#rules.warn), value);
+    const encoded = encodedBy(this.#rules.codecs.ofPut(this.#codec), value);
     return this.#client.put(this.#prefix + key, encoded, { contentType, ...options });
   }
 
@@ -163,20 +157,14 @@ export class TypedStore<T> {
     options = checkOptions("update", options, this.#rules.warn);
     const { contentType } = this.#codec;
     /** Only the last try can have been stored. */
-    const last: { erasure: Erasure | null } = { erasure: null };
+    let last: UpdateEncoder<T> | undefined;
     const encodedChange: ChangeOf<Entry | undefined, Value> = (entry) => {
-      last.erasure = null;
-      const onErased = (names: readonly string[]): void => {
-        if (entry !== undefined && names.length > 0)
-          last.erasure = { key: entry.key, revision: entry.revision, names: [...new Set(names)] };
-      };
+      last = undefined;
       const given = readable(this.#typedIfFound(entry))?.value;
-      const codec = codecOfUpdate(this.#codec, entry && { bytes: entry.value, given }, {
-        warn: this.#rules.warn,
-        onErased,
-      });
+      last = this.#rules.codecs.ofUpdate(this.#codec, entry, given);
+      const { encoder } = last;
       const encoded = (changed: T | undefined): Uint8Array | undefined =>
-        changed === undefined ? undefined : encodedBy(codec, changed);
+        changed === undefined ? undefined : encodedBy(encoder, changed);
       const changed = change(given);
       return isPromised(changed) ? changed.then(encoded) : encoded(changed);
     };
@@ -184,10 +172,10 @@ export class TypedStore<T> {
     try {
       return this.#typedIfFound(await this.#client.update(this.#prefix + key, encodedChange, more));
     } catch (error) {
-      if (KvError.is(error) && error.outcome === "not_applied") last.erasure = null;
+      if (KvError.is(error) && error.outcome === "not_applied") last = undefined;
       throw error;
     } finally {
-      if (last.erasure !== null) warnOfErasure(last.erasure, this.#rules.warn);
+      last?.onStored?.();
     }
   }
 
@@ -333,7 +321,10 @@ export class TypedStore<T> {
         if (!("key" in condition)) return condition;
         const placed = { ...condition, key: this.#prefix + condition.key };
         if (!("value" in placed)) return placed;
-        return { ...placed, value: encodedBy(codecOfCondition(this.#codec), placed.value) };
+        return {
+          ...placed,
+          value: encodedBy(this.#rules.codecs.ofCondition(this.#codec), placed.value),
+        };
       },
       operation: (operation) => {
         if (!("key" in operation)) {
@@ -346,7 +337,7 @@ export class TypedStore<T> {
           contentType,
           ...operation,
           key,
-          value: encodedBy(codecOfPut(this.#codec, this.#rules.warn), operation.value),
+          value: encodedBy(this.#rules.codecs.ofPut(this.#codec), operation.value),
         };
       },
       entry: (entry) => this.#typed(entry),

@@ -2,7 +2,7 @@
 
 import type { Client, TypedEntry } from "../client.ts";
 import { asOneWrite } from "../values/call-effect.ts";
-import { json } from "../values/codec.ts";
+import { jsonCodec } from "../values/codec.ts";
 import { KvError } from "../values/error.ts";
 import { millisecondsOf, type Duration } from "../values/time.ts";
 import { clearPrefix } from "./clear.ts";
@@ -38,7 +38,7 @@ export function sessionStore<Store>(
   kv: Client,
   { prefix = "session/", ttl = "1d", expiry }: SessionStoreOptions = {},
 ): Store {
-  const sessions = kv.typed(json<SessionData>(), prefix);
+  const sessions = kv.typed(jsonCodec<SessionData>(), prefix);
   const otherwiseMs = millisecondsOf(ttl, "ttl");
   const lifeMs = (cookie: Cookie | undefined): number => {
     const endMs = cookie?.expires ? new Date(cookie.expires).getTime() : Number.NaN;

@@ -29,14 +29,14 @@
 
 import type { Client } from "../client.ts";
 import { asOneWrite } from "../values/call-effect.ts";
-import { encodedBy, json } from "../values/codec.ts";
+import { encodedBy, jsonCodec } from "../values/codec.ts";
 import type { Entry } from "../values/entry.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import { ttlWithin } from "../values/time.ts";
 import { clearPrefix } from "./clear.ts";
 import { unexpired } from "./unexpired.ts";
 
-const anyJson = json<unknown>();
+const anyJson = jsonCodec<unknown>();
 const jsonType = anyJson.contentType;
 
 export interface KeyvStoreOptions {

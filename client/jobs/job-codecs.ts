@@ -2,12 +2,11 @@
 
 import { isBytes } from "../values/realms.ts";
 import { base64Of, strictTextOf, type Value } from "../values/bytes.ts";
-import { bytes, codecOfPut, encodedBy, json, text, type Codec } from "../values/codec.ts";
+import { bytes, encodedBy, jsonCodec, text, type Codec, type CodecRules } from "../values/codec.ts";
 import { bytesOfJson, type JsonEntry } from "../values/entry.ts";
 import { decoded, errorWith, KvError } from "../values/error.ts";
 import { attempt } from "../values/read-back.ts";
 import { valueBytesOf } from "../values/value-bytes.ts";
-import type { Warn } from "../values/warning.ts";
 
 /** A value or a result in a response. */
 export type StoredJson = Partial<Pick<JsonEntry, "value" | "valueBase64" | "contentType">>;
@@ -27,12 +26,13 @@ interface GivenCodecs {
 export class JobCodecs {
   readonly #values: Codec<unknown> | undefined;
   readonly #results: Codec<unknown> | undefined;
-  readonly #warn: Warn;
+  readonly #rules: CodecRules;
 
-  constructor({ values, results }: GivenCodecs, warn: Warn) {
+  constructor({ values, results }: GivenCodecs, rules: CodecRules) {
     this.#values = values;
     this.#results = results;
-    this.#warn = warn;
+    this.#rules = rules;
+    for (const codec of [values, results]) if (codec !== undefined) rules.checkOptions(codec);
   }
 
   get hasResultCodec(): boolean {
@@ -44,7 +44,7 @@ export class JobCodecs {
     const codec = this.#values;
     if (codec === undefined) return [value as Value, options];
     const { contentType = codec.contentType } = options;
-    return [encodedBy(codecOfPut(codec, this.#warn), value), { ...options, contentType }];
+    return [encodedBy(this.#rules.ofPut(codec), value), { ...options, contentType }];
   }
 
   /** Sets `value` of `target`. If the codec cannot decode it, only reading `value` throws, so that one job ends no loop. */
@@ -58,7 +58,7 @@ export class JobCodecs {
   resultJson(result: unknown): object {
     const codec = this.#results ?? codecFor(result);
     try {
-      const encoded = valueBytesOf(encodedBy(codecOfPut(codec, this.#warn), result));
+      const encoded = valueBytesOf(encodedBy(this.#rules.ofPut(codec), result));
       if (encoded.length > resultBytesMax) {
         const detail = `it has ${encoded.length} bytes; the maximum is ${resultBytesMax}`;
         throw new KvError("too_large", detail, { outcome: "not_applied" });
@@ -88,7 +88,7 @@ export function asErrorOfResult(error: KvError): KvError {
   return errorWith(error, { message, field: "result" });
 }
 
-const anyJson = json<unknown>();
+const anyJson = jsonCodec<unknown>();
 
 function codecFor(result: unknown): Codec<unknown> {
   if (typeof result === "string") return text;

@@ -1,5 +1,6 @@
 /** The rules of a client: everything that its edition decides. `../edition.ts` picks them, and the ports pass them on. */
 
+import type { CodecRules } from "../values/codec.ts";
 import type { Warn } from "../values/warning.ts";
 
 export type Edition = 2027;
@@ -7,6 +8,7 @@ export type Edition = 2027;
 export interface Rules {
   /** Undefined if the client has no edition. */
   readonly edition: Edition | undefined;
+  readonly codecs: CodecRules;
   readonly warn: Warn;
 }
 

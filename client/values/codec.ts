@@ -4,8 +4,7 @@ import { isError } from "./realms.ts";
 import { bytesOf, strictTextOf } from "./bytes.ts";
 import { badArgument, reasonIn } from "./error.ts";
 import { jsonText, type Check } from "./read-back.ts";
-import { inputOfPut, inputOfUpdate, storedValue, type SchemaWrite } from "./schema-input.ts";
-import { warnOnce, warnOnConsole, type Warn } from "./warning.ts";
+import type { Entry } from "./entry.ts";
 
 export interface Codec<T> {
   readonly contentType: string;
@@ -48,84 +47,73 @@ export interface StandardSchema<T = unknown> {
 
 export interface JsonOptions {
   /**
-   * Whether `update` keeps or drops the stored fields that the schema does not name. With `keep`, a new element of an array can
-   * inherit them from the element that it replaces. With `drop`, `update` also stores unchanged fields as the schema has
-   * normalized them. By default, `update` keeps the fields, except in replaced elements, and warns of both.
+   * Whether `update` keeps or drops the stored fields that the schema does not name. With `drop`, `update` also stores unchanged
+   * fields as the schema has normalized them. With an edition, the default is `keep`.
+   *
+   * Without an edition, `keep` lets a new element of an array inherit such fields from the element that it replaces.
+   * The default then keeps the fields, except in replaced elements, and warns of both.
    */
   readonly unknownFields?: "keep" | "drop" | undefined;
 }
 
-type CodecSchema = Omit<SchemaWrite, "warn"> & { readonly decode: unknown };
+export type Encoder<T> = Pick<Codec<T>, "encode">;
 
-/** The schemas of the codecs that `json` has made, by their `encode`. A program may copy such a codec and replace its functions. */
-const schemas = new WeakMap<object, CodecSchema>();
-
-/**
- * Values as JSON. A schema, or a function that may throw, verifies the values that are read. A write is rejected if no read could
- * decode it, and an update also if the schema would transform a value twice. By default nothing is verified.
- */
-export function json<T>(schema: StandardSchema<T>, options?: JsonOptions): Codec<T>;
-export function json<T>(check?: Check<T>, options?: JsonOptions): Codec<T>;
-// With this signature, `checks.map(json)` compiles although `map` passes an index.
-export function json<T>(check?: Check<T>): Codec<T>;
-export function json<T>(given?: StandardSchema<T> | Check<T>, options?: JsonOptions): Codec<T> {
-  const unknownFields = options?.unknownFields;
-  if (![undefined, "keep", "drop"].includes(unknownFields)) {
-    throw badArgument('`unknownFields` is invalid; use "keep" or "drop"', "unknownFields");
-  }
-  const contentType = "application/json";
-  const parsed = (value: Uint8Array): T => JSON.parse(strictTextOf(value)) as T;
-  if (given === undefined) {
-    return { contentType, encode: (value) => bytesOf(jsonText(value)), decode: parsed };
-  }
-  // Some schemas are functions too.
-  const check = "~standard" in given ? checkOf(given) : given;
-  const decode = (value: Uint8Array): T => check(parsed(value));
-  const schema = { check, unknownFields, decode };
-  const encode = (value: T): Uint8Array => bytesOf(inputOfPut(writeOf(schema), value));
-  schemas.set(encode, schema);
-  return { contentType, encode, decode };
+/** The arguments of the call of `json` that has made a codec. Other versions of the library read them, so members are only added. */
+export interface JsonArguments extends JsonOptions {
+  readonly check?: Check | undefined;
+  /** The first option that `json` does not know, or `options` if that argument is no object. */
+  readonly unknownOption?: string | undefined;
 }
 
-function schemaIn<T>(codec: Codec<T>): CodecSchema | undefined {
-  const { encode, decode } = codec as { readonly encode: object; readonly decode: unknown };
-  const made = schemas.get(encode);
-  return made?.decode === decode ? made : undefined;
+/** The `encode` of a JSON codec has this key. A `WeakMap` would miss the codecs of another copy of the library. */
+const argumentsKey = Symbol.for("kv.json");
+
+interface Functions {
+  readonly encode?: object & { readonly [argumentsKey]?: JsonArguments & Functions };
+  readonly decode?: unknown;
 }
 
-const writeOf = ({ check, unknownFields }: CodecSchema, warn = warnOnConsole): SchemaWrite => ({
-  check,
-  unknownFields,
-  warn: (message, topic) => warnOnce(warn, message, topic),
-});
-
-/** The codec for a put of a client. The warnings about a schema go to `warn`. */
-export function codecOfPut<T>(codec: Codec<T>, warn: Warn | undefined): Encoder<T> {
-  const schema = schemaIn(codec);
-  if (schema === undefined) return codec;
-  return { encode: (value) => bytesOf(inputOfPut(writeOf(schema, warn), value)) };
+/** Without arguments, this is `json()`. Each codec needs its own function `encode`. */
+export function jsonCodec<T>(
+  given: JsonArguments = {},
+  encode = (value: T): Uint8Array => bytesOf(jsonText(value)),
+): Codec<T> {
+  const { check = (parsed) => parsed } = given;
+  const decode = (value: Uint8Array): T => check(JSON.parse(strictTextOf(value))) as T;
+  Object.defineProperty(encode, argumentsKey, { value: { ...given, encode, decode } });
+  return { contentType: "application/json", encode, decode };
 }
 
-/** The codec for a value that replaces `stored`. With a schema, it keeps the parts of `stored` that the value does not change. */
-export function codecOfUpdate<T>(
-  codec: Codec<T>,
-  stored: { readonly bytes: Uint8Array; readonly given: unknown } | undefined,
-  { warn, onErased }: { readonly warn: Warn | undefined } & Required<Pick<SchemaWrite, "onErased">>,
-): Encoder<T> {
-  const schema = schemaIn(codec);
-  if (schema === undefined) return codec;
-  const write = { ...writeOf(schema, warn), onErased };
-  const old = stored && storedValue(write, strictTextOf(stored.bytes), stored.given);
-  return { encode: (value) => bytesOf(inputOfUpdate(write, old, value)) };
+/** Undefined for a codec of the program, which includes a copy of a JSON codec with a replaced function. */
+export function jsonArgumentsOf({ encode, decode }: Functions): JsonArguments | undefined {
+  const made = encode?.[argumentsKey];
+  return made?.encode === encode && made?.decode === decode ? made : undefined;
 }
 
-/** The codec for a value that is compared and not stored. No schema rejects it. */
-export const codecOfCondition = <T>(codec: Codec<T>): Encoder<T> =>
-  schemaIn(codec) === undefined ? codec : json<T>();
+export const jsonOptionsAdvice = 'its options are an object, such as { unknownFields: "drop" }';
 
-type Encoder<T> = Pick<Codec<T>, "encode">;
+/** How a client writes through a codec. Its edition decides this. */
+export interface CodecRules {
+  /** Reports an unknown option of `json`, which has no client that could report it. */
+  readonly checkOptions: (codec: Codec<unknown>) => void;
+  readonly ofPut: <T>(codec: Codec<T>) => Encoder<T>;
+  /** For one try of an update. `given` is the decoded value of `entry`. Call this before the program can change `given`. */
+  readonly ofUpdate: <T>(
+    codec: Codec<T>,
+    entry: Entry | undefined,
+    given: unknown,
+  ) => UpdateEncoder<T>;
+  /** For a value that is compared and not stored. No schema rejects or changes it. */
+  readonly ofCondition: <T>(codec: Codec<T>) => Encoder<T>;
+}
 
-function checkOf<T>(schema: StandardSchema<T>): Check<T> {
+export interface UpdateEncoder<T> {
+  readonly encoder: Encoder<T>;
+  /** Called if the encoded value may have been stored. */
+  readonly onStored?: (() => void) | undefined;
+}
+
+export function checkOf<T>(schema: StandardSchema<T>): Check<T> {
   return (value) => {
     const result = validatedBy(schema, value);
     if (result === null) throw new TypeError(`the schema ${promiseProblem}`);

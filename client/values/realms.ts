@@ -3,7 +3,7 @@
  * still returns objects of its classes. `instanceof` is false for those objects.
  */
 
-const hasTag = (value: unknown, tag: string): boolean =>
+export const hasTag = (value: unknown, tag: string): boolean =>
   Object.prototype.toString.call(value) === tag;
 
 export const isBytes = (value: unknown): value is Uint8Array =>

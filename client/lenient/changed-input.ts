@@ -1,6 +1,6 @@
 /** Applies the change between two outputs of a schema to the stored input, so that the rest of the input stays as it is. */
 
-import { hasFields, isAlike, isOpaque, partOf } from "./likeness.ts";
+import { hasFields, isAlike, isOpaque, partOf } from "../values/likeness.ts";
 
 export interface InputChange {
   /** The stored JSON. */

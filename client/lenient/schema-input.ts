@@ -3,7 +3,7 @@
  * but only an input may be stored, because every read applies the schema again.
  *
  *   1. A put takes the JSON of its value as the input. An update applies its change to the stored input (`changed-input.ts`).
- *   2. The schema reads this input, as a later read would (`read-back.ts`). If it rejects the input, the write is rejected.
+ *   2. The schema reads this input, as a later read would (`wrong-places.ts`). If it rejects the input, the write is rejected.
  *   3. If the result differs from the value, a put gives a warning, because its value may be meant as an input. An update is
  *      rejected, because it would transform a value twice. Fields that the schema derives or hides block no update.
  *
@@ -18,18 +18,10 @@ import {
   type Originals,
 } from "./changed-input.ts";
 import { erasedNames } from "./erasures.ts";
-import { listOf } from "./warning.ts";
-import { isAlike, kindOf, partOf } from "./likeness.ts";
-import {
-  areDerived,
-  attempt,
-  differenceCount,
-  jsonText,
-  readBack,
-  wrongPlaces,
-  type Check,
-  type Place,
-} from "./read-back.ts";
+import { listOf } from "../values/warning.ts";
+import { isAlike, kindOf, partOf } from "../values/likeness.ts";
+import { attempt, exactJson, jsonText, readBack, type Check } from "../values/read-back.ts";
+import { areDerived, differenceCount, wrongPlaces, type Place } from "./wrong-places.ts";
 
 export interface SchemaWrite {
   readonly check: Check;
@@ -169,19 +161,6 @@ class UpdatedInput {
     }
     return unknown;
   }
-}
-
-type Reviver = (name: string, value: unknown, context?: { readonly source?: string }) => unknown;
-
-/** Parses JSON so that numbers keep all their digits when they are written again, if the runtime supports this. */
-function exactJson(text: string): unknown {
-  const { rawJSON } = JSON as { rawJSON?: (text: string) => unknown };
-  if (rawJSON === undefined || !/\d{16}/.test(text)) return JSON.parse(text);
-  const keepDigits: Reviver = (_, value, { source = String(value) } = {}) =>
-    typeof value === "number" && source !== String(value)
-      ? { toJSON: () => rawJSON(source) }
-      : value;
-  return JSON.parse(text, keepDigits);
 }
 
 function warnOfPlace({ warn }: SchemaWrite, place: Place | undefined): void {

@@ -4,8 +4,8 @@
  */
 
 import type { InputChange } from "./changed-input.ts";
-import { hasFields, partOf } from "./likeness.ts";
-import { listOf, warnOnConsole, type Warn } from "./warning.ts";
+import { hasFields, partOf } from "../values/likeness.ts";
+import { listOf, warnOnConsole, type Warn } from "../values/warning.ts";
 
 /** The stored fields that no output names, in `parts` that an update does not merge. To only remove a part is no erasure. */
 export function erasedNames(parts: readonly InputChange[]): string[] {

@@ -1,0 +1,224 @@
+/**
+ * The JSON that a client with an edition stores through `json`. The *output* is what the schema returns. A *hidden* field is
+ * stored, but missing in the output, for example because only newer code knows it.
+ *
+ *   1. A put stores the output for the JSON of its value. So an index sees what a program sees.
+ *   2. An update writes only the fields of that output which have changed or are not stored yet. Rewriting the other fields
+ *      would replace a newer value of an enum with the fallback of an older schema.
+ *   3. An update that changes an array with hidden fields is rejected, because elements have no names by which they match.
+ *   4. A write is rejected unless the output reads back equal, because every read applies the schema again.
+ *   5. A value that JSON would replace with `{}` or `null` is rejected: a map, a set, a non-finite number or an invalid date.
+ *
+ * The errors of these rules name fields and never values, because a hidden field may be a secret.
+ */
+
+import { bytesOf, strictTextOf } from "./bytes.ts";
+import { jsonArgumentsOf, jsonCodec, jsonOptionsAdvice, type CodecRules } from "./codec.ts";
+import { badArgument, reasonIn } from "./error.ts";
+import { hasFields, isAlike, kindOf, partOf } from "./likeness.ts";
+import { exactJson, jsonText, readText, type Check } from "./read-back.ts";
+import { hasTag } from "./realms.ts";
+
+export const exactCodecs: CodecRules = {
+  checkOptions(codec) {
+    const name = jsonArgumentsOf(codec)?.unknownOption;
+    if (name !== undefined)
+      throw badArgument(`json cannot use \`${name}\`; ${jsonOptionsAdvice}`, name);
+  },
+  ofPut(codec) {
+    const made = jsonArgumentsOf(codec);
+    return made === undefined
+      ? codec
+      : { encode: (value) => bytesOf(textOfPut(made.check, value)) };
+  },
+  ofUpdate(codec, entry, given) {
+    const { check, unknownFields } = jsonArgumentsOf(codec) ?? {};
+    if (check === undefined || entry === undefined) return { encoder: exactCodecs.ofPut(codec) };
+    const stored = { text: strictTextOf(entry.value), given };
+    const textOf = textOfUpdate({ check, dropsHidden: unknownFields === "drop" }, stored);
+    return { encoder: { encode: (value) => bytesOf(textOf(value)) } };
+  },
+  ofCondition: (codec) => (jsonArgumentsOf(codec) === undefined ? codec : jsonCodec()),
+};
+
+type Path = readonly string[];
+
+const subjectOf = (path: Path): string =>
+  path.length === 0 ? "the value" : `\`${path.join(".")}\``;
+
+const codecAdvice =
+  "for a schema that transforms values, write a codec whose `encode` reverses the transform";
+const dateAdvice = "JSON stores a Date as text, so use a schema such as z.coerce.date() for it";
+const dropOption = 'json(schema, { unknownFields: "drop" })';
+
+/** The JSON to store for `value`. Throws if a rule rejects it. */
+const textOfPut = (check: Check | undefined, value: unknown): string =>
+  check === undefined ? wholeJson(value).text : stableText(check, outputOf(check, value));
+
+interface StoredValue {
+  readonly text: string;
+  /** The output for `text` that the program is about to get. */
+  readonly given: unknown;
+}
+
+/**
+ * Returns the function that gives the JSON to store in place of `text`. Call this before the program can change `given`.
+ * A second output cannot stand in for `given`, because a default may differ in each output.
+ */
+function textOfUpdate(
+  { check, dropsHidden }: { readonly check: Check; readonly dropsHidden: boolean },
+  { text, given }: StoredValue,
+): (value: unknown) => string {
+  let before: unknown;
+  try {
+    before = JSON.parse(stableText(check, given));
+  } catch (cause) {
+    // An update that writes nothing must not fail.
+    return () => {
+      throw new TypeError(`only \`put\` can replace the stored value${reasonIn(cause)}`, { cause });
+    };
+  }
+  if (dropsHidden) return (value) => textOfPut(check, value);
+  return (value) => {
+    const output = outputOf(check, value);
+    const after: unknown = JSON.parse(stableText(check, output));
+    const result = wholeJson(merged({ stored: exactJson(text), before, after }, [])).text;
+    const advice = `the stored fields that \`update\` keeps cause this; replace them with \`put\`, or use ${dropOption}`;
+    verifyRead(check, { text: result, output }, advice);
+    return result;
+  };
+}
+
+function outputOf(check: Check, value: unknown): unknown {
+  const { text, hasDate } = wholeJson(value);
+  return read(check, text, hasDate ? dateAdvice : "correct the value or the schema");
+}
+
+/** The JSON of `output`. Throws unless it reads back equal. */
+function stableText(check: Check, output: unknown): string {
+  if (output === undefined)
+    throw new TypeError("the schema returns undefined; let it return the value");
+  const { text, hasDate } = wholeJson(output, `, or convert it in a codec and not in the schema`);
+  verifyRead(check, { text, output }, hasDate ? `${dateAdvice}; ${codecAdvice}` : codecAdvice);
+  return text;
+}
+
+function verifyRead(
+  check: Check,
+  { text, output }: { readonly text: string; readonly output: unknown },
+  advice: string,
+): void {
+  const again = read(check, text, advice);
+  if (isAlike(output, again)) return;
+  throw new TypeError(`a read would change ${subjectOf(differenceOf(output, again))}; ${advice}`);
+}
+
+function read(check: Check, text: string, advice: string): unknown {
+  const output = readText(check, text, `; ${advice}`);
+  if (!hasTag(output, "[object Promise]")) return output;
+  throw new TypeError("the schema validates asynchronously; use synchronous checks");
+}
+
+/** The names of the fields of an object, or the positions of an array. */
+const namesOf = (value: unknown): string[] =>
+  hasFields(value) || Array.isArray(value) ? Object.keys(value) : [];
+
+/** The first innermost place at which two unequal values differ. */
+function differenceOf(one: unknown, other: unknown): Path {
+  if (kindOf(one) !== kindOf(other)) return [];
+  const name = [...namesOf(one), ...namesOf(other)].find(
+    (each) => !isAlike(partOf(one, each), partOf(other, each)),
+  );
+  return name === undefined ? [] : [name, ...differenceOf(partOf(one, name), partOf(other, name))];
+}
+
+/** The parsed JSON at one path: as it is stored, in the old output, and in the new output. Undefined if the field is missing. */
+interface Versions {
+  readonly stored: unknown;
+  readonly before: unknown;
+  readonly after: unknown;
+}
+
+function merged({ stored, before, after }: Versions, path: Path): unknown {
+  if (hasFields(stored) && hasFields(after)) {
+    const fields = [...new Set([...namesOf(after), ...namesOf(stored)])].map((name) => {
+      const field = {
+        stored: partOf(stored, name),
+        before: partOf(before, name),
+        after: partOf(after, name),
+      };
+      return [name, merged(field, [...path, name])] as const;
+    });
+    // An assignment would not create a field named `__proto__`.
+    return Object.fromEntries(fields);
+  }
+  // A hidden field is unchanged too, because both outputs lack it.
+  if (isAlike(before, after)) return onlyAddsFields(stored, after) ? after : stored;
+  if (Array.isArray(stored) && Array.isArray(after)) rejectHidden(stored, before, path);
+  return after;
+}
+
+/** Whether `output` equals `stored` except for fields that are not stored yet, such as generated ids in the elements of an array. */
+function onlyAddsFields(stored: unknown, output: unknown): boolean {
+  const areArrays =
+    Array.isArray(stored) && Array.isArray(output) && stored.length === output.length;
+  if (!areArrays && !(hasFields(stored) && hasFields(output)))
+    return stored === undefined || stored === output;
+  return namesOf(stored).every((name) =>
+    onlyAddsFields(partOf(stored, name), partOf(output, name)),
+  );
+}
+
+/** Throws if `stored`, which is a changed array or a part of one, has a field or digits that `output` lacks. */
+function rejectHidden(stored: unknown, output: unknown, path: Path): void {
+  const loss = (part: string, advice: string): TypeError =>
+    new TypeError(
+      `the update changes an array and would lose ${part}; ${advice}, or accept the loss with ${dropOption}`,
+    );
+  // `exactJson` gives a number its own JSON if JavaScript would write other digits.
+  if (kindOf(stored) === "own JSON" && /^-?\d{16,}$/.test(JSON.stringify(stored)))
+    throw loss(`digits of ${subjectOf(path)}`, "store large integers as text");
+  for (const name of namesOf(stored)) {
+    const [shown, inner] = [partOf(output, name), [...path, name]];
+    if (shown === undefined && hasFields(stored))
+      throw loss(
+        `${subjectOf(inner)}, which the schema hides`,
+        "let the schema return this field, for example with z.looseObject",
+      );
+    rejectHidden(partOf(stored, name), shown, inner);
+  }
+}
+
+/** Throws if JSON cannot store a part of `value`. The message then ends with `moreAdvice`. */
+function wholeJson(
+  value: unknown,
+  moreAdvice = "",
+): { readonly text: string; readonly hasDate: boolean } {
+  const paths = new Map<unknown, Path>();
+  const pathOf = (parent: unknown, name: string): Path => paths.get(parent)?.concat(name) ?? [];
+  let hasDate = false;
+  // `part` is the result of `toJSON`, which is null for an invalid date.
+  function checked(this: Readonly<Record<string, unknown>>, name: string, part: unknown): unknown {
+    const isDate = this[name] !== part && hasTag(this[name], "[object Date]");
+    hasDate ||= isDate;
+    const problem =
+      isDate && part === null ? "an invalid Date; use a valid Date or null" : problemOf(part);
+    if (problem !== undefined)
+      throw new TypeError(
+        `JSON cannot store ${subjectOf(pathOf(this, name))}, which is ${problem}${moreAdvice}`,
+      );
+    if (typeof part === "object") paths.set(part, pathOf(this, name));
+    return part;
+  }
+  const text = jsonText(value, checked);
+  return { text, hasDate };
+}
+
+function problemOf(part: unknown): string | undefined {
+  if (typeof part === "number" && !Number.isFinite(part))
+    return `${part}; use a finite number or null`;
+  if (typeof part === "bigint") return "a bigint; use text";
+  if (typeof part !== "object") return undefined;
+  if (hasTag(part, "[object Map]")) return "a Map; use an object";
+  return hasTag(part, "[object Set]") ? "a Set; use an array" : undefined;
+}
