@@ -66,11 +66,11 @@ import type { Leader, LockOptions, LockPort } from "./locks/lock.ts";
 import { newLease } from "./locks/new-lease.ts";
 import { Mirror, type MirrorOptions, type MirrorPort } from "./watch/mirror.ts";
 import type { MirrorView } from "./watch/mirror-copy.ts";
-import { CallbackIndexes, newRules } from "./edition.ts";
-import { rulesKey, type Rules } from "./requests/rules.ts";
+import { newRules } from "./edition.ts";
+import { rulesKey, type IndexFilter, type Rules } from "./requests/rules.ts";
 import { RequestSender } from "./requests/sender.ts";
 import { optionsAtCall } from "./requests/options.ts";
-import { checkOptions } from "./requests/option-names.ts";
+import { checkOptions } from "./requests/option-checks.ts";
 import type {
   CallOptions,
   ConnectOptions,
@@ -260,7 +260,7 @@ export class Client {
   readonly #timeoutMs: number;
   readonly #warn: (message: string) => void;
   readonly #rules: Rules;
-  readonly #indexes = new CallbackIndexes();
+  readonly #withoutIndex: IndexFilter;
   readonly #keys: KeyCalls;
   readonly #objects: ObjectsInUse;
   readonly #jobPort: JobBatchPort;
@@ -292,6 +292,7 @@ export class Client {
     else this.#signal = isShared ? AbortSignal.any([closing, from.signal]) : connections.signal;
     this.#warn = warn;
     this.#rules = rules;
+    this.#withoutIndex = rules.options.newIndexFilter();
     Object.defineProperty(this, rulesKey, { value: rules, configurable: true });
     this.#timeoutMs = timeoutMs;
     this.#eachNodeOnce = connections.eachNodeOnce;
@@ -332,9 +333,9 @@ export class Client {
     this.#keys = new KeyCalls(keysPort, part === null ? undefined : part.whole.#keys);
     indexPorts.set(this, { ...port, keys: this.#keys });
     this.series = part?.whole.series ?? new Series(port);
-    this.#objects = fetchedObjects(this, warn);
+    this.#objects = fetchedObjects(this, rules);
     const isDefault = this.#keyspace === nameOfDefault;
-    this.cluster = new ClusterAdmin(() => (isDefault ? this : this.keyspace(nameOfDefault)), warn);
+    this.cluster = new ClusterAdmin(() => (isDefault ? this : this.keyspace(nameOfDefault)), rules);
   }
 
   get #watchPort(): WatchPort {
@@ -381,7 +382,7 @@ export class Client {
 
   /** Asks how many shards the keyspace has, and resolves to a client of each. These clients fail after it was deleted. */
   async shards(options: CallOptions = {}): Promise<Client[]> {
-    checkOptions("shards", options, this.#warn);
+    checkOptions("shards", options, this.#rules);
     await this.#map?.load({ signal: options.signal, write: false });
     return this.#shards();
   }
@@ -415,8 +416,8 @@ export class Client {
     value: Value,
     options: PutOptions = {},
   ): Promise<{ readonly revision: number }> {
-    checkOptions("put", options, this.#warn);
-    options = datedOptionsAtCall("put", options, this.#warn);
+    checkOptions("put", options, this.#rules);
+    options = datedOptionsAtCall("put", options, this.#rules);
     const { revision } = await this.#keys.put(key, valueAtCall(value), options);
     return { revision };
   }
@@ -429,7 +430,7 @@ export class Client {
     key: string,
     options: GetOptions & Partial<WaitOptions> = {},
   ): Promise<Entry | undefined | null> {
-    options = checkOptions("get", options, this.#warn);
+    options = checkOptions("get", options, this.#rules);
     return this.#keys.get(key, optionsAtCall(options));
   }
 
@@ -438,7 +439,7 @@ export class Client {
    * transaction, or `revision`, reads keys at one moment.
    */
   async getMany(keys: readonly string[], options: GetOptions = {}): Promise<(Entry | undefined)[]> {
-    options = checkOptions("getMany", options, this.#warn);
+    options = checkOptions("getMany", options, this.#rules);
     checkKeys(keys);
     return this.#keys.getMany([...keys], optionsAtCall(options));
   }
@@ -453,16 +454,16 @@ export class Client {
     change: ChangeOf<Entry | undefined, Value>,
     options: UpdateOptions = {},
   ): Promise<Entry | undefined> {
-    options = checkOptions("update", options, this.#warn);
+    options = checkOptions("update", options, this.#rules);
     checkChange(change);
-    return this.#keys.update(key, change, datedOptionsAtCall("update", options, this.#warn));
+    return this.#keys.update(key, change, datedOptionsAtCall("update", options, this.#rules));
   }
 
   async delete(
     key: string,
     options: DeleteOptions = {},
   ): Promise<{ readonly deleted: boolean; readonly revision: number }> {
-    options = checkOptions("delete", this.#indexes.without(options, arguments), this.#warn);
+    options = checkOptions("delete", this.#withoutIndex(options, arguments), this.#rules);
     return this.#keys.delete(key, optionsAtCall(options));
   }
 
@@ -472,13 +473,13 @@ export class Client {
    * place from which to watch.
    */
   list(options: ListOptions = {}): FullListing<Entry> {
-    checkOptions("list", options, this.#warn);
+    checkOptions("list", options, this.#rules);
     return listingOf(this.#keys.list(optionsAtCall(options)), entryOfJson);
   }
 
   /** Does what `list` does, without the values. */
   keys(options: ListOptions = {}): FullListing<string> {
-    checkOptions("keys", options, this.#warn);
+    checkOptions("keys", options, this.#rules);
     return listingOf(
       this.#keys.list({ ...optionsAtCall(options), keysOnly: true }),
       ({ key }) => key,
@@ -486,13 +487,13 @@ export class Client {
   }
 
   async count(selection: Selection & GetOptions = {}): Promise<number> {
-    checkOptions("count", selection, this.#warn);
+    checkOptions("count", selection, this.#rules);
     return this.#keys.count(optionsAtCall(selection));
   }
 
   /** Lists the versions of a key, the newest first, as far back as the history of any node that answers reaches. */
   history(key: string, options: HistoryOptions = {}): EntryVersions {
-    checkOptions("history", options, this.#warn);
+    checkOptions("history", options, this.#rules);
     return this.#keys.history(key, optionsAtCall(options));
   }
 
@@ -506,9 +507,13 @@ export class Client {
     options: DeleteRangeOptions = {},
   ): Promise<{ readonly deleted: number; readonly revision: number }> {
     checkSelection(selection, "not_applied");
-    checkOptions("the selection of deleteRange", selection, this.#warn);
-    const [keys, rest] = gatheredSelection(selection, this.#indexes.without(options, arguments));
-    options = checkOptions("deleteRange", rest, this.#warn);
+    checkOptions("the selection of deleteRange", selection, this.#rules);
+    const [keys, rest] = gatheredSelection(
+      selection,
+      this.#withoutIndex(options, arguments),
+      this.#rules,
+    );
+    options = checkOptions("deleteRange", rest, this.#rules);
     // The second argument only narrows a selection. The nodes reject a selection without a bound.
     return this.#keys.deleteRange(hasBound(selection) ? keys : {}, options);
   }
@@ -522,7 +527,7 @@ export class Client {
     by: Integer = 1,
     options: IncrementOptions = {},
   ): Promise<{ readonly value: Integer; readonly revision: number }> {
-    options = checkOptions("incr", options, this.#warn);
+    options = checkOptions("incr", options, this.#rules);
     return this.#keys.incr(key, by, optionsAtCall(options));
   }
 
@@ -541,13 +546,13 @@ export class Client {
     end: Duration | Date | null,
     options: WriteCallOptions = {},
   ): Promise<Entry | undefined> {
-    options = checkOptions("touch", options, this.#warn);
+    options = checkOptions("touch", options, this.#rules);
     return this.#keys.touch(key, end, optionsAtCall(options));
   }
 
   /** Deletes a key and resolves to its last entry, atomically. Undefined if the key did not exist. */
   async getAndDelete(key: string, options: WriteCallOptions = {}): Promise<Entry | undefined> {
-    options = checkOptions("getAndDelete", this.#indexes.without(options, arguments), this.#warn);
+    options = checkOptions("getAndDelete", this.#withoutIndex(options, arguments), this.#rules);
     return this.#keys.getAndDelete(key, optionsAtCall(options));
   }
 
@@ -566,8 +571,8 @@ export class Client {
   watch(selection: WatchSelection, options: CallOptions = {}): AsyncGenerator<FullChange, void> {
     checkSelection(selection);
     // A node refuses every name that it does not know.
-    checkOptions("the selection of watch", selection);
-    options = checkOptions("watch", options, this.#warn);
+    this.#rules.options.precheck("the selection of watch", selection);
+    options = checkOptions("watch", options, this.#rules);
     const { signal } = options;
     return watch(
       this.#watchPort,
@@ -583,7 +588,7 @@ export class Client {
   mirror(options?: MirrorOptions): Promise<Mirror>;
   mirror<E>(options: MirrorOptions, view: MirrorView<E>): Promise<Mirror<E>>;
   async mirror<E>(options: MirrorOptions = {}, view?: MirrorView<E>): Promise<unknown> {
-    checkOptions("mirror", options, this.#warn);
+    checkOptions("mirror", options, this.#rules);
     const port: MirrorPort = {
       pages: (asked) => this.#keys.list(asked),
       requests: this.#requests,
@@ -596,7 +601,7 @@ export class Client {
 
   /** Creates a lease, which the client keeps alive until `end`. The keys that are put with it end with it. */
   async lease(ttl: Duration, options: CallOptions = {}): Promise<Lease> {
-    options = checkOptions("lease", options, this.#warn);
+    options = checkOptions("lease", options, this.#rules);
     return newLease(this.#locks, ttl, options).catch((error: unknown) => {
       if (!KvError.is(error, "cross_shard")) throw error;
       const message = `a lease belongs to one shard of the keyspace ${this.#keyspace}; use \`shardOf(key).lease(ttl)\``;
@@ -609,14 +614,14 @@ export class Client {
    * block. Rejects with `conflict` if other clients hold the lock for all of `wait`.
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    options = checkOptions("lock", options, this.#warn);
+    options = checkOptions("lock", options, this.#rules);
     const [lock] = await acquire(this.#locks, { kind: "lock", name }, options);
     return new Lock(...lock);
   }
 
   /** Waits in a queue until this client leads. All clients can read the `value` of the leader. */
   async campaign(name: string, value: Value, options: LockOptions = {}): Promise<Leadership> {
-    options = checkOptions("campaign", options, this.#warn);
+    options = checkOptions("campaign", options, this.#rules);
     const own = ArrayBuffer.isView(value) ? valueCopyOf(value) : value;
     const won = await acquire(this.#locks, { kind: "election", name, value: own }, options);
     return new Leadership(...won, this.#locks);
@@ -624,7 +629,7 @@ export class Client {
 
   /** Resolves to undefined if the election has no leader. */
   async leader(name: string, options: CallOptions = {}): Promise<Leader | undefined> {
-    options = checkOptions("leader", options, this.#warn);
+    options = checkOptions("leader", options, this.#rules);
     const path = lockPath("election", name);
     return leaderIn(jsonOf(await this.#sender.read({ path }, options)));
   }
@@ -648,7 +653,7 @@ export class Client {
   /** A queue of jobs. Its jobs are keys that begin with `name` and a slash. */
   jobs(name: string): Jobs;
   jobs(name: string, codec?: Codec<unknown>, results?: Codec<unknown>): unknown {
-    const codecs = new JobCodecs(codecsOfQueue(codec, results, this.#warn), this.#rules.codecs);
+    const codecs = new JobCodecs(codecsOfQueue(codec, results, this.#rules), this.#rules.codecs);
     return new Jobs(name, { port: this.#jobPort, batches: this.#jobBatches, codecs });
   }
 
@@ -710,7 +715,7 @@ export class Client {
 
   /** Lists and deletes the objects of a kind, and shows their rows and pending calls. The name of the kind is enough. */
   objects<S = Readonly<Record<string, unknown>>>(kind: Kind<S> | string): KindObjects<S> {
-    return new KindObjects(this, kind, { warn: this.#warn });
+    return new KindObjects(this, kind, { rules: this.#rules });
   }
 
   /** The keys under `prefix`, with values of one type. */
@@ -724,7 +729,7 @@ export class Client {
    * method of their own. A `fetch` that parses URLs removes the path segments `.` and `..`.
    */
   async request(request: RawRequest, options: RequestOptions = {}): Promise<Reply> {
-    options = checkOptions("request", options, this.#warn);
+    options = checkOptions("request", options, this.#rules);
     return this.#sender.request(requestAtCall(request), options);
   }
 
@@ -733,7 +738,7 @@ export class Client {
    * not change anything.
    */
   async open(request: RawRequest, options: CallOptions = {}): Promise<Response> {
-    options = checkOptions("open", options, this.#warn);
+    options = checkOptions("open", options, this.#rules);
     const call = { ...requestAtCall(request), ...options, write: false, repeatable: true };
     return (await this.#requests.open(call)).response;
   }
@@ -743,7 +748,7 @@ export class Client {
    * for streams without a method of their own.
    */
   follow<T>(reader: LineReader<T>, options: CallOptions = {}): AsyncGenerator<readonly T[], never> {
-    options = checkOptions("follow", options, this.#warn);
+    options = checkOptions("follow", options, this.#rules);
     const { signal } = options;
     return follow(this.#requests, reader, signal ? [this.#signal, signal] : [this.#signal]);
   }

@@ -4,7 +4,8 @@ import type { RawRequest, Reply } from "./requests/call.ts";
 import { checkKeyspaceName } from "./keyspaces/keyspace-name.ts";
 import { badArgument } from "./values/error.ts";
 import { withoutIdempotencyKey, type CallOptions } from "./requests/options.ts";
-import { checkOptions } from "./requests/option-names.ts";
+import { checkOptions } from "./requests/option-checks.ts";
+import type { Rules } from "./requests/rules.ts";
 import { jsonOf, notOfNode } from "./requests/reply.ts";
 import { jsonHeaders, jsonPost } from "./requests/request-parts.ts";
 import type { RequestPort } from "./requests/port.ts";
@@ -82,12 +83,12 @@ const backupMsMax = 600_000;
  */
 export class ClusterAdmin {
   readonly #port: () => AdminPort;
-  readonly #warn: (message: string) => void;
+  readonly #rules: Rules;
 
   /** `port` returns a client of the keyspace `default`, whose paths have no prefix. */
-  constructor(port: () => AdminPort, warn: (message: string) => void) {
+  constructor(port: () => AdminPort, rules: Rules) {
     this.#port = port;
-    this.#warn = warn;
+    this.#rules = rules;
   }
 
   /** Returns the status of one node, with its view of the cluster. */
@@ -141,7 +142,7 @@ export class ClusterAdmin {
 
   /** Resolves when the node with this id leads. */
   async transferLeadership(to: number, options: CallOptions = {}): Promise<void> {
-    options = checkOptions("cluster.transferLeadership", options, this.#warn);
+    options = checkOptions("cluster.transferLeadership", options, this.#rules);
     const call = jsonPost("/v1/transfer", { to });
     await this.#port().request(
       { ...call, isExclusive: true },
@@ -154,7 +155,7 @@ export class ClusterAdmin {
    * history of its own. To reach a certain node, connect to its address alone with `discover: false`.
    */
   async compact(revision?: number, options: CallOptions = {}): Promise<CompactionResult> {
-    options = checkOptions("cluster.compact", options, this.#warn);
+    options = checkOptions("cluster.compact", options, this.#rules);
     const call = jsonPost("/v1/compact", { revision });
     const json = jsonOf(await this.#port().request(call, withoutIdempotencyKey(options.signal)));
     if (typeof json["nodeId"] !== "number") throw notOfNode("unknown");
@@ -178,7 +179,7 @@ export class ClusterAdmin {
       level,
       displaceHistory,
       signal,
-    } = checkOptions("cluster.backup", given, this.#warn);
+    } = checkOptions("cluster.backup", given, this.#rules);
     if (!Array.isArray(keyspaces))
       throw badArgument('`keyspaces` is a list, such as ["mail"]', "keyspaces");
     for (const name of keyspaces) checkKeyspaceName(name);
@@ -199,7 +200,7 @@ export class ClusterAdmin {
     { json, ...call }: Pick<RawRequest, "method" | "path"> & { readonly json?: object },
     options: MemberChangeOptions,
   ): Promise<ClusterMembers> {
-    options = checkOptions("a change of the members", options, this.#warn);
+    options = checkOptions("a change of the members", options, this.#rules);
     const { revision } = options;
     const match = { "If-Match": revision === undefined ? "*" : `"${revision}"` };
     const request = {

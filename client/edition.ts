@@ -1,32 +1,36 @@
 /**
  * Picks the rules of a client. With an edition, the rules are exact: a call does what its arguments say, or is rejected.
- * Without an edition, the library guesses what released programs mean. Those guesses are in `lenient/`, and only this file
+ * Without an edition, the library guesses what released programs mean. The guesses are in `lenient/`, and only this file
  * imports them. They are frozen: a better default goes into an edition.
  */
 
 import type { ConnectOptions } from "./requests/options.ts";
-import { withStrictOptions } from "./requests/option-names.ts";
+import { lenientOptions } from "./lenient/options.ts";
+import { exactOptions } from "./requests/option-checks.ts";
 import { rulesIn, type Rules } from "./requests/rules.ts";
 import { badArgument } from "./values/error.ts";
 import { exactCodecs } from "./values/schema-output.ts";
 import { lenientCodecs } from "./lenient/codecs.ts";
 import { warnOnConsole, type Warn } from "./values/warning.ts";
 
-export { CallbackIndexes } from "./lenient/callback-indexes.ts";
 export { encodeWithoutClient } from "./lenient/codecs.ts";
 
-const newestEdition = 2027;
+export const newestEdition = 2027;
 
-function exactRules(warn: Warn): Rules {
+function exactRules(warn: Warn, strictOptions: boolean): Rules {
   return {
+    options: exactOptions,
+    strictOptions,
     edition: newestEdition,
     codecs: exactCodecs,
     warn,
   };
 }
 
-function lenientRules(warn: Warn): Rules {
+function lenientRules(warn: Warn, strictOptions = false): Rules {
   return {
+    options: lenientOptions(warn, strictOptions),
+    strictOptions,
     edition: undefined,
     codecs: lenientCodecs(warn),
     warn,
@@ -36,13 +40,14 @@ function lenientRules(warn: Warn): Rules {
 /** Throws `bad_request` for the edition of a later version. */
 export function newRules(options: ConnectOptions): Rules {
   const warn = options.warn ?? ((message: string) => console.warn(message));
+  const strictOptions = options.strictOptions === true;
   const edition: unknown = options.edition;
-  if (edition === newestEdition) return exactRules(withStrictOptions(warn));
+  if (edition === newestEdition) return exactRules(warn, strictOptions);
   if (typeof edition === "number" && edition > newestEdition) {
     const detail = `this version of kv has no edition ${edition}; use ${newestEdition}, or upgrade kv`;
     throw badArgument(detail, "edition");
   }
-  return lenientRules(options.strictOptions === true ? withStrictOptions(warn) : warn);
+  return lenientRules(warn, strictOptions);
 }
 
 /** The rules of a client. An object that only stands in for a client gets lenient rules with `warn`. */

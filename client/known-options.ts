@@ -2,8 +2,7 @@
 
 import { badArgument, type Outcome } from "./values/error.ts";
 import type { Codec } from "./values/codec.ts";
-import { ignoreArgument } from "./requests/option-names.ts";
-import type { Warn } from "./values/warning.ts";
+import type { Rules } from "./requests/rules.ts";
 
 const isObject = (value: unknown): boolean => typeof value === "object" && value !== null;
 
@@ -42,14 +41,15 @@ export function checkCodec(codec: MaybeCodec, field = "codec"): void {
 export function codecsOfQueue(
   values: MaybeCodec,
   results: Codec<unknown> | undefined,
-  warn: Warn,
+  rules: Rules,
 ): { readonly values?: Codec<unknown>; readonly results?: Codec<unknown> | undefined } {
   if (isCodec(values)) {
     if (results !== undefined) checkCodec(results, "results");
     return { values, results };
   }
-  const isIgnored = typeof values !== "number" && (values ?? results) !== undefined;
+  const isIndex = typeof values === "number" && rules.edition === undefined;
+  const isIgnored = !isIndex && (values ?? results) !== undefined;
   if (isIgnored)
-    ignoreArgument({ method: "jobs", field: "codec" }, `\`codec\` ${codecAdvice}`, warn);
+    rules.options.ignore({ method: "jobs", field: "codec" }, `\`codec\` ${codecAdvice}`);
   return {};
 }

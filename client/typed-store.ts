@@ -24,8 +24,7 @@ import type {
   WaitOptions,
   WriteCallOptions,
 } from "./requests/options.ts";
-import { withoutIndex } from "./requests/deletion-guards.ts";
-import { checkOptions } from "./requests/option-names.ts";
+import { checkOptions } from "./requests/option-checks.ts";
 import { optionsAtCall } from "./requests/options.ts";
 import type { Rules } from "./requests/rules.ts";
 import { rulesOf } from "./edition.ts";
@@ -121,7 +120,7 @@ export class TypedStore<T> {
   }
 
   async put(key: string, value: T, options: PutOptions = {}): Written {
-    checkOptions("put", options);
+    this.#rules.options.precheck("put", options);
     const { contentType } = this.#codec;
     const encoded = encodedBy(this.#rules.codecs.ofPut(this.#codec), value);
     return this.#client.put(this.#prefix + key, encoded, { contentType, ...options });
@@ -154,7 +153,7 @@ export class TypedStore<T> {
     options: UpdateOptions = {},
   ): Promise<TypedEntry<T> | undefined> {
     checkChange(change);
-    options = checkOptions("update", options, this.#rules.warn);
+    options = checkOptions("update", options, this.#rules);
     const { contentType } = this.#codec;
     /** Only the last try can have been stored. */
     let last: UpdateEncoder<T> | undefined;
@@ -180,12 +179,18 @@ export class TypedStore<T> {
   }
 
   delete(key: string, options?: DeleteOptions): ReturnType<UntypedStore["delete"]> {
-    return this.#client.delete(this.#prefix + key, withoutIndex(options, arguments));
+    return this.#client.delete(
+      this.#prefix + key,
+      this.#rules.options.withoutIndex(options, arguments),
+    );
   }
 
   async getAndDelete(key: string, options?: WriteCallOptions): Promise<TypedEntry<T> | undefined> {
     return this.#typedIfFound(
-      await this.#client.getAndDelete(this.#prefix + key, withoutIndex(options, arguments)),
+      await this.#client.getAndDelete(
+        this.#prefix + key,
+        this.#rules.options.withoutIndex(options, arguments),
+      ),
     );
   }
 
@@ -216,13 +221,13 @@ export class TypedStore<T> {
   }
 
   list(options: ListOptions = {}): FullListing<TypedEntry<T>> {
-    const listing = this.#client.list(this.#listed(checkOptions("list", options)));
+    const listing = this.#client.list(this.#listed(this.#rules.options.precheck("list", options)));
     return listingWith(listing, (entry) => this.#typed(entry), this.#prefix.length);
   }
 
   keys(options: ListOptions = {}): FullListing<string> {
     const cut = this.#prefix.length;
-    const listing = this.#client.keys(this.#listed(checkOptions("keys", options)));
+    const listing = this.#client.keys(this.#listed(this.#rules.options.precheck("keys", options)));
     return listingWith(listing, (key) => key.slice(cut), cut);
   }
 
@@ -253,8 +258,12 @@ export class TypedStore<T> {
   }
 
   async deleteRange(selection: Selection = {}, options?: DeleteRangeOptions): Deleted {
-    checkOptions("the selection of deleteRange", selection);
-    const [keys, rest] = gatheredSelection(selection, withoutIndex(options, arguments));
+    this.#rules.options.precheck("the selection of deleteRange", selection);
+    const [keys, rest] = gatheredSelection(
+      selection,
+      this.#rules.options.withoutIndex(options, arguments),
+      this.#rules,
+    );
     return this.#client.deleteRange(this.#listed(keys), rest);
   }
 
@@ -279,7 +288,7 @@ export class TypedStore<T> {
   #watch(given: WatchSelection, options: CallOptions): AsyncGenerator<Change, void> {
     const selection = optionsAtCall(given);
     checkSelection(selection);
-    checkOptions("the selection of a typed watch", selection, this.#rules.warn);
+    checkOptions("the selection of a typed watch", selection, this.#rules);
     const { since, prev, signal } = selection;
     const where =
       "key" in selection ? { key: this.#prefix + selection.key } : this.#within(selection);
@@ -348,7 +357,7 @@ export class TypedStore<T> {
 
   /** Checks the options of a caller for misspelled names, and puts the prefix before the keys. */
   #selected(method: Parameters<typeof checkOptions>[0], options: Selection): Selection {
-    checkOptions(method, options);
+    this.#rules.options.precheck(method, options);
     return this.#within(options);
   }
 

@@ -39,6 +39,7 @@ import type { RandomStreams } from "./world/random.ts";
 
 /** The parts that all servers of a cluster share. */
 export interface ServerSetting {
+  readonly edition?: number | undefined;
   readonly kinds: readonly AnyKind[];
   readonly random: RandomStreams;
   readonly waits: StoryWaits;
@@ -114,7 +115,11 @@ export class LabServer {
     const { clock, shards, store } = process;
     this.#setting = setting;
     this.process = process;
-    this.#kv = connect(localOrigin, { discover: false, fetch: this.fetch });
+    this.#kv = connect(localOrigin, {
+      edition: setting.edition,
+      discover: false,
+      fetch: this.fetch,
+    });
     const timeOfDay = timeOfDayOn(store, clock);
     const stored = this.#objectHost(timeOfDay.nowMs);
     const guard = setting.guardOf?.(this, stored.kv) ?? instantMethods(process);

@@ -18,6 +18,7 @@ import { nodeId } from "../server/raft/entry.ts";
 import type { Shard } from "../server/state/catalog/catalog.ts";
 
 export interface StoryLabOptions {
+  readonly edition?: number | undefined;
   readonly seed: number;
   readonly cluster: StoryCluster;
   readonly fetch: Fetch;
@@ -182,9 +183,15 @@ class StoryNode implements LabNode {
   }
 }
 
-function clientOf({ cluster, fetch }: StoryLabOptions, ids: readonly number[]): Client {
+function clientOf({ cluster, fetch, edition }: StoryLabOptions, ids: readonly number[]): Client {
   const keyspace = cluster instanceof KeyspaceCluster && { keyspace: cluster.name };
-  return connect(ids.map(originOf), { ...keyspace, discover: false, fetch, warn: () => {} });
+  return connect(ids.map(originOf), {
+    ...keyspace,
+    edition,
+    discover: false,
+    fetch,
+    warn: () => {},
+  });
 }
 
 /** A shard of the keyspace of a story, as `lab.ts` describes it. */

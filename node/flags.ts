@@ -44,6 +44,7 @@ const otherOptions: readonly Exclude<keyof EmbeddedNodeOptions, FlagOption>[] = 
   "logStore",
   "clock",
   "single",
+  "edition",
 ];
 
 const optionNames: readonly string[] = [
@@ -81,6 +82,7 @@ export function setupOf(options: NodeOptions): NodeSetup {
     hasHttp: http !== false && (http !== undefined || !isSingle),
     ...(isSingle && { ownClock: skippingClock(realTime) }),
     ...(temporary && { temporary }),
+    edition: options.edition,
     print: log,
     ...(observe && { observe }),
     replace: { network, logStore, clock },
@@ -160,10 +162,10 @@ export function setupOfService(options: EmbeddedNodeOptions, own: readonly strin
     if (Object.hasOwn(options, "programFlags")) {
       throw new UsageError(`${cause}; remove \`programFlags\`, or the options of the node`);
     }
-    checkNames(options, [...optionNames, ...own]);
+    checkNames(options, [...new Set([...optionNames, ...own])]);
     if (options.id !== undefined || options.single) return setup.config();
     const advice =
-      "add `id` or `single: true`, or use only the options `keyspace` and `programFlags`, and the options for methods";
+      "add `id` or `single: true`, or use only the options `edition`, `keyspace` and `programFlags`, and the options for methods";
     throw new UsageError(`id is missing; ${cause}; ${advice}`);
   };
   return { ...setup, config };

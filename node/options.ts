@@ -60,6 +60,8 @@ export interface SingleNodeOptions extends Partial<EmbeddedNodeOptions> {
 export type NodeOptions = EmbeddedNodeOptions | SingleNodeOptions;
 
 export interface EmbeddedNodeOptions {
+  /** The edition of the client `kv`, as in `connect`. Use 2027 in new programs. */
+  readonly edition?: number | undefined;
   /** Run a cluster of one node, for tests and development. It needs no other option: see `SingleNodeOptions`. */
   readonly single?: boolean;
   /** Which member of the cluster this node is. */

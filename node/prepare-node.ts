@@ -2,8 +2,9 @@
 
 import { resolve } from "node:path";
 import { Client } from "../client/client.ts";
+import { newestEdition } from "../client/edition.ts";
 import type { NodeConfig } from "./config/node-config.ts";
-import { DirectoryInUse } from "./process/exit.ts";
+import { DirectoryInUse, UsageError } from "./process/exit.ts";
 import { fatalMessage } from "./process/fatal-error.ts";
 import { forgetNode, replaceEarlier, sharesDirectory, type OwnNode } from "./process/own-nodes.ts";
 import { requireRuntime } from "./process/version.ts";
@@ -34,6 +35,7 @@ export interface NodeSetup extends Pick<
   readonly worded: (sentence: string) => string;
   /** Whether the runtime shows errors to a user of the program, who needs a sentence and no stack. */
   readonly isForUser: boolean;
+  readonly edition?: number | undefined;
   /** Set for a single node. */
   readonly ownClock?: SkippingClock;
   /** Set for a single node without `dataDir`. */
@@ -79,7 +81,7 @@ export function prepareNode(
   const local = new LocalRequests(() => server.http.own.direct, guard);
   const kv = new Client(
     localOrigin,
-    { discover: false, fetch: (url, init) => withTurns(ask(url, init)) },
+    { edition: setup.edition, discover: false, fetch: (url, init) => withTurns(ask(url, init)) },
     local,
   );
   const { ownClock, temporary } = setup;
@@ -192,6 +194,8 @@ function created(
 ): NodeServer {
   try {
     requireRuntime();
+    if (setup.edition !== undefined && setup.edition !== newestEdition)
+      throw new UsageError(`\`edition\` is invalid; use the number ${newestEdition}`);
     supplyWebStreams();
     return new NodeServer({
       ...setup,

@@ -4,6 +4,7 @@ import type { Client } from "../client.ts";
 import { millisecondsOf, ttlWithin } from "../values/time.ts";
 import { addToCounter } from "./counter.ts";
 import { lifetimesOf, type ExpiryOptions } from "./expiry.ts";
+import { adapterOptions } from "./options.ts";
 import { takeUnexpired, unexpired } from "./unexpired.ts";
 
 /** `expiry` concerns `set`. The counters of rate limits always have a time to live. */
@@ -26,9 +27,10 @@ export interface SecondaryStorage {
 
 export function secondaryStorage(
   kv: Client,
-  { prefix = "better-auth/", expiry }: SecondaryStorageOptions = {},
+  options: SecondaryStorageOptions = {},
 ): SecondaryStorage {
-  const lifetimeOf = lifetimesOf(expiry);
+  const { prefix = "better-auth/", expiry } = adapterOptions("secondaryStorage", kv, options);
+  const lifetimeOf = lifetimesOf(kv, expiry);
   return {
     get: async (key) => unexpired(await kv.get(prefix + key))?.text() ?? null,
     getAndDelete: async (key) => (await takeUnexpired(kv, prefix + key))?.text() ?? null,

@@ -7,6 +7,7 @@ import { KvError } from "../values/error.ts";
 import { millisecondsOf, type Duration } from "../values/time.ts";
 import { clearPrefix } from "./clear.ts";
 import { lifetimesOf, type ExpiryOptions } from "./expiry.ts";
+import { adapterOptions } from "./options.ts";
 import { unexpired } from "./unexpired.ts";
 
 /** The part of `express-session` that the store uses. The caller passes it, so this library has no dependency. */
@@ -36,9 +37,15 @@ type Done<Result> = (error?: unknown, result?: Result) => void;
 export function sessionStore<Store>(
   library: SessionLibrary<Store>,
   kv: Client,
-  { prefix = "session/", ttl = "1d", expiry }: SessionStoreOptions = {},
+  given: SessionStoreOptions = {},
 ): Store {
-  const sessions = kv.typed(jsonCodec<SessionData>(), prefix);
+  const { prefix = "session/", ttl = "1d", expiry } = adapterOptions("sessionStore", kv, given);
+  const codec = jsonCodec<SessionData>();
+  // An edition does not check a codec with its own `encode`. The library expects its stores to accept an invalid `Date`.
+  const sessions = kv.typed<SessionData>(
+    { ...codec, encode: (session) => codec.encode(session) },
+    prefix,
+  );
   const otherwiseMs = millisecondsOf(ttl, "ttl");
   const lifeMs = (cookie: Cookie | undefined): number => {
     const endMs = cookie?.expires ? new Date(cookie.expires).getTime() : Number.NaN;
@@ -49,7 +56,7 @@ export function sessionStore<Store>(
     entry: TypedEntry<SessionData | null> | undefined,
   ): entry is TypedEntry<SessionData> =>
     unexpired(entry) !== undefined && lifeMs(entry?.value?.cookie) > 0;
-  const lifetimeOf = lifetimesOf(expiry);
+  const lifetimeOf = lifetimesOf(kv, expiry);
 
   class SessionStore extends (library.Store as abstract new () => object) {
     get(id: string, done: Done<SessionData>): void {

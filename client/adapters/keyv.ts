@@ -34,6 +34,7 @@ import type { Entry } from "../values/entry.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import { ttlWithin } from "../values/time.ts";
 import { clearPrefix } from "./clear.ts";
+import { adapterOptions } from "./options.ts";
 import { unexpired } from "./unexpired.ts";
 
 const anyJson = jsonCodec<unknown>();
@@ -44,8 +45,10 @@ export interface KeyvStoreOptions {
   readonly prefix?: string;
 }
 
-export const keyvStore = (kv: Client, { prefix = "keyv/" }: KeyvStoreOptions = {}): KeyvStore =>
-  new KeyvStore(kv, prefix);
+export function keyvStore(kv: Client, options: KeyvStoreOptions = {}): KeyvStore {
+  const { prefix = "keyv/" } = adapterOptions("keyvStore", kv, options);
+  return new KeyvStore(kv, prefix);
+}
 
 /** A Keyv that has taken a store. Keyv 5 names its namespace directly afterwards. */
 interface Taker {

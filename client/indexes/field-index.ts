@@ -17,7 +17,7 @@ import type { KeyCalls } from "../keys/key-calls.ts";
 import type { ListSource, Page } from "../keys/listing.ts";
 import { abortedBy } from "../requests/limit.ts";
 import { explainMissingIndexes } from "../requests/older-nodes.ts";
-import { checkOptions } from "../requests/option-names.ts";
+import { checkOptions } from "../requests/option-checks.ts";
 import { optionsAtCall, type CallOptions, type RecencyOptions } from "../requests/options.ts";
 import type { RequestPort } from "../requests/port.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";

@@ -1,6 +1,6 @@
 /** Turns the definition of an index and a query into parameters. Rejects what would change on the way. The nodes check the rest. */
 
-import { checkOptions } from "../requests/option-names.ts";
+import { checkOptions } from "../requests/option-checks.ts";
 import { isDate } from "../values/date.ts";
 import { badArgument } from "../values/error.ts";
 

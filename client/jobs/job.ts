@@ -7,7 +7,7 @@ import {
   type PreparableCommit,
 } from "../keys/transaction.ts";
 import { explainOlderNodes } from "../requests/older-nodes.ts";
-import { checkOptions } from "../requests/option-names.ts";
+import { checkOptions } from "../requests/option-checks.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { jsonPost, pauseJson } from "../requests/request-parts.ts";
 import { strictTextOf, textOf } from "../values/bytes.ts";
@@ -131,7 +131,7 @@ export class Job<T = Uint8Array, R = unknown> {
    */
   async finish(options: FinishOptions<R> = {}): Promise<void> {
     const { port, held } = this.#hold;
-    const { result } = checkOptions("job.finish", options, port.warn);
+    const { result } = checkOptions("job.finish", options, port.rules);
     if (result === undefined || held.wantsResult !== true) await this.#hold.end(this.#finish);
     else await this.commit(port.txn(), { result });
   }
@@ -149,7 +149,7 @@ export class Job<T = Uint8Array, R = unknown> {
     options: FinishOptions<R> & CallOptions = {},
   ): Promise<Done> {
     const { port, held } = this.#hold;
-    const { result, signal } = checkOptions("job.commit", options, port.warn);
+    const { result, signal } = checkOptions("job.commit", options, port.rules);
     if (
       typeof (transaction as Partial<typeof transaction> | null)?.[prepareCommit] !== "function"
     ) {
@@ -174,7 +174,7 @@ export class Job<T = Uint8Array, R = unknown> {
 
   /** Gives the job to another taker after `delay`. After its last attempt, the job fails. */
   async giveBack(options: GiveBackOptions = {}): Promise<void> {
-    const { delay, tried, error } = checkOptions("job.giveBack", options, this.#hold.port.warn);
+    const { delay, tried, error } = checkOptions("job.giveBack", options, this.#hold.port.rules);
     if (typeof (tried ?? true) !== "boolean")
       throw badArgument("`tried` is true or false", "tried", { outcome: "not_applied" });
     const body = {

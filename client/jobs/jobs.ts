@@ -28,7 +28,8 @@ import { isError } from "../values/realms.ts";
 import { jobIdText, newJobJson } from "../requests/new-job.ts";
 import type { AddOptions, JobId, NewJobJson } from "../requests/new-job.ts";
 import { withOlderNodes } from "../requests/older-nodes.ts";
-import { checkOptions, type CheckedMethod } from "../requests/option-names.ts";
+import { checkOptions } from "../requests/option-checks.ts";
+import type { CheckedMethod } from "../requests/option-names.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { escaped, wellFormed } from "../requests/request-parts.ts";
@@ -142,7 +143,7 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
   // This is the released signature. With it and `IsCall`, a function of a test that returns only these members is still an `add`.
   add(value: Given, options?: AddOptions): Promise<PlainAddedJob>;
   async add(value: Given, options: AddOptions = {}): Promise<PlainAddedJob> {
-    options = checkOptions("jobs.add", options, this.#port.warn);
+    options = checkOptions("jobs.add", options, this.#port.rules);
     const job = newJobJson(...this.#codecs.encoded(value, options));
     const { token, revision, uniqueId } = await this.#add(job);
     const id = job.id ?? idInToken(token ?? "");
@@ -175,7 +176,7 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
 
   /** Takes the job that is due first. Resolves to undefined if no job is due in time. */
   async take(options: TakeOptions = {}): Promise<Job<T, R> | undefined> {
-    options = checkOptions("jobs.take", options, this.#port.warn);
+    options = checkOptions("jobs.take", options, this.#port.rules);
     const { ttl = ttlMsDefault, wait = 0, signal } = options;
     const { closing } = this.#port;
     const held = await takeJob(this.#port, {
@@ -200,7 +201,7 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
     handler: (job: Job<T, R>) => R | void | Promise<R | void>,
     options: WorkOptions<T, R> = {},
   ): Promise<void> {
-    options = checkOptions("jobs.work", options, this.#port.warn);
+    options = checkOptions("jobs.work", options, this.#port.rules);
     const { concurrency = 1, ttl = ttlMsDefault, timeout, signal } = options;
     if (!Number.isSafeInteger(concurrency) || concurrency < 1) {
       throw badArgument("`concurrency` is a whole number from 1 on", "concurrency");

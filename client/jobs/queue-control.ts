@@ -1,7 +1,7 @@
 /** The state of a whole queue, its limits, and the retry of its failed jobs. */
 
 import { jobIdText, type JobId } from "../requests/new-job.ts";
-import { checkOptions } from "../requests/option-names.ts";
+import { checkOptions } from "../requests/option-checks.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { notOfNode } from "../requests/reply.ts";
 import { asOneWrite } from "../values/call-effect.ts";

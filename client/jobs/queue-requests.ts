@@ -3,7 +3,8 @@
 import type { RawRequest } from "../requests/call.ts";
 import type { WaitPart } from "../requests/long-wait.ts";
 import { explainOlderNodes } from "../requests/older-nodes.ts";
-import { checkOptions, type CheckedMethod } from "../requests/option-names.ts";
+import { checkOptions } from "../requests/option-checks.ts";
+import type { CheckedMethod } from "../requests/option-names.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonHeaders, queryText } from "../requests/request-parts.ts";
@@ -28,7 +29,7 @@ export class QueueRequests<O extends CallOptions = CallOptions> {
   readonly #name: CheckedMethod;
 
   constructor(queue: { port: JobPort; path: string }, name: CheckedMethod, options: O) {
-    this.options = { ...checkOptions(name, options, queue.port.warn) };
+    this.options = { ...checkOptions(name, options, queue.port.rules) };
     this.#port = queue.port;
     this.#path = queue.path;
     this.#name = name;

@@ -1,7 +1,7 @@
 /** Schedules: the nodes add a job for each occurrence. They also check the times, because the client has no calendar. */
 
 import { newJobJson, type AddOptions } from "../requests/new-job.ts";
-import { checkOptions } from "../requests/option-names.ts";
+import { checkOptions } from "../requests/option-checks.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { notOfNode } from "../requests/reply.ts";
 import { bytesOfJson } from "../values/entry.ts";

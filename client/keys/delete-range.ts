@@ -2,7 +2,7 @@
 
 import { deleteListed, type DeletionPort } from "./delete-listed.ts";
 import { hasBound } from "./deleted-selection.ts";
-import { isSet } from "../requests/deletion-guards.ts";
+import { isSet } from "../requests/option-checks.ts";
 import { selectingNames } from "../requests/option-names.ts";
 import { pagesOf } from "./listing.ts";
 import type { RawRequest } from "../requests/call.ts";

@@ -3,12 +3,14 @@
  * one of the `selectingNames` would delete keys that the listing has not shown.
  */
 
-import { isSet } from "../requests/deletion-guards.ts";
-import { checkOptions, selectingNames } from "../requests/option-names.ts";
+import { isSet } from "../requests/option-checks.ts";
+import { selectingNames } from "../requests/option-names.ts";
 import { optionsAtCall, type ListOptions } from "../requests/options.ts";
+import type { Rules } from "../requests/rules.ts";
 import { badArgument } from "../values/error.ts";
 import { compareAsNodes } from "../values/key-order.ts";
 import type { Selection } from "../values/selection.ts";
+import { warnOnce } from "../values/warning.ts";
 
 type Fields = Record<string, unknown>;
 
@@ -16,12 +18,16 @@ export const hasBound = ({ prefix, start, end }: Selection): boolean =>
   (prefix ?? start ?? end) !== undefined;
 
 /** Copies both arguments, and moves the selecting options into the selection. `limit` stays, because both arguments have it. */
-export function gatheredSelection<T>(selection: Selection, options: T): [ListOptions, T] {
+export function gatheredSelection<T>(
+  selection: Selection,
+  options: T,
+  rules: Rules,
+): [ListOptions, T] {
   const gathered = copyOf(selection);
   if (typeof options !== "object" || options === null || Array.isArray(options))
     return [gathered, options];
-  // This rejects a lone `revision`, which may be meant as a condition.
-  const rest = copyOf(checkOptions("deleteRange", options));
+  // This rejects a lone `revision`, which may be meant as a condition. With an edition, it rejects every selecting option.
+  const rest = copyOf(rules.options.precheck("deleteRange", options));
   for (const name of selectingNames) {
     const [own, other] = [gathered[name], rest[name]];
     if (name === "limit" || !isSet(other)) continue;
@@ -29,7 +35,14 @@ export function gatheredSelection<T>(selection: Selection, options: T): [ListOpt
       const detail = `the arguments of deleteRange differ in \`${name}\`; give it only in the selection`;
       throw badArgument(detail, name, { outcome: "not_applied" });
     }
-    if (!isSet(own)) gathered[name] = other;
+    if (!isSet(own)) {
+      gathered[name] = other;
+      const advice = "give it in the selection, or remove it";
+      warnOnce(
+        rules.warn,
+        `kv: deleteRange obeys \`${name}\` in its second argument, which 1.1.0 ignored; ${advice}`,
+      );
+    }
     // The name stays, because `checkOptions` recognizes a shared object by its names.
     rest[name] = undefined;
   }

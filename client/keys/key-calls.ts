@@ -54,7 +54,8 @@ import {
   type WaitOptions,
   type WriteCallOptions,
 } from "../requests/options.ts";
-import { checkOptions, ignoreArgument } from "../requests/option-names.ts";
+import { checkedOperation } from "./checked-operation.ts";
+import { checkOptions } from "../requests/option-checks.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { DeadlineSupport } from "../requests/deadline-support.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
@@ -264,17 +265,14 @@ export class KeyCalls {
   }
 
   txn<V, E>(view: TransactionView<V, E>): Transaction<[], [], false, V, E> {
-    const { warn } = this.#port;
-    const operation: typeof view.operation = (given) => {
-      // A node refuses unknown fields of the other operations.
-      if (given.op === "incr") checkOptions("the operation incr", given, warn);
-      return view.operation(given.op === "deleteRange" ? optionsAtCall(given) : given);
-    };
+    const { rules } = this.#port;
+    const operation: typeof view.operation = (given) =>
+      view.operation(checkedOperation(given, rules));
     return new Transaction(
       (json, given) => {
         const deletes = json.then.some(isDeletion) || json.else.some(isDeletion);
         const method = deletes ? "the commit of a deletion" : "commit";
-        const options = optionsAtCall(checkOptions(method, given, warn));
+        const options = optionsAtCall(checkOptions(method, given, rules));
         return this.#commit(json, options, partsOfTxn);
       },
       { ...view, operation, keyspace: this.#port.keyspace },
@@ -298,10 +296,9 @@ export class KeyCalls {
   async *list(options: PageOptions, source?: ListSource): AsyncGenerator<Page, void> {
     // Released programs may share the options of a `get` that waits, in which `after` is a revision.
     if (typeof (options.after ?? "") !== "string")
-      ignoreArgument(
+      this.#port.rules.options.ignore(
         { method: "list", field: "after" },
         "`after` is a key; use a string",
-        this.#port.warn,
       );
     await this.#onRange(options, "look", options, async () => {});
     yield* pagesOf(this.#port.read, options, source);

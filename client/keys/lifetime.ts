@@ -1,12 +1,12 @@
 /** The options that say when a key ends: `ttl`, `expiresAt` and `lease`. A key has at most one of them. */
 
-import { ignoreArgument } from "../requests/option-names.ts";
 import { optionsAtCall, type PutOptions } from "../requests/options.ts";
 import { ttlText } from "../requests/request-parts.ts";
+import type { Rules } from "../requests/rules.ts";
 import { dateMsOf, fallbackTtl, type DateFallback, type ExpiryDate } from "../values/date.ts";
 import { badArgument } from "../values/error.ts";
 import type { Duration } from "../values/time.ts";
-import type { Warn } from "../values/warning.ts";
+import { warnOnce } from "../values/warning.ts";
 
 export type Lifetime = Pick<PutOptions, "ttl" | "expiresAt" | "lease">;
 
@@ -24,21 +24,32 @@ export function withoutDate(
 const isSet = <T>(option: T | null | undefined): option is T =>
   option !== undefined && option !== null;
 
+/** A date of this age is more likely a field of a record than a deadline that has just passed. */
+const longPastMs = 60_000;
+
+const pastDate = (method: string): string =>
+  `kv: ${method} deletes its key, because \`expiresAt\` is in the past; 1.1.0 ignored that option; remove it to keep the key`;
+
 /** Does what `optionsAtCall` does, and converts `expiresAt` to milliseconds. */
 export function datedOptionsAtCall<T extends Lifetime>(
   method: "put" | "update",
   options: T,
-  warn: Warn,
+  rules: Rules,
 ): T {
   const copy = optionsAtCall(options);
   const { ttl, expiresAt, lease } = options;
   if (expiresAt === undefined) return copy;
   if (isSet(expiresAt)) {
     const other = isSet(ttl) ? "ttl" : method === "put" && isSet(lease) ? "lease" : null;
-    if (other === null) return { ...copy, expiresAt: dateMsOf(expiresAt) };
+    if (other === null) {
+      const dateMs = dateMsOf(expiresAt);
+      if (rules.edition === undefined && dateMs < Date.now() - longPastMs)
+        warnOnce(rules.warn, pastDate(method));
+      return { ...copy, expiresAt: dateMs };
+    }
     // Released versions ignore `expiresAt`, so their programs rely on the other option.
     const detail = `\`expiresAt\` has no effect beside \`${other}\`; give one of them`;
-    ignoreArgument({ method, field: "expiresAt", outcome: "not_applied" }, detail, warn);
+    rules.options.ignore({ method, field: "expiresAt", outcome: "not_applied" }, detail);
   }
   return { ...copy, expiresAt: undefined };
 }

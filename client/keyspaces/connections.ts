@@ -23,7 +23,7 @@ import { Endpoints } from "../requests/endpoints.ts";
 import { newIdempotencyKey } from "../requests/idempotency-key.ts";
 import type { Exchange } from "../requests/exchange.ts";
 import { observed } from "../requests/observer.ts";
-import { checkOptions } from "../requests/option-names.ts";
+import { checkOptions } from "../requests/option-checks.ts";
 import type { ConnectOptions } from "../requests/options.ts";
 import type { RequestChannel } from "../requests/port.ts";
 import { RequestLoop, type RequestLoopOptions } from "../requests/request-loop.ts";
@@ -88,7 +88,7 @@ export class Connections<C> {
     { local, rules, closing, earlier }: ConnectionsOptions,
   ) {
     const { warn } = rules;
-    options = checkOptions("connect", options, warn);
+    options = checkOptions("connect", options, rules);
     if (options.keyspace !== undefined) checkKeyspaceName(options.keyspace);
     const { onRequest, fetch: given = fetchOfRuntime } = options;
     const own = rejectingRedirects(given);

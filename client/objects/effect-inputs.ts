@@ -4,7 +4,7 @@
  */
 
 import type { AddOptions } from "../requests/new-job.ts";
-import { optionNames } from "../requests/option-names.ts";
+import { namesOf } from "../requests/option-names.ts";
 import { warnOnce } from "../values/warning.ts";
 import { KvError } from "../values/error.ts";
 import { shardKeyOfPrefix, type ShardLayout } from "../values/shard-key.ts";
@@ -153,7 +153,7 @@ export class EffectInputs {
     value: string,
     options: unknown,
   ): { delayMs: number; retryMs: number[] | undefined; others: AddOptions } {
-    const { delay, retry, ...given } = this.options(options, optionNames["jobs.add"]);
+    const { delay, retry, ...given } = this.options(options, namesOf("jobs.add"));
     const others = this.#labeled(() => checkedJobOptions(queue, value, given));
     if (delay !== undefined && others.at !== undefined)
       throw this.#bad("`at` and `delay` are both given; give one of them");

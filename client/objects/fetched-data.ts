@@ -11,6 +11,7 @@
 
 import type { Entry } from "../values/entry.ts";
 import type { ListOptions } from "../requests/options.ts";
+import type { Rules } from "../requests/rules.ts";
 import type { ShardLayout } from "../values/shard-key.ts";
 import type { ObjectData, RowRange, StoredRow } from "./object-data.ts";
 import type { ObjectHost } from "./object-host.ts";
@@ -24,11 +25,12 @@ interface RowSource {
 /** The objects of a client. */
 export const fetchedObjects = (
   kv: RowSource & ObjectHost["kv"] & { readonly layout: ShardLayout | null },
-  warn: (text: string) => void,
+  { warn, strictOptions }: Rules,
 ): ObjectsInUse =>
   new ObjectsInUse({
     kv,
     warn,
+    strictOptions,
     data: () => new FetchedData(kv),
     layout: () => kv.layout,
     clock: { monotonicMs: () => performance.now() },

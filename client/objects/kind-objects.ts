@@ -11,7 +11,8 @@ import { FieldIndex } from "../indexes/field-index.ts";
 import type { FieldValues, IndexFields } from "../indexes/field-types.ts";
 import { indexDefinition } from "../indexes/index-parameters.ts";
 import { checkListLimit, type Listing } from "../keys/listing.ts";
-import { checkOptions } from "../requests/option-names.ts";
+import { checkOptions } from "../requests/option-checks.ts";
+import type { Rules } from "../requests/rules.ts";
 import { optionsAtCall, type CallOptions, type ListOptions } from "../requests/options.ts";
 import type { Entry } from "../values/entry.ts";
 import { badArgument } from "../values/error.ts";
@@ -57,7 +58,7 @@ interface ObjectsClient extends PlanClient {
 }
 
 interface ObjectsHost<S> extends Pick<StateReader<S>, "guard"> {
-  readonly warn: (message: string) => void;
+  readonly rules: Rules;
 }
 
 /** Maximum number of states and of groups of rows in one request. */
@@ -69,9 +70,9 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
   readonly #kv: ObjectsClient;
   readonly #name: string;
   readonly #reader: StateReader<S>;
-  readonly #warn: (message: string) => void;
+  readonly #rules: Rules;
 
-  constructor(kv: ObjectsClient, kind: Kind<S> | string, { warn, guard }: ObjectsHost<S>) {
+  constructor(kv: ObjectsClient, kind: Kind<S> | string, { rules, guard }: ObjectsHost<S>) {
     // A program without types may pass anything.
     const name: unknown = typeof kind === "string" ? kind : (kind as Kind | undefined)?.name;
     const problem = kindNameProblem(name);
@@ -82,12 +83,12 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
       kind: typeof kind === "string" ? { name: kind, initial: {} as S } : kind,
       guard,
     };
-    this.#warn = warn;
+    this.#rules = rules;
   }
 
   /** Yields the objects that a method has changed, in the order of their ids. The pages are not of one instant. */
   list(options: ObjectListOptions = {}): AsyncGenerator<ListedObject<S>, void> {
-    checkOptions("objects.list", options, this.#warn);
+    checkOptions("objects.list", options, this.#rules);
     return this.#list(optionsAtCall(options));
   }
 
@@ -141,7 +142,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     id: string,
     options: RowsOptions & CallOptions = {},
   ): AsyncGenerator<[key: string, value: T], void> {
-    checkOptions("objects.rows", options, this.#warn);
+    checkOptions("objects.rows", options, this.#rules);
     return this.#rows(id, optionsAtCall(options));
   }
 
@@ -177,14 +178,14 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
    * removed. If the call ends earlier, a service or the next call of the object removes the rest.
    */
   async delete(id: string, options: CallOptions = {}): Promise<void> {
-    checkOptions("objects.delete", options, this.#warn);
+    checkOptions("objects.delete", options, this.#rules);
     this.#checkId(id);
     await deleteObject(this.#kv, { kind: this.#name, id, nowMs: Date.now() }, signalOf(options));
   }
 
   /** Yields the alarms, the messages and the expiry of an object that have not run yet, including the failed ones. */
   pending(id: string, options: CallOptions = {}): AsyncGenerator<PendingCall, void> {
-    checkOptions("objects.pending", options, this.#warn);
+    checkOptions("objects.pending", options, this.#rules);
     return this.#pending(id, signalOf(options));
   }
 
@@ -198,7 +199,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
 
   /** Yields the calls of all objects that have failed for good, in the order of their failures. */
   failed(options: CallOptions = {}): AsyncGenerator<PendingCall, void> {
-    checkOptions("objects.failed", options, this.#warn);
+    checkOptions("objects.failed", options, this.#rules);
     return this.#failed(signalOf(options));
   }
 
@@ -222,7 +223,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
 
   /** Gives a call all its tries again. One that has thrown is due at once. Resolves to false if the call has changed since it was read. */
   async retry(call: PendingCall, options: CallOptions = {}): Promise<boolean> {
-    checkOptions("objects.retry", options, this.#warn);
+    checkOptions("objects.retry", options, this.#rules);
     this.#checkCall(call);
     const plan = retryingCall(call, Date.now());
     return (await commitPlan(this.#kv, plan, signalOf(options))) !== null;
@@ -230,7 +231,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
 
   /** Removes a call, so that it never runs. Resolves to false if the call has changed since it was read, or has reached its receiver. */
   async discard(call: PendingCall, options: CallOptions = {}): Promise<boolean> {
-    checkOptions("objects.discard", options, this.#warn);
+    checkOptions("objects.discard", options, this.#rules);
     this.#checkCall(call);
     return discardCall(this.#kv, call, signalOf(options));
   }

@@ -45,6 +45,8 @@ export interface EffectScope {
   readonly randomBytes: (count: number) => Uint8Array;
   readonly kindNamed: ObjectHost["kindNamed"] | undefined;
   readonly warn: (text: string) => void;
+  /** Whether `rows.list` rejects an unknown option. */
+  readonly strictOptions?: boolean | undefined;
 }
 
 type Members = Pick<FullSelf<object>, "alarms" | "send" | "addJob" | "delete" | "expire">;

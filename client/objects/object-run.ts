@@ -79,6 +79,7 @@ export class ObjectRun {
       randomBytes: host.randomBytes ?? cryptoBytes,
       kindNamed: host.kindNamed,
       warn: host.warn,
+      strictOptions: host.strictOptions,
     };
     this.#stored = row?.json ?? null;
     this.#before = this.hasTombstone ? tombstone : null;

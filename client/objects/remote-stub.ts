@@ -7,7 +7,7 @@
  */
 
 import type { Reply } from "../requests/call.ts";
-import { checkOptions } from "../requests/option-names.ts";
+import { checkOptions } from "../requests/option-checks.ts";
 import type { RequestOptions } from "../requests/options.ts";
 import type { RequestPort } from "../requests/port.ts";
 import { notOfNode, revisionOf } from "../requests/reply.ts";
@@ -43,7 +43,7 @@ interface RemoteObject {
 }
 
 export function remoteStub(port: RequestPort, { kind, id, options }: RemoteObject): object {
-  checkOptions("remote", options, port.warn);
+  checkOptions("remote", options, port.rules);
   const name = typeof kind === "object" ? kind?.name : kind;
   const { signal, idempotencyKey } = options;
   const asked = { signal, idempotencyKey } as RequestOptions;

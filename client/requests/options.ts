@@ -3,16 +3,16 @@
 import type { ExpiryDate } from "../values/date.ts";
 import type { Integer } from "../values/integer.ts";
 import type { RequestEvent } from "./observer.ts";
-import { allOptionNames } from "./option-names.ts";
-import type { Edition } from "./rules.ts";
+import { inheritedNames } from "./option-names.ts";
+import type { OfAnyRelease } from "../values/released-type.ts";
 import type { Token } from "./token.ts";
 import type { Fetch } from "./request-parts.ts";
 import type { Selection } from "../values/selection.ts";
 import type { Duration } from "../values/time.ts";
 
 export interface ConnectOptions {
-  /** Use 2027 in new programs: calls then follow exact rules, and reject unknown options. Default: the lenient rules of 1.2.0. */
-  readonly edition?: Edition | undefined;
+  /** Use the number 2027 in new programs: calls then follow exact rules, and reject unknown options. Default: the lenient rules of 1.2.0. */
+  readonly edition?: OfAnyRelease;
   /** The keyspace whose data the client reads and writes. Default: `default`. */
   readonly keyspace?: string | undefined;
   /** The maximum time of one call, including all retries. Default: 10 s. */
@@ -183,6 +183,6 @@ export function optionsAtCall<T extends object>(options: T): T {
   const copy = { ...options };
   if (Object.getPrototypeOf(options) === Object.prototype) return copy;
   // An option may be inherited, or a getter of a class.
-  for (const name of allOptionNames as (keyof T)[]) if (name in options) copy[name] = options[name];
+  for (const name of inheritedNames as (keyof T)[]) if (name in options) copy[name] = options[name];
   return copy;
 }

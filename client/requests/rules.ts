@@ -2,10 +2,13 @@
 
 import type { CodecRules } from "../values/codec.ts";
 import type { Warn } from "../values/warning.ts";
+import type { CheckedMethod } from "./option-names.ts";
 
 export type Edition = 2027;
 
 export interface Rules {
+  readonly options: OptionRules;
+  readonly strictOptions: boolean;
   /** Undefined if the client has no edition. */
   readonly edition: Edition | undefined;
   readonly codecs: CodecRules;
@@ -21,3 +24,25 @@ export function rulesIn(client: unknown): Rules | undefined {
   // Some mocks return a function for every key.
   return typeof rules === "object" ? rules : undefined;
 }
+
+/** Each check throws `bad_request` for an argument that its rules reject. */
+export interface OptionRules {
+  /** Returns the options for the call. */
+  readonly check: <T extends object>(method: CheckedMethod, options: T) => T;
+  /** Checks options that the client or a node checks again, so it gives no warning. */
+  readonly precheck: OptionRules["check"];
+  /** Called for an argument that a call cannot use. */
+  readonly ignore: (argument: UnusedArgument, detail: string) => void;
+  readonly withoutIndex: IndexFilter;
+  /** Makes the filter of one client, which may remember earlier calls. */
+  readonly newIndexFilter: () => IndexFilter;
+}
+
+interface UnusedArgument {
+  readonly method: string;
+  readonly field: string;
+  readonly outcome?: "not_applied";
+}
+
+/** May replace the index that a deletion gets as a callback, in place of its options. `args` are all its arguments. */
+export type IndexFilter = <T>(options: T, args: IArguments) => T;

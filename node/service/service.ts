@@ -20,7 +20,8 @@
  * Both files are in `client/objects/`, because a client can call objects without a node, too.
  */
 
-import { checkOptions } from "../../client/requests/option-names.ts";
+import { newRules } from "../../client/edition.ts";
+import { checkOptions } from "../../client/requests/option-checks.ts";
 import type { OfAnyRelease } from "../../client/values/released-type.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import { setupOfCommandLine, setupOfService } from "../flags.ts";
@@ -99,6 +100,8 @@ type OfMember =
   | WithProgramFlags
   | OnlyForMethods;
 
+type OnlyEdition = Partial<OnlyKeyspace> & { readonly edition: number };
+
 type OfSingle = SingleNodeOptions & ServiceKeyspace & MethodOptions;
 
 /** A node that is ready, with the objects that it serves. */
@@ -123,25 +126,31 @@ export interface FullService extends Service {
 
 /**
  * Starts a node that serves these objects. Resolves when it is ready, which needs a majority of the nodes. Without
- * `options`, or with only `keyspace`, `programFlags` and `MethodOptions`, the program takes the flags and environment variables of
+ * `options`, or with only `edition`, `keyspace`, `programFlags` and `MethodOptions`, the program takes the flags and environment variables of
  * `kv --nodeid`, and ends if the node fails and nothing handles `failed`.
  */
-export function serve(kinds: readonly Kind[], options?: OfMember | OfSingle): Promise<FullService>;
+export function serve(
+  kinds: readonly Kind[],
+  options?: OfMember | OfSingle | OnlyEdition,
+): Promise<FullService>;
 // Released programs read the last signature with `Parameters<>`.
 export function serve(kinds: readonly Kind[], options?: OfMember): Promise<FullService>;
 export async function serve(
   kinds: readonly Kind[],
-  options?: OfMember | OfSingle,
+  options?: OfMember | OfSingle | OnlyEdition,
 ): Promise<FullService> {
   if (options && asksForFreePort(options)) options = await withFreePort(options);
   const { keyspace = defaultKeyspace, programFlags, ofNode } = separated(options);
   const help = ofNode === undefined ? askedHelp(programFlags) : null;
   if (help !== null) return report({ lines: help, code: exitCodes.done });
   const settings = guardSettings(options ?? {}, process.env);
-  const { node, server, watchdog, stopping, start } = prepareNode(
+  const edition = options?.edition;
+  const setup =
     ofNode === undefined
       ? setupOfCommandLine(programFlags)
-      : setupOfService(ofNode, serviceOptions),
+      : setupOfService(ofNode, serviceOptions);
+  const { node, server, watchdog, stopping, start } = prepareNode(
+    { ...setup, edition },
     (): readonly Promise<unknown>[] => runner.begun,
   );
   const isOfDefault = keyspace === defaultKeyspace;
@@ -154,6 +163,7 @@ export async function serve(
     ? { data: localData(kv, () => server.reader(), nowMs) }
     : keyspaceData(kv, { find, nowMs }, (shard) => replicas.preferred(shard)?.reader() ?? null);
   const warn = (text: string): void => server.log.warn(text);
+  const rules = newRules({ edition, warn });
   const host = { kv, ...stored, clock: server.clock };
   const logError = (text: string): void => server.log.error(text);
   let note: MethodNote | null = null;
@@ -219,9 +229,9 @@ export async function serve(
   return {
     ...served,
     get: (kind, objectId) => registry.objects.stub(kind as unknown as AnyKind, objectId) as never,
-    objects: (kind) => new KindObjects(kv, kind, { warn, guard: registry.guard }),
+    objects: (kind) => new KindObjects(kv, kind, { rules, guard: registry.guard }),
     changes: (kind, asked = {}) =>
-      changesOf(kv, { kind, guard: registry.guard }, checkOptions("changes", asked, warn)),
+      changesOf(kv, { kind, guard: registry.guard }, checkOptions("changes", asked, rules)),
   };
 }
 
@@ -232,7 +242,7 @@ const damageText = (id: number, method: string): string =>
 const awaitedKeyspace = (name: string): string =>
   `calls fail until the keyspace ${name} exists; make it with kv keyspace create ${name}, and add --shards N to spread its objects`;
 
-const serviceOptions = ["keyspace", "programFlags", ...Object.keys(methodVariables)];
+const serviceOptions = ["edition", "keyspace", "programFlags", ...Object.keys(methodVariables)];
 
 /** `ofNode` is undefined if the command line has the options of the node. */
 function separated(options: Partial<WithProgramFlags> | undefined) {

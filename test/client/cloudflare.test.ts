@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { secondaryStorage } from "../../client/adapters/better-auth.ts";
 import { Client, connect } from "../../client/client.ts";
 import { root } from "../e2e/executable.ts";
 import { scenario, shared, type Scope } from "../e2e/scope.ts";
@@ -97,6 +98,19 @@ scenario(
     }
   },
 );
+
+scenario("in a Worker, the edition holds for each request, and for adapters", async (scope) => {
+  const address = endpoint();
+  imitateWorker(scope);
+  const kv = connect(address, { edition: 2027 });
+  const storage = secondaryStorage(kv);
+  await request.run("first", () => storage.set("a", "1", 600));
+  assert.ok((await request.run("second", () => kv.get("better-auth/a")))?.expiresAtMs);
+  assert.is(
+    (await kvErrorOf(request.run("third", () => kv.get("a", 1 as never)))).field,
+    "options",
+  );
+});
 
 test("a redirect is an error, and is not followed", async () => {
   const lines: string[] = [];

@@ -5,13 +5,13 @@ import * as assert from "uvu/assert";
 import { json, type Client, type connect, type Job, type Jobs } from "../../client/client.ts";
 import type { Entry, FieldIndex, KindObjects, Series, Transaction } from "../../client/client.ts";
 import type { ObjectRows } from "../../client/objects/kind.ts";
-import type { optionNames } from "../../client/requests/option-names.ts";
+import type { checkedMethods } from "../../client/requests/option-names.ts";
 import type { Service } from "../../node/service/service.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem } from "./fake-server.ts";
 import { withStore } from "./store.ts";
 
-type Table = typeof optionNames;
+type Table = typeof checkedMethods;
 type OptionsOf<F extends (...args: never) => unknown> =
   Required<Parameters<F>> extends [...unknown[], infer Last] ? NonNullable<Last> : never;
 type Methods = Omit<Client, "mirror"> &
@@ -28,7 +28,10 @@ type Methods = Omit<Client, "mirror"> &
     "rows.list": ObjectRows["list"];
   };
 type Missing = {
-  [M in keyof Table & keyof Methods]: Exclude<keyof OptionsOf<Methods[M]>, Table[M][number]>;
+  [M in keyof Table & keyof Methods]: Exclude<
+    keyof OptionsOf<Methods[M]>,
+    Table[M]["names"][number]
+  >;
 }[keyof Table & keyof Methods];
 
 /** The compiler fails here if a method has an option that the table lacks. */
@@ -87,11 +90,11 @@ const calls: Readonly<Record<string, (kv: Client, options: never) => unknown>> =
 const strict = /^(?:put|history|count|remote|objects\..*|the selection of .*|a typed deletion)$/;
 
 /** Makes calls against a node that rejects every request. */
-function caller(call: (kv: Client, options: never) => unknown, strictOptions = false) {
+function caller(call: (kv: Client, options: never) => unknown, rules: object = {}) {
   const warnings: string[] = [];
   const { kv, asked } = fakeClient(() => problem(403, "forbidden"), {
     warn: (text) => warnings.push(text),
-    strictOptions,
+    ...rules,
   });
   const errorWith = (options: unknown) => kvErrorOf((async () => call(kv, options as never))());
   return { warnings, asked, errorWith };
@@ -110,12 +113,14 @@ for (const [name, call] of Object.entries(calls)) {
   test(`${name}: an unknown option beside a known one gets one warning`, () =>
     assertOneWarning({ dealy: "1h", signal: undefined, prefix: undefined }, ignored));
 
-  test(`${name}: with \`strictOptions\`, an unknown option beside a known one is rejected`, async () => {
-    const { asked, errorWith } = caller(call, true);
-    const { code, field } = await errorWith({ dealy: "1h", signal: undefined });
-    assert.equal([code, field, asked.length], ["bad_request", "dealy", 0]);
-    assert.is((await errorWith({ dealy: undefined, signal: undefined })).code, "forbidden");
-  });
+  for (const rules of [{ strictOptions: true }, { edition: 2027 }]) {
+    test(`${name}: with ${JSON.stringify(rules)}, an unknown option beside a known one is rejected`, async () => {
+      const { asked, errorWith } = caller(call, rules);
+      const { code, field } = await errorWith({ dealy: "1h", signal: undefined });
+      assert.equal([code, field, asked.length], ["bad_request", "dealy", 0]);
+      assert.is((await errorWith({ dealy: undefined, signal: undefined })).code, "forbidden");
+    });
+  }
 
   if (strict.test(name)) {
     test(`${name}: options without a known name are rejected`, async () => {
@@ -243,7 +248,7 @@ test("a deletion takes numbers that count up from 0 for indexes, and rejects oth
       for (const other of [5, 6, -1, 0.5, NaN])
         assert.is((await errorWith(other)).code, "bad_request");
       assert.is(warnings.length, 1);
-      assert.is((await caller(call, true).errorWith(0)).code, "bad_request");
+      assert.is((await caller(call, { strictOptions: true }).errorWith(0)).code, "bad_request");
     }
   }
 });

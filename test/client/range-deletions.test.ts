@@ -199,4 +199,52 @@ test("a deletion in steps tells whether it has deleted keys before its error", a
   }
 });
 
+test("a deletion of a range rejects the query of an index, in each argument", () =>
+  simulate(one, async ({ kv }) => {
+    await fill(kv);
+    const { signal } = new AbortController();
+    const deletions = [kv, kv.typed(text) as unknown as Client].flatMap((store) => [
+      (query: object) => store.deleteRange(Object.assign(query, { end: "zz" })),
+      (query: object) => store.deleteRange({ prefix }, Object.assign(query, { signal })),
+      (query: object) =>
+        store
+          .txn()
+          .do(Object.assign(query, { op: "deleteRange", prefix } as const))
+          .commit(),
+    ]);
+    for (const deletion of [
+      ...deletions,
+      (query: object) => kv.series.delete(Object.assign(query, { prefix })),
+      (query: object) => kv.series.delete({ prefix }, query),
+    ]) {
+      for (const query of [{ equals: ["closed"] }, { cursor: "c" }, { flat: true }]) {
+        for (const form of [{ ...query }, Object.create(query) as object]) {
+          const { code, outcome, message } = await kvErrorOf(deletion(form));
+          assert.equal([code, outcome], ["bad_request", "not_applied"]);
+          assert.match(message, Object.keys(query).join());
+        }
+      }
+    }
+    const ofObject = kv.objects("log").delete("2", { signal, flat: true } as never);
+    assert.is((await kvErrorOf(ofObject)).field, "flat");
+    assert.equal(await allOf(kv.keys()), stored);
+  }));
+
+test("a deletion continues if a name of an index does not narrow it", () =>
+  simulate(one, async ({ kv }) => {
+    const { signal } = new AbortController();
+    for (const more of [
+      { equals: undefined, cursor: null, flat: false },
+      { equals() {} },
+      { onError() {} },
+    ])
+      await kv.deleteRange({ prefix, ...more });
+    const query = { signal, equals: ["closed"], limit: 5 };
+    await kv.delete("a", query);
+    await kv.objects("log").delete("2", query);
+    await kv.series.delete("a", query);
+    const shared = { signal, prefix };
+    await kv.series.delete(shared, shared);
+  }));
+
 test.run();
