@@ -9,12 +9,12 @@ import { enqueuedIn } from "../../client/deno/enqueued.ts";
 import { decodeV8 } from "../../client/v8/reader.ts";
 import { encodeV8 } from "../../client/v8/writer.ts";
 import type { MapStore } from "../server/map-store.ts";
-import { withStore } from "./store.ts";
+import { withEachEdition } from "./store.ts";
 
 type Database = Awaited<ReturnType<typeof openKv<library.Kv>>>;
 
 const withDatabase = (run: (db: Database, store: MapStore) => Promise<void>): Promise<void> =>
-  withStore(async (kv, store) => run(await openKv(library, kv), store));
+  withEachEdition(async (kv, store) => run(await openKv(library, kv), store));
 
 async function errorOf(run: () => Promise<unknown>): Promise<unknown> {
   try {
@@ -133,7 +133,7 @@ test("a database, an operation and a listing work through a `Proxy`, an heir and
   }));
 
 test("a listing continues at a cursor of the library, which reads the same keys and values", () =>
-  withStore(async (kv, _store, address) => {
+  withEachEdition(async (kv, _store, address) => {
     const db = await openKv(library, kv);
     for (const name of ["a", "b", "c"]) await db.set(["k", name], new library.KvU64(1n));
     const options = { implementation: "remote", accessToken: "any", encodeV8, decodeV8 } as const;
@@ -183,7 +183,7 @@ test("keys and values count as they were at the call", () =>
   }));
 
 test("calls on one key take effect in the order in which they were made", () =>
-  withStore(async (_kv, _store, address) => {
+  withEachEdition(async (_kv, _store, address) => {
     let isFirst = true;
     using kv = connect(address, {
       // The first write has to be sent again, so later requests could overtake it.
@@ -218,7 +218,7 @@ test("an undelivered value is stored as it was queued, whatever the handler has 
   }));
 
 test("integers of the library are integers, also if only its `openKv` is passed", () =>
-  withStore(async (kv) => {
+  withEachEdition(async (kv) => {
     const db = await openKv({ openKv: library.openKv }, kv);
     await db.set(["n"], new library.KvU64(5n));
     await db.atomic().sum(["n"], 1n).commit();
@@ -226,7 +226,7 @@ test("integers of the library are integers, also if only its `openKv` is passed"
   }));
 
 test("a name that is no name of a database is rejected", () =>
-  withStore(async (kv) => {
+  withEachEdition(async (kv) => {
     for (const database of [".", "..", "a/b", "x".repeat(65)]) {
       assert.match(
         String(await errorOf(() => openKv(library, kv, { database }))),

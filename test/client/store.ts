@@ -26,3 +26,8 @@ export async function allOf<T>(listing: AsyncIterable<T>): Promise<T[]> {
   for await (const item of listing) items.push(item);
   return items;
 }
+
+/** Runs a test on two new stores: without an edition, and with the edition. */
+export const withEachEdition: typeof withStore = async (run, options) => {
+  for (const edition of [undefined, 2027]) await withStore(run, { ...options, edition });
+};

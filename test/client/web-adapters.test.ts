@@ -7,8 +7,8 @@ import * as assert from "uvu/assert";
 import { sessionStore } from "../../client/adapters/express-session.ts";
 import { rateLimiter } from "../../client/adapters/rate-limiter-flexible.ts";
 import { limits, session, type Consumption, type Session } from "./libraries.ts";
-import { withSteppedTime } from "./originals/stepped-time.ts";
-import { withStore } from "./store.ts";
+import { livesMsIn, withSteppedTime } from "./originals/stepped-time.ts";
+import { withEachEdition } from "./store.ts";
 
 /** Counts the visits of a browser in its session. `/out` ends the session. */
 async function withShop(
@@ -43,18 +43,16 @@ async function withShop(
 }
 
 test("express-session keeps its sessions in the store, for as long as their cookie", () =>
-  withStore(async (kv, store) => {
+  withSteppedTime(async (kv, pass, store) => {
     const cookie = { maxAge: 60_000 };
     await withShop({ store: sessionStore(session, kv), cookie }, async (visit) => {
       assert.equal([await visit("/"), await visit("/")], ["1", "2"]);
       const [row] = [...store.rows.values()];
       assert.match(row?.key ?? "", /^session\/./);
-      const expiresMs = row?.expiresMs ?? 0;
-      assert.ok(expiresMs > 50_000 && expiresMs <= 60_000, `${expiresMs}`);
-      store.timeMs = 40_000;
+      assert.equal(livesMsIn(store), [60_000]);
+      await pass(40_000);
       assert.is(await visit("/look"), "2");
-      const renewedMs = [...store.rows.values()][0]?.expiresMs ?? 0;
-      assert.ok(renewedMs > 90_000, `a visit renews it: ${renewedMs}`);
+      assert.equal(livesMsIn(store), [60_000], "a visit renews it");
       assert.is(await visit("/out"), "out null");
       assert.is(store.rows.size, 0);
     });
@@ -91,7 +89,7 @@ test("a session ends with its cookie, even if an outage has paused the time of i
   }));
 
 test("a touch stores the cookie of its call, and undoes no other request's write or logout", () =>
-  withStore(async (kv) => {
+  withEachEdition(async (kv) => {
     const sessions = sessionStore(session, kv);
     const stored = async (): Promise<unknown> => (await kv.get("session/a"))?.json();
     const cookie = { path: "/first" };
@@ -108,23 +106,23 @@ test("a touch stores the cookie of its call, and undoes no other request's write
   }));
 
 test("a session whose cookie ends with the browser, by `expires = false` too, stays", () =>
-  withStore(async (kv, store) => {
+  withSteppedTime(async (kv, _pass, store) => {
     const sessions = sessionStore(session, kv, { ttl: "1h" });
     for (const expires of [false, null, undefined]) {
       const data = { cookie: { originalMaxAge: null, expires } };
       await new Promise((resolve) => sessions.set("a", data, resolve));
       await new Promise((resolve) => sessions.touch("a", data, resolve));
-      assert.is(store.rows.get("session/a")?.expiresMs, 3_600_000, String(expires));
+      assert.equal(livesMsIn(store, "session/a"), [3_600_000], String(expires));
     }
   }));
 
 test("the store counts, lists and clears its sessions, and nothing else", () =>
-  withStore(async (kv, store) => {
+  withSteppedTime(async (kv, _pass, store) => {
     await kv.put("other", "");
     const sessions = sessionStore(session, kv, { ttl: "1h" });
     const data = { cookie: { originalMaxAge: null }, visits: 3 };
     await new Promise((resolve) => sessions.set("a", data, resolve));
-    assert.is(store.rows.get("session/a")?.expiresMs, 3_600_000);
+    assert.equal(livesMsIn(store, "session/a"), [3_600_000]);
     const all = await new Promise((resolve) => sessions.all((_, found) => resolve(found)));
     assert.equal(all, { a: data });
     const count = (): Promise<number | undefined> =>
@@ -141,7 +139,7 @@ const outcomeOf = (promise: Promise<Consumption>): Promise<Consumption> =>
   promise.catch((reason: unknown) => reason as Consumption);
 
 test("rate-limiter-flexible shares its limits, and a new duration begins on time", () =>
-  withStore(async (kv, store) => {
+  withEachEdition(async (kv, store) => {
     const make = () => rateLimiter(limits, kv, { points: 2, duration: 10 });
     const [one, other] = [make(), make()];
     const first = await one.consume("ada");
@@ -163,7 +161,7 @@ test("rate-limiter-flexible shares its limits, and a new duration begins on time
   }));
 
 test("rate-limiter-flexible blocks, rewards and penalises", () =>
-  withStore(async (kv, store) => {
+  withEachEdition(async (kv, store) => {
     const limiter = rateLimiter(limits, kv, { points: 2, duration: 10, blockDuration: 60 });
     assert.is((await limiter.penalty("a", 2)).consumedPoints, 2);
     assert.is((await limiter.reward("a", 1)).consumedPoints, 1);
@@ -175,7 +173,7 @@ test("rate-limiter-flexible blocks, rewards and penalises", () =>
   }));
 
 test("with `sharedRevisions`, a limiter counts each concurrent call once", () =>
-  withStore(
+  withEachEdition(
     async (kv) => {
       const limiter = rateLimiter(limits, kv, { points: 3, duration: 60 });
       const results = await Promise.all(

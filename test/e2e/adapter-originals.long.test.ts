@@ -10,7 +10,7 @@ import * as assert from "uvu/assert";
 import { secondaryStorage } from "../../client/adapters/better-auth.ts";
 import { SeededRandom } from "../../lab/world/random.ts";
 import { assertSameCalls, callMethod, type DrawnCall } from "../client/originals/call-log.ts";
-import { withStore } from "../client/store.ts";
+import { withEachEdition, withStore } from "../client/store.ts";
 
 const keys = [
   "a",
@@ -151,7 +151,7 @@ function drawForSite(random: SeededRandom): DrawnCall {
 }
 
 test("Better Auth", () =>
-  withStore(async (kv) => {
+  withEachEdition(async (kv) => {
     const random = new SeededRandom(1);
     const calls = Array.from({ length: 150 }, () => drawForSite(random));
     const [adapter, original] = [

@@ -1,21 +1,26 @@
 /** A store whose time, and that of `Date.now`, passes only when the test says so. */
 
 import type { Client } from "../../../client/client.ts";
+import { dateOf } from "../../../server/state/commands/dates.ts";
 import type { MapStore } from "../../server/map-store.ts";
-import { withStore } from "../store.ts";
+import { withEachEdition } from "../store.ts";
 
-/** Lets time pass. Keys whose time is over stay, as in a cluster that has not deleted them yet. */
+/** Lets time pass. Keys whose time to live is over stay, as in a cluster that has not deleted them yet. */
 export type PassTime = (ms: number) => Promise<void>;
 
 export const withSteppedTime = (
   run: (kv: Client, pass: PassTime, store: MapStore) => Promise<void>,
 ): Promise<void> =>
-  withStore(async (kv, store) => {
+  withEachEdition(async (kv, store) => {
     const now = Date.now.bind(Date);
     store.timeMs = 1_800_000_000_000;
     Date.now = () => store.timeMs;
     const pass: PassTime = async (ms) => {
       store.timeMs += ms;
+      // A node deletes a key after its date before any request finds it.
+      for (const { key, expiresMs } of [...store.rows.values()]) {
+        if ((dateOf(expiresMs) ?? Infinity) <= store.timeMs) await kv.delete(key);
+      }
       // The store takes its time from its last write.
       await kv.delete("none");
     };
@@ -25,3 +30,9 @@ export const withSteppedTime = (
       Date.now = now;
     }
   });
+
+/** The time until the deadline of each key with `prefix`, whether that is a date or a time to live. */
+export const livesMsIn = ({ rows, timeMs }: MapStore, prefix = ""): number[] =>
+  [...rows.values()]
+    .filter(({ key }) => key.startsWith(prefix))
+    .map(({ expiresMs = Infinity }) => (dateOf(expiresMs) ?? expiresMs) - timeMs);

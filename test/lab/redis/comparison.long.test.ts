@@ -97,7 +97,12 @@ async function assertSameInRedis(
 scopedTest("random calls with deadlines have the same results as in Redis", async (scope) => {
   if (lack !== null) return lacksProgram(lack);
   const runs = new Map<number, RecordedCall[]>();
-  await simulate({ seeds }, async (lab) => void runs.set(lab.seed, await recordCalls(lab)));
+  const record = async (lab: Lab): Promise<void> => {
+    if (!runs.has(lab.seed)) runs.set(lab.seed, await recordCalls(lab));
+  };
+  // The first seed runs without the edition.
+  await simulate({ seeds: 1 }, async (lab) => (lab.seed === 1 ? record(lab) : undefined));
+  await simulate({ seeds, edition: 2027 }, record);
   const redis = await startRedis(scope);
   const untried = new Set(
     pairedCalls(drawArguments(new SeededRandom(1), 0)).map(({ form }) => form),
@@ -120,12 +125,6 @@ const differences: readonly [
   [(kv) => kv.touch("k", "4000d"), rejected, `EXPIRE k ${4000 * 86_400}`, 1],
   [(kv) => kv.put("k", "v", { expiresAt: 2e9 }), rejected, "SET k v PXAT 2000000000", "OK"],
   [(kv) => kv.put("k", "v", { expiresAt: 3e14 }), rejected, "SET k v PXAT 300000000000000", "OK"],
-  [
-    (kv) => kv.put("k", "v", { ttl: 9, expiresAt: 3e12 }).then(() => "OK"),
-    "OK",
-    "SET k v PX 9 PXAT 3000000000000",
-    rejected,
-  ],
   [async (kv) => (await kv.incr("k")).value, 8, "INCR k", rejected],
 ];
 
@@ -133,7 +132,7 @@ scopedTest(
   "the results that the manual calls different from Redis are different",
   async (scope) => {
     if (lack !== null) return lacksProgram(lack);
-    await simulate({ seeds: 1 }, async ({ kv }) => {
+    await simulate({ seeds: 1, edition: 2027 }, async ({ kv }) => {
       for (const [call, expected] of differences) {
         await kv.put("k", "007");
         assert.is(await call(kv).catch(replyOfError), expected, String(call));
