@@ -10,7 +10,7 @@ const echo = object(
   },
 );
 
-const node = await serve([echo]);
+const node = await serve([echo], { edition: 2027 });
 for await (const { id, state } of node.changes(echo)) {
   console.log(`node ${node.id} heard ${id} say: ${state.said}`);
 }

@@ -35,4 +35,4 @@ export const cart = object(
   },
 );
 
-if (import.meta.main) await serve([cart]);
+if (import.meta.main) await serve([cart], { edition: 2027 });
