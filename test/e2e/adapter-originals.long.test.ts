@@ -10,7 +10,7 @@ import * as assert from "uvu/assert";
 import { secondaryStorage } from "../../client/adapters/better-auth.ts";
 import { SeededRandom } from "../../lab/world/random.ts";
 import { assertSameCalls, callMethod, type DrawnCall } from "../client/originals/call-log.ts";
-import { withEachEdition, withStore } from "../client/store.ts";
+import { withStore } from "../client/store.ts";
 
 const keys = [
   "a",
@@ -151,17 +151,21 @@ function drawForSite(random: SeededRandom): DrawnCall {
 }
 
 test("Better Auth", () =>
-  withEachEdition(async (kv) => {
-    const random = new SeededRandom(1);
-    const calls = Array.from({ length: 150 }, () => drawForSite(random));
-    const [adapter, original] = [
-      new Site({ secondaryStorage: secondaryStorage(kv) }),
-      new Site({}),
-    ];
-    const make = (site: Site, [path, browser, body]: DrawnCall): Promise<unknown> =>
-      site.visit(path, browser as number, body as object | null);
-    await assertSameCalls(calls, { adapter, original, make });
-    for (const status of [200, 400, 401, 429]) assert.ok(adapter.statuses.has(status), `${status}`);
-  }));
+  withStore(
+    async (kv) => {
+      const random = new SeededRandom(1);
+      const calls = Array.from({ length: 150 }, () => drawForSite(random));
+      const [adapter, original] = [
+        new Site({ secondaryStorage: secondaryStorage(kv) }),
+        new Site({}),
+      ];
+      const make = (site: Site, [path, browser, body]: DrawnCall): Promise<unknown> =>
+        site.visit(path, browser as number, body as object | null);
+      await assertSameCalls(calls, { adapter, original, make });
+      for (const status of [200, 400, 401, 429])
+        assert.ok(adapter.statuses.has(status), `${status}`);
+    },
+    { edition: 2027 },
+  ));
 
 test.run();

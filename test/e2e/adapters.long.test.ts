@@ -110,7 +110,7 @@ scenario("unstorage's HTTP driver works on all keys together", async (scope) => 
 
 scenario("Better Auth keeps sessions and rate limits in it", async (scope) => {
   const { endpoint, store } = await served(scope);
-  using kv = connect(endpoint, { edition: 2027 });
+  using kv = connect(endpoint);
   const users = { user: [], session: [], account: [], verification: [] };
   const auth = betterAuth({
     baseURL: "http://localhost:3000",
