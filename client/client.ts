@@ -283,8 +283,7 @@ export class Client {
     const connections = isShared
       ? from
       : new Connections<Client>(endpoints, options, { local: from, rules, closing, earlier });
-    const { timeoutMs, sharesRequests } = connections;
-    const { warn } = rules;
+    const { warn, timeoutMs, sharesRequests } = connections;
     this.#connections = connections;
     this.#keyspace = options.keyspace ?? nameOfDefault;
     this.#whole = part?.whole ?? this;

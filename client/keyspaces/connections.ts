@@ -61,6 +61,7 @@ export class Connections<C> {
   /** Aborts the calls of all keyspaces. */
   readonly signal: AbortSignal;
   readonly rules: Rules;
+  readonly warn: (message: string) => void;
   readonly timeoutMs: number;
   readonly idempotencyKeys: boolean;
   readonly eachNodeOnce: boolean;
@@ -110,6 +111,7 @@ export class Connections<C> {
     };
     this.signal = signal;
     this.rules = rules;
+    this.warn = warn;
     this.timeoutMs = millisecondsOf(options.timeout ?? timeoutMsDefault, "timeout");
     this.idempotencyKeys = options.idempotencyKeys ?? true;
     this.eachNodeOnce = options.eachNodeOnce ?? false;

@@ -94,13 +94,14 @@ interface WithProgramFlags extends Partial<EmbeddedNodeOptions>, ServiceKeyspace
 type OnlyForMethods = Partial<OnlyKeyspace> &
   { [Name in keyof MethodOptions]-?: Required<Pick<MethodOptions, Name>> }[keyof MethodOptions];
 
+type OnlyEdition = Partial<OnlyKeyspace> & { readonly edition: number };
+
 type OfMember =
   | (EmbeddedNodeOptions & ServiceKeyspace & MethodOptions)
   | OnlyKeyspace
   | WithProgramFlags
-  | OnlyForMethods;
-
-type OnlyEdition = Partial<OnlyKeyspace> & { readonly edition: number };
+  | OnlyForMethods
+  | OnlyEdition;
 
 type OfSingle = SingleNodeOptions & ServiceKeyspace & MethodOptions;
 
@@ -129,15 +130,12 @@ export interface FullService extends Service {
  * `options`, or with only `edition`, `keyspace`, `programFlags` and `MethodOptions`, the program takes the flags and environment variables of
  * `kv --nodeid`, and ends if the node fails and nothing handles `failed`.
  */
-export function serve(
-  kinds: readonly Kind[],
-  options?: OfMember | OfSingle | OnlyEdition,
-): Promise<FullService>;
+export function serve(kinds: readonly Kind[], options?: OfMember | OfSingle): Promise<FullService>;
 // Released programs read the last signature with `Parameters<>`.
 export function serve(kinds: readonly Kind[], options?: OfMember): Promise<FullService>;
 export async function serve(
   kinds: readonly Kind[],
-  options?: OfMember | OfSingle | OnlyEdition,
+  options?: OfMember | OfSingle,
 ): Promise<FullService> {
   if (options && asksForFreePort(options)) options = await withFreePort(options);
   const { keyspace = defaultKeyspace, programFlags, ofNode } = separated(options);
