@@ -73,7 +73,7 @@ export class Connections<C> {
   readonly workers: LocalWorkers | undefined;
   readonly isNodeReplaced: () => boolean;
   readonly isolation: JobIsolation = new JobIsolation();
-  /** Whether calls may share a request. A program that sends the requests itself sees one request for each call. */
+  /** Whether calls may share a request. By default, a program that sends the requests itself sees one request for each call. */
   readonly sharesRequests: () => boolean;
   /** Makes an idempotency key for a call that is repeated for at most `callMs`. */
   readonly newKey = (callMs: number): string =>
@@ -116,7 +116,11 @@ export class Connections<C> {
     this.idempotencyKeys = options.idempotencyKeys ?? true;
     this.eachNodeOnce = options.eachNodeOnce ?? false;
     this.sharedRevisions = options.sharedRevisions === true;
-    this.sharesRequests = () => !hasOwnFetch && (local !== null || !isFetchReplaced());
+    const { sharedRequests } = options;
+    this.sharesRequests =
+      typeof sharedRequests === "boolean"
+        ? () => sharedRequests
+        : () => !hasOwnFetch && (local !== null || !isFetchReplaced());
     this.isInProcess = local !== null;
     this.workers = local?.workers;
     this.isNodeReplaced = () => local?.isReplaced === true;

@@ -144,6 +144,7 @@ export const checkedMethods = {
     ...(["timeout", "token", "signal", "idempotencyKeys", "discover", "eachNodeOnce"] as const),
     ...(["warn", "onRequest", "fetch", "keyspace", "longReadTimeout", "sharedRevisions"] as const),
     "strictOptions",
+    "sharedRequests",
     "edition",
   ]),
   "the selection of watch": reads(watched),
@@ -182,6 +183,6 @@ export const namesOf = (method: CheckedMethod): readonly string[] => checkedMeth
 
 /** The options that a copy takes over from a prototype. Classes of released programs may use the excluded names for other purposes. */
 export const inheritedNames = without(namesIn(checkedMethods), [
-  ...["expiresAt", "keyspace", "flat", "equals", "cursor", "displaceHistory"],
+  ...["expiresAt", "keyspace", "flat", "equals", "cursor", "displaceHistory", "sharedRequests"],
   ...["value", "expiry", "database", "seeds", "nodes", "objects"],
 ]);

@@ -40,6 +40,11 @@ export interface ConnectOptions {
    */
   readonly sharedRevisions?: boolean;
   /**
+   * Whether concurrent calls on keys and jobs share requests. A shared request is sent in the asynchronous context of its first call.
+   * Default: true, unless the program gives a `fetch` or has replaced the global `fetch`.
+   */
+  readonly sharedRequests?: boolean | undefined;
+  /**
    * Whether the client learns the addresses of the other nodes and the leader. Default: true. If false, the
    * client sends requests to the given endpoints only, and never asks for a status.
    */

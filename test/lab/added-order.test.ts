@@ -16,6 +16,7 @@ const dueIn = (jobs: Jobs): Promise<number[]> =>
 for (const [how, count, options] of [
   ["that share requests", 300, { sharesRequests: true }],
   ["that share revisions", 150, { sharesRequests: true, sharedRevisions: true }],
+  ["with `sharedRequests` and a `fetch` of the program", 300, { sharedRequests: true }],
   ["with requests of their own", 12, {}],
 ] as const) {
   story(
