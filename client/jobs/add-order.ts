@@ -37,6 +37,11 @@ export class AddOrder {
   readonly #bursts = new Map<string, LastCall>();
   #burstCount = 0;
 
+  /** Whether a call on this queue would now follow another call of its burst. */
+  hasBurst(path: string): boolean {
+    return this.#bursts.has(path);
+  }
+
   add<R>(
     path: string,
     { isShared, canShare }: Sharing,

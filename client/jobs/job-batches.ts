@@ -31,8 +31,10 @@ import { gaveBack, hasAged } from "./handover.ts";
 import { requestNext } from "./next-request.ts";
 import { OwnAdds } from "./own-adds.ts";
 
-/** A job with more UTF-16 code units of JSON has a request of its own. So a batch always fits into a log entry. */
+/** A job with more UTF-16 code units of JSON is *large*. It counts as several jobs, so that a batch fits into a log entry. */
 const jobUnitsMax = 16 << 10;
+/** Up to this size, a large job shares a request if it has to wait for earlier jobs. Independent large jobs are faster alone. */
+const burstJobUnitsMax = 128 << 10;
 
 export interface JobBatchPort extends JobPort {
   /** The maximum time of a call. */
@@ -118,7 +120,8 @@ export class JobBatches {
 
   /** `job` is the JSON of the job, and `path` that of its queue. */
   add(path: string, job: string): Promise<AddedJob> {
-    const isShared = this.#ownAdds?.canShare(path, job) ?? (job.length <= jobUnitsMax && this.isOn);
+    const unitsMax = this.#addOrder.hasBurst(path) ? burstJobUnitsMax : jobUnitsMax;
+    const isShared = job.length <= unitsMax && (this.#ownAdds?.canShare(path) ?? this.isOn);
     return this.#addOrder.add(path, { isShared, canShare: this.isOn }, (lane) =>
       isShared
         ? (this.#ownAdds?.add(path, job, lane) ?? this.#addWithOthers(path, job, lane))
@@ -128,7 +131,7 @@ export class JobBatches {
 
   #addWithOthers(path: string, job: string, lane: string): Promise<AddedJob> {
     const senderOf = (): JobSender<string, AddedJob> => ({
-      newRequest: () => roomOf(() => 1),
+      newRequest: () => roomOf(placesOf),
       together: (jobs) => this.#unlessRejected(this.#addAll(path, jobs)),
       alone: (each) => this.#addOne(path, each),
     });
@@ -237,6 +240,10 @@ export class JobBatches {
     }
   }
 }
+
+/** A code unit has at most three bytes. */
+const placesOf = ({ length }: string): number =>
+  length <= jobUnitsMax ? 1 : Math.ceil((3 * length) / jobUnitsMax);
 
 /** Begins a request, in which each call counts as `jobsOf` jobs. The function that it returns tells whether a call fits. */
 function roomOf<T>(jobsOf: (call: T) => number): (call: T) => boolean {

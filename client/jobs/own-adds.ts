@@ -73,8 +73,8 @@ export class OwnAdds {
     });
   }
 
-  canShare(path: string, body: string): boolean {
-    return this.#keyed.canShare({ path, body });
+  canShare(path: string): boolean {
+    return this.#keyed.canShare({ path });
   }
 
   /** The jobs of one `lane` are added in their order. */

@@ -26,7 +26,7 @@ for (const [how, count, options] of [
       const relay: ClientRelay = (_, send) =>
         lab.sleep(Math.max(1, 100 - 10 * requests++)).then(send);
       const jobs = relayedClient(lab, relay, options).kv.jobs("q");
-      const valueOf = (at: number): string => String(at).padEnd(at === 5 ? 100_000 : 0);
+      const valueOf = (at: number): string => String(at).padEnd(at === 5 ? 200_000 : 0);
       await Promise.all(numbers(count).map((at) => jobs.add(valueOf(at), mixed(at))));
       assert.ok(requests <= 12, `${requests} requests`);
       assert.equal(await dueIn(jobs), numbers(count));
@@ -143,5 +143,30 @@ story(
   },
   3,
 );
+
+for (const sharedRevisions of [false, true]) {
+  for (const [count, length, filler, requestsMax] of [
+    [100, 20_000, " ", 8],
+    [13, 130_000, " ", 7],
+    [13, 60_000, "\u3000", 4],
+  ] as const) {
+    story(
+      `${count} adds of ${length} characters share requests in their order, sharedRevisions: ${sharedRevisions}`,
+      async (lab) => {
+        let requests = 0;
+        const relay: ClientRelay = (_, send) =>
+          lab.sleep(Math.max(1, 100 - 10 * requests++)).then(send);
+        const jobs = relayedClient(lab, relay, { sharedRequests: true, sharedRevisions }).kv.jobs(
+          "q",
+        );
+        await Promise.all(
+          numbers(count).map((at) => jobs.add(String(at).padEnd(length, filler), mixed(at))),
+        );
+        assert.ok(requests <= requestsMax, `${requests} requests`);
+        assert.equal(await dueIn(jobs), numbers(count));
+      },
+    );
+  }
+}
 
 test.run();
