@@ -20,7 +20,7 @@ import type { LocalWorkers } from "../requests/local-workers.ts";
 import { DirectRequests, type DirectPort } from "../requests/direct.ts";
 import { Discovery } from "../requests/discovery.ts";
 import { Endpoints } from "../requests/endpoints.ts";
-import { newIdempotencyKey } from "../requests/idempotency-key.ts";
+import { newIdempotencyKey, TimedKeyOffer } from "../requests/idempotency-key.ts";
 import type { Exchange } from "../requests/exchange.ts";
 import { observed } from "../requests/observer.ts";
 import { checkOptions } from "../requests/option-checks.ts";
@@ -77,7 +77,7 @@ export class Connections<C> {
   readonly sharesRequests: () => boolean;
   /** Makes an idempotency key for a call that is repeated for at most `callMs`. */
   readonly newKey = (callMs: number): string =>
-    newIdempotencyKey(callMs, this.#endpoints.hasTimedKeys);
+    newIdempotencyKey(callMs, this.#ways.timedKeys?.isValid ?? this.#endpoints.hasTimedKeys);
   readonly #endpoints: Endpoints;
   readonly #ways: Omit<RequestLoopOptions, "endpoints" | "keyspace">;
   /** The open clients that `keyspace()` has returned, by name. */
@@ -125,6 +125,7 @@ export class Connections<C> {
     this.workers = local?.workers;
     this.isNodeReplaced = () => local?.isReplaced === true;
     this.#endpoints = connection.endpoints;
+    const needsOffer = options.discover === false && options.token !== undefined;
     this.#ways = {
       ...connection,
       isInProcess: this.isInProcess,
@@ -133,6 +134,8 @@ export class Connections<C> {
         options.discover === false
           ? null
           : new Discovery(connection, earlier === undefined ? null : earlier.#ways.discovery),
+      timedKeys:
+        earlier !== undefined ? earlier.#ways.timedKeys : needsOffer ? new TimedKeyOffer() : null,
       timeoutMs: this.timeoutMs,
       longReadTimeoutMs: Math.max(
         this.timeoutMs,

@@ -3,6 +3,9 @@
  * short life by its prefix. Most calls end within seconds, so their keys state it, and cost the nodes little.
  */
 
+import type { Call, Reply } from "./call.ts";
+import { headerOf } from "./reply.ts";
+
 /** The nodes keep a key with this prefix for 10 minutes. */
 const shortLifePrefix = "kv-10m-";
 /** A call gets a key with a short life if its time limit is at most this. */
@@ -46,4 +49,28 @@ export function newIdempotencyKey(callMs: number, isTimed = false): string {
 export function sendingMsOf(key: string | undefined): number {
   if (key === undefined) return Infinity;
   return key.startsWith(shortLifePrefix) ? shortSendingMsMax : daySendingMsMax;
+}
+
+/** The time for which an offer counts. Discovery reads the features equally often. */
+const offerMs = 30_000;
+
+/**
+ * Tells a client without discovery whether it may make timed keys. A node offers them in its response to each write with a token
+ * and a key. The address may lead to an older cluster later, so a response without the offer ends it, and so does a failure.
+ */
+export class TimedKeyOffer {
+  #untilMs = 0;
+
+  get isValid(): boolean {
+    return this.#untilMs > 0 && performance.now() < this.#untilMs;
+  }
+
+  learn({ headers }: Call, reply: Reply): void {
+    if (headers?.["Idempotency-Key"] === undefined) return;
+    this.#untilMs = headerOf(reply, "x-kv-timed-keys") === "true" ? performance.now() + offerMs : 0;
+  }
+
+  end(): void {
+    this.#untilMs = 0;
+  }
 }

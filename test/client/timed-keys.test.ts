@@ -65,4 +65,38 @@ test("the feature of one cluster does not count for another cluster", () => {
   assert.is(learn(1, "next"), false);
 });
 
+test("without discovery, only a recent response that offers timed keys enables them, and a retry keeps its key", () =>
+  simulate({ nodes: 1, seeds: 1 }, async (lab) => {
+    let turns: ("offer" | "plain" | "lost" | "gateway")[] = [];
+    const keys = new Set<string | null>();
+    using kv = connect("proxy:1", {
+      token: "secret",
+      discover: false,
+      fetch: async (_, init) => {
+        if (init.method !== "PUT") return Response.json({});
+        keys.add(new Headers(init.headers).get("idempotency-key"));
+        const turn = turns.shift() ?? "lost";
+        if (turn === "lost") throw new TypeError("lost");
+        if (turn === "gateway") return new Response("", { status: 502 });
+        const response = written(1);
+        if (turn === "offer") response.headers.set("x-kv-timed-keys", "true");
+        return response;
+      },
+    });
+    const isTimed = async (...responses: typeof turns): Promise<boolean | undefined> => {
+      turns = responses;
+      keys.clear();
+      await kv.put("k", "v").catch(() => {});
+      assert.is(keys.size, 1);
+      return [...keys][0]?.endsWith("~kvt");
+    };
+    assert.is(await isTimed("lost", "offer"), false);
+    assert.is(await isTimed("gateway", "plain"), true);
+    assert.is(await isTimed("offer"), false, "after a response without the offer");
+    assert.is(await isTimed("lost"), true);
+    assert.is(await isTimed("offer"), false, "after an outage");
+    await lab.sleep("31s");
+    assert.is(await isTimed("offer"), false, "after a pause");
+  }));
+
 test.run();

@@ -69,6 +69,33 @@ async function assertCounted(
   }
 }
 
+/** A client behind a proxy that sends each write to every node, as if responses were lost. The nodes take turns to respond. */
+function behindProxy(cluster: Cluster, token: string) {
+  let [count, turn, isTimed] = [0, 0, false];
+  const kv = connect("proxy:1", {
+    token,
+    discover: false,
+    timeout: formationMs,
+    fetch: async (url, init) => {
+      const key = new Headers(init.headers).get("idempotency-key");
+      const send = (id: number) =>
+        fetch(url.replace("proxy:1", `127.0.0.1:${cluster.node(id).httpPort}`), init);
+      if (key === null) return send(1);
+      isTimed = key.endsWith("~kvt");
+      for (const { id } of cluster.nodes) await (await send(id)).arrayBuffer();
+      return send(1 + (turn++ % 3));
+    },
+  });
+  /** Expects that increments count once. Resolves to whether the last one had a timed key. */
+  const increment = async (): Promise<boolean> => {
+    count++;
+    for (const each of [kv, kv.keyspace("shop")])
+      assert.is((await each.incr("proxied")).value, count);
+    return isTimed;
+  };
+  return { kv, increment };
+}
+
 scenario("a retry with a token counts once across the upgrade to timed keys", async (scope) => {
   const obstacle = whyNoHistory(release);
   if (obstacle !== null) return skipped(obstacle);
@@ -82,6 +109,9 @@ scenario("a retry with a token counts once across the upgrade to timed keys", as
   const token = await createToken(cluster, "app", { write, keyspaces: { shop: { write } } });
   const early = await keyOfLibrary(cluster, token);
   await assertCounted(cluster, { token, key: early, count: 2 });
+  const proxied = behindProxy(cluster, token);
+  scope.onEnd(() => proxied.kv.close());
+  for (let round = 0; round < 3; round++) assert.is(await proxied.increment(), false);
 
   await old.stop();
   old.program = null;
@@ -94,6 +124,7 @@ scenario("a retry with a token counts once across the upgrade to timed keys", as
   await assertCounted(cluster, { token, key: early, count: 2 });
   await assertCounted(cluster, { token, key: timed, count: 4 });
   await assertCounted(cluster, { token: cluster.token, key: timed, count: 6 });
+  await until("the client behind the proxy makes timed keys", formationMs, proxied.increment);
 });
 
 test.run();

@@ -27,6 +27,9 @@ const timedKey = /^((?:kv-10m-)?[0-9a-f]{8})[\w-]{24}(~kvt)$/;
 /** 144 bits. */
 const timedHashLength = 24;
 
+/** Tells a client that does not read the status that the feature `timed-keys` is in force. */
+export const timedKeysHeaders = { "X-KV-Timed-Keys": "true" };
+
 function storedKey(name: string, key: string): string {
   const hash = createHash("sha256").update(`${name}\n${key}`).digest("base64url");
   const timed = timedKey.exec(key);

@@ -89,7 +89,7 @@ export function foreignRequest(
 }
 
 const exposedHeaders =
-  "ETag, X-KV-Revision, X-KV-Revisions, X-KV-Create-Revision, X-KV-Level, X-KV-Age, X-KV-Min-Revision, X-KV-Cluster, X-KV-Keyspace, X-KV-Shard, X-KV-Shards, X-KV-Outcome, X-TTL, X-Expires-At, X-Lease, Retry-After";
+  "ETag, X-KV-Revision, X-KV-Revisions, X-KV-Create-Revision, X-KV-Level, X-KV-Age, X-KV-Min-Revision, X-KV-Cluster, X-KV-Keyspace, X-KV-Shard, X-KV-Shards, X-KV-Outcome, X-KV-Timed-Keys, X-TTL, X-Expires-At, X-Lease, Retry-After";
 
 /** The headers that let a page of an allowed origin read an answer. Null for all other requests. */
 export function corsHeaders(request: RequestHead, { origins }: WebGuardOptions) {
