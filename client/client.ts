@@ -43,6 +43,7 @@
  *   adapters/                  kv as the storage of other libraries
  */
 
+import type { OfAnyRelease } from "./values/released-type.ts";
 import type { Value } from "./values/bytes.ts";
 import type { RawRequest, Reply } from "./requests/call.ts";
 import { ClusterAdmin, type ClusterStatus } from "./cluster.ts";
@@ -539,6 +540,8 @@ export class Client {
     end: Duration | Date | null,
     options?: WriteCallOptions,
   ): Promise<Entry | undefined>;
+  // No call matches this. It lets a stand-in use `end` with the type of any release.
+  touch(key: never, end: OfAnyRelease, options?: WriteCallOptions): Promise<Entry | undefined>;
   touch(key: string, ttl: Duration, options?: WriteCallOptions): Promise<Entry | undefined>;
   async touch(
     key: string,

@@ -199,6 +199,12 @@ export class TypedStore<T> {
     end: Duration | Date | null,
     options?: WriteCallOptions,
   ): Promise<TypedEntry<T> | undefined>;
+  // No call matches this. It lets a stand-in use `end` with the type of any release.
+  touch(
+    key: never,
+    end: OfAnyRelease,
+    options?: WriteCallOptions,
+  ): Promise<TypedEntry<T> | undefined>;
   touch(key: string, ttl: Duration, options?: WriteCallOptions): Promise<TypedEntry<T> | undefined>;
   async touch(
     key: string,

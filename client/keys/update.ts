@@ -7,11 +7,12 @@
 import { bytesOf, type Value } from "../values/bytes.ts";
 import { Entry, entryOfJson, type JsonEntry } from "../values/entry.ts";
 import { badArgument, KvError } from "../values/error.ts";
+import type { OfAnyRelease } from "../values/released-type.ts";
 import type { CallOptions, PutOptions } from "../requests/options.ts";
 import type { Matches } from "../requests/request-parts.ts";
 import { millisecondsOf, pause, type Duration } from "../values/time.ts";
 import type { DeadlineSupport } from "../requests/deadline-support.ts";
-import { dateMsOf, type ExpiryDate } from "../values/date.ts";
+import { dateMsOf } from "../values/date.ts";
 import type { Lifetime } from "./lifetime.ts";
 import type { Transaction, TransactionResult } from "./transaction.ts";
 
@@ -24,8 +25,8 @@ const pauseMsMax = 100;
 export interface UpdateOptions extends CallOptions {
   /** The key expires after this time. Default: `keep`, which keeps its deadline or its lease. */
   readonly ttl?: Duration;
-  /** The key expires at this date. Beside `ttl`, it is ignored with a warning. */
-  readonly expiresAt?: ExpiryDate | undefined;
+  /** The key expires at this `Date` or these milliseconds since 1970. Beside `ttl`, it is ignored with a warning. Null means unset. */
+  readonly expiresAt?: OfAnyRelease;
   /** Default: that of the old value. */
   readonly contentType?: string;
 }

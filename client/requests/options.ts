@@ -1,6 +1,5 @@
 /** The options of the client and of its methods. */
 
-import type { ExpiryDate } from "../values/date.ts";
 import type { Integer } from "../values/integer.ts";
 import type { RequestEvent } from "./observer.ts";
 import { inheritedNames } from "./option-names.ts";
@@ -99,8 +98,8 @@ export interface PutOptions extends DeleteOptions {
    * deadline or its lease.
    */
   readonly ttl?: Duration;
-  /** The key expires at this date, also after an outage or a restore. Beside `ttl` or `lease`, it is ignored with a warning. */
-  readonly expiresAt?: ExpiryDate | undefined;
+  /** The key expires at this `Date` or these milliseconds since 1970, also after an outage or a restore. Beside `ttl` or `lease`, it is ignored with a warning. Null means unset. */
+  readonly expiresAt?: OfAnyRelease;
   /** The id of a lease. The key is deleted when the lease ends. `not_found` if the lease has ended already. */
   readonly lease?: number;
 }
@@ -144,8 +143,8 @@ export interface WaitOptions extends RecencyOptions {
 }
 
 export interface ListOptions extends Selection, GetOptions {
-  /** The last key or group of the page before. The list continues after it, or with `reverse` before it. */
-  readonly after?: string | undefined;
+  /** The last key or group of the page before. The list continues after it, or with `reverse` before it. A string, or null for the first page. */
+  readonly after?: OfAnyRelease;
   /** List in descending order, starting with the last key. */
   readonly reverse?: boolean;
   /** The maximum number of entries. Default: no limit. */

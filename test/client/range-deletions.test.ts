@@ -175,7 +175,7 @@ test("a listing warns of an `after` that is a revision, and a deletion gives no 
   const warnings: string[] = [];
   const run = async (kv: Client): Promise<void> => {
     await fill(kv);
-    assert.equal(await allOf(kv.keys({ after: 7 } as never)), stored);
+    assert.equal(await allOf(kv.keys({ after: 7 })), stored);
     const newest = { prefix, reverse: true, limit: 1 };
     await kv.deleteRange(newest, newest);
   };

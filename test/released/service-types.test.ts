@@ -1,4 +1,4 @@
-/** Code that compiled with `kv/service` and `kv/client` of 2b670db5 or 1cac0c90, and has to compile and run unchanged. */
+/** Code that compiled with `kv/service` and `kv/client` of a release, and has to compile and run unchanged. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -9,6 +9,10 @@ import type { ChangesOptions, serve } from "../../node/service/service.ts";
 import { object, Refusal } from "../../node/service/service.ts";
 import type { Kind, ObjectMethod, ObjectMethods, Self } from "../../node/service/service.ts";
 import type { ObjectRows, Service, Stub } from "../../node/service/service.ts";
+import type { Duration, ListOptions, PutOptions, TypedStore } from "../../client/client.ts";
+import { json } from "../../client/client.ts";
+import { simulate } from "../../lab/simulate.ts";
+import { startNode, type EmbeddedNodeOptions } from "../../node/start-node.ts";
 
 class WithFields extends Refusal {
   code = 409;
@@ -168,5 +172,45 @@ export const codeWithShards = {
   keyspace: { keyspace: "shop" } satisfies ServeOptions,
   shards: (kv: Client): string[] => kv.list().revisions.map((revision) => revision.toFixed()),
 };
+
+test("stand-ins for `touch` and `startNode` use the argument types of 1.1.0 or of 1.2.0", async () => {
+  const seen: Duration[] = [];
+  const older: Pick<Client, "touch"> = { touch: async (_key, ttl) => void seen.push(ttl) };
+  const typed: Pick<TypedStore<number>, "touch"> = {
+    touch: async (_key, ttl) => void seen.push(ttl),
+  };
+  const newer: Pick<Client, "touch"> = {
+    touch: async (key, end) => void seen.push(end instanceof Date ? end.getTime() : key.length),
+  };
+  await Promise.all([older.touch("k", "1s"), typed.touch("k", 2), newer.touch("k", new Date(3))]);
+  // @ts-expect-error -- calls are still checked
+  await newer.touch("k", true);
+  assert.equal(seen, ["1s", 2, 3, 1]);
+  const starts: (typeof startNode)[] = [
+    (options: EmbeddedNodeOptions) => startNode(options),
+    (options) => startNode(options),
+  ];
+  assert.is(starts.length, 2);
+});
+
+test("`after` and `expiresAt` may be null, and can be read with the types of 1.2.0", () =>
+  simulate({ nodes: 1, seeds: 1 }, async ({ kv }) => {
+    const meta = { contentType: "application/json", expiresAt: null as Date | null };
+    const page = { prefix: "k", after: null as string | null };
+    const store = kv.typed(json<number>(), "t/");
+    await Promise.all([kv.put("k", "1", meta), store.put("k", 1, meta)]);
+    assert.is((await kv.get("k"))?.ttlMs, undefined);
+    await kv.touch("k", "1h");
+    await Promise.all([kv.update("k", () => "2", meta), store.update("k", () => 2, meta)]);
+    assert.ok((await kv.get("k"))?.ttlMs);
+    for (const each of [kv, store]) {
+      assert.equal(await Array.fromAsync(each.keys(page)), ["k"]);
+      await each.deleteRange(page);
+    }
+    assert.is(await kv.count({ prefix: "" }), 0);
+    const unset: ListOptions & PutOptions = {};
+    const read: [string | undefined, Date | number | undefined] = [unset.after, unset.expiresAt];
+    assert.equal(read, [undefined, undefined]);
+  }));
 
 test.run();
