@@ -137,7 +137,9 @@ const jobCell = (job: ListedJob): HTMLElement =>
 /** The keys of a job have a hash of every other id, so only such an id links to the key of the value. */
 const idInKeys = /^[A-Za-z0-9][\w-]{0,63}$/;
 
-function idCell(queue: string, id: string): HTMLElement {
+function idCell(queue: string, { id, uniqueId }: ListedJob): HTMLElement {
+  if (uniqueId !== undefined)
+    return h("div", h("span.name", keyText(id)), h("div.quiet", uniqueId));
   if (!idInKeys.test(id)) return h("span.name", keyText(id));
   return nameLink(viewAddress("key", { name: jobValueKey(queue, id) }), id);
 }
@@ -175,7 +177,7 @@ function oneQueue({ query, signal }: OpenView, name: string): View {
   const [parts, gate] = [new LiveParts(signal), h("p.warn", { hidden: true })];
 
   const buttons = ({ id, uniqueId = id }: ListedJob): HTMLElement => {
-    const subject = `job ${keyText(id)}`;
+    const subject = `job ${keyText(id)}${uniqueId === id ? "" : ` (${uniqueId})`}`;
     const retry = async () =>
       (await retryJob(name, uniqueId, signal)) && `Job ${keyText(id)} is due again.`;
     const remove = async () => {
@@ -198,8 +200,8 @@ function oneQueue({ query, signal }: OpenView, name: string): View {
     const { jobs, next } = await jobsPage(name, { stage, after }, visible);
     const hasButtons = stage !== "taken" && (await tabMayWrite(`${name}/`));
     const lines = jobs.map((job): LiveRow => [
-      job.id,
-      idCell(stage === "failed" ? failedQueue(name) : name, job.id),
+      job.uniqueId ?? job.id,
+      idCell(stage === "failed" ? failedQueue(name) : name, job),
       jobCell(job),
       timeOf(job),
       countText(job.attempts),

@@ -117,6 +117,20 @@ function scenarios(path: string): void {
     },
   );
 
+  scenario("each job of one id has its own row", async (scope) => {
+    const jobs = scene().kv.jobs("{sync}");
+    for (const value of ["older", "newer"]) {
+      await jobs.add(value, { id: "sync", idUntil: "ended" });
+      await (await jobs.take({ wait: "10s" }))?.fail("no");
+    }
+    const [older] = await Array.fromAsync(jobs.list("failed"));
+    const page = await opened(scope, "#queues?keyspace=shop&name={sync}&show=failed");
+    await pressInRow(page, /older/, "Delete…");
+    await answerDialog(page, "Delete");
+    await page.getByText(`Deleted job sync (${older?.uniqueId}).`).waitFor();
+    await tableRow(page, /newer/).waitFor();
+  });
+
   scenario("a job that was taken while the page asked is not deleted", async (scope) => {
     const page = await opened(scope, "#queues?keyspace=shop&name={resize}");
     await pressInRow(page, /picture/, "Delete…");

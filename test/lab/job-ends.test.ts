@@ -2,6 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { RemoteStore } from "../../cmd/remote/remote-store.ts";
+import { LineExecutor } from "../../repl/line-executor.ts";
 import { story, taken } from "./job-scene.ts";
 import { rejection } from "./relayed-client.ts";
 
@@ -169,5 +171,33 @@ story("a running job that is cancelled cannot commit, and its result ends", asyn
   await lab.sleep("1200ms");
   assert.equal([job.signal.aborted, await kv.count({ prefix: "q/" })], [true, 0]);
 });
+
+story(
+  "the commands name each job of an id, and a retry of a cancel names no other job",
+  async ({ kv }) => {
+    const jobs = kv.jobs("q");
+    const executor = new LineExecutor(new RemoteStore([], { client: kv }));
+    const textOf = async (line: string) =>
+      (await executor.execute(`job ${line}`, { columns: null })).text ?? "";
+    const add = async () =>
+      jobs.add("", untilTaken).then(async () => (await jobs.get("sync"))?.uniqueId);
+    const failed = await add();
+    await (await taken(jobs)).fail("no");
+    const due = await add();
+    assert.match(await textOf("list q --state failed"), `has the unique id ${failed}\n(1 job)`);
+    assert.match(await textOf("cancel q sync"), `the due job with the unique id ${due}`);
+    await add();
+    for (const isNamed of [true, false]) {
+      const { bytes } = await kv.request(
+        { method: "DELETE", path: "/v1/jobs/q/job?id=sync" },
+        { idempotencyKey: "once" },
+      );
+      assert.is(new TextDecoder().decode(bytes).includes("uniqueId"), isNamed);
+    }
+    await add();
+    assert.match(await textOf(`cancel q ${failed}`), `the failed job with the unique id ${failed}`);
+    assert.is((await jobs.get("sync"))?.state, "due");
+  },
+);
 
 test.run();

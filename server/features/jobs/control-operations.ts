@@ -53,7 +53,14 @@ export const cancelJobOperation = operation({
   },
   answer: writtenKind(
     "`cancelled` is false if the id is unknown, or if the job needs `running` or `finished`.",
-    namedObject("CancelledJob", { cancelled: v.boolean(), revision: natural }),
+    namedObject("CancelledJob", {
+      cancelled: v.boolean(),
+      revision: natural,
+      jobs: optionalField(
+        v.array(v.object({ uniqueId: v.string(), state: v.string() })),
+        "The cancelled jobs that had `idUntil`. The response to a retry may omit them.",
+      ),
+    }),
   ),
   run: (_, { queue, ...asked }, call) => cancelJob(accessTo(queue, call), asked, call.once),
   command: {
@@ -68,7 +75,15 @@ export const cancelJobOperation = operation({
     explain: olderNodeText,
     reply: (answer) =>
       answer.cancelled
-        ? reply(`cancelled, revision ${answer.revision}`, answer)
+        ? reply(`cancelled, revision ${answer.revision}`, answer, {
+            remark:
+              answer.jobs
+                ?.map(
+                  ({ state, uniqueId }) =>
+                    `cancelled the ${state} job with the unique id ${uniqueId}`,
+                )
+                .join("\n") ?? null,
+          })
         : nothing(
             "not cancelled: the job is taken or has finished, or the id is unknown; see --running and --finished",
             answer,

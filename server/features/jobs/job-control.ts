@@ -21,7 +21,7 @@ import { jobStateIn } from "../../state/jobs/job-state.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { recentClocks } from "../../store/job-surroundings.ts";
 import type { JobWrite } from "../../store/jobs.ts";
-import { stateInQueue } from "./job-info.ts";
+import { infoOf, stateInQueue, type JobInfo } from "./job-info.ts";
 import type { StoredJob } from "./job-lookup.ts";
 import { cancellationOf, finishOf, forgettingOf, remove, retryOf } from "./job-moves.ts";
 import { findFailedJob, findJobsToCancel } from "./named-jobs.ts";
@@ -70,28 +70,46 @@ interface Cancelling {
   readonly finished?: boolean | undefined;
 }
 
+interface CancelledJob extends Pick<JobInfo, "state"> {
+  readonly uniqueId: string;
+}
+
 export async function cancelJob(
   access: QueueAccess,
   asked: Cancelling,
   once: JobWrite,
-): Written<{ readonly cancelled: boolean }> {
+): Written<{ readonly cancelled: boolean; readonly jobs?: CancelledJob[] }> {
   const obstacle = asked.running === true ? await access.node.replica.jobTurnsObstacle() : null;
   const jobs = obstacle ?? (await findJobsToCancel(access, asked.id));
   if ("ok" in jobs) return notApplied(jobs);
   const clocks = await recentClocks(access.store, access.node);
   if ("ok" in clocks) return clocks;
   const { queue } = access;
-  const parts = jobs.flatMap((job) => {
-    if (job.place === "done") return asked.finished === true ? forgettingOf(job) : [];
+  // A job that moves meanwhile was taken, so it is not cancelled.
+  const chosen = jobs.filter((job) =>
+    job.place === "done"
+      ? asked.finished === true
+      : asked.running === true || unheld(job, clocks) !== null,
+  );
+  const parts = chosen.map((job) => {
+    if (job.place === "done") return forgettingOf(job);
     if (asked.running === true) return cancellationOf(queue, job.token);
-    // A job that moves meanwhile was taken, so it is not cancelled.
-    if (unheld(job, clocks) === null) return [];
     return finishOf(job.place === "failed" ? failedQueue(queue) : queue, job.token);
   });
+  const named = chosen.flatMap((job) => {
+    const { uniqueId, state } = infoOf(job, asked.id, clocks);
+    return uniqueId ? { uniqueId, state } : [];
+  });
+  const seen =
+    named.length === 0
+      ? null
+      : await access.node.replica.list({ prefix: pausedKey(queue), limit: 1, ...local });
   const done = await runAll(access, parts, once);
   if (!done.ok) return done;
   const cancelled = done.results.some((each) => each.op === "delete" && each.deleted > 0);
-  return { ok: true, cancelled, revision: done.revision };
+  // A retry gets the result of its first try, which has cancelled other jobs than this lookup has found.
+  const isOfLookup = cancelled && seen?.ok === true && done.revision > seen.revision;
+  return { ok: true, cancelled, revision: done.revision, ...(isOfLookup && { jobs: named }) };
 }
 
 // ------------------------------------------------------------------ failed jobs

@@ -96,6 +96,12 @@ export const jobsTable = (jobs: readonly JobInfo[]): Table => ({
   }),
 });
 
+/** Empty unless the job has `idUntil`. It is a remark, because scripts read the lines and columns of a list. */
+export const uniqueIdRemark = (job: JobInfo): string[] =>
+  job.uniqueId === undefined
+    ? []
+    : [`${renderKey(job.id)}, ${stateText(job)}, has the unique id ${job.uniqueId}`];
+
 export function jobLine(job: JobInfo): string {
   const { id, state, priority, value, error } = jobFacts(job);
   const tries = job.attempts === 0 ? "" : counted(job.attempts, "try", "tries");

@@ -12,7 +12,15 @@ import { nothing, reply, type ReplyForms } from "../../store/format/reply-forms.
 import { renderLine, renderValue } from "../../store/format/terminal-text.ts";
 import { ofQueue, waitHelp } from "./fields.ts";
 import { listedStates, type JobInfo } from "./job-info.ts";
-import { bytesIn, factsReply, jobFacts, jobLine, jobsTable, withOlderNodes } from "./job-text.ts";
+import {
+  bytesIn,
+  factsReply,
+  jobFacts,
+  jobLine,
+  jobsTable,
+  uniqueIdRemark,
+  withOlderNodes,
+} from "./job-text.ts";
 import { getJob, listedJobsMax, listJobsOperation, stateField } from "./lookup-operations.ts";
 
 function resultReply(job: JobInfo): ReplyForms {
@@ -84,7 +92,8 @@ const listCommand = ownCommand({
         after = listed.answer.next;
       }
     }
-    const remark = `(${counted(jobs.length, "job", "jobs")})`;
+    const count = `(${counted(jobs.length, "job", "jobs")})`;
+    const remark = [...jobs.flatMap(uniqueIdRemark), count].join("\n");
     if (jobs.length === 0) return reply(null, { jobs }, { remark });
     const table = () => jobsTable(jobs);
     return reply(() => jobs.map(jobLine).join("\n"), { jobs }, { remark, table });
