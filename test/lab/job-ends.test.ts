@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { RemoteStore } from "../../cmd/remote/remote-store.ts";
 import { LineExecutor } from "../../repl/line-executor.ts";
 import { story, taken } from "./job-scene.ts";
-import { rejection } from "./relayed-client.ts";
+import { rejection, relayedClient } from "./relayed-client.ts";
 
 const untilEnded = { id: "sync:7", idUntil: "ended" } as const;
 const untilTaken = { id: "sync", idUntil: "taken" } as const;
@@ -197,6 +197,30 @@ story(
     await add();
     assert.match(await textOf(`cancel q ${failed}`), `the failed job with the unique id ${failed}`);
     assert.is((await jobs.get("sync"))?.state, "due");
+  },
+);
+
+story(
+  "a dead worker's job runs after the waiting jobs, and a retry after a newer job of its id",
+  async (lab) => {
+    const jobs = lab.kv.jobs("q");
+    await jobs.add("stale", untilTaken);
+    await (await taken(jobs)).giveBack({ delay: "1m" });
+    for (const value of ["lost", "waiting"]) await jobs.add(value);
+    const dying = relayedClient(lab, (request, send) =>
+      isDead ? Promise.reject(new TypeError(request.path)) : send(),
+    );
+    let isDead = false;
+    await dying.kv.jobs("q").take({ ttl: "5s" });
+    isDead = true;
+    await jobs.add("fresh", untilTaken);
+    await lab.sleep("2m");
+    dying.kv.close();
+    for (const value of ["waiting", "fresh", "lost", "stale"]) {
+      const job = await taken(jobs);
+      assert.is(job.text(), value);
+      await job.finish();
+    }
   },
 );
 
