@@ -169,4 +169,26 @@ for (const sharedRevisions of [false, true]) {
   }
 }
 
+story(
+  "`sharedRequests` decides how many requests puts need, and is no option of other calls",
+  async (lab) => {
+    for (const [options, expected] of [
+      [{}, 200],
+      [{ sharedRequests: true }, 2],
+      [{ sharesRequests: true, sharedRequests: false }, 200],
+    ] as const) {
+      let writes = 0;
+      const relay: ClientRelay = ({ body }, send) => {
+        if ((body?.length ?? 0) >= 10) writes++;
+        return send();
+      };
+      const { kv, warnings } = relayedClient(lab, relay, options);
+      await Promise.all(numbers(200).map((at) => kv.put(`k${at}`, "ten bytes.")));
+      assert.equal([writes, warnings], [expected, []]);
+    }
+    const misplaced = lab.kv.shards({ sharedRequests: true } as object);
+    assert.is((await rejection(misplaced)).field, "sharedRequests");
+  },
+);
+
 test.run();
