@@ -38,6 +38,16 @@ export const clocksOf = ({ replica, wallMs }: Omit<JobSurroundings, "random">): 
 });
 
 /**
+ * After a start, even a leader may not know yet that jobs have options, and would finish a job without keeping its id. Null if
+ * `hasJobOptions` is now up to date.
+ */
+export async function finishObstacle(replica: JobReplica): Promise<Failure | null> {
+  const obstacle = await replica.jobOptionsObstacle();
+  // With this code, the cluster does not have the feature.
+  return obstacle?.code === "conflict" ? null : obstacle;
+}
+
+/**
  * The clocks, or why the time of the log is unknown. After a start or a pause, this node may be behind the others. Then it
  * writes an entry without operations, because the leader stamps every entry with the time.
  */

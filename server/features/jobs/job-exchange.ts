@@ -24,7 +24,7 @@ import type { Row } from "../../state/commands/row.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
 import { jobStateIn, scheduleIn } from "../../state/jobs/job-state.ts";
 import type { Failure, Result } from "../../store/failure.ts";
-import { clocksOf } from "../../store/job-surroundings.ts";
+import { clocksOf, finishObstacle } from "../../store/job-surroundings.ts";
 import type { JobWrite, TakenJob } from "../../store/jobs.ts";
 import { idOfJob } from "../../store/new-jobs.ts";
 import { reasonIn } from "./job-info.ts";
@@ -60,7 +60,9 @@ export class JobExchange {
     let { finish } = asked;
     // Older members cannot read an entry with the token of another lane.
     const hasLanes = finish.some((token) => partsOfToken(token)?.lane !== "");
-    const obstacle = hasLanes ? await this.#port.node.replica.jobOptionsObstacle() : null;
+    const { replica } = this.#port.node;
+    let obstacle = hasLanes ? await replica.jobOptionsObstacle() : null;
+    if (finish.length > 0 && !replica.hasJobSteps) obstacle ??= await finishObstacle(replica);
     if (obstacle !== null) return obstacle;
     let wasSlower = false;
     const isSingle = asked.count === 1 && finish.length === 0;
@@ -73,7 +75,7 @@ export class JobExchange {
         count: number < takingRoundsMax || settled !== "" ? asked.count : 0,
       };
       const key = number === 0 ? once : scopedTo(`round ${number}`, once);
-      const round: JobRound = this.#port.node.replica.hasJobSteps
+      const round: JobRound = replica.hasJobSteps
         ? await this.#step(left, key)
         : await this.#listed.listAndClaim(left, wasSlower, key);
       const { answer } = round;

@@ -51,7 +51,12 @@ import {
 } from "../../state/jobs/job-state.ts";
 import { failedOperationIn } from "../../store/failure-reason.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
-import { clocksOf, recentClocks, type JobSurroundings } from "../../store/job-surroundings.ts";
+import {
+  clocksOf,
+  finishObstacle,
+  recentClocks,
+  type JobSurroundings,
+} from "../../store/job-surroundings.ts";
 import {
   lostJob,
   type AddedAnswer,
@@ -322,8 +327,8 @@ export class JobQueues {
   /** Deletes the job. Without a taker, this cancels it. */
   async finish(queue: string, token: string, once: JobWrite): Promise<MovedAnswer> {
     const { replica } = this.#node;
-    // A node that is behind may not know that the job has options.
-    if (!replica.hasJobOptions && !replica.logTime.isRecent) await replica.jobOptionsObstacle();
+    const obstacle = replica.hasJobOptions ? null : await finishObstacle(replica);
+    if (obstacle !== null) return obstacle;
     const finish = replica.hasJobOptions ? lastingFinishOf : finishOf;
     return this.#moved(queue, finish(queue, token), once);
   }

@@ -287,4 +287,18 @@ test("a value without a state is no job, even if the queue of failed jobs has th
   assert.is(await scene.job("q", "a"), null);
 });
 
+test("a node that cannot find out whether jobs have options finishes no job", async () => {
+  const scene = new JobScene();
+  await scene.add("mail", "one", { id: "one" });
+  const token = String((await scene.take("mail"))?.["token"]);
+  const failure = { ok: false, code: "no_leader", detail: "no leader", outcome: "not_applied" };
+  Object.defineProperties(scene.store, {
+    hasJobSteps: { value: false },
+    hasJobOptions: { value: false },
+    jobOptionsObstacle: { value: async () => failure },
+  });
+  assert.is((await scene.ask("DELETE", `mail/${token}`)).status, 503);
+  assert.is((await scene.ask("POST", "mail/next", { finish: [token], take: 0 })).status, 503);
+});
+
 test.run();
