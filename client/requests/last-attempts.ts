@@ -2,37 +2,55 @@
  * A job that kills its process costs every job of that process a lease, so all these jobs reach their last attempts together. In
  * the workers of one client, the jobs that have lost a lease therefore take turns. No other job is concerned.
  *
- *   alone    a last attempt after two lost leases. It runs beside no other job that has lost a lease
- *   shared   any other job that has lost a lease. It does not begin while a job of the first kind runs or waits
+ *   alone    a last attempt after two lost leases. It begins when no other job that has lost a lease runs
+ *   shared   a last attempt after one lost lease. It does not begin while a job of the first kind runs or waits
+ *   spare    a job with further attempts. It waits as a shared job does, but at most ten seconds, because a running handler may
+ *            wait for this job. After that time, no spare job waits until all jobs of the first kind have ended
  *
  * A job waits for its turn in its queue (`jobs/parking.ts`). When the turn has come, the job is *called*: it becomes due again.
  */
 
 import { afterQuietly } from "../values/time.ts";
 
-export type AttemptKind = "alone" | "shared";
+export type AttemptKind = "alone" | "shared" | "spare";
 
 /** The turn of a called job is kept for this time, because another client may take the job. */
 const calledMsMax = 5_000;
+const spareWaitMsMax = 10_000;
 
 export class LastAttempts {
-  readonly #running = { alone: 0, shared: 0 };
+  readonly #running = { alone: 0, shared: 0, spare: 0 };
   /** An abort calls the job. */
-  readonly #waiting = { alone: new Set<AbortController>(), shared: new Set<AbortController>() };
+  readonly #waiting = {
+    alone: new Set<AbortController>(),
+    shared: new Set<AbortController>(),
+    spare: new Set<AbortController>(),
+  };
   /** Null unless a turn is kept for a called job. */
   #cancelCall: (() => void) | null = null;
+  /** Null unless a spare job has begun to wait. */
+  #cancelLimit: (() => void) | null = null;
+  /** Whether the spare jobs have waited for their maximum time. */
+  #isOverdue = false;
   /** The requests in flight that give back a job which has to wait. They never reject. */
   readonly returns: Set<Promise<unknown>> = new Set();
 
   /** Returns false if the job has to wait. Otherwise, `leave` must follow. */
   enter(kind: AttemptKind): boolean {
-    const isClaimed = this.#waiting.alone.size > 0 || this.#cancelCall !== null;
-    if (this.#running.alone > 0 || (kind === "alone" ? this.#running.shared > 0 : isClaimed))
-      return false;
+    if (!this.#mayEnter(kind)) return false;
     this.#running[kind]++;
-    this.#cancelCall?.();
-    this.#cancelCall = null;
+    if (kind === "alone") {
+      this.#cancelCall?.();
+      this.#cancelCall = null;
+    }
     return true;
+  }
+
+  #mayEnter(kind: AttemptKind): boolean {
+    const { alone, shared, spare } = this.#running;
+    if (kind === "alone") return alone + shared + spare === 0;
+    if (kind === "spare" && this.#isOverdue) return true;
+    return alone === 0 && this.#waiting.alone.size === 0 && this.#cancelCall === null;
   }
 
   leave(kind: AttemptKind): void {
@@ -48,15 +66,25 @@ export class LastAttempts {
       this.#waiting[kind].delete(turn);
       if (kind === "alone") this.#callNext();
     });
+    if (kind === "spare")
+      this.#cancelLimit ??= afterQuietly(spareWaitMsMax, () => this.#callSpare());
     return turn;
+  }
+
+  #callSpare(): void {
+    this.#isOverdue = true;
+    for (const turn of this.#waiting.spare) turn.abort();
   }
 
   #callNext(): void {
     if (this.#running.alone > 0 || this.#cancelCall !== null) return;
     const [first] = this.#waiting.alone;
     if (first === undefined) {
-      for (const turn of this.#waiting.shared) turn.abort();
-    } else if (this.#running.shared === 0) {
+      this.#cancelLimit?.();
+      this.#cancelLimit = null;
+      this.#isOverdue = false;
+      for (const turn of [...this.#waiting.shared, ...this.#waiting.spare]) turn.abort();
+    } else if (this.#mayEnter("alone")) {
       this.#cancelCall = afterQuietly(calledMsMax, () => {
         this.#cancelCall = null;
         this.#callNext();

@@ -62,6 +62,20 @@ for (const [retries, deathMs, isolation] of [
     }));
 }
 
+test("only the job that kills after 30 s fails, although the other jobs take longer", () =>
+  simulate({ nodes: 1, seeds: 2 }, async (lab) => {
+    const texts = ["fine", "fine"].toSpliced(lab.seed % 2, 0, "deadly");
+    for (const text of texts) await lab.kv.jobs("mail").add(text, { retry: [100, 100] });
+    await lab.kv.jobs("post").add("fine");
+    supervise(
+      lab,
+      (job, die) => (job.text() === "fine" ? lab.sleep("40s") : lab.sleep("30s").then(die)),
+      { ttl: "6s" },
+    );
+    await lab.sleep("5m");
+    assert.equal(await leftIn(lab), ["mail/failed: deadly"]);
+  }));
+
 test("jobs run together after one lost process, and after they were given back", () =>
   simulate({ nodes: 1, seeds: 2 }, async (lab) => {
     await lab.times(8, () => lab.kv.jobs("mail").add("fine", { retry: [100, 100, 100] }));

@@ -97,6 +97,31 @@ story(
   },
 );
 
+for (const [what, before, expected] of [
+  ["runs", ["last"], "+last +spare"],
+  ["waits", ["early", "last"], "+early +spare"],
+] as const) {
+  story(
+    `only a job with further attempts begins after ten seconds while a last attempt ${what}`,
+    async (lab) => {
+      await orphan(lab, "last", { count: 2 });
+      await orphan(lab, "late", { retries: 1, losses: 1 });
+      for (const queue of ["early", "spare"]) await orphan(lab, queue, { retries: 5 });
+      const { events, work } = recording(lab, lab.kv, 30_000);
+      for (const queue of [...before, "late", "spare"]) {
+        await lab.sleep("500ms");
+        work(queue);
+      }
+      await lab.sleep("9900ms");
+      assert.is(events.length, 1);
+      await lab.sleep("300ms");
+      assert.is(events.join(" "), expected);
+      await lab.sleep("15s");
+      assert.is(events.join(" "), expected);
+    },
+  );
+}
+
 story("a lost lease counts once, however the job is given back", async (lab) => {
   await orphan(lab, "mail", { retries: 5 });
   for (const terms of [{ tried: false, suspect: true }, { tried: false }, { delay: 0 }, {}]) {
