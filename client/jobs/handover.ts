@@ -4,12 +4,11 @@ import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonPost } from "../requests/request-parts.ts";
 import { bytesOfJson } from "../values/entry.ts";
 import { isOutage, KvError } from "../values/error.ts";
-import { elapsedMs, quietPause, thisMoment } from "../values/time.ts";
+import { elapsedMs, thisMoment } from "../values/time.ts";
 import { renewedToken } from "./job-hold.ts";
 import { idInToken, occurrenceOf, queueOfPath, withKey } from "./job-port.ts";
 import type { HeldJob, TakingPort } from "./job-port.ts";
-
-const againMs = 200;
+import { outlastOutages } from "./outages.ts";
 
 /** Reads a job in an answer. */
 export function heldJobOf(json: unknown, terms: Pick<HeldJob, "path" | "ttlMs" | "from">): HeldJob {
@@ -88,17 +87,9 @@ export async function restoreFailed(
 /** A port whose writes outlast outages, until `signal` aborts. A program that has nothing else to do ends in a pause. */
 export const persistent = (port: TakingPort, signal: AbortSignal = port.closing): TakingPort => ({
   ...port,
-  async writeUncut(write) {
+  writeUncut(write) {
     const call = withKey(write, port.newKey());
-    for (;;) {
-      try {
-        return await port.writeUncut(call);
-      } catch (error) {
-        if (!isOutage(error)) throw error;
-        await quietPause(againMs, signal);
-        if (signal.aborted) throw error;
-      }
-    }
+    return outlastOutages(() => port.writeUncut(call), { signal, isQuiet: true });
   },
 });
 

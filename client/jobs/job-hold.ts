@@ -3,26 +3,31 @@
  *
  * Each renewal changes the token. So the requests that name the token take turns. There are two kinds of endings:
  *
- *   end        The hold is over whatever the response is. If the request fails, the job returns after its lease.
+ *   end        The hold is over whatever the response is.
  *   tryToEnd   The hold continues if the request has certainly not ended the job, as after a transaction whose conditions
- *              do not hold. If the outcome is unknown, the hold is over and no other ending is sent: a plain finish could
- *              end the job without the writes of the transaction. The job has then ended, or it returns after its lease.
+ *              do not hold. If the outcome is unknown, the hold is over and the job can only be given back: a plain finish could
+ *              end the job without the writes of the transaction.
+ *
+ * The calls of a program keep their time limit. A worker repeats an ending until a node responds (`outlasting` and `settle`).
+ * That needs no deadline: leases pause while the cluster is down, and the token makes a late try harmless.
  */
 
 import { Lease } from "../locks/lease.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonPost } from "../requests/request-parts.ts";
 import { CallEffect } from "../values/call-effect.ts";
-import { KvError, type KvErrorFields } from "../values/error.ts";
+import { isOutage, KvError, type KvErrorFields } from "../values/error.ts";
 import { elapsedMs, thisMoment, type Moment } from "../values/time.ts";
-import { sendReason } from "./failure-reason.ts";
+import { reasonOf, sendReason } from "./failure-reason.ts";
 import { withKey, type HeldJob, type JobPort } from "./job-port.ts";
+import { outlastOutages, type Patience } from "./outages.ts";
 import { UnmetCommit } from "./unmet-commit.ts";
 
 /** Sends a request about the job with this token. */
 export type JobStep<T = unknown> = (token: string) => Promise<T>;
 
 export const cancelledText = "the job was cancelled or deleted while it ran";
+const unknownEndText = "the worker has got no response to its request to end the job";
 
 const nothing = (): void => {};
 const settled = Promise.resolve();
@@ -82,6 +87,8 @@ export class JobHold {
   /** Set if `tryToEnd` has ended the hold. */
   #verdict: "ended" | "unknown" | null = null;
   #trying: Promise<unknown> | null = null;
+  /** The last call of `end`. */
+  #ending: { readonly step: JobStep; readonly sent: Promise<void> } | null = null;
 
   constructor(port: JobPort, held: HeldJob, timeout?: AbortSignal) {
     this.port = port;
@@ -135,6 +142,11 @@ export class JobHold {
   async end(step: JobStep): Promise<void> {
     this.#checkTimeout();
     this.drop();
+    this.#ending = { step, sent: this.#sendEnding(step) };
+    await this.#ending.sent;
+  }
+
+  async #sendEnding(step: JobStep): Promise<void> {
     await this.#turn;
     if (this.#verdict === "unknown") throw notHeld("the outcome of an earlier call is unknown");
     if (this.#verdict === null) await this.#withToken(step);
@@ -151,6 +163,43 @@ export class JobHold {
     } finally {
       if (this.#trying === trying) this.#trying = null;
     }
+  }
+
+  /** Makes a step that sends `first`, and then repeats `again` until a node responds. */
+  outlasting(patience: Patience, first: JobStep, again: JobStep = first): JobStep {
+    const effect = new CallEffect();
+    let tries = 0;
+    const send = async (): Promise<unknown> => {
+      if (this.#renewalKey !== undefined) {
+        await this.#sendRenewal().catch((error: unknown) => {
+          // The token may be outdated, and then the job would seem lost.
+          if (isOutage(error)) throw error;
+        });
+      }
+      return effect.of((++tries === 1 ? first : again)(this.#token));
+    };
+    return async () => {
+      try {
+        await outlastOutages(send, patience);
+      } catch (error) {
+        // While the lease lasts, no other worker has the job. So an earlier try has ended it, or it no longer exists.
+        const hasEnded =
+          tries > 1 && effect.isPossible && KvError.is(error, "conflict") && this.hasLease;
+        if (!hasEnded) throw effect.errorFor(error);
+      }
+    };
+  }
+
+  /**
+   * Repeats the step of an `end` that no node has responded to, or gives the job back after a `tryToEnd` with an unknown outcome.
+   * It never rejects, because the callers of those methods have got an error.
+   */
+  async settle(patience: Patience): Promise<void> {
+    const isOpen = (error: unknown): boolean => isOutage(error) || this.#renewalKey !== undefined;
+    let step = (await this.#ending?.sent.catch(isOpen)) === true ? this.#ending?.step : undefined;
+    if (this.#verdict === "unknown") step = givingBack(this, {}, reasonOf(unknownEndText));
+    if (step === undefined || patience.signal.aborted) return;
+    await this.outlasting(patience, step)(this.#token).catch(nothing);
   }
 
   /** Stops the renewals, and sends nothing. */

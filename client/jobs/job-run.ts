@@ -6,6 +6,8 @@
  *   the nodes reject its result       give back for the time of a lease, with the rejection as the reason
  *   it exceeds `timeout`              give back and abort `job.signal`. The handler may go on, but can no longer end the job
  *   the value cannot be decoded       fail without calling the handler, because another attempt would get the same value
+ *
+ * Each ending is repeated until a node responds or the worker stops.
  */
 
 import { currentContext } from "../values/call-context.ts";
@@ -15,9 +17,10 @@ import { after } from "../values/time.ts";
 import { reasonOf } from "./failure-reason.ts";
 import type { JobBatches, JobPlace } from "./job-batches.ts";
 import { asErrorOfResult, type JobCodecs } from "./job-codecs.ts";
-import { cancelledText, givingBack, JobHold } from "./job-hold.ts";
+import { cancelledText, givingBack, JobHold, type JobStep } from "./job-hold.ts";
 import type { HeldJob, JobPort } from "./job-port.ts";
-import { Job } from "./job.ts";
+import { committing, Job } from "./job.ts";
+import type { Patience } from "./outages.ts";
 
 export type JobListener = (error: unknown, job: Job<unknown>) => void;
 
@@ -41,15 +44,17 @@ const warned = new WeakSet<JobRunOptions>();
 
 export class JobRun {
   readonly #options: JobRunOptions;
+  readonly #patience: Patience;
   readonly #hold: JobHold;
   readonly #job: Job<unknown>;
   /** Undefined if the handler has no time limit. */
   readonly #timeout: AbortController | undefined;
   #cancelTimer: (() => void) | undefined;
 
-  constructor(options: JobRunOptions, held: HeldJob) {
+  constructor(options: JobRunOptions, held: HeldJob, patience: Patience) {
     const { port, batches, codecs, timeoutMs } = options;
     this.#options = options;
+    this.#patience = patience;
     this.#timeout = timeoutMs === undefined ? undefined : new AbortController();
     this.#hold = new JobHold(port, held, this.#timeout?.signal);
     this.#job = new Job(this.#hold, codecs, (token) => batches.finish(held, token));
@@ -71,6 +76,11 @@ export class JobRun {
 
   /** Never rejects. The request that finishes a job without a result also takes the next job for `place`. */
   async run(place: JobPlace): Promise<void> {
+    await this.#attempt(place);
+    await this.#hold.settle(this.#patience);
+  }
+
+  async #attempt(place: JobPlace): Promise<void> {
     const { batches } = this.#options;
     const hold = this.#hold;
     try {
@@ -89,10 +99,18 @@ export class JobRun {
     if (hold.unmet.isUnnoticed) this.#warnOfUnmetCommit();
     if (result !== undefined && hold.held.wantsResult === true) return this.#finishWith(result);
     try {
-      await hold.end((token) => batches.finish(hold.held, token, place));
+      // A retry takes no job, because each lost response could leave another job taken.
+      await this.#end(
+        (token) => batches.finish(hold.held, token, place),
+        (token) => batches.finish(hold.held, token),
+      );
     } catch (error) {
       this.#reportLost(error, notFinished);
     }
+  }
+
+  #end(first: JobStep, again?: JobStep): Promise<void> {
+    return this.#hold.end(this.#hold.outlasting(this.#patience, first, again));
   }
 
   async #callHandler(): Promise<unknown> {
@@ -139,8 +157,10 @@ export class JobRun {
   }
 
   async #finishWith(result: unknown): Promise<void> {
+    const { port, codecs } = this.#options;
     try {
-      await this.#job.finish({ result });
+      const step = committing(this.#hold, port.txn(), { codecs, result });
+      await this.#hold.tryToEnd(this.#hold.outlasting(this.#patience, step), () => true);
     } catch (error) {
       const isOfResult = KvError.is(error, "bad_request", "too_large") && !this.#hold.isOver;
       if (isOfResult) return this.#endAfter(asErrorOfResult(error));
@@ -156,7 +176,7 @@ export class JobRun {
     const hold = this.#hold;
     const reason = reasonOf(`the handler has returned, but its result was rejected: ${message}`);
     // If this fails too, the job returns after its lease, which `onLost` has reported.
-    await hold.end(givingBack(hold, { delay: `${hold.held.ttlMs}ms` }, reason)).catch(() => {});
+    await this.#end(givingBack(hold, { delay: `${hold.held.ttlMs}ms` }, reason)).catch(() => {});
   }
 
   /** Whether the handler has only obeyed `job.signal` of a cancelled job. */
@@ -176,7 +196,7 @@ export class JobRun {
   async #giveBack(reason: unknown, terms: { readonly retry?: false } = {}): Promise<void> {
     const send = givingBack(this.#hold, {}, { ...reasonOf(reason), ...terms });
     try {
-      await this.#hold.end(send);
+      await this.#end(send);
     } catch (lost) {
       this.#reportLost(lost, "given back");
     }

@@ -33,6 +33,27 @@ export interface GiveBackOptions {
   readonly error?: unknown;
 }
 
+interface CommitTerms {
+  readonly codecs: JobCodecs;
+  readonly result: unknown;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The step that finishes a job in a transaction. Throws if the result cannot be encoded. */
+export function committing<Done extends CommitVerdict>(
+  { port, held }: JobHold,
+  transaction: PreparableCommit<Done>,
+  { codecs, result, signal }: CommitTerms,
+): JobStep<Done> {
+  const send = transaction[prepareCommit]();
+  const isKept = result !== undefined && held.wantsResult === true;
+  const queue = queueOfPath(held.path);
+  const finish = { op: "finishJob", queue, ...(isKept && codecs.resultJson(result)) };
+  const explain = (error: unknown) =>
+    explainLoss(error, port.keyspace, transaction[keyspaceOfCommit]);
+  return (token) => send(signal ? { signal } : {}, { ...finish, token }).catch(explain);
+}
+
 /** `T` is the type of the value, and `R` is the type of the result. */
 export class Job<T = Uint8Array, R = unknown> {
   /** In a typed queue, reading it throws `undecodable` if the codec cannot decode it. `work` passes no such job to its handler. */
@@ -142,13 +163,13 @@ export class Job<T = Uint8Array, R = unknown> {
    * `work` finishes that job when the handler returns, so check `succeeded`.
    *
    * Rejects with `conflict` and writes nothing if the job is lost. After the outcome `unknown`, this client no longer has the
-   * job: the job is finished and the transaction is executed, or the job returns after its lease.
+   * job: the job is finished and the transaction is executed, or the job returns to its queue.
    */
   async commit<Done extends CommitVerdict>(
     transaction: PreparableCommit<Done>,
     options: FinishOptions<R> & CallOptions = {},
   ): Promise<Done> {
-    const { port, held } = this.#hold;
+    const { port } = this.#hold;
     const { result, signal } = checkOptions("job.commit", options, port.rules);
     if (
       typeof (transaction as Partial<typeof transaction> | null)?.[prepareCommit] !== "function"
@@ -156,14 +177,8 @@ export class Job<T = Uint8Array, R = unknown> {
       const detail = "`transaction` is not a transaction; use `kv.txn().do(…)` without `commit()`";
       throw badArgument(detail, "transaction", { outcome: "not_applied" });
     }
-    const send = transaction[prepareCommit]();
-    const isKept = result !== undefined && held.wantsResult === true;
-    const queue = queueOfPath(held.path);
-    const finish = { op: "finishJob", queue, ...(isKept && this.#codecs.resultJson(result)) };
-    const explain = (error: unknown) =>
-      explainLoss(error, port.keyspace, transaction[keyspaceOfCommit]);
     return this.#hold.tryToEnd(
-      (token) => send(signal ? { signal } : {}, { ...finish, token }).catch(explain),
+      committing(this.#hold, transaction, { codecs: this.#codecs, result, signal }),
       (done) => {
         const { succeeded } = done;
         this.#hold.unmet.observe(done);

@@ -14,6 +14,7 @@
  *   taking.ts           waits for one job, and takes it
  *   next-request.ts     the request that takes jobs, and its retries
  *   handover.ts         a job that was taken, but not begun
+ *   outages.ts          repeats a request until a node responds
  *   parking.ts          a job that waits for its turn after lost leases
  *   worker.ts           `work`: keeps its places busy
  *   job-run.ts          one attempt of a worker: the handler, its timeout and its result
@@ -92,7 +93,8 @@ export interface WorkOptions<T = Uint8Array, R = unknown> extends Pick<
   readonly timeout?: Duration;
   /**
    * Protects other jobs from a job that kills its process. With `last-attempt`, the default, a last attempt after two lost leases
-   * runs beside no other job that has lost a lease. With `client`, all workers of the client pause for each suspect.
+   * holds up the other jobs that have lost a lease: at most ten seconds if they have further attempts.
+   * With `client`, all workers of the client pause for each suspect.
    */
   readonly isolation?: "last-attempt" | "client";
   /** Is called with each error of the handler. Default: `console.error`. */

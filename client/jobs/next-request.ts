@@ -16,6 +16,7 @@ import { isOutage } from "../values/error.ts";
 import { pause, quietPause, thisMoment } from "../values/time.ts";
 import { gaveBack, heldJobOf, persistent, restoreFailed } from "./handover.ts";
 import { withKey, type HeldJob, type JobWriteCall, type TakingPort } from "./job-port.ts";
+import { againMs, outlastOutages } from "./outages.ts";
 
 interface NextRequest extends Pick<HeldJob, "path" | "ttlMs"> {
   readonly finish: readonly string[];
@@ -34,8 +35,6 @@ interface NextResponse {
   readonly finished: unknown;
   readonly jobs: HeldJob[];
 }
-
-const againMs = 200;
 
 export async function requestNext(port: TakingPort, request: NextRequest): Promise<NextResponse> {
   const { path, ttlMs, finish, take, send, signal } = request;
@@ -59,27 +58,21 @@ export async function requestNext(port: TakingPort, request: NextRequest): Promi
       if (!mayHaveJobs) throw effect.errorFor(error);
       if (performance.now() < endMs) await pause(againMs, signal);
       if (performance.now() < endMs && !signal.aborted) continue;
-      void returnJobs(port, ask);
+      returnJobs(port, ask).catch(() => {});
       throw effect.errorFor(signal.aborted ? abortedBy(signal) : error);
     }
   }
 }
 
-/** Step 2. It never rejects. A program that has nothing else to do ends in a pause. */
+/** Step 2. A program that has nothing else to do ends in a pause. */
 async function returnJobs(
   port: TakingPort,
   ask: (signal: AbortSignal) => Promise<NextResponse>,
 ): Promise<void> {
-  for (;;) {
-    await quietPause(againMs, port.closing);
-    if (port.closing.aborted) return;
-    try {
-      const { jobs } = await ask(port.closing);
-      // Each job becomes the first of its queue.
-      for (const job of jobs.toReversed()) await gaveBack(persistent(port), job);
-      return;
-    } catch (error) {
-      if (!isOutage(error)) return;
-    }
-  }
+  const signal = port.closing;
+  await quietPause(againMs, signal);
+  if (signal.aborted) return;
+  const { jobs } = await outlastOutages(() => ask(signal), { signal, isQuiet: true });
+  // Each job becomes the first of its queue.
+  for (const job of jobs.toReversed()) await gaveBack(persistent(port), job);
 }

@@ -37,7 +37,7 @@ export interface JobWorkerOptions extends JobRunOptions {
   readonly signal: AbortSignal | undefined;
   /** Is called when a wait for a job has ended without an error. */
   readonly onTaken: () => void;
-  /** Is called with the error of a wait for a job, if the worker tries again. */
+  /** Is called with the error of a wait for a job or of an ending, if the worker tries again. */
   readonly onTakeError: (error: unknown) => void;
 }
 
@@ -276,7 +276,7 @@ export class JobWorker implements LocalWorker {
     const { port, queue, ttlMs } = this.#options;
     const { lastAttempts } = port.isolation;
     // The last attempts of the same batch come first, because this job may kill the process before they are parked.
-    if (kind === "shared") await pause(0, this.#until);
+    if (kind !== "alone") await pause(0, this.#until);
     if (!lastAttempts.enter(kind)) {
       const parked = park(port, taken, { kind, stopping: this.#until }).finally(() =>
         this.#parked.delete(parked),
@@ -334,7 +334,8 @@ export class JobWorker implements LocalWorker {
   /** Calls the handler, and ends the job. Resolves to the next job of its place. */
   async #do(held: HeldJob): Promise<HeldJob | undefined> {
     const place: JobPlace = { isFree: () => this.#mayTake, next: undefined };
-    const run = new JobRun(this.#runOptions, held);
+    const patience = { signal: this.#until, onRetry: this.#options.onTakeError };
+    const run = new JobRun(this.#runOptions, held, patience);
     this.#runs.add(run);
     this.#begun++;
     await run.run(place);
