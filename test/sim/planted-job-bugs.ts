@@ -100,6 +100,20 @@ const bugs: readonly PlantedBug[] = [
     find: "!overlap && node.replica.hasJobTurns",
     replace: "false",
   },
+  {
+    name: "a worker sends the ending of a job for the time of one call",
+    aim: "job-endings",
+    file: "client/jobs/job-hold.ts",
+    find: "await outlastOutages(send, patience)",
+    replace: "await send()",
+  },
+  {
+    name: "a job with further attempts waits until a last attempt has ended",
+    aim: "job-families",
+    file: "client/requests/last-attempts.ts",
+    find: "this.#isOverdue = true;",
+    replace: "return;",
+  },
 ];
 
 export const plantedJobBugs: readonly PlantedBug[] = bugs.map((bug) => ({

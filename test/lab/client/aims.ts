@@ -21,6 +21,8 @@ export const clientAims = {
   "turn-losses": { programs: turns, faults: ["lose"] },
   "turn-crashes": { programs: turns, faults: ["kill", "outage"] },
   "turn-partitions": { programs: turns, faults: ["isolate", "freeze"] },
+  "job-endings": { programs: ["job-endings"], faults: ["long-outage"] },
+  "job-families": { programs: ["job-families"], faults: ["lose", "long-outage"] },
 } satisfies Record<string, { programs: string[]; faults: ClientFault[] }>;
 
 export type ClientAim = keyof typeof clientAims;

@@ -7,8 +7,8 @@ import type { Site } from "./site.ts";
 /** Faults of one node. A client needs the other nodes to go on. */
 export const nodeFaults = ["freeze", "kill", "isolate"] as const;
 export const clientFaults = [...nodeFaults, "silence", "stall", "replace"] as const;
-/** Only aims have `outage`, in which all nodes lose their power at once, and `lose`, in which responses are lost. */
-export type ClientFault = (typeof clientFaults)[number] | "outage" | "lose";
+/** Only aims have `outage` and `long-outage`, in which all nodes lose their power at once, and `lose`, in which responses are lost. */
+export type ClientFault = (typeof clientFaults)[number] | "outage" | "long-outage" | "lose";
 
 /** Every wait goes on within this time after a new leader stands. */
 const resumeMs = 5_000;
@@ -63,6 +63,7 @@ export class ClientFaults {
           this.#site.restart(node);
         });
       case "outage":
+      case "long-outage":
         for (const each of cluster.machines) this.#site.kill(each);
         return this.#takeAway(node, () => {
           this.restartMs = this.#nowMs;

@@ -72,8 +72,23 @@ test("jobs run in their order and within their limits, and a lost response costs
   });
 });
 
+const jobAims = clientAimNames.filter((aim) => aim.startsWith("job-"));
+
+test("jobs end after long outages, and a last attempt can wait for other jobs", async () => {
+  await searchSeeds({
+    simulate: (seed) => simulateClients(seed, jobAims[seed % jobAims.length]),
+    describe: describeClientRun,
+    hashOf: null,
+    states: ["a handler ends during an outage", "a last attempt has waited for other jobs"],
+    seedsMin: jobAims.length,
+    seedsMax: 60,
+  });
+});
+
 test("the first seed of every other aim holds", async () => {
-  for (const aim of clientAimNames.filter((each) => ![...queueAims, ...turnAims].includes(each))) {
+  for (const aim of clientAimNames.filter(
+    (each) => ![...queueAims, ...turnAims, ...jobAims].includes(each),
+  )) {
     const run = await simulateClients(1, aim);
     if (run.failure !== null) assert.unreachable(describeClientRun(run, 30));
   }

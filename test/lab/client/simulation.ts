@@ -24,6 +24,7 @@
  * The aims `queue-…` check the ids, schedules, rate limit and commits of jobs against a model (`programs/queues`). There, all
  * nodes also fail at once, and workers die or stall for longer than their leases. The aims `turn-…` also lose responses. They check
  * the order, the limit on running jobs, the overlap of schedules, and that no job fails unrun while its worker lives.
+ * The aims `job-…` have outages that outlast a call, and handlers that wait for other jobs.
  *
  * TLS, tokens, nodes of older versions and the connection pool of `fetch` are not simulated. The simulator runs on Bun. On
  * another runtime a seed is another run, because promises of streams settle in another order.
@@ -42,6 +43,8 @@ import { keyCalls } from "./programs/keys.ts";
 import { lockHolders } from "./programs/locks.ts";
 import { mirrorReader } from "./programs/mirrors.ts";
 import { objectCallers, tagList } from "./programs/objects.ts";
+import { jobEndings } from "./programs/queues/endings.ts";
+import { jobFamilies } from "./programs/queues/families.ts";
 import { jobGate } from "./programs/queues/gate.ts";
 import { jobIds } from "./programs/queues/ids.ts";
 import { jobOrder } from "./programs/queues/order.ts";
@@ -71,12 +74,16 @@ const aimedPrograms: Readonly<Record<string, Program>> = {
   "job-gate": jobGate,
   "job-order": jobOrder,
   "job-turns": jobTurns,
+  "job-endings": jobEndings,
+  "job-families": jobFamilies,
 };
 
 /** New faults begin for this time. */
 const faultsMs = 20_000;
 /** The programs have this time to return. */
 const endingMs = 120_000;
+/** Even half of this time exceeds the timeout of a call. */
+const longOutageMeanMs = 30_000;
 const checkEveryMs = 50;
 
 interface Plan {
@@ -197,7 +204,8 @@ class ClientSimulation {
       if (this.#time.nowMs > endMs) return;
       const fault = this.#plan.faults[count % this.#plan.faults.length];
       if (fault === undefined) continue;
-      const ms = Math.ceil(random.pick([2_000, 12_000]) * (0.5 + random.float()));
+      const meanMs = fault === "long-outage" ? longOutageMeanMs : random.pick([2_000, 12_000]);
+      const ms = Math.ceil(meanMs * (0.5 + random.float()));
       // Most faults meet the answer to a write on its way.
       for (let left = random.below(4); left > 0; left--) await this.#nextCommit(scene);
       scene.note(`fault: ${fault}, ${ms} ms; node ${this.#site.cluster.leader.id} leads`);
