@@ -8,6 +8,9 @@ import type { ConnectOptions } from "./requests/options.ts";
 import { lenientOptions } from "./lenient/options.ts";
 import { exactOptions } from "./requests/option-checks.ts";
 import { rulesIn, type Rules } from "./requests/rules.ts";
+import { exactJobs } from "./requests/job-rules.ts";
+import { withNewerMembers } from "./values/newer-members.ts";
+import { UnmetCommit } from "./lenient/unmet-commit.ts";
 import { badArgument } from "./values/error.ts";
 import { exactCodecs } from "./values/schema-output.ts";
 import { lenientCodecs } from "./lenient/codecs.ts";
@@ -23,6 +26,7 @@ function exactRules(warn: Warn, strictOptions: boolean): Rules {
     strictOptions,
     edition: newestEdition,
     codecs: exactCodecs,
+    jobs: exactJobs,
     warn,
   };
 }
@@ -33,6 +37,7 @@ function lenientRules(warn: Warn, strictOptions = false): Rules {
     strictOptions,
     edition: undefined,
     codecs: lenientCodecs(warn),
+    jobs: { newCommitCheck: () => new UnmetCommit(), addedJob: withNewerMembers },
     warn,
   };
 }

@@ -13,6 +13,7 @@
  */
 
 import { Lease } from "../locks/lease.ts";
+import type { CommitCheck } from "../requests/job-rules.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonPost } from "../requests/request-parts.ts";
 import { CallEffect } from "../values/call-effect.ts";
@@ -21,7 +22,6 @@ import { elapsedMs, thisMoment, type Moment } from "../values/time.ts";
 import { reasonOf, sendReason } from "./failure-reason.ts";
 import { withKey, type HeldJob, type JobPort } from "./job-port.ts";
 import { outlastOutages, type Patience } from "./outages.ts";
-import { UnmetCommit } from "./unmet-commit.ts";
 
 /** Sends a request about the job with this token. */
 export type JobStep<T = unknown> = (token: string) => Promise<T>;
@@ -70,7 +70,7 @@ export function givingBack({ port, held }: JobHold, terms: object, reasons?: obj
 export class JobHold {
   readonly port: JobPort;
   readonly held: HeldJob;
-  readonly unmet = new UnmetCommit();
+  readonly commits: CommitCheck;
   readonly #lease: Lease;
   /** A moment at which the lease of the token had its whole time. */
   #from: Moment;
@@ -93,6 +93,7 @@ export class JobHold {
   constructor(port: JobPort, held: HeldJob, timeout?: AbortSignal) {
     this.port = port;
     this.held = held;
+    this.commits = port.rules.jobs.newCommitCheck();
     this.#from = held.from;
     this.#timeout = timeout;
     this.#token = held.token;

@@ -9,7 +9,7 @@ import { badArgument, KvError } from "../values/error.ts";
 import { pauseMsOf, type Duration } from "../values/time.ts";
 import { setDecoded, type JobCodecs, type StoredJson } from "./job-codecs.ts";
 import { occurrenceOf, type JobOccurrence } from "./job-port.ts";
-import { withNewerMembers } from "./newer-members.ts";
+import { withNewerMembers } from "../values/newer-members.ts";
 import type { JsonFields, QueueRequests } from "./queue-requests.ts";
 
 const listedStates = ["due", "delayed", "taken", "failed"] as const;

@@ -96,7 +96,6 @@ export class JobRun {
     }
     if (result === timedOut) return this.#endAfterTimeout();
     if (hold.isOver) return;
-    if (hold.unmet.isUnnoticed) this.#warnOfUnmetCommit();
     if (result !== undefined && hold.held.wantsResult === true) return this.#finishWith(result);
     try {
       // A retry takes no job, because each lost response could leave another job taken.
@@ -124,16 +123,15 @@ export class JobRun {
     );
     // If the handler has not awaited a `commit` that fails, the job must not count as done.
     if (this.#hold.trying !== null) await this.#hold.trying;
+    if (!this.#hold.isOver) this.#hold.commits.onReturn((text) => this.#warnOnce(text));
     return result;
   }
 
-  #warnOfUnmetCommit(): void {
+  #warnOnce(text: string): void {
     if (warned.has(this.#options)) return;
     warned.add(this.#options);
     const { port, queue } = this.#options;
-    port.warn(
-      `kv: the job ${this.#job.id} of ${queue} is finished without the writes of its \`commit\`, because a condition was not met; check \`succeeded\`, and commit again or throw`,
-    );
+    port.warn(`kv: the job ${this.#job.id} of ${queue} ${text}`);
   }
 
   /** The race also handles a rejection of the handler that comes after the timeout. */

@@ -17,7 +17,7 @@ import { reasonOf, sendReason } from "./failure-reason.ts";
 import type { JobCodecs } from "./job-codecs.ts";
 import { explainLoss, givingBack, type JobHold, type JobStep } from "./job-hold.ts";
 import { idInToken, queueOfPath, type JobOccurrence } from "./job-port.ts";
-import { assignOwn } from "./newer-members.ts";
+import { assignOwn } from "../values/newer-members.ts";
 
 export interface FinishOptions<R = unknown> {
   /** The result of the job. It is ignored unless the job was added with `keepResult`. */
@@ -75,7 +75,7 @@ export class Job<T = Uint8Array, R = unknown> {
     codecs.setValue(this, value, () => this.id);
   }
 
-  // Newer members are accessors: see `newer-members.ts`.
+  // Newer members are accessors: see `values/newer-members.ts`.
 
   /** The `id` with which the job was added, or the id that the nodes have made. It is the same in all attempts. */
   get id(): string {
@@ -133,7 +133,7 @@ export class Job<T = Uint8Array, R = unknown> {
 
   /** `finish` or `giveBack` was called, or another call has ended the job or may have. */
   get isOver(): boolean {
-    this.#hold.unmet.isUnnoticed = false;
+    this.#hold.commits.onAsked?.();
     return this.#hold.isOver;
   }
 
@@ -153,14 +153,15 @@ export class Job<T = Uint8Array, R = unknown> {
   async finish(options: FinishOptions<R> = {}): Promise<void> {
     const { port, held } = this.#hold;
     const { result } = checkOptions("job.finish", options, port.rules);
-    if (result === undefined || held.wantsResult !== true) await this.#hold.end(this.#finish);
-    else await this.commit(port.txn(), { result });
+    if (result === undefined || held.wantsResult !== true) return this.#hold.end(this.#finish);
+    const step = committing(this.#hold, port.txn(), { codecs: this.#codecs, result });
+    await this.#hold.tryToEnd(step, () => true);
   }
 
   /**
    * Commits a transaction of `txn()`, and finishes the job together with the operations of `do`. So these count once, however
    * often the job runs. If a condition is not met, the operations of `otherwise` are executed, and this client still has the job.
-   * `work` finishes that job when the handler returns, so check `succeeded`.
+   * With the edition, the attempt fails if a handler returns after a commit that has executed nothing. Otherwise, `work` finishes the job.
    *
    * Rejects with `conflict` and writes nothing if the job is lost. After the outcome `unknown`, this client no longer has the
    * job: the job is finished and the transaction is executed, or the job returns to its queue.
@@ -169,7 +170,8 @@ export class Job<T = Uint8Array, R = unknown> {
     transaction: PreparableCommit<Done>,
     options: FinishOptions<R> & CallOptions = {},
   ): Promise<Done> {
-    const { port } = this.#hold;
+    const { port, commits } = this.#hold;
+    commits.onCall?.();
     const { result, signal } = checkOptions("job.commit", options, port.rules);
     if (
       typeof (transaction as Partial<typeof transaction> | null)?.[prepareCommit] !== "function"
@@ -181,7 +183,7 @@ export class Job<T = Uint8Array, R = unknown> {
       committing(this.#hold, transaction, { codecs: this.#codecs, result, signal }),
       (done) => {
         const { succeeded } = done;
-        this.#hold.unmet.observe(done);
+        commits.onResponse(done);
         return succeeded;
       },
     );

@@ -45,7 +45,6 @@ import type { JobInfo, JobListOptions, JobResultOptions, ListedJobState } from "
 import { idInToken, type JobPort } from "./job-port.ts";
 import type { JobListener, JobRunOptions } from "./job-run.ts";
 import { Job } from "./job.ts";
-import { withNewerMembers } from "./newer-members.ts";
 import { cancelJob, type JobCancelOptions } from "./cancelling.ts";
 import { fetchStatus, putConcurrency, putLimit, retryFailedJobs } from "./queue-control.ts";
 import type { QueueRate, QueueStatus, RetryFailedOptions } from "./queue-control.ts";
@@ -62,7 +61,7 @@ interface PlainAddedJob {
   readonly cancel: () => Promise<void>;
 }
 
-/** The result of `add`. Only `revision` and `cancel` are enumerable. */
+/** The result of `add`. Without the edition, only `revision` and `cancel` are enumerable. */
 export interface AddedJob<R = unknown> extends PlainAddedJob {
   readonly id: string;
   /** False if the id was taken. The call has then changed nothing, and `result` concerns the job that has the id. */
@@ -157,7 +156,10 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
     const hasNoResult = token !== null && job["keepResult"] === undefined;
     const result = (asked?: JobResultOptions): Promise<R> =>
       hasNoResult ? Promise.reject(keepsNoResult(id)) : this.result(uniqueId ?? id, asked);
-    return withNewerMembers({ revision, cancel }, { id, added: token !== null, result });
+    return this.#port.rules.jobs.addedJob(
+      { revision, cancel },
+      { id, added: token !== null, result },
+    );
   }
 
   async #add(job: NewJobJson): ReturnType<JobBatches["add"]> {

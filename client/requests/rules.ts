@@ -3,6 +3,7 @@
 import type { CodecRules } from "../values/codec.ts";
 import type { Warn } from "../values/warning.ts";
 import type { CheckedMethod } from "./option-names.ts";
+import type { JobRules } from "./job-rules.ts";
 
 export type Edition = 2027;
 
@@ -12,6 +13,7 @@ export interface Rules {
   /** Undefined if the client has no edition. */
   readonly edition: Edition | undefined;
   readonly codecs: CodecRules;
+  readonly jobs: JobRules;
   readonly warn: Warn;
 }
 

@@ -81,6 +81,34 @@ story("only a worker that ignores an unmet commit gets a warning, once", async (
   assert.match(warnings.join(), "check `succeeded`");
 });
 
+story("with the edition, an attempt fails if its last commit has executed nothing", async (lab) => {
+  const { kv, warnings } = relayedClient(lab, undefined, { edition: 2027 });
+  const unmet = () => kv.txn().when({ key: "a", exists: true });
+  const handlers: readonly (readonly [string, (job: Job) => Promise<unknown>])[] = [
+    ["failed", (job) => job.commit(unmet())],
+    ["failed", async (job) => (await job.commit(unmet())).succeeded || job.isOver],
+    ["failed", (job) => job.commit(kv.txn().do({ op: "incr", key: "" })).catch(() => {})],
+    ["finished", (job) => job.commit(unmet().otherwise({ op: "incr", key: "n" }))],
+    ["finished", (job) => job.commit(unmet()).then(() => job.finish())],
+    ["finished", (job) => job.commit(unmet()).then(() => job.commit(kv.txn()))],
+  ];
+  for (const [at, [state, handler]] of handlers.entries()) {
+    const jobs = kv.jobs(`q${at}`);
+    await jobs.add("", { id: "a", retry: [] });
+    const worker = startWorker(jobs, handler);
+    await until(lab, () => hasState(jobs, "a", state));
+    await worker.stop();
+    assert.match(worker.errors.join(), state === "failed" ? /has executed nothing/ : /^$/);
+  }
+  assert.equal(warnings, []);
+});
+
+story("only with the edition, all members of an added job are enumerable", async (lab) => {
+  const { kv } = relayedClient(lab, undefined, { edition: 2027 });
+  assert.is(Object.keys(await kv.jobs("q").add("")).join(), "revision,cancel,id,added,result");
+  assert.is(Object.keys(await lab.kv.jobs("q").add("")).join(), "revision,cancel");
+});
+
 for (const workMs of [500, 10_000]) {
   story(`a job of ${workMs} ms that is cancelled is reported as cancelled`, async (lab) => {
     const jobs = lab.kv.jobs("q");
