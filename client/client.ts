@@ -155,6 +155,7 @@ export type { AddedJob, Jobs, TakeOptions, TypedJobs, WorkOptions } from "./jobs
 export type { QueueRate, QueueStatus, RetryFailedOptions } from "./jobs/queue-control.ts";
 export type { JobSchedule, ScheduleOptions, ScheduleTimes } from "./jobs/schedules.ts";
 export type { PendingCall } from "./objects/call-rows.ts";
+export type { MigrateAllOptions, MigrationCounts } from "./objects/migrate-all.ts";
 export type { KindObjects, ListedObject, ObjectListOptions } from "./objects/kind-objects.ts";
 export type { Lease } from "./locks/lease.ts";
 export type { Leader, Leadership, Lock, LockOptions } from "./locks/lock.ts";

@@ -33,6 +33,7 @@ import {
 } from "./call-rows.ts";
 import { discardCall } from "./discard.ts";
 import type { Kind, RowsOptions } from "./kind.ts";
+import { migrateAll, type MigrateAllOptions, type MigrationCounts } from "./migrate-all.ts";
 import { idProblem, kindNameProblem } from "./object-id.ts";
 import { deleteObject } from "./purge.ts";
 import { rowBounds } from "./row-listing.ts";
@@ -71,6 +72,8 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
   readonly #name: string;
   readonly #reader: StateReader<S>;
   readonly #rules: Rules;
+  /** False for a kind that was given by its name. */
+  readonly #hasCode: boolean;
 
   constructor(kv: ObjectsClient, kind: Kind<S> | string, { rules, guard }: ObjectsHost<S>) {
     // A program without types may pass anything.
@@ -84,6 +87,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
       guard,
     };
     this.#rules = rules;
+    this.#hasCode = typeof kind !== "string";
   }
 
   /** Yields the objects that a method has changed, in the order of their ids. The pages are not of one instant. */
@@ -93,25 +97,32 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
   }
 
   async *#list(options: ObjectListOptions): AsyncGenerator<ListedObject<S>, void> {
-    const { after, limit = Infinity } = options;
-    checkListLimit(limit);
-    const prefix = `${this.#name}/`;
+    let { limit: left = Infinity } = options;
+    checkListLimit(left);
     const get = (key: string) => this.#kv.get(key, signalOf(options));
+    for await (const entry of this.#entries(options, () => left)) {
+      const found = stateIn(this.#reader, { key: entry.key, json: entry.text() }, get);
+      const state = found instanceof Promise ? await found : found;
+      if (state === null) continue;
+      yield { id: entry.key.slice(this.#name.length + 1), state, revision: entry.revision };
+      if (--left === 0) return;
+    }
+  }
+
+  /** Yields the keys that may have states. `left` returns the number of objects that the caller still needs. */
+  async *#entries(options: ObjectListOptions, left = () => Infinity): AsyncGenerator<Entry, void> {
+    const prefix = `${this.#name}/`;
     // Keys have no NUL, so no key lies between a key and the same key with this character.
-    let start = `${prefix}${after ?? ""}\u0001`;
-    for (let left = limit; left > 0;) {
+    let start = `${prefix}${options.after ?? ""}\u0001`;
+    while (left() > 0) {
       // The nodes skip each group, so rows, results and alarms cost nothing. An object with rows has a key and a group.
-      const asked = { prefix, start, delimiter: "/", limit: Math.min(2 * left + 2, pageKeysMax) };
+      const asked = { prefix, start, delimiter: "/", limit: Math.min(2 * left() + 2, pageKeysMax) };
       const page = this.#kv.list({ ...asked, ...signalOf(options) });
       let count = 0;
       for await (const entry of page) {
         count++;
         start = `${entry.key}\u0001`;
-        const found = stateIn(this.#reader, { key: entry.key, json: entry.text() }, get);
-        const state = found instanceof Promise ? await found : found;
-        if (state === null) continue;
-        yield { id: entry.key.slice(prefix.length), state, revision: entry.revision };
-        if (--left === 0) return;
+        yield entry;
       }
       if (count + page.prefixes.length < asked.limit) return;
       // The character after the slash is the zero.
@@ -120,7 +131,24 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     }
   }
 
-  /** The index of the objects by fields of their stored states. `migrate` and `initial` apply only to the states that it yields. */
+  /**
+   * Stores each state as a method would receive it, if that differs from the stored state or version. Calls may run meanwhile.
+   * Code with a lower `version` rejects the stored objects. An error names the object, and the `after` that continues.
+   */
+  async migrateAll(options: MigrateAllOptions = {}): Promise<MigrationCounts> {
+    const given = optionsAtCall(checkOptions("objects.migrateAll", options));
+    if (!this.#hasCode) {
+      const detail = `migrateAll needs the code of ${this.#name}; give \`objects\` the kind, and not its name`;
+      throw badArgument(detail, "kind", { outcome: "not_applied" });
+    }
+    const after = given.after ?? undefined;
+    if (after !== undefined && typeof after !== "string")
+      throw badArgument("`after` is an id; use a string", "after", { outcome: "not_applied" });
+    const migration = { kv: this.#kv, reader: this.#reader, call: signalOf(given) };
+    return migrateAll(migration, this.#entries(given), after);
+  }
+
+  /** The index of the objects by fields of their stored states. After a change of `migrate` or `initial`, call `migrateAll`. */
   index<State, const Fields extends IndexFields<State>>(
     // With `S` in this signature, the objects would no longer be assignable to objects of a wider type.
     this: KindObjects<State>,

@@ -8,6 +8,7 @@
 import { isError } from "../values/realms.ts";
 import type { Entry } from "../values/entry.ts";
 import { KvError, errorWith } from "../values/error.ts";
+import { isAlike } from "../values/likeness.ts";
 import { isRecord } from "./argument-copy.ts";
 import { dropIfPromise } from "./async-code.ts";
 import { currentContext } from "../values/call-context.ts";
@@ -109,6 +110,35 @@ export function stateIn<S>(
   };
   const state = migrationOf(reader, key, stored);
   return state instanceof Promise ? state.then(complete) : complete(state);
+}
+
+interface NewValues {
+  readonly state: string;
+  /** The record of deleted fields. Null if the stored record stays. */
+  readonly record: string | null;
+}
+
+/** The values that store the result of `currentState`, or the reason to store nothing. Null if `json` is no state. */
+export async function valuesToStore(
+  reader: StateReader<unknown>,
+  { key, json }: { readonly key: string; readonly json: string },
+  get: (key: string) => Promise<Entry | undefined>,
+): Promise<NewValues | "unchanged" | "newer" | null> {
+  const { kind } = reader;
+  const { version = 1, restoreDefaults = false } = kind;
+  const stored = storedStateIn(json);
+  if (stored === null) return null;
+  if (stored.version > version) return "newer";
+  const current = await migrationOf(reader, key, stored);
+  const paths = restoreDefaults ? [] : current.deleted;
+  let needsRecord = paths.length > 0;
+  completed(kind, current, () => (needsRecord = true));
+  const record = needsRecord ? await get(deletedFieldsKey(key)) : undefined;
+  const deleted = new DeletedFields(record?.text());
+  const state = JSON.stringify(completed(kind, current, (path) => deleted.has(path)));
+  // `completed` changes the order of the fields.
+  if (stored.version === version && isAlike(stored.state, JSON.parse(state))) return "unchanged";
+  return { state: stateValue(kind, state), record: deleted.jsonWith(paths) };
 }
 
 function migrationOf(

@@ -128,6 +128,7 @@ export const checkedMethods = {
   "job.finish": writes(["result"]),
   "job.commit": writes([...call, "result"]),
   "series.lengthen": writes(write),
+  "objects.migrateAll": writes([...call, "after"]),
   "objects.retry": writes(call),
   "objects.discard": writes(call),
   "rows.list": writes(rows),

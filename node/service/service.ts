@@ -56,6 +56,8 @@ export type { RowsOptions, Self, Stub } from "../../client/objects/kind.ts";
 export type {
   KindObjects,
   ListedObject,
+  MigrateAllOptions,
+  MigrationCounts,
   ObjectListOptions,
   PendingCall,
 } from "../../client/client.ts";
