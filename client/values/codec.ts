@@ -103,7 +103,7 @@ export interface CodecRules {
     entry: Entry | undefined,
     given: unknown,
   ) => UpdateEncoder<T>;
-  /** For a value that is compared and not stored. No schema rejects or changes it. */
+  /** For a value that is compared and not stored. No schema rejects it. */
   readonly ofCondition: <T>(codec: Codec<T>) => Encoder<T>;
 }
 

@@ -4,7 +4,8 @@
  *
  *   1. A put stores the output for the JSON of its value. So an index sees what a program sees.
  *   2. An update writes only the fields of that output which have changed or are not stored yet. Rewriting the other fields
- *      would replace a newer value of an enum with the fallback of an older schema.
+ *      would replace a newer value of an enum with the fallback of an older schema. Only if that does not read back equal,
+ *      as when the schema migrates old values, it writes all fields of the output.
  *   3. An update that changes an array with hidden fields is rejected, because elements have no names by which they match.
  *   4. A write is rejected unless the output reads back equal, because every read applies the schema again.
  *   5. A value that JSON would replace with `{}` or `null` is rejected: a map, a set, a non-finite number or an invalid date.
@@ -16,7 +17,7 @@ import { bytesOf, strictTextOf } from "./bytes.ts";
 import { jsonArgumentsOf, jsonCodec, jsonOptionsAdvice, type CodecRules } from "./codec.ts";
 import { badArgument, reasonIn } from "./error.ts";
 import { hasFields, isAlike, kindOf, partOf } from "./likeness.ts";
-import { exactJson, jsonText, readText, type Check } from "./read-back.ts";
+import { attempt, exactJson, jsonText, readText, type Check } from "./read-back.ts";
 import { hasTag } from "./realms.ts";
 
 export const exactCodecs: CodecRules = {
@@ -38,7 +39,12 @@ export const exactCodecs: CodecRules = {
     const textOf = textOfUpdate({ check, dropsHidden: unknownFields === "drop" }, stored);
     return { encoder: { encode: (value) => bytesOf(textOf(value)) } };
   },
-  ofCondition: (codec) => (jsonArgumentsOf(codec) === undefined ? codec : jsonCodec()),
+  ofCondition(codec) {
+    if (jsonArgumentsOf(codec) === undefined) return codec;
+    // Other code may have stored a value that this schema rejects.
+    const { encode } = exactCodecs.ofPut(codec);
+    return { encode: (value) => attempt(() => encode(value))?.value ?? jsonCodec().encode(value) };
+  },
 };
 
 type Path = readonly string[];
@@ -72,21 +78,45 @@ function textOfUpdate(
   let before: unknown;
   try {
     before = JSON.parse(stableText(check, given));
+    addUndefinedFields(before, given);
   } catch (cause) {
     // An update that writes nothing must not fail.
     return () => {
-      throw new TypeError(`only \`put\` can replace the stored value${reasonIn(cause)}`, { cause });
+      throw new TypeError(
+        `the stored value cannot be updated through this schema${reasonIn(cause)}`,
+        { cause },
+      );
     };
   }
   if (dropsHidden) return (value) => textOfPut(check, value);
   return (value) => {
     const output = outputOf(check, value);
     const after: unknown = JSON.parse(stableText(check, output));
-    const result = wholeJson(merged({ stored: exactJson(text), before, after }, [])).text;
     const advice = `the stored fields that \`update\` keeps cause this; replace them with \`put\`, or use ${dropOption}`;
-    verifyRead(check, { text: result, output }, advice);
-    return result;
+    const textWith = (written: Written): string => {
+      const result = wholeJson(
+        merged({ stored: exactJson(text), before, after }, [], written),
+      ).text;
+      verifyRead(check, { text: result, output }, advice);
+      return result;
+    };
+    try {
+      return textWith("changed");
+    } catch (error) {
+      // A fallback that differs in each read is no migration of the stored value.
+      if (!isAlike(before, JSON.parse(jsonText(read(check, text, advice))))) throw error;
+      return textWith("all");
+    }
   };
+}
+
+/** A field that `output` has with the value `undefined` is not hidden, although its `json` lacks the field. */
+function addUndefinedFields(json: unknown, output: unknown): void {
+  for (const name of namesOf(output)) {
+    const part = partOf(output, name);
+    if (part !== undefined) addUndefinedFields(partOf(json, name), part);
+    else if (hasFields(json)) Object.defineProperty(json, name, { value: undefined });
+  }
 }
 
 function outputOf(check: Check, value: unknown): unknown {
@@ -139,7 +169,10 @@ interface Versions {
   readonly after: unknown;
 }
 
-function merged({ stored, before, after }: Versions, path: Path): unknown {
+/** The fields of the output that an update writes. */
+type Written = "changed" | "all";
+
+function merged({ stored, before, after }: Versions, path: Path, written: Written): unknown {
   if (hasFields(stored) && hasFields(after)) {
     const fields = [...new Set([...namesOf(after), ...namesOf(stored)])].map((name) => {
       const field = {
@@ -147,14 +180,16 @@ function merged({ stored, before, after }: Versions, path: Path): unknown {
         before: partOf(before, name),
         after: partOf(after, name),
       };
-      return [name, merged(field, [...path, name])] as const;
+      return [name, merged(field, [...path, name], written)] as const;
     });
     // An assignment would not create a field named `__proto__`.
     return Object.fromEntries(fields);
   }
   // A hidden field is unchanged too, because both outputs lack it.
-  if (isAlike(before, after)) return onlyAddsFields(stored, after) ? after : stored;
-  if (Array.isArray(stored) && Array.isArray(after)) rejectHidden(stored, before, path);
+  const mayStay = written === "changed" || onlyAddsFields(after, stored);
+  if (mayStay && isAlike(before, after)) return onlyAddsFields(stored, after) ? after : stored;
+  if (Array.isArray(stored) && Array.isArray(after) && after.length > 0)
+    rejectHidden(stored, before, path);
   return after;
 }
 
@@ -180,7 +215,7 @@ function rejectHidden(stored: unknown, output: unknown, path: Path): void {
     throw loss(`digits of ${subjectOf(path)}`, "store large integers as text");
   for (const name of namesOf(stored)) {
     const [shown, inner] = [partOf(output, name), [...path, name]];
-    if (shown === undefined && hasFields(stored))
+    if (hasFields(stored) && !(hasFields(output) && Object.hasOwn(output, name)))
       throw loss(
         `${subjectOf(inner)}, which the schema hides`,
         "let the schema return this field, for example with z.looseObject",

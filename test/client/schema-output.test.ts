@@ -56,17 +56,41 @@ story("a put, a transaction and the update of a missing key store the output", a
   assert.is(await put(kv, json(user.nullable()), null), "null");
 });
 
-story("a condition and `encode` do not normalize", async (kv) => {
-  const codec: Codec<unknown> = json(user);
-  await kv.put("k", codec.encode(ada));
-  assert.is(await storedIn(kv), JSON.stringify(ada));
-  const deletion = kv
-    .typed(codec)
-    .txn()
-    .when({ key: "k", value: ada })
-    .do({ op: "delete", key: "k" });
-  assert.ok((await deletion.commit()).succeeded);
+story("a schema may migrate old values, and hidden fields stay", async (kv) => {
+  const inCents = z.preprocess(
+    (old: { v: number; n: number }) => (old.v === 1 ? { ...old, v: 2, n: old.n * 100 } : old),
+    z.object({ v: z.literal(2), n, list: z.array(z.object({})) }),
+  );
+  assert.is(
+    await updater(kv, json(inCents))('{"v":1,"n":5,"list":[{"x":1}],"y":1}', counted),
+    '{"v":2,"n":501,"list":[{"x":1}],"y":1}',
+  );
 });
+
+story("an emptied array, and a null that is read as undefined, hide nothing", async (kv) => {
+  const element = z.object({ n: n.nullish().transform((each) => each ?? undefined) });
+  const update = updater(kv, json(z.array(element)));
+  assert.is(await update('[{"n":null}]', (old) => [...old, { n: 1 }]), '[{},{"n":1}]');
+  assert.is(await update('[{"x":1}]', () => []), "[]");
+});
+
+story(
+  "a condition compares what a put would store, and `encode` does not normalize",
+  async (kv) => {
+    const codec: Codec<unknown> = json(user);
+    const users = kv.typed(codec);
+    const holds = async (value: unknown) =>
+      (await users.txn().when({ key: "k", value }).commit()).succeeded;
+    await users.put("k", ada);
+    assert.ok(await holds(ada));
+    assert.ok(await holds((await users.get("k"))?.value));
+    assert.not.ok(await holds({ email: "Bob" }));
+    await kv.put("k", "7");
+    assert.ok(await holds(7));
+    await kv.put("k", codec.encode(ada));
+    assert.is(await storedIn(kv), JSON.stringify(ada));
+  },
+);
 
 story("a copy of a codec follows the rules, unless it has a function of its own", async (kv) => {
   const codec: Codec<unknown> = json(user);
