@@ -13,3 +13,17 @@ function rankOf(unit: number): number {
   if (unit < 0xd800) return unit;
   return unit < 0xe000 ? unit + 0x2000 : unit - 0x800;
 }
+
+/** The smallest text that is greater than every text that begins with `prefix`. Undefined if there is no such text. */
+export function textAfterPrefix(prefix: string): string | undefined {
+  const lastUnit = prefix.charCodeAt(prefix.length - 1);
+  if (lastUnit < 0xd7ff) return prefix.slice(0, -1) + String.fromCharCode(lastUnit + 1);
+  const points = [...prefix];
+  // The last code point has no successor, so the one before it is raised.
+  while (points.at(-1) === "\u{10ffff}") points.pop();
+  const last = points.pop()?.codePointAt(0);
+  if (last === undefined) return undefined;
+  // UTF-8 has no surrogates: the code point after U+D7FF is U+E000.
+  const next = last === 0xd7ff ? 0xe000 : last + 1;
+  return points.join("") + String.fromCodePoint(next);
+}

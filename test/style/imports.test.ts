@@ -67,8 +67,9 @@ const table: readonly Rule[] = [
     may: [
       ...["server/", "hono", "@msgpack/msgpack", "@bufbuild/protobuf", "node:"],
       ...["valibot", "@valibot/to-json-schema", "string-width", "croner"],
-      // Nodes and clients must agree on the shard of each key.
+      // Nodes and clients must agree on the shard of each key, and on the end of a prefix.
       "client/values/shard-key.ts",
+      "client/values/key-order.ts",
       // The client needs these checks too, and imports only itself.
       "client/values/realms.ts",
     ],

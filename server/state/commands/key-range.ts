@@ -4,6 +4,7 @@
  * gives another order for characters above U+FFFF.
  */
 
+import { textAfterPrefix } from "../../../client/values/key-order.ts";
 import { keyBytesMax } from "./row.ts";
 
 export interface KeyRange {
@@ -26,16 +27,7 @@ export const firstKey = "\u0001";
 
 /** The smallest text that is greater than every key that begins with `prefix`. */
 export function afterPrefix(prefix: string): string {
-  const lastUnit = prefix.charCodeAt(prefix.length - 1);
-  if (lastUnit < 0xd7ff) return prefix.slice(0, -1) + String.fromCharCode(lastUnit + 1);
-  const points = [...prefix];
-  // The last code point has no successor, so the one before it is raised.
-  while (points.at(-1) === lastCodePoint) points.pop();
-  const last = points.pop()?.codePointAt(0);
-  if (last === undefined) return afterEveryKey;
-  // UTF-8 has no surrogates: the code point after U+D7FF is U+E000.
-  const next = last === 0xd7ff ? 0xe000 : last + 1;
-  return points.join("") + String.fromCodePoint(next);
+  return textAfterPrefix(prefix) ?? afterEveryKey;
 }
 
 export const prefixRange = (prefix: string): KeyRange => ({
