@@ -142,7 +142,12 @@ export { KvError } from "./values/error.ts";
 export type { KvErrorCode, Outcome, ShardPart } from "./values/error.ts";
 export type { Integer } from "./values/integer.ts";
 export type { FieldIndex, IndexListing, IndexStatus } from "./indexes/field-index.ts";
-export type { IndexCreateOptions, IndexListOptions } from "./indexes/field-index.ts";
+export type { DeletedMatches } from "./keys/delete-listed.ts";
+export type {
+  FullIndexListing,
+  IndexCreateOptions,
+  IndexListOptions,
+} from "./indexes/field-index.ts";
 export type { FieldValue, IndexFields, IndexSelection } from "./indexes/field-types.ts";
 export type { IndexOptions } from "./indexes/index-parameters.ts";
 export type { FinishOptions, GiveBackOptions, Job } from "./jobs/job.ts";
@@ -332,7 +337,7 @@ export class Client {
     };
     this.#jobBatches = new JobBatches(this.#jobPort, keysPort);
     this.#keys = new KeyCalls(keysPort, part === null ? undefined : part.whole.#keys);
-    indexPorts.set(this, { ...port, keys: this.#keys });
+    indexPorts.set(this, { ...port, keys: this.#keys, timeoutMs });
     this.series = part?.whole.series ?? new Series(port);
     this.#objects = fetchedObjects(this, rules);
     const isDefault = this.#keyspace === nameOfDefault;

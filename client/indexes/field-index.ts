@@ -10,11 +10,19 @@
  *   1. The compiler checks the fields and the values (`field-types.ts`).
  *   2. The call turns its selection into parameters at once (`index-parameters.ts`).
  *   3. It waits for the client's earlier writes under the prefix, and reads pages as a listing of keys does (`keys/listing.ts`).
- *   4. A *view* turns each entry into an item: a typed entry, or the state of an object.
+ *   4. It skips the keys that it has yielded before (`repeated-keys.ts`).
+ *   5. A *view* turns each entry into an item: a typed entry, or the state of an object.
  */
 
+import { deletePages, type DeletedMatches } from "../keys/delete-listed.ts";
 import type { KeyCalls } from "../keys/key-calls.ts";
-import type { ListSource, Page } from "../keys/listing.ts";
+import {
+  OldestRevisions,
+  revisionProperties,
+  type ListSource,
+  type Page,
+} from "../keys/listing.ts";
+import { plainView } from "../keys/transaction.ts";
 import { abortedBy } from "../requests/limit.ts";
 import { explainMissingIndexes } from "../requests/older-nodes.ts";
 import { checkOptions } from "../requests/option-checks.ts";
@@ -22,12 +30,20 @@ import { optionsAtCall, type CallOptions, type RecencyOptions } from "../request
 import type { RequestPort } from "../requests/port.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { queryText } from "../requests/request-parts.ts";
+import { asOneWrite } from "../values/call-effect.ts";
 import { entryOfJson, type Entry, type JsonEntry } from "../values/entry.ts";
 import { badArgument, errorWith, KvError } from "../values/error.ts";
 import { pause } from "../values/time.ts";
 import type { FieldValue, IndexSelection } from "./field-types.ts";
-import { checkedFlag, definitionParameters, fieldParameters } from "./index-parameters.ts";
+import { firstLiveRow } from "./first-row.ts";
+import {
+  checkDeletedQuery,
+  checkedFlag,
+  definitionParameters,
+  fieldParameters,
+} from "./index-parameters.ts";
 import type { GivenSelection, IndexDefinition } from "./index-parameters.ts";
+import { filterOfRepeats } from "./repeated-keys.ts";
 
 export interface IndexStatus extends IndexDefinition {
   /** `incomplete`: a shard lacks the index, because `create` or `drop` was interrupted. Repeat either. */
@@ -53,6 +69,11 @@ export interface IndexListOptions extends RecencyOptions {
   readonly limit?: number | undefined;
   /** The `cursor` of an earlier listing with the same selection and order. Null is the beginning. */
   readonly cursor?: string | null | undefined;
+  /**
+   * Yield each key at most once, even if a write moves it. It is the default with an edition. After 1.5 million keys, which take
+   * 32 MiB, a changed key can end the listing with `conflict`. With false, the listing remembers nothing.
+   */
+  readonly once?: boolean | undefined;
 }
 
 export interface IndexListing<Item> extends AsyncGenerator<Item, void> {
@@ -63,12 +84,23 @@ export interface IndexListing<Item> extends AsyncGenerator<Item, void> {
   readonly cursor: string | undefined;
 }
 
-export interface IndexPort extends Pick<RequestPort, "request" | "read" | "closing"> {
-  readonly keys: Pick<KeyCalls, "list" | "count">;
+/** The result of `list` and `keys`. Released programs build values of the type `IndexListing`, so new members go here. */
+export interface FullIndexListing<Item> extends IndexListing<Item> {
+  /** A watch of the whole prefix with this `since` misses no change after the listing. Known as soon as the loop has begun. */
+  readonly revisions: readonly number[];
+  /** The only element of `revisions`. Throws `cross_shard` if the index spans shards. */
+  readonly revision: number;
+}
+
+export interface IndexPort extends RequestPort {
+  readonly keys: Pick<KeyCalls, "list" | "count" | "get" | "txn">;
+  readonly timeoutMs: number;
 }
 
 /** The port of each client. It is no member of the client, because programs could then depend on it. */
 export const indexPorts: WeakMap<object, IndexPort> = new WeakMap();
+
+type ClientDefinition = IndexDefinition & { readonly isOfObjects?: boolean };
 
 /** Null leaves the entry out. */
 type IndexView<Item> = (entry: Entry, options: CallOptions) => Item | Promise<Item | null>;
@@ -79,10 +111,10 @@ const [buildPauseMsMin, buildPauseMsMax] = [10, 1_000];
 /** A query rejects with `not_found` if the index does not exist, and with `conflict` if it is not ready. */
 export class FieldIndex<Item, Values extends readonly unknown[] = readonly FieldValue[]> {
   readonly #port: IndexPort;
-  readonly #definition: IndexDefinition;
+  readonly #definition: ClientDefinition;
   readonly #view: IndexView<Item>;
 
-  constructor(client: object, definition: IndexDefinition, view: IndexView<Item>) {
+  constructor(client: object, definition: ClientDefinition, view: IndexView<Item>) {
     const port = indexPorts.get(client);
     if (port === undefined) {
       const advice = "use `typed` of a client from `connect`";
@@ -158,43 +190,71 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     return same.find(({ state }) => state !== "dropping") ?? same[0];
   }
 
-  /** Lists in the order of the fields, and then of the keys. A key whose fields change meanwhile can repeat or be missed. */
-  list(query?: IndexSelection<Values> & IndexListOptions): IndexListing<Item> {
-    return this.#items(checkOptions("index.list", query ?? {}));
+  /** Lists in the order of the fields, and then of the keys. A key whose fields change meanwhile can be missed. See also `once`. */
+  list(query?: IndexSelection<Values> & IndexListOptions): FullIndexListing<Item> {
+    const given: GivenQuery = checkOptions("index.list", query ?? {});
+    const call = callOf(given);
+    return indexListing(this.#pages(given), (row) => this.#view(entryOfJson(row), call));
   }
 
   /** Does what `list` does, and yields only the keys, without the prefix. */
-  keys(query?: IndexSelection<Values> & IndexListOptions): IndexListing<string> {
+  keys(query?: IndexSelection<Values> & IndexListOptions): FullIndexListing<string> {
     const pages = this.#pages(checkOptions("index.keys", query ?? {}), { keysOnly: true });
     return indexListing(pages, ({ key }) => key.slice(this.#definition.prefix.length));
   }
 
-  /** Resolves to the first item that `list` would yield, or to undefined. */
+  /** Resolves to the first item that `list` would yield, or to undefined. Like `get`, it finds no overdue key. */
   async first(
-    query?: IndexSelection<Values> & Omit<IndexListOptions, "limit" | "cursor">,
+    query?: IndexSelection<Values> & Omit<IndexListOptions, "limit" | "cursor" | "once">,
   ): Promise<Item | undefined> {
     const given: GivenQuery = checkOptions("index.first", query ?? {});
-    for await (const item of this.#items(given, 1)) return item;
-    return undefined;
+    const [source, call] = [this.#source(given), callOf(given)];
+    const page = { ...this.#pageOptions(given), limit: 1 };
+    const ask = (read: RecencyOptions) =>
+      this.#port.keys.list({ ...page, ...callOf(read) }, source);
+    const row = await firstLiveRow(this.#port, ask, recencyOf(given)).catch(explainMissingIndexes);
+    return row && ((await this.#view(entryOfJson(row), call)) ?? undefined);
   }
 
-  /** The nodes scan the selected entries, so the time grows with the result. */
+  /** The nodes scan the selected entries, so the time grows with the result. It is exact only if no indexed field changes meanwhile. */
   async count(query?: IndexSelection<Values> & RecencyOptions): Promise<number> {
     const given: GivenQuery = checkOptions("index.count", query ?? {});
     const counted = this.#port.keys.count(this.#keyRead(given), this.#source(given));
     return counted.catch(explainMissingIndexes);
   }
 
-  #items(query: GivenQuery, limit = query.limit): IndexListing<Item> {
-    const options = query.signal === undefined ? {} : { signal: query.signal };
-    const pages = this.#pages(query, { limit });
-    return indexListing(pages, (row) => this.#view(entryOfJson(row), options));
+  /**
+   * Deletes each key that `keys` would yield, unless the key has changed since it was listed. Like a loop, it works page by page,
+   * is not atomic, and does not hold up later calls. The query needs a value, a bound or a `limit`, and none may be undefined.
+   */
+  deleteMatches(
+    query: IndexSelection<Values> & Omit<IndexListOptions, "cursor" | "once">,
+  ): Promise<DeletedMatches> {
+    return asOneWrite(async (effect) => {
+      if (this.#definition.isOfObjects === true) {
+        const advice = "call `objects(kind).delete(id)` for each match";
+        throw badArgument(
+          `deleteMatches would leave the rows and alarms of objects; ${advice}`,
+          "index",
+        );
+      }
+      const given: GivenQuery = checkOptions("index.deleteMatches", query);
+      checkDeletedQuery(given);
+      const pages = this.#pages(given, { keysOnly: true, once: false });
+      const txn = () => this.#port.keys.txn(plainView);
+      return deletePages(pages, { txn, effect, call: callOf(given) }).catch(explainMissingIndexes);
+    });
   }
 
-  #pages(query: GivenQuery, { limit = query.limit ?? Infinity, keysOnly = false }: PageForm) {
+  #pages(query: GivenQuery, { keysOnly = false, once = query.once } = {}) {
+    const filter = filterOfRepeats(this.#definition, checkedFlag(once, "once"), this.#port.rules);
+    const options = { ...this.#pageOptions(query), keysOnly };
+    return this.#port.keys.list(options, { ...this.#source(query), filter });
+  }
+
+  #pageOptions(query: GivenQuery) {
     const reverse = checkedFlag(query.reverse, "reverse") ?? false;
-    const options = { ...this.#keyRead(query), reverse, limit, keysOnly };
-    return this.#port.keys.list(options, this.#source(query));
+    return { ...this.#keyRead(query), reverse, limit: query.limit ?? Infinity };
   }
 
   /** A write of any key under the prefix can change the result, so a query counts as a read of all these keys. */
@@ -211,19 +271,25 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
 }
 
 type GivenQuery = GivenSelection & IndexListOptions;
-type PageForm = Pick<IndexListOptions, "limit"> & { readonly keysOnly?: boolean };
+
+const callOf = ({ signal }: CallOptions): CallOptions => (signal === undefined ? {} : { signal });
+
+const recencyOf = ({ signal, level, minRevision, maxStale }: RecencyOptions) =>
+  ({ signal, level, minRevision, maxStale }) as RecencyOptions;
 
 function indexListing<Item>(
   pages: AsyncGenerator<Page, void>,
   itemOf: (row: JsonEntry) => Item | Promise<Item | null>,
-): IndexListing<Item> {
+): FullIndexListing<Item> {
   let cursor: string | undefined;
   let hasEnded = false;
+  const oldest = new OldestRevisions();
   async function* items(): AsyncGenerator<Item, void> {
     for (;;) {
       const page = await pages.next().catch(explainMissingIndexes);
       if (page.done === true) break;
       cursor = page.value.cursor;
+      oldest.add(page.value);
       for (const row of page.value.rows) {
         const item = await itemOf(row);
         if (item !== null) yield item;
@@ -237,5 +303,6 @@ function indexListing<Item>(
     const advice = "use `limit`, and read all items first";
     throw badArgument(`\`cursor\` is known only at the end of a listing; ${advice}`, "cursor");
   };
-  return Object.defineProperty(items(), "cursor", { get }) as IndexListing<Item>;
+  const properties = { cursor: { get }, ...revisionProperties(oldest.get) };
+  return Object.defineProperties(items(), properties) as FullIndexListing<Item>;
 }

@@ -52,6 +52,8 @@ interface Bounds<T> {
   readonly start?: Bound<T> | undefined;
   /** The first value after the range. */
   readonly end?: Bound<T> | undefined;
+  /** Selects the texts that begin with this text, in place of `start` and `end`. */
+  readonly startsWith?: (T extends string ? string : never) | undefined;
 }
 
 type Equals<Fixed extends readonly unknown[]> = Fixed extends readonly []

@@ -1,8 +1,10 @@
 /** Turns the definition of an index and a query into parameters. Rejects what would change on the way. The nodes check the rest. */
 
 import { checkOptions } from "../requests/option-checks.ts";
+import { wellFormed } from "../requests/request-parts.ts";
 import { isDate } from "../values/date.ts";
 import { badArgument } from "../values/error.ts";
+import { textAfterPrefix } from "../values/key-order.ts";
 
 export interface IndexOptions {
   /** Leave out the keys with a slash after the prefix. Default: false. */
@@ -21,6 +23,7 @@ export interface GivenSelection {
   readonly equals?: unknown;
   readonly start?: unknown;
   readonly end?: unknown;
+  readonly startsWith?: unknown;
 }
 
 type Parameters = Readonly<Record<string, string | undefined>>;
@@ -51,11 +54,40 @@ export const definitionParameters = ({ prefix, fields, flat }: IndexDefinition):
   flat: flat ? "true" : undefined,
 });
 
-export const fieldParameters = ({ equals, start, end }: GivenSelection): Parameters => ({
-  equals: equals === undefined ? undefined : equalsJson(equals),
-  start: start === undefined ? undefined : fieldJson(start, "start"),
-  end: end === undefined ? undefined : fieldJson(end, "end"),
-});
+export function fieldParameters(selection: GivenSelection): Parameters {
+  const { equals } = selection;
+  const { start, end } = boundsOf(selection);
+  return {
+    equals: equals === undefined ? undefined : equalsJson(equals),
+    start: start === undefined ? undefined : fieldJson(start, "start"),
+    end: end === undefined ? undefined : fieldJson(end, "end"),
+  };
+}
+
+function boundsOf({ start, end, startsWith }: GivenSelection): GivenSelection {
+  if (startsWith === undefined) return { start, end };
+  if (typeof startsWith !== "string")
+    throw badArgument("`startsWith` is the beginning of a text; use a string", "startsWith");
+  if (start !== undefined || end !== undefined) {
+    const detail = "`startsWith` cannot be combined with `start` or `end`; remove one";
+    throw badArgument(detail, "startsWith");
+  }
+  return { start: wellFormed(startsWith, "startsWith"), end: textAfterPrefix(startsWith) };
+}
+
+/** A variable that is unset by mistake must not widen a deletion. */
+export function checkDeletedQuery(query: GivenSelection & { readonly limit?: unknown }): void {
+  for (const name of ["equals", "start", "end", "startsWith", "limit"] as const) {
+    const value = query[name];
+    if (name in query && (value === undefined || value === null))
+      throw badArgument(`\`${name}\` in deleteMatches is ${value}; set it, or leave it out`, name);
+  }
+  const { equals = [], start, end, startsWith = "", limit } = query;
+  if (equalsJson(equals) !== "[]" || startsWith !== "" || (start ?? end ?? limit) !== undefined)
+    return;
+  const advice = "give a value, a bound or a `limit`, or use deleteRange";
+  throw badArgument(`deleteMatches would delete all keys of the index; ${advice}`, "equals");
+}
 
 function equalsJson(equals: unknown): string {
   if (!Array.isArray(equals)) {

@@ -3,12 +3,12 @@
  * transactions name each key, so a key that is created meanwhile stays.
  */
 
-import { pagesOf } from "./listing.ts";
+import { pagesOf, type Page } from "./listing.ts";
 import type { Transaction } from "./transaction.ts";
 import type { CallOptions, ListOptions } from "../requests/options.ts";
 import type { RequestPort } from "../requests/port.ts";
 import type { WholeWrite } from "../requests/split-write.ts";
-import { asOneWrite } from "../values/call-effect.ts";
+import { asOneWrite, type CallEffect } from "../values/call-effect.ts";
 import type { JsonEntry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
 import { deletedKeysMax } from "../values/selection.ts";
@@ -28,33 +28,68 @@ export function deleteListed(
 ): Promise<WholeWrite> {
   return asOneWrite(async (effect) => {
     const { rows, listedAt } = await listedRows(port, { ...selection, ...call });
-    const sum = { deleted: 0, revision: listedAt };
-    /** False if a key was written after the `revision` of the selection. The listing has not shown that value. */
-    const deleteTogether = async (step: readonly JsonEntry[]): Promise<boolean> => {
-      const compared = selection.revision === undefined ? [] : step;
-      const transaction = port
-        .txn()
-        .when(...compared.map(({ key, revision }) => ({ key, revision })))
-        .do(...step.map(({ key }) => ({ op: "delete", key }) as const));
-      const { succeeded, results, revision } = await effect.of(transaction.commit(call));
-      for (const result of results) if (result.op === "delete") sum.deleted += result.deleted;
-      sum.revision = Math.max(sum.revision, revision);
-      return succeeded;
-    };
-    for (let at = 0; at < rows.length; at += stepKeysMax) {
-      const step = rows.slice(at, at + stepKeysMax);
-      try {
-        if (await deleteTogether(step)) continue;
-      } catch (error) {
-        if (!KvError.is(error, "cross_shard")) throw error;
-      }
-      const singles = step.map((row) => deleteTogether([row]));
-      // The outcome of an error is known only after all writes have ended.
-      await Promise.allSettled(singles);
-      await Promise.all(singles);
-    }
-    return sum;
+    const onlyUnchanged = selection.revision !== undefined;
+    const sum = await deleteRows(rows, { txn: port.txn, effect, call, onlyUnchanged });
+    return { deleted: sum.deleted, revision: Math.max(listedAt, sum.revision) };
   });
+}
+
+export interface DeletedMatches {
+  readonly deleted: number;
+  /** The number of matches that were skipped, because another call had written or deleted them since they were listed. */
+  readonly changed: number;
+}
+
+/** Deletes the unchanged rows of each page before it reads the next page. */
+export async function deletePages(
+  pages: AsyncIterable<Page>,
+  deletion: Omit<RowDeletion, "onlyUnchanged">,
+): Promise<DeletedMatches> {
+  const sum = { deleted: 0, changed: 0 };
+  for await (const { rows } of pages) {
+    const { deleted } = await deleteRows(rows, { ...deletion, onlyUnchanged: true });
+    sum.deleted += deleted;
+    sum.changed += rows.length - deleted;
+  }
+  return sum;
+}
+
+interface RowDeletion {
+  readonly txn: () => Transaction;
+  readonly effect: CallEffect;
+  readonly call: CallOptions;
+  /** Keep a key that has another revision by now. The listing has not shown that value. */
+  readonly onlyUnchanged: boolean;
+}
+
+async function deleteRows(
+  rows: readonly JsonEntry[],
+  { txn, effect, call, onlyUnchanged }: RowDeletion,
+): Promise<WholeWrite> {
+  const sum = { deleted: 0, revision: 0 };
+  const deleteTogether = async (step: readonly JsonEntry[]): Promise<boolean> => {
+    const compared = onlyUnchanged ? step : [];
+    const transaction = txn()
+      .when(...compared.map(({ key, revision }) => ({ key, revision })))
+      .do(...step.map(({ key }) => ({ op: "delete", key }) as const));
+    const { succeeded, results, revision } = await effect.of(transaction.commit(call));
+    for (const result of results) if (result.op === "delete") sum.deleted += result.deleted;
+    sum.revision = Math.max(sum.revision, revision);
+    return succeeded;
+  };
+  for (let at = 0; at < rows.length; at += stepKeysMax) {
+    const step = rows.slice(at, at + stepKeysMax);
+    try {
+      if (await deleteTogether(step)) continue;
+    } catch (error) {
+      if (!KvError.is(error, "cross_shard")) throw error;
+    }
+    const singles = step.map((row) => deleteTogether([row]));
+    // The outcome of an error is known only after all writes have ended.
+    await Promise.allSettled(singles);
+    await Promise.all(singles);
+  }
+  return sum;
 }
 
 async function listedRows(port: RequestPort, { limit = Infinity, ...options }: ListOptions) {

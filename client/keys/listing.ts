@@ -51,6 +51,14 @@ export interface Page {
 export interface ListSource {
   readonly path: string;
   readonly parameters: Readonly<Record<string, string | undefined>>;
+  readonly filter?: RowFilter | undefined;
+}
+
+/** Leaves rows out of one listing. They do not count for its `limit`. */
+export interface RowFilter {
+  select(rows: readonly JsonEntry[], revisions: readonly number[]): readonly JsonEntry[];
+  /** Gets the selected rows of a page, if another page follows. */
+  remember(rows: readonly JsonEntry[]): void;
 }
 
 /** The revision of a page that has to be of one shard. `subject` is the feature that needs this. */
@@ -87,7 +95,7 @@ export async function* pagesOf(
   let instant = options.revision;
   const isOfInstant = oneInstant === true || instant !== undefined;
   const pin = isOfInstant ? ClusterPin.ofRevision(instant) : options.pin;
-  const { path, parameters }: ListSource = source ?? {
+  const { path, parameters, filter }: ListSource = source ?? {
     path: "/v1/kv",
     parameters: { ...selectionParameters(options), ...beginningOf(options) },
   };
@@ -108,9 +116,11 @@ export async function* pagesOf(
     if (!Array.isArray(prefixes) || !areRevisions(revisions)) throw notOfNode();
     if (isOfInstant) instant ??= onlyRevision(revisions, "`oneInstant`");
     cursor = typeof json["cursor"] === "string" ? json["cursor"] : undefined;
-    yield { rows, prefixes: prefixes as readonly string[], revisions, cursor };
-    left -= rows.length + prefixes.length;
+    const selected = filter?.select(rows, revisions) ?? rows;
+    yield { rows: selected, prefixes: prefixes as readonly string[], revisions, cursor };
+    left -= selected.length + prefixes.length;
     if (cursor === undefined) return;
+    if (left > 0) filter?.remember(selected);
   }
 }
 
@@ -133,24 +143,42 @@ function beginningOf({
 export const areRevisions = (json: unknown): json is readonly number[] =>
   Array.isArray(json) && json.length > 0 && json.every((each) => typeof each === "number");
 
+/** The oldest revision of each shard among the pages of a listing. */
+export class OldestRevisions {
+  #oldest: readonly number[] = [];
+
+  add({ revisions }: Page): void {
+    this.#oldest = revisions.map((revision, at) =>
+      Math.min(revision, this.#oldest[at] ?? revision),
+    );
+  }
+
+  readonly get = (): readonly number[] => {
+    if (this.#oldest.length > 0) return this.#oldest;
+    throw badArgument("`revision` is known after the first entry was read", "revision");
+  };
+}
+
+export const revisionProperties = (revisions: () => readonly number[]): PropertyDescriptorMap => ({
+  revision: { get: () => onlyRevision(revisions(), "`revision`", "`revisions`, ") },
+  revisions: { get: revisions },
+});
+
 export function listingOf<T>(
   pages: AsyncGenerator<Page, void>,
   itemOf: (row: JsonEntry) => T,
 ): FullListing<T> {
-  let oldest: readonly number[] = [];
+  const oldest = new OldestRevisions();
   const prefixes: string[] = [];
   async function* items(): AsyncGenerator<T, void> {
     for await (const page of pages) {
-      oldest = page.revisions.map((revision, at) => Math.min(revision, oldest[at] ?? revision));
+      oldest.add(page);
       for (const prefix of page.prefixes) prefixes.push(prefix);
       for (const row of page.rows) yield itemOf(row);
     }
   }
   return listing(items(), {
-    revisions: () => {
-      if (oldest.length > 0) return oldest;
-      throw badArgument("`revision` is known after the first entry was read", "revision");
-    },
+    revisions: oldest.get,
     prefixes: () => prefixes,
   });
 }
@@ -178,8 +206,7 @@ function listing<T>(
   },
 ): FullListing<T> {
   return Object.defineProperties(items, {
-    revision: { get: () => onlyRevision(place.revisions(), "`revision`", "`revisions`, ") },
-    revisions: { get: place.revisions },
+    ...revisionProperties(place.revisions),
     prefixes: { get: place.prefixes },
   }) as FullListing<T>;
 }

@@ -156,7 +156,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
   ): FieldIndex<ListedObject<State>, FieldValues<State, Fields>> {
     const prefix = `${this.#name}/`;
     // The keys of rows, results and alarms have a further slash.
-    const definition = indexDefinition(prefix, fields, { flat: true });
+    const definition = { ...indexDefinition(prefix, fields, { flat: true }), isOfObjects: true };
     return new FieldIndex(this.#kv, definition, async (entry, options) => {
       const get = (key: string) => this.#kv.get(key, options);
       const state = await stateIn(this.#reader, { key: entry.key, json: entry.text() }, get);

@@ -120,6 +120,8 @@ export function adviceFor(method: CheckedMethod, unknownName = ""): string {
   if (unknownName === "edition") return "give the number 2027 to `connect`";
   const names = namesOf(method);
   const all = `its options are ${names.join(", ")}`;
+  if (method.endsWith("deleteRange") && ["equals", "startsWith", "cursor"].includes(unknownName))
+    return `to delete by a query of an index, use index.deleteMatches(query) instead of deleteRange; ${all}`;
   const meant = ownOptionFor(unknownName, names);
   if (meant !== undefined) return `use ${meant}; ${all}`;
   if (method === "jobs.schedule" && namesOf("the times of jobs.schedule").includes(unknownName))

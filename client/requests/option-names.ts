@@ -21,8 +21,8 @@ const list = [
 const watched = [...range, ...call, "key", "since", "prev"] as const;
 const waiting = [...call, "ttl", "wait"] as const;
 const ofJob = ["retry", "keysIfFailed", "contentType", "priority", "keepResult"] as const;
-const indexQuery = [...read, "equals", "start", "end"] as const;
-const indexList = [...indexQuery, "reverse", "limit", "cursor"] as const;
+const indexQuery = [...read, "equals", "start", "end", "startsWith"] as const;
+const indexList = [...indexQuery, "reverse", "limit", "cursor", "once"] as const;
 const rows = [...range, "after", "limit", "reverse"] as const;
 const timesOfSeries = ["from", "to"] as const;
 
@@ -72,7 +72,15 @@ const namesIn = (table: Readonly<Record<string, Declaration>>): string[] => [
 ];
 
 /** The options that narrow a listing or a count, of keys or of an index. */
-export const narrowingNames = without(namesIn(listings), [...read, "oneInstant", "reverse"]);
+export const narrowingNames = without(namesIn(listings), [
+  ...read,
+  "oneInstant",
+  "reverse",
+  "once",
+]);
+
+/** Released deletions of series and of one object ignore `startsWith`. */
+export const narrowingNamesOfOthers = without(narrowingNames, ["startsWith"]);
 
 /** `test/client/option-names.test.ts` compares the options with the types. */
 export const checkedMethods = {
@@ -82,14 +90,17 @@ export const checkedMethods = {
   // `gatheredSelection` moves the selecting options into the selection.
   deleteRange: deletesRange([...write, "limit"], without(narrowingNames, selectingNames)),
   "the operation deleteRange": deletesRange(["op", ...range, "limit"]),
-  "the selection of series.delete": deletesRange(["prefix"], [...timesOfSeries, ...narrowingNames]),
-  // With a prefix in place of a name, the method rejects the `narrowingNames` too.
+  "the selection of series.delete": deletesRange(
+    ["prefix"],
+    [...timesOfSeries, ...narrowingNamesOfOthers],
+  ),
+  // With a prefix in place of a name, the method rejects the `narrowingNamesOfOthers` too.
   "series.delete": deletesRange(write, timesOfSeries),
   // A loop may pass the query that has found an object to the deletion of that object.
   "objects.delete": deletesRange(
     call,
     without(
-      [...rows, ...narrowingNames],
+      [...rows, ...narrowingNamesOfOthers],
       ["after", "limit", "reverse", "equals", "cursor", "revision"],
     ),
   ),
@@ -133,6 +144,7 @@ export const checkedMethods = {
   "objects.discard": writes(call),
   "rows.list": writes(rows),
   "index.create": writes([...call, "wait"]),
+  "index.deleteMatches": writes([...indexQuery, "reverse", "limit"]),
   "index.drop": writes(call),
 
   get: reads([...keyRead, "wait", "after"]),
@@ -185,5 +197,5 @@ export const namesOf = (method: CheckedMethod): readonly string[] => checkedMeth
 /** The options that a copy takes over from a prototype. Classes of released programs may use the excluded names for other purposes. */
 export const inheritedNames = without(namesIn(checkedMethods), [
   ...["expiresAt", "keyspace", "flat", "equals", "cursor", "displaceHistory", "sharedRequests"],
-  ...["value", "expiry", "database", "seeds", "nodes", "objects"],
+  ...["value", "expiry", "database", "seeds", "nodes", "objects", "once", "startsWith"],
 ]);

@@ -4,7 +4,7 @@
  */
 
 import { checkOptions, rejectNarrowing } from "../requests/option-checks.ts";
-import { narrowingNames } from "../requests/option-names.ts";
+import { narrowingNamesOfOthers } from "../requests/option-names.ts";
 import { optionsAtCall, type RecencyOptions, type RequestOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { queryText, recencyParameters, jsonPost } from "../requests/request-parts.ts";
@@ -142,7 +142,7 @@ export class Series {
       rejectNarrowing(
         "series.delete",
         options,
-        narrowingNames.filter((name) => name !== "prefix" || !isRepeated),
+        narrowingNamesOfOthers.filter((name) => name !== "prefix" || !isRepeated),
       );
     }
     const parameters = typeof choice === "string" ? { name: choice } : { prefix: choice.prefix };

@@ -3,6 +3,8 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { json, type Client, type KindObjects } from "../../client/client.ts";
+import { deletePages } from "../../client/keys/delete-listed.ts";
+import { CallEffect } from "../../client/values/call-effect.ts";
 import { object } from "../../client/objects/object.ts";
 import { simulate } from "../../lab/simulate.ts";
 import { simulateTime } from "../fake-time.ts";
@@ -162,6 +164,127 @@ test("a count may take longer than a call", async () => {
   assert.is(await rankingOf(kv).count(), 7);
 });
 
+story("`startsWith` selects the texts with that beginning", async (kv) => {
+  const letters = ["", "\0", "a", "b", "\ud7ff", "\ue000", "\uffff", "🐟", "\u{10ffff}"];
+  const texts = [...new Set(letters.flatMap((one) => letters.map((other) => one + other)))];
+  const store = kv.typed(json<{ text: string | number }>());
+  await Promise.all([...texts, 7].map((text, at) => store.put(`${at}`, { text })));
+  const index = store.index(["text"]);
+  await index.create();
+  for (const startsWith of texts) {
+    const { length } = texts.filter((text) => text.startsWith(startsWith));
+    assert.is(await index.count({ startsWith }), length);
+  }
+  for (const wrong of [{ start: "a" }, { end: "b" }, { startsWith: 7 }, { startsWith: "\ud83d" }])
+    assert.is(
+      (await kvErrorOf(index.first({ startsWith: "a", ...wrong } as never))).field,
+      "startsWith",
+    );
+});
+
+story("`first` returns a key before its deadline", async (kv) => {
+  await rankingOf(kv).create();
+  await playersOf(kv).put("ada", { team: "red", score: 1 }, { ttl: "1h" });
+  assert.ok((await rankingOf(kv).first())?.ttlMs);
+});
+
+story("`deleteMatches` keeps a key that changes after it was listed", async (kv) => {
+  const [players, ranking] = [playersOf(kv), rankingOf(kv)];
+  await ranking.create();
+  for (const score of [1, 2, 3, 4]) await players.put(`${score}`, { team: "red", score });
+  async function* overtakenPages() {
+    const rows = (await allOf(kv.list({ limit: 2 }))).map((entry) => entry.toJSON());
+    await players.put("1", { team: "blue", score: 1 });
+    yield { rows, prefixes: [], revisions: [] };
+  }
+  const deletion = { txn: () => kv.txn(), effect: new CallEffect(), call: {} };
+  assert.equal(await deletePages(overtakenPages(), deletion), { deleted: 1, changed: 1 });
+  assert.equal(await ranking.deleteMatches({ reverse: true, limit: 1 }), {
+    deleted: 1,
+    changed: 0,
+  });
+  assert.equal(await allOf(players.keys()), ["1", "3"]);
+});
+
+test("`deleteMatches` rejects unset parts, a query of all keys, and objects", async () => {
+  const { kv, asked } = fakeClient(() => problem(403, "forbidden"));
+  const unset = ["equals", "start", "end", "startsWith", "limit"].flatMap((name) =>
+    [undefined, null].map((value) => ({ equals: ["red"], limit: 1, [name]: value })),
+  );
+  const others = [undefined, {}, { equals: [] }, { equals: [undefined] }, { startsWith: "" }];
+  const calls = [...unset, ...others].map((query) => rankingOf(kv).deleteMatches(query as never));
+  calls.push(kv.objects("order").index(["status"]).deleteMatches({ limit: 1 }));
+  for (const { code, outcome } of await Promise.all(calls.map((call) => kvErrorOf(call))))
+    assert.equal([code, outcome], ["bad_request", "not_applied"]);
+  assert.equal(asked, []);
+});
+
+test("`deleteRange` names `deleteMatches`, and other calls still ignore the options of an index", async () => {
+  const { kv } = fakeClient(() => problem(403, "forbidden"), { warn: () => {} });
+  const exact = fakeClient(() => problem(403, "forbidden"), { edition: 2027 }).kv;
+  const range = { prefix: "a" };
+  for (const query of [{ equals: ["a"] }, { startsWith: "a" }]) {
+    for (const call of [
+      () => kv.deleteRange({ ...range, ...query }),
+      () => kv.deleteRange(range, query as never),
+      () => playersOf(kv).deleteRange({ ...range, ...query }),
+      async () =>
+        exact
+          .txn()
+          .do({ op: "deleteRange", ...range, ...query })
+          .commit(),
+    ])
+      assert.match((await kvErrorOf(call())).message, "deleteMatches");
+  }
+  const shared = { signal: new AbortController().signal, once: true, startsWith: "a" };
+  for (const call of [
+    () => kv.deleteRange({ ...range, once: true } as never),
+    () => kv.count({ ...range, ...shared }),
+    () => kv.objects("order").delete("1", shared),
+    () => kv.series.delete({ ...range, ...shared }, shared),
+  ])
+    assert.is((await kvErrorOf(call())).code, "forbidden");
+});
+
+/** Each query finds another row. A `get` finds its key at the revision `found`. */
+function expiringIndex(rowAt: (turn: number) => { ttlMs?: number; found?: number }) {
+  let turn = -1;
+  const { kv, asked } = fakeClient(async ({ path }) => {
+    await new Promise((resolve) => setTimeout(resolve, 100));
+    const isQuery = path.includes("/indexes/");
+    const { ttlMs, found } = rowAt(isQuery ? ++turn : turn);
+    const rows = [{ key: `player/${turn}`, value: "{}", revision: 1, ttlMs }];
+    if (isQuery) return Response.json({ rows, revision: 1 });
+    if (found === undefined) return problem(404, "not_found");
+    return new Response("{}", { headers: { etag: `"${found}"`, "x-kv-revision": `${found}` } });
+  });
+  return { index: rankingOf(kv), asked };
+}
+
+test("`first` confirms a key that has a deadline", async () => {
+  using _time = simulateTime();
+  for (const [row, key, requests] of [
+    [{}, "0", 1],
+    [{ ttlMs: 1, found: 1 }, "0", 2],
+    [{ ttlMs: 500, found: 2 }, "0", 2],
+    [{ ttlMs: 1, found: 2 }, "1", 3],
+    [{ ttlMs: 500 }, "1", 3],
+  ] as const) {
+    const { index, asked } = expiringIndex((turn) => (turn === 0 ? row : {}));
+    assert.is((await index.first({ level: "lease" }))?.key, key);
+    assert.is(asked.filter(({ path }) => path.includes("level=lease")).length, requests);
+  }
+});
+
+test("`first` skips overdue keys only until its time limit or its signal", async () => {
+  using _time = simulateTime();
+  const { index } = expiringIndex(() => ({ ttlMs: 1 }));
+  assert.is((await kvErrorOf(index.first())).code, "timeout");
+  const stop = new AbortController();
+  setTimeout(() => stop.abort(), 550);
+  assert.is((await kvErrorOf(index.first({ signal: stop.signal }))).code, "aborted");
+});
+
 /** Only the compiler reads this function. */
 export function checkTypes(kv: Client, objects: KindObjects<Player>): unknown {
   const [players, ranking] = [playersOf(kv), rankingOf(kv)];
@@ -187,6 +310,8 @@ export function checkTypes(kv: Client, objects: KindObjects<Player>): unknown {
   ranking.list({ end: 1 });
   // @ts-expect-error no field is left for a bound
   ranking.list({ equals: ["red", 1], start: 1 });
+  // @ts-expect-error a score is no text
+  ranking.list({ equals: ["red"], startsWith: "1" });
   // @ts-expect-error more values than fields
   ranking.list({ equals: ["red", 1, 1] });
   return objects satisfies KindObjects<unknown>;
