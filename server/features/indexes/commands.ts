@@ -1,9 +1,11 @@
 /** The command `index`. A value is JSON if it can be, and otherwise text. */
 
 import * as v from "valibot";
+import { textAfterPrefix } from "../../../client/values/key-order.ts";
 import { answeredWith } from "../../api/operations/answer-kinds.ts";
 import {
   ownCommand,
+  type CommandProblem,
   type Declaration,
   type PagedListOptions,
 } from "../../api/operations/command.ts";
@@ -37,7 +39,7 @@ import {
 } from "./fields.ts";
 import { definitionText, progressText, stateText } from "./index-text.ts";
 import { createIndex, deleteIndex, findRows, listIndexes } from "./operations.ts";
-import type { FieldValue } from "../../state/commands/field-index.ts";
+import { fieldTextLengthMax, type FieldValue } from "../../state/commands/field-index.ts";
 
 const flatFlag = { flat: "the index omits keys with a slash after the prefix" };
 
@@ -163,6 +165,22 @@ const boundFlag = withTraits(
   { label: "VALUE" },
 );
 
+/** Only a text has a beginning, so a word such as 2027 needs no quotes. */
+function textOfWord(word: string): string | null {
+  const value = valueOfWord(word);
+  const text = typeof value === "string" ? value : word;
+  return value !== undefined && isFieldValue(text) ? text : null;
+}
+
+const textFlag = withTraits(
+  parsedBy(
+    v.string(),
+    textOfWord,
+    `valid Unicode text of at most ${fieldTextLengthMax} characters`,
+  ),
+  { label: "TEXT" },
+);
+
 const cursorFlag = withTraits(
   parsedBy(
     v.string(),
@@ -177,6 +195,7 @@ const findFields = {
   equals: v.optional(withTraits(v.array(valueWord), { label: "VALUE", isRepeated: true }), []),
   start: v.optional(boundFlag),
   end: v.optional(boundFlag),
+  startsWith: v.optional(textFlag),
   limit: v.optional(limitField),
   after: v.optional(cursorFlag),
   reverse: v.optional(booleanField),
@@ -185,11 +204,29 @@ const findFields = {
   ...recencyFields,
 };
 
+type FindQuery = ValuesOf<typeof findFields>;
+
+/** The route has no `startsWith`. */
+function withBounds(query: FindQuery): FindQuery {
+  const start = query.startsWith;
+  return start === undefined ? query : { ...query, start, end: textAfterPrefix(start) };
+}
+
+function selectionProblem(query: FindQuery): CommandProblem | null {
+  if (query.startsWith === undefined) return queryProblem(query, (name) => `--${name}`);
+  if ((query.start ?? query.end) !== undefined) {
+    const detail = "--starts-with cannot be combined with --start or --end";
+    return { at: "startsWith", problem: [detail, "remove one of them"] };
+  }
+  const found = queryProblem(withBounds(query), () => "--starts-with");
+  return found?.at === "start" ? { ...found, at: "startsWith" } : found;
+}
+
 const readPage = answeredWith(findRows, listingSchema);
 const countRows = answeredWith(findRows, countSchema);
 
 /** `after` and `last` of the pages are cursors. */
-const pagesOf = (query: ValuesOf<typeof findFields>): PagedListOptions => ({
+const pagesOf = (query: FindQuery): PagedListOptions => ({
   ...(query.limit !== undefined && { limit: query.limit }),
   after: query.after ?? null,
   keysOnly: query.keysOnly ?? false,
@@ -220,6 +257,7 @@ const findCommand = ownCommand({
     ...flatFlag,
     start: "the next field has at least this value",
     end: "the next field is less than this value",
+    startsWith: "the next field begins with this text",
     limit: "maximum number of keys",
     after: "continue a listing",
     reverse: "list in descending order",
@@ -234,13 +272,13 @@ const findCommand = ownCommand({
         at,
         problem: ["--count cannot be combined with a flag for listings", "remove one of them"],
       };
-    return queryProblem(query, (name) => `--${name}`);
+    return selectionProblem(query);
   },
   isWrite: false,
-  listing: (query) => (query.count ? undefined : pagesOf(query)),
+  listing: (query) => (query.count ? undefined : pagesOf(withBounds(query))),
   async run(store, query, signal) {
     const ask: AskCount = (part) =>
-      sendOperation(store, countRows, { ...query, ...part }, { signal });
+      sendOperation(store, countRows, { ...withBounds(query), ...part }, { signal });
     const sent = await countInParts(ask, store.showProgress);
     return sent.ok ? reply(String(sent.answer.count), sent.answer) : sent;
   },

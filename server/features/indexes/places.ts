@@ -21,7 +21,7 @@ export function markOf(query: IndexQuery, use: PlaceUse): string {
 }
 
 export const foreignPlace: Failure = badRequest(
-  "the `cursor` belongs to another query; repeat the query of the page before",
+  "the `cursor` belongs to another query; keep the values, bounds and direction with the cursor, and keep earlier cursors to go back",
   "cursor",
 );
 
