@@ -143,11 +143,7 @@ export type { KvErrorCode, Outcome, ShardPart } from "./values/error.ts";
 export type { Integer } from "./values/integer.ts";
 export type { FieldIndex, IndexListing, IndexStatus } from "./indexes/field-index.ts";
 export type { DeletedMatches } from "./keys/delete-listed.ts";
-export type {
-  FullIndexListing,
-  IndexCreateOptions,
-  IndexListOptions,
-} from "./indexes/field-index.ts";
+export type { IndexCreateOptions, IndexListOptions } from "./indexes/field-index.ts";
 export type { FieldValue, IndexFields, IndexSelection } from "./indexes/field-types.ts";
 export type { IndexOptions } from "./indexes/index-parameters.ts";
 export type { FinishOptions, GiveBackOptions, Job } from "./jobs/job.ts";

@@ -82,14 +82,13 @@ export interface IndexListing<Item> extends AsyncGenerator<Item, void> {
    * to its end.
    */
   readonly cursor: string | undefined;
-}
-
-/** The result of `list` and `keys`. Released programs build values of the type `IndexListing`, so new members go here. */
-export interface FullIndexListing<Item> extends IndexListing<Item> {
-  /** A watch of the whole prefix with this `since` misses no change after the listing. Known as soon as the loop has begun. */
-  readonly revisions: readonly number[];
+  /**
+   * A watch of the whole prefix with this `since` misses no change after the listing. Known as soon as the loop has begun.
+   * Only a listing that a program makes itself may lack it.
+   */
+  readonly revisions?: readonly number[];
   /** The only element of `revisions`. Throws `cross_shard` if the index spans shards. */
-  readonly revision: number;
+  readonly revision?: number;
 }
 
 export interface IndexPort extends RequestPort {
@@ -191,21 +190,21 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
   }
 
   /** Lists in the order of the fields, and then of the keys. A key whose fields change meanwhile can be missed. See also `once`. */
-  list(query?: IndexSelection<Values> & IndexListOptions): FullIndexListing<Item> {
+  list(query?: IndexSelection<Values> & IndexListOptions): IndexListing<Item> {
     const given: GivenQuery = checkOptions("index.list", query ?? {});
     const call = callOf(given);
     return indexListing(this.#pages(given), (row) => this.#view(entryOfJson(row), call));
   }
 
   /** Does what `list` does, and yields only the keys, without the prefix. */
-  keys(query?: IndexSelection<Values> & IndexListOptions): FullIndexListing<string> {
+  keys(query?: IndexSelection<Values> & IndexListOptions): IndexListing<string> {
     const pages = this.#pages(checkOptions("index.keys", query ?? {}), { keysOnly: true });
     return indexListing(pages, ({ key }) => key.slice(this.#definition.prefix.length));
   }
 
   /** Resolves to the first item that `list` would yield, or to undefined. Like `get`, it finds no overdue key. */
   async first(
-    query?: IndexSelection<Values> & Omit<IndexListOptions, "limit" | "cursor" | "once">,
+    query?: IndexSelection<Values> & Omit<IndexListOptions, "limit" | "cursor">,
   ): Promise<Item | undefined> {
     const given: GivenQuery = checkOptions("index.first", query ?? {});
     const [source, call] = [this.#source(given), callOf(given)];
@@ -280,7 +279,7 @@ const recencyOf = ({ signal, level, minRevision, maxStale }: RecencyOptions) =>
 function indexListing<Item>(
   pages: AsyncGenerator<Page, void>,
   itemOf: (row: JsonEntry) => Item | Promise<Item | null>,
-): FullIndexListing<Item> {
+): IndexListing<Item> {
   let cursor: string | undefined;
   let hasEnded = false;
   const oldest = new OldestRevisions();
@@ -304,5 +303,5 @@ function indexListing<Item>(
     throw badArgument(`\`cursor\` is known only at the end of a listing; ${advice}`, "cursor");
   };
   const properties = { cursor: { get }, ...revisionProperties(oldest.get) };
-  return Object.defineProperties(items(), properties) as FullIndexListing<Item>;
+  return Object.defineProperties(items(), properties) as IndexListing<Item>;
 }

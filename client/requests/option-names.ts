@@ -63,7 +63,7 @@ const listings = {
   index: reads(["flat"]),
   "index.list": reads(indexList),
   "index.keys": reads(indexList),
-  "index.first": reads([...indexQuery, "reverse"]),
+  "index.first": reads([...indexQuery, "reverse", "once"]),
   "index.count": reads(indexQuery),
 };
 
