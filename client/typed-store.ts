@@ -1,9 +1,10 @@
 /** The keys under one prefix, with values of one type. */
 
-import { encodedBy, type Codec, type UpdateEncoder } from "./values/codec.ts";
+import { encodedBy, type Codec, type Encoder, type UpdateEncoder } from "./values/codec.ts";
 import type { Entry } from "./values/entry.ts";
 import { badArgument, decoded, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
+import { decoderOf, FieldCheck } from "./indexes/field-check.ts";
 import { FieldIndex } from "./indexes/field-index.ts";
 import type { FieldValues, IndexFields } from "./indexes/field-types.ts";
 import { indexDefinition, type IndexOptions } from "./indexes/index-parameters.ts";
@@ -99,12 +100,17 @@ interface UntypedStore extends Pick<Client, Reading | Writing>, Partial<Pick<Cli
   txn<V, E>(view: TransactionView<V, E>): Transaction<[], [], false, V, E>;
 }
 
+/** At most this many indexes can cover a key. */
+const fieldChecksMax = 8;
+
 /** Every method does what that of the client does, with keys relative to the prefix, and decoded values. */
 export class TypedStore<T> {
   readonly #client: UntypedStore;
   readonly #codec: Codec<T>;
   readonly #prefix: string;
   readonly #rules: Rules;
+  /** The checks of writes, by the JSON of the definition of their index. */
+  readonly #fieldChecks = new Map<string, FieldCheck>();
 
   constructor(
     client: UntypedStore,
@@ -122,7 +128,7 @@ export class TypedStore<T> {
   async put(key: string, value: T, options: PutOptions = {}): Written {
     this.#rules.options.precheck("put", options);
     const { contentType } = this.#codec;
-    const encoded = encodedBy(this.#rules.codecs.ofPut(this.#codec), value);
+    const encoded = this.#encoded(this.#prefix + key, value);
     return this.#client.put(this.#prefix + key, encoded, { contentType, ...options });
   }
 
@@ -163,7 +169,7 @@ export class TypedStore<T> {
       last = this.#rules.codecs.ofUpdate(this.#codec, entry, given);
       const { encoder } = last;
       const encoded = (changed: T | undefined): Uint8Array | undefined =>
-        changed === undefined ? undefined : encodedBy(encoder, changed);
+        changed === undefined ? undefined : this.#encoded(this.#prefix + key, changed, encoder);
       const changed = change(given);
       return isPromised(changed) ? changed.then(encoded) : encoded(changed);
     };
@@ -249,7 +255,15 @@ export class TypedStore<T> {
     options: IndexOptions = {},
   ): FieldIndex<TypedEntry<V>, FieldValues<V, Fields>> {
     const definition = indexDefinition(this.#prefix, fields, options);
-    return new FieldIndex(this.#client, definition, (entry) => this.#typed(entry));
+    const check = new FieldCheck(definition, decoderOf(this.#codec), this.#rules.warn);
+    if (this.#fieldChecks.size < fieldChecksMax)
+      this.#fieldChecks.set(JSON.stringify(definition), check);
+    const view = (entry: Entry): TypedEntry<V> => {
+      const typed = this.#typed(entry);
+      check.compare(entry, () => typed.value);
+      return typed;
+    };
+    return new FieldIndex(this.#client, definition, view);
   }
 
   history(key: string, options?: HistoryOptions): EntryVersions<TypedEntry<T>> {
@@ -352,11 +366,23 @@ export class TypedStore<T> {
           contentType,
           ...operation,
           key,
-          value: encodedBy(this.#rules.codecs.ofPut(this.#codec), operation.value),
+          value: this.#encoded(key, operation.value),
         };
       },
       entry: (entry) => this.#typed(entry),
     });
+  }
+
+  /** `key` has the prefix. */
+  #encoded(key: string, given: T, encoder?: Encoder<T>): Uint8Array {
+    const codec = this.#codec;
+    const value = encodedBy(encoder ?? this.#rules.codecs.ofPut(codec), given);
+    let read: T | undefined;
+    // A codec may change the bytes that it decodes, so it gets a copy.
+    const decode = (): T =>
+      (read ??= decoderOf(codec) === "json" ? given : codec.decode(new Uint8Array(value)));
+    for (const check of this.#fieldChecks.values()) check.compare({ key, value }, decode);
+    return value;
   }
 
   readonly #keyOf = (key: string): string => this.#prefix + key;

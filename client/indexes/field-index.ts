@@ -34,6 +34,7 @@ import { asOneWrite } from "../values/call-effect.ts";
 import { entryOfJson, type Entry, type JsonEntry } from "../values/entry.ts";
 import { badArgument, errorWith, KvError } from "../values/error.ts";
 import { pause } from "../values/time.ts";
+import { checkSample } from "./field-check.ts";
 import type { FieldValue, IndexSelection } from "./field-types.ts";
 import { firstLiveRow } from "./first-row.ts";
 import {
@@ -138,6 +139,12 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     } catch (error) {
       throw KvError.is(error) ? errorWith(error, { outcome: "unknown" }) : error;
     }
+    if (waits || state === "ready")
+      await checkSample(this.#port.read, {
+        definition: this.#definition,
+        view: this.#view,
+        signal,
+      });
     return { created };
   }
 

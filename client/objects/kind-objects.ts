@@ -7,6 +7,7 @@
  * It uses only keys, indexes and transactions, so the nodes need no code of the kind. No method runs.
  */
 
+import { FieldCheck } from "../indexes/field-check.ts";
 import { FieldIndex } from "../indexes/field-index.ts";
 import type { FieldValues, IndexFields } from "../indexes/field-types.ts";
 import { indexDefinition } from "../indexes/index-parameters.ts";
@@ -157,9 +158,11 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     const prefix = `${this.#name}/`;
     // The keys of rows, results and alarms have a further slash.
     const definition = { ...indexDefinition(prefix, fields, { flat: true }), isOfObjects: true };
+    const check = new FieldCheck(definition, "kind", this.#rules.warn);
     return new FieldIndex(this.#kv, definition, async (entry, options) => {
       const get = (key: string) => this.#kv.get(key, options);
       const state = await stateIn(this.#reader, { key: entry.key, json: entry.text() }, get);
+      if (state !== null) check.compare(entry, () => state);
       const id = entry.key.slice(prefix.length);
       return state === null ? null : { id, state: state as State, revision: entry.revision };
     });
