@@ -122,6 +122,8 @@ export function adviceFor(method: CheckedMethod, unknownName = ""): string {
   const all = `its options are ${names.join(", ")}`;
   if (method.endsWith("deleteRange") && ["equals", "startsWith", "cursor"].includes(unknownName))
     return `to delete by a query of an index, use index.deleteMatches(query) instead of deleteRange; ${all}`;
+  if (unknownName === "expiresAt" && (method === "incr" || method === "the operation incr"))
+    return `the key gets no date, so use \`ttl\`, or \`touch\` with a Date; ${all}`;
   const meant = ownOptionFor(unknownName, names);
   if (meant !== undefined) return `use ${meant}; ${all}`;
   if (method === "jobs.schedule" && namesOf("the times of jobs.schedule").includes(unknownName))

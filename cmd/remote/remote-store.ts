@@ -130,6 +130,10 @@ export class RemoteStore implements CommandStore {
   }
 
   /** A command may wait for nothing else, and the timer of `AbortSignal.timeout` would not keep its process alive. */
+  wallMs(): number {
+    return Date.now();
+  }
+
   signalAfter(ms: number): AbortSignal {
     return signalAfter(ms);
   }

@@ -54,6 +54,8 @@ export interface CommandStore extends Pick<Store, "put" | "get" | "delete" | "st
   readonly random: { bytes(count: number): Uint8Array };
   /** Returns a signal that aborts after this time. The code of the server sets no timers itself. */
   signalAfter(ms: number): AbortSignal;
+  /** The time of day on the machine that runs the command. */
+  wallMs(): number;
   /** Shows how far a long read is, apart from its result. Only the commands of a shell have it. */
   readonly showProgress?: ((text: string) => void) | undefined;
   send(request: SentRequest, options: SendOptions): Promise<Result<NodeAnswer>>;

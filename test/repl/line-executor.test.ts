@@ -92,4 +92,11 @@ test("a dropped transaction is forgotten", async () => {
   assert.is(executor.drop(), false);
 });
 
+test("a date that has passed only on the local clock is not reported as a deletion", async () => {
+  const store = Object.assign(new MemoryStore(), { wallMs: () => Infinity });
+  const executor = new LineExecutor(store, () => 0);
+  const said = await executor.execute("put a 1 --expires-at 2100-01-31T12:00Z", { columns: null });
+  assert.is(said.text, "created, revision 1");
+});
+
 test.run();

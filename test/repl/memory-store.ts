@@ -108,6 +108,10 @@ export class MemoryStore extends RowsClient implements CommandStore {
     keys: (): Iterable<string> => this.rows.keys(),
   };
 
+  wallMs(): number {
+    return this.timeMs;
+  }
+
   signalAfter(ms: number): AbortSignal {
     return AbortSignal.timeout(ms);
   }

@@ -40,6 +40,7 @@ import type { AtomicOperation } from "../../store/options.ts";
 import { requestedTtl, touchTtlField } from "./deadline-fields.ts";
 import { definedIn, integerField, writtenHeaders } from "./fields.ts";
 import { ofOneKey, unsupportedContent } from "./key.ts";
+import { deletedByDate, isDeletedByDate } from "./passed-date.ts";
 import { keyCommand, keyNotFound, type KeyCommandTexts } from "./words.ts";
 import { rowMetadataIn, type RowMetadata } from "../../store/format/row-header.ts";
 
@@ -106,7 +107,9 @@ export function inPlaceCommand(declared: InPlace): Declaration[] {
       const deleted = rowMetadataIn(received.headers);
       const row = op === "getdel" ? deletedRowIn(received, key, deleted) : parsedRowIn(received);
       if (!row?.revision) return { ...foreignAnswer, outcome: "unknown" };
-      return command.reply(row, values, deleted);
+      const forms = command.reply(row, values, deleted);
+      const isDeleted = await isDeletedByDate(store, { ...values, key }, signal);
+      return isDeleted ? { ...forms, text: () => deletedByDate } : forms;
     },
   });
 }

@@ -33,6 +33,7 @@ import { getChanged, type Wait } from "../../store/long-poll.ts";
 import type { Match, ReadOptions, WriteOptions } from "../../store/options.ts";
 import { dateField, dateFlag, dateFlagBeside, putTtlField } from "./deadline-fields.ts";
 import { definedIn, keyLeaseField, keyReadFields } from "./fields.ts";
+import { deletedByDate, isDeletedByDate } from "./passed-date.ts";
 import { askedRecency, keyCommand, keyNotFound, keyReadFlags } from "./words.ts";
 
 const matchOf = (text: string): Match | null => (text === "*" ? text : revisionOfText(text));
@@ -122,7 +123,9 @@ export const putCommand = keyCommand({
     const answer = await store.put(key, value, options);
     if (!answer.ok) return withCondition(answer, options);
     const { created, revision } = answer;
-    return reply(() => `${created ? "created" : "replaced"}, revision ${revision}`, {
+    const isDeleted = await isDeletedByDate(store, { key, expiresAt }, signal);
+    const effect = isDeleted ? deletedByDate : created ? "created" : "replaced";
+    return reply(() => `${effect}, revision ${revision}`, {
       key,
       created,
       revision,
