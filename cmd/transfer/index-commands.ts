@@ -1,7 +1,7 @@
 /** An export has no indexes, so it prints the commands that create them. */
 
-import { Buffer } from "node:buffer";
 import { sendOperation } from "../../server/api/operations/sending.ts";
+import { creationCommand } from "../../server/features/indexes/index-text.ts";
 import { listIndexes } from "../../server/features/indexes/operations.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
 import { shardOfSelection } from "../../client/values/shard-key.ts";
@@ -15,13 +15,7 @@ export async function indexCommands(store: RemoteStore, exported: string): Promi
   const commands = sent.answer.indexes
     .filter(({ state }) => state !== "dropping")
     .filter(({ prefix }) => prefix.startsWith(exported) || exported.startsWith(prefix))
-    .map(({ prefix, fields, flat }) => {
-      const words = [prefix, fields.join()];
-      const flags = flat ? ["--flat"] : [];
-      const hasDash = words.some((word) => word.startsWith("-"));
-      const all = hasDash ? [...flags, "--", ...words] : [...words, ...flags];
-      return `  kv index create ${all.map(shellWord).join(" ")}`;
-    });
+    .map((index) => `  ${creationCommand(index)}`);
   return commands.length === 0
     ? []
     : [
@@ -36,14 +30,4 @@ async function storeWith(store: RemoteStore, prefix: string): Promise<RemoteStor
   if (shard === null) return store;
   const found = await store.shards();
   return found.ok ? (found.stores[shard] ?? store) : store;
-}
-
-/** Control characters must not reach a terminal. A line feed stays, because a shell removes it from the output of `printf`. */
-function shellWord(text: string): string {
-  if (/^[\w/.,:-]+$/.test(text)) return text;
-  const escaped = (controls: string): string => {
-    const octal = [...Buffer.from(controls)].map((byte) => `\\${byte.toString(8)}`).join("");
-    return `'"$(printf '${octal}')"'`;
-  };
-  return `'${text.replaceAll("'", "'\\''").replace(/[^\P{C}\n]+/gu, escaped)}'`;
 }

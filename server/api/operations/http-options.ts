@@ -13,6 +13,8 @@ import type { KeyspaceRouter } from "./keyspace-request.ts";
 
 /** Information about the node that every operation may read. It gives no access to stored data. */
 export interface NodeFacts extends ClusterGuardOptions {
+  /** The keyspace in which operations run, for their messages. Missing for `default`. */
+  readonly keyspace?: string;
   readonly gate: Pick<Gate, "isOpen">;
   /** The id of this node. */
   readonly nodeId: NodeId;

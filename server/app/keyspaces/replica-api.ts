@@ -98,6 +98,7 @@ export class ReplicaApi {
     });
     this.#dispatcher = new HttpDispatcher({
       ...node,
+      keyspace,
       gate: this.#gate,
       jobs: { ...node.jobs, replica: store },
       lead: () => store.lead,

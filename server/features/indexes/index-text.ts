@@ -13,6 +13,37 @@ import type { IndexStatus } from "../../store/indexes.ts";
 export const definitionText = ({ prefix, fields, flat }: FieldIndexDefinition): string =>
   `${renderKey(prefix)} ${renderKey(fields.join())}${flat ? " --flat" : ""}`;
 
+/** The command for a shell that creates the index. */
+export function creationCommand(
+  { prefix, fields, flat }: FieldIndexDefinition,
+  keyspace?: string,
+): string {
+  const words = [prefix, fields.join()];
+  const flags = [
+    ...(flat ? ["--flat"] : []),
+    ...(keyspace === undefined ? [] : ["--keyspace", keyspace]),
+  ];
+  const hasDash = words.some((word) => word.startsWith("-"));
+  const all = hasDash ? [...flags, "--", ...words] : [...words, ...flags];
+  return `kv index create ${all.map(shellWord).join(" ")}`;
+}
+
+/** The end of an error message. A message has one line, so a line feed becomes `$'\n'`. */
+export const creationAdvice = (definition: FieldIndexDefinition, keyspace?: string): string =>
+  `an admin can run: ${creationCommand(definition, keyspace).split("\n").join("'$'\\n''")}`;
+
+/** Control characters must not reach a terminal. A line feed stays, because a shell removes it from the output of `printf`. */
+function shellWord(text: string): string {
+  if (/^[\w/.,:-]+$/.test(text)) return text;
+  const escaped = (controls: string): string => {
+    const octal = [...new TextEncoder().encode(controls)]
+      .map((byte) => `\\${byte.toString(8)}`)
+      .join("");
+    return `'"$(printf '${octal}')"'`;
+  };
+  return `'${text.replaceAll("'", "'\\''").replace(/(?:(?!\n)[\p{C}\p{Zl}\p{Zp}])+/gu, escaped)}'`;
+}
+
 const pauseTexts = {
   quota: "paused until the data is below its quota",
   disk: "paused until the disks have space",

@@ -36,6 +36,7 @@ import { badRequest, notApplied, partlyApplied, type Failure } from "../../store
 import { frozenList, natural, optionalField, type ValueOf } from "../../store/field.ts";
 import { indexStatusSchema } from "../../store/indexes.ts";
 import { definitionFields, indexPrefixField, queryFields, queryProblem } from "./fields.ts";
+import { creationAdvice } from "./index-text.ts";
 import { mergedIndexRows, mergedStatus, mergedStatuses } from "./merged-indexes.ts";
 
 const byPrefix = ({ prefix = "" }: { readonly prefix: string | undefined }): ShardConcern => ({
@@ -68,7 +69,8 @@ export const createIndex = operation({
     if (found.code !== "not_found") return notApplied(found);
     const made = await store.indexes.create(definition, call.once);
     if (made.ok || made.code !== "forbidden") return made;
-    return { ...made, detail: `the index must be created, and ${made.detail}` };
+    const advice = creationAdvice(definition, call.node.keyspace);
+    return { ...made, detail: `the index must be created, and ${made.detail}; ${advice}` };
   },
   async overShards(shards, _, call) {
     const done = await writeOnEachShard(shards, call, isCreated);
@@ -149,9 +151,15 @@ export const findRows = operation({
   async run({ store }, query, call) {
     const wrong = queryProblem(query, (name) => `\`${name}\``);
     if (wrong !== null) return badRequest(wrong.problem.join("; "), wrong.at);
+    const advised = <Found extends { readonly ok: true }>(
+      found: Found | Failure,
+    ): Found | Failure =>
+      found.ok || found.code !== "not_found"
+        ? found
+        : { ...found, detail: `${found.detail}; ${creationAdvice(query, call.node.keyspace)}` };
     const source: RowSource = {
-      list: (options) => store.indexes.rows(query, options),
-      count: (options) => store.indexes.count(query, options),
+      list: (options) => store.indexes.rows(query, options).then(advised),
+      count: (options) => store.indexes.count(query, options).then(advised),
     };
     return rowsAnswer(source, query, call);
   },

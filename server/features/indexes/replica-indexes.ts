@@ -69,7 +69,7 @@ function missingIndex(definition: FieldIndexDefinition, indexes: readonly FieldI
   return {
     ok: false,
     code: "not_found",
-    detail: `there is no index ${definitionText(definition)}; create it first, for example with kv index create${advice}`,
+    detail: `there is no index ${definitionText(definition)}; create it first${advice}`,
     field: "index",
   };
 }

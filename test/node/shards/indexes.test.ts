@@ -155,4 +155,15 @@ test("a late duplicate of a drop leaves the index that was created again", async
   assert.equal(await statesOf("late/"), ["ready"]);
 });
 
+test("the error for a missing index ends with the command that creates it", async () => {
+  for (const prefix of ["none/", "none/1/"]) {
+    for (const more of ["", "&count", "&reverse"]) {
+      const { text } = await ask(
+        `GET ${shop}/v1/indexes/rows?prefix=${prefix}&fields=a&flat${more}`,
+      );
+      assert.match(text, `: kv index create ${prefix} a --flat --keyspace shop"`);
+    }
+  }
+});
+
 test.run();

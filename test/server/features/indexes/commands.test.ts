@@ -1,8 +1,11 @@
-/** How `index create` waits for a build. */
+/** How `index create` waits for a build, and how errors print that command. */
 
+import { execFileSync } from "node:child_process";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { executeLine } from "../../../../repl/execute/execute.ts";
+import { creationAdvice } from "../../../../server/features/indexes/index-text.ts";
+import { renderLine } from "../../../../server/store/format/terminal-text.ts";
 import type { CommandStore } from "../../../../server/store/command-store.ts";
 
 const building = {
@@ -51,6 +54,31 @@ test("the wait fails if the build is paused, or the index is deleted", async () 
     await printed({ state: "dropping" }),
     /^error: another request has deleted the index/,
   );
+});
+
+test("a shell reads the printed command back, for any prefix and field", () => {
+  const texts = [
+    "",
+    "a b",
+    "it's",
+    '"$HOME" $(echo x) `echo y`',
+    "*;#~!{a,b}\\",
+    "\n'\n",
+    "\t\u001b7\u2028\u202e é",
+    "--help",
+  ];
+  for (const text of texts) {
+    const advice = renderLine(
+      creationAdvice({ prefix: text, fields: [text, "b"], flat: true }, "shop"),
+    );
+    const script = `kv() { printf '%s\\0' "$@"; }; ${advice.slice(advice.indexOf("kv index"))}`;
+    const read = execFileSync("bash", ["-c", script], { encoding: "utf8" })
+      .split("\0")
+      .slice(2, -1);
+    const words = [text, `${text},b`];
+    const flags = ["--flat", "--keyspace", "shop"];
+    assert.equal(read, text === "--help" ? [...flags, "--", ...words] : [...words, ...flags]);
+  }
 });
 
 test.run();

@@ -177,7 +177,7 @@ test("a reader may create an index that exists, which writes nothing", async () 
   assert.equal((await ask("GET", "/v1/indexes", reader)).json, { indexes: [status] });
   assert.match(
     (await ask("PUT", `/v1/indexes?${named}&flat`, reader)).text,
-    /403.*must be created.*admin/,
+    /403.*must be created.*admin.*: kv index create user\/ team,score --flat"/,
   );
   assert.is((await ask("DELETE", `/v1/indexes?${named}`, reader)).status, 403);
   assert.is(store.writes, writes);
