@@ -94,13 +94,13 @@ for (const field of ["status", "price"] as const) {
   });
 }
 
-const plain = json<any>();
-const wrapping: Codec<any> = {
+const plain = json<unknown>();
+const wrapping: Codec<unknown> = {
   ...plain,
   encode: (value) => plain.encode({ json: value }),
-  decode: (bytes) => plain.decode(bytes).json,
+  decode: (bytes) => (plain.decode(bytes) as { json: unknown }).json,
 };
-const unindexed: [string, Codec<any>, object, RegExp][] = [
+const unindexed: [string, Codec<unknown>, object, RegExp][] = [
   ["a binary codec", { contentType: "application/msgpack", encode, decode }, ada, /use a codec/],
   ["a codec that wraps its JSON", wrapping, ada, /use a codec/],
   ["an array", plain, { email: [ada.email] }, /array.*a key for each/],
@@ -163,7 +163,7 @@ test("`create` succeeds silently if its sample is forbidden", async () => {
 
 story("a query decodes each item once, and a write once more for all indexes", async (kv) => {
   let decoded = 0;
-  const users = kv.typed<any>(
+  const users = kv.typed<unknown>(
     { ...plain, decode: (bytes) => (decoded++, plain.decode(bytes)) },
     "user/",
   );

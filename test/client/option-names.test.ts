@@ -273,4 +273,13 @@ test("the warning about an option of Redis or BullMQ names the right option", as
   }
 });
 
+test("`incr` says how to give its key a date", async () => {
+  const warnings: string[] = [];
+  const run = async (kv: Client) =>
+    void (await kv.incr("k", 1, { expiresAt: new Date() } as never));
+  await withStore(run, { warn: (text) => void warnings.push(text) });
+  assert.match(warnings.join(), /ignores.*`expiresAt`.*no date.*`touch`/);
+  assert.is((await kvErrorOf(withStore(run, { edition: 2027 }))).field, "expiresAt");
+});
+
 test.run();

@@ -135,7 +135,10 @@ async function meet(lab: Lab, id: string, fate: (typeof fates)[number]): Promise
       .add()
       .then(() => 200);
   if (fate === "old call") {
-    const rejected = (error: KvError) => (error.field === "version" ? 100 : Promise.reject(error));
+    const rejected = ({ field }: KvError) => {
+      assert.is(field, "version");
+      return 100;
+    };
     return lab.kv
       .object(euros, id)
       .add()

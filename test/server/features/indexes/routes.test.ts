@@ -2,6 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { json as jsonCodec } from "../../../../client/client.ts";
+import { fakeClient } from "../../../client/fake-server.ts";
 import { lastOfCursor } from "../../../../server/api/operations/listing-fields.ts";
 import { cursorAfter } from "../../../../server/api/query.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
@@ -181,6 +183,29 @@ test("a reader may create an index that exists, which writes nothing", async () 
   );
   assert.is((await ask("DELETE", `/v1/indexes?${named}`, reader)).status, 403);
   assert.is(store.writes, writes);
+});
+
+test("the checks of the client's `create` need only `read` on the prefix", async () => {
+  const { ask, holding } = await scene();
+  const reader = await holding({ read: ["user/"] });
+  const seen: unknown[] = [];
+  const { kv } = fakeClient(
+    async ({ method, path }) => {
+      const { status, text } = await ask(method, path, reader);
+      seen.push(status);
+      return new Response(text, { status });
+    },
+    { warn: (text) => void seen.push(text) },
+  );
+  await kv
+    .typed(
+      jsonCodec((value) => value),
+      "user/",
+    )
+    .index(["team", "score"])
+    .create();
+  kv.close();
+  assert.equal(seen, [200, 200]);
 });
 
 test("a token that may not read the whole prefix cannot tell whether an index exists", async () => {
