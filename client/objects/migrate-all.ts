@@ -46,10 +46,12 @@ export async function migrateAll(
   const counts = { stored: 0, unchanged: 0, newer: 0 };
   const { name } = migration.reader.kind;
   let failedKey: string | undefined;
+  let mayHaveStored = false;
   try {
     for await (const group of groupsOf(entries)) {
       const runs = group.map((entry) => ({ key: entry.key, done: migrateOne(migration, entry) }));
-      await Promise.allSettled(runs.map(({ done }) => done));
+      const ends = await Promise.allSettled(runs.map(({ done }) => done));
+      mayHaveStored ||= ends.some(isPossibleWrite);
       for (const { key, done } of runs) {
         failedKey = key;
         const result = await done;
@@ -63,10 +65,18 @@ export async function migrateAll(
     if (!KvError.is(error)) throw error;
     const rest = after === undefined ? "" : `{ after: ${JSON.stringify(after)} }`;
     const message = `the migration has stopped at ${failedKey ?? `the listing of ${name}`}: ${error.message}; continue with migrateAll(${rest})`;
-    // Other objects may have been stored.
-    throw errorWith(error, { message, key: failedKey, outcome: "unknown" });
+    throw errorWith(error, {
+      message,
+      key: failedKey,
+      outcome: mayHaveStored ? "unknown" : "not_applied",
+    });
   }
 }
+
+const isPossibleWrite = (end: PromiseSettledResult<keyof MigrationCounts | null>): boolean =>
+  end.status === "fulfilled"
+    ? end.value === "stored"
+    : KvError.is(end.reason) && end.reason.outcome === "unknown";
 
 async function* groupsOf(entries: AsyncIterable<Entry>): AsyncGenerator<Entry[], void> {
   const group: Entry[] = [];

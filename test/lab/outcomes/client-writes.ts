@@ -196,6 +196,11 @@ const indexWrites: WriteCases = {
     await indexOf(lab.kv).drop();
     return { call: () => indexOf(kv).create(), state: hasIndex(lab) };
   },
+  "index.deleteMatches": async ({ kv, lab }) => {
+    await indexOf(lab.kv).create();
+    for (const id of ["a", "b"]) await kv.put(`indexed/${id}`, '{"a":1}');
+    return { call: () => indexOf(kv).deleteMatches({ equals: [1] }) };
+  },
   "index.drop": async ({ kv, lab }) => {
     await indexOf(lab.kv).create();
     return { call: () => indexOf(kv).drop(), state: hasIndex(lab) };
@@ -238,6 +243,10 @@ const objectWrites: WriteCases = {
   "objects.delete": async ({ kv }) => {
     await kv.object(local, "a").fill();
     return { call: () => kv.objects(local).delete("a") };
+  },
+  "objects.migrateAll": async ({ kv }) => {
+    for (const id of ["a", "b"]) await kv.put(`grown/${id}`, "{}");
+    return { call: () => kv.objects(object("grown", { added: 0 }, {})).migrateAll() };
   },
   "objects.retry": withPending("retry", "alarm"),
   "objects.discard": withPending("discard", "alarm"),
