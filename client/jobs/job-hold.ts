@@ -5,7 +5,7 @@
  *
  *   end        The hold is over whatever the response is.
  *   tryToEnd   The hold continues if the request has certainly not ended the job, as after a transaction whose conditions
- *              do not hold. If the outcome is unknown, the hold is over and the job can only be given back: a plain finish could
+ *              do not hold. If the outcome is unknown, the hold is over and no plain finish follows, because it could
  *              end the job without the writes of the transaction.
  *
  * The calls of a program keep their time limit. A worker repeats an ending until a node responds (`outlasting` and `settle`).
@@ -19,6 +19,7 @@ import { jsonPost } from "../requests/request-parts.ts";
 import { CallEffect } from "../values/call-effect.ts";
 import { isOutage, KvError, type KvErrorFields } from "../values/error.ts";
 import { elapsedMs, thisMoment, type Moment } from "../values/time.ts";
+import { mayBeWaived, storeAttempts } from "./attempt-count.ts";
 import { reasonOf, sendReason } from "./failure-reason.ts";
 import { withKey, type HeldJob, type JobPort } from "./job-port.ts";
 import { outlastOutages, type Patience } from "./outages.ts";
@@ -28,6 +29,17 @@ export type JobStep<T = unknown> = (token: string) => Promise<T>;
 
 export const cancelledText = "the job was cancelled or deleted while it ran";
 const unknownEndText = "the worker has got no response to its request to end the job";
+
+/** For this time after an outage has made a call fail, a stopping worker assumes that the outage lasts. */
+const lastingOutageMs = 1_000;
+
+/** A `tryToEnd` that an outage has made fail. */
+interface CutOff {
+  readonly error: unknown;
+  readonly at: Moment;
+  /** Undefined for a commit. A worker never repeats it, because the handler has to see its response. */
+  readonly again: JobStep | undefined;
+}
 
 const nothing = (): void => {};
 const settled = Promise.resolve();
@@ -50,8 +62,9 @@ export function explainLoss(error: unknown, keyspace: string, ofCommit = keyspac
 }
 
 /** The step that gives a job back. `reasons` has the fields that nodes before 1.1.0 reject, so these nodes get only `terms`. */
-export function givingBack({ port, held }: JobHold, terms: object, reasons?: object): JobStep {
-  return async (token) => {
+export function givingBack(hold: JobHold, terms: object, reasons?: object): JobStep {
+  const { port, held } = hold;
+  return hold.counting(async (token) => {
     const effect = new CallEffect();
     const send = (body: object) =>
       effect.of(port.write(jsonPost(`${held.path}/${token}/back`, body)));
@@ -64,7 +77,7 @@ export function givingBack({ port, held }: JobHold, terms: object, reasons?: obj
     return send(terms).catch((error: unknown) => {
       throw effect.errorFor(error);
     });
-  };
+  });
 }
 
 export class JobHold {
@@ -89,6 +102,9 @@ export class JobHold {
   #trying: Promise<unknown> | null = null;
   /** The last call of `end`. */
   #ending: { readonly step: JobStep; readonly sent: Promise<void> } | null = null;
+  #cutOff: CutOff | null = null;
+  /** `stored` is null if a request may have changed it. */
+  readonly #waiver: { wanted: boolean; stored: boolean | null } = { wanted: false, stored: false };
 
   constructor(port: JobPort, held: HeldJob, timeout?: AbortSignal) {
     this.port = port;
@@ -139,11 +155,57 @@ export class JobHold {
     return this.#trying;
   }
 
-  /** Sends nothing if `tryToEnd` has ended the job. */
-  async end(step: JobStep): Promise<void> {
+  /** Null unless an outage has made the last `tryToEnd` fail. */
+  get cutOff(): CutOff | null {
+    return this.#cutOff;
+  }
+
+  /** Ends the hold and throws if the worker stops, and a call has just waited for a node in vain. */
+  checkPatience({ signal }: Patience): void {
+    if (!signal.aborted || this.#cutOff === null) return;
+    if (elapsedMs(this.#cutOff.at) > lastingOutageMs) return;
+    this.drop();
+    throw this.#cutOff.error;
+  }
+
+  /** Stores whether the attempt is waived (`attempt-count.ts`), or waits for the ending in flight. It never rejects. */
+  async waive(isWaived: boolean, { signal }: Patience): Promise<void> {
+    this.#waiver.wanted = isWaived && mayBeWaived(this.held);
+    const store = async (): Promise<void> => {
+      if (this.#isOver) return;
+      if (this.#renewalKey !== undefined) await this.#sendRenewal();
+      await this.#storeWaiver(this.#token, this.#waiver.wanted);
+    };
+    await outlastOutages(() => this.#inTurn(store), { signal }).catch(nothing);
+    await this.#ending?.sent.catch(nothing);
+  }
+
+  /** Makes a step that lets a waived attempt count before `step` gives the job back. */
+  counting(step: JobStep): JobStep {
+    return async (token) => {
+      if (this.#waiver.stored !== false) await this.#storeWaiver(token, false);
+      return step(token);
+    };
+  }
+
+  async #storeWaiver(token: string, isWaived: boolean): Promise<void> {
+    if (this.#waiver.stored === isWaived) return;
+    const { path, attempt } = this.held;
+    this.#waiver.stored = null;
+    try {
+      await storeAttempts(this.port, { path, token, attempt: isWaived ? attempt - 1 : attempt });
+      this.#waiver.stored = isWaived;
+    } catch (error) {
+      // If the nodes reject the write, the job must still be given back.
+      if (isOutage(error)) throw error;
+    }
+  }
+
+  /** Sends nothing if `tryToEnd` has ended the job. If no node responds, `settle` sends `again`. */
+  async end(step: JobStep, again: JobStep = step): Promise<void> {
     this.#checkTimeout();
     this.drop();
-    this.#ending = { step, sent: this.#sendEnding(step) };
+    this.#ending = { step: again, sent: this.#sendEnding(step) };
     await this.#ending.sent;
   }
 
@@ -153,11 +215,11 @@ export class JobHold {
     if (this.#verdict === null) await this.#withToken(step);
   }
 
-  /** `hasEnded` tells from the result of `step` whether the job has ended. */
-  async tryToEnd<T>(step: JobStep<T>, hasEnded: (result: T) => boolean): Promise<T> {
+  /** `hasEnded` tells from the result of `step` whether the job has ended. Without it, each result ends the job. */
+  async tryToEnd<T>(step: JobStep<T>, hasEnded?: (result: T) => boolean): Promise<T> {
     this.#checkTimeout();
     if (this.#isOver) throw notHeld("an earlier call has ended it or given it back");
-    const trying = this.#inTurn((token) => this.#try(() => step(token), hasEnded));
+    const trying = this.#inTurn((token) => this.#try(step, token, hasEnded));
     this.#trying = trying;
     try {
       return await trying;
@@ -192,15 +254,21 @@ export class JobHold {
   }
 
   /**
-   * Repeats the step of an `end` that no node has responded to, or gives the job back after a `tryToEnd` with an unknown outcome.
+   * Repeats an ending that no node has responded to, or gives the job back after a commit with an unknown outcome.
    * It never rejects, because the callers of those methods have got an error.
    */
   async settle(patience: Patience): Promise<void> {
     const isOpen = (error: unknown): boolean => isOutage(error) || this.#renewalKey !== undefined;
     let step = (await this.#ending?.sent.catch(isOpen)) === true ? this.#ending?.step : undefined;
-    if (this.#verdict === "unknown") step = givingBack(this, {}, reasonOf(unknownEndText));
+    if (this.#verdict === "unknown") step = this.#cutOff?.again ?? this.returning;
     if (step === undefined || patience.signal.aborted) return;
     await this.outlasting(patience, step)(this.#token).catch(nothing);
+  }
+
+  /** The step that gives the job back after an ending without a response. A last attempt keeps its lease, because that ending may still arrive. */
+  get returning(): JobStep {
+    if (this.held.attemptsLeft === 0) return () => settled;
+    return givingBack(this, {}, reasonOf(unknownEndText));
   }
 
   /** Stops the renewals, and sends nothing. */
@@ -209,14 +277,17 @@ export class JobHold {
     void this.#lease.end();
   }
 
-  async #try<T>(send: () => Promise<T>, hasEnded: (result: T) => boolean): Promise<T> {
+  async #try<T>(step: JobStep<T>, token: string, hasEnded?: (result: T) => boolean): Promise<T> {
     this.#checkTimeout();
     if (this.#verdict !== null) throw notHeld("an earlier call has ended it");
+    this.#cutOff = null;
     try {
-      const result = await send();
-      if (hasEnded(result)) this.#verdict = "ended";
+      const result = await step(token);
+      if (hasEnded?.(result) ?? true) this.#verdict = "ended";
       return result;
     } catch (error) {
+      if (isOutage(error))
+        this.#cutOff = { error, at: thisMoment(), again: hasEnded ? undefined : step };
       const isNotApplied = KvError.is(error) && error.outcome === "not_applied";
       if (!isNotApplied || KvError.is(error, "already_applied")) this.#verdict = "unknown";
       throw error;

@@ -1,6 +1,6 @@
 /** The parts of a client that jobs use, and a job as a node hands it over. */
 
-import type { CommitVerdict, PreparableCommit } from "../keys/transaction.ts";
+import type { Transaction } from "../keys/transaction.ts";
 import type { BatchSupport } from "../requests/batch-support.ts";
 import type { Call, Reply } from "../requests/call.ts";
 import type { JobIsolation } from "../requests/job-isolation.ts";
@@ -31,7 +31,7 @@ export interface JobPort {
   /** Sends a request as `request` of the client does. */
   readonly request: RequestPort["request"];
   /** Starts an empty transaction. */
-  readonly txn: () => PreparableCommit<CommitVerdict>;
+  readonly txn: () => Transaction<[], [], false>;
   readonly keyspace: string;
   readonly read: (path: string) => Promise<Reply>;
   /** Sends a read that the node holds for at most `holdMs`. */

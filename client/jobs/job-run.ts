@@ -7,7 +7,8 @@
  *   it exceeds `timeout`              give back and abort `job.signal`. The handler may go on, but can no longer end the job
  *   the value cannot be decoded       fail without calling the handler, because another attempt would get the same value
  *
- * Each ending is repeated until a node responds or the worker stops.
+ * Each ending is repeated until a node responds or the worker stops. That includes a `finish` or `fail` of the handler.
+ * After an outage has cut off a `commit`, the finish has the time of one call, and then the job returns to its queue.
  */
 
 import { currentContext } from "../values/call-context.ts";
@@ -64,14 +65,18 @@ export class JobRun {
     return this.#hold.isOver;
   }
 
+  waive(isWaived: boolean): Promise<void> {
+    return this.#hold.waive(isWaived, this.#patience);
+  }
+
   /** Gives the job back without using up an attempt. If the handler calls `finish` later, that call fails. */
   abandon(): Promise<void> {
     const { held } = this.#hold;
     this.#cancelTimer?.();
     // The job has run. So if it has failed meanwhile, it is not restored as an unbegun last attempt would be.
-    return this.#hold.end((token) =>
-      this.#options.batches.giveBack({ ...held, token, attemptsLeft: undefined }),
-    );
+    const step: JobStep = (token) =>
+      this.#options.batches.giveBack({ ...held, token, attemptsLeft: undefined });
+    return this.#hold.end(this.#hold.counting(step));
   }
 
   /** Never rejects. The request that finishes a job without a result also takes the next job for `place`. */
@@ -96,13 +101,32 @@ export class JobRun {
     }
     if (result === timedOut) return this.#endAfterTimeout();
     if (hold.isOver) return;
-    if (result !== undefined && hold.held.wantsResult === true) return this.#finishWith(result);
+    const hasResult = result !== undefined && hold.held.wantsResult === true;
+    if (hold.cutOff !== null) return this.#endAfterCutOff(hasResult ? result : undefined);
+    if (hasResult) return this.#finishWith(result);
     try {
       // A retry takes no job, because each lost response could leave another job taken.
       await this.#end(
         (token) => batches.finish(hold.held, token, place),
         (token) => batches.finish(hold.held, token),
       );
+    } catch (error) {
+      this.#reportLost(error, notFinished);
+    }
+  }
+
+  /** The handler has returned although an outage has cut off its own ending. `result` is undefined unless the job keeps it. */
+  async #endAfterCutOff(result: unknown): Promise<void> {
+    const { port, batches, codecs } = this.#options;
+    const hold = this.#hold;
+    const finish: JobStep = (token) =>
+      result === undefined
+        ? batches.finish(hold.held, token)
+        : committing(hold, port.txn(), { codecs, result })(token);
+    const again = hold.cutOff?.again;
+    try {
+      hold.checkPatience(this.#patience);
+      await (again ? this.#end(again) : hold.end(finish, hold.returning));
     } catch (error) {
       this.#reportLost(error, notFinished);
     }
@@ -194,7 +218,9 @@ export class JobRun {
   async #giveBack(reason: unknown, terms: { readonly retry?: false } = {}): Promise<void> {
     const send = givingBack(this.#hold, {}, { ...reasonOf(reason), ...terms });
     try {
-      await this.#end(send);
+      this.#hold.checkPatience(this.#patience);
+      // A call of the handler may still be in flight, so the step is chosen in its turn.
+      await this.#end((token) => (this.#hold.cutOff?.again ?? send)(token));
     } catch (lost) {
       this.#reportLost(lost, "given back");
     }
@@ -208,7 +234,9 @@ export class JobRun {
       if (this.#hold.isCancelled || (isGone && this.#hold.hasLease))
         return errorWith(cause, { message: cancelledText });
       const { message } = isLeaseLost ? reason : cause;
-      return errorWith(cause, { message: `the job could not be ${what}: ${message}` });
+      // An earlier try may have ended the job.
+      const doubt = cause.code === "conflict" && cause.outcome === "unknown" ? "confirmed as " : "";
+      return errorWith(cause, { message: `the job could not be ${doubt}${what}: ${message}` });
     };
     this.#options.onLost(KvError.is(error) ? explained(error) : error, this.#job);
   }

@@ -155,7 +155,7 @@ export class Job<T = Uint8Array, R = unknown> {
     const { result } = checkOptions("job.finish", options, port.rules);
     if (result === undefined || held.wantsResult !== true) return this.#hold.end(this.#finish);
     const step = committing(this.#hold, port.txn(), { codecs: this.#codecs, result });
-    await this.#hold.tryToEnd(step, () => true);
+    await this.#hold.tryToEnd(step);
   }
 
   /**
@@ -210,6 +210,6 @@ export class Job<T = Uint8Array, R = unknown> {
       sendReason((sent) => port.write(jsonPost(`${held.path}/${token}/back`, sent)), body).catch(
         explainOlderNodes("job.fail"),
       );
-    await this.#hold.tryToEnd(send, () => true);
+    await this.#hold.tryToEnd(this.#hold.counting(send));
   }
 }

@@ -236,17 +236,18 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
       onError: onError as JobListener,
       onLost: onLost as JobListener,
       onTaken: () => (this.#warned = null),
-      onTakeError: (error) => this.#warnOnce(error),
+      onTakeError: (error) => this.#warnOnce("take jobs", error),
+      onEndError: (error) => this.#warnOnce("end a job", error),
     });
     await (this.#port.workers?.run(worker) ?? worker.run());
   }
 
-  #warnOnce(error: unknown): void {
+  #warnOnce(what: string, error: unknown): void {
     const code = KvError.is(error) ? error.code : "";
     if (code === this.#warned) return;
     this.#warned = code;
     this.#port.warn(
-      `kv: the worker of ${this.name} cannot take jobs, and tries again: ${reasonOf(error)}`,
+      `kv: the worker of ${this.name} cannot ${what}, and tries again: ${reasonOf(error)}`,
     );
   }
 

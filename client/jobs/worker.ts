@@ -37,8 +37,10 @@ export interface JobWorkerOptions extends JobRunOptions {
   readonly signal: AbortSignal | undefined;
   /** Is called when a wait for a job has ended without an error. */
   readonly onTaken: () => void;
-  /** Is called with the error of a wait for a job or of an ending, if the worker tries again. */
+  /** Is called with the error of a wait for a job, if the worker tries again. */
   readonly onTakeError: (error: unknown) => void;
+  /** Is called with the error of an ending, if the worker tries again. */
+  readonly onEndError: (error: unknown) => void;
 }
 
 /** Requests for a job that a worker has under way at the same time. */
@@ -284,8 +286,11 @@ export class JobWorker implements LocalWorker {
       this.#parked.add(parked);
       return undefined;
     }
+    const begun = Promise.withResolvers<JobRun | null>();
+    if (kind === "alone") lastAttempts.isolated = begun.promise;
     try {
       if (kind === "alone") await pause(Math.min(parkingMs, ttlMs / 4), this.#until);
+      else await lastAttempts.updateWaiver();
       while (lastAttempts.returns.size > 0) await Promise.all(lastAttempts.returns);
       const job = await withFreshLease(port, taken);
       if (job === undefined || (this.#until.aborted && (await gaveBack(port, job))))
@@ -296,8 +301,9 @@ export class JobWorker implements LocalWorker {
           `kv: the last attempt of ${name} is isolated, because its earlier workers have died or hung`,
         );
       }
-      return await this.#do(job);
+      return await this.#do(job, begun.resolve);
     } finally {
+      begun.resolve(null);
       lastAttempts.leave(kind);
     }
   }
@@ -332,12 +338,13 @@ export class JobWorker implements LocalWorker {
   }
 
   /** Calls the handler, and ends the job. Resolves to the next job of its place. */
-  async #do(held: HeldJob): Promise<HeldJob | undefined> {
+  async #do(held: HeldJob, onBegin?: (run: JobRun) => void): Promise<HeldJob | undefined> {
     const place: JobPlace = { isFree: () => this.#mayTake, next: undefined };
-    const patience = { signal: this.#until, onRetry: this.#options.onTakeError };
+    const patience = { signal: this.#until, onRetry: this.#options.onEndError };
     const run = new JobRun(this.#runOptions, held, patience);
     this.#runs.add(run);
     this.#begun++;
+    onBegin?.(run);
     await run.run(place);
     this.#runs.delete(run);
     return place.next;

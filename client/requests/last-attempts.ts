@@ -7,12 +7,19 @@
  *   spare    a job with further attempts. It waits as a shared job does, but at most ten seconds, because a running handler may
  *            wait for this job. After that time, no spare job waits until all jobs of the first kind have ended
  *
+ * A spare job may be the deadly one. So while it runs, the attempt of the first kind is *waived* (`jobs/attempt-count.ts`).
+ *
  * A job waits for its turn in its queue (`jobs/parking.ts`). When the turn has come, the job is *called*: it becomes due again.
  */
 
 import { afterQuietly } from "../values/time.ts";
 
 export type AttemptKind = "alone" | "shared" | "spare";
+
+export interface IsolatedAttempt {
+  /** Resolves when the nodes have stored the change, or cannot store it. It never rejects. */
+  waive(isWaived: boolean): Promise<void>;
+}
 
 /** The turn of a called job is kept for this time, because another client may take the job. */
 const calledMsMax = 5_000;
@@ -35,6 +42,15 @@ export class LastAttempts {
   /** The requests in flight that give back a job which has to wait. They never reject. */
   readonly returns: Set<Promise<unknown>> = new Set();
 
+  /** The job of the kind `alone` that has entered. It resolves to null if the job does not begin. */
+  isolated: Promise<IsolatedAttempt | null> | null = null;
+
+  /** Waives the isolated attempt if a spare job has entered, and otherwise lets it count. It never rejects. */
+  async updateWaiver(): Promise<void> {
+    const attempt = await this.isolated;
+    await attempt?.waive(this.#running.spare > 0);
+  }
+
   /** Returns false if the job has to wait. Otherwise, `leave` must follow. */
   enter(kind: AttemptKind): boolean {
     if (!this.#mayEnter(kind)) return false;
@@ -55,6 +71,8 @@ export class LastAttempts {
 
   leave(kind: AttemptKind): void {
     this.#running[kind]--;
+    if (kind === "alone") this.isolated = null;
+    else void this.updateWaiver();
     this.#callNext();
   }
 

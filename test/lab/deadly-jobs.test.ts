@@ -76,6 +76,41 @@ test("only the job that kills after 30 s fails, although the other jobs take lon
     assert.equal(await leftIn(lab), ["mail/failed: deadly"]);
   }));
 
+for (const [fineMs, deathMs] of [
+  [20_000, 0],
+  [20_000, 3_000],
+  [8_000, 2_000],
+  [9_300, 2_000],
+] as const) {
+  test(`last attempts of ${fineMs} ms outlive a job with further attempts that kills after ${deathMs} ms`, () =>
+    simulate({ nodes: 1, seeds: 2 }, async (lab) => {
+      await lab.times(2, () => lab.kv.jobs("mail").add("fine", { retry: [100, 100] }));
+      await lab.kv.jobs("post").add("deadly");
+      supervise(lab, (job, die) => {
+        if (job.text() === "fine") return lab.sleep(fineMs);
+        if (job.attempt < 3) return lab.sleep("3s").then(die);
+        return deathMs === 0 ? die() : lab.sleep(deathMs).then(die);
+      });
+      await lab.sleep("150s");
+      assert.equal(await leftIn(lab), ["post/failed: deadly"]);
+    }));
+}
+
+test("a deadly job fails although another job always runs beside its last attempt", () =>
+  simulate({ nodes: 1, seeds: 1 }, async (lab) => {
+    await lab.kv.jobs("mail").add("deadly", { retry: [100, 100] });
+    await lab.kv.jobs("post").add("fine", { retry: Array<number>(20).fill(100) });
+    let deaths = 0;
+    supervise(lab, async (job, die) => {
+      if (job.text() === "fine") return lab.sleep("20s").then(() => job.giveBack({ tried: false }));
+      await lab.sleep("15s");
+      deaths++;
+      return die();
+    });
+    await lab.sleep("5m");
+    assert.equal([deaths, await leftIn(lab)], [9, ["mail/failed: deadly", "post: fine"]]);
+  }));
+
 test("jobs run together after one lost process, and after they were given back", () =>
   simulate({ nodes: 1, seeds: 2 }, async (lab) => {
     await lab.times(8, () => lab.kv.jobs("mail").add("fine", { retry: [100, 100, 100] }));

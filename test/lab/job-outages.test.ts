@@ -11,14 +11,17 @@ import { relayedClient, type ClientRelay } from "./relayed-client.ts";
 
 const timeoutMs = 3_000;
 const outageMs = 14_000;
+const rejected = -1;
 const once = { id: "one", retry: [], keepResult: "1h" };
 
-/** After `cut`, the client reaches no node for `outageMs`. The nodes still execute its first `executed` writes. */
+/** After `cut`, the client reaches no node for `outageMs`. The nodes still execute its first `executed` writes. With `rejected`, all outcomes are `not_applied`. */
 function breakable(lab: Lab, executed = 0) {
-  let endMs = 0;
+  let [endMs, writes] = [0, 0];
   const relay: ClientRelay = async ({ method }, send) => {
     if (lab.now >= endMs) return send();
-    if (method !== "GET" && executed-- > 0) await send();
+    if (executed === rejected)
+      throw Object.assign(new Error("ECONNREFUSED"), { code: "ECONNREFUSED" });
+    if (method !== "GET" && writes++ < executed) await send();
     throw new Error("the connection was reset");
   };
   const client = relayedClient(lab, relay, { sharesRequests: true, timeout: timeoutMs });
@@ -35,11 +38,22 @@ const endings: readonly (readonly [string, Ending, RegExp])[] = [
   ["throws", () => Promise.reject(new Error("on purpose")), /^failed .*on purpose/],
   ["times out", () => new Promise(() => {}), /^failed .*`timeout`/],
   ["calls `finish`", (job) => job.finish(), /^finished/],
+  ["calls `finish` with a result", (job) => job.finish({ result: "sent" }), /^finished sent/],
+  [
+    "ignores an error of `finish`",
+    (job) => job.finish({ result: "sent" }).catch(() => {}),
+    /^finished sent/,
+  ],
+  ["ignores an error of `fail`", (job) => job.fail("bad").catch(() => {}), /^failed bad/],
   ["calls `giveBack`", (job) => job.giveBack({ error: "later" }), /^failed later/],
 ];
 
 for (const [what, end, expected] of endings) {
-  for (const [executed, lost] of ["request", "response"].entries()) {
+  for (const [executed, lost] of [
+    [rejected, "connection"],
+    [0, "request"],
+    [1, "response"],
+  ] as const) {
     story(
       `a job ends after an outage if its handler ${what} and the ${lost} is lost`,
       async (lab) => {
@@ -80,6 +94,59 @@ for (const executed of [0, 1]) {
   );
 }
 
+for (const result of [undefined, "sent"]) {
+  story(
+    `a job returns if its handler ignores a commit in an outage, and returns ${result}`,
+    async (lab) => {
+      await lab.kv.jobs("mail").add("one", { id: "one", keepResult: "1h" });
+      const { kv, cut } = breakable(lab, rejected);
+      const handler = async (job: Job): Promise<unknown> => {
+        cut();
+        await commit(job, kv).catch(() => {});
+        return result;
+      };
+      startWorker(kv.jobs("mail"), handler, { ttl: "5m" });
+      await until(lab, () => hasState(lab.kv.jobs("mail"), "one", "finished"));
+      assert.is((await lab.kv.get("sum"))?.text(), "1");
+    },
+  );
+}
+
+story("a commit that reaches the nodes late finishes a last attempt", async (lab) => {
+  await lab.kv.jobs("mail").add("one", once);
+  const relay: ClientRelay = async (request, send) => {
+    if (request.path !== "/v1/txn") return send();
+    lab
+      .sleep("5s")
+      .then(() => lab.kv.request(request, { idempotencyKey: false }))
+      .catch(() => {});
+    throw new Error("the connection was reset");
+  };
+  const { kv } = relayedClient(lab, relay, { timeout: timeoutMs });
+  startWorker(kv.jobs("mail"), (job) => commit(job, kv));
+  await until(lab, () => hasState(lab.kv.jobs("mail"), "one", "finished"));
+});
+
+for (const executed of [rejected, 0]) {
+  story(
+    `a worker stops when the commit of its handler times out (${executed} executed)`,
+    async (lab) => {
+      await lab.kv.jobs("mail").add("one");
+      const { kv, cut } = breakable(lab, executed);
+      let endMs = 0;
+      const handler = (job: Job): unknown => {
+        cut();
+        endMs = lab.now + timeoutMs + 500;
+        return commit(job, kv);
+      };
+      const worker = startWorker(kv.jobs("mail"), handler, { ttl: "6s" });
+      await until(lab, () => endMs > 0);
+      await worker.stop();
+      assert.ok(lab.now <= endMs, `${lab.now - endMs} ms late`);
+    },
+  );
+}
+
 for (const ms of [22_000, 25_000, 28_000]) {
   story(
     `a job ends with the token of a renewal whose response an outage of ${ms} ms has lost`,
@@ -101,11 +168,11 @@ story("a job that another worker has got during an outage is reported as lost", 
   const { kv, cut, warnings } = breakable(lab);
   const { lost } = startWorker(kv.jobs("mail"), () => cut(), { ttl: "2s" });
   await lab.sleep("5s");
-  assert.match(warnings.join(), "tries again");
+  assert.match(warnings.join(), "cannot end a job, and tries again");
   const job = await lab.kv.jobs("mail").take();
   await until(lab, () => lost.length > 0);
   assert.ok(KvError.is(lost[0], "conflict"));
-  assert.match(String(lost[0]), "may be done again");
+  assert.match(String(lost[0]), "confirmed as finished, and may be done again");
   await job?.finish();
 });
 

@@ -122,6 +122,33 @@ for (const [what, before, expected] of [
   );
 }
 
+for (const [what, spareMs, attemptsLater] of [
+  ["has ended", 3_000, 3],
+  ["runs", 30_000, 2],
+] as const) {
+  story(
+    `a last attempt keeps its place, and can fail when the job beside it ${what}`,
+    async (lab) => {
+      await orphan(lab, "last");
+      await orphan(lab, "spare", { retries: 5 });
+      const jobs = lab.kv.jobs("last");
+      const attemptsOf = async (state: "taken" | "failed") =>
+        (await Array.fromAsync(jobs.list(state))).map(({ attempts }) => attempts);
+      await jobs.concurrency(1);
+      startWorker(jobs, () => lab.sleep("18s").then(() => Promise.reject(new Error("on purpose"))));
+      await lab.sleep("1s");
+      recording(lab, lab.kv, spareMs).work("spare");
+      await jobs.add("next");
+      await lab.sleep("11s");
+      assert.equal([await attemptsOf("taken"), await jobs.take({ wait: 0 })], [[2], undefined]);
+      await lab.sleep("4s");
+      assert.equal(await attemptsOf("taken"), [attemptsLater]);
+      await lab.sleep("4s");
+      assert.equal(await attemptsOf("failed"), [3]);
+    },
+  );
+}
+
 story("a lost lease counts once, however the job is given back", async (lab) => {
   await orphan(lab, "mail", { retries: 5 });
   for (const terms of [{ tried: false, suspect: true }, { tried: false }, { delay: 0 }, {}]) {

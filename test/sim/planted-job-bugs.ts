@@ -114,6 +114,13 @@ const bugs: readonly PlantedBug[] = [
     find: "this.#isOverdue = true;",
     replace: "return;",
   },
+  {
+    name: "a last attempt counts beside a job that kills its process",
+    aim: "job-killers",
+    file: "client/requests/last-attempts.ts",
+    find: "this.#running.spare > 0",
+    replace: "false",
+  },
 ];
 
 export const plantedJobBugs: readonly PlantedBug[] = bugs.map((bug) => ({

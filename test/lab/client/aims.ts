@@ -23,6 +23,7 @@ export const clientAims = {
   "turn-partitions": { programs: turns, faults: ["isolate", "freeze"] },
   "job-endings": { programs: ["job-endings"], faults: ["long-outage"] },
   "job-families": { programs: ["job-families"], faults: ["lose", "long-outage"] },
+  "job-killers": { programs: ["job-killers"], faults: [] },
 } satisfies Record<string, { programs: string[]; faults: ClientFault[] }>;
 
 export type ClientAim = keyof typeof clientAims;

@@ -24,7 +24,7 @@
  * The aims `queue-…` check the ids, schedules, rate limit and commits of jobs against a model (`programs/queues`). There, all
  * nodes also fail at once, and workers die or stall for longer than their leases. The aims `turn-…` also lose responses. They check
  * the order, the limit on running jobs, the overlap of schedules, and that no job fails unrun while its worker lives.
- * The aims `job-…` have outages that outlast a call, and handlers that wait for other jobs.
+ * The aims `job-…` have outages that outlast a call, and handlers that wait for other jobs or kill their process.
  *
  * TLS, tokens, nodes of older versions and the connection pool of `fetch` are not simulated. The simulator runs on Bun. On
  * another runtime a seed is another run, because promises of streams settle in another order.
@@ -47,6 +47,7 @@ import { jobEndings } from "./programs/queues/endings.ts";
 import { jobFamilies } from "./programs/queues/families.ts";
 import { jobGate } from "./programs/queues/gate.ts";
 import { jobIds } from "./programs/queues/ids.ts";
+import { jobKillers } from "./programs/queues/killers.ts";
 import { jobOrder } from "./programs/queues/order.ts";
 import { jobSchedules } from "./programs/queues/schedules.ts";
 import { jobTurns } from "./programs/queues/turns.ts";
@@ -76,6 +77,7 @@ const aimedPrograms: Readonly<Record<string, Program>> = {
   "job-turns": jobTurns,
   "job-endings": jobEndings,
   "job-families": jobFamilies,
+  "job-killers": jobKillers,
 };
 
 /** New faults begin for this time. */
