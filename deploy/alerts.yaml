@@ -10,11 +10,15 @@ groups:
           up{job=~"kv([-_].*)?"}
           or (up and on (job, instance) (kv_raft_leader_known or kv_standby_connected or last_over_time(kv:up[1d])))
 
-      # A node that knows no leader although another node leads. Its view of the cluster does not count.
+      # A standby has a role too, but no kv_raft_leader_known.
+      - record: kv:leader
+        expr: kv_raft_role{role="leader"} == 1 and on (job, instance) kv_raft_leader_known
+
+      # A node that knows no leader, or reaches no peer, although another node leads. Its view of the cluster does not count.
       - record: kv:cut_off
         expr: >-
-          kv_raft_leader_known == 0
-          and on (job) (kv_raft_role{role="leader"} == 1 and on (job, instance) kv_raft_leader_known)
+          (kv_raft_leader_known == 0 or max without (peer) (kv_peer_connected) == 0)
+          and on (job) kv:leader unless on (job, instance) kv:leader
 
       - alert: KvNoLeader
         expr: >-
@@ -28,8 +32,12 @@ groups:
             {{ if $labels.instance }}{{ $labels.instance }} knows no leader{{ else }}No node of {{ or $labels.job "kv" }} responds{{ end }}
           description: Most nodes are down, or cannot reach each other. Start them, and check the network between them.
 
+      # The leader counts as connected if any node reaches it. It is the only node that is not among the leader's peers.
       - record: kv:peer_connected
-        expr: min by (job, peer) (kv_peer_connected unless on (job, instance) kv:cut_off)
+        expr: >-
+          (max by (job, peer) (kv_peer_connected unless on (job, instance) kv:cut_off) and on (job) kv:leader
+          unless on (job, peer) (kv_peer_connected and on (job, instance) kv:leader))
+          or min by (job, peer) (kv_peer_connected unless on (job, instance) kv:cut_off)
 
       - alert: KvNodeDown
         expr: kv:peer_connected == 0
@@ -37,7 +45,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.peer }} of {{ $labels.job }} is down or cannot be reached
-          description: The cluster works as long as most nodes do. Start the node before another one fails.
+          description: The cluster works as long as most nodes do. Start the node, or repair its network, before another one fails.
 
       # Each return of a node resets KvNodeDown. Two restarts are four changes.
       - alert: KvNodeUnstable

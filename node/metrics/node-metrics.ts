@@ -307,7 +307,7 @@ function peerMetrics({ status, counters }: NodeFigures): Metric[] {
     value: reachable === true ? 1 : 0,
   }));
   return [
-    gauge("kv_peer_connected", "1 if the peer is connected.", connected),
+    gauge("kv_peer_connected", "1 if the peer is connected, and not silent.", connected),
     gauge(
       "kv_peer_outbox_frames",
       "Messages that wait to be sent.",

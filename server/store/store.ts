@@ -178,7 +178,10 @@ const featureNames = (text: string) => optionalField(frozenList(v.string()), tex
 const memberStatus = v.object({
   ...memberProperties,
   match: optionalField(indexField, "From the leader: up to here, the member's log equals its own."),
-  reachable: optionalField(v.boolean(), "Whether the asked node is connected to this other node."),
+  reachable: optionalField(
+    v.boolean(),
+    "Whether the asked node is connected to this other node, and gets its messages.",
+  ),
   features: featureNames(
     "Features that the member's version knows, if the asked node is connected to it.",
   ),

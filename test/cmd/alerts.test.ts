@@ -204,6 +204,41 @@ test("each alert fires for its reason, and none for a healthy node", () => {
   assertAlerts(briefScenes, "15s");
 });
 
+/** Node 1 leads, and all nodes know that. `lost` has "31" if node 3 reports that it is not connected to node 1. */
+function seriesOfLinks(lost: readonly string[]) {
+  const ids = [1, 2, 3];
+  return [
+    { series: `kv_raft_role{${pod(1)},role="leader"}`, values: "1x5" },
+    ...ids.flatMap((id) => [
+      { series: `kv_raft_leader_known{${pod(id)}}`, values: "1x5" },
+      ...ids
+        .filter((peer) => peer !== id)
+        .map((peer) => ({
+          series: `kv_peer_connected{${pod(id)},peer="${peer}"}`,
+          values: lost.includes(`${id}${peer}`) ? "0x5" : "1x5",
+        })),
+    ]),
+  ];
+}
+
+test("the alerts blame a silent member, and not the nodes that it cannot reach", () => {
+  if (!hasPromtool) return lacksProgram(whyNoPromtool);
+  const silences = {
+    "towards both nodes": ["31", "32", "13", "23"],
+    "towards the leader": ["31", "13"],
+    "beside a leader of 1.2.0": ["31", "32", "23"],
+  };
+  const check = {
+    expr: 'count by (alertname, peer) (ALERTS{alertstate="firing"})',
+    eval_time: "5m",
+    exp_samples: [{ labels: '{alertname="KvNodeDown",peer="3"}', value: 1 }],
+  };
+  const tests = Object.entries(silences).map(([name, lost]) => {
+    return { name, interval: "1m", input_series: seriesOfLinks(lost), promql_expr_test: [check] };
+  });
+  runPromtool(["test", "rules"], { rule_files: [rulesPath], evaluation_interval: "1m", tests });
+});
+
 /** For a target that answers for `samples` scrapes, and then no more. A scrape takes place every five minutes. */
 function target(labels: string, metric: string, samples: number) {
   const up = samples === 0 ? "0x600" : `1x${samples - 1} 0x${600 - samples}`;

@@ -127,6 +127,7 @@ export class ClusterKeyspaces implements KeyspacePort {
       isFailing: () => options.cluster()?.replica.info.isFailing === true,
       isWaking: () => options.cluster()?.replica.conditions.isWaking === true,
       sickNodes: () => options.cluster()?.replica.conditions.reported ?? [],
+      isSilent: (id) => options.cluster()?.replica.silentMembers.has(id) === true,
       archives: options.archives,
       upkeep: options.upkeep,
       certificateWarning: options.certificateWarning,
@@ -138,10 +139,11 @@ export class ClusterKeyspaces implements KeyspacePort {
   topology(): Topology {
     const { replica, clusterId } = this.#cluster;
     const configuration = replica.configurations.committed;
-    const hasStalled = (id: NodeId): boolean => replica.conditions.hasStalled(id);
+    const countsAsDown = (id: NodeId): boolean =>
+      replica.conditions.hasStalled(id) || replica.silentMembers.has(id);
     return topologyOf({
       ...this.#options,
-      hasStalled,
+      countsAsDown,
       clusterId,
       configuration,
       catalog: this.#catalog,

@@ -5,6 +5,7 @@
  *
  *   down          The node has no connection to this node (`../peers/transport.ts`).
  *   silent        The peer has not responded for some time, although it may be connected. Each decision has its own limit.
+ *                 After a long silence, the node counts as down (`./silent-members.ts`).
  *   late          A heartbeat or a pulse was delayed (`./node-conditions.ts`), or a connected node has not sent
  *                 its report in time (`../members/node-reports.ts`).
  *   sick          The node does far worse than most other nodes (`./sickness.ts`).

@@ -70,6 +70,7 @@ import { NamedExpiry } from "./named-expiry.ts";
 import { OverdueLeases } from "./overdue-leases.ts";
 import { ReplicaStatus, ReplicaMeasures } from "./replica-status.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
+import { SilentMembers } from "../condition/silent-members.ts";
 import { PeerActivity } from "../condition/peer-activity.ts";
 import { PendingReads, type ReadAnswer } from "./pending-reads.ts";
 import { PendingWrites, type WriteAnswer } from "./pending-writes.ts";
@@ -85,6 +86,8 @@ export class Replica {
   readonly info: ReplicaStatus;
   /** The reports of the other members. */
   readonly reports: NodeReports;
+  /** Empty for the replica of a shard. */
+  readonly silentMembers: SilentMembers;
   readonly measures = new ReplicaMeasures();
   /** Tells which nodes are sick. The replicas of a process share it. */
   readonly conditions: NodeConditions;
@@ -316,6 +319,7 @@ export class Replica {
       clusterRequests: this.#clusterRequests,
       firstRequestId: barrierIdsAfter(clusterRequestId),
     });
+    this.silentMembers = new SilentMembers(parts);
     this.reports = new NodeReports(parts);
     const others = {
       reports: this.reports,
@@ -353,8 +357,10 @@ export class Replica {
       if (message.type === "forward") this.#router.reject(from, "notLeader", message.commands);
       return;
     }
-    if (this.#carrier !== null && this.#raft.isMember(from, incarnation))
+    if (this.#carrier !== null && this.#raft.isMember(from, incarnation)) {
       this.conditions.receive(from, message);
+      this.silentMembers.heard(from);
+    }
     if (isPulse(message)) return;
     // Entries and responses would pile up in memory. To the leader, this replica is down.
     if (this.#sync.isHanging && "term" in message && this.#raft.role.kind !== "leader") {
@@ -613,8 +619,10 @@ export class Replica {
     // Messages come first: they are older than this tick, and after a stall they show that the leader lives.
     this.#guarded(() => {
       // A standby is no member.
-      if (this.#carrier !== null && this.#raft.isMember(self, incarnation))
+      if (this.#carrier !== null && this.#raft.isMember(self, incarnation)) {
         this.conditions.tick(this.#carrier, times.nowMs);
+        this.silentMembers.tick(times.nowMs);
+      }
       this.#tickRaft(count - 1);
       this.#stepInbox();
       this.#raft.tick();

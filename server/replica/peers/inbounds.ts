@@ -44,6 +44,10 @@ export class Inbounds {
     this.#options = options;
   }
 
+  has(id: NodeId): boolean {
+    return this.#peers.has(id);
+  }
+
   /** Another node has opened a connection. */
   accept(stranger: Inbound): void {
     this.#strangers.add(stranger);

@@ -119,6 +119,8 @@ export class PeerTransport implements SharedNetwork {
   #isClosed = false;
   /** Warnings since the last tick. */
   #warnings = 0;
+  /** For each link: the ticks for which only the peer has been able to connect. */
+  readonly #oneWayTicks = new WeakMap<PeerLink, number>();
   readonly #repeated: RepeatedWarnings;
 
   constructor(options: TransportOptions) {
@@ -364,7 +366,22 @@ export class PeerTransport implements SharedNetwork {
     this.#warnings = 0;
     if (suppressed > 0) this.#options.events.warn(`${suppressed} more warnings of the peer port`);
     this.#inbounds.tick();
-    for (const link of this.#links.values()) link.tick();
+    for (const [id, link] of this.#links) {
+      link.tick();
+      this.#checkOneWay(id, link);
+    }
+  }
+
+  /** Logs why a peer that runs cannot be dialed. The inbound connection of a dead peer ends within `idlePingsMax`. */
+  #checkOneWay(id: NodeId, link: PeerLink): void {
+    const isOneWay = !link.isConnected && this.#inbounds.has(id);
+    const ticks = isOneWay ? (this.#oneWayTicks.get(link) ?? 0) + 1 : 0;
+    this.#oneWayTicks.set(link, ticks);
+    if (ticks <= this.#limits.idlePingsMax) return;
+    for (const failure of link.failures)
+      this.#warn(
+        `node ${id} reaches this node, but cannot be reached at ${dialFailureText(failure)}`,
+      );
   }
 
   #warn(text: string): void {

@@ -108,7 +108,10 @@ function unformedStatus(
   };
 }
 
-function membersOf({ configuration, info }: Replica, options: StatusOptions): MemberStatus[] {
+function membersOf(
+  { configuration, info, silentMembers }: Replica,
+  options: StatusOptions,
+): MemberStatus[] {
   const { self, identityOf } = options;
   const features = featuresByMember(configuration, { self, known: knownFeatures, identityOf });
   return configuration.members.map(({ id, role, raft, http }) => {
@@ -120,6 +123,7 @@ function membersOf({ configuration, info }: Replica, options: StatusOptions): Me
       http,
       ...(match === null ? {} : { match }),
       ...reachable(id, options),
+      ...(silentMembers.has(id) && { reachable: false }),
       ...features.get(id),
     };
   });

@@ -54,7 +54,7 @@ const replicasShape = v.object({
   replicas: v.array(replicaShape),
   /** The replica of group 0. An earlier version leaves it out. */
   ofDefault: v.optional(replicaShape),
-  /** The members to which the node has no connection, or whose disks have stalled. An earlier version leaves it out. */
+  /** The members to which the node has no connection, that are silent, or whose disks have stalled. An earlier version leaves it out. */
   unreachable: v.optional(v.array(count)),
   /** The members whose wall clocks are ahead of this node. An empty list is left out. Versions up to 1.1.0 lack the field. */
   clocksAhead: v.optional(v.array(count)),
@@ -101,7 +101,12 @@ export function reportOfReplicas(
     }),
     unreachable: members
       .map(({ id }) => id)
-      .filter((id) => !reaches(id) || defaultReplica?.conditions.hasStalled(id)),
+      .filter(
+        (id) =>
+          !reaches(id) ||
+          defaultReplica?.conditions.hasStalled(id) ||
+          defaultReplica?.silentMembers.has(id),
+      ),
     ...(clocksAhead.length > 0 && { clocksAhead }),
     obeysEviction: true,
     problems: problems.slice(0, problemsMax).map((text) => text.slice(0, problemLengthMax)),

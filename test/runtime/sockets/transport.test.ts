@@ -455,6 +455,15 @@ test("a name server that does not respond is named as the reason", async () => {
   await untilHolds("the reason", () => one.transport.failures.join().includes("the name server"));
 });
 
+test("a node logs why it cannot dial a peer that has connected to it", async () => {
+  const one = await station(1, { lookUp: new Names().lookUp, limits: { pingMs: 20 } });
+  const two = await station(2, { limits: { pingMs: 20 } });
+  knowsByName(one, 1);
+  two.knows(one);
+  const line = "node 2 reaches this node, but cannot be reached at two.test:1: the name cannot";
+  await untilHolds("the warning", () => one.warnings.join().includes(line));
+});
+
 test("a transport that listens on a name knows its IP address", async () => {
   const { transport } = await station(1, { listen: { host: "localhost", port: 0 } });
   assert.match(transport.host, /^(?:127\.0\.0\.1|::1)$/);

@@ -7,6 +7,7 @@
 
 import type { NodeId } from "../../../raft/entry.ts";
 import { sicknessText, type Sickness } from "../../../replica/condition/sickness.ts";
+import { silenceText } from "../../../replica/condition/silent-members.ts";
 import { sweepLateMsMax } from "../../../replica/shards/replica-report.ts";
 import {
   hasLostMajority,
@@ -153,6 +154,16 @@ export const sicknessFindings = (sick: Iterable<readonly [NodeId, Sickness]>): F
     if (cause === "disk_low") return [];
     return { cause, isProblem: false, nodes: [id], text: sicknessText(cause), place: null };
   });
+
+/** A silent member is a finding even if no shard needs it, because its process runs, and nothing else shows the fault. */
+export const silenceFinding = (id: NodeId): Finding => ({
+  cause: "unresponsive",
+  isProblem: false,
+  nodes: [id],
+  down: [id],
+  text: silenceText,
+  place: null,
+});
 
 function outageOf(checked: CheckedShard): Fault | null {
   const { survey, shard } = checked;

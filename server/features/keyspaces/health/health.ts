@@ -21,7 +21,7 @@ import { backupFindings } from "./backup-findings.ts";
 import { clockFindings } from "./clock-findings.ts";
 import { defaultSurvey, withAssumedReports, type ClusterSurvey } from "./default-survey.ts";
 import { downLines, findingLines, identifiedLines } from "./finding-lines.ts";
-import { findingsIn, sicknessFindings, type Finding } from "./findings.ts";
+import { findingsIn, sicknessFindings, silenceFinding, type Finding } from "./findings.ts";
 import { laggingNodes, MemberReadiness } from "./member-readiness.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
 import { fragileShards, stopObstacleOf } from "./stop-safety.ts";
@@ -45,6 +45,8 @@ export interface ClusterHealthOptions {
   readonly isWaking?: () => boolean;
   /** Default: no node is sick. */
   readonly sickNodes?: () => Iterable<readonly [NodeId, Sickness]>;
+  /** Whether a connected member sends nothing. Default: false. */
+  readonly isSilent?: (id: NodeId) => boolean;
   /** The lag of each archive, as a warning or a note. Default: there are no archives. */
   readonly archives?:
     | (() => readonly {
@@ -68,6 +70,8 @@ interface HealthCheck {
   readonly fragileShardCount: number;
   /** Why no node may be stopped now. Null if no shard is fragile. */
   readonly stopObstacle: string | null;
+  /** The surveys of `default` and of the other keyspaces, on which a stop may rely. Empty on a standby. */
+  readonly reported: readonly ShardSurvey[];
   /** The nodes that should vote for a shard, and have no full copy of it. */
   readonly lagging: readonly NodeId[];
 }
@@ -109,7 +113,7 @@ export class ClusterHealth {
     const judged =
       survey === null || isBlind ? [] : trustingSurveys(survey).slice(0, isFailing ? 1 : undefined);
     const findings = [
-      ...sicknessFindings(this.#options.sickNodes?.() ?? []),
+      ...this.#memberFindings(survey),
       ...(survey === null ? [] : clockFindings(survey.shards)),
       ...judged.flatMap((each) => findingsIn(each, self)),
       ...waits,
@@ -141,8 +145,21 @@ export class ClusterHealth {
       fragileShardCount: fragile.length,
       stopObstacle:
         ofDefault && fragile.length > 0 ? stopObstacleOf(ofDefault, fragile.length) : null,
+      reported,
       lagging: reported.flatMap(laggingNodes),
     };
+  }
+
+  #memberFindings(survey: ClusterSurvey | null): Finding[] {
+    const { isSilent, self, sickNodes } = this.#options;
+    const sick = sicknessFindings(sickNodes?.() ?? []);
+    const others =
+      survey?.shards.topology.nodes.map(({ id }) => id).filter((id) => id !== self) ?? [];
+    const silent = others.filter((id) => isSilent?.(id));
+    // If all of several members are silent, the fault is at this node.
+    if (silent.length > 1 && silent.length === others.length) return sick;
+    const unexplained = silent.filter((id) => !sick.some(({ nodes }) => nodes.includes(id)));
+    return [...sick, ...unexplained.map(silenceFinding)];
   }
 
   #certificateFindings(survey: ClusterSurvey | null): Finding[] {

@@ -17,8 +17,8 @@ export interface TopologySources {
   /** The members of group 0. */
   readonly configuration: Configuration;
   readonly catalog: Catalog;
-  /** Whether the disk of a node has stalled. Such a node counts as down. Default: false. */
-  readonly hasStalled?: (id: NodeId) => boolean;
+  /** Whether a connected node counts as down, because its disk has stalled or it is silent. Default: false. */
+  readonly countsAsDown?: (id: NodeId) => boolean;
 }
 
 export const isOnOneHost = ({ nodes }: Topology): boolean =>
@@ -33,7 +33,7 @@ export function topologyOf(sources: TopologySources): Topology {
     const row = catalog.nodes.find((each) => each.id === id);
     const peer = id === self ? { incarnation, zone: sources.zone } : network.identityOf(id);
     const isConnected = peer?.incarnation === incarnation;
-    const isUp = isConnected && sources.hasStalled?.(id) !== true;
+    const isUp = isConnected && sources.countsAsDown?.(id) !== true;
     const zone = (isConnected ? peer.zone : row?.zone) ?? null;
     const host = machineOf(raft);
     const isDrained = row !== undefined && (row.isDrained || row.replaced === incarnation);
