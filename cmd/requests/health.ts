@@ -12,11 +12,12 @@ import { answered } from "../../node/outbound/answers.ts";
 import { directClient } from "../remote/direct-client.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 import { clientFlags, endpointsOf, parseMode } from "../../node/config/endpoints.ts";
-import { exitCodes, type ExitCode } from "../../node/process/exit.ts";
+import { exitCodes, UsageError, type ExitCode } from "../../node/process/exit.ts";
 import { printStderr, write } from "../../node/process/output.ts";
 import { subcommand } from "../command-line/subcommand.ts";
 import { aboutRequests } from "./client-commands.ts";
 import { findingsText, nodeText, type Health } from "./health-text.ts";
+import { askAboutStop } from "./stop-question.ts";
 
 export const healthCommand = subcommand({
   usage: "health",
@@ -24,14 +25,24 @@ export const healthCommand = subcommand({
   group: "cluster",
   flags: {
     "ignore-keyspaces": { help: "Check only the keyspace default, as /readyz does" },
+    "stop-host": { value: "HOST", help: "Ask only whether all nodes of this host may stop now" },
+    "stop-zone": { value: "ZONE", help: "Ask only whether all nodes of this zone may stop now" },
     ...clientFlags,
   },
   example: "kv health --endpoints 127.0.0.1:8001",
   footer: aboutRequests,
   async run({ flags }) {
     const mode = parseMode(flags.output);
+    const endpoints = endpointsOf(flags.endpoints);
+    const [domain, second] = (["host", "zone"] as const).flatMap((kind) => {
+      const name = flags[`stop-${kind}`];
+      return name === undefined ? [] : { kind, name };
+    });
+    if (domain && (second || flags["ignore-keyspaces"]))
+      throw new UsageError("use only one of --stop-host, --stop-zone and --ignore-keyspaces");
+    if (domain) process.exit(await askAboutStop(domain, { endpoints, mode, timeoutMs }));
     const path = flags["ignore-keyspaces"] ? "/readyz" : withFindingsPath;
-    process.exit(await runHealth(endpointsOf(flags.endpoints), path, mode));
+    process.exit(await runHealth(endpoints, path, mode));
   },
 });
 

@@ -347,6 +347,7 @@ export class HttpService {
       leaderId: () => (store.isStandby ? null : (keeper.replica?.leadership.leaderId ?? null)),
       keyspaceHealth: () => this.#options.shards.keyspaces.health(),
       stopObstacle: async () => (await this.#options.shards.keyspaces.checks.check()).stopObstacle,
+      mayStop: (domain) => this.#options.shards.keyspaces.checks.mayStop(domain),
       memberNotReady: async (ofDefault) =>
         store.isStandby
           ? ofDefault

@@ -10,6 +10,7 @@ import type { SocketAddress } from "../../server/socket/socket.ts";
 import { isLoopback } from "../config/node-config.ts";
 
 const healthPaths: ReadonlySet<string> = new Set(["/livez", "/readyz", "/memberz", "/safez"]);
+const stopQuestion = /^\/safez\/(?:host|zone)\/[^/?]+$/;
 
 const healthOnly: Failure = {
   ok: false,
@@ -26,7 +27,7 @@ export function plainOptions(secure: ListenOptions, { host, port }: SocketAddres
   return {
     ...plain,
     direct: (head, body, requester) =>
-      healthPaths.has(head.target)
+      healthPaths.has(head.target) || stopQuestion.test(head.target)
         ? secure.direct(head, body, requester)
         : problemAnswer(healthOnly, { write: head.method !== "GET" && head.method !== "HEAD" }),
   };

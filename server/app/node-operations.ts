@@ -9,10 +9,12 @@ import { problemAnswer } from "../api/http/problem.ts";
 import { metricsContentType } from "../api/metrics/metrics.ts";
 import { plainJson, plainKind } from "../api/operations/answer-kinds.ts";
 import { operation, type Declaration } from "../api/operations/command.ts";
+import { pathValues } from "../api/operations/input.ts";
+import type { HttpOperation } from "../api/operations/operation.ts";
 import { staleFailure, type Failure, type Result } from "../store/failure.ts";
-import { documented, natural, optionalField } from "../store/field.ts";
+import { documented, natural, optionalField, withTraits } from "../store/field.ts";
 import { queryOf } from "../store/format/key-path.ts";
-import type { KeyspaceHealth } from "../store/keyspaces.ts";
+import type { FailureDomain, KeyspaceHealth } from "../store/keyspaces.ts";
 
 const noPage: Failure = {
   ok: false,
@@ -135,6 +137,36 @@ const checkSafe = operation({
   },
 });
 
+/** The name is a part of the path, because versions up to 1.2.0 would ignore a parameter of `/safez`, and respond with 200. */
+function checkDomain(kind: FailureDomain["kind"], id: string): HttpOperation {
+  const declared: HttpOperation = {
+    id,
+    summary: `Whether all nodes of a ${kind} may be stopped together now; 503 if not`,
+    route: `GET /safez/${kind}/{${kind}}`,
+    path: {
+      [kind]: documented(
+        withTraits(v.string(), { isEncoded: true }),
+        `The ${kind} of at least one member.`,
+      ),
+    },
+    ignoresParameters: "all",
+    access: "public",
+    answer: plainKind(
+      "These nodes may be stopped.",
+      v.looseObject({ safe: v.boolean(), nodes: v.array(natural) }),
+    ),
+    errors: { 400: `No member has that ${kind}.` },
+    async serve({ target }, node) {
+      const given = node.notReady() ?? pathValues(declared, target);
+      if (!given.ok) return problemAnswer(given);
+      const name = String(given.values[kind]);
+      const found = (await node.mayStop?.({ kind, name })) ?? staleFailure("ask a member");
+      return found.ok ? plainJson({ safe: true, nodes: found.nodes }) : problemAnswer(found);
+    },
+  };
+  return declared;
+}
+
 const showVersion = operation({
   id: "version",
   summary: "The version of the program",
@@ -165,6 +197,8 @@ export const nodeDeclarations: readonly Declaration[] = [
   checkReady,
   checkMember,
   checkSafe,
+  checkDomain("host", "safeToStopHost"),
+  checkDomain("zone", "safeToStopZone"),
   showVersion,
   showMetrics,
 ];

@@ -279,3 +279,9 @@ export interface KeyspaceOverview extends KeyspaceHealth {
   readonly nodes: readonly ValueOf<typeof placeJson>[];
   readonly moves: readonly PendingMove[];
 }
+
+/** Nodes that may stop together: the members whose peer addresses have one host, or the members of one zone. */
+export interface FailureDomain {
+  readonly kind: "host" | "zone";
+  readonly name: string;
+}

@@ -1,9 +1,9 @@
 /** The options that a node passes to its HTTP interface. Each request gets its port from the gate. */
 
 import type { NodeId } from "../../raft/entry.ts";
-import type { Failure } from "../../store/failure.ts";
+import type { Failure, Result } from "../../store/failure.ts";
 import type { JobSurroundings } from "../../store/job-surroundings.ts";
-import type { KeyspacePort } from "../../store/keyspaces.ts";
+import type { FailureDomain, KeyspacePort } from "../../store/keyspaces.ts";
 import type { ResponseBudget } from "../../store/response-budget.ts";
 import type { ClusterGuardOptions } from "../access/cluster-guard.ts";
 import type { Gate } from "../access/gate.ts";
@@ -43,6 +43,10 @@ export interface HttpOptions extends NodeFacts, WebGuardOptions {
   readonly keyspaceHealth?: KeyspacePort["health"];
   /** Why no node may be stopped now. Default: null, which allows the stop. */
   readonly stopObstacle?: () => Promise<string | null>;
+  /** Resolves to the nodes of a host or zone if they may stop together. Default: they may not. */
+  readonly mayStop?: (
+    domain: FailureDomain,
+  ) => Promise<Result<{ readonly nodes: readonly NodeId[] }>>;
   /** Decides `/memberz`, given the result of `notReady`. Default: that result. */
   readonly memberNotReady?: (ofDefault: Failure | null) => Promise<Failure | null>;
   /** Loads the console page for `/`. Resolves to null if the page was not built. Without this option, `/` answers 404. */

@@ -86,6 +86,8 @@ const probes = [
   "ready",
   "memberReady",
   "safeToStop",
+  "safeToStopHost",
+  "safeToStopZone",
   "version",
   "metrics",
   "describe",

@@ -148,7 +148,7 @@ test("the plain port serves everything on loopback, and health checks elsewhere"
     return (given as typeof answer).status;
   };
   assert.is(statusAt("127.0.0.1", "/v1/kv/a"), 200);
-  for (const target of ["/livez", "/readyz", "/memberz", "/safez"])
+  for (const target of ["/livez", "/readyz", "/memberz", "/safez", "/safez/host/db1"])
     assert.is(statusAt("0.0.0.0", target), 200);
   for (const target of ["/", "/v1/kv/a", "/metrics", "/livez/../v1/kv/a"])
     assert.is(statusAt("0.0.0.0", target), 403);

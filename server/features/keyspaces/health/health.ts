@@ -16,7 +16,8 @@ import type { Clock } from "../../../ports.ts";
 import type { NodeId } from "../../../raft/entry.ts";
 import type { Sickness } from "../../../replica/condition/sickness.ts";
 import { isActive } from "../../../state/keys/known-features.ts";
-import type { KeyspaceHealth } from "../../../store/keyspaces.ts";
+import type { Result } from "../../../store/failure.ts";
+import type { FailureDomain, KeyspaceHealth } from "../../../store/keyspaces.ts";
 import { backupFindings } from "./backup-findings.ts";
 import { clockFindings } from "./clock-findings.ts";
 import { defaultSurvey, withAssumedReports, type ClusterSurvey } from "./default-survey.ts";
@@ -24,7 +25,7 @@ import { downLines, findingLines, identifiedLines } from "./finding-lines.ts";
 import { findingsIn, sicknessFindings, silenceFinding, type Finding } from "./findings.ts";
 import { laggingNodes, MemberReadiness } from "./member-readiness.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
-import { fragileShards, stopObstacleOf } from "./stop-safety.ts";
+import { fragileShards, stopObstacleOf, stoppableNodes } from "./stop-safety.ts";
 import { upkeepWarning } from "./upkeep-findings.ts";
 
 export interface RepairFindings {
@@ -181,6 +182,11 @@ export class ClusterHealth {
   /** The survey as operators see it: a node is down in it only if a check would say so. */
   shown(survey: ShardSurvey): ShardSurvey {
     return withAssumedReports(survey, { trustsAll: this.isBlind(survey) });
+  }
+
+  /** Resolves to the nodes of the host or zone if they may stop together. */
+  async mayStop(domain: FailureDomain): Promise<Result<{ readonly nodes: readonly NodeId[] }>> {
+    return stoppableNodes((await this.check()).reported, domain);
   }
 
   /** The nodes whose disks stop the writes of a group. Empty if no node reports that. */

@@ -1,8 +1,13 @@
-/** Whether any one node may be stopped, or lose its disk, without the loss of a majority that could be avoided by waiting. */
+/**
+ * Whether any one node may be stopped, or lose its disk, without the loss of a majority that could be avoided by waiting.
+ * The question about a host or zone is stricter: no shard may lose its majority, even if waiting does not help.
+ */
 
 import type { NodeId } from "../../../raft/entry.ts";
 import type { Shard } from "../../../state/catalog/catalog.ts";
 import { counted } from "../../../store/format/counted.ts";
+import { invalidValue, staleFailure, type Result } from "../../../store/failure.ts";
+import type { FailureDomain } from "../../../store/keyspaces.ts";
 import { isFullCopy, keptOn, separatedVoters, type ShardSurvey } from "./shard-survey.ts";
 
 export const fragileShards = (survey: ShardSurvey, self: NodeId): Shard[] =>
@@ -32,4 +37,54 @@ function isFragile(survey: ShardSurvey, shard: Shard, self: NodeId): boolean {
   // A shard with one or two replicas never survives a stop, so it must not hold up a restart for ever.
   const { replicas = 0 } = survey.catalog.keyspaces.find(({ id }) => id === shard.keyspace) ?? {};
   return copies < Math.max(voters.length, Math.min(replicas, survey.topology.nodes.length));
+}
+
+/** Returns the nodes of the domain if they may stop together. The question needs no token, so a failure names no keyspace. */
+export function stoppableNodes(
+  surveys: readonly ShardSurvey[],
+  { kind, name }: FailureDomain,
+): Result<{ readonly nodes: readonly NodeId[] }> {
+  const members = surveys[0]?.topology.nodes;
+  if (members === undefined)
+    return staleFailure("this node is no member of a cluster; ask a member");
+  const place = kind === "host" ? name.toLowerCase().replace(/^\[(.*)\]$/, "$1") : name;
+  const nodes = members.filter((node) => node[kind] === place).map(({ id }) => id);
+  if (nodes.length === 0) return invalidValue(kind, name, validNames[kind]);
+  const risks = surveys.flatMap((survey) =>
+    survey.catalog.shards.flatMap((shard) => riskOf(survey, shard, nodes) ?? []),
+  );
+  if (risks.length === 0) return { ok: true, nodes };
+  const crowded = risks.filter((risk) => risk === "placement").length;
+  return staleFailure(
+    crowded > 0
+      ? `${kind} ${name} has too many of the votes of ${counted(crowded, "shard", "shards")}, so do not stop it; spread them with kv rebalance --votes, or add replicas elsewhere`
+      : `${counted(risks.length, "shard lacks", "shards lack")} a working copy elsewhere, so do not stop ${kind} ${name} now; see kv health`,
+  );
+}
+
+const validNames = {
+  host: "the host of a peer address in kv member list, without the port",
+  zone: "the zone of a member",
+};
+
+/** Why the shard would have no majority without the nodes. Null if it would have one. */
+function riskOf(
+  survey: ShardSurvey,
+  shard: Shard,
+  stopped: readonly NodeId[],
+): "placement" | "copies" | null {
+  if (shard.isDeleted) return null;
+  if (shard.clusterId !== survey.topology.clusterId)
+    return stopped.some((id) => keptOn(survey, shard, id)) ? "copies" : null;
+  // A move may end before the nodes stop, so the wanted voters count too.
+  const { wanted } = shard;
+  if (2 * wanted.filter((id) => stopped.includes(id)).length >= wanted.length) return "placement";
+  const voters = shard.voters.filter(
+    ({ node }) => !stopped.includes(node) && isFullCopy(survey, shard, node),
+  );
+  // One direction is enough, because the other end needs some seconds to notice the silence.
+  const linked = voters.filter(({ node }) =>
+    voters.every((other) => !survey.reports.get(node)?.unreachable?.includes(other.node)),
+  );
+  return 2 * linked.length > shard.voters.length ? null : "copies";
 }

@@ -156,6 +156,8 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   ready: { right: "free" },
   memberReady: { right: "free" },
   safeToStop: { right: "free" },
+  safeToStopHost: { right: "free" },
+  safeToStopZone: { right: "free" },
   version: { right: "free" },
   metrics: { right: monitor },
   describe: { right: null },

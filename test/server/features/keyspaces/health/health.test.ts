@@ -11,7 +11,10 @@ import {
   laggingNodes,
   MemberReadiness,
 } from "../../../../../server/features/keyspaces/health/member-readiness.ts";
-import { fragileShards } from "../../../../../server/features/keyspaces/health/stop-safety.ts";
+import {
+  fragileShards,
+  stoppableNodes,
+} from "../../../../../server/features/keyspaces/health/stop-safety.ts";
 import {
   keyspaceDetails,
   pendingLeaders,
@@ -567,5 +570,28 @@ test("a shard that rejects writes is not said to write on other nodes", () => {
   const { warnings } = findingLines(findingsOfTwo(leftBehind(), shop, 1));
   assert.not.match(warnings.join("\n"), /shop.*depend on the other nodes/);
 });
+
+const stops: readonly (readonly [name: string, scene: Scene, verdict: RegExp])[] = [
+  ["has one vote and a spare node", { hosts: "abca" }, /^1,4$/],
+  ["has two votes", { hosts: "aabc" }, /too many of the votes/],
+  ["is getting a second vote", { hosts: "abca", shard: moving }, /too many of the votes/],
+  ["still has a second vote", { hosts: "abac", shard: moving }, /lacks a working copy/],
+  ["is down already", { hosts: "abcd", down: [1] }, /^1$/],
+  ["is needed beside a node that is down", { hosts: "abcd", down: [2] }, /lacks a working copy/],
+  ["is needed beside a lag", { hosts: "abcd", replicas: { 2: lagging } }, /lacks a working copy/],
+  ["links the other voters", { hosts: "abcd", apart: [2, 3] }, /lacks a working copy/],
+  ["keeps a missing shard", { hosts: "abcd", keeper: 1, shard: { clusterId: "x" } }, /lacks/],
+  ["is unknown", { hosts: "bcde" }, /is "a"; use the/],
+];
+
+for (const [name, { hosts = "", ...scene }, verdict] of stops) {
+  test(`the stop of a host or zone that ${name}`, () => {
+    for (const kind of ["host", "zone"] as const) {
+      const survey = surveyOf({ ...scene, [`${kind}s`]: hosts });
+      const found = stoppableNodes([survey], { kind, name: "a" });
+      assert.match(found.ok ? found.nodes.join() : found.detail, verdict);
+    }
+  });
+}
 
 test.run();
