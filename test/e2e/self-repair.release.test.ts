@@ -13,10 +13,7 @@ import { pauseFor, until } from "./wait.ts";
 const repairMs = 8 * formationMs;
 const keyspaces = ["default", "mail", "wide"];
 
-/**
- * Throws unless `default` and every shard have three voters that run. A shard has one in each zone. A vote in `default` goes to
- * another zone if the learners of its own zone lag at that moment, so `repair/self-repair.test.ts` checks that choice.
- */
+/** Throws unless `default` and every shard have three voters that run, one in each zone. */
 async function assertWhole(cluster: Cluster, node: ClusterNode): Promise<true> {
   const running = cluster.running.map(({ id }) => id);
   const assertSpread = (name: string, ids: number[]) => {
@@ -25,10 +22,9 @@ async function assertWhole(cluster: Cluster, node: ClusterNode): Promise<true> {
   };
   const { members } = await node.status();
   assert.is(members.length, 9, "a member was removed");
-  const voting = members.filter(({ role }) => role === "voter");
-  assert.equal(
-    voting.map(({ id }) => running.includes(id)),
-    [true, true, true],
+  assertSpread(
+    "default",
+    members.filter(({ role }) => role === "voter").map(({ id }) => id),
   );
   const { text } = await node.ask("GET", "/v1/keyspaces?details");
   const overview = JSON.parse(text) as KeyspaceOverview;

@@ -14,6 +14,7 @@ import { liveShards, nameOfShard, nodesInMaintenance } from "../placement/catalo
 import type { ClusterSurvey } from "../health/default-survey.ts";
 import { keyspacesPhrase, nodesPhrase, reasonsText } from "../placement/phrases.ts";
 import {
+  crowding,
   leastCrowded,
   mayHold,
   replicasOnNodeMax,
@@ -28,6 +29,8 @@ export interface RepairSources extends ClusterSurvey {
   readonly absences: Pick<Absences, "downMs" | "isOnProbation">;
   /** The leader of group 0. */
   readonly leaderId: NodeId | null;
+  /** For how long the plans of this node have had `hasLaggingLearner`. */
+  readonly laggedMs: number;
 }
 
 /** Why a node that is down is not repaired, or not in full. */
@@ -44,8 +47,13 @@ export interface RepairPlan {
   readonly catalog: Catalog;
   /** Group 0 changes one member at a time, so a plan has at most one handover. */
   readonly handover: VoteHandover | null;
+  /** The learner with the best place for a vote lags. */
+  readonly hasLaggingLearner: boolean;
   readonly waits: readonly RepairWait[];
 }
+
+/** A vote waits at most this long for a learner that lags, because a vote in a crowded zone is better than a missing vote. */
+const laggedMsMax = 60_000;
 
 /** The nodes that are down, and that should have a replica or a vote in `default`. */
 export function missedNodes({
@@ -68,9 +76,10 @@ export function planRepair(sources: RepairSources): RepairPlan {
   const missed = missedNodes({ ...sources, shards: { ...sources.shards, topology } });
   let { catalog } = sources.shards;
   let handover: VoteHandover | null = null;
+  let hasLaggingLearner = false;
   const waits: RepairWait[] = [];
   const { repairAfterMs: afterMs = null } = catalog.head;
-  if (afterMs === null) return { catalog, handover, waits };
+  if (afterMs === null) return { catalog, handover, hasLaggingLearner, waits };
   for (const node of missed) {
     const intended = intendedWait(sources, node, afterMs);
     const obstacle = intended ?? clusterObstacle(sources, node);
@@ -82,10 +91,11 @@ export function planRepair(sources: RepairSources): RepairPlan {
     const vote = planVote(sources, node);
     catalog = replicas.catalog;
     handover ??= vote.handover;
+    hasLaggingLearner ||= vote.hasLaggingLearner === true;
     const texts = [...replicas.waits, ...vote.waits];
     waits.push(...texts.map((text) => ({ node, isIntended: false, text })));
   }
-  return { catalog, handover, waits };
+  return { catalog, handover, hasLaggingLearner, waits };
 }
 
 function intendedWait(sources: RepairSources, id: NodeId, afterMs: number): string | null {
@@ -170,11 +180,23 @@ function lackOfNodes(sources: RepairSources, shard: Shard): string {
   return `no node can take a replica: ${reasons}`;
 }
 
-/** The vote goes to a learner in the zone and on the host with the fewest other voters. */
+/** Whether the node has no fault, but its copy of `default` or its report is late. */
+function onlyLags(sources: RepairSources, node: PlacementNode): boolean {
+  const report = sources.shards.reports.get(node.id);
+  if (report === undefined) return node.isUp && !node.isDrained;
+  const { isCaughtUp = true, conditions = [] } = report.ofDefault ?? {};
+  return !isCaughtUp && conditions.length === 0 && unfitness(sources, node) === null;
+}
+
+/** The vote goes to a learner in the zone and on the host with the fewest other voters. It stays there, so a short lag must not decide. */
 function planVote(
   sources: RepairSources,
   id: NodeId,
-): { readonly handover: VoteHandover | null; readonly waits: readonly string[] } {
+): {
+  readonly handover: VoteHandover | null;
+  readonly hasLaggingLearner?: boolean;
+  readonly waits: readonly string[];
+} {
   const { topology } = sources.shards;
   const voters = wantedVoters(sources.configuration);
   if (!voters.includes(id)) return { handover: null, waits: [] };
@@ -184,7 +206,18 @@ function planVote(
   const staying = voters.flatMap((each) => (each === id ? [] : (nodeIn(topology, each) ?? [])));
   const fit = learners.filter((node) => obstacleOf(node) === null);
   const best = leastCrowded(fit, staying);
-  if (best !== undefined) return { handover: { kind: "handOver", id, to: best.id }, waits: [] };
+  if (best !== undefined) {
+    const better = learners
+      .filter(
+        (node) => crowding(node, staying) < crowding(best, staying) && onlyLags(sources, node),
+      )
+      .map((node) => node.id);
+    const hasLaggingLearner = better.length > 0;
+    if (!hasLaggingLearner || sources.laggedMs >= laggedMsMax)
+      return { handover: { kind: "handOver", id, to: best.id }, hasLaggingLearner, waits: [] };
+    const text = `the handover of its vote in default waits at most ${stepText(laggedMsMax)} for ${nodesPhrase(better)} to catch up, so that the voters stay spread`;
+    return { handover: null, hasLaggingLearner, waits: [text] };
+  }
   const reasons = reasonsText(learners, (node) => obstacleOf(node) ?? "");
   const reason =
     reasons === "" ? "there is no learner; add one" : `no learner can take it: ${reasons}`;

@@ -52,6 +52,8 @@ export class SelfRepair {
   #tickedMs = 0;
   /** As of the last survey. */
   #leftBehind: readonly NodeId[] = [];
+  /** On the leader: the rounds in a row whose plan had a lagging learner. */
+  #laggedRounds = 0;
   #isActing = false;
   #isStopped = false;
   /** The waits of the last round, so that each is logged once. */
@@ -92,7 +94,8 @@ export class SelfRepair {
 
   #planFor(survey: ClusterSurvey): RepairPlan {
     const leaderId = this.#options.cluster()?.replica.leadership.leaderId ?? null;
-    return planRepair({ ...survey, absences: this.#absences, leaderId });
+    const laggedMs = this.#laggedRounds * tickMs;
+    return planRepair({ ...survey, absences: this.#absences, leaderId, laggedMs });
   }
 
   #tick(): void {
@@ -103,7 +106,7 @@ export class SelfRepair {
       this.#ticks?.cancel();
       this.#ticks = null;
       this.#absences.clear();
-      this.#logged.clear();
+      this.#forgetWaits();
       return;
     }
     const replica = cluster()?.replica;
@@ -120,9 +123,14 @@ export class SelfRepair {
     if (this.#isActing) return;
     const configuration = replica.configurations.committed;
     const missed = missedNodes({ shards: { catalog: current, topology }, configuration });
-    if (replica.leadership.role !== "leader" || missed.length === 0) return this.#logged.clear();
+    if (replica.leadership.role !== "leader" || missed.length === 0) return this.#forgetWaits();
     this.#isActing = true;
     this.#act().then(() => (this.#isActing = false), fatal);
+  }
+
+  #forgetWaits(): void {
+    this.#logged.clear();
+    this.#laggedRounds = 0;
   }
 
   async #findLeftBehind(): Promise<void> {
@@ -133,6 +141,7 @@ export class SelfRepair {
     const survey = await this.#options.survey();
     if (this.#isStopped) return;
     const plan = this.#planFor(survey);
+    this.#laggedRounds = plan.hasLaggingLearner ? this.#laggedRounds + 1 : 0;
     const failures = [
       plan.catalog === survey.shards.catalog ? null : await this.#moveReplicas(survey),
       plan.handover === null ? null : await this.#handOver(survey),

@@ -9,12 +9,17 @@ import {
   planRepair,
   type RepairSources,
 } from "../../../../../server/features/keyspaces/repair/repair-plan.ts";
+import {
+  SelfRepair,
+  type SelfRepairOptions,
+} from "../../../../../server/features/keyspaces/repair/self-repair.ts";
 import { planVotes } from "../../../../../server/features/keyspaces/repair/vote-plan.ts";
 import { configuration, voters } from "../../../../../server/raft/configuration.ts";
 import { nodeId } from "../../../../../server/raft/entry.ts";
 import { changed, nextStep } from "../../../../../server/replica/members/member-change.ts";
 import { memberOfShard, steeringStep } from "../../../../../server/replica/shards/steering.ts";
 import { emptyCatalog, newShard } from "../../../../../server/state/catalog/catalog.ts";
+import { VirtualTime } from "../../../simulated-nodes.ts";
 
 interface Scene {
   /** One letter for each node. Default: nine nodes in three zones. */
@@ -34,6 +39,8 @@ interface Scene {
   readonly probation?: readonly number[];
   readonly spareBytes?: Readonly<Record<number, number>>;
   readonly behind?: readonly number[];
+  /** These nodes are connected, but have not reported. */
+  readonly late?: readonly number[];
   /** This node is still connected to those that are down. */
   readonly reaching?: number;
   readonly older?: number;
@@ -79,13 +86,18 @@ function sourcesOf(scene: Scene): RepairSources {
     shards: {
       catalog,
       topology: { clusterId: "c", nodes, shardBytes: new Map([[1, 100]]) },
-      reports: new Map(nodes.filter(({ isUp }) => isUp).map(({ id }) => [id, reportOf(id)])),
+      reports: new Map(
+        nodes
+          .filter(({ id, isUp }) => isUp && !scene.late?.includes(id))
+          .map(({ id }) => [id, reportOf(id)]),
+      ),
     },
     configuration: configuration(
       nodes.map(({ id }) => memberOfShard(replicaOn(id), id <= 3 ? "voter" : "learner")),
     ),
     isWiped: () => false,
     leaderId: leaderId === null ? null : nodeId(leaderId),
+    laggedMs: 0,
     absences: {
       downMs: () => downMs,
       isOnProbation: (id) => scene.probation?.includes(id) ?? false,
@@ -116,7 +128,13 @@ const cases: readonly (readonly [name: string, scene: Scene, outcome: RegExp])[]
   ["a target that has just returned", { probation: [1] }, /^5,6,7$/],
   ["a target without space for two copies", { spareBytes: { 1: 200 } }, /^5,6,7$/],
   ["the vote skips learners of other zones", { down: [3] }, /^4,5,6 \| vote 3 to 6$/],
-  ["the learners of the zone lag", { down: [3], behind: [6, 9] }, /^4,5,6 \| vote 3 to 4$/],
+  [
+    "the learners of the zone lag",
+    { down: [3], behind: [6, 9] },
+    /^4,5,6 \| warn 3 .* 6, 9 to catch up/,
+  ],
+  ["the learners of the zone report late", { down: [3], late: [6, 9] }, /^4,5,6 \| warn 3 /],
+  ["the lagging learner is unfit", { down: [3, 9], behind: [6], drained: [6] }, /vote 3 to 4$/],
   ["a whole zone is lost", { down: [1, 4, 7] }, /^2,5,6 \| vote 1 to 5$/],
   [
     "replica and vote stay on their machine",
@@ -155,6 +173,45 @@ const cases: readonly (readonly [name: string, scene: Scene, outcome: RegExp])[]
 for (const [name, scene, outcome] of cases) {
   test(`plan: ${name}`, () => assert.match(outcomeOf(scene), outcome));
 }
+
+test("a vote waits a minute for the learners of its zone, also after a long maintenance", async () => {
+  const time = new VirtualTime();
+  let survey = sourcesOf({});
+  const targets = new Set<number>();
+  const replica = {
+    leadership: { role: "leader", leaderId: 2 },
+    conditions: { hasLowDisk: false },
+    configurations: { committed: survey.configuration },
+    changeCluster({ change }: { change: { to: number } }, done: (answer: object) => void) {
+      targets.add(change.to);
+      done({ ok: false, detail: "busy" });
+    },
+  };
+  const table = { current: survey.shards.catalog };
+  new SelfRepair({
+    catalog: { table },
+    clock: time.clock(),
+    cluster: () => ({ replica }),
+    survey: () => Promise.resolve(survey),
+    topology: () => survey.shards.topology,
+    warn: () => {},
+  } as unknown as SelfRepairOptions).follow();
+  const targetsWithin = async (seconds: number, scene: Scene): Promise<number[]> => {
+    survey = sourcesOf({ down: [3], ...scene });
+    table.current = survey.shards.catalog;
+    targets.clear();
+    for (let second = 0; second < seconds; second++) {
+      time.run(1_000);
+      await new Promise((done) => void setImmediate(done));
+    }
+    return [...targets];
+  };
+  assert.equal(await targetsWithin(200, { behind: [6, 9], maintenance: [3] }), []);
+  assert.equal(await targetsWithin(50, { behind: [6, 9] }), []);
+  assert.equal(await targetsWithin(1, { behind: [6] }), [9]);
+  assert.equal(await targetsWithin(60, { behind: [6, 9] }), []);
+  assert.equal(await targetsWithin(1, { behind: [6, 9] }), [4]);
+});
 
 test("a rebalance hands over only the votes that end the majority of a zone or a host", () => {
   const planOf = (hosts: string, scene: Scene = {}) => {
