@@ -24,8 +24,8 @@ export function whyNoInjection(): string | null {
 }
 
 /**
- * A filter for `Tracing`: each sync hangs until the tracer is killed. A fixed delay would depend on the machine, because a node
- * counts the age of a sync in ticks, and a traced node misses many ticks.
+ * A filter for `Tracing`: each sync hangs until the tracer is killed. A fixed delay would depend on the machine, because the age
+ * of a sync leaves out the pauses of a traced node.
  */
 export const hangingSyncs = [
   "-e",

@@ -23,7 +23,7 @@ scopedTest("a leader whose sync hangs is replaced, and comes back as a follower"
   scope.onEnd(() => clients.stop());
   const tracing = await Tracing.attach(scope, old, hangingSyncs);
   await until("a sync hangs", formationMs, () => tracing.text.includes("fdatasync("));
-  // This deadline only detects a hang. `outages.long.test.ts` checks the time, on an idle leader.
+  // This deadline only detects a hang. `outages.long.test.ts` checks the time.
   const next = await until("another leader", promised(4 * formationMs), async () => {
     const states = await Promise.all(others.map((node) => node.status()));
     const leading = states.find(({ role }) => role === "leader");

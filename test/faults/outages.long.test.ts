@@ -165,8 +165,31 @@ outageScenario(
   },
 );
 
+/** Sends many lists at once while the node leads, so that each turn of its loop takes several ticks. */
+async function keepBusy(leader: ClusterNode): Promise<void> {
+  const kv = connect(`127.0.0.1:${leader.httpPort}`);
+  await Promise.all(Array.from({ length: 1_000 }, (_, at) => kv.put(`busy/${at}`, "")));
+  kv.close();
+  const url = `http://127.0.0.1:${leader.httpPort}/v1/kv?prefix=busy/&limit=1000`;
+  assert.is((await fetch(url)).status, 200);
+  let isLeading = true;
+  const list = async (): Promise<void> => {
+    await (await fetch(url)).arrayBuffer();
+    if (isLeading) return list();
+  };
+  const hasResigned = async (): Promise<boolean> => (await leader.status()).role !== "leader";
+  void Promise.allSettled([
+    until("the leader resigns", electionMs, hasResigned).finally(() => (isLeading = false)),
+    ...Array.from({ length: 256 }, list),
+  ]);
+}
+
 const sickLeaders: Record<string, LeaderFault> = {
   "an idle leader whose sync hangs": (_, syncs) => syncs.take(3_600_000),
+  "a busy leader whose sync hangs": async (leader, syncs) => {
+    await keepBusy(leader);
+    syncs.take(3_600_000);
+  },
   "a leader whose syncs take 700 ms": (_, syncs) => syncs.take(700),
   "a frozen leader": freeze,
 };

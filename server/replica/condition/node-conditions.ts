@@ -134,6 +134,11 @@ export class NodeConditions {
     return this.vitals.figures.pendingMs >= this.#stallMs;
   }
 
+  /** Grows by the time that the work of this process explains. It stands still while the process is suspended or waits. */
+  get busyMs(): number {
+    return busyFactor * this.#processorMs();
+  }
+
   /** Whether this process has just been paused for as long as a stall. Its peers may have closed their connections meanwhile. */
   get isWaking(): boolean {
     return (this.#carrier?.clock.monotonicMs() ?? Infinity) - this.#wokeMs < wakingMs;
@@ -270,11 +275,11 @@ export class NodeConditions {
       return;
     }
     this.vitals.beginDelay();
-    let usedMs = this.#processorMs();
+    let lastBusyMs = this.busyMs;
     const timer = clock.every(beatMs, () => {
-      const [nowMs, nowUsedMs] = [clock.monotonicMs(), this.#processorMs()];
-      this.vitals.delayed(Math.max(0, nowMs - lastMs - beatMs), busyFactor * (nowUsedMs - usedMs));
-      [lastMs, usedMs] = [nowMs, nowUsedMs];
+      const [nowMs, busyMs] = [clock.monotonicMs(), this.busyMs];
+      this.vitals.delayed(Math.max(0, nowMs - lastMs - beatMs), busyMs - lastBusyMs);
+      [lastMs, lastBusyMs] = [nowMs, busyMs];
       this.#beat(carrier, nowMs);
     });
     this.#alert = { timer, endMs: lastMs + ms, pulsedMs: null };

@@ -39,15 +39,19 @@ interface Written {
   readonly tookMs: number;
 }
 
-/** Waiting is counted in ticks, so that a pause of the process is not taken for a slow disk. */
 interface PendingSync {
   readonly covered: readonly Written[];
   readonly startMs: number;
   ticks: number;
-  /** Ticks since other members have committed entries that this replica has not synced. */
-  overtakenTicks: number;
+  lastTick: { readonly atMs: number; readonly busyMs: number } | null;
+  /** The time that has passed, without pauses of the process. */
+  ageMs: number;
+  /** The part of `ageMs` since other members have committed entries that this replica has not synced. */
+  overtakenMs: number;
 }
 
+/** One tick adds at most this time to the age of a sync, because the end of a healthy sync may wait for a few long turns of the loop. */
+const tickGapMsMax = 250;
 /** A sync hangs if it takes this many election timeouts. */
 const hangingTimeouts = 3;
 const warningPauseMs = 60_000;
@@ -80,11 +84,11 @@ export class LogSync {
   }
 
   get pendingMs(): number {
-    return (this.#pending?.ticks ?? 0) * this.#options.limits.tickMs;
+    return this.#pending?.ageMs ?? 0;
   }
 
   get overtakenMs(): number {
-    return (this.#pending?.overtakenTicks ?? 0) * this.#options.limits.tickMs;
+    return this.#pending?.overtakenMs ?? 0;
   }
 
   /** Whatever the disks of the peers do, the replica must then limit the entries that wait in memory. */
@@ -96,10 +100,22 @@ export class LogSync {
     if (this.#pending === null) return;
     const { conditions, raft } = this.#options;
     const { commitIndex, stableIndex } = raft.log;
-    this.#pending.ticks++;
-    if (commitIndex > stableIndex) this.#pending.overtakenTicks++;
+    const passedMs = this.#countTick(this.#pending);
+    this.#pending.ageMs += passedMs;
+    if (commitIndex > stableIndex) this.#pending.overtakenMs += passedMs;
     if (this.isHanging || (this.overtakenMs > 0 && conditions.hasStalled(raft.self)))
       this.#warn(this.#pending);
+  }
+
+  /** Returns the time since the last tick. A delay counts only if work explains it, so a suspended or starved process does not blame its disk. */
+  #countTick(pending: PendingSync): number {
+    const { clock, conditions, limits } = this.#options;
+    const now = { atMs: clock.monotonicMs(), busyMs: conditions.busyMs };
+    const last = pending.lastTick ?? now;
+    pending.ticks++;
+    pending.lastTick = now;
+    const workedMs = Math.min(now.atMs - last.atMs, now.busyMs - last.busyMs, tickGapMsMax);
+    return Math.max(limits.tickMs, Math.round(workedMs));
   }
 
   #warn({ startMs }: PendingSync): void {
@@ -124,7 +140,14 @@ export class LogSync {
     if (this.#pending !== null || this.#uncovered.length === 0) return false;
     const { clock, ended, log, syncsInBackground } = this.#options;
     const startMs = clock.monotonicMs();
-    this.#pending = { covered: this.#uncovered, startMs, ticks: 0, overtakenTicks: 0 };
+    this.#pending = {
+      covered: this.#uncovered,
+      startMs,
+      ticks: 0,
+      lastTick: null,
+      ageMs: 0,
+      overtakenMs: 0,
+    };
     this.#uncovered = [];
     if (log.syncInBackground && syncsInBackground?.(this.#lastDurationMs) === true) {
       let hasReturned = false;

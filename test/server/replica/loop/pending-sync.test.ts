@@ -7,13 +7,17 @@ import { defaultLimits } from "../../../../server/limits.ts";
 import { must } from "../../../../server/base/assert.ts";
 import type { NodeId } from "../../../../server/raft/entry.ts";
 import { statusOf } from "../../../../server/replica/requests/status.ts";
+import { SharedResources } from "../../../../server/replica/sharing/shared-resources.ts";
 import { DiskError } from "../../../../storage/disk/disk.ts";
 import { HistoryScene } from "../../../storage/history-scene.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes, VirtualTime } from "../../simulated-nodes.ts";
 
 /** A cluster with one key, in which the leader or a follower waits for the sync of a put. */
-function syncingCluster(count: number, role: "leader" | "follower") {
-  const nodes = new SimulatedNodes({ count });
+function syncingCluster(
+  count: number,
+  role: "leader" | "follower",
+  nodes = new SimulatedNodes({ count }),
+) {
   const leader = nodes.awaitLeader();
   const first = nodes.put(leader, "k", "first");
   nodes.time.until(() => first.answer !== null, 1_000);
@@ -132,6 +136,47 @@ test("an idle leader whose sync hangs still leads after 1.5 s, and is replaced a
   nodes.time.run(1_000);
   assert.ok(nodes.leader !== null && nodes.leader !== id, "no other node leads");
 });
+
+/** The leader waits for a sync. In `delay`, no timer fires for `ms`, and each process uses `share` of a processor. */
+function delayedCluster(share: number) {
+  const time = new VirtualTime();
+  let processorMs = 0;
+  const sharedBy = () => new SharedResources(defaultLimits, time.clock(), () => processorMs);
+  const delay = (ms: number): void => {
+    time.nowMs += ms;
+    processorMs += share * ms;
+    time.run(5);
+  };
+  return {
+    ...syncingCluster(3, "leader", new SimulatedNodes({ count: 3, time, sharedBy })),
+    delay,
+  };
+}
+
+for (const share of [1, 0.4]) {
+  test(`a leader that is busy on ${share} processors still leads 1.6 s after its sync hangs, and is replaced after 3 s`, () => {
+    const { nodes, id, delay } = delayedCluster(share);
+    for (let turn = 0; turn < 8; turn++) delay(195);
+    assert.is(nodes.leader, id);
+    for (let turn = 0; turn < 7; turn++) delay(195);
+    assert.ok(nodes.leader !== null && nodes.leader !== id, "no other node leads");
+  });
+}
+
+for (const [state, { share, turns, ms }] of Object.entries({
+  suspended: { share: 0, turns: 2, ms: 30_000 },
+  starved: { share: 0.05, turns: 15, ms: 400 },
+  "busy for a few long turns": { share: 1, turns: 4, ms: 3_000 },
+})) {
+  test(`a process that is ${state} during a sync does not blame its disk`, () => {
+    const { nodes, replica, delay, endSync } = delayedCluster(share);
+    for (let turn = 0; turn < turns; turn++) delay(ms);
+    assert.not(replica.conditions.hasHungSync);
+    endSync();
+    nodes.time.run(1_000);
+    assert.not.match([...nodes.warnings, ...nodes.notices].join(), "disk");
+  });
+}
 
 test("if all syncs take longer than an election timeout, the leader stays", () => {
   const nodes = new SimulatedNodes({ count: 3 });
