@@ -136,7 +136,7 @@ export interface DiskSpace {
    * for writes that must be possible, for example deletes and checkpoints.
    */
   reserve(bytes: number): "reserved" | "full";
-  /** Releases the reserved space. Returns false if none is reserved. */
+  /** Releases a part of the reserved space. Returns false if none is reserved. */
   release(): boolean;
 }
 

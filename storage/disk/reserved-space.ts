@@ -1,7 +1,7 @@
 /**
- * Measures the free space, and reserves some of it with a file of zeros. When the disk is full, the file is
- * removed, so that important writes have space. On file systems that compress zeros the file reserves
- * nothing and does no harm.
+ * Measures the free space, and reserves some of it with a file of zeros. When the disk is full, the file
+ * shrinks, so that important writes have space. It shrinks in steps, because the program that has filled the
+ * disk would take the rest. On file systems that compress zeros the file reserves nothing and does no harm.
  */
 
 import type { DiskSpace } from "../../server/ports.ts";
@@ -9,6 +9,9 @@ import { DiskError, writeFully, type Disk } from "./disk.ts";
 import { usingDispensable } from "./dispensable-file.ts";
 
 const stepBytes = 1 << 20;
+/** One release frees this part of the file, and at least `releasedBytesMin`. */
+const releasedPart = 1 / 8;
+const releasedBytesMin = 128 << 10;
 
 export class ReservedSpace implements DiskSpace {
   readonly #disk: Disk;
@@ -30,7 +33,7 @@ export class ReservedSpace implements DiskSpace {
   reserve(bytes: number): "reserved" | "full" {
     if (this.#isReserved || bytes === 0) return "reserved";
     if (usingDispensable(this.#disk, this.#path, () => this.#sizeFound()) !== bytes) {
-      this.release();
+      this.#remove();
       if (!this.#write(bytes)) return "full";
     }
     this.#isReserved = true;
@@ -40,8 +43,28 @@ export class ReservedSpace implements DiskSpace {
   release(): boolean {
     this.#isReserved = false;
     if (!this.#disk.exists(this.#path)) return false;
-    this.#disk.remove(this.#path);
+    if (!usingDispensable(this.#disk, this.#path, () => this.#shrink())) this.#remove();
     return true;
+  }
+
+  /** Returns false if the file must be removed instead. */
+  #shrink(): boolean {
+    const bytes = this.#sizeFound();
+    if (bytes <= releasedBytesMin) return false;
+    const file = this.#disk.open(this.#path, "readWrite");
+    try {
+      file.truncate(bytes - Math.max(releasedBytesMin, Math.floor(bytes * releasedPart)));
+      return true;
+    } catch (error) {
+      if (!(error instanceof DiskError) || error.code !== "ENOSPC") throw error;
+      return false;
+    } finally {
+      file.close();
+    }
+  }
+
+  #remove(): void {
+    if (this.#disk.exists(this.#path)) this.#disk.remove(this.#path);
   }
 
   /** Size of the file on the disk. A crash may have left a part of it. */
@@ -67,7 +90,7 @@ export class ReservedSpace implements DiskSpace {
       return true;
     } catch (error) {
       if (!(error instanceof DiskError) || error.code !== "ENOSPC") throw error;
-      this.release();
+      this.#remove();
       return false;
     }
   }

@@ -37,6 +37,8 @@ export class GrowingFile {
   readonly keptBytes: number;
   /** Length of the file. After the last record, it contains zeros. */
   bytes: number;
+  /** Limits the step after the disk was full, because the database needs the remaining space too. It doubles with each extension. */
+  #stepBytesMax = Infinity;
 
   constructor(stepBytes: number, bytes: number) {
     this.stepBytes = stepBytes;
@@ -99,7 +101,21 @@ export class GrowingFile {
   }
 
   #extend(file: DiskFile, end: number): void {
-    const { stepBytes } = this;
+    if (this.bytes >= end) return;
+    const stepBytes = Math.min(this.stepBytes, this.#stepBytesMax);
+    try {
+      this.#extendInSteps(file, end, stepBytes);
+      this.#stepBytesMax *= 2;
+    } catch (error) {
+      if (!isFullDisk(error) || stepBytes <= this.keptBytes) throw error;
+      // The records may fit although a whole step does not.
+      this.#stepBytesMax = this.keptBytes;
+      file.truncate(this.bytes);
+      this.#fill(file, end);
+    }
+  }
+
+  #extendInSteps(file: DiskFile, end: number, stepBytes: number): void {
     while (this.bytes < end) {
       const target = (Math.floor(this.bytes / stepBytes) + 1) * stepBytes;
       writeFully(file, this.bytes, zerosOf(target - this.bytes));

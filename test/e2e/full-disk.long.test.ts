@@ -52,21 +52,6 @@ async function refuses(node: ClusterNode): Promise<void> {
   });
 }
 
-/**
- * Fills all disks at one moment for the nodes, and at the same entry. Otherwise two nodes may go on without the first, which
- * is then not ready until it has space. The nodes notice the shortage before this returns, so they accept no further put.
- */
-async function fillTogether(cluster: Cluster, disks: Map<ClusterNode, SmallDisk>): Promise<void> {
-  await cluster.assertSameState();
-  for (const node of cluster.nodes) node.process.signal("SIGSTOP");
-  for (const disk of disks.values()) disk.fill();
-  for (const node of cluster.nodes) node.process.signal("SIGCONT");
-  for (const node of cluster.nodes) {
-    const lacksSpace = async (): Promise<boolean> => (await diskState(node)) !== "ok";
-    await until(`node ${node.id} lacks space`, noticeMs, lacksSpace);
-  }
-}
-
 scenario(
   "the leader's disk is full: every node takes writes, and the node catches up",
   async (scope) => {
@@ -126,7 +111,7 @@ scenario(
     const leader = await cluster.leader();
     const large = new Uint8Array(300_000).fill(7);
     for (let i = 0; i < 10; i++) await leader.mustPut(`large${i}`, large);
-    await fillTogether(cluster, disks);
+    for (const node of cluster.nodes) disks.get(node)?.fill();
     for (const node of cluster.nodes) await refuses(node);
     for (let round = 0; round < 3; round++) {
       await cluster.killAll();

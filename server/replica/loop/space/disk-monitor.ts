@@ -122,6 +122,13 @@ export class DiskMonitor {
     return this.#isLow ? "low" : "ok";
   }
 
+  /** Whether the database has found the disk full, while the log can still store entries. */
+  get isOnlyStateFull(): boolean {
+    return (
+      this.#full.size > 0 && [...this.#full].every((use) => use === "state" || use === "checkpoint")
+    );
+  }
+
   /** Measures the free space every `diskCheckMs`. Returns whether it did. */
   tick(nowMs: number): boolean {
     if (nowMs - this.#checkedMs < this.#options.limits.diskCheckMs) return false;
@@ -148,7 +155,7 @@ export class DiskMonitor {
     return false;
   }
 
-  /** Deletes the history, or else the reserve. False if neither is left. The history stays while backups return their space. */
+  /** Deletes the history, or else a part of the reserve. False if neither is left. The history stays while backups return their space. */
   releaseSpace(): boolean {
     const { shared, space } = this.#options;
     const hasLoans = (shared?.backupRoom?.lentBytes ?? 0) > 0;

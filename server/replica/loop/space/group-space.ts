@@ -59,6 +59,7 @@ export const spaceMessageShape = v.variant("kind", [
     kind: v.literal("allowance"),
     room: v.picklist(["low", "full"]),
     hasLeft: v.boolean(),
+    canFollow: v.optional(v.boolean()),
     allowance: v.object({ dataBytes: v.number(), usableBytes: v.number() }),
   }),
   v.object({ kind: v.literal("leave"), term: v.number(), isSuspended: v.boolean() }),
@@ -72,6 +73,8 @@ interface Report {
   readonly allowance: Allowance | null;
   /** The member is left behind, and has no pending requests. */
   readonly hasLeft: boolean;
+  /** The disk is full, but the member still stores entries, and applies them in memory. Versions up to 1.2.0 lack the field. */
+  readonly canFollow?: boolean | undefined;
   /** Ages count in checks and ticks, so that a stall of this process changes nothing. */
   checksLeft: number;
 }
@@ -85,11 +88,13 @@ export class GroupSpace {
   readonly #options: GroupSpaceOptions;
   /** The other members that lack space. A follower keeps them too, because it may be the next leader. */
   readonly #reports = new Map<NodeId, Report>();
-  #reported: Pick<Report, "room" | "hasLeft"> & { readonly leaderId: NodeId | null } = {
-    room: "ok",
-    hasLeft: false,
-    leaderId: null,
-  };
+  #reported: Pick<Report, "room" | "hasLeft" | "canFollow"> & { readonly leaderId: NodeId | null } =
+    {
+      room: "ok",
+      hasLeft: false,
+      canFollow: false,
+      leaderId: null,
+    };
   /** The last notice that this replica is suspended. Null when it has caught up since. */
   #notice: { readonly atMs: number; checksLeft: number } | null = null;
 
@@ -109,6 +114,11 @@ export class GroupSpace {
 
   get #hasLeft(): boolean {
     return this.isLeftBehind && !this.#options.hasRequests();
+  }
+
+  get #canFollow(): boolean {
+    const { disk, limits, machine } = this.#options;
+    return disk.isOnlyStateFull && machine.unflushedBytes < limits.flushBytes;
   }
 
   /** The other members that serve requests, are connected, and have reported no lack of space. */
@@ -164,9 +174,11 @@ export class GroupSpace {
   /** Reports a change of the own room at once, because heavy writes could fill the disks before the next check. */
   reportChange(): void {
     const { disk, raft } = this.#options;
-    const { room, hasLeft, leaderId } = this.#reported;
+    const { room, hasLeft, canFollow, leaderId } = this.#reported;
     const hasNewLeader = room !== "ok" && raft.leaderId !== leaderId;
-    if (disk.own !== room || this.#hasLeft !== hasLeft || hasNewLeader) this.#report();
+    const hasChanged =
+      disk.own !== room || this.#hasLeft !== hasLeft || this.#canFollow !== canFollow;
+    if (hasChanged || hasNewLeader) this.#report();
   }
 
   /** Takes a `diskReport`, which every version sends. */
@@ -204,13 +216,13 @@ export class GroupSpace {
   #report(): void {
     const { disk, network, raft, self } = this.#options;
     const { own: room, allowance } = disk;
-    const hasLeft = this.#hasLeft;
+    const [hasLeft, canFollow] = [this.#hasLeft, this.#canFollow];
     const { leaderId } = raft;
-    this.#reported = { room, hasLeft, leaderId };
+    this.#reported = { room, hasLeft, canFollow, leaderId };
     // The leader may have become a voter after this replica was left behind.
     for (const id of new Set([...raft.voters, leaderId ?? self])) {
       if (id === self) continue;
-      if (room !== "ok") this.#send(id, { kind: "allowance", room, allowance, hasLeft });
+      if (room !== "ok") this.#send(id, { kind: "allowance", room, allowance, hasLeft, canFollow });
       network.send(id, { type: "diskReport", room });
     }
     network.flush();
@@ -318,7 +330,9 @@ export class GroupSpace {
     const { machine, raft } = this.#options;
     const report = this.#reports.get(id);
     if (!report?.allowance || progress === undefined) return false;
-    if (report.room === "full") return true;
+    // While most disks are low, few entries are written, and no other node would serve the requests better.
+    if (report.room === "full")
+      return report.canFollow !== true || progress.isSuspended || this.#majorityRoom === "ok";
     // A new member has to complete its copy, or to report that the copy does not fit.
     const hasCopy = this.#isLastingLearner(id) && (progress.match > 0 || report.hasLeft);
     if (!raft.voters.includes(id) && !hasCopy) return false;

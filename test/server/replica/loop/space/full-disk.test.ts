@@ -512,6 +512,59 @@ for (const count of [1, 2]) {
   });
 }
 
+for (const [room, diskReserveBytes, freeBytes] of [
+  ["its reserve", 1 << 20, 0],
+  ["less space than its log preallocates", 0, 150_000],
+] as const) {
+  test(`after each restart on full disks, a needed follower catches up with ${room}, and deletes go on`, () => {
+    const logSizes = { segmentBytes: 8 << 20, preallocateBytes: 256 << 10 };
+    const nodes = new SimulatedNodes({ count: 3, logSizes, limits: { diskReserveBytes } });
+    const late = other(nodes, nodes.awaitLeader());
+    for (let round = 0; round < 6; round++) {
+      nodes.crash(late);
+      const leader = nodes.awaitLeader();
+      nodes.time.run(reportMs);
+      assert.ok(answered(nodes, nodes.put(leader, "a", "x".repeat(100_000)))?.ok);
+      for (const id of nodes.running) nodes.crash(id);
+      for (const id of [leader, late]) {
+        const { disk } = nodes.host(id);
+        disk.capacityBytes = disk.usedBytes + freeBytes;
+        disk.space = () => ({
+          freeBytes: disk.capacityBytes - disk.usedBytes,
+          totalBytes: 2 ** 40,
+        });
+        nodes.start(id);
+      }
+      nodes.time.run(5 * defaultLimits.electionTimeoutMs);
+      assert.is(read(nodes, late, "a")?.length, 100_000, `round ${round}`);
+      assert.ok(answered(nodes, remove(nodes, late, "a"))?.ok);
+      empty(nodes, leader);
+      nodes.start(other(nodes, leader, late));
+      nodes.time.run(reportMs);
+    }
+  });
+}
+
+test("after a restart on low disks, a follower with a full database serves until its log is full too", () => {
+  const { nodes, leader } = started({ diskFreeBytesMin: 500_000 });
+  const late = other(nodes, leader);
+  nodes.crash(late);
+  add(nodes, leader, 20);
+  for (const id of nodes.running) nodes.crash(id);
+  nodes.host(late).machine.isFull = true;
+  for (const id of nodes.ids) {
+    shrink(nodes, id, 100_000);
+    nodes.start(id);
+  }
+  nodes.time.run(defaultLimits.flushMs + 3 * reportMs);
+  const { info } = nodes.replica(late);
+  assert.equal([info.disk.room, info.isCaughtUp], ["full", true]);
+  assert.ok(answered(nodes, remove(nodes, late, "k19"))?.ok);
+  nodes.host(late).disk.capacityBytes = 0;
+  for (const key of keysOf(100)) assert.ok(answered(nodes, remove(nodes, leader, key))?.ok);
+  assert.ok(info.isLeftBehind);
+});
+
 test("room that is kept lets a delete pass on a disk that others have filled", () => {
   const { nodes, leader } = started({ diskReserveBytes: 4_096 });
   nodes.time.run(reportMs);
