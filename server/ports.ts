@@ -127,10 +127,17 @@ export interface LogStore extends LogReader {
   lastBeyond(bytesMax: number): Index;
 }
 
+export interface MeasuredSpace {
+  readonly freeBytes: number;
+  readonly totalBytes: number;
+  /** Each file needs an inode. Left out if the file system reports no inodes. */
+  readonly inodes?: { readonly free: number; readonly total: number };
+}
+
 /** The space on the disk with the node's files. */
 export interface DiskSpace {
   /** The free space and the size of the disk. */
-  measure(): { readonly freeBytes: number; readonly totalBytes: number };
+  measure(): MeasuredSpace;
   /**
    * Reserves space with a file, so that other programs cannot use it. On a full disk the node releases it
    * for writes that must be possible, for example deletes and checkpoints.

@@ -1,11 +1,13 @@
 /** The last line and the exit code of a process that cannot continue. */
 
+import { dirname } from "node:path";
 import { isError } from "../../client/values/realms.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
 import { CommitLost } from "../../server/replica/loop/lost-commit.ts";
 import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
 import { UsageError, exitCodes, StartError, type ExitCode } from "./exit.ts";
 import { DiskError, isFullDisk } from "../../storage/disk/disk.ts";
+import { NodeDisk } from "../../storage/disk/node-disk.ts";
 import { withoutTokens } from "../../server/store/failure.ts";
 import { StateDamaged } from "../../storage/tables/state-damaged.ts";
 import { StateMoved } from "../../storage/state/state-files.ts";
@@ -32,7 +34,8 @@ export function fatalMessage(error: unknown): { line: string; code: ExitCode } {
     return { line: `kv: ${error.message}`, code: exitCodes.unreachable };
   }
   if (isFull(error)) {
-    const line = `kv: the disk is full: ${oneLine(error.message)}; free some space and try again`;
+    const advice = inodeAdvice(error) ?? "free some space and try again";
+    const line = `kv: the disk is full: ${oneLine(error.message)}; ${advice}`;
     return { line, code: exitCodes.refused };
   }
   if (error instanceof StateMoved) {
@@ -45,7 +48,9 @@ export function fatalMessage(error: unknown): { line: string; code: ExitCode } {
     const { path, what, code } = trouble;
     // Unlike `isFull`, this includes operations that must end the process, such as a rename.
     const lacksRoom = /^(?:ENOSPC|EDQUOT)$/.test(code) && !isDiskFailure(error);
-    const reason = lacksRoom ? "free some space and start it again" : fileErrorAdvice(error);
+    const reason = lacksRoom
+      ? (inodeAdvice(trouble) ?? "free some space and start it again")
+      : fileErrorAdvice(error);
     const said =
       reason === null
         ? `the disk failed, so kv stops: ${path}: ${what}`
@@ -77,7 +82,30 @@ export function fileErrorAdvice(error: unknown): string | null {
     return "SQLite has rejected a statement; if `kv check` finds no damage, please report this with the output of `kv --version`";
   }
   const trouble = diskErrorIn(error);
-  return trouble && whyNotWritable(trouble.path, trouble.code);
+  return trouble && (whyNotWritable(trouble.path, trouble.code) ?? inodeAdvice(trouble));
+}
+
+/** A failed start deletes its temporary files, so up to this many inodes may be free again. */
+const freedInodesMax = 8;
+
+/** Null unless a lack of inodes explains the error. */
+function inodeAdvice({
+  path,
+  code,
+}: {
+  readonly path: string;
+  readonly code: string;
+}): string | null {
+  if (!/^(?:ENOSPC|SQLITE_CANTOPEN)/.test(code)) return null;
+  const directory = dirname(path);
+  try {
+    const { freeBytes, inodes } = new NodeDisk().space(directory);
+    if (freeBytes === 0 || inodes === undefined || inodes.free > freedInodesMax) return null;
+    return `its disk has too few free inodes (${inodes.free} of ${inodes.total}); delete other files there`;
+  } catch {
+    // The directory may not exist yet.
+    return directory === path ? null : inodeAdvice({ path: directory, code });
+  }
 }
 
 /** Prints why the process ends, and returns its exit code. */

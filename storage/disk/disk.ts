@@ -17,6 +17,8 @@
  * SQLite does not use this interface. It opens its files itself.
  */
 
+import type { MeasuredSpace } from "../../server/ports.ts";
+
 /**
  * A failed operation on a file or directory. `code` is the error code of the system, such as `EIO` or
  * `ENOSPC`.
@@ -112,7 +114,7 @@ export interface Disk {
    * Free and total space of the disk that holds `path`. Space that is reserved for the administrator is not
    * free.
    */
-  space(path: string): { readonly freeBytes: number; readonly totalBytes: number };
+  space(path: string): MeasuredSpace;
 }
 
 /** Writes all of `bytes`, in several writes if necessary. Throws `DiskError` if the disk is full. */

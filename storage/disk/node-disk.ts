@@ -25,6 +25,8 @@ import { freeInSteps, removeLarge, WriteBack } from "./large-file.ts";
 
 export type FileSystem = Pick<StatsFs, "bavail" | "blocks" | "bsize"> & {
   readonly frsize?: number;
+  readonly files?: number;
+  readonly ffree?: number;
 };
 
 type Space = ReturnType<Disk["space"]>;
@@ -211,8 +213,21 @@ export class NodeDisk implements Disk {
  * POSIX counts blocks in units of `frsize`, while `bsize` is the best size for a write. The two differ, for
  * example, in folders that Docker Desktop shares.
  */
-export function spaceOf({ bavail, blocks, bsize, frsize }: FileSystem): Space {
+export function spaceOf({
+  bavail,
+  blocks,
+  bsize,
+  frsize,
+  files = 0,
+  ffree = 0,
+}: FileSystem): Space {
   // Older versions of Node.js do not report `frsize`.
   const blockBytes = frsize || bsize;
-  return { freeBytes: bavail * blockBytes, totalBytes: blocks * blockBytes };
+  // A file system without a limit reports 0 inodes, or an impossible number of free inodes.
+  const hasInodes = files > 0 && ffree >= 0 && ffree <= files;
+  return {
+    freeBytes: bavail * blockBytes,
+    totalBytes: blocks * blockBytes,
+    ...(hasInodes && { inodes: { free: ffree, total: files } }),
+  };
 }

@@ -4,8 +4,8 @@
  * disk would take the rest. On file systems that compress zeros the file reserves nothing and does no harm.
  */
 
-import type { DiskSpace } from "../../server/ports.ts";
-import { DiskError, writeFully, type Disk } from "./disk.ts";
+import type { DiskSpace, MeasuredSpace } from "../../server/ports.ts";
+import { DiskError, isFullDisk, writeFully, type Disk } from "./disk.ts";
 import { usingDispensable } from "./dispensable-file.ts";
 
 const stepBytes = 1 << 20;
@@ -19,6 +19,8 @@ export class ReservedSpace implements DiskSpace {
   readonly #path: string;
   /** The file has its full size. */
   #isReserved = false;
+  /** Some network file systems always report 0 free inodes, and still create files. */
+  #hasFalseCount = false;
 
   constructor(disk: Disk, directory: string) {
     this.#disk = disk;
@@ -26,8 +28,24 @@ export class ReservedSpace implements DiskSpace {
     this.#path = `${directory}/reserve`;
   }
 
-  measure(): { freeBytes: number; totalBytes: number } {
-    return this.#disk.space(this.#directory);
+  measure(): MeasuredSpace {
+    const space = this.#disk.space(this.#directory);
+    const { freeBytes, totalBytes, inodes } = space;
+    this.#hasFalseCount = inodes?.free === 0 && (this.#hasFalseCount || this.#canCreateFile());
+    return this.#hasFalseCount ? { freeBytes, totalBytes } : space;
+  }
+
+  #canCreateFile(): boolean {
+    const probe = `${this.#path}-probe`;
+    try {
+      if (this.#disk.exists(probe)) this.#disk.remove(probe);
+      this.#disk.open(probe, "create").close();
+      this.#disk.remove(probe);
+      return true;
+    } catch (error) {
+      // Another fault of the disk says nothing about inodes, and the next write reports it.
+      return !isFullDisk(error);
+    }
   }
 
   reserve(bytes: number): "reserved" | "full" {

@@ -240,4 +240,47 @@ scenario(
   },
 );
 
+scenario(
+  "a lack of inodes is named in the log, in health, in /safez and at the start",
+  async (scope) => {
+    const setup = await prepared(scope);
+    if (!setup) return;
+    const { cluster, disks } = setup;
+    const [rich, poor] = [cluster.node(1), cluster.node(3)];
+    disks.get(poor)?.limitInodes(0);
+    await until("the log names inodes", noticeMs, () =>
+      poor.process.stderr.includes("full (free inodes: "),
+    );
+    for (const node of [rich, poor]) {
+      await until("health and /safez name inodes", noticeMs, async () => {
+        const [health, safe] = [
+          await node.ask("GET", "/v1/health"),
+          await node.ask("GET", "/safez"),
+        ];
+        return (
+          health.text.includes("inodes on node 3") &&
+          safe.status === 503 &&
+          safe.text.includes("inodes")
+        );
+      });
+    }
+    await rich.mustPut("meanwhile", "x", noticeMs);
+    await poor.stop();
+    disks.get(poor)?.limitInodes(0);
+    poor.start();
+    await until("the start names inodes", formationMs, () =>
+      /cannot be used .* too few free inodes/.test(poor.process.stderr),
+    );
+    await poor.kill();
+    disks.get(poor)?.limitInodes(1_000);
+    poor.start();
+    await cluster.whole();
+    await until(
+      "/safez",
+      formationMs,
+      async () => (await poor.ask("GET", "/safez")).status === 200,
+    );
+  },
+);
+
 test.run();

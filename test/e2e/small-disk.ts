@@ -63,6 +63,13 @@ export class SmallDisk {
     }
   }
 
+  /** Leaves this many inodes free. */
+  limitInodes(free: number): void {
+    const { files, ffree } = statfsSync(this.#point);
+    const options = `remount,nr_inodes=${files - ffree + free}`;
+    assert.is(spawnSync("mount", ["-o", options, this.#point]).status, 0);
+  }
+
   resize(bytes: number): void {
     assert.is(spawnSync("mount", ["-o", `remount,size=${bytes}`, this.#point]).status, 0);
   }

@@ -132,6 +132,10 @@ export class ReplicaStatus {
     return appliedIndex < Math.min(this.#lastIndexAtStart, lastIndex);
   }
 
+  get lacksInodes(): boolean {
+    return this.#options.disk.lacksInodes;
+  }
+
   /** The disk of this replica, not of others. */
   get disk(): { readonly freeBytes: number; readonly neededBytes: number; readonly room: Room } {
     const { disk } = this.#options;

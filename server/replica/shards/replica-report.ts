@@ -183,6 +183,7 @@ const checks = {
   /** The watermark grows with the replica, so the replicas on one disk can differ in this. */
   disk_low: ({ disk }) => disk.room !== "ok",
   disk_full: ({ disk }) => disk.room === "full",
+  inodes_low: ({ lacksInodes }) => lacksInodes,
   left_behind: ({ isLeftBehind }) => isLeftBehind,
   rejects_all_writes: ({ rejectsAllWrites }) => rejectsAllWrites,
   over_quota: ({ isOverQuota }) => isOverQuota,

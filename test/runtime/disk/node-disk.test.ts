@@ -15,6 +15,13 @@ test("free space is counted in the unit of the block counts, not in the best siz
   assert.equal(spaceOf({ ...blocks, bsize: 4_096 }), inBlocks);
 });
 
+test("inodes are counted only if the file system has a limit", () => {
+  const inodesOf = (files: number, ffree: number) =>
+    spaceOf({ blocks: 1, bavail: 1, bsize: 1, files, ffree }).inodes;
+  assert.equal(inodesOf(100, 0), { free: 0, total: 100 });
+  assert.not(inodesOf(0, 0) ?? inodesOf(100, -1) ?? inodesOf(100, 2 ** 64));
+});
+
 test("a directory that cannot be synced is no error, and the caller can tell", () => {
   // Linux's own `/proc` answers EINVAL, as some shared folders do.
   if (existsSync("/proc/self")) {

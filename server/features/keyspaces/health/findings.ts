@@ -247,11 +247,17 @@ function restoreAdvice({ survey, shard, keyspace }: CheckedShard): string {
 
 const rejected = "writes that add data are rejected, because";
 
+/** Empty unless one of the `low` disks lacks inodes. */
+function inodesText(survey: ShardSurvey, shard: Shard, low: readonly NodeId[]): string {
+  const ids = nodesWith(survey, shard, "inodes_low").filter((id) => low.includes(id));
+  return ids.length === 0 ? "" : ` (too few free inodes on ${nodesPhrase(ids)})`;
+}
+
 /** `low` are the voters whose disks are low or full. */
 function lowVotersOf({ survey, shard }: CheckedShard, low: readonly NodeId[]): Fault {
   const full = nodesWith(survey, shard, "disk_full");
   const isFull = low.every((id) => full.includes(id));
-  const disks = `the disk of ${nodesPhrase(low)} is ${isFull ? "full" : "almost full"}`;
+  const disks = `the disk of ${nodesPhrase(low)} is ${isFull ? "full" : "almost full"}${inodesText(survey, shard, low)}`;
   if (writesByMajority(survey, shard)) {
     const advice =
       "free space there, or replace the node: add another one, give it the vote with kv member promote, and use kv member drain and kv member remove";
@@ -294,7 +300,7 @@ function shortagesOf(checked: CheckedShard): Fault[] {
     warning(
       "learner_disk_low",
       learners,
-      `the disk of ${nodesPhrase(learners)} is almost full, so a learner may fall behind; free space there`,
+      `the disk of ${nodesPhrase(learners)} is almost full${inodesText(survey, shard, learners)}, so a learner may fall behind; free space there`,
     ),
     warning("no_room_for_snapshot", cramped, `${noRoomText(cramped)}; free space there`),
   );

@@ -25,7 +25,7 @@ import { downLines, findingLines, identifiedLines } from "./finding-lines.ts";
 import { findingsIn, sicknessFindings, silenceFinding, type Finding } from "./findings.ts";
 import { laggingNodes, MemberReadiness } from "./member-readiness.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
-import { fragileShards, stopObstacleOf, stoppableNodes } from "./stop-safety.ts";
+import { fragileShards, inodeObstacleOf, stopObstacleOf, stoppableNodes } from "./stop-safety.ts";
 import { upkeepWarning } from "./upkeep-findings.ts";
 
 export interface RepairFindings {
@@ -69,7 +69,7 @@ interface HealthCheck {
   readonly health: KeyspaceHealth & { readonly ok: true };
   /** The number of shards that the stop of one node could leave without a majority. */
   readonly fragileShardCount: number;
-  /** Why no node may be stopped now. Null if no shard is fragile. */
+  /** Why no node may be stopped now. Null if no shard is fragile, and this node has enough inodes. */
   readonly stopObstacle: string | null;
   /** The surveys of `default` and of the other keyspaces, on which a stop may rely. Empty on a standby. */
   readonly reported: readonly ShardSurvey[];
@@ -131,6 +131,8 @@ export class ClusterHealth {
         : [defaultSurvey(survey.shards, { ...survey, trustsSilence: !canAsk }), survey.shards];
     const [ofDefault] = reported;
     const fragile = reported.flatMap((each) => fragileShards(each, self));
+    const concerned = [self, ...fragile.flatMap(({ wanted }) => wanted)];
+    const inodeObstacle = survey && inodeObstacleOf(survey.shards, concerned);
     const { problems, warnings } = findingLines(findings);
     this.#recent = { atMs: clock.monotonicMs(), findings };
     return {
@@ -145,7 +147,8 @@ export class ClusterHealth {
       },
       fragileShardCount: fragile.length,
       stopObstacle:
-        ofDefault && fragile.length > 0 ? stopObstacleOf(ofDefault, fragile.length) : null,
+        inodeObstacle ??
+        (ofDefault && fragile.length > 0 ? stopObstacleOf(ofDefault, fragile.length) : null),
       reported,
       lagging: reported.flatMap(laggingNodes),
     };

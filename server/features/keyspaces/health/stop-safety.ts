@@ -23,6 +23,15 @@ export function stopObstacleOf(ofDefault: ShardSurvey, count: number): string {
     : `${counted(count, "shard lacks", "shards lack")} a working copy, so do not stop a node now; see kv health`;
 }
 
+/** The text of `/safez` if one of `nodes` lacks inodes. Such a node may fail to start again, unlike a node that lacks bytes. */
+export const inodeObstacleOf = (
+  { reports }: ShardSurvey,
+  nodes: readonly NodeId[],
+): string | null =>
+  nodes.some((id) => reports.get(id)?.ofDefault?.conditions?.includes("inodes_low"))
+    ? "a disk has too few free inodes, so do not stop a node now; see kv health"
+    : null;
+
 function isFragile(survey: ShardSurvey, shard: Shard, self: NodeId): boolean {
   const { voters, wanted } = shard;
   // A node may keep the only copy of a missing shard.

@@ -2,7 +2,7 @@
  * Watches the free space on this node's disk. The room of a majority of the voters decides about writes (`group-space.ts`):
  *
  *   - ok     writes are accepted
- *   - low    less is free than the watermark: only commands that add no data are accepted (`space-reserve.ts`)
+ *   - low    less is free than the watermark, or few inodes: only commands that add no data are accepted (`space-reserve.ts`)
  *   - full   something could not be written: every command is rejected
  *
  * A delete with an idempotency key stores that key. If the leader itself has less than half of the watermark, it
@@ -48,6 +48,8 @@ export interface Allowance {
 /** The watermark and the reserve are at most these parts of the whole disk. */
 const watermarkPart = 1 / 8;
 const reservePart = 1 / 32;
+/** With fewer free inodes, the disk is low. A restart, a snapshot and a new segment of a log all create files. */
+const freeInodesMin = 64;
 /** To end `low`, this many times the watermark must be free. Otherwise the node would switch back and forth. */
 const easedFactor = 1.25;
 /** While the disk is low, writes that add no data may store this part of the watermark, and at most half of what is free. */
@@ -79,6 +81,8 @@ export class DiskMonitor {
   /** Bytes written since the last measurement. */
   #wroteBytes = 0;
   #isLow = false;
+  /** The number of free inodes, if only the inodes make the disk low. */
+  #fewInodes: number | null = null;
   /** Less is free than `scarcePart` of the watermark. */
   #isScarce = false;
   /** The kinds that found the disk full and have not been written since. */
@@ -92,11 +96,15 @@ export class DiskMonitor {
   constructor(options: DiskMonitorOptions) {
     this.#options = options;
     this.#measure();
-    this.#logged = this.own;
+    this.#logged = this.lacksInodes ? "ok" : this.own;
   }
 
   get freeBytes(): number {
     return this.#freeBytes;
+  }
+
+  get lacksInodes(): boolean {
+    return this.#fewInodes !== null;
   }
 
   /** Free space below which the disk is low. */
@@ -186,7 +194,7 @@ export class DiskMonitor {
   #measure(): void {
     const { space, limits, machine } = this.#options;
     this.#wroteBytes = 0;
-    const { freeBytes: measured, totalBytes } = space.measure();
+    const { freeBytes: measured, totalBytes, inodes } = space.measure();
     assert(measured >= 0 && totalBytes >= 0, "a disk has a size");
     const kept = Math.max(limits.diskFreeBytesMin, machine.stateBytes);
     const watermark = Math.min(kept, totalBytes * watermarkPart);
@@ -202,7 +210,9 @@ export class DiskMonitor {
     const lacks = (bytes: number): boolean =>
       left + machine.reusableBytes < bytes || left < bytes / 2;
     const wasLow = this.#isLow;
-    this.#isLow = lacks(needed);
+    // Some file systems make inodes from free space, so a lack of bytes is named first.
+    this.#fewInodes = inodes && !lacks(needed) && this.#areFew(inodes) ? inodes.free : null;
+    this.#isLow = lacks(needed) || this.lacksInodes;
     this.#isScarce = lacks(watermark * scarcePart);
     const reserve = Math.min(limits.diskReserveBytes, totalBytes * reservePart);
     const usableBytes = Math.min(Number.MAX_SAFE_INTEGER, Math.max(left, reserve));
@@ -215,6 +225,12 @@ export class DiskMonitor {
       usableBytes,
     };
     if (this.#full.size === 0 && freeBytes >= 2 * reserve) space.reserve(Math.floor(reserve));
+  }
+
+  #areFew({ free, total }: { readonly free: number; readonly total: number }): boolean {
+    return (
+      free < Math.min(freeInodesMin, total * watermarkPart) * (this.lacksInodes ? easedFactor : 1)
+    );
   }
 
   /** Ends the backups that no longer fit. Returns the bytes that backups hold, or are about to return. */
@@ -242,16 +258,22 @@ export class DiskMonitor {
     if (own === "ok") this.#calmAtMs = nowMs + calmMs;
     this.#logged = own;
     const { machine, warn } = this.#options;
-    const free = `${Math.floor(this.#freeBytes / 1024)} KiB free`;
+    const free = this.lacksInodes
+      ? `free inodes: ${this.#fewInodes}`
+      : `${Math.floor(this.#freeBytes / 1024)} KiB free`;
+    const remedy = this.lacksInodes ? "delete other files" : "free space";
     const unsyncedKiB = Math.floor(machine.unsyncedBytes / 1024);
-    const needs = unsyncedKiB > 0 ? `, of which the next checkpoint needs ${unsyncedKiB} KiB` : "";
+    const needs =
+      unsyncedKiB > 0 && !this.lacksInodes
+        ? `, of which the next checkpoint needs ${unsyncedKiB} KiB`
+        : "";
     switch (own) {
       case "ok":
         warn(`the disk has space again (${free}): the node accepts writes`);
         break;
       case "low":
         warn(
-          `the disk is nearly full (${free}${needs}): writes that add data need a majority of other nodes with room; free space`,
+          `the disk is nearly full (${free}${needs}): writes that add data need a majority of other nodes with room; ${remedy}`,
         );
         break;
       case "full":

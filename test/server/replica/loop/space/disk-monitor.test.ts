@@ -11,6 +11,8 @@ import { encodeCommand } from "../../../../../server/state/commands/command-code
 import { machineNumbers } from "../../../../../server/state/commands/command-header.ts";
 import type { Command, PlainCommand } from "../../../../../server/state/commands/command.ts";
 import { transactionOf } from "../../../../../server/state/commands/transaction.ts";
+import { ReservedSpace } from "../../../../../storage/disk/reserved-space.ts";
+import { MemoryDisk } from "../../../../storage/memory-disk.ts";
 import { MemoryMachine } from "../../../memory-machine.ts";
 
 const self = nodeId(1);
@@ -93,6 +95,27 @@ test("a disk that is low again and again is logged twice, with the space that a 
   assert.match(lines[0] ?? "", "(10240 KiB free, of which the next checkpoint needs 5120 KiB)");
   monitor.tick(nowMs + 60_000);
   assert.equal(states(), ["low", "ok", "low", "ok"]);
+});
+
+test("few inodes make a disk low, unless it reports no inodes, or creates files with 0 free", () => {
+  const lines: string[] = [];
+  const disk = new MemoryDisk();
+  disk.makeDirectory("node");
+  const monitor = new DiskMonitor({
+    limits: { ...defaultLimits, diskReserveBytes: 0 },
+    machine: new MemoryMachine(),
+    space: new ReservedSpace(disk, "node"),
+    warn: (line) => void lines.push(line),
+  });
+  const rooms = [null, 0, 64, 63, 70, 80].map((free, turn) => {
+    const counts = free !== null && { inodes: { free, total: 1e6 } };
+    disk.space = () => ({ freeBytes: 1e11, totalBytes: 1e12, ...counts });
+    monitor.tick(turn * defaultLimits.diskCheckMs);
+    return monitor.own;
+  });
+  assert.equal(rooms, ["ok", "ok", "ok", "low", "low", "ok"]);
+  assert.match(lines[0] ?? "", "nearly full (free inodes: 63)");
+  assert.equal(disk.list("node"), []);
 });
 
 test.run();
