@@ -41,6 +41,8 @@ export interface ClusterStatus {
   readonly version: string;
   /** The commit that the node was built from. Null if it is unknown. Versions before 1.0.0 do not send it. */
   readonly gitCommit?: string | null;
+  /** The release to whose features and formats `--features-of` holds the node. Absent without a hold. */
+  readonly featuresOf?: string;
   readonly uptimeSeconds: number;
 }
 

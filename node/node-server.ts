@@ -150,6 +150,7 @@ export class NodeServer {
       self: config.nodeId,
       version,
       gitCommit,
+      featuresOf: config.featuresOf,
       limits: config.limits,
       clock,
       random: systemRandom,

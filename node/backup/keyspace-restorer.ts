@@ -367,7 +367,7 @@ export class KeyspaceRestorer {
     if (newer.length > 0) {
       source.close();
       return restoreConflict(
-        `the data needs the features ${newer.join(", ")}; upgrade all nodes first`,
+        `the data needs the features ${newer.join(", ")}; upgrade all nodes first, and run them without --features-of`,
       );
     }
     const timeMs = Math.floor(clock.wallMs());

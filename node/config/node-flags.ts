@@ -9,6 +9,7 @@
  */
 
 import { defaultLimits, type Limits } from "../../server/limits.ts";
+import { heldReleases } from "../../server/state/keys/known-features.ts";
 import { builtInCluster, parseCluster } from "./cluster-plan.ts";
 import {
   listOf,
@@ -88,6 +89,13 @@ export const nodeFlags = {
     ignoresEmptyVariable: true,
     field: "zone",
     isPerNode: true,
+  },
+  "features-of": {
+    value: "VERSION",
+    help: "Use only the features and formats of this release, such as 1.2.0, so that an upgrade can be undone",
+    parse: oneOf(heldReleases),
+    ignoresEmptyVariable: true,
+    field: "featuresOf",
   },
   "log-level": {
     value: "LEVEL",

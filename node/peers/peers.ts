@@ -5,7 +5,7 @@
  */
 
 import { formatAddress, parseAddress } from "../../server/socket/address.ts";
-import { knownFeatures } from "../../server/state/keys/known-features.ts";
+import { featuresOfRelease } from "../../server/state/keys/known-features.ts";
 import {
   Formation,
   judgePeer,
@@ -173,12 +173,13 @@ export class Peers {
 
   /** Call it when the cluster has formed. From then on, the members of the log replace the plan. */
   joined(options: Omit<RosterOptions, "address" | "given">): void {
-    const { isPlanGiven, plan, nodeId } = this.#options.config;
+    const { featuresOf, isPlanGiven, plan, nodeId } = this.#options.config;
     const address = must(
       plan.find(({ id }) => id === nodeId),
       "a node is in its own plan",
     );
-    const roster = new Roster({ ...options, address, given: isPlanGiven ? plan : [] });
+    const features = featuresOfRelease(featuresOf);
+    const roster = new Roster({ ...options, address, features, given: isPlanGiven ? plan : [] });
     this.#roster = roster;
     this.#advice?.cancel();
     if (!this.#options.config.isSingle) this.#moves.compare(options.configurations.current);
@@ -229,7 +230,7 @@ export class Peers {
   }
 
   #createTransport(): PeerTransport {
-    const { nodeId, plan, raftListen, zone } = this.#options.config;
+    const { featuresOf, nodeId, plan, raftListen, zone } = this.#options.config;
     const peers = new Map(
       plan
         .filter(({ id }) => id !== nodeId)
@@ -245,7 +246,12 @@ export class Peers {
       sockets: this.#options.sockets,
       identity: () => {
         const access = this.#options.asksForTokens() ? ({ asksForTokens: true } as const) : {};
-        return { ...this.#identity(), ...access, ...(zone && { zone }) };
+        return {
+          ...this.#identity(),
+          ...access,
+          ...(zone && { zone }),
+          ...(featuresOf && { featuresOf }),
+        };
       },
       events: {
         admit: (peer) => this.#admit(peer),
@@ -275,10 +281,10 @@ export class Peers {
 
   #identity(): PeerIdentity {
     if (this.#roster) return this.#roster.identity;
-    const { nodeId, plan } = this.#options.config;
+    const { featuresOf, nodeId, plan } = this.#options.config;
     const incarnation = this.#options.directory()?.identity.incarnation ?? "0".repeat(32);
     const members = plan.map((member) => ({ ...member, incarnation: null }));
-    const features = knownFeatures;
+    const features = featuresOfRelease(featuresOf);
     return { nodeId, incarnation, clusterId: null, members, revision: 0, features };
   }
 

@@ -4,6 +4,7 @@ import { dirname } from "node:path";
 import { isError } from "../../client/values/realms.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
 import { CommitLost } from "../../server/replica/loop/lost-commit.ts";
+import { ExcludedFeatures } from "../../server/replica/members/features.ts";
 import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
 import { UsageError, exitCodes, StartError, type ExitCode } from "./exit.ts";
 import { DiskError, isFullDisk } from "../../storage/disk/disk.ts";
@@ -67,6 +68,12 @@ export function fatalMessage(error: unknown): { line: string; code: ExitCode } {
       "on a copy of the directory, and keep that copy; then move identity and group-0 out of the directory, " +
       "and start the node; if the entries belong to a keyspace, move only its directory group-G";
     return { line: `kv: ${error.message}; ${advice}`, code: exitCodes.damaged };
+  }
+  if (error instanceof ExcludedFeatures) {
+    const line =
+      `kv: --features-of (KV_FEATURES_OF) excludes features that are already in force: ${error.features.join(", ")}; ` +
+      "the data is unharmed, so start the node without that setting";
+    return { line, code: exitCodes.outdated };
   }
   if (error instanceof NewerEntry) {
     const line = `kv: ${error.message}; start it with the version that the other nodes run`;

@@ -11,6 +11,7 @@ import type { Replica } from "../../server/replica/loop/replica.ts";
 import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts";
 import { formedConfiguration, type Formed } from "../../server/replica/members/formation.ts";
 import { Backups, type BackupSource } from "../../server/replica/requests/backups.ts";
+import { featuresOfRelease } from "../../server/state/keys/known-features.ts";
 import { limitedDeadlinesOf } from "../../server/state/keys/port.ts";
 import type { Query, QueryResult } from "../../server/state/commands/command.ts";
 import type { Suspect } from "../../storage/directory/group-files.ts";
@@ -85,6 +86,7 @@ export abstract class ReplicaKeeper {
     return new RunningReplica({
       ...this.wire(formed),
       self,
+      features: featuresOfRelease(config.featuresOf),
       shared,
       formed,
       group,

@@ -35,6 +35,7 @@ export interface RunningReplicaOptions
       | "checkLock"
       | "configurationChanged"
       | "fatal"
+      | "features"
       | "followedIndex"
       | "incarnation"
       | "leaderPlan"

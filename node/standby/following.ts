@@ -289,6 +289,7 @@ export class Following implements StandbyPort {
     const { clock, keeper, log } = this.#options;
     this.#standby = new Standby({
       clock,
+      featuresOf: this.#options.config.featuresOf,
       source: this.#source,
       running: () => keeper.offered,
       differs: (detail) => keeper.failed(new ReplicaDiffers(detail)),
@@ -323,6 +324,7 @@ export class Following implements StandbyPort {
         source: this.#source.ofShard({ ...shard, name }),
         addresses: () => this.#addressesOf(shards.catalog.table.shard(shard.group) ?? shard),
         differs: (detail) => shards.replicas.at(shard.group)?.failed(new ReplicaDiffers(detail)),
+        featuresOf: this.#options.config.featuresOf,
         pace: () => this.#sharedPace,
         log: labelledLog(log, () => `keyspace ${name}, shard ${shard.number}`),
       }),

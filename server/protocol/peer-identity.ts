@@ -37,6 +37,8 @@ export interface PeerIdentity {
    * leave it out.
    */
   readonly features?: readonly string[];
+  /** The node's `--features-of`, for the status and for messages. `features` then has only the features of that release. */
+  readonly featuresOf?: string;
   /**
    * Set if the node rejected requests without a token when it connected. A node that does not know the tokens of its cluster
    * yet does the same.
@@ -70,6 +72,7 @@ const identityShape = v.object({
   ),
   revision: v.custom<number>(isCount),
   features: v.optional(v.array(v.string())),
+  featuresOf: v.optional(v.string()),
   asksForTokens: v.optional(v.unknown()),
   zone: v.optional(v.pipe(v.string(), v.check(isZoneName))),
 });
@@ -78,9 +81,15 @@ const identityShape = v.object({
 export function readPeerIdentity(value: unknown): PeerIdentity | null {
   const found = shaped(identityShape, value);
   if (found === null) return null;
-  const { features, asksForTokens, zone, ...identity } = found;
+  const { features, featuresOf, asksForTokens, zone, ...identity } = found;
   const access = asksForTokens === true ? ({ asksForTokens } as const) : {};
-  return { ...identity, ...access, ...(features && { features }), ...(zone && { zone }) };
+  return {
+    ...identity,
+    ...access,
+    ...(features && { features }),
+    ...(featuresOf && { featuresOf }),
+    ...(zone && { zone }),
+  };
 }
 
 /** Copies exactly the fields that are sent, without other properties that the objects may have. */
@@ -91,6 +100,7 @@ export function identityFields({
   members,
   revision,
   features,
+  featuresOf,
   asksForTokens,
   zone,
 }: PeerIdentity): PeerIdentity {
@@ -102,5 +112,10 @@ export function identityFields({
   }));
   const access = asksForTokens === true ? { asksForTokens } : {};
   const identity = { nodeId: id, incarnation, clusterId, members: listed, revision, ...access };
-  return { ...identity, ...(features && { features }), ...(zone && { zone }) };
+  return {
+    ...identity,
+    ...(features && { features }),
+    ...(featuresOf && { featuresOf }),
+    ...(zone && { zone }),
+  };
 }

@@ -185,6 +185,10 @@ const memberStatus = v.object({
   features: featureNames(
     "Features that the member's version knows, if the asked node is connected to it.",
   ),
+  featuresOf: optionalField(
+    v.string(),
+    "The member's `--features-of`, if the asked node is connected to it. It limits `features`.",
+  ),
   holdsBack: featureNames(
     "Features that other members know, and that wait for this member's upgrade.",
   ),
@@ -214,6 +218,10 @@ export const statusFields = {
   access: v.picklist(["open", "tokens"]),
   members: frozenList(memberStatus),
   features: featureNames("Features in force for the whole cluster."),
+  featuresOf: optionalField(
+    v.string(),
+    "The release to whose features and formats `--features-of` holds this node. Absent without a hold.",
+  ),
   appliedIndex: indexField,
   version: v.string(),
   gitCommit: documented(

@@ -24,6 +24,7 @@ interface Status {
   firstLogIndex: number;
   lastLogIndex: number;
   features?: readonly string[];
+  featuresOf?: string;
   snapshotIndex: number;
   stateHash: string;
   mending: { log: string | null; state: string | null } | null;

@@ -5,7 +5,7 @@
 
 import { Agent } from "node:http";
 import { type Cluster, type ClusterNode, kvPath } from "../e2e/cluster.ts";
-import { type ReceivedAnswer, askPort, NoAnswer } from "../e2e/http.ts";
+import { type ReceivedAnswer, NoAnswer } from "../e2e/http.ts";
 import { pauseFor, until, untilMoreWrites } from "../e2e/wait.ts";
 import { Random } from "../raft/random.ts";
 import { HistoryRecorder } from "../linearizability/history.ts";
@@ -216,7 +216,7 @@ export class FaultClients {
     let answer: ReceivedAnswer;
     try {
       const question = { agent, timeoutMs, ...(body === undefined ? {} : { body }) };
-      answer = await askPort(node.httpPort, method, this.#base + kvPath(key), question);
+      answer = await node.ask(method, this.#base + kvPath(key), question);
     } catch (error) {
       if (!(error instanceof NoAnswer)) throw error;
       return { kind: error.neverSent ? "failed" : "unknown", answer: null };
@@ -241,7 +241,7 @@ export class FaultClients {
       const after = cursor === undefined ? "" : `&cursor=${encodeURIComponent(cursor)}`;
       const path = `${this.#base}/v1/kv?prefix=${encodeURIComponent(this.#ledgerPrefix)}&limit=5000&keys${after}`;
       const answer = await until(`a page of the ledger on node ${node.id}`, 10_000, async () => {
-        const tried = await askPort(node.httpPort, "GET", path, { agent });
+        const tried = await node.ask("GET", path, { agent });
         if (tried.status !== 200) throw new Error(`${tried.status} ${tried.text}`);
         return tried;
       });

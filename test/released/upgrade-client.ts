@@ -21,6 +21,7 @@ export interface UpgradeClientOptions {
   readonly name: string;
   /** Default: the client names none. */
   readonly keyspace?: string | undefined;
+  readonly token?: string | null;
   /** Whether all clients and nodes know them. */
   readonly hasJobsAndSeries: boolean;
 }
@@ -46,12 +47,20 @@ export class UpgradeClient {
   readonly #over = new AbortController();
   readonly #running: Promise<unknown>;
 
-  constructor({ module, endpoints, name, keyspace, hasJobsAndSeries }: UpgradeClientOptions) {
+  constructor({
+    module,
+    endpoints,
+    name,
+    keyspace,
+    token,
+    hasJobsAndSeries,
+  }: UpgradeClientOptions) {
     this.#module = module;
     this.#name = name;
     this.#kv = module.connect(endpoints, {
       timeout: patience * callMs,
       ...(keyspace && { keyspace }),
+      ...(token && { token }),
     });
     this.#running = this.#run(hasJobsAndSeries);
     this.#running.catch((reason: unknown) => {

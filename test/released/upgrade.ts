@@ -111,8 +111,9 @@ export async function underLoad(
 ): Promise<void> {
   const endpoints = cluster.nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`);
   const hasJobsAndSeries = release !== "5eab9d2";
+  const { token } = cluster;
   const inDefault = modules.map((module, at) => {
-    return new UpgradeClient({ module, endpoints, name: `${name}-${at}`, hasJobsAndSeries });
+    return new UpgradeClient({ module, endpoints, name: `${name}-${at}`, token, hasJobsAndSeries });
   });
   const programs = [...inDefault, ...more];
   if (isFull) for (const program of programs) program.pace.stayFast();

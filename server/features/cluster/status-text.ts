@@ -45,8 +45,12 @@ function renderRepairs({ log, state }: NonNullable<Status["mending"]>): string[]
 }
 
 /** Empty for a status without features, as older versions send it. */
-function renderFeatures({ features = [], members }: Status): string[] {
+function renderFeatures({ features = [], featuresOf, members }: Status): string[] {
   const lines = features.length === 0 ? [] : [`features  ${renderLine(features.join(", "))}`];
+  if (featuresOf !== undefined)
+    lines.push(
+      `hold      features of ${renderLine(featuresOf)}, until this node restarts without --features-of`,
+    );
   const waiting = new Set(members.flatMap(({ holdsBack = [] }) => holdsBack));
   for (const name of waiting) {
     const ids = members.filter(({ holdsBack }) => holdsBack?.includes(name)).map(({ id }) => id);
@@ -63,6 +67,7 @@ function renderMember(member: MemberStatus, status: Status): string {
     words.push(member.reachable ? "connected" : "not connected");
   }
   if (member.match !== undefined) words.push(`has entries to ${member.match}`);
+  if (member.featuresOf !== undefined) words.push(`held to ${renderLine(member.featuresOf)}`);
   return words.join(", ");
 }
 

@@ -53,7 +53,7 @@ export interface FollowedShardsOptions extends Pick<
   readonly streamOf: (
     keyspace: string,
     shard: Shard,
-  ) => Pick<StandbyOptions, "source" | "addresses" | "differs" | "pace" | "log">;
+  ) => Pick<StandbyOptions, "source" | "addresses" | "differs" | "featuresOf" | "pace" | "log">;
 }
 
 interface ChosenShard {

@@ -6,6 +6,7 @@ import type { Index, NodeId } from "../../raft/entry.ts";
 import type { LogReader } from "../../raft/log-view.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
 import type { StandbyState } from "../../store/standby.ts";
+import type { HeldRelease } from "../../state/keys/known-features.ts";
 import type { SendRate } from "./send-rate.ts";
 import type { Source } from "./source.ts";
 
@@ -34,7 +35,9 @@ export interface StandbyOptions {
   readonly mayCopy?: () => boolean;
   /** The number of the source's nodes that have the data. Default: one for each address. */
   readonly holders?: () => number;
-  /** The features that this version knows. Default: `knownFeatures`. */
+  /** The node's `--features-of`. */
+  readonly featuresOf?: HeldRelease | null;
+  /** The features that this node knows. Default: the features of the release `featuresOf`. */
   readonly features?: readonly string[];
   readonly log: { info(text: string): void; warn(text: string): void };
 }

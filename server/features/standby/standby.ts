@@ -31,7 +31,7 @@ import {
   type Index,
   type LogEntry,
 } from "../../raft/entry.ts";
-import { knownFeatures } from "../../state/keys/known-features.ts";
+import { featuresOfRelease } from "../../state/keys/known-features.ts";
 import { areEqualMarks } from "../../replica/loop/replica-comparison.ts";
 import { missingFeatures } from "../../replica/members/features.ts";
 import { AgeQuestions } from "./age-questions.ts";
@@ -87,7 +87,7 @@ export class Standby implements Network {
 
   constructor(options: StandbyOptions) {
     this.#options = options;
-    const { clock, source, features = knownFeatures } = options;
+    const { clock, source, features = featuresOfRelease(options.featuresOf) } = options;
     this.#features = features;
     this.#window = new DeliveryWindow(clock, (message) => this.#deliver(message));
     this.#copy = new CopyNeed(clock);
@@ -366,7 +366,7 @@ export class Standby implements Network {
         return;
       case "snapshotOffer":
         if (missingFeatures(fed.configuration, this.#features).length > 0) {
-          this.#disconnect(newerSource(fed.lastIndex), outdatedMs);
+          this.#disconnect(newerSource(fed.lastIndex, this.#options), outdatedMs);
           return;
         }
         connection.offer = fed;
@@ -399,7 +399,7 @@ export class Standby implements Network {
     const entries = append.entries.filter((entry) => newer === null || entry.index < newer);
     for (const entry of entries) this.#receivedBytes += entryBytes(entry);
     if (entries.length > 0) this.#window.add({ ...append, entries });
-    if (newer !== null) this.#disconnect(newerSource(newer), outdatedMs);
+    if (newer !== null) this.#disconnect(newerSource(newer, this.#options), outdatedMs);
   }
 
   #copyAdvanced({ id, offset, phase }: SnapshotProgress): void {
@@ -471,5 +471,7 @@ function firstNewer(entries: readonly LogEntry[], known: readonly string[]): Ind
   return entries.find(isNewer)?.index ?? null;
 }
 
-const newerSource = (entry: Index): string =>
-  `entry ${entry} of the source needs a newer version of kv: upgrade this node`;
+const newerSource = (entry: Index, { featuresOf }: StandbyOptions): string =>
+  featuresOf
+    ? `entry ${entry} of the source needs features that --features-of ${featuresOf} excludes: restart this node without that setting`
+    : `entry ${entry} of the source needs a newer version of kv: upgrade this node`;

@@ -214,6 +214,8 @@ const createCommand = ownCommand({
 async function olderNodesWarning(store: CommandStore): Promise<string | undefined> {
   const found = await store.status();
   if (!found.ok || found.status.features?.includes("deadlines")) return undefined;
+  if (found.status.members.every(({ featuresOf }) => featuresOf !== undefined))
+    return "warning: if the cluster goes back to 1.1.0, its nodes treat --backup as --monitor";
   return "warning: not all nodes are known to run 1.2.0 or later, and older nodes treat --backup as --monitor; upgrade them before you use this token (kv status names them)";
 }
 

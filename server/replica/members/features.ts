@@ -12,9 +12,13 @@
  *   4. From then on a node that does not know the feature is refused by the others, and a node that finds it
  *      in its own configuration ends (`refuseNewerFeatures`).
  *
+ * A *hold* (`--features-of`) makes a node know only the features of an earlier release. So it stops step 2 as a node of
+ * that release does, and the cluster can go back. This works only if every new stored format waits for a feature: also a
+ * format of the log, the history, a backup, an archive or its spool.
+ *
  * To add a feature:
  *
- *   - Add its name to `knownFeatures` (`state/keys/known-features.ts`), with a comment that says what it changes.
+ *   - Add its name and release to `firstReleases` (`state/keys/known-features.ts`), with a comment that says what it changes.
  *   - A leader asks `isActive(raft.configurations.newest.committed, name)` before it proposes an entry that
  *     needs the feature.
  *   - A state machine asks `featuresIn(configuration).has(name)` with its configuration as of the entry
@@ -26,9 +30,10 @@
 import type { PeerIdentity } from "../../protocol/peer-identity.ts";
 import type { Network } from "../../ports.ts";
 import { membersMax, type Configuration, type Member } from "../../raft/configuration.ts";
-import { index, type NodeId } from "../../raft/entry.ts";
+import { index, type Index, type NodeId } from "../../raft/entry.ts";
 import {
   isActive,
+  isKnownFeature,
   isOnRequest,
   knownFeatures,
   membersWithoutKeyspacesMax,
@@ -41,13 +46,25 @@ export const missingFeatures = (
   known: readonly string[],
 ): string[] => features.filter((name) => !known.includes(name));
 
-/** Throws `NewerEntry` if this version does not know a feature that is in force. */
+/** Thrown for features in force that this version knows, but that the hold of this node excludes. */
+export class ExcludedFeatures extends NewerEntry {
+  readonly features: readonly string[];
+
+  constructor(at: Index, features: readonly string[]) {
+    super(at);
+    this.features = features;
+  }
+}
+
+/** Throws `NewerEntry` if this node does not know a feature that is in force. */
 export function refuseNewerFeatures(
   configuration: Configuration,
   known: readonly string[] = knownFeatures,
 ): void {
-  if (missingFeatures(configuration, known).length === 0) return;
-  throw new NewerEntry(index(configuration.revision));
+  const missing = missingFeatures(configuration, known);
+  if (missing.length === 0) return;
+  const at = index(configuration.revision);
+  throw missing.every(isKnownFeature) ? new ExcludedFeatures(at, missing) : new NewerEntry(at);
 }
 
 export interface FeatureSurvey {

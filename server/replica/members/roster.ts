@@ -103,13 +103,15 @@ export class Roster {
   }
 
   /** A peer that does not know a feature in force would apply entries in another way than this node. */
-  #judgeVersion({ nodeId: id, features = [] }: PeerIdentity): PeerRejection | null {
+  #judgeVersion({ nodeId: id, features = [], featuresOf }: PeerIdentity): PeerRejection | null {
     const missing = missingFeatures(this.#configurations.current, features);
     if (missing.length === 0) return null;
     const { self, clusterId } = this.#options;
-    const detail =
-      `node ${id} runs a version of kv that does not know ${missing.join(", ")}, which cluster ` +
-      `${clusterId} uses: start it with the version that node ${self} runs`;
+    const detail = featuresOf
+      ? `node ${id} runs with --features-of ${featuresOf}, but cluster ${clusterId} already uses ` +
+        `${missing.join(", ")}: start the node without that setting`
+      : `node ${id} runs a version of kv that does not know ${missing.join(", ")}, which cluster ` +
+        `${clusterId} uses: start it with the version that node ${self} runs`;
     return { reason: "wrongVersion", detail };
   }
 

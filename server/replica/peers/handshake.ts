@@ -344,6 +344,12 @@ function olderVersion(theirs: number, own: number): HandshakeStep {
 /** The identity as it is sent in `version`. */
 function fieldsIn(version: number, identity: PeerIdentity): PeerIdentity {
   const all = identityFields(identity);
-  const { features: _features, asksForTokens: _asks, zone: _zone, ...first } = all;
+  const {
+    features: _features,
+    featuresOf: _hold,
+    asksForTokens: _asks,
+    zone: _zone,
+    ...first
+  } = all;
   return version === oldestVersion ? first : all;
 }

@@ -9,7 +9,11 @@ import { sourceId } from "../loop/leadership.ts";
 import type { Clock } from "../../ports.ts";
 import { memberOf, type Configuration, type MemberRole } from "../../raft/configuration.ts";
 import { index, term, type NodeId } from "../../raft/entry.ts";
-import { knownFeatures, type Feature } from "../../state/keys/known-features.ts";
+import {
+  featuresOfRelease,
+  type Feature,
+  type HeldRelease,
+} from "../../state/keys/known-features.ts";
 import type { MemberInfo, MembersAnswer, ShownRole } from "../../store/cluster.ts";
 import { staleFailure, type Failure } from "../../store/failure.ts";
 import type { MemberStatus, Status } from "../../store/store.ts";
@@ -19,6 +23,8 @@ export interface StatusOptions {
   readonly self: NodeId;
   readonly version: string;
   readonly gitCommit?: string | null;
+  /** The node's `--features-of`. */
+  readonly featuresOf?: HeldRelease | null;
   readonly limits: Limits;
   /** Limits of other parts of the process. The status shows them together with `limits`. */
   readonly otherLimits?: Readonly<Record<string, number>>;
@@ -49,7 +55,14 @@ export function statusOf(
   const { self, version, gitCommit = null, limits, otherLimits, clock } = options;
   const uptimeSeconds = Math.floor((clock.monotonicMs() - startMs) / 1000);
   const shown = { ...shownLimits(limits), ...otherLimits };
-  const common = { nodeId: self, version, gitCommit, uptimeSeconds, limits: shown };
+  const common = {
+    nodeId: self,
+    version,
+    gitCommit,
+    uptimeSeconds,
+    limits: shown,
+    ...holdOf(self, options),
+  };
   if (!formed) return { ...common, ...unformedStatus(options) };
   const { replica, clusterId } = formed;
   const { info, leadership } = replica;
@@ -113,7 +126,8 @@ function membersOf(
   options: StatusOptions,
 ): MemberStatus[] {
   const { self, identityOf } = options;
-  const features = featuresByMember(configuration, { self, known: knownFeatures, identityOf });
+  const known = featuresOfRelease(options.featuresOf);
+  const features = featuresByMember(configuration, { self, known, identityOf });
   return configuration.members.map(({ id, role, raft, http }) => {
     const match = info.matchIndex(id);
     return {
@@ -125,8 +139,14 @@ function membersOf(
       ...reachable(id, options),
       ...(silentMembers.has(id) && { reachable: false }),
       ...features.get(id),
+      ...holdOf(id, options),
     };
   });
+}
+
+function holdOf(id: NodeId, options: StatusOptions): Pick<MemberStatus, "featuresOf"> {
+  const featuresOf = (id === options.self ? options : options.identityOf(id))?.featuresOf;
+  return featuresOf ? { featuresOf } : {};
 }
 
 const reachable = (
@@ -157,6 +177,11 @@ export const membersAnswer = (configuration: Configuration): MembersAnswer => ({
  */
 export function featureObstacle({ members }: Status, feature: Feature, what: string): Failure {
   const old = members.filter(({ features }) => features?.includes(feature) !== true);
+  const held = old.filter(({ featuresOf }) => featuresOf !== undefined).map(({ id }) => id);
+  if (held.length > 0) {
+    const detail = `these nodes run with --features-of, which excludes the feature ${feature}: ${held.join(", ")}; restart them without that setting, which makes the upgrade final`;
+    return { ok: false, code: "conflict", detail, retryAfterSeconds: 1 };
+  }
   const nodes = old.map(({ id }) => id).join(", ");
   const detail =
     nodes === ""
