@@ -1,7 +1,7 @@
 /** Finds the times at which the data of a replica makes something happen: expiry, pending calls of objects, jobs, schedules and rate limits. */
 
 import { placeOfIndexKey } from "../client/objects/call-rows.ts";
-import { nowMsOf } from "../node/service/runner/runner-shard.ts";
+import { leadMsOf, nowMsOf } from "../node/service/runner/runner-shard.ts";
 import { JobGate, pausedKey, queueOfGateRow } from "../server/state/jobs/job-gate.ts";
 import { jobStateIn } from "../server/state/jobs/job-state.ts";
 import { isDate, msSince } from "../server/state/commands/dates.ts";
@@ -40,6 +40,9 @@ export function* dueTimesIn(rows: Iterable<Row>, clocks: Clocks): Generator<DueT
     }
     const call = key.includes("///due.") ? placeOfIndexKey(key) : null;
     if (call !== null) yield { inMs: call.at - nowMsOf(clocks), of: "call" };
+    // The index key does not say whether the call is a date.
+    if (call?.type === "alarm" && leadMsOf(clocks) > 0)
+      yield { inMs: call.at - clocks.wallMs, of: "call" };
     const job = jobOfKey(key);
     if (job !== null)
       yield { inMs: dueInMsOf(job, jobClocks), of: jobStateIn(value).isTaken ? "takenJob" : "job" };

@@ -16,6 +16,9 @@
  * TIME is on the wall clock, which may be wrong. Keys never expire early, whatever the clocks say. So a call is due when its
  * time has come and its delay key does not exist.
  *
+ * A node counts TIME by the log if the log is ahead of the clocks, as after a first start with a fast clock. So the correction of
+ * that clock makes no stored call late. Only a *date*, an alarm with `at`, ignores this *lead* of the log.
+ *
  * The record is the truth. An index key that does not match its record can be deleted.
  */
 
@@ -59,6 +62,8 @@ export interface StoredCall {
   readonly args: readonly unknown[];
   /** Whether a delay key was written with the record. */
   readonly hasDelay?: true;
+  /** Whether `at` is a date. Versions up to 1.2.0 ignore this field, so a date has a delay key for them while the log leads. */
+  readonly isDate?: true;
   /** The number of tries that have failed. */
   readonly attempt?: number;
   /** The error of the last try. */
@@ -213,6 +218,7 @@ function recordJson(call: StoredCall): string {
     method,
     args,
     hasDelay,
+    isDate: call.isDate,
     attempt,
     error,
     isFailed,
@@ -254,8 +260,14 @@ export function callWrites(place: CallPlace, change: CallChange): Operation<stri
 /** Replaces a call, or removes it if `after` is null, unless it has changed since it was read. */
 export const replacingCall = (call: PendingCall, after: StoredCall | null): CallPlan => ({
   when: [{ key: recordKey(call), revision: call.revision }],
-  do: callWrites(call, { before: call, after }),
+  do: callWrites(call, { before: call, after: after && withoutDate(after) }),
 });
+
+/** The time of a retry is no date. */
+function withoutDate(call: StoredCall): StoredCall {
+  const { isDate, hasDelay: _, ...others } = call;
+  return isDate && call.error !== undefined ? others : call;
+}
 
 /** Gives a call all of its tries again. If it was tried, it is due at `nowMs`. Otherwise it keeps its time. */
 export function retryingCall(call: PendingCall, nowMs: number): CallPlan {

@@ -33,6 +33,7 @@ const timeForm = 'use { delay: "10m" } or { at: self.now + 600_000 }';
 export interface DueTime {
   readonly at: number;
   readonly delayMs: number;
+  readonly isDate?: true;
 }
 
 export const dueAfter = (delayMs: number, nowMs: number): DueTime => ({
@@ -56,7 +57,7 @@ export class EffectInputs {
     throw this.#bad(`the name of an alarm is text of 1 to ${alarmNameBytesMax} bytes without NUL`);
   }
 
-  alarmTime(time: unknown, nowMs: number): DueTime {
+  alarmTime(time: unknown, nowMs: number, leadMs: number): DueTime {
     if (!isRecord(time)) throw this.#bad(`the time is not an object; ${timeForm}`);
     const { delay, at } = this.options(time, ["delay", "at"]);
     if ((delay === undefined) === (at === undefined)) {
@@ -66,8 +67,10 @@ export class EffectInputs {
     if (typeof at !== "number" || Number.isNaN(at)) {
       throw this.#bad("`at` is a number of milliseconds since 1970, such as date.getTime()");
     }
-    if (at > nowMs + livesMsMax) throw this.#bad("`at` is too late; use at most 3650d from now");
-    return { at: Math.max(Math.ceil(at), Math.floor(nowMs)), delayMs: 0 };
+    const leftMs = at - (nowMs - leadMs);
+    if (leftMs > livesMsMax) throw this.#bad("`at` is too late; use at most 3650d from now");
+    if (leftMs <= 0) return dueAfter(0, nowMs);
+    return { at: Math.ceil(at), delayMs: leadMs > 0 ? Math.ceil(leftMs) : 0, isDate: true };
   }
 
   delayMs(delay: unknown, field = "delay"): number {

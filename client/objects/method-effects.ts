@@ -38,6 +38,8 @@ export interface EffectScope {
   /** The revision of the stored state. 0 if the object has no state. */
   readonly revision: number;
   readonly nowMs: number;
+  /** See `ObjectData`. */
+  readonly leadMs: number;
   readonly layout: ShardLayout | null;
   readonly reads: NotedReads;
   /** The effects of the earlier calls of the batch, by the key of the record. */
@@ -128,16 +130,24 @@ export class MethodEffects {
   setAlarm(name: unknown, time: unknown, given: { method: string; args: unknown[] }): number {
     const inputs = this.#inputs("alarms.set");
     const place = this.#alarmPlace(inputs.alarmName(name));
-    const { at, delayMs } = inputs.alarmTime(time, this.#scope.nowMs);
+    const { delayMs, ...due } = inputs.alarmTime(time, this.#scope.nowMs, this.#scope.leadMs);
     const args = inputs.callArguments(this.#scope.kind, given.method, given.args);
-    this.#replace(place, { at, method: given.method, args }, delayMs);
-    return at;
+    this.#replace(place, { ...due, method: given.method, args }, delayMs);
+    return this.#timeOfDay(due);
+  }
+
+  #timeOfDay({ at, isDate }: Pick<StoredCall, "at" | "isDate">): number {
+    return isDate ? at : at - this.#scope.leadMs;
   }
 
   alarm(name: unknown): PendingAlarm | undefined {
     const call = this.#current(this.#alarmPlace(this.#inputs("alarms.get").alarmName(name)));
     if (call === null || call.isFailed || isUnreadableCall(call)) return undefined;
-    return { at: call.at, method: call.method, args: structuredClone(call.args) as unknown[] };
+    return {
+      at: this.#timeOfDay(call),
+      method: call.method,
+      args: structuredClone(call.args) as unknown[],
+    };
   }
 
   deleteAlarm(name: unknown): void {

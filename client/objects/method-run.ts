@@ -119,7 +119,7 @@ export class MethodRun {
       id: this.#scope.id,
       state: JSON.parse(state) as object,
       rows: this.#objectRows(),
-      now: this.#scope.nowMs,
+      now: this.#scope.nowMs - this.#scope.leadMs,
       also: (key, value) => this.#write("also", key, value),
       alarms: members.alarms,
       send: members.send,

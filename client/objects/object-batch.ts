@@ -251,8 +251,9 @@ export class ObjectBatch {
     const call = run.reads.call(place);
     // A message arrives without a change of the state, so a replica that lags may still lack it.
     if (call === null) run.reads.note({ key: recordKey(place), revision: 0 });
-    if (call === null || call.isFailed || run.nowMs < call.at) return ending({ is: "gone" });
-    if (call.hasDelay && this.data.get(delayKey(place)) !== null) {
+    const nowMs = run.nowMs - (call?.isDate ? (this.data.leadMs ?? 0) : 0);
+    if (call === null || call.isFailed || nowMs < call.at) return ending({ is: "gone" });
+    if (call.hasDelay && !call.isDate && this.data.get(delayKey(place)) !== null) {
       return ending({ is: "early", call });
     }
     if (isUnreadableCall(call)) {

@@ -1,8 +1,10 @@
 /** The data that the methods of an object read. They read without waiting. */
 
 export interface ObjectData {
-  /** Milliseconds since 1970. */
+  /** Milliseconds since 1970, including `leadMs`. */
   readonly nowMs: number;
+  /** The time by which the log is ahead of the time of day (`call-rows.ts`). Default: 0. */
+  readonly leadMs?: number;
   /** Maximum time for which the result of a call with an idempotency key is kept. Default: no maximum. */
   readonly resultTtlMsMax?: number;
   get(key: string): StoredRow | null;

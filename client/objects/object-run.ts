@@ -72,6 +72,7 @@ export class ObjectRun {
       key: this.key,
       revision: this.revision,
       nowMs: this.nowMs,
+      leadMs: data.leadMs ?? 0,
       reads: this.reads,
       written: this.#written,
       kept: this.#calls,

@@ -12,7 +12,7 @@ import { deadlinesMax } from "../../server/state/rows/deadlines.ts";
 import { rangeOf } from "../../server/store/options.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { LocalReader } from "../running/replica-keeper.ts";
-import { nowMsOf } from "./runner/runner-shard.ts";
+import { leadMsOf, nowMsOf } from "./runner/runner-shard.ts";
 
 const listBytesMax = 32 << 20;
 const minuteMs = 60_000;
@@ -60,10 +60,12 @@ async function laterData(
 
 class LocalData implements ObjectData {
   readonly nowMs: number;
+  readonly leadMs: number;
   readonly #reader: LocalReader;
 
   constructor(reader: LocalReader) {
     this.nowMs = nowMsOf(reader);
+    this.leadMs = leadMsOf(reader);
     this.#reader = reader;
   }
 

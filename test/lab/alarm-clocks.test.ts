@@ -2,22 +2,30 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { delayKey } from "../../client/objects/call-rows.ts";
 import type { FullLab, LabNode } from "../../lab/lab.ts";
 import { simulate } from "../../lab/simulate.ts";
 import { must } from "../../server/base/assert.ts";
 import { bell } from "../node/service/bell.ts";
-import { bellLeader, lateMsOf, withAndWithoutShards } from "./bell-stories.ts";
+import {
+  bellAlarm,
+  bellLeader,
+  bellRecord,
+  lateMsOf,
+  plantCall,
+  withAndWithoutShards,
+} from "./bell-stories.ts";
 
 const hourMs = 3_600_000;
 
-async function setAlarm(lab: FullLab): Promise<number> {
-  const at = Date.now() + hourMs / 2;
+async function setAlarm(lab: FullLab, nowMs = Date.now()): Promise<number> {
+  const at = nowMs + hourMs / 2;
   await lab.get(bell, "a").setAt("x", at);
   return at;
 }
 
-async function assertRingsAt(lab: FullLab, at: number): Promise<void> {
-  await lab.skip(at - 1_000 - Date.now());
+async function assertRingsAt(lab: FullLab, at: number, nowMs = Date.now()): Promise<void> {
+  await lab.skip(at - 1_000 - nowMs);
   assert.is(await lab.get(bell, "a").rings(), 0, "it is not early");
   await lab.sleep("2s");
   assert.ok((await lateMsOf(lab, "a", "x", at)) < 1_000);
@@ -96,5 +104,92 @@ test("a delay that is set while all clocks are ahead ends in time after their co
     for (const node of lab.nodes) node.shiftClock(-hourMs);
     await assertRingsAt(lab, at);
   }));
+
+/** The right time, if the clocks of the lab count as an hour ahead. */
+const trueMs = (): number => Date.now() - hourMs;
+
+/** The log begins while all clocks are an hour ahead. `correct` restarts the nodes with the right time. */
+function afterFastStart(
+  name: string,
+  story: (lab: FullLab, correct: () => Promise<void>) => Promise<void>,
+): void {
+  test(`after a first start with fast clocks, ${name}`, () =>
+    simulate({ objects: [bell], seeds: 1 }, async (lab) => {
+      await lab.kv.put("formed", "1");
+      await story(lab, async () => {
+        for (const node of lab.nodes) node.shiftClock(-hourMs);
+        await outage(lab, 1);
+      });
+    }));
+}
+
+async function outage(lab: FullLab, ms: number): Promise<void> {
+  for (const node of lab.nodes) node.kill();
+  await lab.skip(ms);
+  for (const node of lab.nodes) node.start();
+  await lab.kv.put("served", "1");
+  await lab.sleep("2s");
+}
+
+for (const minutes of [0, 10, 70]) {
+  afterFastStart(`a date holds over an outage of ${minutes} minutes`, async (lab, correct) => {
+    await correct();
+    const at = trueMs() + (minutes + 30) * 60_000;
+    assert.is(await lab.get(bell, "a").setAt("x", at), at);
+    if (minutes > 0) await outage(lab, minutes * 60_000);
+    await assertRingsAt(lab, at, trueMs());
+  });
+}
+
+afterFastStart("a date from before the correction holds", async (lab, correct) => {
+  const at = await lab.get(bell, "a").setAt("x", trueMs() + 1.5 * hourMs);
+  await correct();
+  await assertRingsAt(lab, at, trueMs());
+});
+
+afterFastStart("a date is due when the clocks jump forward again", async (lab, correct) => {
+  await correct();
+  await setAlarm(lab, trueMs());
+  await lab.sleep("2s");
+  for (const node of lab.nodes) node.shiftClock(hourMs);
+  await lab.sleep("4s");
+  assert.is(await lab.get(bell, "a").rings(), 1);
+});
+
+afterFastStart("stored delays and rows of 1.2.0 keep their time", async (lab, correct) => {
+  const own = () => lab.get(bell, "a");
+  const at = await own().set("delay", 60_000);
+  await plantCall(lab, bellAlarm("a", "old"), { at, method: "ring", args: ["old"] });
+  await correct();
+  await setAlarm(lab, trueMs());
+  await lab.skip(at - hourMs - 1_000 - trueMs());
+  assert.is(await own().rings(), 0);
+  // The restart does not count for a delay.
+  await lab.sleep("5s");
+  assert.is(await own().rings(), 2);
+});
+
+afterFastStart("a new delay returns its time of day", async (lab, correct) => {
+  await correct();
+  const at = await lab.get(bell, "a").set("x", 60_000);
+  assert.ok(Math.abs(at - trueMs() - 60_000) < 1_000);
+  await assertRingsAt(lab, at, trueMs());
+});
+
+afterFastStart("a date has a delay key for 1.2.0, and its retry has none", async (lab, correct) => {
+  await correct();
+  const own = () => lab.get(bell, "a");
+  await own().setBroken(true);
+  const at = await setAlarm(lab, trueMs());
+  const ttlMs = (await lab.kv.get(delayKey(bellAlarm("a", "x"))))?.ttlMs ?? 0;
+  assert.ok(Math.abs(ttlMs - hourMs / 2) < 1_000);
+  await outage(lab, 600_000);
+  await lab.skip(at - trueMs());
+  await lab.sleep("2s");
+  assert.ok((await bellRecord(lab, "a", "x")).attempt);
+  await own().setBroken(false);
+  await lab.sleep("20s");
+  assert.is(await own().rings(), 1);
+});
 
 test.run();

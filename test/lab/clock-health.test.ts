@@ -69,4 +69,17 @@ test("held dates are a warning, for default and for a shard, and no late sweep",
     assert.is(await warningsAfter("resumeDates"), "");
   }));
 
+test("a note names the lead of a log over the corrected clocks", () =>
+  tell({ shards: 1 }, async (lab, cluster) => {
+    await lab.kv.put("formed", "1");
+    assert.not.match(String((await checkOn(cluster, 1)).health.notes), "ahead");
+    for (const node of lab.nodes) node.shiftClock(-3_600_000);
+    await lab.sleep("3s");
+    for (const { id } of lab.nodes) {
+      const { notes, problems, warnings } = (await checkOn(cluster, id)).health;
+      assert.match(String(notes), "1 h 0 min ahead of the clocks");
+      assert.equal([problems, warnings], [[], []]);
+    }
+  }));
+
 test.run();

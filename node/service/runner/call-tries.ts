@@ -54,6 +54,8 @@ export interface DueCall {
   readonly place: CallPlace & { readonly at: number };
   /** Whether the node that had the duty before may have died of this call. */
   readonly isDoubted?: boolean;
+  /** For a date: the lead of the log, which is no lateness. Default: 0. */
+  readonly leadMs?: number;
 }
 
 /**
@@ -134,9 +136,10 @@ export class CallTries {
     const { counts, kv, timeOfDay } = this.#options;
     const replica = shard.replica();
     const nowMs = Math.floor(replica?.nowMs ?? timeOfDay.nowMs());
+    const leadMs = due.leadMs ?? 0;
     switch (fired.is) {
       case "done":
-        counts.ran(due.place.kind, Math.max(0, nowMs - due.place.at));
+        counts.ran(due.place.kind, Math.max(0, nowMs - leadMs - due.place.at));
         return "ended";
       case "gone":
         return this.#checkIndex(due);
@@ -147,7 +150,7 @@ export class CallTries {
         return this.#commit(replacingCall(fired.call, { ...fired.call, at }));
       }
       case "lacking":
-        return this.#lack(fired.call, firstErrorLine(fired.lack), nowMs);
+        return this.#lack(fired.call, firstErrorLine(fired.lack), { nowMs, leadMs });
       case "thrown":
         return this.#fail(fired.call, fired, nowMs);
       default:
@@ -155,9 +158,13 @@ export class CallTries {
     }
   }
 
-  async #lack(call: PendingCall, error: string, nowMs: number): Promise<Tried> {
+  async #lack(
+    call: PendingCall,
+    error: string,
+    { nowMs, leadMs }: { readonly nowMs: number; readonly leadMs: number },
+  ): Promise<Tried> {
     const isNoted = call.error === error;
-    if (nowMs - call.at < (isNoted ? lackingMsMax : lackNoticeMs)) return "left";
+    if (nowMs - leadMs - call.at < (isNoted ? lackingMsMax : lackNoticeMs)) return "left";
     if (isNoted) return this.#fail(call, { error, isFinal: true }, nowMs);
     const tried = await this.#commit(replacingCall(call, { ...call, at: nowMs, error }));
     if (tried === "ended") reportWait(this.#options, call, error);

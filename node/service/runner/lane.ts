@@ -7,6 +7,9 @@
  *
  * A call that cannot run now is *left* behind the position, so it holds up no other. When the lane has nothing more to begin, it
  * returns to the start of the index from time to time.
+ *
+ * While the log leads the time of day (`call-rows.ts`), dates and other calls have different values of "now". Then the index is
+ * *split*: a second lane runs the dates, and each lane skips the calls of the other lane.
  */
 
 import {
@@ -40,6 +43,8 @@ const delayLookMs = 5;
 
 export interface LaneOptions {
   readonly name: CallLane;
+  /** Whether this is the second lane, which is idle unless the index is split. Default: false. */
+  readonly isForDates?: boolean;
   readonly kind: AnyKind;
   readonly shard: RunnerShard;
   readonly clock: Clock;
@@ -74,6 +79,7 @@ export class IndexLane {
   #isLookScheduled = false;
   #isFetching = false;
   #isStopped = false;
+  #isSplit = false;
 
   constructor(options: LaneOptions) {
     this.#options = options;
@@ -90,10 +96,12 @@ export class IndexLane {
   tick(replica: ReplicaView | null, isWatched: boolean): void {
     const nowMs = this.#options.clock.monotonicMs();
     this.#duty.notice(replica, nowMs);
+    this.#noticeLead(replica);
+    if (this.#isIdle) return;
     if (replica === null && !this.#duty.isStandIn && nowMs < this.#fetchAtMs) return;
     // Without a watch, a key may have been written anywhere.
     if (!isWatched) this.#returnWithin(0);
-    const isNear = replica === null || this.#nextMs - replica.nowMs < 2 * tickMs;
+    const isNear = replica === null || this.#nextMs - this.#nowMs(replica) < 2 * tickMs;
     if (isNear || this.#isReturnDue) this.#look();
   }
 
@@ -104,7 +112,39 @@ export class IndexLane {
 
   written(key: string): void {
     if (this.#begun.has(key)) this.#begun.set(key, true);
-    else this.#include(key);
+    else if (!this.#isIdle && !this.#skips(key)) this.#include(key);
+  }
+
+  #noticeLead(replica: ReplicaView | null): void {
+    const isSplit = replica !== null && replica.leadMs > 0;
+    if (isSplit === this.#isSplit) return;
+    this.#isSplit = isSplit;
+    this.#position = this.prefix;
+    this.#nextMs = -Infinity;
+  }
+
+  get #isIdle(): boolean {
+    return this.#options.isForDates === true && !this.#isSplit;
+  }
+
+  /** Whether the call belongs to the other lane of a split index. */
+  #skips(key: string): boolean {
+    const { isForDates = false, kind, log, shard } = this.#options;
+    const place = this.#isSplit ? placeOfIndexKey(key) : null;
+    try {
+      return place !== null && (shard.replica()?.call(place)?.isDate === true) !== isForDates;
+    } catch (error) {
+      log.waiting(kind.name, error);
+      return isForDates;
+    }
+  }
+
+  #nowMs(replica: ReplicaView | null): number {
+    return (replica?.nowMs ?? this.#options.timeOfDay.nowMs()) - this.#leadMs(replica);
+  }
+
+  #leadMs(replica: ReplicaView | null): number {
+    return this.#options.isForDates === true ? (replica?.leadMs ?? 0) : 0;
   }
 
   #returnWithin(ms: number): void {
@@ -141,7 +181,7 @@ export class IndexLane {
 
   #look(): void {
     const { kind, log, shard } = this.#options;
-    if (this.#isStopped || this.#isFetching) return;
+    if (this.#isStopped || this.#isIdle || this.#isFetching) return;
     this.#timer?.cancel();
     this.#nextMs = -Infinity;
     const limit = Math.min(turnCallsMax, begunMax - this.#begun.size);
@@ -170,16 +210,17 @@ export class IndexLane {
 
   /** Begins the due calls among the next keys, and plans the next look. */
   #walk({ keys, limit, begun }: ReadPage, replica: ReplicaView | null): void {
-    const nowMs = replica?.nowMs ?? this.#options.timeOfDay.nowMs();
+    const nowMs = this.#nowMs(replica);
     for (const key of keys) {
       // A program may have written any key here.
       const place = begun.has(key) ? null : placeOfIndexKey(key);
-      if (place !== null) {
-        if (place.at > nowMs) return this.#rest(place.at, nowMs);
+      if (place !== null && place.at > nowMs) return this.#rest(place.at, nowMs);
+      if (place !== null && !this.#skips(key)) {
         const waitMs = this.#waitMsFor({ key, place }, replica, nowMs);
         if (waitMs > 0) return this.#lookAfter(waitMs);
         const dueMs = this.#options.clock.monotonicMs() - (nowMs - place.at);
-        void this.#run({ key, place, isDoubted: this.#duty.doubts(key, dueMs) });
+        const isDoubted = this.#duty.doubts(key, dueMs);
+        void this.#run({ key, place, isDoubted, leadMs: this.#leadMs(replica) });
       }
       this.#position = `${key}\u0001`;
     }

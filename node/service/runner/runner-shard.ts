@@ -8,6 +8,7 @@ import type { Clock } from "../../../server/ports.ts";
 import { voters } from "../../../server/raft/configuration.ts";
 import type { NodeId } from "../../../server/raft/entry.ts";
 import type { NodeConditions } from "../../../server/replica/condition/node-conditions.ts";
+import { clockSkewMsMax } from "../../../server/replica/condition/wall-clocks.ts";
 import type { Replica } from "../../../server/replica/loop/replica.ts";
 import type { Watches } from "../../../server/replica/watch/watches.ts";
 import type { FoundKeyspace } from "../../../server/state/catalog/catalog-table.ts";
@@ -50,13 +51,19 @@ export const timeOfDayOn = (
   isAwaited: () => node.awaitsClocks,
 });
 
-/** The time that methods get as `self.now`, and by which their alarms are due. */
-export const nowMsOf = ({ wallMs, logTimeMs }: Pick<LocalReader, "wallMs" | "logTimeMs">): number =>
-  Math.max(wallMs, logTimeMs);
+type Clocks = Pick<LocalReader, "wallMs" | "logTimeMs">;
+
+/** The time by which pending calls are due. For dates and `self.now`, subtract `leadMsOf`. */
+export const nowMsOf = ({ wallMs, logTimeMs }: Clocks): number => Math.max(wallMs, logTimeMs);
+
+/** The time by which the log is ahead of the time of day. 0 if healthy clocks can differ that much. */
+export const leadMsOf = ({ wallMs, logTimeMs }: Clocks): number =>
+  logTimeMs - wallMs > clockSkewMsMax ? Math.floor(logTimeMs - wallMs) : 0;
 
 /** The replica on this node at one moment. Its reads throw if the data is damaged. */
 export class ReplicaView {
   readonly nowMs: number;
+  readonly leadMs: number;
   readonly isLeader: boolean;
   readonly leaderId: NodeId | null;
   /** The place of this node among the voters, from 0. A learner comes after them. */
@@ -67,6 +74,7 @@ export class ReplicaView {
   constructor(self: NodeId, { replica, watches }: RunningGroup, reader: LocalReader) {
     const ids = voters(replica.configuration);
     this.nowMs = nowMsOf(reader);
+    this.leadMs = leadMsOf(reader);
     this.isLeader = replica.leadership.role === "leader";
     this.leaderId = replica.leadership.leaderId;
     this.rank = ids.includes(self) ? ids.indexOf(self) : ids.length;

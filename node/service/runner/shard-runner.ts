@@ -24,7 +24,7 @@ const foundKindsMax = 100;
 export class ShardRunner {
   readonly #options: ShardRunnerOptions;
   /** By the prefix of their index. */
-  readonly #lanes = new Map<string, IndexLane>();
+  readonly #lanes = new Map<string, IndexLane[]>();
   readonly #prefixes: readonly string[];
   readonly #wrongTimes: WrongTimes;
   readonly #search = new KindSearch();
@@ -67,11 +67,17 @@ export class ShardRunner {
 
   #addLane(options: LaneOptions): void {
     const lane = new IndexLane(options);
-    this.#lanes.set(lane.prefix, lane);
+    const ofDates =
+      options.name === "due.call" ? [new IndexLane({ ...options, isForDates: true })] : [];
+    this.#lanes.set(lane.prefix, [lane, ...ofDates]);
+  }
+
+  *#allLanes(): Generator<IndexLane> {
+    for (const lanes of this.#lanes.values()) yield* lanes;
   }
 
   get isBusy(): boolean {
-    for (const { isBusy } of this.#lanes.values()) if (isBusy) return true;
+    for (const { isBusy } of this.#allLanes()) if (isBusy) return true;
     return this.#wrongTimes.isBusy;
   }
 
@@ -79,14 +85,14 @@ export class ShardRunner {
     const replica = this.#options.shard.replica();
     const isWatched = this.#follow(replica?.watches ?? null);
     if (replica !== null) this.#searchKinds(replica);
-    for (const lane of this.#lanes.values()) lane.tick(replica, isWatched);
+    for (const lane of this.#allLanes()) lane.tick(replica, isWatched);
     void this.#wrongTimes.correct();
   }
 
   stop(): void {
     this.#follow(null);
     this.#wrongTimes.forget();
-    for (const lane of this.#lanes.values()) lane.stop();
+    for (const lane of this.#allLanes()) lane.stop();
   }
 
   /**
@@ -107,7 +113,8 @@ export class ShardRunner {
       if (typeof batch === "string") return;
       const changes = batch.filter((event) => event.type !== "progress");
       for (const { type, key } of changes) {
-        if (type === "put") this.#lanes.get(laneForm.exec(key)?.[0] ?? "")?.written(key);
+        if (type !== "put") continue;
+        for (const lane of this.#lanes.get(laneForm.exec(key)?.[0] ?? "") ?? []) lane.written(key);
       }
       if (changes.length > 0) this.#wrongTimes.check(changes);
       this.#listen(watcher);

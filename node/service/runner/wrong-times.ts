@@ -101,7 +101,7 @@ export class WrongTimes {
   #wrongCall(place: CallPlace, replica: ReplicaView): PendingCall | null {
     try {
       const call = replica.remainingMs(delayKey(place)) === null ? replica.call(place) : null;
-      if (call === null || call.error !== undefined) return null;
+      if (call === null || call.isDate || call.error !== undefined) return null;
       const isDue = call.hasDelay === true || isMessage(call);
       return isDue && call.at > replica.nowMs + toleranceMs ? call : null;
     } catch (error) {

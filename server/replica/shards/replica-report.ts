@@ -58,6 +58,8 @@ const replicasShape = v.object({
   unreachable: v.optional(v.array(count)),
   /** The members whose wall clocks are ahead of this node. An empty list is left out. Versions up to 1.1.0 lack the field. */
   clocksAhead: v.optional(v.array(count)),
+  /** The most whole minutes by which a log of the node is ahead of the time of day. 0 is left out. Versions up to 1.2.0 lack the field. */
+  logLeadMinutes: v.optional(count),
   /** The free space above the watermark. 0 if the disk is low. An earlier version leaves it out. */
   spareBytes: v.optional(count),
   /** The size of the data for whose backups the node has room. Versions up to 1.2.0 lack the field. */
@@ -87,6 +89,9 @@ export function reportOfReplicas(
   const members = defaultReplica?.configuration.members ?? [];
   const { running, problems, kept, removal } = all;
   const clocksAhead = defaultReplica?.conditions.clocksAhead ?? [];
+  const logLeadMinutes = Math.max(
+    ...[{ replica: defaultReplica }, ...running.values()].map(leadMinutesOf),
+  );
   return {
     replicas: [...running].flatMap(([group, { replica }]) => {
       const keys = all.keyCountOf(group);
@@ -108,11 +113,18 @@ export function reportOfReplicas(
           defaultReplica?.silentMembers.has(id),
       ),
     ...(clocksAhead.length > 0 && { clocksAhead }),
+    ...(logLeadMinutes > 0 && { logLeadMinutes }),
     obeysEviction: true,
     problems: problems.slice(0, problemsMax).map((text) => text.slice(0, problemLengthMax)),
     ...(kept.length > 0 && { kept: kept.slice(0, keptMax) }),
     ...(removal !== null && { removal }),
   };
+}
+
+function leadMinutesOf({ replica }: Pick<KeptReplica, "replica">): number {
+  if (!replica || replica.machine.applied.appliedTimeMs === 0) return 0;
+  const wallMs = replica.conditions.timeOfDayMs();
+  return wallMs === null ? 0 : Math.round((replica.logTime.ms - wallMs) / 60_000);
 }
 
 /** The watermark grows with the replica, so the largest replica decides. */

@@ -5,6 +5,7 @@
 
 import type { NodeId } from "../../../raft/entry.ts";
 import { clockSkewMsMax } from "../../../replica/condition/wall-clocks.ts";
+import { renderTime } from "../../../store/format/time-text.ts";
 import type { Finding } from "./findings.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
 
@@ -20,4 +21,13 @@ export function clockFindings({ reports }: ShardSurvey): Finding[] {
     const text = `its clock is more than ${clockSkewMsMax / 1_000} s ${side} the other nodes; synchronize the clocks, for example with NTP`;
     return { cause: "clock_differs", isProblem: false, nodes: [id], text, place: null };
   });
+}
+
+/** The lead of a log is a note, because it lasts, and does not affect new alarms. */
+export function logLeadNotes({ reports }: ShardSurvey): string[] {
+  const minutes = Math.max(0, ...Array.from(reports.values(), (each) => each.logLeadMinutes ?? 0));
+  if (minutes === 0) return [];
+  return [
+    `the time of a log is about ${renderTime(minutes * 60_000)} ahead of the clocks; if the clocks are right, alarms that version 1.2.0 or earlier has set to a date are early by that time, so set them again`,
+  ];
 }

@@ -19,7 +19,7 @@ import { isActive } from "../../../state/keys/known-features.ts";
 import type { Result } from "../../../store/failure.ts";
 import type { FailureDomain, KeyspaceHealth } from "../../../store/keyspaces.ts";
 import { backupFindings } from "./backup-findings.ts";
-import { clockFindings } from "./clock-findings.ts";
+import { clockFindings, logLeadNotes } from "./clock-findings.ts";
 import { defaultSurvey, withAssumedReports, type ClusterSurvey } from "./default-survey.ts";
 import { downLines, findingLines, identifiedLines } from "./finding-lines.ts";
 import { findingsIn, sicknessFindings, silenceFinding, type Finding } from "./findings.ts";
@@ -109,6 +109,7 @@ export class ClusterHealth {
     const archives = (survey && this.#options.archives?.()) ?? [];
     const notes = [
       ...repairs,
+      ...(survey === null ? [] : logLeadNotes(survey.shards)),
       ...archives.flatMap(({ isWarning, text }) => (isWarning ? [] : text)),
     ];
     const judged =
