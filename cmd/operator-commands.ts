@@ -54,6 +54,8 @@ const backupCommand = subcommand({
   },
 });
 
+const holdDatesFlag = { help: "Keep keys past their date, until kv dates resume" };
+
 const restoreCommand = subcommand({
   usage: "restore <file>",
   help: "Create the data directories of a new cluster from a backup (-: standard input) or an archive",
@@ -62,7 +64,7 @@ const restoreCommand = subcommand({
     "data-dir": nodeFlags["data-dir"],
     cluster: nodeFlags.cluster,
     "no-tokens": { help: "Leave out the access tokens of the backup" },
-    "hold-dates": { help: "Keep keys past their date, until kv dates resume" },
+    "hold-dates": holdDatesFlag,
     ...targetFlags,
     "skip-damaged": { help: "Leave out the keyspaces of an archive that need a damaged object" },
   },
@@ -111,6 +113,7 @@ const recoverCommand = subcommand({
     nodeid: nodeFlags.nodeid,
     "data-dir": nodeFlags["data-dir"],
     force: { help: "Execute the recovery; without this flag, only print what would be lost" },
+    "hold-dates": holdDatesFlag,
   },
   example: "kv recover --nodeid 2",
   async run({ flags }) {
@@ -121,6 +124,7 @@ const recoverCommand = subcommand({
       dataDir: dataDirOf(flags),
       nodeId: survivorOf(settingsOf(flags).given("nodeid")),
       isForced: flags.force === true,
+      holdsDates: flags["hold-dates"] === true,
     }).then(report);
   },
 });

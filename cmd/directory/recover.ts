@@ -19,11 +19,14 @@ import { groupDirectory, replicaGroupsIn } from "../../storage/directory/replica
 import { isLogFile } from "../../node/directory/directory-errors.ts";
 import { groupIn, type DiskPlace } from "../../node/directory/group-directory.ts";
 import { inDirectory } from "../../node/directory/node-directory.ts";
+import { systemClock } from "../../node/process/system.ts";
 
 export interface RecoverOptions {
   readonly nodeId: number;
   readonly dataDir: string;
   readonly isForced: boolean;
+  /** Whether keys past their date stay until `kv dates resume`. Default: false. */
+  readonly holdsDates?: boolean;
   /** Asks the other members whether they still run. Default: none is asked. */
   readonly askMember?: AskMember;
 }
@@ -47,10 +50,12 @@ export async function recover(options: RecoverOptions): Promise<Report> {
         { place, identity, others, last: { index: lastIndex, term: lastTerm } },
         options.askMember ?? (async () => null),
       );
+      const holdsDates = options.holdsDates === true || identity.holdsDates === true;
       const warning = [
         ...warningOf(identity, found),
         ...compared,
-        ...missingKeyspaces(place, identity, found),
+        ...dateLines(found, holdsDates),
+        ...missingKeyspaces({ ...place, holdsDates }, identity, found),
       ];
       if (!options.isForced) {
         const lines = [
@@ -59,7 +64,7 @@ export async function recover(options: RecoverOptions): Promise<Report> {
         ];
         return { lines, code: exitCodes.usage };
       }
-      const { clusterId } = becomeCluster({ ...place, identity, own });
+      const { clusterId } = becomeCluster({ ...place, identity, own, holdsDates });
       const done = `Done. Node ${identity.nodeId} is now cluster ${clusterId}. Start it, then add other nodes.`;
       return { lines: [...warning, done], code: exitCodes.done };
     } finally {
@@ -68,8 +73,23 @@ export async function recover(options: RecoverOptions): Promise<Report> {
   });
 }
 
+/** Does not look for keys with a date, because that needs room for a copy of the state with the rest of the log. */
+function dateLines(found: GroupCheck, holdsDates: boolean): string[] {
+  if (!isActive(found.configuration, "deadlines")) return [];
+  if (holdsDates) return ["If the data has keys with a date, they stay until kv dates resume."];
+  const now = new Date(systemClock.wallMs()).toISOString();
+  return [
+    "Keys past their date are deleted when the node starts, by its clock alone. " +
+      `The clock of this machine says ${now}. To keep such keys, run this command with --hold-dates before the start.`,
+  ];
+}
+
 /** The new cluster has only group 0. Names the other keyspaces, and says how to fill each. */
-function missingKeyspaces(place: DiskPlace, identity: Identity, found: GroupCheck): string[] {
+function missingKeyspaces(
+  place: DiskPlace & { readonly holdsDates: boolean },
+  identity: Identity,
+  found: GroupCheck,
+): string[] {
   const { configuration: newest, log } = found;
   if (log === null || !isActive(newest, "keyspaces")) return [];
   const catalog = catalogAt(groupIn(place, identity), { index: log.lastIndex, term: log.lastTerm });
@@ -82,7 +102,7 @@ function missingKeyspaces(place: DiskPlace, identity: Identity, found: GroupChec
   );
   const lines = keyspaces.flatMap((keyspace) => {
     const shards = shardsOf(catalog, keyspace).filter(({ isDeleted }) => !isDeleted);
-    const command = `  kv keyspace restore ${keyspace.name}`;
+    const command = `  kv keyspace restore ${keyspace.name}${place.holdsDates ? " --hold-dates" : ""}`;
     if (shards.every(({ group }) => groups.includes(group)))
       return `${command} --from-node ${identity.nodeId}`;
     const lacking = shards.filter((shard) => !isBrought(shard));

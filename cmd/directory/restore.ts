@@ -133,10 +133,17 @@ async function makeCluster(restoring: Restoring, backup: RestoredGroup | null): 
     `new cluster ${cluster.clusterId} ${data}: ${places.join(", ")}`,
     ...ofKeyspaces,
     ...deadlineLines(restored),
+    ...(plan.length > advisedVotersMax ? [manyVotersLine(plan.length)] : []),
     "to use several machines, copy each directory to the machine of its node",
     ...tokens.lines,
   ];
 }
+
+const advisedVotersMax = 5;
+
+const manyVotersLine = (count: number): string =>
+  `warning: all ${count} nodes are voters, so each write to default waits for most of them; ` +
+  "to avoid that, restore onto three or five nodes, add the others as learners (kv member add), and run kv rebalance";
 
 const noRows = new StateHash(0, 0).toString();
 const noData: GroupSource = {

@@ -38,6 +38,8 @@ export interface SurvivorOptions extends DiskPlace {
   readonly own: PlannedMember;
   /** Default: that of the identity, if one was interrupted. */
   readonly promotion?: Promotion;
+  /** Whether keys past their date stay until `kv dates resume`. An interrupted hold stays in any case. Default: false. */
+  readonly holdsDates?: boolean;
 }
 
 /** Returns the new identity of the directory. If this is interrupted, call it again with the identity on the disk. */
@@ -48,7 +50,8 @@ export function becomeCluster(options: SurvivorOptions): Identity {
   const isNew = identity.formerOwner === undefined;
   const incarnation = isNew ? drawIncarnation() : identity.incarnation;
   const promotedFrom = identity.standby === undefined ? identity.promotedFrom : former;
-  const { promotedAt, promotedGroups, holdsDates = false } = options.promotion ?? identity;
+  const { promotedAt, promotedGroups, holdsDates: wasAsked } = options.promotion ?? identity;
+  const holdsDates = options.holdsDates === true || wasAsked === true;
   const { id, raft, http } = own;
   const member: Member = { id, raft, http, role: "voter", incarnation };
   const clusterId = clusterIdOf([member]);

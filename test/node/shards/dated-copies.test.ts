@@ -7,8 +7,11 @@ import type { Client } from "../../../client/client.ts";
 import { shardOfKey } from "../../../client/values/shard-key.ts";
 import { backup } from "../../../cmd/directory/backup.ts";
 import { check } from "../../../cmd/directory/check.ts";
+import { recover } from "../../../cmd/directory/recover.ts";
+import { restore } from "../../../cmd/directory/restore.ts";
 import { requireKeyspace } from "../../../cmd/remote/keyspace-store.ts";
 import type { NodeServer } from "../../../node/node-server.ts";
+import { NodeSettings } from "../../../node/config/node-settings.ts";
 import { declared } from "../../../server/app/operations.ts";
 import type { Rights } from "../../../server/store/tokens.ts";
 import { askPort } from "../../e2e/http.ts";
@@ -163,5 +166,37 @@ scenario(
     await inBoth(standby.node().kv, assertCodesExpired);
   },
 );
+
+for (const holdsDates of [false, true]) {
+  scenario(`kv recover ${holdsDates ? "holds" : "warns of"} dates`, async (scope) => {
+    const { start, dataDir } = await restoredCluster(scope, file(), 1);
+    passTwoHours(scope);
+    for (const isForced of [false, true]) {
+      const { lines, code } = await recover({ nodeId: 1, dataDir, isForced, holdsDates });
+      assert.is(code, isForced ? 0 : 2);
+      const expected = holdsDates
+        ? /until kv dates resume.*restore shop --hold-dates/s
+        : /past their date are deleted.*clock.*--hold-dates/;
+      assert.match(lines.join("\n"), expected);
+    }
+    const { kv, server } = await start();
+    if (holdsDates) {
+      await assertCodesHeld(kv);
+      await resumeDates(server, "default");
+    }
+    await assertCodesExpired(kv);
+  });
+}
+
+scenario("a restore onto more than five nodes says that all of them vote", async (scope) => {
+  for (const length of [5, 6]) {
+    const ids = Array.from({ length }, (_, at) => at + 1);
+    const cluster = ids.map((id) => `${id}=127.0.0.1:6300${id}/127.0.0.1:800${id}`).join();
+    const plan = new NodeSettings({ cluster }, {}).value("cluster");
+    const dataDir = scope.temporaryDirectory();
+    const { lines, code } = await restore({ file: file(), dataDir, plan, keepsTokens: true });
+    assert.equal([code, lines.join().includes("nodes are voters")], [0, length > 5]);
+  }
+});
 
 test.run();

@@ -325,7 +325,7 @@ function expiryOf({ survey, shard, keyspace }: CheckedShard): Fault[] {
     warning(
       "dates_held",
       nodesWith(survey, shard, "dates_held"),
-      `keys do not expire at their dates, because of a promotion with a clock that was ahead, or a restore with --hold-dates; ${resume} ends the hold, and deletes the keys whose dates have passed`,
+      `keys do not expire at their dates, because of a promotion with a clock that was ahead, or a restore or recovery with --hold-dates; ${resume} ends the hold, and deletes the keys whose dates have passed`,
     ),
   );
 }
