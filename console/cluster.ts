@@ -163,7 +163,10 @@ export function summaryOf(
   access?: Access,
   { problems, warnings }: Findings = noFindings,
 ): Summary {
-  const own = [...nodes.flatMap(absenceOf), ...opennessOf(nodes, access)];
+  const openness = opennessOf(nodes, access).filter(
+    (text) => !warnings.some((line) => line.startsWith(text)),
+  );
+  const own = [...nodes.flatMap(absenceOf), ...openness];
   const notes = [...own, ...warnings];
   const up = nodes.filter((node) => stateOf(node)[0] !== "bad").length;
   if (leaderId === null) return { tone: "bad", text: "No leader: writes are refused", notes };
@@ -184,7 +187,7 @@ export function summaryOf(
 const thereAre = ({ length }: readonly string[], noun: string): string =>
   length === 1 ? `there is a ${noun}` : `there are ${length} ${noun}s`;
 
-/** This is no finding, because the operator has chosen it with `--open`. */
+/** This is no finding if the operator has chosen it with `--open`. */
 function opennessOf(nodes: readonly ClusterNode[], access?: Access): string[] {
   const isLocal = nodes.every(({ http }) => /^(localhost|127\.|\[::1\])/.test(http));
   if (access?.isOpen !== true || isLocal) return [];

@@ -233,6 +233,14 @@ groups:
           summary: A token of {{ $labels.job }} expires soon
           description: Give its programs a new token of the same name. `kv health` names the token.
 
+      - alert: KvNoTokens
+        expr: kv:finding{cause="no_tokens"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Every program on the network can change the data of {{ $labels.job }}
+          description: Make a token, or start the nodes with --open.
+
       - alert: KvNoBackupRoom
         expr: kv:finding{cause="no_room_for_backup"}
         for: 5m

@@ -240,6 +240,10 @@ export class NodeServer {
       following: () => this.#following,
       programWarnings: () => [...this.blocked.warnings, ...(this.#objects.warnings?.() ?? [])],
       certificateWarning: () => this.http.certificates?.warning ?? needed.warning,
+      isExposed: () =>
+        this.#options.hasHttp &&
+        this.http.gate.isOpen &&
+        !isLoopback(this.#context.config.httpListen.host),
       catalogChanged: () => this.#following.shards?.follow(),
     });
   }

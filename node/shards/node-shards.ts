@@ -12,9 +12,10 @@ import { nameOfShard } from "../../server/features/keyspaces/placement/catalog-v
 import type { Finding } from "../../server/features/keyspaces/health/findings.ts";
 import { FindingLog, findingLogMs } from "../../server/features/keyspaces/health/finding-log.ts";
 import {
-  standbyFindings,
-  tokenFindings,
-} from "../../server/features/keyspaces/health/upkeep-findings.ts";
+  accessFindings,
+  tokenUseIn,
+} from "../../server/features/keyspaces/health/token-findings.ts";
+import { standbyFindings } from "../../server/features/keyspaces/health/upkeep-findings.ts";
 import { standbysOf } from "../../server/features/standby/known-standbys.ts";
 import type { FollowedShards } from "../../server/features/standby/followed-shards.ts";
 import type { SharedNetwork, Timer } from "../../server/ports.ts";
@@ -68,6 +69,8 @@ export interface NodeShardsOptions extends NodeContext, Pick<ShardKeeperOptions,
   readonly programWarnings: () => readonly string[];
   /** Null unless a certificate that the node needs is near its end. */
   readonly certificateWarning: () => string | null;
+  /** Whether other machines can send requests without a token. */
+  readonly isExposed: () => boolean;
   /** It must not read the catalog at once. */
   readonly catalogChanged: () => void;
 }
@@ -128,7 +131,7 @@ export class NodeShards {
       ...member,
       whenMember: () => options.ofDefault.store.becomeNewest(),
       ownReport: () => this.report,
-      upkeep: () => this.#upkeepFindings,
+      upkeep: (reports) => this.#upkeepFindings(reports),
       certificateWarning: options.certificateWarning,
       ownWarnings: () => [
         ...options.following().warnings,
@@ -140,7 +143,7 @@ export class NodeShards {
   }
 
   get report(): ReplicasReport {
-    const { config, ofDefault, network } = this.#options;
+    const { clock, config, isExposed, ofDefault, network } = this.#options;
     const certificateWarning = this.#options.certificateWarning();
     const report = reportOfReplicas(
       this.replicas,
@@ -149,6 +152,8 @@ export class NodeShards {
     );
     return {
       ...report,
+      ...tokenUseIn(ofDefault.store.tokenTable, clock.wallMs()),
+      ...((config.isOpen || isExposed()) && { isOpenOnPurpose: config.isOpen }),
       backupRoomBytes: this.#backupRoomBytes,
       ...(certificateWarning !== null && { certificateWarning }),
     };
@@ -163,15 +168,14 @@ export class NodeShards {
   }
 
   /** A node with old data reports no such findings, because it may have missed a new token or a report. */
-  get #upkeepFindings(): Finding[] {
+  #upkeepFindings(reports: readonly ReplicasReport[]): Finding[] {
     const { clock, ofDefault } = this.#options;
     const cluster = this.#options.cluster();
     if (cluster === null) return [];
     const { info, leadership } = cluster.replica;
     if (info.isLeftBehind || (leadership.role !== "leader" && ofDefault.store.notReady !== null))
       return [];
-    const tokens = Array.from(ofDefault.store.tokenTable.all, ({ stored }) => stored);
-    const ofTokens = tokenFindings(tokens, clock.wallMs());
+    const ofTokens = accessFindings(ofDefault.store.tokenTable, reports, clock.wallMs());
     try {
       return [...ofTokens, ...standbyFindings(standbysOf(cluster))];
     } catch (error) {

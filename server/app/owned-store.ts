@@ -54,13 +54,15 @@ export class TokenOwner {
   readonly mayOnlyReport: (name: string) => boolean;
   /** Aborts when the token is revoked or expires. */
   readonly ended: AbortSignal;
+  readonly #token: KnownToken;
   readonly #name: string;
   readonly #mayWrite: boolean;
   readonly #mayOnlyWatch: boolean;
   readonly #endFailure: Failure;
 
   /** `endFailure` is the answer when the token has ended. */
-  constructor({ stored, ended }: KnownToken, endFailure: Failure, keyspace = defaultKeyspace) {
+  constructor(token: KnownToken, endFailure: Failure, keyspace = defaultKeyspace) {
+    const { stored, ended } = token;
     const rights = rightsFor(stored.rights, keyspace);
     this.isAdmin = rights.admin === true;
     this.maySeeAllKeys = allows(rights, everyKey);
@@ -68,6 +70,7 @@ export class TokenOwner {
     this.mayOnlyReport = (key) =>
       rights.mayReport === true && !allows(rights, { kind: "key", action: "write", key });
     this.ended = ended;
+    this.#token = token;
     this.#name = stored.name;
     this.#mayWrite = allows(rights, { kind: "anyWrite" });
     this.#mayOnlyWatch = Object.keys(rights).every((right) => right === "watch");
@@ -107,7 +110,12 @@ export class TokenOwner {
 
   /** Yields what `source` does. If the token has ended, the last item says so. */
   async *endingWith<T>(source: AsyncIterable<T>, last: (over: WatchOver) => T): AsyncGenerator<T> {
-    yield* source;
+    this.#token.watchCount++;
+    try {
+      yield* source;
+    } finally {
+      this.#token.watchCount--;
+    }
     const failure = this.endFailure();
     if (failure !== null) yield last({ type: "over", failure });
   }

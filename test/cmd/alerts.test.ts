@@ -145,6 +145,7 @@ const scenes: readonly Scene[] = [
   ["KvCertificate", { kv_tls_certificate_expires_seconds: "0-15x40" }],
   [null, { kv_tls_certificate_expires_seconds: "80000-15x40" }],
   ["KvTokenExpires", { 'kv_finding{cause="token_expiring"}': "1x40" }],
+  ["KvNoTokens", { 'kv_finding{cause="no_tokens"}': "1x40" }],
   ["KvNoBackupRoom", { 'kv_finding{cause="no_room_for_backup"}': "1x40" }],
   ["KvStandbyLost", { 'kv_finding{cause="standby_stopped"}': "1x40" }],
   ["KvCertificate", { kv_tls_reload_failed: "1x40" }],

@@ -295,6 +295,7 @@ export class Gate {
     text: string,
     requester: Requester | undefined,
   ): GateAnswer | Promise<GateAnswer> {
+    this.#noteIfExpired(text);
     if (this.#isKnownInvalid(given, text)) return this.#wrong(requester);
     const nowMs = this.#options.clock.monotonicMs();
     const waitSeconds = this.wrongTokens.blockedSeconds(addressOf(requester), nowMs);
@@ -312,6 +313,14 @@ export class Gate {
       this.wrongTokens.remember(text);
       return this.#wrong(requester);
     });
+  }
+
+  /** The id of a token is public, so only the whole text counts. */
+  #noteIfExpired(text: string): void {
+    const token = this.#options.table.former.get(idIn(text) ?? "");
+    if (token === undefined || !hasHash(text, token.stored.hash)) return;
+    const nowMs = this.#options.clock.wallMs();
+    if (nowMs >= token.stored.expiresMs) token.rejectedMs = nowMs;
   }
 
   /** A token that has ended, or that was rejected before, needs no question to the leader. A node that is behind cannot tell. */

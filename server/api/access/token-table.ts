@@ -82,6 +82,10 @@ export class KnownToken {
   readonly stored: StoredToken;
   /** Whether the token was revoked or has expired. Reading `ended.aborted` would cost more. */
   isOver = false;
+  /** The number of open watches on this node. */
+  watchCount = 0;
+  /** When this node last rejected the token after its expiry, by the wall clock. */
+  rejectedMs: number | null = null;
   /** The wall clock at the first use on this node, and what it was ahead of the monotonic clock then. */
   #firstUse: { readonly wallMs: number; readonly aheadMs: number } | null = null;
   #user: Requester | undefined;
@@ -132,6 +136,14 @@ export class KnownToken {
   }
 }
 
+/** A token for at most a day is meant to expire. */
+export const isLongLived = ({
+  madeMs,
+  expiresMs,
+}: Pick<StoredToken, "madeMs" | "expiresMs">): boolean => expiresMs - madeMs > 86_400_000;
+
+const formerMax = 64;
+
 /** Bytes of the log that are read at once. */
 const readBytes = 1 << 20;
 
@@ -156,6 +168,12 @@ export class TokenTable {
   /** The last entry with a token that was in the log and not in the state when the node started. 0: there was none. */
   #awaitedIndex = 0;
   #closing = new AbortController();
+  readonly #former = new Map<string, KnownToken>();
+
+  /** The last long-lived tokens that have ended since this node started, by id. */
+  get former(): ReadonlyMap<string, KnownToken> {
+    return this.#former;
+  }
 
   /** Without any token, a cluster may be open to everyone. */
   get count(): number {
@@ -220,7 +238,7 @@ export class TokenTable {
     this.#byId.clear();
     this.#unreadable.clear();
     for (const row of rows) this.#put(row, before);
-    for (const [id, token] of before) if (this.#byId.get(id) !== token) token.end();
+    for (const [id, token] of before) if (this.#byId.get(id) !== token) this.#end(token);
     this.#counted();
   }
 
@@ -251,8 +269,15 @@ export class TokenTable {
     this.#byId.delete(id);
     this.#unreadable.delete(id);
     if (row !== null) this.#put(row, new Map());
-    before?.end();
+    if (before !== undefined) this.#end(before);
     this.#counted();
+  }
+
+  #end(token: KnownToken): void {
+    token.end();
+    if (isLongLived(token.stored)) this.#former.set(token.id, token);
+    const [oldest = ""] = this.#former.keys();
+    if (this.#former.size > formerMax) this.#former.delete(oldest);
   }
 
   #counted(): void {

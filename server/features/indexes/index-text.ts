@@ -8,6 +8,7 @@ import {
 import { counted } from "../../store/format/counted.ts";
 import { renderKey } from "../../store/format/terminal-text.ts";
 import type { IndexStatus } from "../../store/indexes.ts";
+import { shellWord } from "../../store/format/shell-word.ts";
 
 /** The definition as the words of a command at the prompt. */
 export const definitionText = ({ prefix, fields, flat }: FieldIndexDefinition): string =>
@@ -31,18 +32,6 @@ export function creationCommand(
 /** The end of an error message. A message has one line, so a line feed becomes `$'\n'`. */
 export const creationAdvice = (definition: FieldIndexDefinition, keyspace?: string): string =>
   `an admin can run: ${creationCommand(definition, keyspace).split("\n").join("'$'\\n''")}`;
-
-/** Control characters must not reach a terminal. A line feed stays, because a shell removes it from the output of `printf`. */
-function shellWord(text: string): string {
-  if (/^[\w/.,:-]+$/.test(text)) return text;
-  const escaped = (controls: string): string => {
-    const octal = [...new TextEncoder().encode(controls)]
-      .map((byte) => `\\${byte.toString(8)}`)
-      .join("");
-    return `'"$(printf '${octal}')"'`;
-  };
-  return `'${text.replaceAll("'", "'\\''").replace(/(?:(?!\n)[\p{C}\p{Zl}\p{Zp}])+/gu, escaped)}'`;
-}
 
 const pauseTexts = {
   quota: "paused until the data is below its quota",

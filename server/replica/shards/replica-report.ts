@@ -58,7 +58,7 @@ const replicasShape = v.object({
   unreachable: v.optional(v.array(count)),
   /** The members whose wall clocks are ahead of this node. An empty list is left out. Versions up to 1.1.0 lack the field. */
   clocksAhead: v.optional(v.array(count)),
-  /** The most whole minutes by which a log of the node is ahead of the time of day. 0 is left out. Versions up to 1.2.0 lack the field. */
+  /** The largest lead of a log of the node over the time of day, rounded. 0 is left out. Versions up to 1.2.0 lack the field. */
   logLeadMinutes: v.optional(count),
   /** The free space above the watermark. 0 if the disk is low. An earlier version leaves it out. */
   spareBytes: v.optional(count),
@@ -68,6 +68,12 @@ const replicasShape = v.object({
   obeysEviction: v.optional(v.boolean()),
   /** Set if the certificate of the HTTP port is near its end. Versions up to 1.1.0 lack the field. */
   certificateWarning: v.optional(v.string()),
+  /** The ids of the tokens near their end that programs use on the node. Versions up to 1.2.0 lack the field. */
+  endingTokens: v.optional(v.array(v.string())),
+  /** The ids of the expired tokens that programs send to the node. Versions up to 1.2.0 lack the field. */
+  expiredTokens: v.optional(v.array(v.string())),
+  /** True if the node runs with `--open`. False if it is open on a network without that flag. Otherwise left out. */
+  isOpenOnPurpose: v.optional(v.boolean()),
   problems: v.array(v.string()),
   /** The node is left behind, and serves no keyspace, because it could not copy the tokens and the catalog. */
   lacksControlRows: v.optional(v.boolean()),

@@ -1,5 +1,6 @@
 /** Health, metrics and log of real nodes warn of a single voter, standbys, tokens and certificates. */
 
+import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -15,12 +16,14 @@ import { standbyElections, standbyReportMs } from "../../../server/store/standby
 import type { NewToken } from "../../../server/store/tokens.ts";
 import { askPort } from "../../e2e/http.ts";
 import { runKv } from "../../e2e/https-scene.ts";
+import { freePorts } from "../../e2e/ports.ts";
 import { scenario, type Scope } from "../../e2e/scope.ts";
 import { storeCertificate } from "../../e2e/secure-cluster.ts";
 import { until } from "../../e2e/wait.ts";
 import { freeCluster } from "../embedded-nodes.ts";
+import { startSingle } from "../single/single-nodes.ts";
 import { endpointOf, loneNode } from "./backup-scene.ts";
-import { recordKeyspace, settleMs, untilShardsSettle } from "./keyspace-nodes.ts";
+import { keyspaceNodes, recordKeyspace, settleMs, untilShardsSettle } from "./keyspace-nodes.ts";
 import { freeMember, typeAt } from "./managed-nodes.ts";
 import { operationsOf, standbyOf } from "./standby-scene.ts";
 
@@ -71,7 +74,7 @@ async function sourceOf(scope: Scope, more: Partial<EmbeddedNodeOptions> = {}) {
     pass: (ms: number) => void (passedMs += ms),
     reports: () => JSON.stringify(storedReports(machine, standbyElections)),
     warnings: async () => (await server.shards.keyspaces.checks.check()).health.warnings.join(),
-    async token(asked: NewToken): Promise<string> {
+    token: async (asked: NewToken): Promise<string> => {
       const made = await server.store.tokens.create(asked);
       assert.ok(made.ok);
       return made.text ?? "";
@@ -322,5 +325,124 @@ scenario("a CA near its end is in metrics and log, also on a standby", async (sc
     assert.is(await causesAt(server), "certificate_expiring");
   }
 });
+
+const shop = { name: "shop", rights: { read: [""] }, ttlMs: 90 * dayMs };
+const bearing = (token: string | null) => ({ headers: { authorization: `Bearer ${token}` } });
+
+async function warningsAt({ shards }: NodeServer): Promise<string> {
+  return (await shards.keyspaces.checks.check()).health.warnings.join();
+}
+
+function laterDays() {
+  let aheadMs = 0;
+  return {
+    clock: (own: Clock): Clock => ({ ...own, wallMs: () => own.wallMs() + aheadMs }),
+    setDay: (day: number) => void (aheadMs = day * dayMs),
+  };
+}
+
+scenario("a read with a replaced token on one node is a warning on all nodes", async (scope) => {
+  const { clock, setDay } = laterDays();
+  const { ask, serverOf } = await keyspaceNodes(scope, { clock });
+  const { tokens } = serverOf(1).store;
+  const old = await until("a token is made", settleMs, async () => {
+    const made = await tokens.create(shop);
+    return made.ok && made;
+  });
+  setDay(85);
+  assert.ok((await tokens.create(shop)).ok);
+  assert.not.match(await warningsAt(serverOf(1)), "token");
+  assert.is((await ask(3, "GET /v1/kv/a", bearing(old.text))).status, 404);
+  for (const id of [1, 2, 3])
+    await until(`node ${id} warns`, settleMs, async () =>
+      (await warningsAt(serverOf(id))).includes(`kv token revoke ${old.token.id}`),
+    );
+  assert.ok((await tokens.revoke(old.token.id)).ok);
+  assert.is((await ask(3, "GET /v1/kv/a", bearing(old.text))).status, 401);
+  assert.not.match(await warningsAt(serverOf(1)), "token");
+});
+
+scenario("a watch uses its token for as long as it is open", async (scope) => {
+  const { clock, setDay } = laterDays();
+  const { server, token, warnings } = await sourceOf(scope, { clock });
+  const stop = new AbortController();
+  const init = { ...bearing(await token(shop)), signal: stop.signal };
+  const port = must(server.http.listener, "the port is open").port;
+  const response = await fetch(`http://127.0.0.1:${port}/v1/watch?prefix=a`, init);
+  setDay(85);
+  await token(shop);
+  await until("the warning", settleMs, async () => (await warnings()).includes("is still used"));
+  assert.is(response.status, 200);
+  stop.abort();
+  await until("the warning ends", settleMs, async () => !(await warnings()).includes("token"));
+});
+
+scenario("an expired token is a warning while a program sends it", async (scope) => {
+  const { clock, setDay } = laterDays();
+  const { server, token, warnings, pass } = await sourceOf(scope, { clock });
+  await token({ name: "ops", rights: { admin: true } });
+  const text = await token(shop);
+  setDay(91);
+  pass(91 * dayMs);
+  await until("the token expires", settleMs, () => server.store.tokenTable.count === 1);
+  const port = must(server.http.listener, "the port is open").port;
+  const forged = text.slice(0, -1) + (text.endsWith("A") ? "E" : "A");
+  await askPort(port, "GET", "/v1/kv/a", bearing(forged));
+  assert.not.match(await warnings(), "token");
+  assert.is((await askPort(port, "GET", "/v1/kv/a", bearing(text))).status, 401);
+  assert.match(await warnings(), /the token shop has expired.*kv token create shop --read ''/);
+  setDay(91.1);
+  assert.not.match(await warnings(), "token");
+});
+
+scenario("the advised command makes a token with the same rights and life", async (scope) => {
+  const { clock, setDay } = laterDays();
+  const { server, token, warnings } = await sourceOf(scope, { clock, open: true });
+  await recordKeyspace(server, { name: "mail", on: [1] });
+  const prefixes = { write: ["it's $a/", "-x", "007"], read: [""] };
+  const all = {
+    a: { ...prefixes, keyspaces: { mail: prefixes }, monitor: true },
+    b: { keyspaces: { mail: { watch: ["w/"] } } },
+    c: { backup: true },
+    "-d": { admin: true },
+  };
+  for (const [name, rights] of Object.entries(all)) await token({ ...shop, name, rights });
+  setDay(85);
+  for (const [words] of (await warnings()).matchAll(/(?<=\(kv token create )[^)]+/g)) {
+    const split = execFileSync("sh", ["-c", `printf '%s\\n' ${words}`], { encoding: "utf8" });
+    const command = ["token", "create", "--endpoints", endpointOf(server)];
+    await runKv(scope, [...command, ...split.split("\n").slice(0, -1)]);
+  }
+  const made = Array.from(server.store.tokenTable.all, ({ stored }) => [
+    stored.name,
+    stored.rights,
+    stored.expiresMs - stored.madeMs,
+  ]);
+  assert.equal(made.slice(4), made.slice(0, 4));
+});
+
+scenario(
+  "a single node that moves to a network is a warning until its first token",
+  async (scope) => {
+    const dataDir = scope.temporaryDirectory();
+    const single = await startSingle(scope, { dataDir });
+    await single.kv.put("a", "1");
+    await single.stop();
+    const http = `0.0.0.0:${(await freePorts(1)).join()}`;
+    const grown = { dataDir, secret: "0123456789abcdef".repeat(2) };
+    for (const more of [{}, { http, open: true }]) {
+      const { warnings, stop } = await sourceOf(scope, { ...grown, ...more });
+      assert.not.match(await warnings(), "token");
+      await stop();
+    }
+    const { server, warnings } = await sourceOf(scope, { ...grown, http });
+    const endpoints = ["--endpoints", endpointOf(server)];
+    const advice = /without a token.*\(kv (.*)\)/.exec(
+      await runKv(scope, ["health", ...endpoints]),
+    );
+    await runKv(scope, [...must(advice?.[1], "health warns").split(" "), ...endpoints]);
+    assert.not.match(await warnings(), "token");
+  },
+);
 
 test.run();

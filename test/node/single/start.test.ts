@@ -7,6 +7,7 @@ import * as assert from "uvu/assert";
 import { connect } from "../../../client/client.ts";
 import { object, serve } from "../../../node/service/service.ts";
 import { startNode } from "../../../node/start-node.ts";
+import { runKv } from "../../e2e/https-scene.ts";
 import { freePorts } from "../../e2e/ports.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
@@ -124,6 +125,10 @@ scenario(
     await single.kv.put("a", "1");
     await rejectsWith(single.kv.cluster.add({ id: 2, ...addressesOf(2) }), "instead of `single`");
     await single.stop();
+    const local = await startSingle(scope, { dataDir, http: addressesOf(1).http });
+    await local.ready();
+    await runKv(scope, ["token", "create", "ops", "--admin", "--endpoints", addressesOf(1).http]);
+    await local.stop();
 
     const first = await start(1);
     await rejectsWith(startSingle(scope, { dataDir }), "in use by another node of this process");
@@ -142,6 +147,8 @@ scenario(
       return node;
     };
     const [second, third] = [await add(2), await add(3)];
+    const put = await fetch(`http://${addressesOf(3).http}/v1/kv/a`, { method: "PUT", body: "2" });
+    assert.is(put.status, 401);
     await first.stop();
     await until("a write without node 1", limitMs, () => second.kv.put("b", "2"));
     assert.is((await third.kv.get("a"))?.text(), "1");

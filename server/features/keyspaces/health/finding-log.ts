@@ -12,6 +12,7 @@ const loggedCauses: ReadonlySet<Finding["cause"]> = new Set([
   "too_few_replicas",
   "certificate_expiring",
   "token_expiring",
+  "no_tokens",
   "archive_behind",
   "no_room_for_backup",
   "standby_stopped",

@@ -69,6 +69,7 @@ type FindingCause =
 export type UpkeepCause =
   | "certificate_expiring"
   | "token_expiring"
+  | "no_tokens"
   | "archive_behind"
   | "no_room_for_backup"
   | "standby_stopped"

@@ -15,6 +15,7 @@
 import type { Clock } from "../../../ports.ts";
 import type { NodeId } from "../../../raft/entry.ts";
 import type { Sickness } from "../../../replica/condition/sickness.ts";
+import type { ReplicasReport } from "../../../replica/shards/replica-report.ts";
 import { isActive } from "../../../state/keys/known-features.ts";
 import type { Result } from "../../../store/failure.ts";
 import type { FailureDomain, KeyspaceHealth } from "../../../store/keyspaces.ts";
@@ -57,7 +58,7 @@ export interface ClusterHealthOptions {
       }[])
     | undefined;
   /** The findings about tokens and standbys. Default: there are none. */
-  readonly upkeep?: (() => readonly Finding[]) | undefined;
+  readonly upkeep?: ((reports: readonly ReplicasReport[]) => readonly Finding[]) | undefined;
   /** The warning about the certificate of this node, which counts if there is no survey. Default: null. */
   readonly certificateWarning?: (() => string | null) | undefined;
   readonly repairFindings: (survey: ClusterSurvey) => RepairFindings;
@@ -121,7 +122,7 @@ export class ClusterHealth {
       ...waits,
       ...(survey === null ? [] : backupFindings(this.shown(survey.shards).reports)),
       ...this.#certificateFindings(survey),
-      ...(this.#options.upkeep?.() ?? []),
+      ...(this.#options.upkeep?.([...(survey?.shards.reports.values() ?? [])]) ?? []),
       ...archives.flatMap(({ location, isWarning, text }) =>
         isWarning ? { ...upkeepWarning("archive_behind", text), subject: location } : [],
       ),

@@ -1,17 +1,14 @@
 /**
- * Warnings about routine work that is due: credentials near their end, and archives or standbys that fall behind.
+ * Warnings about routine work that is due: certificates near their end, and archives or standbys that fall behind.
  * `docs/operate/monitoring.md` has their remedies.
  */
 
 import type { NodeId } from "../../../raft/entry.ts";
 import { standbyReportMs, type StandbyReport } from "../../../store/standby.ts";
-import type { TokenInfo } from "../../../store/tokens.ts";
 import type { Finding, UpkeepCause } from "./findings.ts";
 import { keyspacesPhrase } from "../placement/phrases.ts";
 
 const dayMs = 86_400_000;
-/** Maximum number of tokens with a line of their own. */
-const tokenLinesMax = 8;
 
 export function upkeepWarning(cause: UpkeepCause, text: string, nodes: NodeId[] = []): Finding {
   return { cause, isProblem: false, nodes, text, place: null };
@@ -36,34 +33,6 @@ export function certificateWarningOf(validity: Validity, nowMs: number): string 
   const end = endPhraseOf(validity, nowMs);
   const effect = validity.untilMs <= nowMs ? ", and clients refuse it" : "";
   return end && `the TLS certificate ${end}${effect}; renew it (kv cert node)`;
-}
-
-type DatedToken = Pick<TokenInfo, "name" | "madeMs" | "expiresMs">;
-
-/** If tokens share a name, only the token that expires last counts, because it replaces the others. */
-export function tokenFindings(tokens: Iterable<DatedToken>, nowMs: number): Finding[] {
-  const lastByName = new Map<string, DatedToken>();
-  for (const token of tokens)
-    if (token.expiresMs > (lastByName.get(token.name)?.expiresMs ?? 0))
-      lastByName.set(token.name, token);
-  const ending = [...lastByName.values()]
-    .filter((token) => isEnding(token, nowMs))
-    .sort((a, b) => a.expiresMs - b.expiresMs);
-  const texts = ending
-    .slice(0, tokenLinesMax)
-    .map(
-      ({ name, expiresMs }) =>
-        `the token ${name} expires at ${instantText(expiresMs)}; give its programs a new token of the same name (kv token create ${name}), or revoke it`,
-    );
-  if (ending.length > tokenLinesMax)
-    texts.push(`${ending.length} tokens in all expire soon; see kv token list`);
-  return texts.map((text) => upkeepWarning("token_expiring", text));
-}
-
-/** A token for at most a day is meant to expire. */
-function isEnding({ madeMs, expiresMs }: DatedToken, nowMs: number): boolean {
-  const lifeMs = expiresMs - madeMs;
-  return lifeMs > dayMs && expiresMs - nowMs <= Math.min(7 * dayMs, lifeMs / 4);
 }
 
 /** A standby whose report is older counts as stopped. */

@@ -5,16 +5,22 @@ import * as assert from "uvu/assert";
 import { FindingLog } from "../../../../../server/features/keyspaces/health/finding-log.ts";
 import {
   certificateWarningOf,
-  tokenFindings,
   upkeepWarning,
 } from "../../../../../server/features/keyspaces/health/upkeep-findings.ts";
+import { tokenFindings } from "../../../../../server/features/keyspaces/health/token-findings.ts";
 
 const dayMs = 86_400_000;
 const nowMs = Date.UTC(2030, 0);
 
 function token(lifeDays: number, leftDays: number, name = "mail") {
   const expiresMs = nowMs + leftDays * dayMs;
-  return { name, madeMs: expiresMs - lifeDays * dayMs, expiresMs };
+  return {
+    id: name,
+    name,
+    rights: { admin: true },
+    madeMs: expiresMs - lifeDays * dayMs,
+    expiresMs,
+  };
 }
 
 for (const [name, tokens, count] of [
@@ -61,6 +67,14 @@ test("the log has an archive once, although its lag grows", () => {
   for (const lag of ["40 s", "50 s", "1 min", "1 min"])
     log.note([upkeepWarning("archive_behind", `up to ${lag} behind`)]);
   assert.equal(logged, ["up to 50 s behind"]);
+});
+
+test("no command is advised for rights that it cannot give", () => {
+  const rights = { read: ["a/"], keyspaces: { shop: { write: ["b/"] } } };
+  assert.match(
+    tokenFindings([{ ...token(90, 2), rights }], nowMs)[0]?.text ?? "",
+    "POST /v1/tokens",
+  );
 });
 
 test.run();
