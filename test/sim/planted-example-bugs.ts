@@ -40,8 +40,8 @@ const bugs: readonly PlantedBug[] = [
     name: "an alarm runs 40 ms early",
     story: "seats with shards",
     file: "client/objects/method-effects.ts",
-    find: "{ at, method: given.method, args }, delayMs)",
-    replace: "{ at: at - 40, method: given.method, args }, delayMs - 40)",
+    find: "{ ...due, method: given.method, args }, delayMs)",
+    replace: "{ ...due, at: due.at - 40, method: given.method, args }, delayMs - 40)",
   },
   {
     name: "an alarm is removed without its changes",
