@@ -15,6 +15,7 @@
  * Otherwise it is sent by `alone`, at the same time as the reads next to it.
  */
 
+import { offAbort, onAbort } from "../values/abort-listeners.ts";
 import { LastAnswer, notSent } from "../requests/last-answer.ts";
 import { abortedBy } from "../requests/limit.ts";
 import { isPassing, KvError } from "../values/error.ts";
@@ -143,7 +144,7 @@ export class CallQueue<T, R> {
   #listen(call: Waiting<T, R>, signal: AbortSignal): void {
     call.abort = () => this.#reject(call, abortedBy(signal));
     if (signal.aborted) call.abort();
-    else signal.addEventListener("abort", call.abort);
+    else onAbort(signal, call.abort);
   }
 
   /** Rejects a call that has no answer. Each call has an error of its own, because programs add to errors. */
@@ -349,5 +350,5 @@ function isBehind<T, R>(calls: readonly Waiting<T, R>[], at: number): boolean {
 }
 
 function stopListening<T, R>({ signal, abort }: Waiting<T, R>): void {
-  if (abort !== null) signal?.removeEventListener("abort", abort);
+  if (abort !== null && signal) offAbort(signal, abort);
 }

@@ -1,5 +1,6 @@
 /** Calls that wait for earlier calls before they are sent. A call leaves when it begins, is aborted, or is overdue. */
 
+import { offAbort, onAbort } from "../values/abort-listeners.ts";
 import type { KvError } from "../values/error.ts";
 import type { Call } from "./call.ts";
 import { LastAnswer, notSent } from "./last-answer.ts";
@@ -35,7 +36,7 @@ export class WaitingCalls<T> {
     const leave = (): void => {
       this.calls.delete(call);
       if (this.calls.size === 0) this.#closing.removeEventListener("abort", this.#close);
-      signal?.removeEventListener("abort", abort);
+      if (signal) offAbort(signal, abort);
     };
     let settle: (error: KvError | null) => void = () => {};
     const turn = new Promise<void>((resolve, reject) => {
@@ -58,7 +59,7 @@ export class WaitingCalls<T> {
     if (this.calls.size === 0) this.#closing.addEventListener("abort", this.#close);
     this.calls.add(call);
     if (signal?.aborted === true) abort();
-    else signal?.addEventListener("abort", abort);
+    else if (signal) onAbort(signal, abort);
     return call;
   }
 

@@ -21,8 +21,11 @@ export function onAbort(signal: AbortSignal, callback: () => void): () => void {
   const { callbacks, listener } = listenerOf(signal);
   if (callbacks.size === 0) signal.addEventListener("abort", listener);
   callbacks.add(callback);
-  return () => {
-    if (callbacks.delete(callback) && callbacks.size === 0)
-      signal.removeEventListener("abort", listener);
-  };
+  return () => offAbort(signal, callback);
+}
+
+export function offAbort(signal: AbortSignal, callback: () => void): void {
+  const { callbacks, listener } = listenerOf(signal);
+  if (callbacks.delete(callback) && callbacks.size === 0)
+    signal.removeEventListener("abort", listener);
 }

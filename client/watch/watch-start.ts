@@ -9,6 +9,7 @@
  * So a watch that no program iterates has no connection, and a shard that is down delays no write of another shard.
  */
 
+import { offAbort, onAbort } from "../values/abort-listeners.ts";
 import type { Call } from "../requests/call.ts";
 import { likelyShardOf } from "../requests/likely-shard.ts";
 import type { RequestChannel, Requests } from "../requests/port.ts";
@@ -75,10 +76,10 @@ export class WatchStarts {
     return new Promise((resolve) => {
       if (signal?.aborted === true) return resolve();
       const release = (): void => {
-        signal?.removeEventListener("abort", release);
+        if (signal) offAbort(signal, release);
         resolve();
       };
-      signal?.addEventListener("abort", release);
+      if (signal) onAbort(signal, release);
       void Promise.all(Array.from(this.#pending, (start) => start.mark(shardOf))).then(release);
     });
   }
