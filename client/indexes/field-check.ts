@@ -20,8 +20,10 @@ import { warnOnce, type Warn } from "../values/warning.ts";
 import { definitionParameters, type IndexDefinition } from "./index-parameters.ts";
 
 const remedies = {
-  schema: "write with `edition: 2027`, and see docs/use/indexes.md#repair-old-values",
-  codec: "use a codec that stores a JSON object with this field as it is, such as `json`",
+  schema:
+    "old values, and writers without `edition: 2027`, cause this; see docs/use/indexes.md#repair-old-values",
+  codec:
+    "query by the stored form, or use a codec that stores a JSON object with this field as it is, such as `json`",
   kind: "when all processes have the new code, call `objects(kind).migrateAll()`",
 };
 
@@ -72,8 +74,8 @@ export class FieldCheck {
       const seen = fieldAt(decoded, path);
       if (Array.isArray(seen))
         return `\`${path.join(".")}\` leads to an array, which counts as null; store a key for each element`;
-      // A bigint has no JSON to compare. A codec may store a field only for the index.
-      const isExempt = typeof seen === "bigint" || (decoder === "codec" && seen === undefined);
+      // A bigint has no JSON to compare. A codec or a schema may hide a field that is stored for the index.
+      const isExempt = typeof seen === "bigint" || (decoder !== "kind" && seen === undefined);
       if (decoder === "json" || isExempt || indexed(seen) === indexed(fieldAt(stored, path)))
         continue;
       return `the stored \`${path.join(".")}\` differs from the decoded one; ${remedies[decoder]}`;

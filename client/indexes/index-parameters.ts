@@ -82,9 +82,9 @@ export function checkDeletedQuery(query: GivenSelection & { readonly limit?: unk
     if (name in query && (value === undefined || value === null))
       throw badArgument(`\`${name}\` in deleteMatches is ${value}; set it, or leave it out`, name);
   }
-  const { equals = [], start, end, startsWith = "", limit } = query;
-  if (equalsJson(equals) !== "[]" || startsWith !== "" || (start ?? end ?? limit) !== undefined)
-    return;
+  const { equals = [], start = "", end, startsWith = "", limit = Infinity } = query;
+  const hasBound = start !== "" || startsWith !== "" || end !== undefined;
+  if (equalsJson(equals) !== "[]" || hasBound || limit !== Infinity) return;
   const advice = "give a value, a bound or a `limit`, or use deleteRange";
   throw badArgument(`deleteMatches would delete all keys of the index; ${advice}`, "equals");
 }

@@ -1,5 +1,6 @@
 /** The warning for an indexed field that is stored otherwise than it is decoded, and the repair. */
 
+import nodeAssert from "node:assert";
 import { runInThisContext } from "node:vm";
 import { decode, encode } from "@msgpack/msgpack";
 import { test } from "uvu";
@@ -177,6 +178,29 @@ story("a query decodes each item once, and a write once more for all indexes", a
   assert.is(decoded, 3);
 });
 
+async function repair(kv: Parameters<Story>[0], schema: z.ZodType): Promise<void> {
+  const loop = /## Repair old values.*?```typescript(.*?)```/s
+    .exec(pageAt("docs/use/indexes.md").text)?.[1]
+    ?.replace(": object", "");
+  await runInThisContext(`async (kv, json, z, assert, User) => {${loop}}`)(
+    kv,
+    json,
+    z,
+    nodeAssert,
+    schema,
+  );
+}
+
+story("the manual's repair leaves a field alone that the schema converts or hides", async (kv) => {
+  const { revision } = await kv.put("user/a", '{"email":1999}');
+  for (const convert of [(n: number) => n / 100, (n: number) => new Date(n), String])
+    await nodeAssert.rejects(
+      repair(kv, z.object({ email: z.number().transform<unknown>(convert) })),
+    );
+  await repair(kv, z.object({}));
+  assert.is((await kv.get("user/a"))?.revision, revision);
+});
+
 story("the manual's repair loses no hidden field, deadline, write or deletion", async (kv) => {
   const hidden = '"id":12345678901234567891,"roles":[{"name":"a"}]';
   const text = (email: string, more = "") => `{"email":"${email}",${hidden}${more}}`;
@@ -204,10 +228,7 @@ story("the manual's repair loses no hidden field, deadline, write or deletion", 
       },
       options,
     );
-  const loop = /## Repair old values.*?```typescript(.*?)```/s.exec(
-    pageAt("docs/use/indexes.md").text,
-  )?.[1];
-  await runInThisContext(`async (kv, json, z, User) => {${loop}}`)(kv, json, z, User);
+  await repair(kv, User);
   const all = await allOf(kv.list({ prefix: "user/" }));
   assert.equal(
     all.map((entry) => entry.text()),

@@ -212,7 +212,9 @@ test("`deleteMatches` rejects unset parts, a query of all keys, and objects", as
     [undefined, null].map((value) => ({ equals: ["red"], limit: 1, [name]: value })),
   );
   const others = [undefined, {}, { equals: [] }, { equals: [undefined] }, { startsWith: "" }];
-  const calls = [...unset, ...others].map((query) => rankingOf(kv).deleteMatches(query as never));
+  const calls = [...unset, ...others, { start: "" }, { limit: Infinity }].map((query) =>
+    rankingOf(kv).deleteMatches(query as never),
+  );
   calls.push(kv.objects("order").index(["status"]).deleteMatches({ limit: 1 }));
   for (const { code, outcome } of await Promise.all(calls.map((call) => kvErrorOf(call))))
     assert.equal([code, outcome], ["bad_request", "not_applied"]);
