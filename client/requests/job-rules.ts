@@ -1,4 +1,4 @@
-/** What the edition of a client decides about jobs. */
+/** The rules for jobs that depend on the edition of a client. */
 
 import { KvError } from "../values/error.ts";
 
