@@ -222,7 +222,14 @@ export class GroupSpace {
     // The leader may have become a voter after this replica was left behind.
     for (const id of new Set([...raft.voters, leaderId ?? self])) {
       if (id === self) continue;
-      if (room !== "ok") this.#send(id, { kind: "allowance", room, allowance, hasLeft, canFollow });
+      if (room !== "ok")
+        this.#send(id, {
+          kind: "allowance",
+          room,
+          allowance,
+          hasLeft,
+          ...(canFollow && { canFollow }),
+        });
       network.send(id, { type: "diskReport", room });
     }
     network.flush();
