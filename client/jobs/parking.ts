@@ -16,7 +16,8 @@ export function attemptKindOf(job: HeldJob): AttemptKind | null {
   // Without the feature `job-turns` the nodes do not count, so each earlier attempt of a suspect may have lost its lease.
   const { lostLeases = job.isSuspect === true ? job.attempt - 1 : 0 } = job;
   if (lostLeases === 0) return null;
-  if (job.attemptsLeft !== 0) return "spare";
+  // Without that count no attempt can be waived, so the job must wait until an isolated attempt ends.
+  if (job.attemptsLeft !== 0) return job.lostLeases === undefined ? "shared" : "spare";
   return lostLeases > 1 ? "alone" : "shared";
 }
 

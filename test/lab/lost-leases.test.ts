@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { attemptKindOf } from "../../client/jobs/parking.ts";
 import type { Client, Job } from "../../client/client.ts";
 import type { Lab } from "../../lab/simulate.ts";
 import { post, startWorker, story, until } from "./job-scene.ts";
@@ -163,6 +164,12 @@ story("an unknown `isolation` is rejected", async (lab) => {
     .jobs("mail")
     .work(() => {}, { isolation: "queue" as never, signal: AbortSignal.timeout(100) });
   assert.is((await rejection(working)).field, "isolation");
+});
+
+test("if the nodes count no lost leases, no suspect runs beside an isolated attempt", () => {
+  const job = { attempt: 3, attemptsLeft: 2, isSuspect: true };
+  assert.is(attemptKindOf(job as never), "shared");
+  assert.is(attemptKindOf({ ...job, lostLeases: 2 } as never), "spare");
 });
 
 test.run();
