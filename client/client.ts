@@ -313,6 +313,7 @@ export class Client {
       request: (request, asked) => this.#sender.request(request, asked),
       read: (request, asked) => this.#sender.read(request, asked),
       newKey: connections.newKey,
+      newLastingKey: connections.newLastingKey,
       layout: part === null && map !== null ? () => map.layout : () => null,
       shards: () => this.#shards().map((shard) => shard.#port),
       warn,
@@ -647,7 +648,8 @@ export class Client {
         return this.#requests.ask({ ...call, ...always, headers });
       },
       repeat: (call) => this.#requests.ask({ ...call, ...always }),
-      newKey: (call) => this.#sender.newKey(call),
+      newKey: ({ waitMs = 0 }) => this.#connections.newLastingKey(this.#timeoutMs + waitMs),
+      isInProcess: this.#connections.isInProcess,
       closing: this.#signal,
     };
   }
@@ -670,7 +672,7 @@ export class Client {
       isolation: this.#connections.isolation,
       sharesRequests,
       batch: (call) => this.#locks.enter({ ...call, isBatch: true }),
-      newKey: () => this.#sender.newKey({}),
+      newKey: () => this.#connections.newLastingKey(this.#timeoutMs),
       addBatch: (call) => {
         const batch = { ...call, isBatch: true };
         return this.#sender.request(batch, { idempotencyKey: this.#sender.newKey({}) });

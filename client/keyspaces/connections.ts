@@ -78,6 +78,9 @@ export class Connections<C> {
   /** Makes an idempotency key for a call that is repeated for at most `callMs`. */
   readonly newKey = (callMs: number): string =>
     newIdempotencyKey(callMs, this.#ways.timedKeys?.isValid ?? this.#endpoints.hasTimedKeys);
+  /** Makes a key that several calls or a body may carry. It ignores offers, because only the key of one call is tied to a cluster. */
+  readonly newLastingKey = (callMs: number): string =>
+    newIdempotencyKey(callMs, this.#endpoints.hasTimedKeys);
   readonly #endpoints: Endpoints;
   readonly #ways: Omit<RequestLoopOptions, "endpoints" | "keyspace">;
   /** The open clients that `keyspace()` has returned, by name. */

@@ -43,6 +43,8 @@ type Write = Omit<Call, "write" | "repeatable">;
 export interface LockPort {
   /** Makes an idempotency key for a call that `repeat` sends. */
   newKey(call: Pick<Call, "waitMs">): string;
+  /** Whether the node runs in this process. */
+  readonly isInProcess?: boolean;
   /** Sends a write with a new idempotency key, so that it is executed once. */
   readonly enter: (call: Write) => Promise<Reply>;
   /** Sends a write that does no harm if it is executed twice. */

@@ -23,7 +23,7 @@ import { jsonOf } from "../requests/reply.ts";
 const ttlMsDefault = 10_000;
 /** The pause before the client enters the queue again after it has lost its place. */
 const againMs = 100;
-/** The time limit for leaving the queue, because the request keeps the process alive. */
+/** The time limit for leaving the queue, because the request keeps the process alive. A node in this process does so anyway. */
 const abandonMs = 1_000;
 
 export interface LockTarget {
@@ -155,7 +155,7 @@ class Places {
     this.forget();
     if (lease === null && unanswered === null) return;
     this.effect.mark();
-    const signal = AbortSignal.timeout(abandonMs);
+    const signal = this.#port.isInProcess === true ? undefined : AbortSignal.timeout(abandonMs);
     const leave = async (): Promise<void> => {
       // A node removes a waiting client that disconnects, but not one that has just got the lock.
       const id =

@@ -54,23 +54,41 @@ export function sendingMsOf(key: string | undefined): number {
 /** The time for which an offer counts. Discovery reads the features equally often. */
 const offerMs = 30_000;
 
+const hasTimedKey = ({ headers }: Call): boolean =>
+  headers?.["Idempotency-Key"]?.endsWith(timedSuffix) === true;
+
 /**
- * Tells a client without discovery whether it may make timed keys. A node offers them in its response to each write with a token
- * and a key. The address may lead to an older cluster later, so a response without the offer ends it, and so does a failure.
+ * Tells a client without discovery whether it may make timed keys. A node offers them with the id of its cluster, in its response to
+ * each write with a token and a key. The address may lead to an older cluster later, so a request with a timed key names the
+ * cluster of the last offer, and every other cluster rejects it.
  */
 export class TimedKeyOffer {
   #untilMs = 0;
+  #clusterId: string | null = null;
 
   get isValid(): boolean {
     return this.#untilMs > 0 && performance.now() < this.#untilMs;
   }
 
-  learn({ headers }: Call, reply: Reply): void {
+  learn({ headers }: Call, reply: Pick<Reply, "headers">): void {
     if (headers?.["Idempotency-Key"] === undefined) return;
-    this.#untilMs = headerOf(reply, "x-kv-timed-keys") === "true" ? performance.now() + offerMs : 0;
+    const clusterId = headerOf(reply, "x-kv-timed-keys");
+    this.#clusterId = clusterId ?? this.#clusterId;
+    this.#untilMs = clusterId === null ? 0 : performance.now() + offerMs;
   }
 
   end(): void {
     this.#untilMs = 0;
   }
+
+  /** The only cluster that may execute the call. Null if any cluster may. */
+  clusterFor(call: Call): string | null {
+    return hasTimedKey(call) ? this.#clusterId : null;
+  }
+}
+
+/** Replaces the timed key of a call by a key that any cluster may get. No node may have executed the call. */
+export function withPlainKey(call: Call): Call {
+  const key = call.headers?.["Idempotency-Key"]?.slice(0, -timedSuffix.length) ?? "";
+  return { ...call, headers: { ...call.headers, "Idempotency-Key": key } };
 }

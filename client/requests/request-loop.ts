@@ -45,7 +45,7 @@ import { CallEffect } from "../values/call-effect.ts";
 import type { EarlierTries } from "./route.ts";
 import { KvError, keyspaceHeader, type ErrorAnswer } from "../values/error.ts";
 import { FetchExchange, type Exchange, type Ways } from "./exchange.ts";
-import { sendingMsOf } from "./idempotency-key.ts";
+import { sendingMsOf, withPlainKey } from "./idempotency-key.ts";
 import { HistoryGaps, withMoreHistory } from "./history-gaps.ts";
 import { LeaderSearch } from "./leader-search.ts";
 import { Limit } from "./limit.ts";
@@ -89,6 +89,15 @@ interface Effort {
   /** The time for the answers, without the waits that the call asks for. */
   readonly timeoutMs: number;
   readonly eachNodeOnce: boolean;
+}
+
+/** The state that a call keeps if it is repeated with another token. */
+interface AcrossTokens {
+  /** No try begins after this time, because the nodes may have forgotten the idempotency key. */
+  readonly lastWallMs: number;
+  readonly effect: CallEffect;
+  /** Gives the call a plain idempotency key from now on. */
+  readonly dropTimedKey: () => Call;
 }
 
 /** The state of one call while it runs. */
@@ -137,10 +146,11 @@ export class RequestLoop {
     // Set at the first try, because the function that returns the token may take any time.
     let lastWallMs: number | undefined;
     const effect = new CallEffect();
+    const dropTimedKey = (): Call => (call = withPlainKey(call));
     const ask = (): Promise<Reply> => {
       lastWallMs ??=
         Date.now() + (call.sendingMs ?? sendingMsOf(call.headers?.["Idempotency-Key"]));
-      return this.#ask(call, effort, { lastWallMs, effect });
+      return this.#ask(call, effort, { lastWallMs, effect, dropTimedKey });
     };
     const mayRepeat = (): boolean => Date.now() < (lastWallMs ?? Infinity);
     return this.#withToken(ask, mayRepeat, call.write ? effect : null);
@@ -168,11 +178,10 @@ export class RequestLoop {
     }
   }
 
-  /** No try begins after `lastWallMs`, because the nodes may have forgotten the idempotency key. */
   async #ask(
     call: Call,
     effort: Effort,
-    { lastWallMs, effect }: { readonly lastWallMs: number; readonly effect: CallEffect },
+    { lastWallMs, effect, dropTimedKey }: AcrossTokens,
   ): Promise<Reply> {
     const { timeoutMs, eachNodeOnce } = effort;
     const closing = call.isUncut === true ? undefined : this.#options.signal;
@@ -188,6 +197,10 @@ export class RequestLoop {
         const reply = await this.#askEach(call, progress);
         if (reply !== null) return reply;
         if (gaps.isFinal) break;
+        if (misses.hasMissedCluster && this.#clusterOfKey(call) !== null) {
+          call = dropTimedKey();
+          continue;
+        }
         // Rejected arguments are most likely wrong, so the client does not wait for a node that is down.
         const mayFindNewerCode = misses.awaitsRunningNode && round + 1 < argumentRoundsMax;
         if (misses.wrongArgument !== null && !mayFindNewerCode) break;
@@ -507,15 +520,21 @@ export class RequestLoop {
   /** Throws if the call is for another cluster than the one that the address has proved. */
   #headers(
     url: string,
-    { headers, pin }: Call,
+    call: Call,
     idOfWrite: string | null = null,
   ): Readonly<Record<string, string>> {
+    const { headers, pin } = call;
     const { token, endpoints } = this.#options;
     const proved = endpoints.clusterFor(url);
     pin?.expect(proved);
     const keyspaceId = pin?.keyspaceId ?? idOfWrite;
     const own = keyspaceId === null ? headers : { ...headers, [keyspaceHeader]: keyspaceId };
-    return requestHeaders(own, { token: token.current, cluster: pin?.id ?? proved });
+    const cluster = pin?.id ?? proved ?? this.#clusterOfKey(call);
+    return requestHeaders(own, { token: token.current, cluster });
+  }
+
+  #clusterOfKey(call: Call): string | null {
+    return this.#options.timedKeys?.clusterFor(call) ?? null;
   }
 }
 

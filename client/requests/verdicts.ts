@@ -105,7 +105,7 @@ export class Verdicts {
     if (passing) {
       if (error.code !== "overloaded") endpoints.failed(url, isOfOtherCluster(error));
       discovery?.hurry();
-      this.#options.timedKeys?.end();
+      this.#options.timedKeys?.learn(call, answer);
     } else endpoints.answered(url);
     return { url, error, silence: null, perhapsDone, passing, keyspaceId };
   }

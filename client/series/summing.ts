@@ -204,7 +204,7 @@ export class Summing {
     }
     return byShard.flatMap((own, shard) => {
       const body = JSON.stringify({ values: own });
-      return { shard, body, idempotencyKey: this.#port.newKey(daySendingMsMax), made };
+      return { shard, body, idempotencyKey: this.#port.newLastingKey(daySendingMsMax), made };
     });
   }
 

@@ -79,7 +79,7 @@ test("without discovery, only a recent response that offers timed keys enables t
         if (turn === "lost") throw new TypeError("lost");
         if (turn === "gateway") return new Response("", { status: 502 });
         const response = written(1);
-        if (turn === "offer") response.headers.set("x-kv-timed-keys", "true");
+        if (turn === "offer") response.headers.set("x-kv-timed-keys", "c");
         return response;
       },
     });
@@ -97,6 +97,51 @@ test("without discovery, only a recent response that offers timed keys enables t
     assert.is(await isTimed("offer"), false, "after an outage");
     await lab.sleep("31s");
     assert.is(await isTimed("offer"), false, "after a pause");
+  }));
+
+/** Lets a proxy switch to the cluster `next` during a put. Returns the keys that each cluster has executed, and the outcome. */
+async function putAcrossSwitch({ isResponseLost, nextOffers }: Record<string, boolean>) {
+  const executed = { first: [] as string[], next: [] as string[] };
+  let cluster: keyof typeof executed = "first";
+  using kv = connect("proxy:1", {
+    token: "secret",
+    discover: false,
+    fetch: async (_, init) => {
+      if (init.method !== "PUT") return Response.json({});
+      const headers = new Headers(init.headers);
+      const isMeant = (headers.get("x-kv-cluster") ?? cluster) === cluster;
+      if (isMeant) executed[cluster].push(headers.get("idempotency-key") ?? "");
+      if (cluster === "first" && executed.first.length === 2) {
+        cluster = "next";
+        throw new TypeError("lost");
+      }
+      const rejection = { field: "x-kv-cluster", outcome: "not_applied" };
+      const response = isMeant ? written(1) : problem(421, "wrong_host", rejection);
+      if (cluster === "first" || nextOffers) response.headers.set("x-kv-timed-keys", cluster);
+      return response;
+    },
+  });
+  await kv.put("k", "v");
+  if (!isResponseLost) cluster = "next";
+  const outcome = await kv.put("k", "v").then(
+    () => "applied",
+    (error) => error.outcome,
+  );
+  return { ...executed, outcome };
+}
+
+test("after a switch to an older cluster, a write succeeds with a plain key", () =>
+  simulate({ nodes: 1, seeds: 1 }, async () => {
+    const { next, outcome } = await putAcrossSwitch({ isResponseLost: false, nextOffers: false });
+    assert.equal([outcome, next.map((key) => key.endsWith("~kvt"))], ["applied", [false]]);
+  }));
+
+test("a write that may have been executed keeps its timed key, and reaches only a cluster that offers such keys", () =>
+  simulate({ nodes: 1, seeds: 1 }, async () => {
+    const standby = await putAcrossSwitch({ isResponseLost: true, nextOffers: true });
+    assert.equal([standby.outcome, standby.next], ["applied", standby.first.slice(1)]);
+    const older = await putAcrossSwitch({ isResponseLost: true, nextOffers: false });
+    assert.equal([older.outcome, older.next], ["unknown", []]);
   }));
 
 test.run();

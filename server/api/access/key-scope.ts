@@ -27,8 +27,8 @@ const timedKey = /^((?:kv-10m-)?[0-9a-f]{8})[\w-]{24}(~kvt)$/;
 /** 144 bits. */
 const timedHashLength = 24;
 
-/** Tells a client that does not read the status that the feature `timed-keys` is in force. */
-export const timedKeysHeaders = { "X-KV-Timed-Keys": "true" };
+/** Tells a client that does not read the status that the feature `timed-keys` is in force, and in which cluster. */
+export const timedKeysHeader = "X-KV-Timed-Keys";
 
 function storedKey(name: string, key: string): string {
   const hash = createHash("sha256").update(`${name}\n${key}`).digest("base64url");

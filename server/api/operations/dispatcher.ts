@@ -16,7 +16,7 @@ import { pathOf } from "../../store/format/key-path.ts";
 import { keyspacePathOf, type KeyspacePath } from "../../store/format/keyspace-path.ts";
 import { clusterHeaders, namesCluster, otherCluster } from "../access/cluster-guard.ts";
 import type { GateAdmission, GateAnswer } from "../access/gate.ts";
-import { timedKeysHeaders } from "../access/key-scope.ts";
+import { timedKeysHeader } from "../access/key-scope.ts";
 import { noToken } from "../access/refusals.ts";
 import { corsHeaders, foreignRequest, preflight } from "../access/web-guard.ts";
 import { unstreamed } from "../event-stream.ts";
@@ -196,8 +196,9 @@ export class HttpDispatcher {
     let answer = this.#admitted(resource, call, admission, "client");
     const hasScopedKey =
       admission.ok && admission.hasToken && call.head.headers.has("idempotency-key");
-    if (hasScopedKey && this.#options.hasTimedKeys?.() === true)
-      answer = withHeaders(answer, timedKeysHeaders);
+    const isOffering = hasScopedKey && this.#options.hasTimedKeys?.() === true;
+    const clusterId = isOffering ? (this.#options.clusterId?.() ?? null) : null;
+    if (clusterId !== null) answer = withHeaders(answer, { [timedKeysHeader]: clusterId });
     if (!namesCluster(call.target)) return answer;
     // The cluster may form while the request waits.
     return Promise.resolve(answer).then((late) => withHeaders(late, clusterHeaders(this.#options)));

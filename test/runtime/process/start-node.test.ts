@@ -55,11 +55,11 @@ scenario("a node serves the program around it without a connection", async (scop
   // A client that no longer waits for a lock must leave the queue.
   const lock = await kv.lock("door");
   const given = new AbortController();
-  const waiting = messageOf(other.kv.lock("door", { signal: given.signal }));
+  const waiting = messageOf(other.kv.lock("door", { signal: given.signal, ttl: "1h" }));
   given.abort();
   await waiting;
   await lock.release();
-  await (await third.kv.lock("door", { wait: "5s" })).release();
+  await (await third.kv.lock("door")).release();
 
   await third.stop();
   const again = await startNode(options[2]);
