@@ -144,7 +144,7 @@ function withDatesExplained(failure: Failure, puts: readonly Exported[]): Failur
   if (dated === undefined || !(isUnknown || code === "not_implemented")) return failure;
   const has = `the key ${renderKey(dated.key)} has a date, which this cluster cannot store`;
   const advice =
-    "upgrade all nodes to version 1.2.0 or later, or add --hold-dates to use times to live";
+    "upgrade all nodes to version 1.2.0 or later, without --features-of 1.1.0, or add --hold-dates to use times to live";
   return { ...failure, code: "conflict", detail: `${has}; ${advice}` };
 }
 

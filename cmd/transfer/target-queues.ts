@@ -78,7 +78,7 @@ export class TargetQueues {
   async requireTurns(queue: string): Promise<void> {
     if (await this.hasTurns(queue)) return;
     const has = `the queue ${renderKey(queue)} has a limit on its concurrency or a schedule`;
-    const detail = `${has} that this cluster would misread; upgrade all nodes to version 1.2.0 or later first`;
+    const detail = `${has} that this cluster would misread; upgrade all nodes to version 1.2.0 or later first, without --features-of 1.1.0`;
     throw new StoreRefused({ ok: false, code: "conflict", detail, outcome: "not_applied" });
   }
 

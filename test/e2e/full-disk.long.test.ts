@@ -264,6 +264,9 @@ scenario(
         );
       });
     }
+    await until("the question about the host names inodes", noticeMs, async () =>
+      (await rich.ask("GET", "/safez/host/127.0.0.1")).text.includes("inodes"),
+    );
     await rich.mustPut("meanwhile", "x", noticeMs);
     await poor.stop();
     disks.get(poor)?.limitInodes(0);

@@ -176,20 +176,23 @@ afterFastStart("a new delay returns its time of day", async (lab, correct) => {
   await assertRingsAt(lab, at, trueMs());
 });
 
-afterFastStart("a date has a delay key for 1.2.0, and its retry has none", async (lab, correct) => {
-  await correct();
-  const own = () => lab.get(bell, "a");
-  await own().setBroken(true);
-  const at = await setAlarm(lab, trueMs());
-  const ttlMs = (await lab.kv.get(delayKey(bellAlarm("a", "x"))))?.ttlMs ?? 0;
-  assert.ok(Math.abs(ttlMs - hourMs / 2) < 1_000);
-  await outage(lab, 600_000);
-  await lab.skip(at - trueMs());
-  await lab.sleep("2s");
-  assert.ok((await bellRecord(lab, "a", "x")).attempt);
-  await own().setBroken(false);
-  await lab.sleep("20s");
-  assert.is(await own().rings(), 1);
-});
+afterFastStart(
+  "a date stores a delay key for 1.2.0, but a retry does not",
+  async (lab, correct) => {
+    await correct();
+    const own = () => lab.get(bell, "a");
+    await own().setBroken(true);
+    const at = await setAlarm(lab, trueMs());
+    const ttlMs = (await lab.kv.get(delayKey(bellAlarm("a", "x"))))?.ttlMs ?? 0;
+    assert.ok(Math.abs(ttlMs - hourMs / 2) < 1_000);
+    await outage(lab, 600_000);
+    await lab.skip(at - trueMs());
+    await lab.sleep("2s");
+    assert.ok((await bellRecord(lab, "a", "x")).attempt);
+    await own().setBroken(false);
+    await lab.sleep("20s");
+    assert.is(await own().rings(), 1);
+  },
+);
 
 test.run();

@@ -53,12 +53,14 @@ export function stoppableNodes(
   surveys: readonly ShardSurvey[],
   { kind, name }: FailureDomain,
 ): Result<{ readonly nodes: readonly NodeId[] }> {
-  const members = surveys[0]?.topology.nodes;
-  if (members === undefined)
+  const [ofDefault] = surveys;
+  if (ofDefault === undefined)
     return staleFailure("this node is no member of a cluster; ask a member");
   const place = kind === "host" ? name.toLowerCase().replace(/^\[(.*)\]$/, "$1") : name;
-  const nodes = members.filter((node) => node[kind] === place).map(({ id }) => id);
+  const nodes = ofDefault.topology.nodes.filter((node) => node[kind] === place).map(({ id }) => id);
   if (nodes.length === 0) return invalidValue(kind, name, validNames[kind]);
+  const inodeObstacle = inodeObstacleOf(surveys.at(-1) ?? ofDefault, nodes);
+  if (inodeObstacle !== null) return staleFailure(inodeObstacle);
   const risks = surveys.flatMap((survey) =>
     survey.catalog.shards.flatMap((shard) => riskOf(survey, shard, nodes) ?? []),
   );
