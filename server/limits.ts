@@ -226,7 +226,7 @@ const defaults = {
    */
   diskFreeBytesMin: 64 << 20,
   /**
-   * Size of the file that reserves space for writes that must be possible on a full disk. At most 1/32 of
+   * Space reserved for deletes on a full disk. The largest pending checkpoint is added. In total, at most 1/32 of
    * the disk.
    */
   diskReserveBytes: 4 << 20,

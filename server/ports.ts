@@ -140,7 +140,8 @@ export interface DiskSpace {
   measure(): MeasuredSpace;
   /**
    * Reserves space with a file, so that other programs cannot use it. On a full disk the node releases it
-   * for writes that must be possible, for example deletes and checkpoints.
+   * for writes that must be possible, for example deletes and checkpoints. All replicas share the file, so a
+   * later call with fewer bytes does not shrink it.
    */
   reserve(bytes: number): "reserved" | "full";
   /** Releases a part of the reserved space. Returns false if none is reserved. */

@@ -17,8 +17,8 @@ export class ReservedSpace implements DiskSpace {
   readonly #disk: Disk;
   readonly #directory: string;
   readonly #path: string;
-  /** The file has its full size. */
-  #isReserved = false;
+  /** The size of the file. 0 at the start and after a release. */
+  #reservedBytes = 0;
   /** Some network file systems always report 0 free inodes, and still create files. */
   #hasFalseCount = false;
 
@@ -49,17 +49,14 @@ export class ReservedSpace implements DiskSpace {
   }
 
   reserve(bytes: number): "reserved" | "full" {
-    if (this.#isReserved || bytes === 0) return "reserved";
-    if (usingDispensable(this.#disk, this.#path, () => this.#sizeFound()) !== bytes) {
-      this.#remove();
-      if (!this.#write(bytes)) return "full";
-    }
-    this.#isReserved = true;
+    if (bytes <= this.#reservedBytes) return "reserved";
+    if (!usingDispensable(this.#disk, this.#path, () => this.#resize(bytes))) return "full";
+    this.#reservedBytes = bytes;
     return "reserved";
   }
 
   release(): boolean {
-    this.#isReserved = false;
+    this.#reservedBytes = 0;
     if (!this.#disk.exists(this.#path)) return false;
     if (!usingDispensable(this.#disk, this.#path, () => this.#shrink())) this.#remove();
     return true;
@@ -94,12 +91,17 @@ export class ReservedSpace implements DiskSpace {
     return bytes;
   }
 
-  #write(bytes: number): boolean {
+  /** Returns false if the disk is full. The file then keeps the space that it has. */
+  #resize(bytes: number): boolean {
+    const foundBytes = this.#sizeFound();
+    if (foundBytes === bytes) return true;
     try {
-      const file = this.#disk.open(this.#path, "create");
+      const mode = this.#disk.exists(this.#path) ? "readWrite" : "create";
+      const file = this.#disk.open(this.#path, mode);
       try {
+        if (foundBytes > bytes) file.truncate(bytes);
         const zeros = new Uint8Array(Math.min(bytes, stepBytes));
-        for (let at = 0; at < bytes; at += zeros.byteLength) {
+        for (let at = foundBytes; at < bytes; at += zeros.byteLength) {
           writeFully(file, at, zeros.subarray(0, Math.min(zeros.byteLength, bytes - at)));
         }
       } finally {
@@ -108,7 +110,6 @@ export class ReservedSpace implements DiskSpace {
       return true;
     } catch (error) {
       if (!(error instanceof DiskError) || error.code !== "ENOSPC") throw error;
-      this.#remove();
       return false;
     }
   }

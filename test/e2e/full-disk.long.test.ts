@@ -1,5 +1,6 @@
 /** Disks that are full: writes are refused unless a majority has room, the rest goes on, and so does all of it with new space. */
 
+import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -130,6 +131,32 @@ scenario(
     for (const node of cluster.nodes) await node.stop();
   },
 );
+
+for (const mebibytes of [48, 512]) {
+  scenario(
+    `deletes free a disk of ${mebibytes} MiB that was filled while a checkpoint was pending`,
+    async (scope) => {
+      const why = whyNoSmallDisks(scope);
+      if (why !== null) return skipped(why);
+      const cluster = await Cluster.prepare(scope, { size: 1, flags: ["--history", "off"] });
+      const node = cluster.node(1);
+      const disk = new SmallDisk(scope, node, mebibytes << 20);
+      node.start();
+      await cluster.whole();
+      const keys = Array.from({ length: 100 }, (_, at) => `k${at}`);
+      for (const key of keys) await node.mustPut(key, randomBytes(100_000));
+      await node.kill();
+      disk.fill();
+      node.start();
+      await cluster.whole(formationMs);
+      for (const key of keys) {
+        const answer = await decided(() => node.ask("DELETE", kvPath(key)));
+        assert.is(answer.status, 200, answer.text);
+      }
+      await until("the space is free", formationMs, () => disk.freeBytes > 5 << 20);
+    },
+  );
+}
 
 scenario(
   "writes that fill the disks themselves are refused in time, and deletes make room",

@@ -296,7 +296,8 @@ export class Applier {
 
   get #checkpointBytes(): number {
     const { disk, limits } = this.#options;
-    return limits.checkpointBytes * (disk.own === "ok" ? 1 : shortCheckpointPart);
+    const part = disk.own === "ok" ? 1 : shortCheckpointPart;
+    return Math.min(part * limits.checkpointBytes, disk.checkpointBytesMax);
   }
 
   /** Continues the checkpoint that is under way, or starts one. */

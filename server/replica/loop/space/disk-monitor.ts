@@ -9,7 +9,10 @@
  * also rejects deletes whose key has a day's life, because their keys would fill the disk.
  *
  * A part of the disk is reserved. It is released when the disk is full, so that the node can still write what
- * frees space: a delete, a checkpoint. The history uses only space that is well above the watermark, and gives it back
+ * frees space: a delete, a checkpoint. No delete frees space before the pending checkpoint has ended, so the reserve grows
+ * with that checkpoint, and a small disk has small checkpoints.
+ *
+ * The history uses only space that is well above the watermark, and gives it back
  * before the disk is low. Backups give their space back before the history does (`../../sharing/backup-room.ts`).
  */
 
@@ -48,6 +51,8 @@ export interface Allowance {
 /** The watermark and the reserve are at most these parts of the whole disk. */
 const watermarkPart = 1 / 8;
 const reservePart = 1 / 32;
+/** The reserve grows in steps of this size. */
+const reserveStepBytes = 1 << 20;
 /** With fewer free inodes, the disk is low. A restart, a snapshot and a new segment of a log all create files. */
 const freeInodesMin = 64;
 /** To end `low`, this many times the watermark must be free. Otherwise the node would switch back and forth. */
@@ -78,6 +83,7 @@ export class DiskMonitor {
   #keptBytes = 0;
   #freeBytes = 0;
   #neededBytes = 0;
+  #reservableBytes = 0;
   /** Bytes written since the last measurement. */
   #wroteBytes = 0;
   #isLow = false;
@@ -110,6 +116,11 @@ export class DiskMonitor {
   /** Free space below which the disk is low. */
   get neededBytes(): number {
     return this.#neededBytes;
+  }
+
+  /** The largest checkpoint that the reserve can cover. A tiny disk does not force a checkpoint for each write. */
+  get checkpointBytesMax(): number {
+    return Math.max(reserveStepBytes, this.#reservableBytes);
   }
 
   /** The free space that backups must leave, so that the history stays and the disk is not low. */
@@ -214,7 +225,8 @@ export class DiskMonitor {
     this.#fewInodes = inodes && !lacks(needed) && this.#areFew(inodes) ? inodes.free : null;
     this.#isLow = lacks(needed) || this.lacksInodes;
     this.#isScarce = lacks(watermark * scarcePart);
-    const reserve = Math.min(limits.diskReserveBytes, totalBytes * reservePart);
+    this.#reservableBytes = Math.floor(totalBytes * reservePart);
+    const reserve = Math.min(limits.diskReserveBytes, this.#reservableBytes);
     const usableBytes = Math.min(Number.MAX_SAFE_INTEGER, Math.max(left, reserve));
     if (!wasLow) this.#keptBytes = usableBytes * keptPart;
     const growthBytes = Math.min(usableBytes * allowancePart, usableBytes - this.#keptBytes);
@@ -224,7 +236,17 @@ export class DiskMonitor {
       dataBytes: wasLow ? Math.min(dataBytes, this.#allowance.dataBytes) : dataBytes,
       usableBytes,
     };
-    if (this.#full.size === 0 && freeBytes >= 2 * reserve) space.reserve(Math.floor(reserve));
+    if (this.#full.size === 0 && freeBytes >= 2 * reserve)
+      this.#reserve(reserve, spareBytes - lentBytes);
+  }
+
+  /** Only spare space is reserved for the checkpoint, so that the growth never makes the disk low. */
+  #reserve(baseBytes: number, spareBytes: number): void {
+    const { machine, space } = this.#options;
+    if (baseBytes === 0) return;
+    const pendingBytes = Math.max(0, Math.min(machine.unsyncedBytes, spareBytes));
+    const addedBytes = pendingBytes - (pendingBytes % reserveStepBytes);
+    space.reserve(Math.min(baseBytes + addedBytes, this.#reservableBytes));
   }
 
   #areFew({ free, total }: { readonly free: number; readonly total: number }): boolean {

@@ -56,7 +56,7 @@ class Scene {
       clock: { monotonicMs: () => 0 },
       marks: { note() {} },
       limits: defaultLimits,
-      disk: { own: "ok", foundRoom() {} },
+      disk: { own: "ok", checkpointBytesMax: Infinity, foundRoom() {} },
       answer: (entries: readonly LogEntry[]) =>
         this.answered.push(...entries.map((each) => each.index)),
       synced() {},

@@ -118,4 +118,25 @@ test("few inodes make a disk low, unless it reports no inodes, or creates files 
   assert.equal(disk.list("node"), []);
 });
 
+for (const [behaviour, free, total, expected] of [
+  ["grows with the largest pending checkpoint", 1_000, 2_000, [4, 7, 14, 14]],
+  ["takes at most 1/32 of the disk", 200, 256, [4, 7, 8, 8]],
+  ["does not grow on a disk that is almost low", 80, 2_000, [4, 4, 4, 4]],
+] as const) {
+  test(`the reserve ${behaviour}`, () => {
+    const disk = new MemoryDisk();
+    disk.makeDirectory("node");
+    disk.space = () => ({ freeBytes: free << 20, totalBytes: total << 20 });
+    const machine = new MemoryMachine();
+    const space = new ReservedSpace(disk, "node");
+    const monitor = new DiskMonitor({ limits: defaultLimits, machine, space, warn: () => {} });
+    const sizes = [0, 3, 10, 0].map((pending, turn) => {
+      machine.unsyncedBytes = pending << 20;
+      monitor.tick(turn * defaultLimits.diskCheckMs);
+      return disk.usedBytes >> 20;
+    });
+    assert.equal(sizes, expected);
+  });
+}
+
 test.run();
