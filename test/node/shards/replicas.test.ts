@@ -208,6 +208,7 @@ scenario(
       async () => (await follower.store.put("small", value)).ok,
     );
     assert.ok(space.release());
+    for (let steps = 0; space.release(); steps++) assert.ok(steps < 100, "the reserve ends");
     assert.not.ok(existsSync(scene.pathOf(1).replace("group-1", "reserve")));
   },
 );
