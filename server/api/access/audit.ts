@@ -205,8 +205,16 @@ function keysOf(need: Need): AuditEvent["fields"] {
   return end === afterPrefix(start) ? { prefix: start } : { start, end };
 }
 
+/** Replaces bytes by their number, because the piece of an uploaded backup has the values of keys. */
+function withoutData(given: unknown): unknown {
+  if (ArrayBuffer.isView(given)) return given.byteLength;
+  const fields = Object.entries(given ?? {}).filter(([, value]) => ArrayBuffer.isView(value));
+  const sizes = fields.map(([name, bytes]) => [name, withoutData(bytes)]);
+  return sizes.length === 0 ? given : { ...(given as object), ...Object.fromEntries(sizes) };
+}
+
 /** The arguments of a change by an admin. They contain no secret: only the hash of a token that a client has made. */
 const givenText = (given: readonly unknown[]): { given?: string } =>
   given[0] === undefined
     ? {}
-    : { given: JSON.stringify(given.filter((each) => each !== undefined)) };
+    : { given: JSON.stringify(given.filter((each) => each !== undefined).map(withoutData)) };

@@ -140,6 +140,13 @@ test("the line of a listing of leases has the fields that released versions prin
   assert.ok(lines()[0]?.endsWith(`"given":${JSON.stringify(given)}}`), lines()[0]);
 });
 
+test("the line of an uploaded backup has its size, and none of its data", async () => {
+  const { ask, lines } = await scene("admin", { admin: true });
+  await ask("PUT", "/v1/keyspaces/mail/backup?upload=u&offset=0", { body: "secret" });
+  const given = JSON.stringify([{ upload: "u", offset: 0, bytes: 6 }]);
+  assert.ok(lines()[0]?.endsWith(`"given":${JSON.stringify(given)}}`), lines()[0]);
+});
+
 test("concurrent requests with one token are each logged with their own address", async () => {
   const { gate, text, lines } = await scene("all");
   const head = { method: "PUT", headers: new Headers({ authorization: `Bearer ${text}` }) };
