@@ -66,7 +66,7 @@ badScenario("a node is down, then a majority, and then their data is lost", asyn
     cause: "missing",
     keyspaces: ["mail"],
     nodes: [1],
-    line: /^problem: keyspace mail: missing in this cluster; .* node 1 has the newest copy$/,
+    line: /^problem: keyspace mail: missing in this cluster; .* node 1 has the newest copy; .* --hold-dates$/,
     alert: "KvShardDown",
   });
   await remedy.run("missing", "--from-node", { NAME: "mail", ID: "1" });

@@ -29,7 +29,7 @@ export function keptAdvice(catalog: Catalog, kept: KeptDirectory, clusterId: str
   const has = `${path} has data of ${subjectOfShard(catalog, shard)}`;
   const command = restoreCommandOf(catalog, shard, node);
   if (isForeign)
-    return `${has}, and belongs to cluster ${kept.clusterId}; keep it, and run ${command}`;
+    return `${has}, and belongs to cluster ${kept.clusterId}; keep it, and run ${command}; ${datesAdvice}`;
   if (hasLostMajority(shard))
     return `${has}, and may be the only or the newest copy; keep it, and run ${command} --force`;
   return (
@@ -57,3 +57,6 @@ export function removedAdvice(catalog: Catalog, node: NodeId, groups: readonly n
     `if kv health then reports a lost shard, run ${commands.join(", or ") || "kv keyspace restore"}`
   );
 }
+
+/** A recovery holds only the dates of `default`, so the restore of each other keyspace needs the flag again. */
+export const datesAdvice = "that deletes keys past their date, unless you add --hold-dates";

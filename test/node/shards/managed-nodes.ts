@@ -23,8 +23,8 @@ export async function freeMember(id: number): Promise<string> {
   return `${id}=127.0.0.1:${raft}/127.0.0.1:${http}`;
 }
 
-export async function managedNodes(scope: Scope) {
-  const nodes = await keyspaceNodes(scope);
+export async function managedNodes(scope: Scope, more: Parameters<typeof keyspaceNodes>[1] = {}) {
+  const nodes = await keyspaceNodes(scope, more);
   const features = async () =>
     (await nodes.ask(1, "GET /v1/status")).json()["features"] as string[];
   await until("the features are in force", settleMs, async () => (await features()).length);

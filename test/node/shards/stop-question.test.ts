@@ -10,7 +10,7 @@ import { settleMs } from "./keyspace-nodes.ts";
 import { freeMember, managedNodes } from "./managed-nodes.ts";
 
 scenario("a host or zone may stop only if every keyspace keeps its majority", async (scope) => {
-  const { ask, options, portOf, type } = await managedNodes(scope);
+  const { ask, options, portOf, type } = await managedNodes(scope, { zone: "west" });
   const health = (code: number, ...words: string[]) =>
     runKv(scope, ["health", "--endpoints", `127.0.0.1:${portOf(1)}`, ...words], { code });
   const untilSafe = (path: string) =>

@@ -6,6 +6,7 @@
  */
 
 import type { NodeId } from "../../../raft/entry.ts";
+import { datesAdvice } from "../../../replica/shards/kept-advice.ts";
 import { sicknessText, type Sickness } from "../../../replica/condition/sickness.ts";
 import { silenceText } from "../../../replica/condition/silent-members.ts";
 import { sweepLateMsMax } from "../../../replica/shards/replica-report.ts";
@@ -166,6 +167,22 @@ export const silenceFinding = (id: NodeId): Finding => ({
   place: null,
 });
 
+/** The members that are down, unless another finding names them, or an operator or self-repair has dealt with them. */
+export function absenceFindings(
+  { catalog, topology }: ShardSurvey,
+  others: readonly Finding[],
+): Finding[] {
+  const known = new Set([
+    ...others.flatMap(({ nodes }) => nodes),
+    ...catalog.nodes.flatMap(({ id, isInMaintenance }) => (isInMaintenance ? id : [])),
+    ...(catalog.head.repairs ?? []).map(({ node }) => node),
+  ]);
+  const text = "it is a member, but does not respond; start it, check its network, or remove it";
+  return topology.nodes
+    .filter(({ id, isUp, isDrained }) => !isUp && !isDrained && !known.has(id))
+    .map(({ id }) => ({ ...silenceFinding(id), text }));
+}
+
 function outageOf(checked: CheckedShard): Fault | null {
   const { survey, shard } = checked;
   if (shard.clusterId !== survey.topology.clusterId) return missingOf(survey, shard);
@@ -216,7 +233,7 @@ function missingOf(survey: ShardSurvey, shard: Shard): Fault {
       `${missing} with --archive or --file, whichever has the newer data, or add a former node that has a copy; or lose the data with --empty or kv keyspace delete`,
     );
   const { node } = newest;
-  const text = `${missing} with --from-node ${node}, because node ${node} has the newest copy`;
+  const text = `${missing} with --from-node ${node}, because node ${node} has the newest copy; ${datesAdvice}`;
   return problem("missing", [node], text);
 }
 

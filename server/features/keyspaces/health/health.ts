@@ -23,7 +23,13 @@ import { backupFindings } from "./backup-findings.ts";
 import { clockFindings, logLeadNotes } from "./clock-findings.ts";
 import { defaultSurvey, withAssumedReports, type ClusterSurvey } from "./default-survey.ts";
 import { downLines, findingLines, identifiedLines } from "./finding-lines.ts";
-import { findingsIn, sicknessFindings, silenceFinding, type Finding } from "./findings.ts";
+import {
+  absenceFindings,
+  findingsIn,
+  sicknessFindings,
+  silenceFinding,
+  type Finding,
+} from "./findings.ts";
 import { laggingNodes, MemberReadiness } from "./member-readiness.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
 import { fragileShards, inodeObstacleOf, stopObstacleOf, stoppableNodes } from "./stop-safety.ts";
@@ -127,6 +133,8 @@ export class ClusterHealth {
         isWarning ? { ...upkeepWarning("archive_behind", text), subject: location } : [],
       ),
     ];
+    if (survey !== null && !isBlind && !isFailing)
+      findings.push(...absenceFindings(survey.shards, findings));
     const reported =
       survey === null
         ? []

@@ -8,6 +8,7 @@ import type { Shard } from "../../../state/catalog/catalog.ts";
 import { counted } from "../../../store/format/counted.ts";
 import { invalidValue, staleFailure, type Result } from "../../../store/failure.ts";
 import type { FailureDomain } from "../../../store/keyspaces.ts";
+import { nodesPhrase } from "../placement/phrases.ts";
 import { isFullCopy, keptOn, separatedVoters, type ShardSurvey } from "./shard-survey.ts";
 
 export const fragileShards = (survey: ShardSurvey, self: NodeId): Shard[] =>
@@ -57,14 +58,24 @@ export function stoppableNodes(
   if (ofDefault === undefined)
     return staleFailure("this node is no member of a cluster; ask a member");
   const place = kind === "host" ? name.toLowerCase().replace(/^\[(.*)\]$/, "$1") : name;
-  const nodes = ofDefault.topology.nodes.filter((node) => node[kind] === place).map(({ id }) => id);
-  if (nodes.length === 0) return invalidValue(kind, name, validNames[kind]);
+  const members = ofDefault.topology.nodes;
+  const named = members.filter((node) => node[kind] === place).map(({ id }) => id);
+  // A node whose zone is not known may be in any zone.
+  const unplaced = members.filter((node) => node[kind] === null);
+  const doubt = `; the zone of ${nodesPhrase(unplaced.map(({ id }) => id))} is not known, and may be ${name}`;
+  if (named.length === 0)
+    return unplaced.some(({ isUp }) => !isUp)
+      ? staleFailure(`no running node has that zone${doubt}`)
+      : invalidValue(kind, name, validNames[kind]);
+  const nodes = [...named, ...unplaced.filter(({ isUp }) => isUp).map(({ id }) => id)];
   const inodeObstacle = inodeObstacleOf(surveys.at(-1) ?? ofDefault, nodes);
   if (inodeObstacle !== null) return staleFailure(inodeObstacle);
   const risks = surveys.flatMap((survey) =>
     survey.catalog.shards.flatMap((shard) => riskOf(survey, shard, nodes) ?? []),
   );
-  if (risks.length === 0) return { ok: true, nodes };
+  if (risks.length === 0) return { ok: true, nodes: named };
+  if (nodes.length > named.length)
+    return staleFailure(`do not stop zone ${name} now${doubt}; start each node with --zone`);
   const crowded = risks.filter((risk) => risk === "placement").length;
   return staleFailure(
     crowded > 0

@@ -5,7 +5,10 @@ import * as assert from "uvu/assert";
 import { keyspaceInfo } from "../../../../../server/features/keyspaces/placement/catalog-views.ts";
 import { defaultSurvey } from "../../../../../server/features/keyspaces/health/default-survey.ts";
 import { findingLines } from "../../../../../server/features/keyspaces/health/finding-lines.ts";
-import { findingsIn } from "../../../../../server/features/keyspaces/health/findings.ts";
+import {
+  absenceFindings,
+  findingsIn,
+} from "../../../../../server/features/keyspaces/health/findings.ts";
 import { detailsReply } from "../../../../../server/features/keyspaces/keyspace-text.ts";
 import {
   laggingNodes,
@@ -593,5 +596,24 @@ for (const [name, { hosts = "", ...scene }, verdict] of stops) {
     }
   });
 }
+
+test("a node without a zone may be in the zone that is to stop", () => {
+  const verdictOf = (scene: Scene, name: string): string => {
+    const found = stoppableNodes([surveyOf(scene)], { kind: "zone", name });
+    return found.ok ? found.nodes.join() : found.detail;
+  };
+  assert.match(verdictOf({ zones: "ab" }, "a"), /do not stop zone a.*nodes 3, 4 is not known/);
+  assert.is(verdictOf({ zones: "abc" }, "a"), "1");
+  assert.match(verdictOf({ zones: "abc", down: [4] }, "d"), /zone of node 4 is not known/);
+});
+
+test("a member that is down is named once, also if it has no vote and no shard", () => {
+  const survey = surveyOf({ down: [3, 4] });
+  const absent = absenceFindings(survey, findingsIn(survey, nodeId(1)));
+  assert.equal(
+    absent.map(({ nodes, isProblem }) => [nodes, isProblem]),
+    [[[4], false]],
+  );
+});
 
 test.run();
