@@ -99,7 +99,7 @@ export class UnfitQueueFilter implements Batches {
 }
 
 /** `valueKey` is the other key of a job, and null for a pause or a rate limit. Null if the entry may be a plain key. */
-function partOfQueue(entry: Exported): { queue: string; valueKey: string | null } | null {
+export function partOfQueue(entry: Exported): { queue: string; valueKey: string | null } | null {
   const gated = queueOfGate(entry.key);
   if (gated !== null) return { queue: gated, valueKey: null };
   const job = jobIn(entry.key);
