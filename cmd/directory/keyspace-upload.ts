@@ -97,7 +97,7 @@ export async function refusalBeforeUpload(
   return refusal;
 }
 
-async function restorePart(
+export async function restorePart(
   { endpoints, tell }: KeyspaceUpload,
   values: RestoreValues,
   {
@@ -149,7 +149,9 @@ function partsOf(
 function lacking(path: string, name: string, keyspaces: readonly ArchivedKeyspace[]): StartError {
   if (name === defaultKeyspace || keyspaces.length === 0) {
     const what = name === defaultKeyspace ? "" : `${path} has only the keyspace default; `;
-    return new StartError(`${what}only kv restore restores the keyspace default`);
+    return new StartError(
+      `${what}only kv restore restores the keyspace default; to make a new keyspace of it, use --from-keyspace default --shards N`,
+    );
   }
   const names = keyspaces.map((each) => each.name).join(", ");
   return new StartError(`${path} has no keyspace ${name}; name one in --from-keyspace: ${names}`);

@@ -214,7 +214,12 @@ function restoreOf(
   const [file, archive, source] = [text("file"), text("archive"), text("from-keyspace")];
   const upload = { ...given, source, values: values as KeyspaceUpload["values"] };
   const target = restoreTargetOf({ at: text("at"), revision: text("revision") }, Date.now());
+  const isSplit = upload.values.shards !== undefined;
   if (archive !== undefined) {
+    if (isSplit)
+      throw new UsageError(
+        "--shards cannot be combined with --archive; use --file with a backup from kv backup",
+      );
     if (file !== undefined)
       throw new UsageError("--archive cannot be combined with --file; use one of them");
     return import("../archive/restore/commands.ts").then(({ restoreKeyspaceFromArchive }) =>
@@ -226,6 +231,10 @@ function restoreOf(
   if (file === undefined && source !== undefined)
     throw new UsageError("--from-keyspace names a keyspace in a backup; add --file BACKUP");
   if (file === undefined) return null;
+  if (isSplit)
+    return import("../split/split.ts").then(({ restoreSplit }) =>
+      restoreSplit({ ...upload, file }),
+    );
   return import("../directory/keyspace-upload.ts").then(({ restoreFromFile }) =>
     restoreFromFile({ ...upload, file }),
   );

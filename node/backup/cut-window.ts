@@ -47,7 +47,7 @@ export class CutWindow {
     const steps: DeliveryStep[] = [];
     const readShard = async (client: ShardClient, shard: number): Promise<void> => {
       const range = { since: start[shard] ?? 0, until: end[shard] ?? 0 };
-      for await (const change of this.#changes(client, range, ended.signal)) {
+      for await (const change of this.changes(client, range, ended.signal)) {
         const step = isDeliveryKey(change.key) ? stepIn(change, shard) : null;
         if (step !== null) steps.push(step);
       }
@@ -62,7 +62,7 @@ export class CutWindow {
   }
 
   /** A change may come twice if a connection breaks. */
-  async *#changes(
+  async *changes(
     client: ShardClient,
     { since, until }: { readonly since: number; readonly until: number },
     signal: AbortSignal,

@@ -1,5 +1,6 @@
 /** Reads the words and flags of a declared command by its fields. */
 
+import { flagNameOf } from "../../server/store/format/flag-name.ts";
 import * as v from "valibot";
 import type { DeclaredCommand, Family } from "../../server/api/operations/command.ts";
 import {
@@ -12,7 +13,7 @@ import {
   type WordProblem,
 } from "../../server/store/field.ts";
 import { renderKey, shorten } from "../../server/store/format/terminal-text.ts";
-import { commandUsage, flagNameOf } from "./usage.ts";
+import { commandUsage } from "./usage.ts";
 import type { WordArguments } from "./word-arguments.ts";
 import type { Problem } from "./words.ts";
 import { flagAdvice } from "./misspellings.ts";

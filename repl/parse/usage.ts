@@ -3,6 +3,7 @@
  * completion and `kv COMMAND --help` read it.
  */
 
+import { flagNameOf } from "../../server/store/format/flag-name.ts";
 import type { DeclaredCommand, Family } from "../../server/api/operations/command.ts";
 import { declared } from "../../server/app/operations.ts";
 import { isOptional, traitsOf, type Field, type Traits } from "../../server/store/field.ts";
@@ -34,9 +35,6 @@ export interface PromptUsage extends Pick<Family, "help" | "example"> {
   /** The kind of the first word of a command without actions. */
   readonly firstWord?: Traits["word"];
 }
-
-export const flagNameOf = (field: string): string =>
-  field.replaceAll("_", "-").replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 
 const wordFields = ({ words = [], fields }: DeclaredCommand): Field[] =>
   words.map((name) => fields[name] as Field);

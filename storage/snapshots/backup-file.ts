@@ -18,6 +18,8 @@ import type {
   StateDigest,
   StateView,
 } from "../../server/state/keys/port.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import type { RequestRecord } from "../../server/state/keys/stored-requests.ts";
 import { removeDatabase, WriteBack } from "../disk/large-file.ts";
 import { NodeDisk } from "../disk/node-disk.ts";
 import {
@@ -25,8 +27,10 @@ import {
   type SqliteDatabase,
   type SqliteDriver,
   type SqliteStatement,
+  type SqliteValue,
 } from "../sqlite/port.ts";
 import { sizeOf } from "../state/state-replacement.ts";
+import { checkedRequest } from "../tables/request-row.ts";
 import { readRow, rowBatches, verifyRows } from "../tables/row-check.ts";
 import {
   asDamage,
@@ -35,6 +39,8 @@ import {
   stateTables,
   stateTablesSql,
   insertSql,
+  requestTable,
+  userTable,
 } from "../tables/schema.ts";
 import { StateDamaged } from "../tables/state-damaged.ts";
 import { SortedView } from "./sorted-view.ts";
@@ -105,11 +111,7 @@ export class BackupWriter {
     this.#database = driver.open(path);
     const database = this.#database;
     try {
-      database.exec("PRAGMA locking_mode = EXCLUSIVE");
-      database.prepare("PRAGMA journal_mode = MEMORY").all();
-      database.exec("PRAGMA synchronous = OFF");
-      database.exec(`PRAGMA cache_size = -${cacheKib}; PRAGMA application_id = ${applicationId}`);
-      database.exec(`BEGIN; ${headTable}; ${stateTablesSql}`);
+      beginBackup(database, cacheKib);
       writeHead(database, head);
       database.exec("COMMIT");
       this.#writeBack = new WriteBack(openSync(path, "r+"), path);
@@ -180,7 +182,16 @@ export class BackupWriter {
   }
 }
 
-function writeHead(database: SqliteDatabase, head: BackupHead): void {
+/** Creates the tables in an empty file, and leaves their transaction open. */
+export function beginBackup(database: SqliteDatabase, kib: number): void {
+  database.exec("PRAGMA locking_mode = EXCLUSIVE");
+  database.prepare("PRAGMA journal_mode = MEMORY").all();
+  database.exec("PRAGMA synchronous = OFF");
+  database.exec(`PRAGMA cache_size = -${kib}; PRAGMA application_id = ${applicationId}`);
+  database.exec(`BEGIN; ${headTable}; ${stateTablesSql}`);
+}
+
+export function writeHead(database: SqliteDatabase, head: BackupHead): void {
   const { clusterId, applied, digest, layout } = head;
   const { members = [], features } = applied.configuration ?? {};
   const values: Record<string, string> = {
@@ -211,6 +222,8 @@ export class BackupReader {
   readonly head: BackupHead;
   readonly #path: string;
   readonly #database: SqliteDatabase;
+  #byKey: SqliteStatement | undefined;
+  #byLease: SqliteStatement | undefined;
 
   private constructor(path: string, database: SqliteDatabase) {
     this.#path = path;
@@ -261,6 +274,32 @@ export class BackupReader {
   /** Returns the rows of all tables. */
   batches(): Iterable<RowBatch> {
     return rowBatches(this.#database);
+  }
+
+  /** The rows in the order of their keys, and then the stored requests. Call `verify` first. */
+  *records(): Generator<Row | RequestRecord> {
+    for (const { table, rows } of this.batches()) {
+      const { columns } = table === userTable.name ? userTable : requestTable;
+      for (const values of rows) {
+        const found: Record<string, SqliteValue> = {};
+        for (const [at, column] of columns.entries()) found[column] = values[at] ?? null;
+        yield table === userTable.name
+          ? readRow(String(found["key"]), found)
+          : checkedRequest(this.#path, found);
+      }
+    }
+  }
+
+  get(key: string): Row | null {
+    const found = (this.#byKey ??= this.#database.prepare("SELECT * FROM kv WHERE key = ?")).get(
+      key,
+    );
+    return found && readRow(key, found);
+  }
+
+  keysOfLease(lease: number): string[] {
+    this.#byLease ??= this.#database.prepare("SELECT key FROM kv WHERE lease = ?");
+    return this.#byLease.all(lease).map((found) => String(found["key"]));
   }
 
   close(): void {

@@ -85,7 +85,7 @@ const nodeJson = v.looseObject({
 });
 const nodesJson = namedObject("Nodes", { nodeId, leaderId, commitIndex, nodes: v.array(nodeJson) });
 
-const showNodes = operation({
+export const showNodes = operation({
   id: "nodes",
   summary: "Shows role, load, disk and memory of the nodes",
   description: "Counts are totals since the start of each node.",

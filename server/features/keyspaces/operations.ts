@@ -91,7 +91,12 @@ export const olderNodeText = ({ field }: Failure): string | null =>
     ? "the asked node runs a version without shards; update all nodes first"
     : null;
 
-const depthWithoutShards = "a shard depth needs several shards";
+export const shardFlags = {
+  shards: "Spread the keys over N Raft groups, about one for each node (default: 1)",
+  shardDepth: "Keys whose first N segments are equal are on one shard (default: 2)",
+};
+
+export const depthWithoutShards = "a shard depth needs several shards";
 
 const settingFlags = {
   replicas: "The number of copies: 1, 3 (default) or 5",
@@ -137,8 +142,7 @@ const createKeyspace = operation({
     words: ["name"],
     flags: {
       ...settingFlags,
-      shards: "Spread the keys over N Raft groups, about one for each node (default: 1)",
-      shardDepth: "Keys whose first N segments are equal are on one shard (default: 2)",
+      ...shardFlags,
     },
     check: ({ shards = 1, shardDepth }) =>
       shards > 1 || shardDepth === undefined

@@ -26,12 +26,19 @@ import {
   withTraits,
   type ValuesOf,
 } from "../../store/field.ts";
+import { flagNameOf } from "../../store/format/flag-name.ts";
 import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
 import { waitsForOldNodes } from "./health/copies.ts";
 import { defaultReplicas } from "./placement/decisions.ts";
 import { deadlineLines, heldDatesDeclarations } from "./held-dates.ts";
 import { nameField } from "./name-field.ts";
-import { listKeyspaces, settingFields, shardFields } from "./operations.ts";
+import {
+  depthWithoutShards,
+  listKeyspaces,
+  settingFields,
+  shardFields,
+  shardFlags,
+} from "./operations.ts";
 import { nodesPhrase, shardsPhrase } from "./placement/phrases.ts";
 import { untilAborted } from "../../base/delay.ts";
 import { isIntact } from "./placement/restoring.ts";
@@ -144,13 +151,36 @@ const commandFields = {
   holdDates: v.optional(v.boolean()),
 };
 
-export type RestoreValues = ValuesOf<typeof commandFields>;
+/** Only a shell can split a backup (`cmd/split/split.ts`). */
+const splitFields = {
+  ...shardFields,
+  dryRun: v.optional(v.boolean()),
+  renameQueue: v.optional(withTraits(v.array(v.string()), { label: "OLD=NEW", isRepeated: true })),
+};
+
+export type RestoreValues = ValuesOf<typeof commandFields> & Partial<ValuesOf<typeof splitFields>>;
+
+/** A split makes a whole new keyspace, so it takes no flag that replaces a shard. */
+function splitProblem(values: RestoreValues): readonly [what: string, advice: string] | null {
+  const { shards, shardDepth } = values;
+  const misplaced =
+    shards === undefined
+      ? (["shardDepth", "dryRun", "renameQueue"] as const)
+      : (["shard", "fromNode", "empty", "force", "acceptLoss", "oldNodesStopped"] as const);
+  const given = misplaced.find((name) => values[name] !== undefined);
+  if (given === undefined)
+    return shards === 1 && shardDepth !== undefined
+      ? [depthWithoutShards, "remove --shard-depth"]
+      : null;
+  return shards === undefined
+    ? [`--${flagNameOf(given)} needs --shards`, "add --shards N"]
+    : [`--shards cannot be combined with --${flagNameOf(given)}`, "use one of them"];
+}
 
 export function sendRestore(
   store: Pick<CommandStore, "send">,
   values: RestoreValues & {
     readonly upload?: string;
-    readonly dryRun?: boolean;
     readonly revision?: number;
   },
   signal?: AbortSignal,
@@ -269,7 +299,7 @@ const restoreCommand = ownCommand({
   name: "keyspace restore",
   help: "Fill a deleted, missing or lost keyspace from a backup or from a replica",
   example: "keyspace restore mail --from-node 2",
-  fields: commandFields,
+  fields: { ...commandFields, ...splitFields },
   words: ["name"],
   flags: {
     shard: "The shard to restore (default: each one that is missing or lost)",
@@ -279,10 +309,19 @@ const restoreCommand = ownCommand({
     acceptLoss: "Restore even if a node has a newer copy, or one that cannot be compared",
     oldNodesStopped: "The removed nodes are stopped: do not wait ten minutes for that",
     holdDates: "Keep keys past their date, until kv dates resume",
+    ...shardFlags,
+    dryRun: "With --shards, print the sizes and what does not fit, and create nothing",
+    renameQueue: "With --shards, rename a queue of jobs, such as 'mail={mail}'",
+  },
+  check(values) {
+    const problem = splitProblem(values);
+    return problem && { problem };
   },
   isWrite: true,
   hasProgress: true,
   async run(store, values, signal, tell) {
+    if (values.shards !== undefined)
+      return badRequest("--shards splits a backup; run the command in a shell, with --file BACKUP");
     if (values.empty === true && values.fromNode !== undefined)
       return badRequest("--empty cannot be combined with --from-node; use one of them");
     if (values.empty !== true && values.fromNode === undefined)

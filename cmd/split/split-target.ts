@@ -1,0 +1,191 @@
+/** The new keyspace of a split: checks the cluster, restores the children, and waits until they are whole. */
+
+import { createReadStream, rmSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { sendOperation } from "../../server/api/operations/sending.ts";
+import { showNodes } from "../../server/features/cluster/status-operations.ts";
+import { listIndexes } from "../../server/features/indexes/operations.ts";
+import { listKeyspaces } from "../../server/features/keyspaces/operations.ts";
+import { defaultReplicas } from "../../server/features/keyspaces/placement/decisions.ts";
+import { replicasOnNodeMax } from "../../server/features/keyspaces/placement/placement.ts";
+import { isIntact, restoreConflict } from "../../server/features/keyspaces/placement/restoring.ts";
+import { untilMoved } from "../../server/features/keyspaces/progress.ts";
+import { uploadPieceBytesMax } from "../../server/features/keyspaces/restore-operations.ts";
+import type { RestoredShard } from "../../server/store/backup.ts";
+import type { Failure, Result } from "../../server/store/failure.ts";
+import { byteSizeText } from "../../server/store/format/byte-size.ts";
+import { restorePart, type KeyspaceUpload } from "../directory/keyspace-upload.ts";
+import { cleanOnSignal } from "../process/interruption.ts";
+import { RemoteStore } from "../remote/remote-store.ts";
+import type { ChildFile } from "./parent-split.ts";
+import type { SplitPlan } from "./split-plan.ts";
+
+type Warned<T> = Promise<Result<T & { readonly warnings: readonly string[] }>>;
+
+/** A shard that has just been restored may be in an election. */
+const patience = { eachNodeOnce: false, timeoutMs: 30_000 };
+const askAgainMs = 250;
+
+const sumOf = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
+
+export class SplitTarget {
+  readonly plan: SplitPlan;
+  readonly #options: KeyspaceUpload;
+  readonly #name: string;
+  readonly #cluster: RemoteStore;
+  readonly #keyspace: RemoteStore;
+
+  constructor(plan: SplitPlan, options: KeyspaceUpload) {
+    this.plan = plan;
+    this.#options = options;
+    this.#name = options.values.name;
+    this.#cluster = new RemoteStore(options.endpoints);
+    this.#keyspace = new RemoteStore(options.endpoints, { ...patience, keyspace: this.#name });
+  }
+
+  close(): void {
+    this.#cluster.close();
+    this.#keyspace.close();
+  }
+
+  /** Fails if another keyspace has the name, or if the nodes cannot hold the children. Returns the number of replicas. */
+  async check(children: readonly ChildFile[]): Warned<{ readonly replicas: number }> {
+    const listed = await sendOperation(this.#cluster, listKeyspaces, { details: true });
+    if (!listed.ok) return listed;
+    const { keyspaces, nodes = [] } = listed.answer;
+    const own = keyspaces.find(
+      ({ name, state }) => name === this.#name && !state.startsWith("delet"),
+    );
+    if (own !== undefined)
+      return (await this.#unlessMarked()) ?? { ok: true, replicas: own.replicas, warnings: [] };
+    const { shardCount, source } = this.plan;
+    const { replicas = nodes.length < defaultReplicas ? 1 : defaultReplicas, zones } =
+      source.keyspace ?? {};
+    const holders = nodes.filter(
+      ({ isUp, isDrained, zone }) => isUp && !isDrained && (zones?.includes(zone ?? "") ?? true),
+    );
+    const copies = Math.min(replicas, holders.length);
+    const shards = keyspaces.flatMap((each) => each.shards ?? []);
+    const places = holders.map(({ id }) => {
+      const used = shards.filter((shard) => shard.replicas.some(({ node }) => node === id)).length;
+      return Math.min(shardCount, replicasOnNodeMax - used);
+    });
+    if (sumOf(places) < copies * shardCount)
+      return restoreConflict(
+        `the new shards need ${copies * shardCount} replicas, but only ${sumOf(places)} fit, because a node has at most ${replicasOnNodeMax}; add nodes, or use fewer shards`,
+      );
+    const warnings: string[] = [];
+    if (copies < replicas)
+      warnings.push(
+        `too few nodes can have the ${replicas} replicas of a shard; start or add nodes, and run kv rebalance`,
+      );
+    if (shards.length + shardCount > replicasOnNodeMax)
+      warnings.push(
+        `a standby follows at most ${replicasOnNodeMax} shards, and the cluster now has ${shards.length + shardCount}`,
+      );
+    return (
+      (await this.#unlessRoomFor(children, copies, holders)) ?? { ok: true, replicas, warnings }
+    );
+  }
+
+  /** A node also needs room for the upload or the snapshot of one shard. */
+  async #unlessRoomFor(
+    children: readonly ChildFile[],
+    copies: number,
+    holders: readonly { readonly id: number }[],
+  ): Promise<Failure | null> {
+    const shown = await sendOperation(this.#cluster, showNodes, {});
+    if (!shown.ok) return shown;
+    const sizes = children.map(({ bytes }) => bytes);
+    const [total, largest] = [sumOf(sizes), Math.max(0, ...sizes)];
+    const rooms = holders.map(({ id }) => {
+      const free = shown.answer.nodes.find((node) => node.id === id)?.disk?.freeBytes ?? Infinity;
+      return Math.min(total, Math.max(0, free - largest));
+    });
+    if (sumOf(rooms) >= copies * total) return null;
+    const detail = `the replicas of the new shards need ${byteSizeText(copies * total)}, but the disks have room for ${byteSizeText(sumOf(rooms))}; free space, or add nodes`;
+    return { ok: false, code: "no_space", detail };
+  }
+
+  async #unlessMarked(): Promise<Failure | null> {
+    const mark = await this.#keyspace.get(this.plan.markKey);
+    if (mark.ok && mark.row !== null) return null;
+    const why = mark.ok ? "" : ` (${mark.detail})`;
+    return restoreConflict(
+      `keyspace ${this.#name} exists, and is no unfinished restore of this backup with these flags${why}; use another name`,
+    );
+  }
+
+  async restore(
+    children: readonly ChildFile[],
+    replicas: number,
+  ): Warned<{ readonly restored: readonly RestoredShard[] }> {
+    const { tell } = this.#options;
+    const restored: RestoredShard[] = [];
+    const keep = cleanOnSignal(() => tell?.(this.#howToGoOn));
+    try {
+      for (const child of children) {
+        const { shard, bytes, path } = child;
+        tell?.(
+          `restoring shard ${shard} (${shard + 1} of ${children.length}, ${byteSizeText(bytes)})`,
+        );
+        const sent = await this.#send(child, replicas);
+        if (sent.ok) restored.push(sent.answer);
+        const failure = sent.ok ? null : isIntact(sent) ? await this.#unlessMarked() : sent;
+        if (failure !== null)
+          return shard === 0 && failure.outcome !== "unknown" ? failure : this.#unfinished(failure);
+        rmSync(path);
+      }
+      const selects = ({ keyspace }: { readonly keyspace: string }) => keyspace === this.#name;
+      const built =
+        (await untilMoved(this.#cluster, { selects, signal: undefined, tell })) ??
+        (await this.#untilIndexed());
+      return built.ok ? { ...built, restored } : this.#unfinished(built);
+    } finally {
+      keep();
+    }
+  }
+
+  #send({ shard, path, revision }: ChildFile, replicas: number): ReturnType<typeof restorePart> {
+    const { layout, source } = this.plan;
+    const { maxBytes, zones } = source.keyspace ?? {};
+    const settings = { replicas, maxBytes, zones, shardDepth: layout?.depth };
+    const bytes = () => createReadStream(path, { highWaterMark: uploadPieceBytesMax });
+    return restorePart(
+      this.#options,
+      { ...this.#options.values, ...settings, shard },
+      { bytes, revision },
+    );
+  }
+
+  /** A query fails until its index is built. */
+  async #untilIndexed(): Warned<object> {
+    const status = await this.#cluster.status();
+    if (status.ok && !status.status.features?.includes("indexes"))
+      return { ok: true, warnings: [] };
+    for (let isFirst = true; ; isFirst = false) {
+      const listed = await sendOperation(this.#keyspace, listIndexes, {});
+      if (!listed.ok) return listed;
+      const building = listed.answer.indexes.filter(({ state }) => state === "building");
+      if (building.every(({ paused }) => paused !== undefined)) {
+        const warning = `an index waits for space, and its queries fail; see kv index list --keyspace ${this.#name}`;
+        return { ok: true, warnings: building.length > 0 ? [warning] : [] };
+      }
+      if (isFirst) this.#options.tell?.("waiting until the nodes have built the indexes");
+      await sleep(askAgainMs);
+    }
+  }
+
+  async removeMark(): Promise<Failure | null> {
+    const removed = await this.#keyspace.delete(this.plan.markKey);
+    return removed.ok ? null : this.#unfinished(removed);
+  }
+
+  get #howToGoOn(): string {
+    return `keyspace ${this.#name} may be unfinished; repeat the command to continue`;
+  }
+
+  #unfinished(failure: Failure): Failure {
+    return { ...failure, detail: `${failure.detail}; ${this.#howToGoOn}`, outcome: "unknown" };
+  }
+}
