@@ -150,11 +150,19 @@ function withDatesExplained(failure: Failure, puts: readonly Exported[]): Failur
 
 const lacksRoute: readonly string[] = ["not_found", "method_not_allowed"];
 
+const noBytes = new Uint8Array();
+
+/** The fields of a put besides its key and its value. All routes use the encoder of transactions, so that none misses a field. */
+function optionsOf(put: Exported): object {
+  const json = operationJson({ ...put, op: "put", value: noBytes }) as Record<string, unknown>;
+  const { op: _op, key: _key, valueBase64: _value, ...options } = json;
+  return options;
+}
+
 /** The body of `/v1/batch`, which is a transaction whose values need no JSON. Null if that route cannot take these puts. */
 function plainBatchOf(puts: readonly Exported[]): Uint8Array | null {
-  const arePlain = puts.every(
-    ({ contentType, ttlMs, expiresAtMs }) =>
-      contentType === null && ttlMs === undefined && expiresAtMs === undefined,
+  const arePlain = puts.every((put) =>
+    Object.values(optionsOf(put)).every((option) => option === undefined),
   );
   if (!arePlain || new Set(puts.map(({ key }) => key)).size < puts.length) return null;
   const body = bodyOf(
@@ -186,16 +194,11 @@ async function inCalls(
   puts: readonly Exported[],
   ifNoneMatch?: "*",
 ): Promise<Stored> {
-  const items = puts.map(({ key, value, contentType, ttlMs, expiresAtMs }) => [
+  const items = puts.map((put) => [
     "put",
-    key,
-    value.length,
-    {
-      contentType: contentType ?? undefined,
-      ttl: ttlMs && `${ttlMs}ms`,
-      expiresAt: expiresAtMs,
-      ifNoneMatch,
-    },
+    put.key,
+    put.value.length,
+    { ...optionsOf(put), ifNoneMatch },
   ]);
   const body = bodyOf(items, puts);
   const sent = await store.send({ method: "POST", path: "/v1/batch/calls", body }, {});
