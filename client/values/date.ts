@@ -23,7 +23,7 @@ export const isDate = (value: unknown): value is Date =>
 
 /** Converts the option `expiresAt` to whole milliseconds since 1970. Throws `bad_request` if it is invalid. */
 export function dateMsOf(date: ExpiryDate): number {
-  const given = isDate(date) ? date.getTime() : typeof date === "string" ? inText(date) : date;
+  const given = isDate(date) ? date.getTime() : typeof date === "string" ? isoDateMs(date) : date;
   const ms = typeof given === "number" ? Math.ceil(given) : NaN;
   if (ms >= dateMsMin && ms <= dateMsMax) return ms;
   throw badArgument(`\`expiresAt\` ${problemOf(ms)}`, "expiresAt", { outcome: "not_applied" });
@@ -31,7 +31,7 @@ export function dateMsOf(date: ExpiryDate): number {
 
 /** Rejects a date in the place of a duration. No duration is that long. */
 export function checkNoDate(duration: unknown): void {
-  const ms = typeof duration === "string" ? inText(duration) : duration;
+  const ms = typeof duration === "string" ? isoDateMs(duration) : duration;
   if (typeof ms !== "number" || !(ms >= dateMsMin && ms <= dateMsMax)) return;
   const detail = "`touch` takes a number or a text as a duration; for a date, pass `new Date(…)`";
   throw badArgument(detail, "ttl", { outcome: "not_applied" });
@@ -48,7 +48,8 @@ function problemOf(ms: number): string {
 
 const isoForm = /^(\d{4}-\d\d-(\d\d))T\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?(?:Z|[+-]\d\d:\d\d)$/;
 
-function inText(text: string): number {
+/** NaN unless the text is ISO 8601 with a time zone. */
+export function isoDateMs(text: string): number {
   const [, day = "", dayOfMonth] = isoForm.exec(text) ?? [];
   // `Date.parse` turns February 30 into a day in March.
   return new Date(day).getUTCDate() === Number(dayOfMonth) ? Date.parse(text) : NaN;

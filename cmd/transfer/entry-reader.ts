@@ -1,5 +1,6 @@
 /** Turns the records of an import into keys, and remembers what the user has to know about that. */
 
+import { isoDateMs } from "../../client/values/date.ts";
 import { contentTypeOf } from "../../server/store/format/content-type.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
@@ -51,6 +52,10 @@ export class EntryReader {
   #lastTtlName = "ttl";
   /** The first time such as `3.600`, which is 3600 in some languages. */
   #doubtfulTime: string | null = null;
+  /** The first date such as `1.89346E+12`, whose last digits a spreadsheet may have dropped. */
+  #roundedDate: string | null = null;
+  /** Whether all records with a date have the `ttlMs` that `--hold-dates` needs. */
+  #canHoldDates = true;
   #hasValue: boolean | null = null;
 
   constructor(options: ReaderOptions) {
@@ -73,9 +78,17 @@ export class EntryReader {
     const { leased, expired, expiring, pastDate, held, ended } = this.#counts;
     const [stores, ignored, joined] = [this.#stores, this.#ignored, this.#joined].map(listed);
     const source = stores ? "" : `, because "${this.#ttlName}" is read as the time to live`;
+    const lostDates = listed([...this.#ignored].filter((name) => dateName.test(name)));
+    const pastAdvice = this.#canHoldDates
+      ? "--hold-dates imports such keys"
+      : 'to keep such a key, change or remove its "kvExpiresAtMs"';
     return [
       stores && `read as a dump of ${stores}; ${plainAdvice}`,
       ignored && `not imported, because there is a value: ${ignored}`,
+      lostDates &&
+        `the dates in ${lostDates} are lost; if keys must expire at such a date, rename its field to "kvExpiresAtMs"`,
+      this.#roundedDate &&
+        `dates such as ${this.#roundedDate} may be rounded; write all digits, or use ${isoExample}`,
       joined && `each value is a JSON object of: ${joined}`,
       ...(ifAbsent ? [] : this.#repeats.notes()),
       expiring && `${counted(expiring, "key", "keys")} will expire${source}`,
@@ -84,7 +97,7 @@ export class EntryReader {
       expired &&
         `${counted(expired, "key has expired and was", "keys have expired and were")} skipped`,
       pastDate &&
-        `${counted(pastDate, "key is past its date and was", "keys are past their dates and were")} skipped; --hold-dates imports such keys`,
+        `${counted(pastDate, "key is past its date and was", "keys are past their dates and were")} skipped; ${pastAdvice}`,
       ended &&
         `${counted(ended, "key had no time left at the export and was", "keys had no time left at the export and were")} skipped; to keep such a key, remove its "ttlMs" and "kvExpiresAtMs"`,
       held && `${counted(held, "key has", "keys have")} a time to live in place of a date`,
@@ -127,6 +140,8 @@ export class EntryReader {
     if (!isGiven(kvExpiresAtMs)) return this.#single(key, value, undated);
     const expiresAtMs = dateIn(kvExpiresAtMs);
     const { ttl, ttlMs, ...others } = undated;
+    this.#canHoldDates &&= isGiven(ttlMs);
+    if (lacksDigits(plainText(kvExpiresAtMs))) this.#roundedDate ??= plainText(kvExpiresAtMs);
     if (isGiven(ttl)) this.#ignored.add("ttl");
     if (this.#options.holdsDates === true) {
       const entry = this.#single(key, value, { ...others, ttlMs: heldTtlMs(ttlMs) });
@@ -178,11 +193,11 @@ export class EntryReader {
   #lasting(ttl: unknown, ttlMs: unknown, isOfExport: boolean): { readonly ttl?: string } {
     if (!isGiven(ttl) && !isGiven(ttlMs)) return {};
     this.#lastTtlName = isGiven(ttlMs) ? "ttlMs" : "ttl";
-    if (!isOfExport) {
+    const text = plainText(isGiven(ttlMs) ? ttlMs : ttl);
+    if (!isOfExport && text !== "keep") {
       this.#counts.expiring++;
       this.#ttlName ||= this.#lastTtlName;
     }
-    const text = plainText(isGiven(ttlMs) ? ttlMs : ttl);
     if (/^[1-9]\d{0,2}\.\d{3}$/.test(text)) this.#doubtfulTime ??= text;
     if (isGiven(ttlMs)) return { ttl: `${Math.ceil(millisecondsIn("ttlMs", ttlMs))}ms` };
     return { ttl: decimal.test(text) ? String(Number(text)) : text };
@@ -247,11 +262,21 @@ function millisecondsIn(name: string, value: unknown): number {
   throw new InputProblem(null, `is wrong: "${name}" is ${shortened(text)}; use milliseconds`);
 }
 
+/** The names that the client library and applications give to the date of a key. */
+const dateName = /^expir(?:es?|y|ation(?=.))[_ -]?(?:at|on|date|time)?[_ -]?(?:ms)?$/i;
+const isoExample = "a date such as 2030-01-31T12:00:00Z";
+
+function lacksDigits(number: string): boolean {
+  const [, fraction = "", exponent = 0] = /^\d+(?:\.(\d+))?e\+?(\d+)$/i.exec(number) ?? [];
+  return fraction.length < Number(exponent);
+}
+
 function dateIn(value: unknown): number {
-  const ms = Math.floor(millisecondsIn("kvExpiresAtMs", value));
+  const text = plainText(value);
+  const ms = decimal.test(text) ? Math.floor(Number(text)) : isoDateMs(text);
   if (ms >= dateMsMin && ms <= dateMsMax) return ms;
-  const advice = "use milliseconds since 1970, for a date in the years 2000 to 9999";
-  throw new InputProblem(null, `is wrong: "kvExpiresAtMs" is ${ms}; ${advice}`);
+  const advice = `use milliseconds since 1970 or ${isoExample}, in the years 2000 to 9999`;
+  throw new InputProblem(null, `is wrong: "kvExpiresAtMs" is ${shortened(text)}; ${advice}`);
 }
 
 /** A date may be further away than the longest time to live. */

@@ -57,13 +57,24 @@ test("CSV and a listing keep a date too", async () => {
 test("the columns expiresAt and expiresAtMs of an application delete nothing", async () => {
   assert.equal(await deadlinesIn(`key,value,expiresAt,expiresAtMs\na,v,${pastMs},${pastMs}\n`), {
     keys: [["a", undefined, undefined]],
-    notes: ["not imported, because there is a value: expiresAt, expiresAtMs"],
+    notes: [
+      "not imported, because there is a value: expiresAt, expiresAtMs",
+      'the dates in expiresAt, expiresAtMs are lost; if keys must expire at such a date, rename its field to "kvExpiresAtMs"',
+    ],
   });
 });
 
 test("a wrong date is an error, and does not count as past", async () => {
   const file = (date: unknown) => `key,value,kvExpiresAtMs\na,v,${String(date)}\n`;
-  for (const date of [futureMs / 1_000, -1, 0, dateMsMax + 1, "2030-01-01"])
+  for (const date of [
+    futureMs / 1_000,
+    -1,
+    0,
+    dateMsMax + 1,
+    "2030-01-01",
+    "2030-01-31T12:00",
+    "2030-02-30T12:00Z",
+  ])
     assert.match(
       await importProblem(file(date)),
       /^2 is wrong: "kvExpiresAtMs" is \S+; use milliseconds/,
@@ -72,6 +83,26 @@ test("a wrong date is an error, and does not count as past", async () => {
     await importProblem(file(futureMs), { holdsDates: true }),
     /^2 has a date, but no "ttlMs"/,
   );
+});
+
+const withDate = (date: string | number, column = "kvExpiresAtMs") =>
+  deadlinesIn(`key,value,${column}\na,v,${date}\n`);
+
+test("a date may be ISO 8601, or a number with all its digits", async () => {
+  for (const date of ["2030-01-31T12:00:00Z", "2030-01-31T13:00+01:00", "1.896091200000E+12"])
+    assert.equal(await withDate(date), {
+      keys: [["a", undefined, Date.UTC(2030, 0, 31, 12)]],
+      notes: [],
+    });
+});
+
+test("a rounded date and a date in another column get a note", async () => {
+  assert.match((await withDate("1.89346E+12")).notes.join(), "1.89346E+12 may be rounded");
+  assert.match((await withDate(futureMs, "expires_at")).notes.join(), /lost.*kvExpiresAtMs/);
+});
+
+test("--hold-dates is not advised for a file that it would reject", async () => {
+  assert.match((await withDate(pastMs)).notes.join(), /skipped; to keep such a key, change/);
 });
 
 test.run();
