@@ -220,6 +220,8 @@ async function leftOut(
   return [
     ...(series?.ok === true && series.answer.names.length > 0 ? ["series"] : []),
     ...(has("deno-kv") && isOfDeno ? ["any databases of Deno KV (except their queues)"] : []),
-    ...(has("tokens") && prefix === "" ? ["any tokens, leases and locks"] : []),
+    ...(has("tokens") && prefix === ""
+      ? ["any tokens, leases, locks and results for idempotency keys"]
+      : []),
   ];
 }
