@@ -73,7 +73,7 @@ export const keyNameOf = ({ key = "key" }: EntryNames): string => key;
 export const shortened = (text: string): string =>
   text.length > 60 ? `${text.slice(0, 60)}…` : text.trimEnd();
 
-const listedMax = 20;
+export const listedMax = 20;
 
 /** The first names, for a message. */
 export function listed(names: Iterable<string>): string {

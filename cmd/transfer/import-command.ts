@@ -24,6 +24,11 @@ export const importFlags = {
   },
   columns: { value: "LIST", help: "Names of the columns if CSV has no header, such as key,value" },
   prefix: { value: "TEXT", help: "Put this text before each key" },
+  "rename-queue": {
+    value: "OLD=NEW",
+    isList: true,
+    help: "Rename a queue, such as 'mail={mail}'; may be repeated",
+  },
   "if-absent": { help: "Store only the keys that do not exist, so that newer values stay" },
   "from-line": { value: "N", help: "Continue an import at this line" },
   "only-calls": { help: "Continue an import that has stored all but the pending calls of objects" },

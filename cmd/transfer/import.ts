@@ -8,6 +8,8 @@
  */
 
 import { createReadStream, statSync } from "node:fs";
+import { nameOfDefault } from "../../client/keyspaces/keyspace-name.ts";
+import type { ShardLayout } from "../../client/values/shard-key.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { exitCodeOf, exitCodes, StartError, UsageError } from "../../node/process/exit.ts";
@@ -29,6 +31,9 @@ import { patientStore } from "./patient-store.ts";
 import { PendingCallWriter } from "./pending-calls.ts";
 import { TransferProgress } from "../remote/transfer-progress.ts";
 import { TextSource } from "./text-source.ts";
+import { requireKeyspace } from "../remote/keyspace-store.ts";
+import { QueueRenames } from "./queue-renames.ts";
+import { UnfitObjects } from "./unfit-objects.ts";
 import { UnfitQueueFilter } from "./unfit-queues.ts";
 import { importFlags, type ImportFlags } from "./import-command.ts";
 
@@ -133,14 +138,19 @@ export async function runImport(
   let isUndecoded = false;
   const options = recordOptions(flags, name, () => (isUndecoded = true));
   const source = new TextSource(bytesOf(name), encodingOf(flags));
+  const renames = new QueueRenames(flags["rename-queue"]?.split("\0") ?? []);
   const store = isDry ? null : (await patientStore(target)).store;
+  const layout = store === null ? await layoutForDryRun(target) : store.layout;
+  const objects = new UnfitObjects(layout);
   const ifAbsent = flags["if-absent"] === true;
   if (isDry && ifAbsent)
-    options.note("--dry-run asks no node, so it also prints keys that --if-absent would skip");
-  const keys = store && new BatchWriter(store, store.layout, { ifAbsent });
+    options.note(
+      "--dry-run reads no stored keys, so it also prints keys that --if-absent would skip",
+    );
+  const keys = store && new BatchWriter(store, layout, { ifAbsent });
   const batches = store && keys ? new JobWriter(store, keys, Date.now) : new Printer();
   const calls = new PendingCallWriter(batches, flags["only-calls"] === true);
-  const writer = new UnfitQueueFilter(calls, store?.layout ?? null);
+  const writer = new UnfitQueueFilter(calls, layout, isDry);
   const progress = new TransferProgress(!isDry || !process.stdout.isTTY);
   const size = isStandard ? 0 : (statSync(name, { throwIfNoEntry: false })?.size ?? 0);
   const reader = new EntryReader({ ...options, holdsDates: flags["hold-dates"] === true });
@@ -149,6 +159,8 @@ export async function runImport(
       ...reader.notes({ ifAbsent }),
       ...batches.notes(),
       ...(keys?.notes() ?? []),
+      ...objects.notes(),
+      ...writer.notes(),
     ])
       printStderr(`kv: ${note}`);
   };
@@ -163,9 +175,11 @@ export async function runImport(
   try {
     for await (const record of recordsOf(source, options)) {
       isEmpty = false;
-      const put = reader.read(record);
+      const entry = reader.read(record);
       const { firstLine } = record;
-      if (put === null) continue;
+      if (entry === null) continue;
+      const put = renames.row(entry);
+      objects.add(put);
       if (firstLine === null) checked.push(put);
       else await writer.add(put, firstLine);
       progress.show(() => progressText(writer.count, source.bytesRead, size));
@@ -185,6 +199,9 @@ export async function runImport(
   keep();
   progress.end();
   printNotes();
+  for (const note of renames.notes()) options.note(note);
+  if (renames.unused.length > 0 && options.names.prefix !== "")
+    options.note("the names in --rename-queue must include the text of --prefix");
   if (isEmpty) printStderr(`kv: ${shown} has no keys from line ${options.fromLine} on`);
   const summary = counted(writer.count, "key", "keys");
   if (isDry) printStderr(`(${summary}; nothing was stored)`);
@@ -193,6 +210,19 @@ export async function runImport(
     printStderr(`kv: nothing was decoded; if ${shown} is a dump, import it with --format dump`);
   if (writer.problem !== null) throw new UsageError(writer.problem);
   process.exit(exitCodes.done);
+}
+
+/** A dry run needs no cluster, so a failure is only a note. */
+async function layoutForDryRun({ endpoints, keyspace }: DataTarget): Promise<ShardLayout | null> {
+  if (keyspace === nameOfDefault) return null;
+  try {
+    return (await requireKeyspace(endpoints, { keyspace, timeoutMs: 5_000 })).store.layout;
+  } catch (error) {
+    printStderr(
+      `kv: queues and objects are not checked against the shards of ${keyspace}: ${(error as Error).message}`,
+    );
+    return null;
+  }
 }
 
 /** Opens the file when the first byte is needed, so that an error is not thrown before. */

@@ -1,12 +1,17 @@
-/** `--rename-queue OLD=NEW`: moves the keys of a queue and of its failed jobs. Other keys below the old name stay. */
+/**
+ * `--rename-queue OLD=NEW`: moves the keys of a queue and of its failed jobs, and redirects the outgoing jobs of objects. Other keys
+ * below the old name stay. Each row is judged alone, by the form of its key, so an import can continue at any line.
+ */
 
+import { placeOfRecordKey } from "../../client/objects/call-rows.ts";
 import { UsageError } from "../../node/process/exit.ts";
 import { decodeJson } from "../../server/base/json.ts";
 import { failedQueue, isOfQueue } from "../../server/state/commands/job-rows.ts";
-import { jobStateIn } from "../../server/state/jobs/job-state.ts";
 import { shownValue } from "../../server/store/failure.ts";
 import { shellWord } from "../../server/store/format/shell-word.ts";
 import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
+import { listed } from "./entry.ts";
+import { isObject, type RecordFields } from "./exact-json.ts";
 import { jobIn, queueOfGate } from "./jobs.ts";
 
 const failedEnd = failedQueue("");
@@ -21,16 +26,31 @@ export const baseOfQueue = (queue: string): string =>
 export const renameFlagFor = (queue: string): string =>
   `--rename-queue${queue.startsWith("-") ? "=" : " "}${shellWord(`${queue}={${queue.replaceAll(/[{}=]/g, "-")}}`)}`;
 
-/** The queue in the key of a state, a value, a result, a pause or a limit. Null for all other keys. */
+/** The queue in the key of a state, a value, a result, a pause, a limit or a receipt. Null for all other keys. */
 const queueOfKey = (key: string): string | null =>
   jobIn(key)?.queue ??
   queueOfGate(key) ??
   /^(.+)\/job\/[\w-]{1,64}(?:\.done|\.result)?$/s.exec(key)?.[1] ??
+  // Without its receipt, a job that is halfway between two shards would be added twice.
+  /^(.+)\/receipt\/[\da-f]{32}$/s.exec(key)?.[1] ??
   null;
+
+const jsonBytes = (json: object): Uint8Array => new TextEncoder().encode(JSON.stringify(json));
+
+/** The state or the options of a job, with `keysIfFailed` below the new name. Null if there are no such keys. */
+function withFailureKeysMoved(job: unknown, from: string, to: string): RecordFields | null {
+  if (!isObject(job) || !Array.isArray(job["keysIfFailed"])) return null;
+  const keysIfFailed = job["keysIfFailed"].map((key: unknown) =>
+    typeof key === "string" && isOfQueue(from, key) ? to + key.slice(from.length) : key,
+  );
+  return { ...job, keysIfFailed };
+}
 
 export class QueueRenames {
   /** The new name for each old name. */
   readonly names: Map<string, string> = new Map();
+  /** The new names that the input has as queues too. Jobs with equal ids collide there. */
+  readonly merged: Set<string> = new Set();
   readonly #used = new Set<string>();
 
   /** `texts` are the values of the flag. Throws a `UsageError`. */
@@ -53,23 +73,52 @@ export class QueueRenames {
     return [...this.names.keys()].filter((name) => !this.#used.has(name));
   }
 
+  notes(): string[] {
+    const [unused, merged] = [this.unused, this.merged].map(listed);
+    return [
+      ...(unused ? [`--rename-queue found no keys of these queues: ${unused}`] : []),
+      ...(merged
+        ? [
+            `--rename-queue merges queues, because the input also has ${merged}; of two jobs with one id, only one remains`,
+          ]
+        : []),
+    ];
+  }
+
   queue(name: string): string {
     const to = this.names.get(name);
     if (to !== undefined) this.#used.add(name);
+    else if ([...this.names.values()].includes(name)) this.merged.add(name);
     if (to !== undefined || !name.endsWith(failedEnd)) return to ?? name;
     return failedQueue(this.queue(name.slice(0, -failedEnd.length)));
   }
 
   row<T extends { readonly key: string; readonly value: Uint8Array }>(row: T): T {
-    const from = this.names.size === 0 ? null : queueOfKey(row.key);
-    const to = from && this.queue(from);
-    if (from === null || to === from) return row;
-    const moved = (key: string): string =>
-      isOfQueue(from, key) ? to + key.slice(from.length) : key;
-    const key = moved(row.key);
-    const keysIfFailed = jobIn(row.key) && jobStateIn(row.value).keysIfFailed?.map(moved);
-    if (!keysIfFailed?.length) return { ...row, key };
-    const state = { ...(decodeJson(row.value) as object), keysIfFailed };
-    return { ...row, key, value: new TextEncoder().encode(JSON.stringify(state)) };
+    if (this.names.size === 0) return row;
+    if (placeOfRecordKey(row.key)?.type === "outgoing") {
+      const call = this.#redirected(decodeJson(row.value));
+      return call === null ? row : { ...row, value: jsonBytes(call) };
+    }
+    const from = queueOfKey(row.key);
+    if (from === null) return row;
+    const to = this.queue(from);
+    if (to === from) return row;
+    const state = jobIn(row.key) && withFailureKeysMoved(decodeJson(row.value), from, to);
+    return {
+      ...row,
+      key: to + row.key.slice(from.length),
+      value: state === null ? row.value : jsonBytes(state),
+    };
+  }
+
+  /** Null unless the record of an outgoing call has a job for a renamed queue. */
+  #redirected(call: unknown): RecordFields | null {
+    if (!isObject(call) || !isObject(call["to"])) return null;
+    const { queue: from, options } = call["to"];
+    if (typeof from !== "string" || queueNameProblem(from) !== null) return null;
+    const queue = this.queue(from);
+    if (queue === from) return null;
+    const moved = withFailureKeysMoved(options, from, queue) ?? options;
+    return { ...call, to: { ...call["to"], queue, options: moved } };
   }
 }

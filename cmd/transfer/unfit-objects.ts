@@ -10,6 +10,7 @@ import { shardFitProblem } from "../../client/objects/shard-fit.ts";
 import { looksLikeState } from "../../client/objects/stored-state.ts";
 import type { ShardLayout } from "../../client/values/shard-key.ts";
 import type { Row } from "../../server/state/commands/row.ts";
+import { listed } from "./entry.ts";
 
 export interface UnfitKind {
   readonly kind: string;
@@ -40,7 +41,19 @@ export class UnfitObjects {
     });
   }
 
+  notes(): string[] {
+    return [true, false].flatMap((isCertain) => {
+      const kinds = this.kinds.filter((kind) => kind.isCertain === isCertain);
+      if (kinds[0] === undefined) return [];
+      const keys = listed(kinds.flatMap(({ kind, ids }) => ids.map((id) => `${kind}/${id}`)));
+      const subject = isCertain ? "warning: these objects" : "if these keys are objects, they";
+      const bound = kinds.some(({ hasMore }) => hasMore) ? "at least " : "";
+      return `${subject} cannot get calls, alarms or messages: ${bound}${keys}; ${kinds[0].problem}`;
+    });
+  }
+
   add({ key, value }: Pick<Row, "key" | "value">): void {
+    if (this.#layout === null) return;
     const [kind = "", id, rest] = key.split("/", 3);
     if (id === undefined || (id !== "" && rest !== undefined) || !kindForm.test(kind)) return;
     const start = Buffer.from(value.buffer, value.byteOffset, value.length).toString(

@@ -2,24 +2,33 @@
  * Leaves out the jobs of queues that a keyspace with shards cannot have, because their names have no whole shard key. A job has
  * two keys, and neither is stored. An export has the key with the due time first, but other input may have the value first.
  * Schedules and remembered jobs with their results are such pairs too. The pause and the rate limit of the queue are left out as well.
+ *
+ * The queue of the failed jobs has one more segment, so it may fit. Its jobs are stored then, and a note names them.
  */
 
 import type { ShardLayout } from "../../client/values/shard-key.ts";
-import { jobResultKey, jobValueKey } from "../../server/state/commands/job-rows.ts";
+import { jobResultKey, jobValueKey, scheduleLane } from "../../server/state/commands/job-rows.ts";
 import { counted } from "../../server/store/format/counted.ts";
+import { renderLine } from "../../server/store/format/terminal-text.ts";
 import type { Batches } from "./batches.ts";
-import { listed, type Exported } from "./entry.ts";
+import { listed, listedMax, type Exported } from "./entry.ts";
 import { fitsLayout, jobIn, queueOfGate } from "./jobs.ts";
 import type { PendingCallWriter } from "./pending-calls.ts";
+import { baseOfQueue, renameFlagFor } from "./queue-renames.ts";
 
 /** Maximum bytes of the keys that are held back. Further keys are stored, because memory must not grow with the file. */
 const heldBytesMax = 32 << 20;
 
+type QueueCounts = Map<string, { jobs: number; schedules: number }>;
+
 export class UnfitQueueFilter implements Batches {
   readonly #writer: PendingCallWriter;
   readonly #layout: ShardLayout | null;
-  /** The number of jobs that were left out, by queue. */
-  readonly #queues = new Map<string, number>();
+  readonly #isDry: boolean;
+  /** The queues of failed jobs that fit, although the queues in which the jobs have failed do not. */
+  readonly #stranded: QueueCounts = new Map();
+  /** The jobs that were left out. */
+  readonly #queues: QueueCounts = new Map();
   /** The keys of the values and results of these jobs. */
   readonly #valueKeys = new Set<string>();
   /** Keys that look like the value of such a job. They are plain keys unless the input has that job too. */
@@ -28,7 +37,9 @@ export class UnfitQueueFilter implements Batches {
   /** The first line that was left out or held back. An import that began after it could store half of a job. */
   #firstLine: number | null = null;
 
-  constructor(writer: PendingCallWriter, layout: ShardLayout | null) {
+  /** A dry run only counts, so that its output does not depend on the cluster. */
+  constructor(writer: PendingCallWriter, layout: ShardLayout | null, isDry: boolean) {
+    this.#isDry = isDry;
     this.#writer = writer;
     this.#layout = layout;
   }
@@ -55,10 +66,17 @@ export class UnfitQueueFilter implements Batches {
     if (this.#layout === null) return this.#writer.add(entry, line);
     if (this.#valueKeys.has(entry.key)) return;
     const part = partOfQueue(entry);
-    if (part !== null && !fitsLayout(part.queue, this.#layout)) {
-      const { queue, valueKey } = part;
-      this.#queues.set(queue, (this.#queues.get(queue) ?? 0) + (valueKey === null ? 0 : 1));
-      if (valueKey !== null) this.#valueKeys.add(valueKey);
+    const isUnfit = part !== null && !fitsLayout(part.queue, this.#layout);
+    if (part !== null && (isUnfit || !fitsLayout(baseOfQueue(part.queue), this.#layout))) {
+      const queues = isUnfit ? this.#queues : this.#stranded;
+      const counts = queues.get(part.queue) ?? { jobs: 0, schedules: 0 };
+      if (part.valueKey !== null)
+        counts[jobIn(entry.key)?.lane === scheduleLane ? "schedules" : "jobs"]++;
+      queues.set(part.queue, counts);
+    }
+    if (this.#isDry) return this.#writer.add(entry, line);
+    if (isUnfit) {
+      if (part.valueKey !== null) this.#valueKeys.add(part.valueKey);
     } else if (this.#mayBeValue(entry.key) && this.#heldBytes < heldBytesMax) {
       this.#heldBytes += entry.key.length + entry.value.length;
       // The value is a view of a larger buffer, which must not stay in memory.
@@ -86,15 +104,33 @@ export class UnfitQueueFilter implements Batches {
 
   /** Says which jobs were left out, and how to import them. Null if there are none. */
   get problem(): string | null {
-    const [first] = this.#queues.keys();
-    if (first === undefined) return null;
+    if (this.#isDry || this.#queues.size === 0) return null;
+    return `these queues were not imported: ${this.#explained(this.#queues)}`;
+  }
+
+  notes(): string[] {
+    const notes: string[] = [];
+    if (this.#stranded.size > 0)
+      notes.push(
+        `warning: these failed jobs cannot be retried: ${this.#explained(this.#stranded)}`,
+      );
+    if (this.#isDry && this.#queues.size > 0)
+      notes.push(`warning: an import would skip these queues: ${this.#explained(this.#queues)}`);
+    return notes;
+  }
+
+  #explained(counts: QueueCounts): string {
     const queues = listed(
-      Array.from(this.#queues, ([queue, jobs]) => `${queue} (${counted(jobs, "job", "jobs")})`),
+      Array.from(counts, ([queue, { jobs, schedules }]) => {
+        const rest = schedules === 0 ? "" : `, ${counted(schedules, "schedule", "schedules")}`;
+        return `${queue} (${counted(jobs, "job", "jobs")}${rest})`;
+      }),
     );
+    const bases = [...new Set(Array.from(counts.keys(), baseOfQueue))];
+    const flags = renderLine(bases.slice(0, listedMax).map(renameFlagFor).join(" "));
     const segments = counted(this.#layout?.depth ?? 0, "segment", "segments");
     const reason = `in a keyspace with shards, the name of a queue needs ${segments} or a part in braces`;
-    const advice = `rename them in the keys of the file, as from ${first}/due/ and ${first}/job/ to {${first}}/due/ and {${first}}/job/, or use a keyspace without shards`;
-    return `these queues were not imported: ${queues}; ${reason}; ${advice}`;
+    return `${queues}; ${reason}; import with ${flags}, or use a keyspace without shards`;
   }
 }
 

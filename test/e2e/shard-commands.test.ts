@@ -186,7 +186,7 @@ scenario(
     const answer = await kv(scope, "import", file);
     assert.match(
       answer,
-      /^2 imported 4 keys\nkv: these queues were not imported: post \(4 jobs\); /,
+      /^2 imported 4 keys\nkv: these queues were not imported: post \(3 jobs, 1 schedule\); /,
     );
     assert.not.match(answer, "--from-line");
     assert.is(await kv(scope, "job take post/eu -- cat"), "0 c");

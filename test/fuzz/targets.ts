@@ -25,6 +25,7 @@ import { checkSeriesLines } from "./series.ts";
 import { checkSeriesPage, checkSeriesRows } from "./series-rows.ts";
 import { checkClientDate } from "./client-dates.ts";
 import { checkFieldIndex } from "./field-index.ts";
+import { checkQueueRenames } from "./queue-renames.ts";
 import { checkShardKey } from "./shard-key.ts";
 import * as smallFiles from "./small-files.ts";
 import * as snapshot from "./snapshot.ts";
@@ -87,6 +88,7 @@ export const targets: readonly Target[] = [
   onTape("catalog-command", { tapeBytesMax: 128, testRuns: 1_000 }, checkCatalogCommand),
   onTape("control-copy", { tapeBytesMax: 128, testRuns: 500 }, checkControlCopy),
   onTape("client-dates", { tapeBytesMax: 16, testRuns: 5_000 }, checkClientDate),
+  onTape("queue-renames", { tapeBytesMax: 64, testRuns: 2_000 }, checkQueueRenames),
   onTape("shard-key", { tapeBytesMax: 64, testRuns: 20_000 }, checkShardKey),
   onTape("field-index", { tapeBytesMax: 128, testRuns: 9_000 }, checkFieldIndex),
   onTape("block-notice", { tapeBytesMax: 128, testRuns: 2_000 }, checkNotice),

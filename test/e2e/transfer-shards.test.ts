@@ -1,0 +1,143 @@
+/** `kv import` into keyspaces with shards: renamed queues, data that does not fit, and deadlines. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { connect } from "../../client/client.ts";
+import { recordKey } from "../../client/objects/call-rows.ts";
+import { deliverOutgoing } from "../../client/objects/delivery.ts";
+import { fillSampleQueue, takeFrom } from "../node/shards/sample-queue.ts";
+import { Cluster } from "./cluster.ts";
+import { createKeyspaceAt, outcomeAt } from "./keyspaces.ts";
+import { scenario, shared, type Scope } from "./scope.ts";
+
+const cluster = shared(async (scope) => {
+  const all = await Cluster.start(scope, { size: 1 });
+  await createKeyspaceAt(all.node(1), { name: "shop", shards: 2, replicas: 1 });
+  assert.match(
+    await outcomeAt(scope, all, "keyspace create deep --shards 2 --replicas 1 --shard-depth 3"),
+    /^0 /,
+  );
+  return all;
+});
+const client = () => connect(`127.0.0.1:${cluster().node(1).httpPort}`);
+const imported = (scope: Scope, input: string, flags = "") =>
+  outcomeAt(scope, cluster(), `import ${flags}`.trim(), { KV_KEYSPACE: "shop", input });
+const exported = async (scope: Scope, prefix: string) =>
+  (await outcomeAt(scope, cluster(), `export ${prefix}`)).match(/\{"key".*\n/g)?.join("") ?? "";
+const line = (key: string, value: unknown): string => `${JSON.stringify({ key, value })}\n`;
+const jobLines = (queue: string): string =>
+  line(`${queue}/due/00000000000001-a`, { attempt: 0 }) + line(`${queue}/job/a`, "a");
+
+scenario("renamed queues keep failed jobs, schedules, limits, ids and results", async (scope) => {
+  using kv = client();
+  const check = await fillSampleQueue(kv);
+  const file = (await exported(scope, "{mail}")).replaceAll("{mail}", "mail");
+  const flags = "--rename-queue mail={mail} --rename-queue maillimited={mail}limited";
+  const dry = await imported(scope, file, "--dry-run");
+  assert.match(
+    dry,
+    /^0 [^]*"mail\/job\/low"[^]*would skip these queues: mail \(5 jobs, 1 schedule\)/,
+  );
+  assert.match(dry.replaceAll("'", ""), "import with --rename-queue mail={mail} --rename-queue");
+  assert.match(await imported(scope, file, flags), /^0 imported \d+ keys\n$/);
+  await check(kv.keyspace("shop"));
+});
+
+scenario("a rename moves keysIfFailed, and no plain key", async (scope) => {
+  using kv = client();
+  await kv.jobs("post").add("a", { retry: [], keysIfFailed: ["post/lost"] });
+  await kv.put("post/settings", "plain");
+  await imported(scope, await exported(scope, "post/"), "--rename-queue post={post}");
+  const shop = kv.keyspace("shop");
+  await (await takeFrom(shop.jobs("{post}"))).fail("no route");
+  assert.is((await shop.get("{post}/lost"))?.text(), "a");
+  assert.is((await shop.get("post/settings"))?.text(), "plain");
+});
+
+scenario("outgoing jobs of objects reach the renamed queue once", async (scope) => {
+  using kv = client();
+  const shop = kv.keyspace("shop");
+  const [waiting, arrived] = ["a".repeat(32), "b".repeat(32)];
+  const places = [waiting, arrived].map(
+    (name) => ({ kind: "order", id: "1", type: "outgoing", name }) as const,
+  );
+  const to = { queue: "out/eu", value: "1", options: { keysIfFailed: ["out/eu/lost"] } };
+  const records = places.map((place) =>
+    line(recordKey(place), { at: 1, method: "", args: [], to }),
+  );
+  await imported(
+    scope,
+    records.join("") + line(`out/eu/receipt/${arrived}`, '"done"'),
+    "--rename-queue out/eu={out}",
+  );
+  for (const place of places)
+    assert.equal(await deliverOutgoing(shop, { name: "order", sendsTo: ["{out}"] }, place), {
+      is: "done",
+    });
+  assert.is((await shop.jobs("{out}").status()).due, 1);
+});
+
+scenario("a rename follows --prefix, and continues between the keys of a job", async (scope) => {
+  using kv = client();
+  const flags = "--prefix eu- --rename-queue eu-sms={sms} --rename-queue sms={other}";
+  const file = jobLines("sms");
+  assert.match(await imported(scope, file.slice(0, -3), flags), /^2 .*--from-line 2\n$/s);
+  assert.match(
+    await imported(scope, file, `${flags} --from-line 2`),
+    /^0 .*no keys of these queues: sms\n.*--prefix/s,
+  );
+  assert.is((await takeFrom(kv.keyspace("shop").jobs("{sms}"))).text(), "a");
+});
+
+scenario("a rename that merges two queues gets a note", async (scope) => {
+  assert.match(
+    await imported(scope, jobLines("a") + jobLines("{a}"), "--rename-queue a={a}"),
+    "the input also has {a};",
+  );
+});
+
+scenario("failed jobs without their queue are stored and named", async (scope) => {
+  const file = jobLines("fax/failed") + jobLines("{fits}/failed");
+  assert.match(
+    await imported(scope, file),
+    /^0 imported 4 keys\n.*retried: fax\/failed \(1 job\);.* 'fax=\{fax\}'/,
+  );
+  assert.match(await imported(scope, file, "--keyspace deep"), /^2 imported 2 .*'fax=\{fax\}'/s);
+});
+
+scenario("objects that do not fit are stored and named", async (scope) => {
+  const alarm = recordKey({ kind: "account", id: "{3F}", type: "alarm", name: "a" });
+  const file = [alarm, "account/{3F}", "account/1", "user/1"].map((key) => line(key, {})).join("");
+  assert.match(
+    await imported(scope, file),
+    /^0 imported 4 keys\n.*these objects .*: account\/\{3F\}; .*\n$/,
+  );
+  assert.match(
+    await imported(scope, file, "--keyspace deep --dry-run"),
+    /^0 .*account\/1; objects need the shard depth 2.*if these keys .*: user\/1;/s,
+  );
+});
+
+scenario("the ttl keep leaves the deadline on every route", async (scope) => {
+  using kv = client();
+  const keys = ["{k}1", "{k}2"];
+  const file = keys
+    .map((key) => `${JSON.stringify({ key, value: "new", contentType: null, ttl: "keep" })}\n`)
+    .join("");
+  for (const name of ["shop", "default"]) {
+    const target = kv.keyspace(name);
+    assert.is(await imported(scope, file, `--keyspace ${name} --if-absent`), "0 imported 2 keys\n");
+    for (const key of keys) await target.put(key, "old", { ttl: "1h" });
+    assert.is(await imported(scope, file, `--keyspace ${name}`), "0 imported 2 keys\n");
+    for (const key of keys) assert.ok((await target.get(key))?.ttlMs, name);
+  }
+});
+
+scenario("a dry run passes without its keyspace, and without a cluster", async (scope) => {
+  const unchecked = /^0 .*not checked against the shards.*2 keys; nothing was stored/s;
+  assert.match(await imported(scope, jobLines("a"), "--dry-run --keyspace none"), unchecked);
+  await cluster().node(1).kill();
+  assert.match(await imported(scope, jobLines("a"), "--dry-run"), unchecked);
+});
+
+test.run();
