@@ -46,6 +46,10 @@ const bench: Record<string, Program> = {
     summary: "requests and free space after a large deletion, beside 1.2.0; needs root",
     command: ["node", "test/bench/shrinking.ts"],
   },
+  split: {
+    summary: "the pause and the memory of a move to shards",
+    command: ["node", "test/bench/split.ts"],
+  },
   "warm-up": {
     summary:
       "lone puts beside cold gets on a disk of 25 MB/s, with and without the warm-up; needs root",
