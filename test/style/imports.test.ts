@@ -235,11 +235,12 @@ const shellRooms: Readonly<Record<string, readonly string[]>> = {
     "cmd/archive/read/",
   ],
   "cmd/archive/": ["cmd/command-line/", "cmd/serve/"],
+  "cmd/transfer/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
+  "cmd/split/": ["cmd/process/", "cmd/remote/", "cmd/directory/", "cmd/transfer/"],
   "cmd/requests/": [
     ...["cmd/process/", "cmd/command-line/", "cmd/remote/"],
-    ...["cmd/directory/", "cmd/archive/restore/"],
+    ...["cmd/directory/", "cmd/archive/restore/", "cmd/split/"],
   ],
-  "cmd/transfer/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
   "cmd/bench/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
 };
 
