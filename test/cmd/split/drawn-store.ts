@@ -1,0 +1,228 @@
+/** Seeded writes of every kind of data. Each write goes to the shard that a node would choose. */
+
+import {
+  shardOfKey,
+  shardOfSelection,
+  type ShardLayout,
+} from "../../../client/values/shard-key.ts";
+import { SeededRandom } from "../../../lab/world/random.ts";
+import { must } from "../../../server/base/assert.ts";
+import { encodeCatalogCommand } from "../../../server/state/catalog/catalog-command.ts";
+import type { PlainCommand } from "../../../server/state/commands/command.ts";
+import { encodeIndexCommand, indexSteps } from "../../../server/state/commands/field-index.ts";
+import {
+  jobStateBytes,
+  jobToken,
+  logLane,
+  scheduleLane,
+} from "../../../server/state/commands/job-rows.ts";
+import { encodeSeriesCommand } from "../../../server/state/commands/series-codec.ts";
+import { prefixRange } from "../../../server/state/commands/key-range.ts";
+import {
+  transactionOf,
+  type TransactionOperation,
+} from "../../../server/state/commands/transaction.ts";
+import { concurrencyKey, limitKey } from "../../../server/state/jobs/job-gate.ts";
+import { partKey } from "../../../server/state/keys/joined-results.ts";
+import { leaseOfKey } from "../../../server/state/rows/hidden-rows.ts";
+import { archiveElections } from "../../../server/store/archive.ts";
+import { standbyElections } from "../../../server/store/standby.ts";
+import { DrawnSeries } from "../../server/state/series/drawn-series.ts";
+import { framed, utf8Bytes } from "../../storage/store-scene.ts";
+import { framedFor, SourceShard } from "./split-files.ts";
+
+const segments = [
+  "a",
+  "b",
+  "",
+  "{t}",
+  "{",
+  "}",
+  "{}",
+  "ä",
+  "\u{1f600}",
+  "\uffff",
+  "x\ny",
+  "$&",
+  "due",
+];
+export const lockNames = ["l", "a/b/c", "a//b", "{t}/l", "x\ny", "ä/1", "queue/token/x"];
+export const indexPrefixes = ["", "a", "b/", "{t}/", "many/"];
+/** All dates are in the minute after this time. */
+export const firstDateMs = Date.UTC(2030, 0);
+/** Only the leases of tokens and reports have this time to live. */
+export const droppedTtlMs = 777_777;
+
+export const written = (...then: TransactionOperation[]): Uint8Array =>
+  framed({ op: "transaction", conditions: [], then, otherwise: [] });
+
+export const once = (requestKey: string, command: PlainCommand, isShortLived = false): Uint8Array =>
+  framed({
+    op: "once",
+    requestKey,
+    fingerprint: new Uint8Array(32),
+    command,
+    ...(isShortLived && { isShortLived }),
+  });
+
+export const increment = (key: string) =>
+  transactionOf([], { op: "incr", key, by: 1n, min: null, max: null });
+
+const put = (key: string, json: unknown) =>
+  ({ op: "put", key, value: utf8Bytes(JSON.stringify(json)), contentType: null }) as const;
+
+const join = (key: string, ttlMs: number, lease: number | null = null) =>
+  ({ op: "join", key, value: utf8Bytes(`${ttlMs}`), lease, ttlMs, waits: true }) as const;
+
+export class DrawnStore {
+  shards = [new SourceShard()];
+  /** The commands with an idempotency key. `key` selects the shard. */
+  readonly requests: { readonly key: string; readonly data: Uint8Array }[] = [];
+  readonly series: DrawnSeries;
+  readonly queues: readonly string[];
+  readonly depth: number;
+  readonly #random: SeededRandom;
+  #count = 0;
+
+  constructor(seed: number, depth: number, queues: readonly string[]) {
+    this.#random = new SeededRandom(seed);
+    this.series = new DrawnSeries(seed);
+    this.depth = depth;
+    this.queues = queues.flatMap((queue) => [queue, `${queue}/failed`]);
+    const ofCluster = ["token/t", `election/${archiveElections}a`, `election/${standbyElections}s`];
+    for (const queue of ofCluster) this.#runOnAll(written(join(queue, droppedTtlMs)));
+    this.#runOnAll(framedFor("catalog", encodeCatalogCommand([["head", 0, "{}"]])));
+    if (seed % 2 === 0) this.#runOnAll(written({ op: "holdDates" }));
+    // One step cannot build an index of so many keys.
+    for (let at = 0; at < 150; at++) this.#runOnAll(written(put(`many/${at}`, { n: at % 7 })));
+    this.#runOnAll(written(put("mail/plain", "no part of the queue")));
+  }
+
+  write(rounds: number): void {
+    for (let round = 0; round < rounds; round++) {
+      this.#writeLease();
+      this.#writeLock();
+      this.#writeJob();
+      this.#writeSeries();
+      this.#writeIndex();
+      this.#writeRequest();
+      for (let at = 0; at < 3; at++) this.#writeKey();
+    }
+    this.#runOnAll(written({ op: "deleteRange", range: prefixRange("many/1"), limit: 9 }));
+  }
+
+  get #layout(): ShardLayout {
+    return { shards: this.shards.length, depth: this.depth };
+  }
+
+  #shardOf(key: string): SourceShard {
+    return must(this.shards[shardOfKey(key, this.#layout)], "the shard exists");
+  }
+
+  #runOnAll(data: Uint8Array): void {
+    for (const shard of this.shards) shard.run(data);
+  }
+
+  #key(): string {
+    const length = 1 + this.#random.below(4);
+    return Array.from({ length }, () => this.#random.pick(segments)).join("/") || "/";
+  }
+
+  #ttlMs(): number {
+    return 10_000 + this.#random.below(50_000);
+  }
+
+  #leaseIn({ rows }: SourceShard): number | null {
+    const own = [...rows.values()].filter(({ expiresMs = 0 }) => expiresMs < droppedTtlMs);
+    return this.#random.pick([0, ...own.flatMap(({ key }) => leaseOfKey(key) ?? [])]) || null;
+  }
+
+  #writeKey(): void {
+    const [random, key] = [this.#random, this.#key()];
+    const shard = this.#shardOf(key);
+    const [plain, lease] = [put(key, { n: random.below(9) }), this.#leaseIn(shard)];
+    const operation = random.pick<TransactionOperation>([
+      { ...plain, contentType: "application/json" },
+      { ...plain, value: new Uint8Array(random.below(3)) },
+      { ...plain, ttlMs: this.#ttlMs() },
+      { ...plain, expiresAtMs: firstDateMs + this.#ttlMs() },
+      lease === null ? plain : { ...plain, lease },
+      { op: "delete", key },
+    ]);
+    shard.run(written(operation), random.below(20));
+  }
+
+  #writeLease(): void {
+    const [random, ttlMs] = [this.#random, this.#ttlMs()];
+    const grant = random.pick<TransactionOperation>([
+      { op: "leaseGrant", ttlMs },
+      join("owner/web", ttlMs),
+    ]);
+    if (random.below(3) === 0) random.pick(this.shards).run(written(grant));
+  }
+
+  #writeLock(): void {
+    const [kind, name] = [this.#random.pick(["lock", "election"]), this.#random.pick(lockNames)];
+    const shard = this.#shardOf(name);
+    shard.run(written(join(`${kind}/${name}`, this.#ttlMs(), this.#leaseIn(shard))));
+  }
+
+  #writeJob(): void {
+    const [random, queue] = [this.#random, this.#random.pick(this.queues)];
+    const shard = this.#shardOf(`${queue}/`);
+    const lane = random.pick(["", "", logLane(5), scheduleLane]);
+    const token = jobToken(shard.applied.appliedTimeMs, `id${this.#count++}`, lane);
+    const state = jobStateBytes({
+      attempt: 0,
+      keepResultMs: 50_000,
+      keepIdMs: 50_000,
+      keysIfFailed: [`${queue}/lost`],
+    });
+    const value = { value: utf8Bytes(token), contentType: null };
+    shard.run(written({ op: "putJob", queue, token, state, ...value }));
+    const operation = random.pick<TransactionOperation>([
+      put(concurrencyKey(queue), { max: 2 + random.below(2) }),
+      put(limitKey(queue), { max: 9, perMs: 60_000 }),
+      { op: "nextJobs", queue, finish: [], take: 1, leaseMs: this.#ttlMs() },
+      { op: "finishJob", queue, token, result: value },
+    ]);
+    shard.run(written(operation));
+  }
+
+  #writeSeries(): void {
+    const command = this.series.command();
+    if (command.op !== "add")
+      return this.#runOnAll(framedFor("series", encodeSeriesCommand(command)));
+    for (const [shard, values] of Map.groupBy(command.values, ({ name }) => this.#shardOf(name)))
+      shard.run(framedFor("series", encodeSeriesCommand({ ...command, values })));
+  }
+
+  #writeIndex(): void {
+    const op = this.#random.pick(["create", "create", "drop", "build", ...indexSteps] as const);
+    const prefix = this.#random.pick(indexPrefixes);
+    const data = framedFor(
+      "indexes",
+      encodeIndexCommand({ op, prefix, fields: ["n"], flat: false }),
+    );
+    if (shardOfSelection({ prefix }, this.#layout) === null) this.#runOnAll(data);
+    else this.#shardOf(prefix).run(data);
+  }
+
+  #writeRequest(): void {
+    const [key, isShortLived] = [`request-${this.#count++}`, this.#random.below(2) === 0];
+    const large = {
+      ...increment(key),
+      then: [put(key, key.repeat(500)), { op: "getdel", key } as const],
+    };
+    const parts = [key, ...[1, 2, 3].map((position) => partKey(key, position))];
+    const chain = parts.map((part, at) => {
+      const link = { after: parts[at - 1] ?? null, hasNext: at < parts.length - 1 };
+      return once(part, { op: "batch", transactions: [increment(key)], ...link }, isShortLived);
+    });
+    const singles = [increment(key), large].map((command) => [once(key, command, isShortLived)]);
+    for (const data of this.#random.pick([chain, ...singles])) {
+      this.#shardOf(key).run(data);
+      this.requests.push({ key, data });
+    }
+  }
+}
