@@ -7,9 +7,12 @@ import * as assert from "uvu/assert";
 import { runFile } from "../../harness/run-file.ts";
 import { findTests } from "../../harness/run-files.ts";
 import { codeFiles, lineAt } from "../../style/source.ts";
+import { ArchiveScene, clientOfCluster } from "../archive/scene.ts";
+import { Cluster, formationMs } from "../cluster.ts";
 import { commandLineOf, root } from "../executable.ts";
 import { mustRun } from "../package.ts";
 import { scopedTest, shared } from "../scope.ts";
+import { until } from "../wait.ts";
 import { downloaded } from "./installs.ts";
 import { settingNamed, versionIn } from "./table.ts";
 import { walk } from "./walk.ts";
@@ -37,6 +40,34 @@ const environment = shared(async (scope) => {
 scopedTest("the walk passes", async (scope) => {
   const variables = Object.entries(environment()).map((pair) => pair.join("="));
   await walk(scope, ["env", ...variables, ...commandLineOf("bun")]);
+});
+
+scopedTest("a backup with a lease and pending values of series is split", async (scope) => {
+  const cluster = await Cluster.start(scope, { size: 1 });
+  await until("the node has its features", formationMs, async () => {
+    return (await cluster.node(1).status()).features?.length;
+  });
+  const kv = clientOfCluster(scope, cluster);
+  await kv.put("worker/7", "busy", { lease: (await kv.lease("1h")).id });
+  for (const count of [1, 2]) {
+    kv.series.count("visits", count);
+    await kv.series.flush();
+  }
+  const commands = new ArchiveScene(scope, cluster);
+  commands.form = "bun";
+  for (const line of [
+    "backup @",
+    "keyspace restore shop --file @ --from-keyspace default --shards 2",
+  ])
+    assert.match(await commands.run(line, environment()), /^0 /);
+  const shop = kv.keyspace("shop");
+  const listed = await cluster.node(1).ask("GET", "/keyspaces/shop/v1/kv?prefix=worker/");
+  assert.match(listed.text, '"lease":');
+  const { series } = await shop.series.get(["visits"], { from: "-1h" });
+  assert.is(
+    series["visits"]?.reduce((all, { sum }) => all + sum, 0),
+    3,
+  );
 });
 
 /** The tests of the rare work: repair, migration, resumed snapshots, full disks and imports. */
