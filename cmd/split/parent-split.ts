@@ -187,9 +187,13 @@ class ParentSplit {
   }
 
   finish(): void {
-    const { layout, markKey } = this.#parent.plan;
+    const { layout, runMark, shardMarks } = this.#parent.plan;
     const { clusterId, applied, digest } = this.#parent.source.head;
-    if (this.#children.has(0)) this.#addNew(0, { key: markKey, value: noBytes, contentType: null });
+    for (const key of [runMark, ...shardMarks]) {
+      const shard = shardIn(layout, key);
+      if (this.#children.has(shard))
+        this.#addNew(shard, { key, value: noBytes, contentType: null });
+    }
     const { members = [], features = [] } = applied.configuration ?? {};
     // The members of a shard have no addresses.
     const ofShard = configuration(

@@ -30,7 +30,10 @@ export interface SplitPlan {
   /** Null if the new keyspace has one shard. */
   readonly layout: ShardLayout | null;
   readonly renames: QueueRenames;
-  readonly markKey: string;
+  /** A key of shard 0, which is restored first. */
+  readonly runMark: string;
+  /** A key of each shard. */
+  readonly shardMarks: readonly string[];
 }
 
 export const shardIn = (layout: ShardLayout | null, key: string): number =>
@@ -71,13 +74,16 @@ export function splitPlanOf(
   if (parts.length > 1 && renameQueue.length > 0)
     throw new UsageError(`${old}, so its queues fit already; remove --rename-queue`);
   const layout = shards > 1 ? { shards, depth } : null;
+  const inputs = JSON.stringify([identity, name, layout, renameQueue.toSorted(), holdDates]);
+  const stem = `kv-unfinished-restore-${createHash("sha256").update(inputs).digest("hex").slice(0, 32)}`;
   return {
     source: { name, clusterId: identity.clusterId, keyspace },
     parts,
     shardCount: shards,
     layout,
     renames: new QueueRenames(renameQueue),
-    markKey: markKeyOf([identity, name, layout, renameQueue.toSorted(), holdDates], layout),
+    runMark: keyOn(0, layout, `${stem}-run`),
+    shardMarks: Array.from({ length: shards }, (_, shard) => keyOn(shard, layout, stem)),
   };
 }
 
@@ -87,11 +93,7 @@ function headAt({ driver, path }: DiskPlace): BackupHead {
   return backup.head;
 }
 
-/** The key is on shard 0, which is restored first. */
-function markKeyOf(inputs: unknown, layout: ShardLayout | null): string {
-  const hash = createHash("sha256").update(JSON.stringify(inputs)).digest("hex").slice(0, 32);
-  for (let number = 0; ; number++) {
-    const key = `kv-unfinished-restore-${hash}-${number}`;
-    if (shardIn(layout, key) === 0) return key;
-  }
+function keyOn(shard: number, layout: ShardLayout | null, stem: string): string {
+  for (let number = 0; ; number++)
+    if (shardIn(layout, `${stem}-${number}`) === shard) return `${stem}-${number}`;
 }

@@ -1,6 +1,7 @@
 /** Collects what a split has to say about its data. A *problem* would make data unreachable, and stops the split. */
 
 import { shardKeyOf, type ShardLayout } from "../../client/values/shard-key.ts";
+import { quotaBytesMin } from "../../server/features/keyspaces/placement/decisions.ts";
 import { shardsPhrase } from "../../server/features/keyspaces/placement/phrases.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { byteSizeText } from "../../server/store/format/byte-size.ts";
@@ -8,7 +9,7 @@ import { counted } from "../../server/store/format/counted.ts";
 import { reply, type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
 import { fitsLayout } from "../transfer/jobs.ts";
-import { baseOfQueue, renameFlagFor } from "../transfer/queue-renames.ts";
+import { baseOfQueue } from "../transfer/queue-renames.ts";
 import { UnfitObjects, type UnfitKind } from "../transfer/unfit-objects.ts";
 import { partOfQueue } from "../transfer/unfit-queues.ts";
 import type { SplitPlan } from "./split-plan.ts";
@@ -31,6 +32,8 @@ export interface SplitReport {
 const linesMax = 50_000;
 const shardKeysMax = 4_096;
 const shownMax = 5;
+
+const raiseQuota = "raise the quota of the new keyspace with kv keyspace set --max-bytes";
 
 export class SplitSurvey {
   readonly #plan: SplitPlan;
@@ -69,9 +72,8 @@ export class SplitSurvey {
 
   #checkQueue(queue: string): void {
     if (fitsLayout(queue, this.#firstLayout)) return;
-    const [old = queue] = [...this.#plan.renames.names].find(([, to]) => to === queue) ?? [];
     this.addProblem(
-      `the name of the queue ${queue} has no whole shard key; use ${renameFlagFor(old)}, and the new name in the programs`,
+      `the name of the queue ${queue} has no whole shard key; use ${this.#plan.renames.flagFor(queue)}, and the new name in the programs`,
     );
   }
 
@@ -109,11 +111,12 @@ export class SplitSurvey {
         .filter(({ bytes }) => bytes > (shardBytesMax ?? Infinity))
         .map(
           ({ shard }) =>
-            `shard ${shard} exceeds its share of the quota, and rejects new data; raise the quota with kv keyspace set --max-bytes`,
+            `shard ${shard} exceeds its share of the quota, and rejects new data; ${raiseQuota}`,
         ),
-      ...renames.unused.map(
-        (queue) => `--rename-queue has no effect on ${queue}, because the backup has no such queue`,
-      ),
+      ...((shardBytesMax ?? Infinity) < quotaBytesMin
+        ? [`each shard gets less than ${byteSizeText(quotaBytesMin)} of the quota; ${raiseQuota}`]
+        : []),
+      ...renames.notes(),
       ...ofObjects(false),
       ...this.#warnings,
     ];

@@ -25,6 +25,8 @@ type Warned<T> = Promise<Result<T & { readonly warnings: readonly string[] }>>;
 /** A shard that has just been restored may be in an election. */
 const patience = { eachNodeOnce: false, timeoutMs: 30_000 };
 const askAgainMs = 250;
+const fewReplicas =
+  "too few nodes can have the replicas of a shard; start or add nodes, and run kv rebalance";
 
 const sumOf = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
 
@@ -56,9 +58,12 @@ export class SplitTarget {
     const own = keyspaces.find(
       ({ name, state }) => name === this.#name && !state.startsWith("delet"),
     );
-    if (own !== undefined)
-      return (await this.#unlessMarked()) ?? { ok: true, replicas: own.replicas, warnings: [] };
-    const { shardCount, source } = this.plan;
+    const { layout, shardCount, source } = this.plan;
+    if (own !== undefined) {
+      const hasLayout = own.shardCount === layout?.shards && own.shardDepth === layout?.depth;
+      const obstacle = hasLayout ? await this.#unlessMarked() : this.#taken;
+      return obstacle ?? { ok: true, replicas: own.replicas, warnings: [] };
+    }
     const { replicas = nodes.length < defaultReplicas ? 1 : defaultReplicas, zones } =
       source.keyspace ?? {};
     const holders = nodes.filter(
@@ -75,10 +80,7 @@ export class SplitTarget {
         `the new shards need ${copies * shardCount} replicas, but only ${sumOf(places)} fit, because a node has at most ${replicasOnNodeMax}; add nodes, or use fewer shards`,
       );
     const warnings: string[] = [];
-    if (copies < replicas)
-      warnings.push(
-        `too few nodes can have the ${replicas} replicas of a shard; start or add nodes, and run kv rebalance`,
-      );
+    if (copies < replicas) warnings.push(fewReplicas);
     if (shards.length + shardCount > replicasOnNodeMax)
       warnings.push(
         `a standby follows at most ${replicasOnNodeMax} shards, and the cluster now has ${shards.length + shardCount}`,
@@ -108,12 +110,30 @@ export class SplitTarget {
   }
 
   async #unlessMarked(): Promise<Failure | null> {
-    const mark = await this.#keyspace.get(this.plan.markKey);
-    if (mark.ok && mark.row !== null) return null;
-    const why = mark.ok ? "" : ` (${mark.detail})`;
+    const mark = await this.#keyspace.get(this.plan.runMark);
+    if (!mark.ok)
+      return { ...mark, detail: `keyspace ${this.#name} cannot be continued: ${mark.detail}` };
+    return mark.row === null ? this.#taken : null;
+  }
+
+  get #taken(): Failure {
     return restoreConflict(
-      `keyspace ${this.#name} exists, and is no unfinished restore of this backup with these flags${why}; use another name`,
+      `keyspace ${this.#name} exists, and is no unfinished restore of this backup with these flags; if an earlier run has not completed it, use another name`,
     );
+  }
+
+  /** The mark of shard 0 is removed first. If it is gone, an earlier run has passed this check. */
+  async #unlessAllMarked(): Promise<Failure | null> {
+    for (const [shard, key] of this.plan.shardMarks.entries()) {
+      const mark = await this.#keyspace.get(key);
+      if (!mark.ok) return this.#unfinished(mark);
+      if (mark.row !== null) continue;
+      if (shard === 0) break;
+      return restoreConflict(
+        `shard ${shard} of keyspace ${this.#name} was not filled from this backup, so do not use that keyspace; repeat the command with another name`,
+      );
+    }
+    return null;
   }
 
   async restore(
@@ -129,18 +149,27 @@ export class SplitTarget {
         tell?.(
           `restoring shard ${shard} (${shard + 1} of ${children.length}, ${byteSizeText(bytes)})`,
         );
-        const sent = await this.#send(child, replicas);
+        // The keyspace may have been deleted meanwhile, and the next shard would create it again.
+        const replaced = shard === 0 ? null : await this.#unlessMarked();
+        const sent = replaced ?? (await this.#send(child, replicas));
         if (sent.ok) restored.push(sent.answer);
-        const failure = sent.ok ? null : isIntact(sent) ? await this.#unlessMarked() : sent;
-        if (failure !== null)
-          return shard === 0 && failure.outcome !== "unknown" ? failure : this.#unfinished(failure);
+        else if (!isIntact(sent))
+          return shard === 0 && sent.outcome !== "unknown" ? sent : this.#unfinished(sent);
         rmSync(path);
       }
+      const mixed = (await this.#unlessMarked()) ?? (await this.#unlessAllMarked());
+      if (mixed !== null) return { ...mixed, outcome: "unknown" };
       const selects = ({ keyspace }: { readonly keyspace: string }) => keyspace === this.#name;
       const built =
         (await untilMoved(this.#cluster, { selects, signal: undefined, tell })) ??
         (await this.#untilIndexed());
-      return built.ok ? { ...built, restored } : this.#unfinished(built);
+      if (!built.ok) return this.#unfinished(built);
+      const areFew = restored.some(({ wanted }) => wanted.length < replicas);
+      return {
+        ok: true,
+        restored,
+        warnings: [...built.warnings, ...(areFew ? [fewReplicas] : [])],
+      };
     } finally {
       keep();
     }
@@ -176,9 +205,12 @@ export class SplitTarget {
     }
   }
 
-  async removeMark(): Promise<Failure | null> {
-    const removed = await this.#keyspace.delete(this.plan.markKey);
-    return removed.ok ? null : this.#unfinished(removed);
+  async removeMarks(): Promise<Failure | null> {
+    for (const key of [...this.plan.shardMarks, this.plan.runMark]) {
+      const removed = await this.#keyspace.delete(key);
+      if (!removed.ok) return this.#unfinished(removed);
+    }
+    return null;
   }
 
   get #howToGoOn(): string {

@@ -11,8 +11,8 @@
  *   4. restore   check the cluster, send each child, wait for the copies     split-target.ts
  *   5. compare   look for writes to the source after the backup              source-writes.ts
  *
- * Until the command ends, shard 0 has one more key, the *mark*, whose name is a hash of the backup and the flags. A repeated
- * command continues only a keyspace with its own mark, so no keyspace mixes two backups.
+ * Until the command ends, the keyspace has *marks*: keys whose names have a hash of the backup and the flags. A repeated command
+ * continues only a keyspace with its run mark. It succeeds only if each shard has its shard mark, so no other source has filled one.
  */
 
 import { dirname, join } from "node:path";
@@ -52,9 +52,9 @@ export function restoreSplit(options: KeyspaceUpload): Promise<ReplyForms | Fail
       backup.warnOfCuts(plan.source.name);
       return withTemporaryFile(async (path) => {
         const split = () => splitBackup(backup, plan, { ...place, path: dirname(path), tell });
-        if (values.dryRun === true) return dryRunReply((await split()).report);
         const target = new SplitTarget(plan, options);
-        return restoreInto(target, split, options).finally(() => target.close());
+        const run = values.dryRun === true ? rehearse : restoreInto;
+        return run(target, split, options).finally(() => target.close());
       });
     }),
   );
@@ -96,6 +96,21 @@ export async function splitBackup(
   return { children, revisions, report: survey.report(children) };
 }
 
+/** A dry run also works without a cluster. */
+async function rehearse(
+  target: SplitTarget,
+  split: () => Promise<SplitBackup>,
+): Promise<ReplyForms | Failure> {
+  const { children, report } = await split();
+  const checked = await target.check(children);
+  if (!checked.ok && (checked.code === "conflict" || checked.code === "no_space"))
+    return dryRunReply({ ...report, problems: [checked.detail, ...report.problems] });
+  const ofCluster = checked.ok
+    ? checked.warnings
+    : [`the cluster is not checked: ${checked.detail}`];
+  return dryRunReply({ ...report, warnings: [...ofCluster, ...report.warnings] });
+}
+
 async function restoreInto(
   target: SplitTarget,
   split: () => Promise<SplitBackup>,
@@ -113,14 +128,16 @@ async function restoreInto(
   const done = await target.restore(children, checked.replicas);
   if (!done.ok) return done;
   const source = await sourceWrites(endpoints, plan.source, revisions);
-  const unfinished = await target.removeMark();
+  const unfinished = await target.removeMarks();
   if (unfinished !== null) return unfinished;
   const keys = counted(
     report.shards.reduce((sum, shard) => sum + shard.keys, 0),
     "key",
     "keys",
   );
-  const warnings = [...firstLines(report.warnings), ...checked.warnings, ...done.warnings];
+  const warnings = [
+    ...new Set([...firstLines(report.warnings), ...checked.warnings, ...done.warnings]),
+  ];
   const lines = [
     `keyspace ${name} has ${keys}, in ${layoutPhrase(plan.layout)}`,
     ...deadlineLines(done.restored),

@@ -150,7 +150,7 @@ export async function runImport(
   const keys = store && new BatchWriter(store, layout, { ifAbsent });
   const batches = store && keys ? new JobWriter(store, keys, Date.now) : new Printer();
   const calls = new PendingCallWriter(batches, flags["only-calls"] === true);
-  const writer = new UnfitQueueFilter(calls, layout, isDry);
+  const writer = new UnfitQueueFilter(calls, layout, { isDry, renames });
   const progress = new TransferProgress(!isDry || !process.stdout.isTTY);
   const size = isStandard ? 0 : (statSync(name, { throwIfNoEntry: false })?.size ?? 0);
   const reader = new EntryReader({ ...options, holdsDates: flags["hold-dates"] === true });

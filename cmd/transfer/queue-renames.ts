@@ -22,10 +22,6 @@ export const baseOfQueue = (queue: string): string =>
     ? baseOfQueue(queue.slice(0, -failedEnd.length))
     : queue;
 
-/** The flag that gives the queue a whole shard key. */
-export const renameFlagFor = (queue: string): string =>
-  `--rename-queue${queue.startsWith("-") ? "=" : " "}${shellWord(`${queue}={${queue.replaceAll(/[{}=]/g, "-")}}`)}`;
-
 /** The queue in the key of a state, a value, a result, a pause, a limit or a receipt. Null for all other keys. */
 const queueOfKey = (key: string): string | null =>
   jobIn(key)?.queue ??
@@ -71,6 +67,13 @@ export class QueueRenames {
   /** The old names that no key has had so far. */
   get unused(): string[] {
     return [...this.names.keys()].filter((name) => !this.#used.has(name));
+  }
+
+  /** The flag that gives a queue a whole shard key. `queue` is its name after the renames. */
+  flagFor(queue: string): string {
+    const [old = queue] = [...this.names].find(([, to]) => to === queue) ?? [];
+    const text = shellWord(`${old}={${queue.replaceAll(/[{}=]/g, "-")}}`);
+    return `--rename-queue${old.startsWith("-") ? "=" : " "}${text}`;
   }
 
   notes(): string[] {

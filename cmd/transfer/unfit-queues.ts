@@ -14,7 +14,7 @@ import type { Batches } from "./batches.ts";
 import { listed, listedMax, type Exported } from "./entry.ts";
 import { fitsLayout, jobIn, queueOfGate } from "./jobs.ts";
 import type { PendingCallWriter } from "./pending-calls.ts";
-import { baseOfQueue, renameFlagFor } from "./queue-renames.ts";
+import { baseOfQueue, type QueueRenames } from "./queue-renames.ts";
 
 /** Maximum bytes of the keys that are held back. Further keys are stored, because memory must not grow with the file. */
 const heldBytesMax = 32 << 20;
@@ -25,6 +25,7 @@ export class UnfitQueueFilter implements Batches {
   readonly #writer: PendingCallWriter;
   readonly #layout: ShardLayout | null;
   readonly #isDry: boolean;
+  readonly #renames: QueueRenames;
   /** The queues of failed jobs that fit, although the queues in which the jobs have failed do not. */
   readonly #stranded: QueueCounts = new Map();
   /** The jobs that were left out. */
@@ -38,7 +39,12 @@ export class UnfitQueueFilter implements Batches {
   #firstLine: number | null = null;
 
   /** A dry run only counts, so that its output does not depend on the cluster. */
-  constructor(writer: PendingCallWriter, layout: ShardLayout | null, isDry: boolean) {
+  constructor(
+    writer: PendingCallWriter,
+    layout: ShardLayout | null,
+    { isDry, renames }: { readonly isDry: boolean; readonly renames: QueueRenames },
+  ) {
+    this.#renames = renames;
     this.#isDry = isDry;
     this.#writer = writer;
     this.#layout = layout;
@@ -127,7 +133,12 @@ export class UnfitQueueFilter implements Batches {
       }),
     );
     const bases = [...new Set(Array.from(counts.keys(), baseOfQueue))];
-    const flags = renderLine(bases.slice(0, listedMax).map(renameFlagFor).join(" "));
+    const flags = renderLine(
+      bases
+        .slice(0, listedMax)
+        .map((queue) => this.#renames.flagFor(queue))
+        .join(" "),
+    );
     const segments = counted(this.#layout?.depth ?? 0, "segment", "segments");
     const reason = `in a keyspace with shards, the name of a queue needs ${segments} or a part in braces`;
     return `${queues}; ${reason}; import with ${flags}, or use a keyspace without shards`;

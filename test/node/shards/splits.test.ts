@@ -39,7 +39,7 @@ scenario("a dry run names what does not fit, and a problem creates nothing", asy
     /^problem: the object account\/\{a\} cannot be called/m,
     /^problem: the Deno KV database "app"/m,
     /^warning: if note is a kind of objects/m,
-    /^warning: --rename-queue has no effect on none/m,
+    /^warning: --rename-queue found no keys of these queues: none/m,
     `warning: the lease ${lease.id} has keys or locks on shards 0`,
   ])
     assert.match(text, line);
@@ -63,7 +63,7 @@ scenario("a renamed queue keeps its failed jobs, and overwrites no job", async (
   assert.match(await split(file, { renameQueue: ["mail={used}"] }), /^not_applied: .* twice/);
   assert.match(
     await split(file, { renameQueue: ["mail=post"] }),
-    /^not_applied: .*'mail=\{mail\}'/,
+    /^not_applied: .*'mail=\{post\}'/,
   );
   assert.match(await split(file, { renameQueue: ["mail={mail}"] }), /^ok/);
   for (const queue of ["{mail}", "{mail}/failed"])
@@ -88,6 +88,10 @@ scenario("a keyspace keeps its depth and its quota, and its source is unchanged"
   assert.match(
     await split(file, { ...flags, shards: 64 }),
     /^not_applied: .* need 64 replicas, but only 62 fit/,
+  );
+  assert.match(
+    await split(file, { ...flags, shards: 64, dryRun: true }),
+    /^no.*problem: .* only 62 fit.* less than 1 ?MB/s,
   );
   for (const name of ["old", "default"])
     assert.match(await split(file, { ...flags, name }), /^not_applied: .*use another name/);
@@ -146,6 +150,21 @@ scenario("only the unchanged command continues after an interruption", async (sc
   assert.equal(await contentOf(kv.keyspace("new")), await contentOf(kv));
   assert.match(await split(file, { shards: 3 }), isTaken);
   assert.ok(readFileSync(file).equals(bytes));
+});
+
+scenario("a repeat fails if another source has filled a shard", async (scope) => {
+  const { kv, backUp, split, type } = await splitScene(scope);
+  await fill(kv);
+  const file = await backUp();
+  const tell = (line: string): void => {
+    if (line.startsWith("restoring shard 1")) throw new Error("interrupted");
+  };
+  await rejects(split(file, { tell }), /interrupted/);
+  assert.match(await type("keyspace restore new --empty --force"), "has started empty");
+  assert.match(
+    await split(file),
+    /^unknown: shard 1 of keyspace new was not filled from this backup/,
+  );
 });
 
 scenario(

@@ -226,6 +226,13 @@ function unservedOf({ reports }: ShardSurvey, shard: Shard): Fault | null {
 function missingOf(survey: ShardSurvey, shard: Shard): Fault {
   const [newest] = copiesOf(survey, shard);
   const missing = "missing in this cluster; use kv keyspace restore";
+  // The first shard of a restore creates the other shards without a cluster.
+  if (shard.clusterId === "")
+    return problem(
+      "missing",
+      [],
+      `${missing} again, with the same flags, unless it is still running; or use kv keyspace delete`,
+    );
   if (newest === undefined)
     return problem(
       "missing",
