@@ -18,6 +18,15 @@ import type { Store } from "../../store/store.ts";
 /** A read that follows a linearizable one, or a write, on the same node. */
 export const local: ReadOptions = { level: "local" };
 
+const localReadsMax = 32;
+
+/**
+ * The options for a read in a long loop. If rows cannot be prefetched, local reads of cold rows block the node without a break.
+ * So some reads are linearizable, and wait for a turn of the node.
+ */
+export const inLoop = (count: number): ReadOptions =>
+  (count + 1) % localReadsMax === 0 ? {} : local;
+
 export interface QueueLanes {
   /** The lanes of jobs, the highest priority first. The empty lane is always among them. */
   readonly lanes: readonly string[];

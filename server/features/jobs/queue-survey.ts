@@ -24,7 +24,7 @@ import type { ReadOptions } from "../../store/options.ts";
 import type { Store } from "../../store/store.ts";
 import { infoOf, stateInQueue, type JobInfo, type ListedState } from "./job-info.ts";
 import type { QueueAccess } from "./queue-access.ts";
-import { compareLanes, lanesOf, local, type QueueLanes } from "./queue-lanes.ts";
+import { compareLanes, inLoop, lanesOf, local, type QueueLanes } from "./queue-lanes.ts";
 
 export interface QueueStatus extends Readonly<Record<ListedState, number>> {
   /** The time for which the oldest due job or schedule has been due. */
@@ -184,7 +184,7 @@ export async function listJobs(
       next = token;
       const own = stateInQueue(jobStateIn(row.value), dueInMsOf(parts, clocks));
       if (state !== "failed" && own !== state) continue;
-      const value = await store.get(valueKeyOfJob(queue, token), local);
+      const value = await store.get(valueKeyOfJob(queue, token), inLoop(jobs.length));
       if (!value.ok) return value;
       if (value.row === null) continue;
       const place = state === "failed" ? state : "queue";

@@ -61,7 +61,7 @@ import { occurrenceAfter, withRanges, type Timing } from "./calendar.ts";
 import { findJob } from "./job-lookup.ts";
 import { remove } from "./job-moves.ts";
 import type { QueueAccess } from "./queue-access.ts";
-import { local } from "./queue-lanes.ts";
+import { inLoop, local } from "./queue-lanes.ts";
 
 export interface Schedule {
   readonly name: string;
@@ -340,7 +340,7 @@ export async function listSchedules(
   for (const row of listed.rows) {
     if (bytes >= valueBytesMax) return { ok: true, schedules, next };
     next = tokenOfDueKey(queue, row.key);
-    const value = await store.get(valueKeyOfJob(queue, next), local);
+    const value = await store.get(valueKeyOfJob(queue, next), inLoop(schedules.length));
     if (!value.ok) return value;
     const schedule = value.row && scheduleIn(next, row, value.row);
     if (schedule !== null) schedules.push(schedule);
