@@ -151,6 +151,7 @@ export class SplitTarget {
         );
         // The keyspace may have been deleted meanwhile, and the next shard would create it again.
         const replaced = shard === 0 ? null : await this.#unlessMarked();
+        if (replaced?.code === "conflict") return { ...replaced, outcome: "unknown" };
         const sent = replaced ?? (await this.#send(child, replicas));
         if (sent.ok) restored.push(sent.answer);
         else if (!isIntact(sent))

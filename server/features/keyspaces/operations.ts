@@ -92,7 +92,7 @@ export const olderNodeText = ({ field }: Failure): string | null =>
     : null;
 
 export const shardFlags = {
-  shards: "Spread the keys over N Raft groups, about one for each node (default: 1)",
+  shards: "Spread the keys over N Raft groups, about one per node (default of create: 1)",
   shardDepth: "Keys whose first N segments are equal are on one shard (default: 2)",
 };
 

@@ -18,6 +18,7 @@ export async function splitScene(scope: Scope, more: Partial<EmbeddedNodeOptions
   const endpoints = [endpointOf(server)];
   return {
     kv,
+    endpoints,
     type: (line: string) => typeAt(server, line),
     names: () => server.shards.catalog.table.current.keyspaces.map(({ name }) => name),
     backUp: async (): Promise<string> => {

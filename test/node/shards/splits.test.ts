@@ -7,6 +7,10 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { openKv } from "../../../client/adapters/deno-kv.ts";
 import type { Client } from "../../../client/client.ts";
+import type { KeyspaceUpload } from "../../../cmd/directory/keyspace-upload.ts";
+import type { ChildFile } from "../../../cmd/split/parent-split.ts";
+import type { SplitPlan } from "../../../cmd/split/split-plan.ts";
+import { SplitTarget } from "../../../cmd/split/split-target.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { refusalOf } from "./backup-scene.ts";
@@ -165,6 +169,19 @@ scenario("a repeat fails if another source has filled a shard", async (scope) =>
     await split(file),
     /^unknown: shard 1 of keyspace new was not filled from this backup/,
   );
+});
+
+scenario("if the keyspace was replaced between two shards, no repeat is advised", async (scope) => {
+  const { endpoints, type } = await splitScene(scope);
+  await type("keyspace create new --replicas 1");
+  const upload: Partial<KeyspaceUpload> = {
+    endpoints,
+    values: { name: "new" } as KeyspaceUpload["values"],
+  };
+  const target = new SplitTarget({ runMark: "mark" } as SplitPlan, upload as KeyspaceUpload);
+  const done = await target.restore([{ shard: 1, bytes: 0 } as ChildFile], 1);
+  target.close();
+  assert.match(done.ok ? "ok" : `${done.outcome}: ${done.detail}`, /^unknown: .*use another name$/);
 });
 
 scenario(
