@@ -7,7 +7,7 @@ import { join } from "node:path";
 import type { ClusterNode } from "./cluster.ts";
 import { cleanEnvironment, executable } from "./executable.ts";
 import type { Scope } from "./scope.ts";
-import { inTime } from "./wait.ts";
+import { inTime, until } from "./wait.ts";
 
 const commandMs = 20_000;
 
@@ -47,8 +47,22 @@ export class ManualShell {
     symlinkSync(executable, join(own, "kv"));
   }
 
-  /** What a terminal would show. */
+  /**
+   * What a terminal would show. On a slow machine, `kv keyspace create` and `delete` return before the cluster has
+   * finished, and say so. The result is then the state of the keyspace when it has finished.
+   */
   async run(command: string): Promise<string> {
+    const output = await this.#outputOf(command);
+    const [, name, state] = /^(\S+): (forming|deleting),/m.exec(output) ?? [];
+    if (name === undefined || !/kv keyspace (create|delete) /.test(command)) return output;
+    return until(`${name} is no longer ${state}`, commandMs, async () => {
+      const lines = (await this.#outputOf(`'${executable}' keyspace list; echo $?`)).split("\n");
+      const line = lines.find((each) => each.startsWith(`${name}: `)) ?? `${name}: deleted`;
+      return lines.at(-1) === "0" && !line.startsWith(`${name}: ${state}`) && line;
+    });
+  }
+
+  async #outputOf(command: string): Promise<string> {
     const real = this.#places.reduce(
       (text, place) => text.replaceAll(place.manual, place.real),
       command,
@@ -61,8 +75,6 @@ export class ManualShell {
     let output = "";
     child.stdout.setEncoding("utf8").on("data", (text: string) => (output += text));
     await inTime(command, commandMs, once(child, "close"));
-    // `kv keyspace create` has a deadline of its own, which a slow machine can miss.
-    if (output.includes("it has no leader yet")) throw new Error(`not within 5000 ms: ${command}`);
     return this.#places
       .reduce((text, place) => text.replaceAll(place.real, place.manual), output)
       .trimEnd();
