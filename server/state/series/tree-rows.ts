@@ -77,11 +77,11 @@ export const blockOfPart = (rows: RowReader, { id }: TreePart, number: number): 
   must(rows.get(blockKey(id, number)), "a block of the tree has a row").value;
 
 /** The runs in the part's own blocks, the oldest first: of all series, or of the series `only`. */
-export const runsOfPart = (rows: RowReader, part: TreePart, only?: PackedName): ValueRun[] =>
-  runsInBlocks(
-    Array.from({ length: part.blocks }, (_, at) => blockOfPart(rows, part, at)),
-    only,
-  );
+export function runsOfPart(rows: RowReader, part: TreePart, only?: PackedName): ValueRun[] {
+  const blocks: Uint8Array[] = [];
+  for (let at = 0; at < part.blocks; at++) blocks.push(blockOfPart(rows, part, at));
+  return runsInBlocks(blocks, only);
+}
 
 /** The position of the child that has this name. */
 export const childWithName = (children: readonly TreePart[], name: PackedName): number =>

@@ -4,11 +4,13 @@ import { deepStrictEqual } from "node:assert";
 import { createHash } from "node:crypto";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { must } from "../../../../server/base/assert.ts";
 import { planOf } from "../../../../server/features/series/plan.ts";
 import { prefixRange } from "../../../../server/state/commands/key-range.ts";
 import { bucketOf } from "../../../../server/state/commands/series.ts";
 import { treeLimits } from "../../../../server/state/series/pending-values.ts";
 import { keptLevelsIn, levelsKey } from "../../../../server/state/series/series-levels.ts";
+import { packTreeTop, treeKey, treeTopOf } from "../../../../server/state/series/tree-rows.ts";
 import { drawnPrefixes, DrawnSeries, SeriesRows, smallTree } from "./drawn-series.ts";
 
 const dayMs = 86_400_000;
@@ -127,6 +129,17 @@ test("late values do not make a page grow beyond its plain form", () => {
   const plan = { ...time, originMs: time.fromMs, stepMs: 10_000, spans: [{ ...time, level: 0 }] };
   const found = series.ask({ type: "series", name: "a", ...plan });
   assert.equal(found.type === "series" && found.points?.map(({ count }) => count), [500, 500]);
+});
+
+test("a wrong count of blocks fails at the first missing block, however large it is", () => {
+  const series = new SeriesRows(treeLimits);
+  add(series, ["a"], startMs);
+  const row = must(series.rows.get(treeKey), "the tree has a row");
+  const top = must(treeTopOf({ get: () => row } as never), "the tree has a root");
+  const value = packTreeTop({ ...top, root: { ...top.root, blocks: 2 ** 40 } });
+  series.rows.set(treeKey, { ...row, value });
+  const read = () => series.ask({ type: "series-names", range: prefixRange(""), limit: 100 });
+  assert.throws(read, /a block of the tree has a row/);
 });
 
 test.run();
