@@ -7,8 +7,9 @@
  *   3. Without them, the node is silent. `request-loop.ts` then asks the next node.
  *
  * A probe cannot show that the connection of the request has died, or that a proxy has passed the request to a frozen node.
- * So signs of life count for the first request of a call only for a limited time. Then the client sends one more request,
- * and uses the first response. That time is `timeout`, or half of `longReadTimeout` if that is less.
+ * So signs of life count only for a limited time: `timeout`, or half of `longReadTimeout` if that is less. Then the client
+ * sends one more request, and uses the first response. That request takes a new connection, because idle connections often
+ * die together. Not every `fetch` obeys that, so the request is doubted too, but only after at least a minute.
  *
  * Time is counted in ticks of a timer, so a program that blocks its event loop does not blame the node.
  */

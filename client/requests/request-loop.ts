@@ -84,6 +84,8 @@ const writeShareMsMin = 2_500;
 const turnMsMax = 1_000;
 /** The maximum number of connections on which the last node of a round gets one call. */
 const connectionsTriedMax = 4;
+/** The minimum time for which a long read is trusted that runs beside an earlier request of its call. */
+const furtherReadMsMin = 60_000;
 
 interface Effort {
   /** The time for the answers, without the waits that the call asks for. */
@@ -370,7 +372,6 @@ export class RequestLoop {
   #send(url: string, call: Call, round: Round): Exchange {
     const { limit, misses, eachNodeOnce, timeoutMs, asked, running, turnMs } = round;
     const { endpoints, fetch, direct, longReadTimeoutMs } = this.#options;
-    const isFirst = asked.size === 0;
     const left = Math.max(1, endpoints.countBeside(asked));
     const needsNewConnection = asked.has(url) || misses.wasSilent(url);
     asked.add(url);
@@ -395,7 +396,15 @@ export class RequestLoop {
     const connectMs = isOnce && left > 1 ? turnMs : undefined;
     const shareMs = mayLeave ? times.shareMs + times.waitMs : Infinity;
     if (isLongRead(call)) {
-      const way = { connectMs, needsNewConnection, timeoutMs: Infinity };
+      const isAlone = running.size === 0;
+      const trustedMs = isAlone
+        ? Math.min(timeoutMs, longReadTimeoutMs / 2)
+        : Math.max(timeoutMs, furtherReadMsMin);
+      const way = {
+        connectMs,
+        needsNewConnection: needsNewConnection || !isAlone,
+        timeoutMs: Infinity,
+      };
       return new LongRead({
         send: (onData) =>
           (isPlain(call) ? direct?.ask(url, request, { ...way, repeatable }) : null) ??
@@ -403,8 +412,7 @@ export class RequestLoop {
         probe: async () => this.#probes?.isReady(url) ?? true,
         // A node that is told how long it may wait for a revision uses all of that time.
         onLife: () => call.timing === undefined && limit.extend(timeoutMs, longReadTimeoutMs),
-        trustedMs:
-          isFirst && this.#probes !== null ? Math.min(timeoutMs, longReadTimeoutMs / 2) : Infinity,
+        trustedMs: this.#probes === null ? Infinity : trustedMs,
         limit,
         shareMs,
       });

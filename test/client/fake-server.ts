@@ -18,6 +18,7 @@ export interface FakeRequest {
 export type Handler = (
   asked: FakeRequest,
   turn: number,
+  init?: RequestInit,
 ) => Response | Promise<Response> | "refused";
 
 /**
@@ -46,7 +47,10 @@ export function fakeClient(
         body: typeof init.body === "string" ? init.body : "",
       };
       asked.push(question);
-      const answer = await Promise.race([handler(question, asked.length), aborted(init.signal)]);
+      const answer = await Promise.race([
+        handler(question, asked.length, init),
+        aborted(init.signal),
+      ]);
       if (answer !== "refused") return answer;
       throw new TypeError("fetch failed", { cause: new Error("connect ECONNREFUSED") });
     },

@@ -32,8 +32,8 @@ async function countWith(handler: Handler, options: ConnectOptions = {}) {
 
 const alive =
   (read: Handler): Handler =>
-  (request, turn) =>
-    request.path === "/readyz" ? new Response("ready") : read(request, turn);
+  (request, turn, init) =>
+    request.path === "/readyz" ? new Response("ready") : read(request, turn, init);
 
 for (const eachNodeOnce of [false, true]) {
   const how = eachNodeOnce ? "with `eachNodeOnce`" : "by default";
@@ -70,6 +70,26 @@ for (const eachNodeOnce of [false, true]) {
 test("a read succeeds if only its connection has died", async () => {
   const { result } = await countWith(alive((_, turn) => (turn === 1 ? never : counted(7))));
   assert.is(result, 7);
+});
+
+test("if all idle connections have died, the second request of a read takes a new one", async () => {
+  const { result, ms } = await countWith(
+    alive((_request, _turn, init = {}) => ("needsNewConnection" in init ? counted(7) : never)),
+  );
+  assert.is(result, 7);
+  assert.ok(ms <= 11_000, `${ms} ms`);
+});
+
+test("a read succeeds if the connection of its second request has died", async () => {
+  for (const [first, endMs] of [
+    [() => Promise.reject(new Error("ECONNREFUSED")), 13_000],
+    [() => never, 75_000],
+  ] as const) {
+    const reads = [first, () => never];
+    const { result, ms } = await countWith(alive(() => reads.shift()?.() ?? counted(7)));
+    assert.is(result, 7);
+    assert.ok(ms <= endMs, `${ms} ms`);
+  }
 });
 
 test("a given timeout holds, and the error says that the node is running", async () => {
