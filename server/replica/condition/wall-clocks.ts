@@ -12,6 +12,8 @@
  *   - All readings end when a clock of this node jumps, as after a suspend, and when a peer jumps ahead of this node.
  *     Otherwise two clocks that were wrong one after the other could form a majority. The node then asks for new pulses.
  *
+ * A pulse that has waited during a pause of this node would make the time late. So it does not replace a recent, current reading.
+ *
  * The first majority may have a clock that is behind. If the missing members could outvote it, the time stays unknown for
  * another second. No highest time is kept: after a correction, the time goes back.
  */
@@ -26,6 +28,10 @@ const toleranceMs = 1_000;
 export const clockSkewMsMax = 2_000;
 const jumpMsMin = 250;
 const readingMsMax = 12_000;
+/** A longer gap between two looks at the clocks is a pause of this node. */
+const pauseMsMin = 150;
+/** A reading with this much time left outlasts the next pulse. */
+const keptMsMin = 5_500;
 /** How long the first majority waits for the missing members. */
 const settleMs = 1_000;
 
@@ -70,6 +76,8 @@ export class WallClocks {
   #heardSinceMs: number | null = null;
   #agreement: Agreement | null = null;
   #awaitedUntilMs = Infinity;
+  /** The monotonic times of the last pause. */
+  #pause = { startMs: -Infinity, endMs: -Infinity };
 
   constructor(options: WallClockOptions) {
     this.#options = options;
@@ -132,6 +140,7 @@ export class WallClocks {
 
   heard(from: NodeId, wallMs: number): void {
     this.#look();
+    if (this.#hasWaited(from, wallMs)) return;
     const offsetMs = wallMs - this.#monotonicMs;
     const movedMs = offsetMs - (this.#readings.get(from)?.offsetMs ?? -Infinity);
     if (Math.min(movedMs, wallMs - this.#wallMs) >= jumpMsMin) this.#endReadings();
@@ -150,12 +159,23 @@ export class WallClocks {
     this.#agree();
   }
 
+  /** Whether a recent reading says that this pulse has arrived during the pause that has just ended. */
+  #hasWaited(from: NodeId, wallMs: number): boolean {
+    const reading = this.#readings.get(from);
+    if (reading === undefined || reading.untilMs - this.#monotonicMs < keptMsMin) return false;
+    const { startMs, endMs } = this.#pause;
+    const arrivedMs = wallMs - reading.offsetMs;
+    return startMs <= arrivedMs && arrivedMs < endMs && this.#monotonicMs - endMs < pauseMsMin;
+  }
+
   /** Reads the clocks of this node, and notices a jump. */
   #look(): void {
     const { clock, stallMs } = this.#options;
     const beforeMs = this.#monotonicMs;
     this.#monotonicMs = clock.monotonicMs();
     this.#wallMs = clock.wallMs();
+    if (this.#monotonicMs - beforeMs > pauseMsMin)
+      this.#pause = { startMs: beforeMs, endMs: this.#monotonicMs };
     const offsetMs = this.#wallMs - this.#monotonicMs;
     const isSteady = Math.abs(offsetMs - this.#ownOffsetMs) < jumpMsMin;
     if (isSteady && this.#monotonicMs - beforeMs < stallMs) return;

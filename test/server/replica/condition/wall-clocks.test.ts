@@ -11,6 +11,7 @@ import {
   type Carrier,
 } from "../../../../server/replica/condition/node-conditions.ts";
 import { isPulse } from "../../../../server/replica/condition/pulse.ts";
+import { WallClocks } from "../../../../server/replica/condition/wall-clocks.ts";
 import { SimulatedNodes, VirtualTime } from "../../simulated-nodes.ts";
 
 const hourMs = 3_600_000;
@@ -234,6 +235,42 @@ test("beside members without pulses, the wait for clocks ends, and the own clock
   nodes.time.run(1_500);
   assert.equal([conditions.awaitsClocks, conditions.timeOfDayMs()], [false, null]);
   assert.is(conditions.agreedWallMs(nodes.time.nowMs), nodes.time.nowMs);
+});
+
+/** Returns a function that pauses node 1, gives it a pulse of each peer that is `behindMs` behind, and returns the error of its time. */
+function pausingNode() {
+  let nowMs = 0;
+  const clocks = new WallClocks({
+    self: nodeId(1),
+    clock: { monotonicMs: () => nowMs, wallMs: () => startMs + nowMs },
+    members: () => [1, 2, 3].map((id) => ({ id: nodeId(id), role: "voter" })),
+    stallMs: 2_000,
+    wantPulses() {},
+  });
+  const errorAfter = (pauseMs: number, behindMs: number): number => {
+    nowMs += pauseMs;
+    for (const id of [2, 3]) {
+      clocks.tick();
+      clocks.heard(nodeId(id), startMs + nowMs - behindMs);
+    }
+    return (clocks.timeOfDayMs() ?? NaN) - startMs - nowMs;
+  };
+  errorAfter(0, 0);
+  return errorAfter;
+}
+
+test("pulses that have waited during a pause do not make the time late, but a correction counts", () => {
+  const errorAfter = pausingNode();
+  assert.is(errorAfter(400, 240), 0);
+  assert.is(errorAfter(1_900, 1_800), 0);
+  assert.is(errorAfter(400, 500), -500);
+});
+
+test("a node that pauses again and again keeps no reading for long, and still knows the time", () => {
+  const errorAfter = pausingNode();
+  const errors = Array.from({ length: 100 }, () => errorAfter(400, 240));
+  assert.equal([...new Set(errors)], [0, -240]);
+  assert.is(errors[20], -240);
 });
 
 test.run();
