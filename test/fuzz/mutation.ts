@@ -96,7 +96,10 @@ export function chunksOf(bytes: Uint8Array, tape: Tape): Uint8Array[] {
   const least = Math.ceil(bytes.byteLength / chunksMax);
   const most = Math.max(least, tape.pick([bytes.byteLength, 1 << 16, 16, 3, 1]));
   for (let at = 0; at < bytes.byteLength;) {
-    const end = Math.min(bytes.byteLength, at + 1 + (most > 1 ? tape.below(most) : 0));
+    const drawn = 1 + (most > 1 ? tape.below(most) : 0);
+    // A tape that has ended draws only single bytes.
+    const size = chunks.length < chunksMax ? drawn : Math.max(least, drawn);
+    const end = Math.min(bytes.byteLength, at + size);
     chunks.push(bytes.slice(at, end));
     at = end;
   }
