@@ -48,8 +48,8 @@ export class ManualShell {
   }
 
   /**
-   * What a terminal would show. On a slow machine, `kv keyspace create` and `delete` return before the cluster has
-   * finished, and say so. The result is then the state of the keyspace when it has finished.
+   * Returns the output of the command. On a slow machine, `kv keyspace create` and `delete` can return before the cluster
+   * has finished. This method then waits, and returns the final state of the keyspace.
    */
   async run(command: string): Promise<string> {
     const output = await this.#outputOf(command);
