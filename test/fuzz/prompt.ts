@@ -152,6 +152,12 @@ export function checkParser(tape: Tape): void {
   else if ("key" in command) assert.ok(command.key.length > 0 && !command.key.includes("\0"));
 }
 
+/** A word that resembles a path of Windows also gets a warning, which does not change the command. */
+function readBack(line: string) {
+  const parsed = parseToCall(line);
+  return parsed.ok ? { ok: true, command: parsed.command } : parsed;
+}
+
 /** What is shown as a word reads back as that word, and different values look different. */
 export function checkRendering(tape: Tape): void {
   const value = drawBytes(tape);
@@ -159,7 +165,7 @@ export function checkRendering(tape: Tape): void {
   const shownKey = renderKey(key);
   assertSafe(shownKey, "a key");
   if (key !== "") {
-    assert.equal(parseToCall(`get ${shownKey}`), {
+    assert.equal(readBack(`get ${shownKey}`), {
       ok: true,
       command: { name: "get", key, options: {} },
     });
@@ -168,7 +174,7 @@ export function checkRendering(tape: Tape): void {
   if (start !== "") {
     const whole = start.startsWith('"') ? `${start}"` : start;
     const command = { name: "list", options: { prefix: key } };
-    assert.equal(parseToCall(`list ${whole}`), { ok: true, command });
+    assert.equal(readBack(`list ${whole}`), { ok: true, command });
   }
   const asJson = jsonLine({ key });
   assertSafe(asJson, "a line of JSON");
@@ -184,7 +190,7 @@ export function checkRendering(tape: Tape): void {
   if (shownValue !== text) {
     const put = { name: "put", key: "k", value: new Uint8Array(value) };
     const command = { ...put, options: { contentType: contentTypeOf(value) } };
-    assert.equal(parseToCall(`put k ${shownValue}`), { ok: true, command }, "the quotes read back");
+    assert.equal(readBack(`put k ${shownValue}`), { ok: true, command }, "the quotes read back");
   }
   const imitation = new TextEncoder().encode(shownValue);
   const isSame = Buffer.compare(imitation, value) === 0;

@@ -22,7 +22,8 @@ export function checkQueueRenames(tape: Tape): void {
   }
   const [from = "", to = ""] = [...renames.names].flat();
   const odd = [null, 1, text(), [null], { queue: 1 }, { queue: from, options: 1 }][tape.below(6)];
-  const job = { queue: from, keysIfFailed: tape.once(2) ? odd : [`${from}/lost`] };
+  // The keys of a job lie below its queue, which may be the queue of failed jobs.
+  const job = { queue: from, keysIfFailed: tape.once(2) ? odd : [`${from}/failed/lost`] };
   const json = { ...job, to: tape.once(2) ? odd : { queue: from, options: job } };
   const value = Buffer.from(tape.once(4) ? text() : JSON.stringify(json));
   const end = `${tape.once(2) ? "/failed" : ""}/${endings[tape.below(endings.length)]}`;
