@@ -39,6 +39,12 @@ test("deno-kv accepts the rows of a damaged message that enqueues a value", asyn
   assert.is(await tryInput(target, Buffer.from("AAAAAKh6", "base64"), { runMsMax }), null);
 });
 
+test("series-rows ends with an assertion if a branch has itself as a descendant", async () => {
+  const target = targets.find(({ name }) => name === "series-rows");
+  assert.ok(target);
+  assert.is(await tryInput(target, Buffer.from("Vp+SfuwAVYST", "base64"), { runMsMax }), null);
+});
+
 test("a fault is found and made small", async () => {
   const target: Target = {
     name: "needle",

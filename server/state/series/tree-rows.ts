@@ -8,7 +8,7 @@
  * | `\0series-block/ID/NUMBER` | a block of the part (`value-blocks.ts`). The oldest one has the number 0 |
  */
 
-import { must } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import { firstWhere } from "../commands/first-where.ts";
 import type { RowReader } from "../rows/rows.ts";
 import { PackedReader, PackedWriter, type PackedName } from "./packed.ts";
@@ -24,6 +24,8 @@ export interface TreePart {
   readonly blocks: number;
   readonly values: number;
   readonly bytes: number;
+  /** The branch from which this description was read. It is not stored. */
+  readonly parent?: TreePart | undefined;
 }
 
 export interface TreeTop {
@@ -41,13 +43,14 @@ function writeParts(writer: PackedWriter, parts: readonly TreePart[]): void {
   }
 }
 
-const readPart = (reader: PackedReader): TreePart => ({
+const readPart = (reader: PackedReader, parent?: TreePart): TreePart => ({
   from: reader.name(),
   id: reader.count(),
   isLeaf: reader.count() === 1,
   blocks: reader.count(),
   values: reader.count(),
   bytes: reader.count(),
+  parent,
 });
 
 export const packTreeTop = ({ nextId, root }: TreeTop): Uint8Array =>
@@ -65,11 +68,14 @@ export function treeTopOf(rows: RowReader): TreeTop | null {
 }
 
 /** A leaf has no children. */
-export function childrenOfPart(rows: RowReader, { id, isLeaf }: TreePart): TreePart[] {
+export function childrenOfPart(rows: RowReader, part: TreePart): TreePart[] {
+  const { id, isLeaf } = part;
   if (isLeaf) return [];
+  for (let above = part.parent; above !== undefined; above = above.parent)
+    assert(above.id !== id, "a branch is not its own descendant");
   const reader = new PackedReader(must(rows.get(branchKey(id)), "a branch has a row").value);
-  const children = [readPart(reader)];
-  while (!reader.isAtEnd) children.push(readPart(reader));
+  const children = [readPart(reader, part)];
+  while (!reader.isAtEnd) children.push(readPart(reader, part));
   return children;
 }
 
