@@ -155,7 +155,8 @@ export function checkParser(tape: Tape): void {
 /** A word that resembles a path of Windows also gets a warning, which does not change the command. */
 function readBack(line: string) {
   const parsed = parseToCall(line);
-  return parsed.ok ? { ok: true, command: parsed.command } : parsed;
+  const isPathWarning = parsed.ok && parsed.warning?.endsWith("keep its backslash)");
+  return isPathWarning ? { ok: true, command: parsed.command } : parsed;
 }
 
 /** What is shown as a word reads back as that word, and different values look different. */
