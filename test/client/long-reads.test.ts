@@ -82,7 +82,7 @@ test("if all idle connections have died, the second request of a read takes a ne
 
 test("a read succeeds if the connection of its second request has died", async () => {
   for (const [first, endMs] of [
-    [() => Promise.reject(new Error("ECONNREFUSED")), 13_000],
+    [() => "refused" as const, 13_000],
     [() => never, 75_000],
   ] as const) {
     const reads = [first, () => never];
