@@ -21,7 +21,7 @@ import type { Clock, ReplicaPorts, Timer } from "../../ports.ts";
 import type { PeerMessage } from "../../protocol/peer-message.ts";
 import type { Member } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
-import { isPulse, pulseIn, pulseMessage, type Pulse } from "./pulse.ts";
+import { alertPulseMs, calmPulseMs, isPulse, pulseIn, pulseMessage, type Pulse } from "./pulse.ts";
 import { sicknessIn, sicknessText, type Sickness } from "./sickness.ts";
 import { hasFastDisk, Vitals } from "./vitals.ts";
 import { WallClocks } from "./wall-clocks.ts";
@@ -56,7 +56,6 @@ interface Episode {
 
 const relapseMs = 10_000;
 const beatMs = 50;
-const [alertPulseMs, calmPulseMs] = [250, 5_000];
 /** An alert ends this long after its last reason. Late pulses count for the same time. */
 const alertMs = 8_000;
 /** A heartbeat or a pulse is late after this delay. TCP needs longer to replace a lost packet. */

@@ -9,6 +9,9 @@ import { asResponse, noRequestId } from "../../protocol/envelope.ts";
 import { encodeJson, nodeIdShape, shaped } from "../../protocol/peer-json.ts";
 import type { Answer, PeerMessage } from "../../protocol/peer-message.ts";
 
+/** The time between two pulses during an alert, and without one. */
+export const [alertPulseMs, calmPulseMs] = [250, 5_000];
+
 const amount = v.pipe(v.number(), v.finite(), v.minValue(0));
 
 const pulseShape = v.object({

@@ -21,17 +21,18 @@
 import type { Clock } from "../../ports.ts";
 import type { Member } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
+import { calmPulseMs } from "./pulse.ts";
 
 /** Clocks that are this close agree. */
 const toleranceMs = 1_000;
 /** Health reports a larger difference between two clocks. */
 export const clockSkewMsMax = 2_000;
 const jumpMsMin = 250;
-const readingMsMax = 12_000;
+const readingMsMax = 2 * calmPulseMs + 2_000;
 /** A longer gap between two looks at the clocks is a pause of this node. */
 const pauseMsMin = 150;
 /** A reading with this much time left outlasts the next pulse. */
-const keptMsMin = 5_500;
+const keptMsMin = calmPulseMs + 500;
 /** How long the first majority waits for the missing members. */
 const settleMs = 1_000;
 
