@@ -24,6 +24,8 @@ export class RelayExecution extends RelayExchange {
   readonly #options: ExecutionOptions;
   #bytes = 0;
   #collected: CollectedBody | null = null;
+  /** Ticks since the last bytes of a request that is not yet complete. */
+  #stalledTicks = 0;
   /** Null until the request is executed. */
   #controller: AbortController | null = null;
   /** The streamed answer. Null after its end, and for other answers. */
@@ -51,10 +53,18 @@ export class RelayExecution extends RelayExchange {
   }
 
   protected take(data: Uint8Array): void {
+    this.#stalledTicks = 0;
     const whole = this.#collected?.add(data) ?? "invalid";
     if (whole === "invalid") this.abort();
     else if (whole === "more") this.grant(this.session.line.limits.windowBytes);
     else this.#execute(whole);
+  }
+
+  /** If a head announces too many bytes, each side waits for the other, and both report progress. */
+  override tick(): void {
+    super.tick();
+    if (this.#collected === null) return;
+    if (++this.#stalledTicks >= this.session.line.limits.stalledTicks) this.abort();
   }
 
   #execute(body: Uint8Array): void {

@@ -15,6 +15,8 @@ const defaults = {
   tickMs: 400,
   /** An exchange breaks after this many ticks without a sign that it goes on. */
   brokenTicks: 5,
+  /** An incomplete request is rejected after this many ticks without further bytes. */
+  stalledTicks: 25,
   /** A peer counts as silent after this many ticks without a reaction. */
   silentTicks: 3,
   /** Pause before the next attempt if the outbox is full. */

@@ -26,7 +26,7 @@ async function relaying(answer: (request: RelayedRequest) => Body) {
       random: systemRandom,
       network: end.transport,
       // The machine of a test may be slow.
-      limits: { brokenTicks: 100, silentTicks: 100 },
+      limits: { brokenTicks: 100, silentTicks: 100, stalledTicks: 100 },
       onBug: (error) => end.bugs.push(error),
       execute: (request) => Promise.resolve({ status: 200, headers: {}, body: answer(request) }),
     });

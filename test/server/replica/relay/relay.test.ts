@@ -345,6 +345,32 @@ test("a lost part of an idle stream is noticed, and lost credit or a lost hello 
   assert.ok(source.isCancelled);
 });
 
+test("a request whose head announces too many bytes is rejected", async () => {
+  for (const bytes of [13, partBytesMax + 13]) {
+    const { pair, executed } = await serving();
+    pair.fate = (content) => {
+      if (content.kind === "request") Object.assign(content, { bodyBytes: bytes + 1 });
+      return [1];
+    };
+    const sent = pair.send({ body: pattern(bytes) });
+    await pair.run(11_000);
+    assert.equal([sent.result, executed, pair.open], [{ kind: "rejected" }, [], 0]);
+  }
+});
+
+test("a large request may need long to arrive, and long to be executed", async () => {
+  const { pair, executed } = await serving(never);
+  // The delay of each message grows to three seconds.
+  pair.fate = () => [Math.min(3_000, pair.time.nowMs / 4)];
+  const body = pattern(10 * windowBytes);
+  const sent = pair.send({ body });
+  await pair.run(20_000);
+  assert.is(executed.length, 0, "the request is still on its way");
+  await pair.run(90_000);
+  assertBytes(executed[0]?.request.body ?? null, body);
+  assert.is(sent.result, null);
+});
+
 test("a full outbox rejects a request, and only delays answers and parts", async () => {
   const { pair } = await serving();
   const body = pattern(1 << 20);
