@@ -67,10 +67,10 @@ function drawBody(tape: Tape, draw: (tape: Tape) => unknown): Buffer {
   return Buffer.concat([Buffer.from(`${JSON.stringify(items)}\n`), tape.bytes(sent)]);
 }
 
-/** The first line and what follows it. */
+/** The first line, which may begin with a byte order mark, and what follows it. */
 function halves(body: Buffer): [line: unknown, values: Buffer] {
   const end = body.indexOf("\n");
-  return [JSON.parse(body.toString("utf8", 0, end)), body.subarray(end + 1)];
+  return [JSON.parse(new TextDecoder().decode(body.subarray(0, end))), body.subarray(end + 1)];
 }
 
 type Item =
