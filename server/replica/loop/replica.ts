@@ -428,7 +428,13 @@ export class Replica {
    */
   mayReadByLease(): boolean {
     if (this.#isStopped || this.#isRejecting || this.#comparison.isDoubted) return false;
-    if (!this.#readLease.allowsRead()) return false;
+    try {
+      if (!this.#readLease.allowsRead()) return false;
+    } catch (error) {
+      // The lease reads a term from the log, which may be damaged.
+      this.#stopFor(error);
+      return false;
+    }
     this.measures.leaseReads++;
     return true;
   }
@@ -700,10 +706,14 @@ export class Replica {
       this.#options.checkLock?.();
       run();
     } catch (error) {
-      this.#isStopped = true;
-      this.#ticker.cancel();
-      this.#options.fatal(error);
+      this.#stopFor(error);
     }
+  }
+
+  #stopFor(error: unknown): void {
+    this.#isStopped = true;
+    this.#ticker.cancel();
+    this.#options.fatal(error);
   }
 
   /** Returns the messages that were in the inbox. */

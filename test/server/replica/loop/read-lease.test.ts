@@ -6,6 +6,7 @@ import { defaultLimits } from "../../../../server/limits.ts";
 import type { PeerMessage } from "../../../../server/protocol/peer-message.ts";
 import type { NodeId } from "../../../../server/raft/entry.ts";
 import { knownFeatures } from "../../../../server/state/keys/known-features.ts";
+import { RaftLog } from "../../../../storage/log/raft-log.ts";
 import { SimulatedNodes } from "../../simulated-nodes.ts";
 
 const { readLeaseMs, electionTimeoutMs, firstElectionTimeoutMs, tickMs } = defaultLimits;
@@ -163,6 +164,21 @@ test("a voter that crashes after its grant, in its first term, keeps the promise
   nodes.replica(other).unreachable(leader);
   nodes.time.until(() => successorAmong(nodes, [other]) === other, 3 * electionTimeoutMs);
   assert.not(nodes.replica(leader).mayReadByLease());
+});
+
+test("a log that fails during a read by lease stops its replica, and the read does not throw", () => {
+  const { nodes, leader, holds } = leasedScene();
+  const damage = new Error("the log is damaged");
+  const methods = Object.getOwnPropertyDescriptors(RaftLog.prototype);
+  RaftLog.prototype.term = () => {
+    throw damage;
+  };
+  try {
+    assert.not(holds());
+  } finally {
+    Object.defineProperty(RaftLog.prototype, "term", methods.term);
+  }
+  assert.is(nodes.host(leader).died, damage);
 });
 
 test("a node that stops answers no read by its lease", () => {
