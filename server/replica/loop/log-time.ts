@@ -59,8 +59,10 @@ export class LogTime {
     const newest = entries.findLast(({ term }) => term !== ownTerm) ?? oldest;
     // The first leader of a cluster has no time yet when it makes its first entry.
     if (newest.timeMs === 0) return;
-    this.observe(newest.timeMs);
-    // The first entry of a term repeats the stamp before it. A node that catches up gets committed entries of any age.
+    // The first entry of a term repeats the stamp before it, so alone it would only set the time back.
+    if (entries.some(({ kind, term }) => kind !== "noop" && term !== ownTerm))
+      this.observe(newest.timeMs);
+    // A node that catches up gets committed entries of any age.
     const mayBeOld = newest.kind === "noop" || (newest.index <= commitIndex && !this.isRecent);
     this.#heardMs = mayBeOld ? null : this.#clock.wallMs();
   }

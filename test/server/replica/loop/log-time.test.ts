@@ -50,7 +50,7 @@ test("of entries that were written it follows those of other leaders, and not it
   Object.assign(clock, { wall: 0, monotonic: 0 });
   const time = new LogTime(port, 5_000);
   const stamped = (at: number, timeMs: number): LogEntry => {
-    return { index: index(at), term: term(at), kind: "noop", timeMs, data: new Uint8Array() };
+    return { index: index(at), term: term(at), kind: "command", timeMs, data: new Uint8Array() };
   };
   clock.monotonic = 100;
   time.observeEntries([stamped(3, 5_000)], term(3), 0);
@@ -59,6 +59,18 @@ test("of entries that were written it follows those of other leaders, and not it
   assert.is(time.nowMs(0), 5_040);
   time.observeEntries([stamped(2, 5_040), stamped(3, 5_060)], null, 0);
   assert.is(time.nowMs(0), 5_060);
+});
+
+test("the first entry of a term repeats an old stamp, which does not set the time back", () => {
+  Object.assign(clock, { wall: 0, monotonic: 0 });
+  const time = new LogTime(port, 5_000);
+  const entry = { index: index(2), term: term(2), timeMs: 5_000, data: new Uint8Array() };
+  const first = { ...entry, kind: "noop" } as const;
+  clock.monotonic = 900;
+  time.observeEntries([first], null, 0);
+  assert.is(time.nowMs(0), 5_900);
+  time.observeEntries([{ ...entry, kind: "command" }, first], null, 0);
+  assert.is(time.nowMs(0), 5_000, "a command before it may have set a deadline");
 });
 
 test("the first entry of a cluster has no time, so a follower does not know it either", () => {
