@@ -179,11 +179,14 @@ export class Checks {
     const last = entries[entries.length - 1]?.index ?? base;
     shadow.isRecovering = found.isRecovering;
     if (this.#isReplaced(shadow, base, found.baseTerm)) shadow.synced = base;
-    if (found.isRecovering && last < shadow.synced) {
-      for (let at = last + 1; at <= shadow.synced; at++) {
+    if (found.isRecovering) {
+      // An older copy of the log may have other entries in the place of the lost ones.
+      const other = entries.find((entry) => entry.term !== shadow.terms.get(entry.index));
+      const kept = other === undefined ? last : other.index - 1;
+      for (let at = kept + 1; at <= shadow.synced; at++) {
         shadow.lost.set(placeOf(must(shadow.terms.get(at), "it was synced"), at), at);
       }
-      shadow.synced = last;
+      shadow.synced = Math.min(shadow.synced, kept);
     }
     claim(
       last >= shadow.synced,

@@ -25,7 +25,7 @@ export function handleAppend(raft: Raft, from: NodeId, message: Append): void {
 }
 
 export function handleHeartbeat(raft: Raft, from: NodeId, message: Heartbeat): void {
-  const hasEntries = message.commitIndex <= raft.log.lastIndex;
+  const hasEntries = message.commitIndex <= (raft.recovery?.knownIndex(raft) ?? raft.log.lastIndex);
   assert(
     hasEntries || raft.recovery !== null,
     "a heartbeat commits only entries that its receiver has",

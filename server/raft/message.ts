@@ -129,7 +129,7 @@ export interface RecoveryPoint {
   readonly term: Term;
   /** Chosen by the sender, new with each start. The response has the same number. */
   readonly requestId: number;
-  /** The last index in the sender's log. It may have acknowledged more before. */
+  /** The sender has the leader's entries up to here. It may have acknowledged more before. */
   readonly lastIndex: Index;
 }
 

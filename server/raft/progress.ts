@@ -132,8 +132,8 @@ export class Progress {
   }
 
   /**
-   * The follower's log ends at `lastIndex`. If it had acknowledged more, it has lost entries, and the
-   * search begins again.
+   * The follower has the entries up to `lastIndex`. If it had acknowledged more, it may have lost entries,
+   * and the search begins again.
    */
   lostEntriesAfter(lastIndex: Index): void {
     if (this.match <= lastIndex) return;

@@ -8,7 +8,8 @@
  * *recovering*:
  *
  * 1. It does not vote, grant pre-votes or campaign, not even on `timeoutNow`. Its term still increases.
- * 2. It accepts appends, and acknowledges what is on its disk.
+ * 2. It accepts appends, and acknowledges what is on its disk. A heartbeat commits only entries that it knows to
+ *    be the leader's: an older copy of the log may have entries that were replaced since.
  * 3. It asks the leader of its term for a *recovery point*: the last index in the leader's log when the
  *    question arrives.
  * 4. The recovery ends when, in the same term, the node's log is on disk and equal to the leader's log up
@@ -32,14 +33,14 @@
  * **Late messages.** An acknowledgement from before the damage may reach its leader late. The leader then
  * counts a copy that is gone, and may commit an entry with one copy too few. But the entry has the leader's
  * own term. Either N has received it again, or N has not voted, and no candidate can win without another
- * node that has the entry. N's questions contain its `lastIndex`, which corrects the leader. N repeats
+ * node that has the entry. N's questions contain its `knownIndex`, which corrects the leader. N repeats
  * them, because another late acknowledgement may bring the error back.
  *
  * **Cost.** Recovering nodes do not count in elections. If a majority of the nodes is recovering, no leader
  * can be elected, even if together they have all entries. They wait for the other nodes.
  */
 
-import type { Index, NodeId, Term } from "./entry.ts";
+import { index, type Index, type NodeId, type Term } from "./entry.ts";
 import type { LeaderRole } from "./role.ts";
 import type { RecoveryPoint, RecoveryPointResponse } from "./message.ts";
 import type { Raft } from "./raft.ts";
@@ -74,7 +75,7 @@ export class Recovery {
       type: "recoveryPoint",
       term: raft.term,
       requestId: this.#requestId,
-      lastIndex: raft.log.lastIndex,
+      lastIndex: this.knownIndex(raft),
     });
   }
 
@@ -93,13 +94,24 @@ export class Recovery {
     this.#agreed = { term: raft.term, index: through };
   }
 
+  /** Up to here, this node knows that its log is equal to the leader's, whatever it has acknowledged before. */
+  knownIndex(raft: Raft): Index {
+    // Only the leader makes entries of its term, and the entries before one are the leader's too (Raft §5.3).
+    return raft.log.lastTerm === raft.term ? raft.log.lastIndex : this.#agreedIndex(raft);
+  }
+
   /** Whether the log is on disk, and equal to the leader's log, up to the recovery point. */
-  isComplete({ term, log }: Raft): boolean {
+  isComplete(raft: Raft): boolean {
+    const { term, log } = raft;
     const point = this.#point;
     if (point?.term !== term || log.pendingSnapshot !== null) return false;
+    return this.#agreedIndex(raft) >= point.index && log.stableIndex >= point.index;
+  }
+
+  #agreedIndex({ term, log }: Raft): Index {
     const agreed = this.#agreed?.term === term ? this.#agreed.index : 0;
     // The leader's log has all committed entries.
-    return Math.max(agreed, log.commitIndex) >= point.index && log.stableIndex >= point.index;
+    return index(Math.max(agreed, log.commitIndex));
   }
 }
 

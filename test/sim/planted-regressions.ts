@@ -195,4 +195,12 @@ export const regressions: readonly Regression[] = [
     testFile: "test/client/call-order.test.ts",
     testName: "puts of one key are in one request at a time",
   },
+  {
+    name: "a heartbeat commits the entries of an older log",
+    file: "server/raft/follower.ts",
+    find: "(raft.recovery?.knownIndex(raft) ?? raft.log.lastIndex)",
+    replace: "raft.log.lastIndex",
+    testFile: "test/raft/transcript.test.ts",
+    testName: "recovery older log is not committed",
+  },
 ];
