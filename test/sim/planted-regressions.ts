@@ -203,4 +203,13 @@ export const regressions: readonly Regression[] = [
     testFile: "test/raft/transcript.test.ts",
     testName: "recovery older log is not committed",
   },
+  {
+    name: "a watch from now begins without a revision",
+    file: "server/replica/watch/watches.ts",
+    find: "isFromNow: since === null,",
+    replace: "isFromNow: false,",
+    testFile: "test/server/replica/watch/watches.test.ts",
+    testName:
+      "a watch from now begins with its revision, even if a change comes before its first batch",
+  },
 ];

@@ -57,6 +57,8 @@ export interface WatcherOptions {
   readonly limits: WatcherLimits;
   /** The changes after this revision are watched. */
   readonly since: Index;
+  /** The client has not named `since`. Until it is told a revision, it cannot continue on another connection. */
+  readonly isFromNow: boolean;
   /** Called when the watcher must read the history on disk: call its `takeTurn` later. */
   readonly awaitTurn: (watcher: Watcher) => void;
   /** Called after `scanMax` places: call `deliver` on the watcher after other work. */
@@ -84,6 +86,8 @@ export class Watcher {
   #toldCount = 0;
   /** A `progress` event is sent `atEnd`, when the client has all changes. One that is due `now` also interrupts a search on disk. */
   #owedProgress: "atEnd" | "now" | null = "atEnd";
+  /** The next batch must begin with a `progress` event. */
+  #owesStart: boolean;
   /** The client waits for the next batch. */
   #waiting: ((batch: WatchBatch) => void) | null = null;
   /** Ends the wait for room. Null if the watcher does not wait for room. */
@@ -98,6 +102,7 @@ export class Watcher {
     this.watched = options.watched;
     this.wantsBefore = options.wantsBefore;
     this.#toldRevision = options.since;
+    this.#owesStart = options.isFromNow;
     if (!this.#returnToMemory()) this.#turnToDisk();
   }
 
@@ -214,7 +219,7 @@ export class Watcher {
     // The caller may be a timer for all watchers, and its exception would end the process.
     try {
       if (this.#end === null) this.check();
-      batch = this.#end ?? this.#nextEvents(hasTurn);
+      batch = this.#end ?? this.#withStart(this.#nextEvents(hasTurn));
     } catch (error) {
       if (error instanceof HistoryUnreadable) return this.finish("unreadable");
       this.bug = error;
@@ -223,6 +228,13 @@ export class Watcher {
     if (typeof batch !== "string" && batch.length === 0) return;
     this.#waiting = null;
     resolve(batch);
+  }
+
+  #withStart(events: WatchEvent[]): WatchEvent[] {
+    if (this.#owesStart && events[0]?.type !== "progress")
+      events.unshift({ type: "progress", revision: this.#options.since });
+    this.#owesStart = false;
+    return events;
   }
 
   #nextEvents(hasTurn: boolean): WatchEvent[] {

@@ -241,6 +241,7 @@ export class Watches implements ChangeSink {
       appliedIndex: () => this.#appliedIndex,
       limits: watcherLimits,
       since: index(since ?? this.#appliedIndex),
+      isFromNow: since === null,
       awaitTurn: (waiting) => this.#awaitTurn(waiting),
       continueLater: (waiting) => this.#options.clock.after(0, () => waiting.deliver()),
       onClose: (closed) => this.#remove(closed),

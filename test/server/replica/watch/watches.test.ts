@@ -281,6 +281,15 @@ test("signs of progress come at the start and every five seconds, once nothing w
   assert.equal(reader.progress, [11, 13]);
 });
 
+test("a watch from now begins with its revision, even if a change comes before its first batch", async () => {
+  const scene = new Scene();
+  const { watcher } = scene.open(all);
+  scene.apply(put("a"));
+  const [first, second] = await watcher.next();
+  assert.equal(first, { type: "progress", revision: 10 });
+  assert.is((second as ChangeEvent).revision, 11);
+});
+
 test("a watcher that reads nothing is cut off once the history has passed it, and holds nothing until then", async () => {
   const scene = new Scene({ watchChangesMax: 3_000 });
   const slow = scene.open(all);
