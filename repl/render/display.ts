@@ -85,7 +85,7 @@ function fit(characters: Iterable<string>, room: number): Fit {
 }
 
 /** Moves an offset that is inside a surrogate pair to the start of the pair. */
-const boundaryAt = (line: string, offset: number): number =>
+export const boundaryAt = (line: string, offset: number): number =>
   (line.codePointAt(offset - 1) ?? 0) > 0xffff ? offset - 1 : offset;
 
 /** Replaces the last visible character by `…`. */

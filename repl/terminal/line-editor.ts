@@ -6,6 +6,7 @@
 
 import type { Key } from "./keys.ts";
 import { lineBytesMax } from "../parse/words.ts";
+import { boundaryAt } from "../render/display.ts";
 import { segmentsOf } from "../render/text-width.ts";
 
 /** Keys that change the line or move the cursor. The terminal handles the other keys. */
@@ -39,7 +40,7 @@ export class LineEditor {
 
   insert(text: string): void {
     const room = Math.max(0, lineBytesMax + 1 - this.text.length);
-    this.replaceBefore(this.cursor, text.slice(0, room));
+    this.replaceBefore(this.cursor, text.slice(0, room).toWellFormed());
   }
 
   /** Replaces the text between `start` and the cursor. */
@@ -141,7 +142,7 @@ export class LineEditor {
   }
 
   #characterStart(): number {
-    const from = Math.max(0, this.cursor - clusterLengthMax);
+    const from = boundaryAt(this.text, Math.max(0, this.cursor - clusterLengthMax));
     let start = from;
     for (const { index } of segmentsOf(this.text.slice(from, this.cursor))) {
       start = from + index;
@@ -150,7 +151,8 @@ export class LineEditor {
   }
 
   #characterEnd(): number {
-    const after = this.text.slice(this.cursor, this.cursor + clusterLengthMax);
+    const end = boundaryAt(this.text, this.cursor + clusterLengthMax);
+    const after = this.text.slice(this.cursor, end);
     for (const { segment } of segmentsOf(after)) return this.cursor + segment.length;
     return this.cursor;
   }

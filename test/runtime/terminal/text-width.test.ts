@@ -3,6 +3,7 @@
 import stringWidth from "string-width";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { lineBytesMax } from "../../../repl/parse/words.ts";
 import { shortenedTo, shown, windowOf } from "../../../repl/render/display.ts";
 import { renderTable } from "../../../repl/render/table.ts";
 import { columnsOf } from "../../../repl/render/text-width.ts";
@@ -42,6 +43,21 @@ for (const [name, character, width] of characters) {
     });
   });
 }
+
+test("a line that is cut at its limit stays too long, and has no half of a character", () => {
+  const editor = new LineEditor([]);
+  editor.insert(`${"a".repeat(lineBytesMax)}😀`);
+  assert.equal([editor.text.length, editor.text.isWellFormed()], [lineBytesMax + 1, true]);
+});
+
+test("a deletion in a character with very many marks leaves no half of a character", () => {
+  for (const keys of [["backspace"], ["home", "delete"]] as const) {
+    const editor = new LineEditor([]);
+    editor.insert(`😀${"\u0301".repeat(61)}🏽`);
+    for (const key of keys) editor.press(key);
+    assert.ok(editor.text.isWellFormed(), keys.join());
+  }
+});
 
 test("the vowel AM of Thai has a column of its own", () => {
   assert.equal(["ทำ", "น้ำ"].map(columnsOf), [2, 2]);
