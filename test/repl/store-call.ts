@@ -23,6 +23,7 @@ function storeCallOf(question: ReplCommand | null): object | null {
     get: (key, options) => never({ name: "get", key, options }),
     delete: (key, options) => never({ name: "del", key, options }),
     send: (request) => never({ name: "send", request }),
+    signalAfter: () => signal,
     watch(given) {
       const { signal: _, ...options } = given;
       return never({ name: "watch", options });
