@@ -109,6 +109,13 @@ export class CaseRequests {
     // Who did not hear what it came to then may have asked before.
     const asked = { ...seen, since: request.since };
     if (known === null) return this.#done(request, answer, asked);
+    // A late answer may be of an earlier execution, whose key was forgotten before the known one.
+    const earliestMs = this.#judge.timeMs(answer.ok ? answer.revision : seen.since);
+    if (given !== known && request.doneByMs - earliestMs >= knownMs) {
+      if (answer.ok) this.#writes.checkDone(request.transaction, answer, asked);
+      else this.#writes.checkUndone(request.transaction, answer, asked);
+      return;
+    }
     const { least, most } = this.#ages(request, seen);
     if (given === known && least < keptMs) {
       this.#world.coverage.add(`a request again: ${answer.ok ? "done" : answer.code}`);
