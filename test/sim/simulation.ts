@@ -50,6 +50,7 @@ import { PromisedClients } from "./promised-clients.ts";
 import { Sessions } from "./sessions.ts";
 import type { RandomStreams } from "../../lab/world/random.ts";
 import { SimTime } from "../../lab/world/time.ts";
+import { alertMs } from "../../server/replica/condition/node-conditions.ts";
 import { claim, Coverage, Trace } from "../../lab/world/trace.ts";
 import { Upgrades } from "./upgrades.ts";
 import { waitingReaders } from "./waiting-readers.ts";
@@ -293,6 +294,7 @@ class Simulation {
   async #heal(): Promise<void> {
     this.#trace.note(this.#time.nowMs, "the world is mended", 0);
     this.#faults.heal();
+    const healedMs = this.#time.nowMs;
     this.#upgrades.finish();
     this.#indexes?.stop();
     this.#operator.stop();
@@ -337,12 +339,12 @@ class Simulation {
       () => this.#watchers.areDone,
       () => this.#watchers.description,
     );
-    await this.#rest();
+    await this.#rest(healedMs);
     this.#watchers.checkNobodyIsLeft();
   }
 
   /** Nothing more is asked for and nothing fails: nodes rest, and whoever leads goes on leading. */
-  async #rest(): Promise<void> {
+  async #rest(healedMs: number): Promise<void> {
     const { electionTimeoutMs } = this.#options.limits;
     // Who is to be removed may hand over first: as long as somebody asks for that, leaders may change.
     await this.#runUntil(
@@ -350,12 +352,20 @@ class Simulation {
       () => "nobody leads, or changes of members go on",
     );
     this.#stepFor(settlingTimeouts * electionTimeoutMs);
-    const before = this.#leader?.life?.replica.leadership;
-    if (before === undefined) return;
+    const replica = this.#leader?.life?.replica;
+    if (replica === undefined) return;
+    const { leadership: before, conditions, info } = replica;
     const endedCount = this.#endedCount;
-    this.#stepFor(restTimeouts * electionTimeoutMs);
+    // Pulses that a fault has delayed count for `alertMs`, and a leader that they blame hands over.
+    const forgottenMs = healedMs + settlingTimeouts * electionTimeoutMs + alertMs;
+    const endMs = this.#time.nowMs + restTimeouts * electionTimeoutMs;
+    let wasBlamed = false;
+    while (this.#step(endMs)) {
+      wasBlamed ||=
+        this.#time.nowMs < forgottenMs && conditions.sicknessOf(info.self) === "network_faulty";
+    }
     // What had rotted before may be found only now, and whoever finds it ends.
-    if (this.#endedCount > endedCount) return this.#rest();
+    if (wasBlamed || this.#endedCount > endedCount) return this.#rest(healedMs);
     this.#coverage.add("a leader was left to itself");
     const after = this.#leader?.life?.replica.leadership;
     claim(

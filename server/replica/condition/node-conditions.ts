@@ -57,7 +57,7 @@ interface Episode {
 const relapseMs = 10_000;
 const beatMs = 50;
 /** An alert ends this long after its last reason. Late pulses count for the same time. */
-const alertMs = 8_000;
+export const alertMs = 8_000;
 /** A heartbeat or a pulse is late after this delay. TCP needs longer to replace a lost packet. */
 const lateMsMin = 150;
 const stallMsMin = 2_000;
