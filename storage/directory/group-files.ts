@@ -192,9 +192,14 @@ function openWithState<M extends StateMachine>(
       note.ensure("state", `${statePath(directory)}: it is missing`);
     }
     const opened = openLog(group, index(state.store.applied.appliedIndex + 1));
-    if (opened.ok) return assemble(group, state, opened);
-    damage =
-      mayRepair && repairMachineLog(group, state.store, opened.damage) ? null : opened.damage;
+    if (opened.ok) {
+      // Unless the log is known to be damaged, the state may be the wrong one.
+      damage =
+        note.current.log === null ? null : otherAppliedEntry(opened.log, state.store, directory);
+      if (damage === null) return assemble(group, state, opened);
+      opened.log.close();
+    } else damage = opened.damage;
+    if (mayRepair && repairMachineLog(group, state.store, damage)) damage = null;
   } catch (error) {
     closeQuietly([state.store]);
     throw error;
@@ -379,16 +384,25 @@ function assemble<M extends StateMachine>(
   return { ok: true, files: { ...files, verdict: `${verdict}: ${found.join(", ")}` } };
 }
 
+/** Returns damage of the whole log if it has another entry in the place of the last applied one. */
+function otherAppliedEntry(
+  log: RaftLog,
+  machine: StateMachine,
+  directory: string,
+): LogDamage | null {
+  const { appliedIndex, appliedTerm } = machine.applied;
+  if (log.term(appliedIndex) === appliedTerm) return null;
+  const detail = `its entry ${appliedIndex} is not the one that the state has applied`;
+  return { path: logDirectory(directory), offset: 0, detail, segment: Infinity, firstLost: 1 };
+}
+
 /** Returns damage if the files are valid but cannot belong to one node at one time. */
 function contradictionIn(
   { log, hardState, machine }: Pick<GroupFiles<StateMachine>, "log" | "hardState" | "machine">,
   directory: string,
 ): FileDamage | null {
-  const { appliedIndex, appliedTerm } = machine.applied;
-  if (log.term(appliedIndex) !== appliedTerm) {
-    const detail = `it ends at entry ${log.lastIndex}, but entry ${appliedIndex} is already applied`;
-    return { path: logDirectory(directory), detail };
-  }
+  const other = otherAppliedEntry(log, machine, directory);
+  if (other !== null) return { path: other.path, detail: other.detail };
   const { term } = hardState.current;
   const lastTerm = log.term(log.lastIndex) ?? 0;
   if (lastTerm > term) {

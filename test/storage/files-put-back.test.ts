@@ -195,6 +195,21 @@ test("a log from before its end was replaced is missed, although it is longer", 
   });
 });
 
+test("an older log that contradicts the state is replaced, also if the newest file is missing", () => {
+  withNodes(({ node, earlier }) => {
+    const files = opened(node);
+    files.hardState.save({ term: term(3), vote: null });
+    for (const entry of entries(6, 100, 3)) files.log.append([entry]);
+    files.log.sync();
+    applyAll(files.machine, entries(6, 10, 3));
+    close(files);
+    rmSync(`${node}/log`, { recursive: true });
+    cpSync(`${earlier}/log`, `${node}/log`, { recursive: true });
+    assert.match(refusal(node), /were synced/);
+    assertMended(node, /were synced/);
+  });
+});
+
 test("term and vote of another node, or of an earlier time, are refused", () => {
   withNodes(({ node, earlier, foreign }) => {
     copyFileSync(`${foreign}/hard-state`, `${node}/hard-state`);
