@@ -62,6 +62,7 @@ export class SimConnection {
   port: NodePort | null = null;
   /** Nothing arrives any more, and neither side is told. */
   isSilent = false;
+  readonly openedMs: number;
   /** Nothing arrives before this time. */
   #stalledUntilMs = 0;
   readonly #all: SimConnections;
@@ -73,6 +74,7 @@ export class SimConnection {
   constructor(all: SimConnections, host: string, client: DialEvents) {
     this.#all = all;
     this.#client = client;
+    this.openedMs = all.time.nowMs;
     all.open.add(this);
     this.#carry("node", () => {
       const port = all.ports.get(host);

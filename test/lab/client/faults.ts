@@ -34,6 +34,8 @@ export class ClientFaults {
   /** The last time at which a node has started again, without its history of changes. */
   restartMs = -Infinity;
   readonly #silencesMs: number[] = [];
+  /** When the newest of the silent connections was opened. */
+  #silentOpenedMs = -Infinity;
 
   constructor(site: Site, connections: SimConnections) {
     this.#site = site;
@@ -107,7 +109,10 @@ export class ClientFaults {
   }
 
   #silence(connections: readonly SimConnection[]): void {
-    for (const connection of connections) connection.isSilent = true;
+    for (const connection of connections) {
+      connection.isSilent = true;
+      this.#silentOpenedMs = Math.max(this.#silentOpenedMs, connection.openedMs);
+    }
     this.#silencesMs.push(this.#nowMs);
   }
 
@@ -135,8 +140,10 @@ export class ClientFaults {
     return Math.max(this.#troubleMs, ...this.#silencesMs) >= sinceMs;
   }
 
-  /** Whether a call may fail that began at `sinceMs`. It has to survive one loss of its connections. */
+  /** Whether a call may fail that began at `sinceMs`. It has to survive one loss of the connections that were kept. */
   excusesCall(sinceMs: number): boolean {
+    // The client takes silence on a new connection for a slow node, and does not add to its load.
+    if (this.#silentOpenedMs >= sinceMs) return true;
     // A node needs a moment after its return until it answers.
     return this.#troubleMs >= sinceMs - 1_000 || this.#wasSilencedTwice(sinceMs);
   }
