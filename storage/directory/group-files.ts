@@ -193,9 +193,7 @@ function openWithState<M extends StateMachine>(
     }
     const opened = openLog(group, index(state.store.applied.appliedIndex + 1));
     if (opened.ok) {
-      // Unless the log is known to be damaged, the state may be the wrong one.
-      damage =
-        note.current.log === null ? null : otherAppliedEntry(opened.log, state.store, directory);
+      damage = otherAppliedEntry(opened.log, state.store, directory);
       if (damage === null) return assemble(group, state, opened);
       opened.log.close();
     } else damage = opened.damage;
@@ -384,7 +382,7 @@ function assemble<M extends StateMachine>(
   return { ok: true, files: { ...files, verdict: `${verdict}: ${found.join(", ")}` } };
 }
 
-/** Returns damage of the whole log if it has another entry in the place of the last applied one. */
+/** Returns damage of the whole log if it has another entry in the place of the last applied one, which is committed. */
 function otherAppliedEntry(
   log: RaftLog,
   machine: StateMachine,
@@ -398,11 +396,9 @@ function otherAppliedEntry(
 
 /** Returns damage if the files are valid but cannot belong to one node at one time. */
 function contradictionIn(
-  { log, hardState, machine }: Pick<GroupFiles<StateMachine>, "log" | "hardState" | "machine">,
+  { log, hardState }: Pick<GroupFiles<StateMachine>, "log" | "hardState">,
   directory: string,
 ): FileDamage | null {
-  const other = otherAppliedEntry(log, machine, directory);
-  if (other !== null) return { path: other.path, detail: other.detail };
   const { term } = hardState.current;
   const lastTerm = log.term(log.lastIndex) ?? 0;
   if (lastTerm > term) {

@@ -34,9 +34,10 @@ export function endOf({ header, table }: Segment, count?: number): LogEnd {
  * another log. `applied` is the last entry that the state has. `synced` is the noted end.
  */
 export function damageAtEnd(
-  last: Segment,
+  segments: readonly Segment[],
   { applied, synced }: { applied: number; synced: LogEnd },
 ): LogDamage | null {
+  const last = must(segments.at(-1), "a log has a segment");
   const { path, header, table } = last;
   const end = endOf(last);
   const missing = (detail: string): LogDamage => {
@@ -49,11 +50,12 @@ export function damageAtEnd(
   if (header.firstIndex < synced.segment) {
     return missing(`the file that began with entry ${synced.segment} is missing`);
   }
-  // The noted entry was compacted, so its chain cannot be compared.
-  const count = synced.index - header.firstIndex + 1;
-  if (synced.index === 0 || count < 0) return null;
-  const then = endOf(last, count);
+  const noted = segments.findLast((each) => each.header.firstIndex <= synced.index + 1);
+  // A segment that was compacted or not scanned has only applied entries.
+  if (synced.index === 0 || !noted?.table) return null;
+  const { firstIndex } = noted.header;
+  const then = endOf(noted, synced.index - firstIndex + 1);
   if (then.term === synced.term && then.chain === synced.chain) return null;
   const detail = `entry ${synced.index} is not the one that this node wrote`;
-  return { path, detail, offset: 0, segment: header.firstIndex, firstLost: header.firstIndex };
+  return { path: noted.path, detail, offset: 0, segment: firstIndex, firstLost: firstIndex };
 }

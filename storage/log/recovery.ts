@@ -210,7 +210,7 @@ export function verifySegments(
     droppedBytes += verified.droppedBytes;
     if (!isNeeded) closeSegment(segment);
   }
-  const damage = damageAtEnd(must(segments[segments.length - 1], "a log has a segment"), {
+  const damage = damageAtEnd(segments, {
     applied: replayFrom - 1,
     synced: synced?.end ?? unknownEnd,
   });

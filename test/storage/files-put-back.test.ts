@@ -18,6 +18,7 @@ import {
 import { setStateAside } from "../../storage/directory/set-aside.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { NodeDisk } from "../../storage/disk/node-disk.ts";
+import { unknownEnd } from "../../storage/log/log-end.ts";
 import { segmentName } from "../../storage/log/segment.ts";
 import { KeyValueStore } from "../../storage/state/key-value-store.ts";
 import { applyAll } from "./apply-all.ts";
@@ -209,6 +210,31 @@ test("an older log that contradicts the state is replaced, also if the newest fi
     assertMended(node, /were synced/);
   });
 });
+
+for (const [name, pattern] of [
+  ["synced", /entry 10 is not the one that this node wrote/],
+  ["applied", /entry 10 is not the one that the state has applied/],
+] as const) {
+  test(`an older log with more files is missed by the last ${name} entry`, () => {
+    withNodes(({ node }) => {
+      write(node, 100);
+      cpSync(`${node}/log`, `${node}/before`, { recursive: true });
+      const files = opened(node);
+      files.hardState.save({ term: term(5), vote: null });
+      files.log.append(entries(6, 10, 3));
+      files.log.sync();
+      if (name === "applied") {
+        applyAll(files.machine, entries(6, 10, 3));
+        // As before a snapshot is installed.
+        files.hardState.note?.lower(unknownEnd);
+      }
+      close(files);
+      cpSync(`${node}/before`, `${node}/log`, { recursive: true });
+      assert.match(refusal(node), pattern);
+      assertMended(node, pattern);
+    });
+  });
+}
 
 test("term and vote of another node, or of an earlier time, are refused", () => {
   withNodes(({ node, earlier, foreign }) => {
