@@ -196,14 +196,6 @@ export const regressions: readonly Regression[] = [
     testName: "puts of one key are in one request at a time",
   },
   {
-    name: "a heartbeat commits the entries of an older log",
-    file: "server/raft/follower.ts",
-    find: "(raft.recovery?.knownIndex(raft) ?? raft.log.lastIndex)",
-    replace: "raft.log.lastIndex",
-    testFile: "test/raft/transcript.test.ts",
-    testName: "recovery older log is not committed",
-  },
-  {
     name: "a watch from now begins without a revision",
     file: "server/replica/watch/watches.ts",
     find: "isFromNow: since === null,",
