@@ -83,6 +83,8 @@ class Archiver {
   #failure: { readonly error: unknown } | null = null;
   /** The first one has `default`. */
   #recorders: KeyspaceRecorder[] = [];
+  /** Also true for the last points of a stop, whose report must count each new keyspace. */
+  #followsKeyspaces = true;
   #deleted: SegmentHead["deleted"] = [];
   #first: SegmentHead["first"] = { sequence: 1, timeMs: 0 };
   /** The number of the open segment. */
@@ -177,6 +179,7 @@ class Archiver {
         this.#takePoints().then(() => this.#takePoints()),
       );
     this.#save(true);
+    this.#followsKeyspaces = false;
     for (const recorder of this.#recorders) recorder.end();
     await this.#clock.within(2 * stopMs, this.#spool.drained);
     const failure = this.#failure?.error;
@@ -239,7 +242,7 @@ class Archiver {
     const [{ troubles }, { problem }] = [this.#recording, this.#clock];
     if (problem === null) troubles.succeeded(clockSubject);
     else troubles.failed(clockSubject, new StartError(problem));
-    if (!this.#ended.signal.aborted) this.#follow(found.state.keyspaces, this.#recorded);
+    if (this.#followsKeyspaces) this.#follow(found.state.keyspaces, this.#recorded);
     return found;
   }
 
