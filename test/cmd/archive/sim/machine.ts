@@ -50,6 +50,10 @@ export class ArchiverMachine {
     this.disk = new SimDisk(random.stream("disk"));
   }
 
+  get isRunning(): boolean {
+    return this.#life !== null;
+  }
+
   stop(): void {
     this.#life?.stop.abort();
   }

@@ -115,6 +115,8 @@ class ArchiveSimulation {
       first.stop();
       await this.#runUntil(time.nowMs + 8_000);
     }
+    // A process that has just started cannot know the reason before the store responds.
+    if (theme === "wrong rights" && first.isRunning) await this.#runUntil(time.nowMs + 100);
     if (theme === "outage" || theme === "wrong rights") this.#checkWarning();
     Object.assign(store, { refuses: "nothing", lostResponses: 0 });
     if (theme !== "slow store") store.writeMs = 20;
