@@ -172,6 +172,7 @@ class Archiver {
 
   async #stop(): Promise<void> {
     const { directory, log } = this.#options;
+    const beganMs = this.#clock.wallMs;
     // A point in progress may have begun before the last writes.
     if (this.#failure === null)
       await this.#clock.within(
@@ -205,6 +206,10 @@ class Archiver {
     if (!this.#spool.isEmpty)
       throw new StartError(
         `the store lacks the last writes: ${reached}; they wait in ${directory.path}, so keep that directory, and start the archiver again on this machine`,
+      );
+    for (const each of this.#recorded.filter(({ point }) => (point?.startMs ?? 0) < beganMs))
+      log.warn(
+        `the archive may lack the last writes of keyspace ${recordedName(each)}; to store them, start the archiver again`,
       );
     const isWhole = this.#recorded.every(({ hasGap }) => !hasGap);
     log.info(`stopped; ${isWhole ? reached : "some keyspaces have no base yet"}`);

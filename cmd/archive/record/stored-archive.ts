@@ -41,20 +41,24 @@ export class StoredArchive {
     return { lagMs: Math.max(0, nowMs - coveredMs), ...(gap && { gap }) };
   }
 
-  /** Reads one byte of the oldest and the newest segment that are needed, and of one base in turn. Resolves to the number of lost ones. */
+  /**
+   * Reads one byte of the oldest and the newest segment that are needed, of the oldest base, and of one base in turn.
+   * A store that was emptied lacks one of the two oldest objects. Resolves to the number of lost ones.
+   */
   async probe(): Promise<number> {
     const { head } = this;
-    const bases = basesOf(head);
-    const base = bases[this.#probes++ % bases.length];
-    if (base === undefined || this.#needsLost) return 0;
-    const sequences = [...new Set([Math.max(1, oldestNeededBy(head)), head.sequence])];
-    const [isBaseLost, ...areLost] = await Promise.all(
-      [base.name, ...sequences.map(nameOfSegment)].map((name) => this.#isLost(name)),
-    );
-    // Meanwhile, new bases may have let the archiver delete an object.
-    const lost = sequences.filter((each, at) => areLost[at] && each >= oldestNeededBy(this.head));
-    const isNeeded = basesOf(this.head).some(({ name }) => name === base.name);
-    return lost.length + Number(isBaseLost && isNeeded);
+    const bases = basesOf(head).sort((a, b) => a.madeMs - b.madeMs);
+    const turn = this.#probes++ % bases.length;
+    if (bases.length === 0 || this.#needsLost) return 0;
+    const names = new Set(bases.filter((_, at) => at === 0 || at === turn).map(({ name }) => name));
+    const sequences = new Set([Math.max(1, oldestNeededBy(head)), head.sequence]);
+    // Meanwhile, new bases may let the archiver delete an object.
+    const isBaseLost = async (name: string): Promise<boolean> =>
+      (await this.#isLost(name)) && basesOf(this.head).some((base) => base.name === name);
+    const isSegmentLost = async (sequence: number): Promise<boolean> =>
+      (await this.#isLost(nameOfSegment(sequence))) && sequence >= oldestNeededBy(this.head);
+    const reads = [...Array.from(names, isBaseLost), ...Array.from(sequences, isSegmentLost)];
+    return (await Promise.all(reads)).filter(Boolean).length;
   }
 
   /** An object in a cold storage class cannot be restored at once either. */

@@ -111,7 +111,7 @@ function sourceOf(
         : [{ ...settings, shardBytes: replays.map(({ machine }) => machine.dataBytes) }],
     ),
     missingText: (name) =>
-      `keyspace ${name} is missing until kv keyspace restore ${name} --archive ${archive.store.location} --at TIME; kv archive verify shows the times that are lost`,
+      `keyspace ${name} is missing until kv keyspace restore ${name} --archive ${archive.store.location} --at TIME; kv archive verify shows the times that are lost, or that it has no base`,
     read(name, shard, use) {
       const keyspace = rebuilt.find(({ settings }) => (settings?.name ?? defaultKeyspace) === name);
       return use(must(keyspace?.replays[shard], "each shard is rebuilt").toGroup());

@@ -1,0 +1,103 @@
+/** The log and the reports of an archiver claim no more than its archive has. */
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { SeededRandom } from "../../../../lab/world/random.ts";
+import { SimTime } from "../../../../lab/world/time.ts";
+import { ArchiveChecks } from "./checks.ts";
+import { SimCluster } from "./cluster.ts";
+import { ArchiverMachine, type World } from "./machine.ts";
+import { SimStore } from "./store.ts";
+
+function sceneIn(directory: string) {
+  const [random, time] = [new SeededRandom(1), new SimTime()];
+  const cluster = new SimCluster(time, directory);
+  const lines: string[] = [];
+  const world: World = {
+    time,
+    cluster,
+    store: new SimStore(random.stream("store")),
+    keepMs: Infinity,
+    baseEveryMs: 3_600_000,
+    spoolBytes: 1e9,
+    note: (text) => void lines.push(text),
+    fail: (error) => void lines.push(String(error)),
+  };
+  const [checks, machine] = [new ArchiveChecks(world), new ArchiverMachine("a", world, random)];
+  const runUntil = async (ms: number) => {
+    do await nextTurn();
+    while (time.step(ms));
+  };
+  return { ...world, checks, lines, machine, runUntil };
+}
+
+/** `run` begins between two turns of an archiver, which are shortly after 4,500 and 5,250 ms. */
+const check = (name: string, run: (scene: ReturnType<typeof sceneIn>) => Promise<void>) =>
+  test(name, async () => {
+    const directory = mkdtempSync(join(tmpdir(), "kv-archive-claims-"));
+    const scene = sceneIn(directory);
+    try {
+      scene.machine.start();
+      await scene.runUntil(4_700);
+      scene.lines.length = 0;
+      await run(scene);
+    } finally {
+      for (const group of scene.cluster.groups) group.close();
+      rmSync(directory, { recursive: true });
+    }
+  });
+
+const warningOf = (keyspace: string) =>
+  `a: the archive may lack the last writes of keyspace ${keyspace}; to store them, start the archiver again`;
+
+check("a healthy stop gives no warning", async ({ checks, cluster, lines, machine, runUntil }) => {
+  cluster.group(0).put("key", "value");
+  machine.stop();
+  await runUntil(6_000);
+  assert.match(lines.join("\n"), /^a: stopped; the archive reaches \S+\na: ends$/);
+  assert.is(checks.trueLagMs, 0);
+});
+
+check("a stop warns if the cluster does not respond", async (scene) => {
+  scene.cluster.stop();
+  scene.machine.stop();
+  await scene.runUntil(6_000);
+  assert.is(scene.lines.at(-3), warningOf("default"));
+});
+
+check("a stop notices a keyspace that was created since the last turn", async (scene) => {
+  const { checks, cluster, lines, machine, runUntil } = scene;
+  cluster.addGroup();
+  cluster.group(1).put("key", "value");
+  await runUntil(5_100);
+  machine.stop();
+  await runUntil(6_000);
+  assert.equal(lines, [
+    warningOf("shop"),
+    "a: stopped; some keyspaces have no base yet",
+    "a: ends",
+  ]);
+  checks.checkLag();
+
+  // The supervisor starts the next process.
+  await runUntil(15_000);
+  assert.is(await checks.checkRestore("shop", { kind: "newest" }), cluster.group(1).newest);
+});
+
+// One base is probed in turn, so the loss comes at each place of that round.
+for (const lostMs of [11_000, 21_000, 31_000, 41_000])
+  check(`the next probe notices the loss of the oldest base at ${lostMs} ms`, async (scene) => {
+    const { cluster, lines, runUntil, store } = scene;
+    const bases = [...store.objects.keys()].filter((name) => !name.startsWith("log/"));
+    cluster.addGroup();
+    await runUntil(lostMs);
+    for (const name of bases) store.remove(name);
+    await runUntil(lostMs + 10_000);
+    assert.match(lines.join("\n"), "the store has lost 1 object");
+  });
+
+test.run();
