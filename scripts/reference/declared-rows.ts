@@ -14,6 +14,7 @@ import { lineBytesMax } from "../../repl/parse/words.ts";
 import { admissionLimits } from "../../server/api/http/admission-limit.ts";
 import { http1Limits, shownHttp1Limits } from "../../server/api/http/http-limits.ts";
 import { servedOperations } from "../../server/app/openapi.ts";
+import { must } from "../../server/base/assert.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { batchPartsMax, batchResultBytesMax } from "../../server/state/commands/batch.ts";
 import { failureCodes, httpStatusOf } from "../../server/store/failure.ts";
@@ -39,20 +40,29 @@ function commentOf(path: string, name: string): string {
 
 // ------------------------------------------------------------------ flags
 
-const flagRows = (flags: FlagTable, before = ""): DeclaredRow[] =>
-  Object.entries(flags).map(([name, flag]) => ({
-    Flag: code(before + flagUsage(name, flag).replaceAll(/[<>]/g, "")),
-    Meaning: markdownOf(flagHelp(flag)),
-  }));
+const flagRow = (name: string, flag: FlagTable[string], before = ""): DeclaredRow => ({
+  Flag: code(before + flagUsage(name, flag).replaceAll(/[<>]/g, "")),
+  Meaning: markdownOf(flagHelp(flag)),
+});
+
+const flagRows = (flags: FlagTable): DeclaredRow[] =>
+  Object.entries(flags).map(([name, flag]) => flagRow(name, flag));
 
 const sharedFlags: FlagTable = { ...clientFlags, ...keyspaceFlags };
 
-const ownFlagRows = (): DeclaredRow[] =>
-  [...commands].flatMap(([command, { flags, startsNodes }]) => {
+/** Commands share a row if their flag has the same usage and meaning. */
+function ownFlagRows(): DeclaredRow[] {
+  const uses = [...commands].flatMap(([command, { flags, startsNodes }]) => {
     const shared: FlagTable = startsNodes ? nodeFlags : sharedFlags;
     const own = Object.entries(flags).filter(([name, { help }]) => help !== shared[name]?.help);
-    return flagRows(Object.fromEntries(own), `${command} `);
+    return own.map(([name, flag]) => ({ command, name, flag }));
   });
+  const groups = Map.groupBy(uses, ({ name, flag }) => JSON.stringify(flagRow(name, flag)));
+  return Array.from(groups.values(), (group) => {
+    const { name, flag } = must(group[0], "a group is not empty");
+    return flagRow(name, flag, `${group.map(({ command }) => command).join(", ")} `);
+  });
+}
 
 // ------------------------------------------------------------------ limits
 
@@ -133,7 +143,6 @@ function alertRows(): DeclaredRow[] {
       Alert: code(field(/^alert: (\w+)/)),
       Severity: field(/severity: (\w+)/),
       After: field(/^ *for: (\w+)/m),
-      Advice: markdownOf(field(/^ *description: (?:>-\s+)?(.*)/m)),
     };
   });
 }
