@@ -83,8 +83,8 @@ class Archiver {
   #failure: { readonly error: unknown } | null = null;
   /** The first one has `default`. */
   #recorders: KeyspaceRecorder[] = [];
-  /** Also true for the last points of a stop, whose report must count each new keyspace. */
-  #followsKeyspaces = true;
+  /** Also true for the last points of a stop, whose report must count each new keyspace and each lost object. */
+  #isRecording = true;
   #deleted: SegmentHead["deleted"] = [];
   #first: SegmentHead["first"] = { sequence: 1, timeMs: 0 };
   /** The number of the open segment. */
@@ -144,9 +144,7 @@ class Archiver {
     this.#repeat("looking for lost objects", retentionMs, async () =>
       this.#replaceLost(await this.#stored.countLost()),
     );
-    this.#repeat("checking the newest objects", archiveReportMs, async () =>
-      this.#replaceLost(await this.#stored.probe()),
-    );
+    this.#repeat("checking the newest objects", archiveReportMs, () => this.#probe());
     while (!signal.aborted) await Promise.all([this.#turn(), this.#clock.pause(turnMs, signal)]);
     await this.#stop();
   }
@@ -173,14 +171,14 @@ class Archiver {
   async #stop(): Promise<void> {
     const { directory, log } = this.#options;
     const beganMs = this.#clock.wallMs;
-    // A point in progress may have begun before the last writes.
-    if (this.#failure === null)
-      await this.#clock.within(
-        stopMs,
-        this.#takePoints().then(() => this.#takePoints()),
-      );
+    if (this.#failure === null) {
+      // A point in progress may have begun before the last writes.
+      const points = this.#takePoints().then(() => this.#takePoints());
+      // If the store fails, the last upload reports it.
+      await this.#clock.within(stopMs, Promise.all([points, this.#probe().catch(() => {})]));
+    }
     this.#save(true);
-    this.#followsKeyspaces = false;
+    this.#isRecording = false;
     for (const recorder of this.#recorders) recorder.end();
     await this.#clock.within(2 * stopMs, this.#spool.drained);
     const failure = this.#failure?.error;
@@ -207,11 +205,16 @@ class Archiver {
       throw new StartError(
         `the store lacks the last writes: ${reached}; they wait in ${directory.path}, so keep that directory, and start the archiver again on this machine`,
       );
-    for (const each of this.#recorded.filter(({ point }) => (point?.startMs ?? 0) < beganMs))
+    const lacksBase = (each: RecordedKeyspace) => each.hasGap || this.#stored.needsLost([each]);
+    for (const each of this.#recorded) {
+      if (!lacksBase(each) && (each.point?.startMs ?? 0) >= beganMs) continue;
+      // The list of keyspaces is part of `default`.
+      const name = `${recordedName(each)}${each.settings ? "" : ", and of any new keyspace"}`;
       log.warn(
-        `the archive may lack the last writes of keyspace ${recordedName(each)}; to store them, start the archiver again`,
+        `the archive may lack the last writes of keyspace ${name}; to store them, start the archiver again`,
       );
-    const isWhole = this.#recorded.every(({ hasGap }) => !hasGap);
+    }
+    const isWhole = !this.#recorded.some(lacksBase);
     log.info(`stopped; ${isWhole ? reached : "some keyspaces have no base yet"}`);
   }
 
@@ -247,7 +250,7 @@ class Archiver {
     const [{ troubles }, { problem }] = [this.#recording, this.#clock];
     if (problem === null) troubles.succeeded(clockSubject);
     else troubles.failed(clockSubject, new StartError(problem));
-    if (this.#followsKeyspaces) this.#follow(found.state.keyspaces, this.#recorded);
+    if (this.#isRecording) this.#follow(found.state.keyspaces, this.#recorded);
     return found;
   }
 
@@ -336,9 +339,13 @@ class Archiver {
     await removeBefore(archive, (isStuck ? first : newest.first).sequence);
   }
 
+  async #probe(): Promise<void> {
+    this.#replaceLost(await this.#stored.probe());
+  }
+
   /** If the store has lost an object that the newest points need, no later time could be restored either. */
   #replaceLost(count: number): void {
-    if (count === 0 || this.#ended.signal.aborted) return;
+    if (count === 0 || this.#failure !== null || !this.#isRecording) return;
     this.#save(true);
     this.#basesFrom = this.#sequence;
     this.#stored.lostAt(this.#sequence);

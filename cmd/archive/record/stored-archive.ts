@@ -24,12 +24,14 @@ export class StoredArchive {
   get coveredMs(): number | null {
     const { keyspaces } = this.head;
     const timesMs = keyspaces.map(({ point, settings }) => point?.startMs ?? settings?.createdMs);
-    if (keyspaces.length === 0 || this.#needsLost || timesMs.includes(undefined)) return null;
+    if (keyspaces.length === 0 || this.needsLost() || timesMs.includes(undefined)) return null;
     return Math.min(...timesMs.map((ms) => ms ?? 0));
   }
 
-  get #needsLost(): boolean {
-    return basesOf(this.head).some(({ name }) => (placeOfBase(name)?.sequence ?? 0) < this.#lostAt);
+  /** Whether a keyspace still depends on a base from before the store lost objects. */
+  needsLost(keyspaces = this.head.keyspaces): boolean {
+    const bases = basesOf({ keyspaces });
+    return bases.some(({ name }) => (placeOfBase(name)?.sequence ?? 0) < this.#lostAt);
   }
 
   figuresAt(nowMs: number): Pick<ArchiveReport, "gap" | "isEmpty" | "lagMs"> {
@@ -49,7 +51,7 @@ export class StoredArchive {
     const { head } = this;
     const bases = basesOf(head).sort((a, b) => a.madeMs - b.madeMs);
     const turn = this.#probes++ % bases.length;
-    if (bases.length === 0 || this.#needsLost) return 0;
+    if (bases.length === 0 || this.needsLost()) return 0;
     const names = new Set(bases.filter((_, at) => at === 0 || at === turn).map(({ name }) => name));
     const sequences = new Set([Math.max(1, oldestNeededBy(head)), head.sequence]);
     // Meanwhile, new bases may let the archiver delete an object.
@@ -75,7 +77,7 @@ export class StoredArchive {
   async countLost(): Promise<number> {
     const { head } = this;
     const bases = basesOf(head);
-    if (bases.length === 0 || this.#needsLost) return 0;
+    if (bases.length === 0 || this.needsLost()) return 0;
     return this.#archive.missingCount(bases, Math.max(1, oldestNeededBy(head)), head.sequence);
   }
 

@@ -53,6 +53,7 @@ const check = (name: string, run: (scene: ReturnType<typeof sceneIn>) => Promise
 
 const warningOf = (keyspace: string) =>
   `a: the archive may lack the last writes of keyspace ${keyspace}; to store them, start the archiver again`;
+const warningOfDefault = warningOf("default, and of any new keyspace");
 
 check("a healthy stop gives no warning", async ({ checks, cluster, lines, machine, runUntil }) => {
   cluster.group(0).put("key", "value");
@@ -66,7 +67,7 @@ check("a stop warns if the cluster does not respond", async (scene) => {
   scene.cluster.stop();
   scene.machine.stop();
   await scene.runUntil(6_000);
-  assert.is(scene.lines.at(-3), warningOf("default"));
+  assert.is(scene.lines.at(-3), warningOfDefault);
 });
 
 check("a stop notices a keyspace that was created since the last turn", async (scene) => {
@@ -87,6 +88,29 @@ check("a stop notices a keyspace that was created since the last turn", async (s
   await runUntil(15_000);
   assert.is(await checks.checkRestore("shop", { kind: "newest" }), cluster.group(1).newest);
 });
+
+// A probe at 10 s notices the loss before the second stop, and the new base is not stored yet.
+for (const stopMs of [5_100, 10_300])
+  check(`a stop at ${stopMs} ms claims nothing of a store that was emptied`, async (scene) => {
+    const { checks, cluster, lines, machine, runUntil, store } = scene;
+    cluster.group(0).put("key", "value");
+    for (const name of store.objects.keys()) store.remove(name);
+    store.writeMs = 1_000;
+    await runUntil(stopMs);
+    machine.stop();
+    await runUntil(stopMs + 2_500);
+    assert.match(lines[0] ?? "", "the store has lost");
+    assert.equal(lines.slice(1, 4), [
+      warningOfDefault,
+      "a: stopped; some keyspaces have no base yet",
+      "a: ends",
+    ]);
+    checks.checkLag();
+
+    await runUntil(30_000);
+    assert.is(checks.trueLagMs, 0);
+    await checks.checkRestore("default", { kind: "newest" });
+  });
 
 // One base is probed in turn, so the loss comes at each place of that round.
 for (const lostMs of [11_000, 21_000, 31_000, 41_000])
