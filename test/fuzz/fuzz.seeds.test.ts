@@ -10,7 +10,7 @@ import { fuzz, type Target, tryInput } from "./target.ts";
 import { targets } from "./targets.ts";
 
 const fixedSeed = 20_261_121;
-/** One target starts a process, which takes long beside other tests. */
+/** The gate also runs on slow processors. */
 const runMsMax = 30_000;
 
 async function run(target: Target, seed: number, runs: number): Promise<void> {
@@ -43,6 +43,16 @@ test("series-rows ends with an assertion if a branch has itself as a descendant"
   const target = targets.find(({ name }) => name === "series-rows");
   assert.ok(target);
   assert.is(await tryInput(target, Buffer.from("Vp+SfuwAVYST", "base64"), { runMsMax }), null);
+});
+
+test("a run fails if it uses too much processor time", async () => {
+  const check = (): void => {
+    const before = process.cpuUsage();
+    while (process.cpuUsage(before).user < 30_000);
+  };
+  const target = { name: "busy", tapeBytesMax: 1, testRuns: 1, check };
+  const failed = await tryInput(target, new Uint8Array(), { runMsMax: 20 });
+  assert.match(String(failed?.reason), "ms of processor time");
 });
 
 test("a fault is found and made small", async () => {

@@ -25,7 +25,7 @@ export interface FuzzOptions {
   readonly seed: number;
   /** Asked before each run. */
   readonly isOver: (runs: number) => boolean;
-  /** A run that takes longer counts as a hang. Default 5 s: machines are shared. */
+  /** Maximum processor time of a run. Unlike its duration, that does not grow on a busy machine. Default 5 s. */
   readonly runMsMax?: number;
   /** Is told each input before it is tried. */
   readonly trying?: (input: Uint8Array) => void;
@@ -39,6 +39,8 @@ export interface FuzzResult {
 /** A fault that is there with this many attempts to cut it is small enough. */
 const shrinkAttemptsMax = 2_000;
 const runMsMaxDefault = 5_000;
+/** A run that takes longer counts as a hang, even if it only waits. */
+const hangMs = 30_000;
 
 /** The target is opened before and closed after by the caller. */
 export async function fuzz(target: Target, options: FuzzOptions): Promise<FuzzResult> {
@@ -61,15 +63,17 @@ export async function tryInput(
   options: Pick<FuzzOptions, "runMsMax" | "trying"> = {},
 ): Promise<{ reason: unknown } | null> {
   options.trying?.(input);
-  const started = performance.now();
+  const [started, before] = [performance.now(), process.cpuUsage()];
   try {
     await target.check(input);
   } catch (reason) {
     return { reason };
   }
-  const tookMs = performance.now() - started;
-  if (tookMs <= (options.runMsMax ?? runMsMaxDefault)) return null;
-  return { reason: new Error(`it took ${Math.round(tookMs)} ms`) };
+  const tookMs = Math.round(performance.now() - started);
+  const { user, system } = process.cpuUsage(before);
+  const usedMs = Math.round((user + system) / 1_000);
+  if (usedMs <= (options.runMsMax ?? runMsMaxDefault) && tookMs <= hangMs) return null;
+  return { reason: new Error(`it took ${tookMs} ms, and ${usedMs} ms of processor time`) };
 }
 
 /** Short tapes are as likely as long ones: a fault that needs little is then found small. */
