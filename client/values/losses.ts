@@ -8,7 +8,7 @@
  */
 
 import type { Entry } from "./entry.ts";
-import { fieldOf, subjectOf, type Path } from "./paths.ts";
+import { fieldOf, isPosition, subjectOf, type Path } from "./paths.ts";
 import { attempt } from "./read-back.ts";
 import { newWarnOnce, type Warn } from "./warning.ts";
 
@@ -38,7 +38,9 @@ export const lossReport =
           ? ""
           : `; while the history lasts, kv.get(${JSON.stringify(replaced.key)}, { revision: ${replaced.revision} }) returns the old value`;
       const message = `kv: a write to ${store} loses ${subjectOf(path)}, ${detail}${undo}`;
-      warnOnce(warn, message, `${store} ${fieldOf(path)}`);
+      // The entries of a record look like fields, and must not use up all warnings.
+      const variant = path.filter((name) => !isPosition(name)).join(".");
+      warnOnce(warn, message, { name: `${store} ${fieldOf(path)}`, variant });
     }
   };
 

@@ -2,17 +2,23 @@
 
 export type Warn = (message: string) => void;
 
-const warningsMax = 100;
+const topicsMax = 100;
+const variantsMax = 10;
+
+/** A topic with variants gets one warning for each of its first variants. */
+type Topic = string | { readonly name: string; readonly variant: string };
 
 /** Returns a `warnOnce` whose warnings count for a limit of their own. */
-export function newWarnOnce(): (warn: Warn, message: string, topic?: string) => void {
-  /** The warnings that each client has given. */
-  const warned = new WeakMap<Warn, Set<string>>();
+export function newWarnOnce(): (warn: Warn, message: string, topic?: Topic) => void {
+  /** The topics that each client has warned of, with their variants. */
+  const warned = new WeakMap<Warn, Map<string, Set<string>>>();
   return (warn, message, topic = message) => {
-    const messages = warned.get(warn) ?? new Set();
-    if (messages.has(topic) || messages.size >= warningsMax) return;
-    warned.set(warn, messages.add(topic));
-    warn(message);
+    const { name, variant } = typeof topic === "string" ? { name: topic, variant: "" } : topic;
+    const topics = warned.get(warn) ?? new Map<string, Set<string>>();
+    const variants = topics.get(name) ?? new Set();
+    if (variants.has(variant) || variants.size >= variantsMax || topics.size >= topicsMax) return;
+    warned.set(warn, topics.set(name, variants.add(variant)));
+    warn(variants.size < variantsMax ? message : `${message}; similar warnings are not shown`);
   };
 }
 

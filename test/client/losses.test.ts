@@ -52,6 +52,16 @@ story("an object that JSON empties gets one warning for each store", both, async
   }
 });
 
+story("fields of one name get a warning each, and a record only ten", both, async (kv, warned) => {
+  const store = kv.typed(json<unknown>());
+  for (const name of ["billing", "shipping", "billing"])
+    await store.put("k", { [name]: { zip: /x/ } });
+  warned(/`billing.zip`/, /`shipping.zip`/);
+  const entries = Array.from({ length: 200 }, (_, at) => [`user${at}`, { photo: /x/ }]);
+  await store.put("k", { ...Object.fromEntries(entries), last: /x/ });
+  warned(...Array.from({ length: 9 }, () => /photo/), /`user9.photo`.*not shown$/, /`last`/);
+});
+
 story("a Map and NaN get a warning", [undefined], async (kv, warned) => {
   await kv.typed(json()).put("k", { a: new Map([[1, 2]]), b: NaN });
   warned(/`a`.*a Map/, /`b`.*NaN/);

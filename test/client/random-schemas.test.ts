@@ -240,6 +240,7 @@ interface Risk extends Schemas {
   readonly change: (old: never) => unknown;
   /** Whether a put of the changed value loses the field too. */
   readonly isOfInput?: boolean;
+  readonly lostFields?: number;
 }
 
 const renamed = ({ cents }: Fields): Fields => (cents === undefined ? {} : { lost: cents });
@@ -335,6 +336,7 @@ const risks: Readonly<Record<string, (random: SeededRandom, loses: boolean) => R
       zod: z.record(z.string(), z.union([z.array(zod), zod])),
       valibot: v.record(v.string(), v.union([v.array(valibot), valibot])),
       stored: { main: card(1), spare: card(2), cart: [card(3)] },
+      lostFields: change === harmful[0] ? 2 : 1,
       change: (old: Cards) => change(copies ? structuredClone(old) : old),
     };
   },
@@ -374,7 +376,8 @@ for (const library of ["zod", "valibot"] as const) {
           const named = warnings.map(
             (text) => /lost`, because .*; /.test(text) && !text.includes("secret"),
           );
-          assert.equal(named, loses ? [true] : [], `seed ${seed}: ${warnings.join("\n")}`);
+          const expected = Array.from({ length: loses ? (risk.lostFields ?? 1) : 0 }, () => true);
+          assert.equal(named, expected, `seed ${seed}: ${warnings.join("\n")}`);
         }
       }));
   }
