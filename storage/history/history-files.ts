@@ -490,8 +490,8 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
   }
 
   /**
-   * Deletes the oldest generation while `isUnwanted` is true of its last segment and its size. `revision` is that of the newest
-   * change.
+   * Deletes the oldest generation until `isUnwanted`, which gets its last segment and its size, returns false.
+   * `revision` is the revision of the newest change.
    */
   #deleteWhile(
     isUnwanted: (last: HistorySegment, bytes: number) => boolean,

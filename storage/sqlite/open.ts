@@ -90,7 +90,7 @@ async function loadBetter(): Promise<SqliteDriver | null> {
   }
 }
 
-/** Uses the SQLite of Node.js in place of a package that does not load. Throws if the runtime has none. */
+/** Uses the SQLite of Node.js in place of a package that does not load. Throws if the runtime lacks SQLite. */
 async function replaceBetter(problem: string, cause: Error): Promise<SqliteDriver> {
   // Version 13 has no install script that could compile it for an older C library.
   const command = /GLIBC/.test(problem) ? installBetter : "npm rebuild better-sqlite3";

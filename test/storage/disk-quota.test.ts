@@ -163,6 +163,20 @@ test("a hidden quota counts from the first failed write until it is raised", () 
   assert.match(warnings.join(), "raise the quota");
 });
 
+test("a quota that is larger than any probe counts whenever it is reached", () => {
+  const { disk, time, space, fill } = atHiddenQuota();
+  disk.capacityBytes = 2 << 20;
+  for (let times = 0; times < 2; times++) {
+    fill();
+    assert.ok(space.release());
+    assert.equal(space.measure(), { freeBytes: 16 << 10, totalBytes: 2 << 20 });
+    disk.remove("node/data");
+    time.ms += 80_000;
+    assert.is(space.measure().freeBytes, Infinity);
+    assert.is(space.reserve(32 << 10), "reserved");
+  }
+});
+
 test("a hidden quota still counts after a restart", () => {
   const { space, open } = atHiddenQuota();
   space.release();
