@@ -1,17 +1,14 @@
-/** Prints the number of objects that a follower allocates for a put. It needs Bun without its collector and its optimizer. */
+/** Prints the number of objects that a follower allocates for a put. */
 
-import { heapStats } from "bun:jsc";
 import { nodeId } from "../../server/raft/entry.ts";
 import { EntryTimes } from "../../server/replica/trace/entry-times.ts";
 import { needsOfEntry } from "../../server/state/needs.ts";
 import { encodeRun } from "../../storage/log/record.ts";
+import { objectCount } from "../allocations.ts";
 import { recordChanges } from "./recording-scene.ts";
 import { withScene, type Scene } from "./store-scene.ts";
 
 const puts = 1_000;
-
-const objectCount = (): number =>
-  Object.values(heapStats().objectTypeCounts).reduce((sum, count) => sum + count, 0);
 
 function objectsPerPut(scene: Scene): number {
   const entries = Array.from({ length: puts }, (_, at) =>

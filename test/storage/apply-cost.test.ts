@@ -1,11 +1,8 @@
 /** An entry is cheap to apply, and gives the checksums and the bytes of the released versions. */
 
-import { execFileSync } from "node:child_process";
-import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { installedBun } from "../../scripts/build-inputs.js";
 import { sumDecimal, sumHex, sumText, sumUint64 } from "../../server/base/checksum.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { Command } from "../../server/state/commands/command.ts";
@@ -13,6 +10,7 @@ import { dueKey, jobToken } from "../../server/state/commands/job-rows.ts";
 import { concurrencyKey } from "../../server/state/jobs/job-gate.ts";
 import { encodeRun, writeUint64 } from "../../storage/log/record.ts";
 import { hex32, rowChecksum } from "../../storage/tables/state-hash.ts";
+import { countedBy } from "../allocations.ts";
 import { Random } from "../raft/random.ts";
 import { recordChanges } from "./recording-scene.ts";
 import { none, utf8Bytes, withScene } from "./store-scene.ts";
@@ -94,9 +92,7 @@ for (const [start, expected] of releasedSums) {
 }
 
 test("a follower allocates few objects for a put", () => {
-  const env = { ...process.env, BUN_JSC_useGC: "0", BUN_JSC_useDFGJIT: "0" };
-  const program = join(import.meta.dirname, "apply-cost-program.ts");
-  const count = Number(execFileSync(installedBun, [program], { env, encoding: "utf8" }));
+  const count = Number(countedBy(new URL("apply-cost-program.ts", import.meta.url)));
   // Version 1.3.0 allocates 67.
   assert.ok(count > 5 && count <= 38, `${count} objects for each put`);
 });

@@ -3,12 +3,10 @@
 import { Buffer } from "node:buffer";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Http1Connection, type ConnectionServices } from "../../../server/api/http/connection.ts";
+import { Http1Connection } from "../../../server/api/http/connection.ts";
 import { http1Limits, shownHttp1Limits } from "../../../server/api/http/http-limits.ts";
-import { defaultLimits } from "../../../server/limits.ts";
 import type { StreamSocket } from "../../../server/socket/socket.ts";
-import { ResponseBudget } from "../../../server/store/response-budget.ts";
-import { VirtualTime } from "../simulated-nodes.ts";
+import { idleServices, idleSocket } from "./idle-connection.ts";
 
 const request = "GET / HTTP/1.1\r\nHost: x\r\n\r\n";
 
@@ -20,41 +18,23 @@ function connected(remote = "test") {
   let isOpen = true;
   let waitingBytes = 0;
   const socket: StreamSocket = {
+    ...idleSocket,
     remote,
     get waitingBytes() {
       return waitingBytes;
     },
     write: (bytes) => void sent.push(Buffer.from(bytes).toString("latin1")),
-    pause() {},
-    resume() {},
-    end() {},
     destroy() {
       isOpen = false;
     },
   };
-  const services: ConnectionServices = {
-    limits: http1Limits,
-    bodyBytesMax: () => 1,
-    date: "",
-    isDraining: false,
-    admission: null,
-    responses: new ResponseBudget(defaultLimits, new VirtualTime().clock()),
-    bodyMemory: { reserve: () => true, release() {} },
-    isStranger: () => false,
+  const services = idleServices({
     answer(_head, _body, { address }) {
       addresses.push(address);
       return { status: 200, headers: {}, body: null };
     },
-    readable: (_head, refusal) => refusal,
-    nowMs: () => 0,
-    openRequests: 0,
-    failed: (error) => assert.unreachable(String(error)),
     soon: (_connection, run) => void later.push(run),
-    answered() {},
-    rests() {},
-    speaksHttp2() {},
-    closed() {},
-  };
+  });
   const connection = new Http1Connection(socket, services);
   return {
     addresses,

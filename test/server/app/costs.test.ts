@@ -10,6 +10,7 @@ import { listen } from "../../../server/api/http/server.ts";
 import { frameHeaderBytes } from "../../../server/replica/peers/frame.ts";
 import { PeerEncoder } from "../../../server/replica/peers/peer-codec.ts";
 import type { NodeId } from "../../../server/raft/entry.ts";
+import { countedBy } from "../../allocations.ts";
 import { MapStore } from "../map-store.ts";
 import { listenOptions } from "../raw-http.ts";
 import { SimulatedNodes } from "../simulated-nodes.ts";
@@ -242,6 +243,12 @@ test("reads do not wait for a round whose answers are lost", () => {
   nodes.onMessage = () => 1;
   const get = nodes.get(leader, keyOf(0));
   nodes.time.until(() => get.answer !== null, 50);
+});
+
+test("a request with a token allocates few objects between the socket and the replica", () => {
+  const counts = countedBy(new URL("request-cost-program.ts", import.meta.url));
+  const { put, get } = counts as { put: number; get: number };
+  assert.ok(put > 5 && put < 28 && get > 5 && get < 22, JSON.stringify(counts));
 });
 
 test.run();
