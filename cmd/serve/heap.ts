@@ -21,10 +21,10 @@ const reckonedBytes = 400_000_000;
 const threads = 16;
 
 /**
- * A function gets the last tier of the compiler after this much use, 16 times Bun's default. With the default, that
- * tier takes a quarter of the processor time of a node that has just started under load.
+ * A function gets the last tier of the compiler after this much use, three times Bun's default. With the default, that tier takes
+ * a quarter of the processor time of a node that has just started under load. With much more, puts stay slower for minutes.
  */
-const lastTierThreshold = 1_000_000;
+const lastTierThreshold = 200_000;
 /** The first two tiers begin after a fifth of Bun's default use. So the first 20,000 writes are cheaper, and a start takes longer. */
 const firstTierThreshold = 100;
 const secondTierThreshold = 200;
