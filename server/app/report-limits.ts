@@ -46,7 +46,8 @@ export function withReportLimits(
   { store, nowMs, isLimited }: ReportLimitOptions,
 ): OwnedSessions {
   let period = { untilMs: -Infinity, writes: 0 };
-  let entering = 0;
+  /** The requests in flight that may store a report. */
+  const entering = new Set<{ readonly name: string }>();
 
   /** Counts a write. Returns null if it may be made. */
   function admit(name: string, bytes = 0): Failure | null {
@@ -57,13 +58,15 @@ export function withReportLimits(
   }
 
   /** The report with this name does not count, so a retry gets the result of its first attempt. */
-  async function lackOfRoom(name: string, inFlight: number): Promise<Failure | null> {
+  async function lackOfRoom(name: string, inFlight: readonly string[]): Promise<Failure | null> {
     const prefix = reportRowsPrefix(archiveElections);
     const listed = await store.list({ prefix, limit: reportsMax + 1, keysOnly: true });
     if (!listed.ok) return notApplied(listed);
-    const own = queuePrefix(`election/${name}`);
-    const others = listed.rows.filter(({ key }) => !key.startsWith(own));
-    return others.length + inFlight < reportsMax ? null : tooMany;
+    const rowsOf = (report: string): number =>
+      listed.rows.filter(({ key }) => key.startsWith(queuePrefix(`election/${report}`))).length;
+    // A request that is still in flight may have stored its report already.
+    const unstored = inFlight.filter((other) => rowsOf(other) === 0);
+    return listed.rows.length - rowsOf(name) + unstored.length < reportsMax ? null : tooMany;
   }
 
   return {
@@ -72,13 +75,15 @@ export function withReportLimits(
       if (!isLimited(queue.name)) return sessions.enter(queue, asked, options);
       const failure = asked.waitMs > 0 ? cannotWait : admit(queue.name, asked.value.length);
       if (failure !== null) return failure;
-      const inFlight = entering++;
+      const inFlight = Array.from(entering, ({ name }) => name);
+      const request = { name: queue.name };
+      entering.add(request);
       try {
         return (
           (await lackOfRoom(queue.name, inFlight)) ?? (await sessions.enter(queue, asked, options))
         );
       } finally {
-        entering--;
+        entering.delete(request);
       }
     },
     leave: async (queue, token, options) =>
