@@ -78,7 +78,7 @@ test("Keyv: a value that is too large gives one warning, because Keyv drops the 
   }));
 
 test("Keyv 5: `clear` is refused if the store cannot know the keys of its caller", () =>
-  withEachEdition(async (kv, { rows }) => {
+  withEachEdition(async (kv, node) => {
     const [store, options] = [keyvStore(kv), { throwOnErrors: true }];
     const sharing = ["a", "b"].map((namespace) => new Keyv({ store, namespace, ...options }));
     const bare = new Keyv({ store: keyvStore(kv), useKeyPrefix: false, ...options });
@@ -88,7 +88,7 @@ test("Keyv 5: `clear` is refused if the store cannot know the keys of its caller
       assert.match(message, keyv === bare ? "useKeyPrefix" : "several namespaces");
     }
     await kvErrorOf(bare.iterator?.(undefined).next() ?? Promise.resolve());
-    assert.is(rows.size, 3);
+    assert.is(node.rows.size, 3);
   }));
 
 test("Keyv 5: on a shared store, `iterator` fails instead of yielding another namespace", () =>
@@ -109,7 +109,7 @@ test("Keyv 5: on a shared store, `iterator` fails instead of yielding another na
   }));
 
 test("Keyv 5: direct calls of the store do not disable `clear` and `iterator`", () =>
-  withEachEdition(async (kv, { rows }) => {
+  withEachEdition(async (kv, node) => {
     const options = { namespace: "d", throwOnErrors: true };
     for (const isFirstCall of [true, false]) {
       await new Keyv({ store: keyvStore(kv), ...options }).set("key", 1);
@@ -120,12 +120,12 @@ test("Keyv 5: direct calls of the store do not disable `clear` and `iterator`", 
       await store.set("health", isFirstCall ? "ok" : JSON.stringify({ value: "ok" }));
       assert.equal((await keyv.iterator?.(undefined).next())?.value, ["key", 1]);
       await keyv.clear();
-      assert.equal([...rows.keys()], ["keyv/health"]);
+      assert.equal([...node.rows.keys()], ["keyv/health"]);
     }
   }));
 
 test("Keyv 5: `clear` works for two users of one namespace, after a new name, and without a namespace", () =>
-  withEachEdition(async (kv, { rows }) => {
+  withEachEdition(async (kv, node) => {
     await kv.put("keyv/other:key", "");
     const store = keyvStore(kv);
     const [one, renamed] = [new Keyv({ store }), new Keyv({ store: keyvStore(kv) })];
@@ -137,12 +137,12 @@ test("Keyv 5: `clear` works for two users of one namespace, after a new name, an
     for (const keyv of [one, new Keyv({ store }), renamed, bare]) {
       await keyv.set("key", 1);
       await keyv.clear();
-      assert.equal([...rows.keys()], ["keyv/other:key"]);
+      assert.equal([...node.rows.keys()], ["keyv/other:key"]);
     }
   }));
 
 test("Keyv: `deleteMany` deletes the keys of its call, and tells Keyv 6 which ones existed", () =>
-  withEachEdition(async (kv, { rows }) => {
+  withEachEdition(async (kv, node) => {
     const keyv = new Keyv6({ store: keyvStore(kv) });
     await keyv.set("there", 1);
     assert.equal(await keyv.deleteMany(["there", "missing"]), [true, false]);
@@ -151,7 +151,7 @@ test("Keyv: `deleteMany` deletes the keys of its call, and tells Keyv 6 which on
     await Promise.all(keys.map((key) => store.set(key, "")));
     const deleting = store.deleteMany(keys);
     keys.fill("other");
-    assert.equal([await deleting, rows.size], [true, 0]);
+    assert.equal([await deleting, node.rows.size], [true, 0]);
   }));
 
 test("Keyv: 0 is no time, a negative one is over", () =>

@@ -11,15 +11,20 @@ const addresses = { raft: "10.0.0.4:7001", http: "10.0.0.4:8001" };
 test("status, members, their changes, leadership and compaction reach the node", () =>
   withStore(async ({ cluster }, store) => {
     assert.is((await cluster.status()).role, "leader");
-    assert.equal(await cluster.members(), { members: [], revision: 7 });
+    const listed = await store.members();
+    assert.ok(listed.ok);
+    const { members, revision } = listed;
+    assert.equal(await cluster.members(), { members, revision });
     await cluster.add({ id: 4, ...addresses });
     await cluster.promote(4);
     await cluster.setAddresses(4, addresses);
     await cluster.replace(4, addresses);
-    assert.is((await cluster.remove(4, { revision: 7 })).revision, 8);
+    assert.is((await cluster.remove(4, { revision: 7 })).revision, revision);
+    assert.is(store.changes.at(-1)?.revision, 7);
     const kinds = store.changes.map(({ change }) => change.kind);
     assert.equal(kinds, ["add", "promote", "update", "replace", "remove"]);
     await cluster.transferLeadership(1);
+    for (const key of "abcde") store.set(key, new Uint8Array());
     assert.is((await cluster.compact(5)).revision, 5);
   }));
 

@@ -9,7 +9,7 @@ import { Client, json, type Fetch } from "../../client/client.ts";
 import { fallbackMs } from "../../client/requests/deadline-support.ts";
 import { dateMsOf } from "../../client/values/date.ts";
 import { isDate } from "../../server/state/commands/dates.ts";
-import type { MapStore } from "../server/map-store.ts";
+import type { TestStore } from "../server/test-store.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem } from "./fake-server.ts";
 import { allOf, withStore } from "./store.ts";
@@ -146,7 +146,7 @@ interface Upgrade {
 /** A store behind a proxy, which rejects the newer forms until the upgrade has finished. */
 async function withUpgrade(
   rejection: () => Response,
-  run: (kv: Client, upgrade: Upgrade, store: MapStore) => Promise<void>,
+  run: (kv: Client, upgrade: Upgrade, store: TestStore) => Promise<void>,
 ): Promise<void> {
   let isFinished = false;
   const upgrade: Upgrade = { rejected: [], loses: null, finish: () => void (isFinished = true) };

@@ -8,12 +8,12 @@ import { connect } from "../../client/client.ts";
 import { enqueuedIn } from "../../client/deno/enqueued.ts";
 import { decodeV8 } from "../../client/v8/reader.ts";
 import { encodeV8 } from "../../client/v8/writer.ts";
-import type { MapStore } from "../server/map-store.ts";
+import type { TestStore } from "../server/test-store.ts";
 import { withEachEdition } from "./store.ts";
 
 type Database = Awaited<ReturnType<typeof openKv<library.Kv>>>;
 
-const withDatabase = (run: (db: Database, store: MapStore) => Promise<void>): Promise<void> =>
+const withDatabase = (run: (db: Database, store: TestStore) => Promise<void>): Promise<void> =>
   withEachEdition(async (kv, store) => run(await openKv(library, kv), store));
 
 async function errorOf(run: () => Promise<unknown>): Promise<unknown> {
@@ -44,9 +44,11 @@ test("a delay or pause outside the limits is a TypeError, and nothing is queued"
 test("a write without space is a TypeError with the reason of the node", () =>
   withDatabase(async (db, store) => {
     store.isFull = true;
+    const full = await store.put("a", new Uint8Array());
+    assert.ok(!full.ok && full.code === "no_space");
     const error = await errorOf(() => db.set(["a"], 1));
     assert.instance(error, TypeError);
-    assert.is((error as Error).message, "full");
+    assert.is((error as Error).message, full.detail);
     db.close();
   }));
 

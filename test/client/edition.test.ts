@@ -115,7 +115,7 @@ test("adapters store dates with the edition, unless they have `expiry`", async (
     [undefined, {}, false],
   ] as const) {
     await withStore(
-      async (kv, { rows }) => {
+      async (kv, store) => {
         await secondaryStorage(kv, options).set("a", "1", 60);
         const sessions = sessionStore({ Store: Map }, kv, options) as {
           set(...args: unknown[]): void;
@@ -124,7 +124,7 @@ test("adapters store dates with the edition, unless they have `expiry`", async (
         const db = await openKv(denoKv, kv, options);
         await db.set(["a"], 1, { expireIn: 60_000 });
         assert.equal(
-          [...rows.values()].map(({ expiresMs = 0 }) => isDate(expiresMs)),
+          [...store.rows.values()].map(({ expiresMs = 0 }) => isDate(expiresMs)),
           [hasDate, hasDate, hasDate],
         );
       },

@@ -4,10 +4,9 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, type Client, type Entry, type KvError } from "../../client/client.ts";
 import type { Mirror, MirrorChange } from "../../client/client.ts";
-import { systemClock } from "../../node/process/system.ts";
 import { simulateTime } from "../fake-time.ts";
 import { Random } from "../raft/random.ts";
-import type { MapStore } from "../server/map-store.ts";
+import type { TestStore } from "../server/test-store.ts";
 import { serveRows } from "../server/raw-http.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, lines, problem } from "./fake-server.ts";
@@ -16,28 +15,27 @@ import { withStore } from "./store.ts";
 const prefix = "m/";
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-/** A store that can be watched, and a client whose watches break after a random number of bytes. */
+/** A store, and a client whose watches break after a random number of bytes. */
 class Scene {
   readonly random: Random;
-  readonly store: MapStore;
+  readonly store: TestStore;
   readonly kv: Client;
   /** What is under the prefix after each revision, as text. */
   readonly history = new Map<number, string>();
   readonly #open = new Set<AbortController>();
   breaks = 0;
 
-  constructor(seed: number, store: MapStore, port: number) {
+  constructor(seed: number, store: TestStore, port: number) {
     this.random = new Random(seed);
     this.store = store;
     store.pageRowsMax = 3;
     this.kv = connect(`127.0.0.1:${port}`, { fetch: (url, init) => this.#fetch(url, init) });
-    this.restart();
   }
 
   /** The history of the node is gone, and so are the connections. */
-  restart(): void {
-    this.store.beginWatches(systemClock);
+  async restart(): Promise<void> {
     this.disconnect();
+    assert.ok((await this.store.compact()).ok);
   }
 
   disconnect(): void {
@@ -70,7 +68,7 @@ class Scene {
     return this.#noted(await this.store.put(`${prefix}mark`, encode("")));
   }
 
-  #noted(answer: Awaited<ReturnType<MapStore["put" | "transact" | "delete"]>>): number {
+  #noted(answer: Awaited<ReturnType<TestStore["put" | "transact" | "delete"]>>): number {
     assert.ok(answer.ok, JSON.stringify(answer));
     this.history.set(answer.revision, this.#rows());
     return answer.revision;
@@ -147,7 +145,7 @@ for (const seed of [1, 2, 3]) {
       for (let round = 0; round < 16 || (scene.breaks === 0 && round < 1_000); round++) {
         for (let count = random.below(12); count >= 0; count--) await scene.write();
         if (random.below(6) === 0) scene.disconnect();
-        if (random.below(8) === 0) scene.restart();
+        if (random.below(8) === 0) await scene.restart();
         if (random.below(3) === 0) continue;
         await mirror.reached(await scene.mark(), { signal: AbortSignal.timeout(10_000) });
         scene.assertEqual(mirror);

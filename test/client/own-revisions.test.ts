@@ -6,12 +6,12 @@ import * as assert from "uvu/assert";
 import { openKv } from "../../client/adapters/deno-kv.ts";
 import { connect, type Client, type ConnectOptions, type Entry } from "../../client/client.ts";
 import { SeededRandom } from "../../lab/world/random.ts";
-import type { MapStore } from "../server/map-store.ts";
+import type { TestStore } from "../server/test-store.ts";
 import { withStore } from "./store.ts";
 
 interface Scene {
   readonly kv: Client;
-  readonly store: MapStore;
+  readonly store: TestStore;
   /** The paths of all requests. */
   readonly paths: string[];
 }
@@ -27,7 +27,7 @@ const withClient = (options: ConnectOptions, run: (scene: Scene) => Promise<void
 const times = <T>(count: number, make: (at: number) => T): T[] =>
   Array.from({ length: count }, (_, at) => make(at));
 
-const lease = 1;
+const lease = 2;
 const large = "x".repeat(5_000);
 /** A read of its own names this type for a key that has none. */
 const binary = "application/octet-stream";
@@ -222,10 +222,12 @@ test("writes of Deno KV go alone in their order if a batch is rejected", async (
     const db = await openKv(library, kv);
     await db.set(["k"], 0);
     store.isFull = true;
+    const full = await store.put("k", new Uint8Array());
+    assert.ok(!full.ok && full.code === "no_space");
     const ends = await Promise.allSettled([db.set(["k"], 1), db.set(["k"], 2), db.delete(["k"])]);
     assert.equal(
       ends.map((end) => (end.status === "rejected" ? String(end.reason) : "done")),
-      ["TypeError: full", "TypeError: full", "done"],
+      [`TypeError: ${full.detail}`, `TypeError: ${full.detail}`, "done"],
     );
   });
 });

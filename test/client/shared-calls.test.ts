@@ -5,13 +5,13 @@ import * as assert from "uvu/assert";
 import { connect, Entry, KvError, type Client } from "../../client/client.ts";
 import { jsonHeaders } from "../../client/requests/request-parts.ts";
 import { SeededRandom } from "../../lab/world/random.ts";
-import type { MapStore } from "../server/map-store.ts";
+import type { TestStore } from "../server/test-store.ts";
 import { kvErrorOf } from "./errors.ts";
 import { withStore } from "./store.ts";
 
 interface Scene {
   readonly kv: Client;
-  readonly store: MapStore;
+  readonly store: TestStore;
   /** The paths of all requests. */
   readonly paths: string[];
 }
@@ -19,7 +19,7 @@ interface Scene {
 /** `prepare` gives further options of the client. */
 const withPaths = (
   run: (scene: Scene) => Promise<void>,
-  prepare?: (store: MapStore) => Promise<{ token: string }>,
+  prepare?: (store: TestStore) => Promise<{ token: string }>,
 ): Promise<void> =>
   withStore(async (_, store, address) => {
     const paths: string[] = [];
@@ -35,7 +35,7 @@ const withPaths = (
 const times = <T>(count: number, make: (at: number) => T): T[] =>
   Array.from({ length: count }, (_, at) => make(at));
 
-const lease = 1;
+const lease = 2;
 
 /** Draws a call. `revision` is the current one of the key. */
 function drawCall(
@@ -54,7 +54,7 @@ function drawCall(
       Object.entries(matches).map(([name, to]) => [name, to === "current" ? revision : to]),
     );
   const ttl = perhaps("ttl", [5_000, "1h", 0.5], [0, "30", "9999d", null, "keep"]);
-  const life = random.below(4) > 0 ? ttl : perhaps("lease", [lease, 999_999], [0, 1.5, "1"]);
+  const life = random.below(4) > 0 ? ttl : perhaps("lease", [lease, 999_999], [0, 1.5, `${lease}`]);
   const type = perhaps("contentType", ["text/plain", "a; b"], [" a/b ", "", "ä", 7]);
   const value = random.pick([
     "7",
@@ -103,8 +103,9 @@ async function transcript(seed: number, isTogether: boolean) {
     const random = new SeededRandom(seed);
     await store.sessions.grantLease(60_000);
     const ends: number[] = [];
+    // A transaction that only reads has the revision of the mark if it is before all writes of the next round.
     const roundOf = (revision: unknown): number =>
-      ends.filter((end) => end < Number(revision)).length;
+      ends.filter((end) => end <= Number(revision)).length;
     const shown = (name: string, part: unknown): unknown => {
       if (/^(createR|r)evision$/.test(name)) return part && `round ${roundOf(part)}`;
       if (name === "message")
@@ -169,7 +170,7 @@ test("many puts of one key share requests, and each has the next revision", () =
     const revisions = (await Promise.all(puts)).map(({ revision }) => revision);
     assert.equal(
       revisions,
-      times(1_501, (at) => at + 1),
+      times(1_501, (at) => at + 2),
     );
     assert.is(String(Buffer.from(store.rows.get("k")?.value ?? [])), "last");
     assert.ok(paths.length < 16, `${paths.length} requests`);
@@ -202,8 +203,8 @@ test("a put that is aborted between others of its key is left out", () =>
     aborted.push(kvErrorOf(kv.delete("k", { signal })));
     stop.abort();
     for (const { outcome } of await Promise.all(aborted)) assert.is(outcome, "not_applied");
-    assert.equal([await first, await second], [{ revision: 1 }, { revision: 2 }]);
-    assert.equal([(await kv.get("k"))?.text(), await kv.put("k", "4")], ["3", { revision: 3 }]);
+    assert.equal([await first, await second], [{ revision: 2 }, { revision: 3 }]);
+    assert.equal([(await kv.get("k"))?.text(), await kv.put("k", "4")], ["3", { revision: 4 }]);
   }));
 
 test("if a batch is rejected for one call, the calls of a key go alone in their order", () =>
@@ -213,7 +214,7 @@ test("if a batch is rejected for one call, the calls of a key go alone in their 
     assert.equal([(await wrong).code, (await wrong).field], ["bad_request", "ttl"]);
     assert.equal(
       written,
-      times(5, (at) => ({ revision: at + 1 })),
+      times(5, (at) => ({ revision: at + 2 })),
     );
   }));
 
@@ -228,7 +229,7 @@ const endingsOf = (calls: readonly Promise<unknown>[]) =>
     ),
   );
 
-const textsOf = ({ rows }: MapStore, ...keys: string[]) =>
+const textsOf = ({ rows }: TestStore, ...keys: string[]) =>
   keys.map((key) => rows.get(key)?.value).map((value) => value && Buffer.from(value).toString());
 
 async function posted(kv: Client, path: string, body: string, idempotencyKey: string) {
@@ -236,7 +237,7 @@ async function posted(kv: Client, path: string, body: string, idempotencyKey: st
   return Buffer.from((await kv.request(request, { idempotencyKey })).bytes).toString();
 }
 
-async function tokenForMine(store: MapStore) {
+async function tokenForMine(store: TestStore) {
   await store.tokens.create({ name: "root", rights: { admin: true } });
   const made = await store.tokens.create({ name: "app", rights: { write: ["mine/"] } });
   assert.ok(made.ok);
@@ -418,7 +419,7 @@ test("calls of getAndDelete share a request, unless a value is large", () =>
     const taken = await Promise.all(["a", "b", "c", "none"].map((key) => kv.getAndDelete(key)));
     assert.equal(
       taken.map((entry) => entry && [entry.text(), entry.revision]),
-      [["1", 2], ["2", 3], [large, 6], undefined],
+      [["1", 3], ["2", 4], [large, 7], undefined],
     );
     assert.equal(paths, ["/v1/batch/calls", "/v1/batch/calls", "/v1/kv/c?op=getdel"]);
     assert.is(store.rows.size, 0);

@@ -1,16 +1,17 @@
-/** A client of a server in this process, whose keys are in a map. */
+/** A client of a server in this process, with a `TestStore`. */
 
 import { connect, type Client, type ConnectOptions } from "../../client/client.ts";
-import { systemClock } from "../../node/process/system.ts";
-import type { MapStore } from "../server/map-store.ts";
+import { TestStore } from "../server/test-store.ts";
 import { serveRows } from "../server/raw-http.ts";
 
+type StoreTest = (kv: Client, store: TestStore, address: string) => Promise<void>;
+
 export async function withStore(
-  run: (kv: Client, store: MapStore, address: string) => Promise<void>,
+  run: StoreTest,
   options: ConnectOptions = {},
+  store = new TestStore(),
 ): Promise<void> {
-  const { store, listener, port } = await serveRows();
-  store.beginWatches(systemClock);
+  const { listener, port } = await serveRows({}, store);
   const address = `127.0.0.1:${port}`;
   const kv = connect(address, options);
   try {
@@ -28,6 +29,12 @@ export async function allOf<T>(listing: AsyncIterable<T>): Promise<T[]> {
 }
 
 /** Runs a test on two new stores: without an edition, and with the edition. */
-export const withEachEdition: typeof withStore = async (run, options) => {
+export async function withEachEdition(run: StoreTest, options?: ConnectOptions): Promise<void> {
   for (const edition of [undefined, 2027]) await withStore(run, { ...options, edition });
-};
+}
+
+/** Like `withEachEdition`, and also on a node without the feature `deadlines`, which returns overdue keys until it sweeps them. */
+export async function withEachExpiry(run: StoreTest): Promise<void> {
+  await withEachEdition(run);
+  await withStore(run, {}, new TestStore({ lacks: ["deadlines"] }));
+}

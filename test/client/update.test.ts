@@ -2,13 +2,13 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { MapStore } from "../server/map-store.ts";
+import type { TestStore } from "../server/test-store.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem } from "./fake-server.ts";
 import { withStore } from "./store.ts";
 
 /** A node learns the time from its log. */
-async function passes(store: MapStore, ms: number): Promise<void> {
+async function passes(store: TestStore, ms: number): Promise<void> {
   store.timeMs += ms;
   await store.put("any", new Uint8Array());
 }

@@ -4,10 +4,10 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ExportPages } from "../../cmd/transfer/export-pages.ts";
 import type { ListRowsOptions } from "../../server/store/options.ts";
-import { MapStore } from "../server/map-store.ts";
+import { TestStore } from "../server/test-store.ts";
 
 function olderPages(revision?: number) {
-  const rows = new MapStore();
+  const rows = new TestStore();
   const older = { ok: false, code: "not_implemented", detail: "older" } as const;
   const list = async (options: ListRowsOptions) =>
     options.revision === undefined ? rows.list(options) : older;

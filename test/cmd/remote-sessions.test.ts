@@ -2,7 +2,6 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { systemClock } from "../../node/process/system.ts";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -25,13 +24,12 @@ import {
 import { valueOfJson } from "../../server/store/format/json-row.ts";
 import { RemoteStore } from "../../cmd/remote/remote-store.ts";
 import type { LeaderEvent } from "../../server/store/sessions.ts";
-import { MapStore } from "../server/map-store.ts";
+import { TestStore } from "../server/test-store.ts";
 import { listenOptions } from "../server/raw-http.ts";
 import { listen } from "../../server/api/http/server.ts";
 
 async function scene() {
-  const store = new MapStore();
-  store.beginWatches(systemClock);
+  const store = new TestStore();
   const listener = await listen(listenOptions(store));
   const remote = new RemoteStore([`http://127.0.0.1:${listener.port}`]);
   // No timer of the server keeps a process alive, and the last connection may be one that just ends.

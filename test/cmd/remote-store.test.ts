@@ -4,7 +4,6 @@ import { createServer, type Socket } from "node:net";
 import type { AddressInfo } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { systemClock } from "../../node/process/system.ts";
 import { patientStore } from "../../cmd/transfer/patient-store.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { Failure } from "../../server/store/failure.ts";
@@ -158,11 +157,14 @@ test("a missing row has the revision of the read, up to which a wait searches th
 });
 
 test("a missing row is null, with the level it was read at", async () => {
-  const { port, listener } = await serveRows();
+  const { port, store, listener } = await serveRows();
   const client = new RemoteStore([url(port)]);
-  assert.equal(await client.get("k"), { ok: true, level: "linearizable", row: null, revision: 0 });
+  assert.equal(await client.get("k"), { ok: true, level: "linearizable", row: null, revision: 1 });
+  // A leader without peers is never behind, so the test gives the age.
+  const found = await store.get("k", { level: "local" });
+  store.get = async () => ({ ...found, ageMs: 12.4 });
   const local = await client.get("k", { level: "local" });
-  assert.equal(local, { ok: true, level: "local", ageMs: 12, row: null, revision: 0 });
+  assert.equal(local, { ok: true, level: "local", ageMs: 12, row: null, revision: 1 });
   client.close();
   await listener.close(0);
 });
@@ -375,8 +377,7 @@ test("where no endpoint answers, a change of the members is not sent, and all ar
 
 test("a stream that does not begin is given up, so that another endpoint is asked", async () => {
   using silent = await silentServer();
-  const { port, store, listener } = await serveRows();
-  store.beginWatches(systemClock);
+  const { port, listener } = await serveRows();
   const client = new RemoteStore([url(silent.port), url(port)], { timeoutMs: 2_000 });
   const given = new AbortController();
   assert.ok((await silent.holds(1_000, client.watch({ signal: given.signal }))).ok);
@@ -406,8 +407,7 @@ test("a slow endpoint has all of the time, although the next one is asked meanwh
 
 test("a lock is asked for at an endpoint that answers, and at no other", async () => {
   using silent = await silentServer();
-  const { port, store, listener } = await serveRows();
-  store.beginWatches(systemClock);
+  const { port, listener } = await serveRows();
   const endpoints = [url(silent.port), url(port)];
   const client = new RemoteStore(endpoints, { timeoutMs: 2_000 });
   assert.ok(

@@ -4,7 +4,6 @@ import { once } from "node:events";
 import { createServer, type AddressInfo } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { systemClock } from "../../node/process/system.ts";
 import { serveRows } from "../server/raw-http.ts";
 import { commandLineOf } from "./executable.ts";
 import { KvProcess } from "./process.ts";
@@ -15,14 +14,14 @@ const commandMs = 20_000;
 
 /** The words, the exit code, and what is said: on standard output, or on standard error after 1. */
 const dialogue: [words: string[], code: number, says: RegExp][] = [
-  [["put", "k", "v", "--if-none-match", "*"], 0, /^created, revision 1\n$/],
-  [["put", "k", "w", "--if-match=7"], 1, /revision 1.*not_applied/],
+  [["put", "k", "v", "--if-none-match", "*"], 0, /^created, revision 2\n$/],
+  [["put", "k", "w", "--if-match=7"], 1, /revision 2.*not_applied/],
   [["put", "k", "w", "--ttl", "1h"], 0, /^replaced/],
   [["get", "k"], 0, /^w$/],
   [
     ["get", "k", "-o", "json"],
     0,
-    /^\{"key":"k","value":"w",.*"createRevision":1,"ttlMs":3600000\}\n$/,
+    /^\{"key":"k","value":"w",.*"createRevision":2,"ttlMs":3600000\}\n$/,
   ],
   [["list", "-o", "table"], 0, /^key.*expires in\n---[- ]*\nk +w +\d +1 h 0 min\n$/],
   [["touch", "k", "2h"], 0, /^expires in 2 h 0 min\n/],
@@ -41,44 +40,42 @@ const dialogue: [words: string[], code: number, says: RegExp][] = [
   [["get", "k", "--ttl", "1s"], 2, /unknown flag --ttl/],
 ];
 
-/** On a store that can be watched. */
 const sessions: typeof dialogue = [
   [["get", "k", "--wait", "10ms", "-o", "json"], 1, /^\{"key":"k","changed":false\}\n$/],
   [["get", "k", "--after", "1"], 2, /--after needs --wait/],
-  [["lease", "grant", "1h"], 0, /^lease 1, for 1 h 0 min\n$/],
-  [["put", "k", "v", "--lease", "1"], 0, /^created/],
-  [["put", "k", "v", "--lease", "1", "--ttl", "1s"], 2, /--ttl cannot be combined with --lease/],
-  [["lease", "keepalive", "1", "-o", "json"], 0, /^\{"id":1,"ttlMs":3600000\}\n$/],
-  [["lease", "show", "1", "-o", "json"], 0, /^\{"id":1,"ttlMs":3600000,"remainingMs":\d+\}\n$/],
-  [["lease", "revoke", "1"], 0, /^revoked, 1 key deleted/],
-  [["lease", "show", "1"], 1, /there is no lease 1/],
+  [["lease", "grant", "1h"], 0, /^lease 2, for 1 h 0 min\n$/],
+  [["put", "k", "v", "--lease", "2"], 0, /^created/],
+  [["put", "k", "v", "--lease", "2", "--ttl", "1s"], 2, /--ttl cannot be combined with --lease/],
+  [["lease", "keepalive", "2", "-o", "json"], 0, /^\{"id":2,"ttlMs":3600000\}\n$/],
+  [["lease", "show", "2", "-o", "json"], 0, /^\{"id":2,"ttlMs":3600000,"remainingMs":\d+\}\n$/],
+  [["lease", "revoke", "2"], 0, /^revoked, 1 key deleted/],
+  [["lease", "show", "2"], 1, /there is no lease 2/],
   [["lease", "grant", "soon"], 2, /soon is not a time/],
   [["lock", "show", "a"], 1, /^free\n$/],
-  [["lock", "acquire", "a", "--idempotency-key", "x"], 0, /^held, token 5, lease 5\n$/],
-  [["lock", "acquire", "a", "--idempotency-key", "x"], 0, /^held, token 5, lease 5\n$/],
+  [["lock", "acquire", "a", "--idempotency-key", "x"], 0, /^held, token 6, lease 6\n$/],
+  [["lock", "acquire", "a", "--idempotency-key", "x"], 0, /^held, token 6, lease 6\n$/],
   [["lock", "acquire", "a", "--wait", "50ms"], 1, /another client is first.*--wait/],
-  [["lock", "show", "a", "-o", "json"], 0, /^\{"name":"a","holder":\{"token":5,"lease":5\},"wait/],
-  [["lock", "release", "a", "4"], 1, /token 4 does not hold it/],
-  [["lock", "release", "a", "5"], 0, /^released/],
+  [["lock", "show", "a", "-o", "json"], 0, /^\{"name":"a","holder":\{"token":6,"lease":6\},"wait/],
+  [["lock", "release", "a", "5"], 1, /token 5 does not hold it/],
+  [["lock", "release", "a", "6"], 0, /^released/],
   [["lock", "deploy"], 2, /acquire NAME, show NAME, release NAME TOKEN/],
   [["election", "show", "e"], 1, /^no leader\n$/],
-  [["election", "campaign", "e", "me"], 0, /^elected, token 12, lease 12\n$/],
-  [["election", "proclaim", "e", "12", "still me"], 0, /^proclaimed/],
+  [["election", "campaign", "e", "me"], 0, /^elected, token 13, lease 13\n$/],
+  [["election", "proclaim", "e", "13", "still me"], 0, /^proclaimed/],
   [["election", "show", "e"], 0, /^still me$/],
-  [["election", "resign", "e", "12"], 0, /^resigned/],
+  [["election", "resign", "e", "13"], 0, /^resigned/],
   [["lock", "acquire", "c", "--", "sh", "-c", "echo $KV_LOCK_TOKEN; exit 7"], 7, /^\d+\n$/],
   [["lock", "show", "c"], 1, /^free\n$/],
   [["lock", "acquire", "--", "-c-", "--", "echo", "-n", "hi"], 0, /^hi$/],
   [["lock", "acquire", "c", "--", "./none"], 127, /none cannot be started/],
   [["lock", "acquire", "c", "--"], 2, /no command after --/],
-  [["lock", "acquire", "c", "--lease", "3", "--", "true"], 2, /--lease cannot be combined/],
+  [["lock", "acquire", "c", "--lease", "4", "--", "true"], 2, /--lease cannot be combined/],
   [["election", "campaign", "e", "me", "--", "sh", "-c", "kill -9 $$"], 137, /^$/],
 ];
 
 async function ask(scope: Scope, sentences: typeof dialogue) {
   const { port, listener, store } = await serveRows();
   scope.onEnd(() => listener.close(0));
-  store.beginWatches(systemClock);
   const run = (words: readonly string[]): KvProcess => {
     const mark = words.indexOf("--");
     const at = mark < 0 ? words.length : mark;
@@ -125,15 +122,14 @@ scenario("a write is done by the next endpoint when the first one hangs", async 
     command: [...commandLineOf("executable"), "put", "k", "v", "--endpoints", endpoints],
   });
   const ending = await child.endsWithin(commandMs);
-  assert.equal([ending.code, child.stdout], [0, "created, revision 1\n"], child.stderr);
+  assert.equal([ending.code, child.stdout], [0, "created, revision 2\n"], child.stderr);
   assert.is(store.writes, 1);
 });
 
 for (const form of ["executable", "deno"] as const) {
   scenario(`no command on ${form} goes through a web proxy`, async (scope) => {
-    const { port, listener, store } = await serveRows();
+    const { port, listener } = await serveRows();
     scope.onEnd(() => listener.close(0));
-    store.beginWatches(systemClock);
     const asked: string[] = [];
     const proxy = createServer((socket) => {
       socket.on("error", () => {});
@@ -146,7 +142,7 @@ for (const form of ["executable", "deno"] as const) {
     scope.onEnd(() => void proxy.close());
     const address = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
     const commands: [words: string[], says: string][] = [
-      [["put", "k", "v"], "created, revision 1\n"],
+      [["put", "k", "v"], "created, revision 2\n"],
       [["export", "--after", "k"], ""],
       // The command that kv runs gets the variable as it was given.
       [["lock", "acquire", "x", "--", "sh", "-c", "echo $HTTP_PROXY"], `${address}\n`],

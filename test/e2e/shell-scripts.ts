@@ -1,6 +1,7 @@
 /** Runs scripts of a shell in which `$kv` is the program. */
 
 import { serveRows } from "../server/raw-http.ts";
+import { TestStore } from "../server/test-store.ts";
 import { executable } from "./executable.ts";
 import { KvProcess } from "./process.ts";
 import type { Scope } from "./scope.ts";
@@ -26,8 +27,8 @@ export function scripts(scope: Scope, endpoints: string): (script: string) => Pr
 }
 
 /** The scripts ask a store in this process. */
-export async function shell(scope: Scope) {
-  const { port, listener, store } = await serveRows();
+export async function shell(scope: Scope, store = new TestStore()) {
+  const { port, listener } = await serveRows({}, store);
   scope.onEnd(() => listener.close(0));
   return { store, port, run: scripts(scope, `127.0.0.1:${port}`) };
 }

@@ -4,7 +4,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { MapStore } from "../server/map-store.ts";
+import type { TestStore } from "../server/test-store.ts";
 import { serveRows } from "../server/raw-http.ts";
 import { skipped } from "../harness/skipped.ts";
 import { executable } from "./executable.ts";
@@ -12,7 +12,7 @@ import { KvProcess, whyNoTerminal } from "./process.ts";
 import { scenario } from "./scope.ts";
 import { commandMs, shell } from "./shell-scripts.ts";
 
-async function fill(store: MapStore, count: number): Promise<void> {
+async function fill(store: TestStore, count: number): Promise<void> {
   for (let at = 0; at < count; at++) await store.put(`l/${at}`, new Uint8Array([0x76]));
 }
 
@@ -54,7 +54,7 @@ scenario("a listing gives every row, and counts them on standard error", async (
   assert.equal([table.out.trim(), table.err], ["2502", "(2500 keys)\n"]);
   const json = await run("$kv list -o json");
   const { rows, more, revision } = JSON.parse(json.out) as Record<string, unknown>;
-  assert.equal([(rows as unknown[]).length, more, revision, json.err], [2_500, false, 2_500, ""]);
+  assert.equal([(rows as unknown[]).length, more, revision, json.err], [2_500, false, 2_501, ""]);
   const limited = await run("$kv list --limit 1 -o table");
   assert.is(limited.err, "(1 key; continue with --after l/0)\n");
   const grouped = await run("$kv list --delimiter / -o text");
@@ -91,7 +91,7 @@ scenario("a transaction may begin with a byte order mark, or be UTF-16", async (
   assert.is((await run(`printf '\\357\\273\\277%s' '${json}' | $kv txn`)).code, 0);
   const wide = Buffer.from(`\ufeff${json}`, "utf16le").toString("base64");
   assert.is((await run(`echo ${wide} | base64 -d >file; $kv txn file`)).code, 0);
-  assert.is(store.rows.get("k")?.revision, 2);
+  assert.is(store.rows.get("k")?.revision, 3);
 });
 
 scenario("a refusal names what was given", async (scope) => {
@@ -128,7 +128,10 @@ scenario("an export followed by an import gives the same keys", async (scope) =>
   await fill(store, 1_500);
   await run(`printf 'a\\0\\377' | $kv put k/bytes; $kv put k/ttl x --ttl 1h --content-type a/b`);
   const before = await run("$kv export >all && cat all");
-  assert.equal([before.code, before.err], [0, "(1502 keys)\n"]);
+  const leftOut =
+    "kv: left out: any databases of Deno KV (except their queues), " +
+    "any tokens, leases, locks and results for idempotency keys; kv backup has all data\n";
+  assert.equal([before.code, before.err], [0, `${leftOut}(1502 keys)\n`]);
   const again = await run("$kv delrange --start a; $kv import all && $kv export k/");
   assert.match(again.out, /imported 1502 keys/);
   assert.match(again.out, /\{"key":"k\/bytes","valueBase64":"YQD\/","contentType":null\}\n/);
@@ -179,7 +182,7 @@ scenario("an import shows on a terminal how far it is", async (scope) => {
 scenario("kv shell executes the lines of a pipe, and says if no node answers", async (scope) => {
   const { run } = await shell(scope);
   const said = await run("printf 'put a 1\\nincr a\\nexit\\nincr a' | $kv shell");
-  assert.equal(said, { code: 0, out: "created, revision 1\n2\n", err: "" });
+  assert.equal(said, { code: 0, out: "created, revision 2\n2\n", err: "" });
   const none = await run("$kv shell --endpoints 127.0.0.1:1 </dev/null");
   assert.is(none.code, 3);
   assert.match(none.err, /^kv: .*127\.0\.0\.1:1/);
@@ -190,7 +193,7 @@ scenario(
   async (scope) => {
     const { run } = await shell(scope);
     const wrong = await run("printf 'bogus\\nput a x\\nget none' | $kv shell");
-    assert.equal([wrong.code, wrong.out], [2, "created, revision 1\nnot found\n"]);
+    assert.equal([wrong.code, wrong.out], [2, "created, revision 2\nnot found\n"]);
     assert.match(wrong.err, /^error: there is no command bogus/);
     const refused = await run("printf 'incr a\\nexit' | $kv shell");
     assert.equal([refused.code, refused.out], [1, ""]);
@@ -227,7 +230,7 @@ scenario(
     const child = new KvProcess(scope, { name: "shell", command, environment, input: "terminal" });
     await child.says(/kv> /, { within: commandMs });
     child.write("put a 1\r");
-    await child.says(/created, revision 1/);
+    await child.says(/created, revision 2/);
     child.write("exit\r");
     assert.is((await child.endsWithin(commandMs)).code, 0);
     assert.is(readFileSync(join(home, ".kv_history"), "utf8"), "put a 1\nexit\n");

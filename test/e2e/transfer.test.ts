@@ -8,6 +8,8 @@ import { fillSampleQueue } from "../node/shards/sample-queue.ts";
 import { Cluster } from "./cluster.ts";
 import { createKeyspaceAt } from "./keyspaces.ts";
 import { scenario } from "./scope.ts";
+import { withoutOptions, withoutTurns } from "../server/features/jobs/job-scene.ts";
+import { TestStore } from "../server/test-store.ts";
 import { scripts, shell } from "./shell-scripts.ts";
 
 const hourMs = 3_600_000;
@@ -54,10 +56,10 @@ for (const [knowsJobTurns, order] of [
   scenario(
     `the jobs of one millisecond are imported ${knowsJobTurns ? "in their order" : "into an older cluster"}`,
     async (scope) => {
-      const [source, target] = [await shell(scope), await shell(scope)];
+      const store = new TestStore({ lacks: knowsJobTurns ? [] : withoutTurns });
+      const [source, target] = [await shell(scope), await shell(scope, store)];
       source.store.timeMs = 100 * hourMs;
       target.store.timeMs = 95 * hourMs;
-      target.store.knowsJobTurns = knowsJobTurns;
       using from = connect(`127.0.0.1:${source.port}`, { discover: false });
       using to = connect(`127.0.0.1:${target.port}`, { discover: false });
       for (const id of "cba") await from.jobs("mail").add(id, { id });
@@ -116,7 +118,8 @@ scenario("an import adds no job whose id is held with idUntil", async (scope) =>
 });
 
 scenario("a queue keeps all its options, and a second import doubles nothing", async (scope) => {
-  const [source, target] = [await shell(scope), await shell(scope)];
+  const older = new TestStore({ lacks: withoutOptions });
+  const [source, target] = [await shell(scope), await shell(scope, older)];
   source.store.timeMs = 100 * hourMs;
   target.store.timeMs = 105 * hourMs;
   using from = connect(`127.0.0.1:${source.port}`, { discover: false });
@@ -124,14 +127,13 @@ scenario("a queue keeps all its options, and a second import doubles nothing", a
   const assertJobs = await fillSampleQueue(from);
   await target.run(`$kv export --endpoints 127.0.0.1:${source.port} > file`);
 
-  target.store.knowsJobOptions = false;
   const refused = await target.run("$kv import file");
   assert.match(
     refused.err,
     /would ignore; upgrade all nodes.*0 keys were imported.*--from-line 1\n/,
   );
   assert.equal([refused.code, target.store.rows.size], [1, 0]);
-  target.store.knowsJobOptions = true;
+  target.store.upgrade();
 
   assert.is((await target.run("$kv import file")).err, "");
   assert.ok(source.store.rows.has("{mail}/due/_used"));

@@ -33,7 +33,7 @@ scenario(
   async (scope) => {
     const { ended, child } = await deletion(scope, [""]);
     assert.equal(ended, [0, "deleted"]);
-    assert.match(child.stdout, /^deleted 1, revision 2\n$/);
+    assert.match(child.stdout, /^deleted 1, revision 3\n$/);
     assert.match(child.stderr, /^kv: warning: an empty prefix selects all keys.* --all\n$/);
   },
 );

@@ -3,8 +3,9 @@
 import * as assert from "uvu/assert";
 import { isWrite } from "../../server/api/http/answer.ts";
 import { keyBytesMax, valueBytesMax } from "../../server/state/commands/row.ts";
+import { fastClock } from "../server/api/access/fast-clock.ts";
 import { appOf } from "../server/raw-http.ts";
-import { MapStore } from "../server/map-store.ts";
+import { TestStore } from "../server/test-store.ts";
 import type { Tape } from "./tape.ts";
 
 const methods = ["GET", "PUT", "DELETE", "HEAD", "POST", "OPTIONS", "PATCH", "PROPFIND", "get"];
@@ -207,13 +208,13 @@ async function check(method: string, target: string, response: Response): Promis
   if ([429, 503].includes(response.status)) assert.ok(response.headers.has("retry-after"), what);
 }
 
-const stateOf = ({ rows }: MapStore): string =>
+const stateOf = ({ rows }: TestStore): string =>
   [...rows.values()].map(({ key, revision }) => `${revision} ${key}`).join("\n");
 
 /** Every answer is one of ours, nothing throws, and what a PUT stored is what a GET gives. */
 export async function checkApp(tape: Tape): Promise<void> {
   const bugs: unknown[] = [];
-  const store = new MapStore();
+  const store = new TestStore({ timers: fastClock });
   const app = appOf(store, { onBug: (error) => bugs.push(error) });
   for (let count = 1 + tape.below(6); count > 0; count--) {
     const asked = draw(tape);

@@ -13,6 +13,7 @@ import { executeLine } from "../../repl/execute/execute.ts";
 import { KeyDecoder, type KeyEvent } from "../../repl/terminal/keys.ts";
 import { LineEditor, type EditorKey } from "../../repl/terminal/line-editor.ts";
 import { LineSplitter } from "../../repl/parse/line-splitter.ts";
+import type { Clock } from "../../server/ports.ts";
 import { contentTypeOf } from "../../server/store/format/content-type.ts";
 import {
   jsonLine,
@@ -23,8 +24,9 @@ import {
   renderValue,
 } from "../../server/store/format/terminal-text.ts";
 import { runTerminal } from "../../repl/repl.ts";
-import { MemoryStore } from "../repl/memory-store.ts";
+import { PromptStore } from "../repl/prompt-store.ts";
 import { parseToCall } from "../repl/store-call.ts";
+import { fastClock } from "../server/api/access/fast-clock.ts";
 import { chunksOf } from "./mutation.ts";
 import type { Tape } from "./tape.ts";
 
@@ -273,10 +275,10 @@ const never = (): AbortSignal => new AbortController().signal;
 
 /** What Tab puts into the line is a word that means what was found. */
 export async function checkCompletion(tape: Tape): Promise<void> {
-  const store = new MemoryStore();
+  const store = new PromptStore();
   for (let count = tape.below(4); count > 0; count--) {
     const key = drawKey(tape);
-    if (key !== "") store.values.set(key, new Uint8Array(1));
+    if (key !== "") store.set(key, new Uint8Array(1));
   }
   const before = tape.once(2) ? drawText(tape) : `get ${drawText(tape, 3)}`;
   const completion = await completer(store, never)(before);
@@ -289,7 +291,16 @@ export async function checkCompletion(tape: Tape): Promise<void> {
   const parsed = parseToCall(before.slice(0, start) + text);
   assert.ok(parsed.ok, "what is completed parses");
   if (!parsed.ok || parsed.command?.name !== "get") return;
-  assert.ok(store.values.has(parsed.command.key), "and names what was found");
+  assert.ok(store.rows.has(parsed.command.key), "and names what was found");
+}
+
+/** The key `k` has `value`. Waits end early, and move the time of the log, because a wait for a job ends by that. */
+function hastyStore(value: Uint8Array): PromptStore {
+  const after: Clock["after"] = (ms, run) =>
+    fastClock.after(ms, () => ((store.timeMs += ms), run()));
+  const store: PromptStore = new PromptStore({ timers: { ...fastClock, after } });
+  store.set("k", value);
+  return store;
 }
 
 /** Lines in, an answer each, the same however the pipe was cut. */
@@ -303,8 +314,7 @@ export async function checkPipe(tape: Tape): Promise<void> {
   };
   const whole = lines([bytes]);
   assert.equal(lines(chunksOf(bytes, tape)), whole);
-  const store = new MemoryStore();
-  store.values.set("k", drawBytes(tape));
+  const store = hastyStore(drawBytes(tape));
   for (const line of whole.slice(0, 20)) {
     const { text } = await executeLine(store, line, { columns: 80 });
     if (text !== null) assertSafe(text, "an answer");
@@ -328,8 +338,7 @@ class Output extends EventEmitter {
 export async function checkTerminal(tape: Tape): Promise<void> {
   const input = new Input();
   const output = new Output();
-  const store = new MemoryStore();
-  store.values.set("k", drawBytes(tape));
+  const store = hastyStore(drawBytes(tape));
   const prompt = (): string => "kv[1 leader]> ";
   const session = runTerminal({ store, prompt, input, output, historyPath: null });
   const typed = new TextEncoder().encode(`get k\r${drawText(tape)}`.slice(0, 1 << 15));

@@ -7,7 +7,7 @@ import { connect } from "node:net";
 import * as assert from "uvu/assert";
 import { listen, type Listener } from "../../server/api/http/server.ts";
 import { KeyShortcut } from "../../server/app/key-shortcut.ts";
-import { MapStore } from "../server/map-store.ts";
+import { TestStore } from "../server/test-store.ts";
 import { gateOf, listenOptions, optionsOf } from "../server/raw-http.ts";
 import { chunksOf, mutate } from "./mutation.ts";
 import { Tape } from "./tape.ts";
@@ -22,23 +22,21 @@ const growthBytesMax = 400 << 20;
 
 interface Serving {
   readonly name: string;
-  readonly store: MapStore;
+  readonly store: TestStore;
   readonly listener: Listener;
   readonly bugs: unknown[];
 }
 
 async function serve(name: "general" | "shortcut"): Promise<Serving> {
-  const store = new MapStore();
+  const store = new TestStore();
   const bugs: unknown[] = [];
   const gate = gateOf(store);
   const http = { gate, onBug: (error: unknown) => void bugs.push(error) };
   const shortcut = new KeyShortcut({
-    ...{ gate, node: optionsOf(store, http), keyspaces: { ownShard: () => null } },
-    store: {
-      beginGet: (key, receive) => Boolean(store.get(key).then(receive)),
-      beginPut: ({ key, value, options }, receive) =>
-        Boolean(store.put(key, value, options).then(receive)),
-    },
+    gate,
+    store,
+    node: optionsOf(store, http),
+    keyspaces: { ownShard: () => null },
   });
   const options = listenOptions(store, { http });
   const listener = await listen(name === "shortcut" ? { ...options, shortcut } : options);
@@ -166,7 +164,7 @@ interface Outcome {
 
 async function provoke(serving: Serving, tape: Tape): Promise<Outcome> {
   const { name, store, listener, bugs } = serving;
-  store.rows.clear();
+  await store.deleteRange({ prefix: "" });
   const stream = drawStream(tape);
   const received = await exchange(listener.port, chunksOf(stream, tape).slice(0, 50), stream);
   if (bugs.length > 0) throw new Error("the application threw", { cause: bugs[0] });

@@ -5,16 +5,16 @@ import * as assert from "uvu/assert";
 import { completer, completionKeysMax } from "../../repl/terminal/completion.ts";
 import { commandNames } from "../../repl/parse/usage.ts";
 import type { ListAnswer } from "../../server/store/store.ts";
-import { MemoryStore } from "./memory-store.ts";
+import { PromptStore } from "./prompt-store.ts";
 
-function storeWith(...keys: string[]): MemoryStore {
-  const store = new MemoryStore();
-  for (const key of keys) store.values.set(key, new Uint8Array());
+function storeWith(...keys: string[]): PromptStore {
+  const store = new PromptStore();
+  for (const key of keys) store.set(key, new Uint8Array());
   return store;
 }
 
 /** The line after Tab at its end. */
-async function completed(store: MemoryStore, before: string): Promise<string> {
+async function completed(store: PromptStore, before: string): Promise<string> {
   const completion = await completer(store)(before);
   return completion === null ? before : before.slice(0, completion.start) + completion.text;
 }

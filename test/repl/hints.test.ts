@@ -5,10 +5,10 @@ import * as assert from "uvu/assert";
 import { LineExecutor } from "../../repl/line-executor.ts";
 import { equivalentLines } from "../../repl/parse/misspellings.ts";
 import { parseLine } from "../../repl/parse/parser.ts";
-import { MemoryStore } from "./memory-store.ts";
+import { PromptStore } from "./prompt-store.ts";
 
 function newPrompt() {
-  const executor = new LineExecutor(new MemoryStore(), () => 0);
+  const executor = new LineExecutor(new PromptStore(), () => 0);
   const run = (line: string) => executor.execute(line, { columns: null });
   return { run, say: async (line: string) => (await run(line)).text ?? "" };
 }

@@ -8,10 +8,10 @@ import type { PromptKeyspaces } from "../../repl/execute/keyspace.ts";
 import { completer } from "../../repl/terminal/completion.ts";
 import { LineExecutor } from "../../repl/line-executor.ts";
 import { runPipe } from "../../repl/repl.ts";
-import { MemoryStore } from "./memory-store.ts";
+import { PromptStore } from "./prompt-store.ts";
 
 function promptWithMail(isFirst = false) {
-  const [plain, mail] = [new MemoryStore(), { name: "mail", store: new MemoryStore() }];
+  const [plain, mail] = [new PromptStore(), { name: "mail", store: new PromptStore() }];
   const open: PromptKeyspaces["open"] = async (name) =>
     name === "mail"
       ? { ok: true, ...mail }

@@ -5,14 +5,14 @@ import * as assert from "uvu/assert";
 import { rangeRowsMax } from "../../server/state/commands/transaction.ts";
 import { index } from "../../server/raft/entry.ts";
 import { LineExecutor } from "../../repl/line-executor.ts";
-import { MemoryStore } from "./memory-store.ts";
+import { PromptStore } from "./prompt-store.ts";
 
 /** For no terminal, and for nobody who gives up. */
 const plain = { columns: null };
 
 async function run(
   lines: readonly string[],
-  store = new MemoryStore(),
+  store = new PromptStore(),
 ): Promise<(string | null)[]> {
   const executor = new LineExecutor(store);
   const texts: (string | null)[] = [];
@@ -30,22 +30,17 @@ test("incr counts by one or by so many", async () => {
 
 test("delrange deletes what begins so, and needs a prefix", async () => {
   const texts = await run(["put a/1 x", "put a/2 x", "put b x", "delrange a/", "list", "delrange"]);
-  assert.equal(texts.slice(3, 5), ["deleted 2, revision 4", "b = x\n(1 key)"]);
+  assert.equal(texts.slice(3, 5), ["deleted 2, revision 5", "b = x\n(1 key)"]);
   assert.match(String(texts[5]), /needs a prefix/);
 });
 
 test("delrange deletes more keys than one transaction can, unless a limit is given", async () => {
-  const store = new MemoryStore();
+  const store = new PromptStore();
   // No step counts as slow, however busy the machine is.
   store.signalAfter = () => new AbortController().signal;
-  const revision = index(1);
-  for (let at = 0; at < 2 * rangeRowsMax; at++) {
-    const key = `a/${at}`;
-    const value = new Uint8Array();
-    store.rows.set(key, { key, value, contentType: null, revision, createRevision: revision });
-  }
+  for (let at = 0; at < 2 * rangeRowsMax; at++) store.set(`a/${at}`, new Uint8Array());
   const [some, all] = await run(["delrange a/ --limit 5", "delrange a/"], store);
-  assert.equal([some, all], ["deleted 5, revision 1", "deleted 19995, revision 4"]);
+  assert.equal([some, all], ["deleted 5, revision 20002", "deleted 19995, revision 20005"]);
   assert.is(store.rows.size, 0);
 });
 
@@ -53,7 +48,7 @@ test("a transaction on one line runs at once", async () => {
   const [text] = await run([
     'txn {"then": [{"op": "put", "key": "k", "value": "a { b"}, {"op": "get", "key": "k"}]}',
   ]);
-  assert.is(text, "then, revision 1\nput\na { b");
+  assert.is(text, "then, revision 2\nput\na { b");
 });
 
 test("a transaction goes on over lines until its braces are closed", async () => {
@@ -64,19 +59,19 @@ test("a transaction goes on over lines until its braces are closed", async () =>
     ' "key": "}"}]}',
     "get }",
   ];
-  assert.equal(await run(lines), [null, null, null, "else, revision 1\n1", "1", null]);
+  assert.equal(await run(lines), [null, null, null, "else, revision 2\n1", "1", null]);
 });
 
 test("an empty line and the end of the input end a transaction that is not whole", async () => {
-  const store = new MemoryStore();
+  const store = new PromptStore();
   const [, cut, next] = await run(['txn {"then": [', "", "put k v"], store);
   assert.match(String(cut), /^error: this is not JSON/);
-  assert.is(next, "created, revision 1");
+  assert.is(next, "created, revision 2");
   assert.match(String((await run(['txn {"then":'])).at(-1)), /^error: this is not JSON/);
 });
 
 test("what is wrong in a transaction is named, and nothing is done", async () => {
-  const store = new MemoryStore();
+  const store = new PromptStore();
   const [unknown, word] = await run(['txn {"then": [{"op": "fly"}]}', "txn fly"], store);
   assert.match(String(unknown), /`then\[0\]\.op` is "[^"]*"; use one of put, get/);
   assert.match(String(word), /^error: this is not JSON/);
@@ -84,7 +79,7 @@ test("what is wrong in a transaction is named, and nothing is done", async () =>
 });
 
 test("a dropped transaction is forgotten", async () => {
-  const executor = new LineExecutor(new MemoryStore());
+  const executor = new LineExecutor(new PromptStore());
   await executor.execute("txn {", plain);
   assert.is(executor.isOpen, true);
   assert.is(executor.drop(), true);
@@ -93,10 +88,10 @@ test("a dropped transaction is forgotten", async () => {
 });
 
 test("a date that has passed only on the local clock is not reported as a deletion", async () => {
-  const store = Object.assign(new MemoryStore(), { wallMs: () => Infinity });
+  const store = Object.assign(new PromptStore(), { wallMs: () => Infinity });
   const executor = new LineExecutor(store, () => 0);
   const said = await executor.execute("put a 1 --expires-at 2100-01-31T12:00Z", { columns: null });
-  assert.is(said.text, "created, revision 1");
+  assert.is(said.text, "created, revision 2");
 });
 
 test.run();

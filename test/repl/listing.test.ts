@@ -4,20 +4,20 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { LineExecutor } from "../../repl/line-executor.ts";
 import { runPipe } from "../../repl/repl.ts";
-import { MemoryStore } from "./memory-store.ts";
+import { PromptStore } from "./prompt-store.ts";
 
 const rowsInAll = 2_500;
 const keyOf = (at: number): string => `k${String(at).padStart(4, "0")}`;
 const keys = Array.from({ length: rowsInAll }, (_, at) => keyOf(at));
 
-async function filled(): Promise<MemoryStore> {
-  const store = new MemoryStore();
+async function filled(): Promise<PromptStore> {
+  const store = new PromptStore();
   for (const key of keys) await store.put(key, new TextEncoder().encode("v"), {});
   return store;
 }
 
 /** What a script reads that has written these lines into the prompt. */
-async function piped(store: MemoryStore, lines: string): Promise<string[]> {
+async function piped(store: PromptStore, lines: string): Promise<string[]> {
   const written: string[] = [];
   const output = {
     write: (text: string) => written.push(text) > 0,

@@ -7,7 +7,7 @@ import { parseLine } from "../../repl/parse/parser.ts";
 import { LineExecutor } from "../../repl/line-executor.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { Clock } from "../../server/ports.ts";
-import { MemoryStore } from "./memory-store.ts";
+import { PromptStore } from "./prompt-store.ts";
 
 /** For no terminal, and for nobody who gives up. */
 const plain = { columns: null };
@@ -22,11 +22,10 @@ const wakefulClock: Clock = {
 };
 
 function watched(clock = systemClock): {
-  readonly store: MemoryStore;
+  readonly store: PromptStore;
   readonly executor: LineExecutor;
 } {
-  const store = new MemoryStore();
-  store.beginWatches(clock);
+  const store = new PromptStore({ timers: clock });
   return { store, executor: new LineExecutor(store) };
 }
 
@@ -34,14 +33,14 @@ test("what has changed behind the revision is shown at once", async () => {
   const { executor } = watched();
   await executor.execute("put k one", plain);
   await executor.execute("put k two", plain);
-  assert.is((await executor.execute("get k --wait 10m --after 1", plain)).text, "two");
+  assert.is((await executor.execute("get k --wait 10m --after 2", plain)).text, "two");
 });
 
 test("a change is shown when it comes", async () => {
   const { store, executor } = watched();
   const watching = Promise.withResolvers<void>();
-  const open = store.watched;
-  store.watched = (asked) => open(asked).finally(watching.resolve);
+  const open = store.watch.bind(store);
+  store.watch = (asked) => open(asked).finally(watching.resolve);
   const shown = executor.execute("get k --wait 10m", plain);
   await watching.promise;
   await store.put("k", new TextEncoder().encode("new"));
@@ -51,10 +50,10 @@ test("a change is shown when it comes", async () => {
 test("where nothing comes it says so, and a value of that name is told from it", async () => {
   const { executor } = watched(wakefulClock);
   await executor.execute("put k unchanged", plain);
-  assert.is((await executor.execute("get k --wait 1ms --after 1", plain)).text, "unchanged");
+  assert.is((await executor.execute("get k --wait 1ms --after 2", plain)).text, "unchanged");
   assert.is((await executor.execute("get k", plain)).text, '"unchanged"');
   await executor.execute(".mode json", plain);
-  const { text } = await executor.execute("get k --wait 1ms --after 1", plain);
+  const { text } = await executor.execute("get k --wait 1ms --after 2", plain);
   assert.is(text, '{"key":"k","changed":false}');
 });
 
@@ -62,7 +61,7 @@ test("a watch that ends because nobody answers any more is no sign that nothing 
   const { store, executor } = watched();
   const lost: Failure = { ok: false, code: "no_leader", detail: "there is no leader" };
   const none = { async *[Symbol.asyncIterator]() {} };
-  store.watched = async () => {
+  store.watch = async () => {
     store.failure = lost;
     return { ok: true, batches: none };
   };
@@ -72,18 +71,18 @@ test("a watch that ends because nobody answers any more is no sign that nothing 
 test("what has changed meanwhile is shown, though no watch of it came about in time", async () => {
   const { store, executor } = watched();
   const late: Failure = { ok: false, code: "unreachable", detail: "the time was over" };
-  store.watched = async ({ forMs = 0 }) => {
+  store.watch = async ({ forMs = 0 }) => {
     await store.put("k", new TextEncoder().encode("new"));
     return new Promise((resolve) => setTimeout(() => resolve(late), forMs + 20));
   };
   assert.is((await executor.execute("get k --wait 10ms", plain)).text, "new");
-  assert.is((await executor.execute("get k --wait 10ms --after 1", plain)).text, "new");
+  assert.is((await executor.execute("get k --wait 10ms --after 2", plain)).text, "new");
 });
 
 test("a watch that cannot come about is told before its time is over", async () => {
   const { store, executor } = watched();
   const many: Failure = { ok: false, code: "overloaded", detail: "too many watch already" };
-  store.watched = async () => many;
+  store.watch = async () => many;
   const { text } = await executor.execute("get k --wait 10m", plain);
   assert.is(text, "error: too many watch already");
 });
@@ -91,9 +90,9 @@ test("a watch that cannot come about is told before its time is over", async () 
 test("who gives up waiting ends the watch with it", async () => {
   const { store, executor } = watched();
   const given = new AbortController();
-  const open = store.watched;
+  const open = store.watch.bind(store);
   let watch: AbortSignal | undefined;
-  store.watched = (asked) => {
+  store.watch = (asked) => {
     watch = asked.signal;
     return open(asked).finally(() => given.abort());
   };

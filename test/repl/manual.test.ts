@@ -4,19 +4,19 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { LineExecutor } from "../../repl/line-executor.ts";
 import { codeBlocks, manualPages } from "../style/manual.ts";
-import { MemoryStore } from "./memory-store.ts";
+import { PromptStore } from "./prompt-store.ts";
 
 const prompt = /^kv\[[\w ]+\]> /;
 const continued = /^\.\.\. /;
 
 const isTyped = (line: string): boolean => prompt.test(line) || continued.test(line);
 
-/** The store in memory counts revisions from 1, and a cluster has entries of its own before. */
+/** The revisions of the manual are those of a cluster, which has more entries of its own. */
 const withoutRevisions = (text: string): string => text.replaceAll(/revision \d+/g, "revision N");
 
 /** The block with what the prompt says today. */
 async function replay(block: string): Promise<string> {
-  const executor = new LineExecutor(new MemoryStore());
+  const executor = new LineExecutor(new PromptStore());
   const lines: string[] = [];
   for (const line of block.split("\n").filter(isTyped)) {
     lines.push(line);

@@ -3,9 +3,9 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { executeLine } from "../../repl/execute/execute.ts";
-import { MemoryStore } from "./memory-store.ts";
+import { PromptStore } from "./prompt-store.ts";
 
-async function said(line: string, store = new MemoryStore()): Promise<string> {
+async function said(line: string, store = new PromptStore()): Promise<string> {
   return (await executeLine(store, line, { columns: null })).text ?? "";
 }
 
@@ -18,7 +18,7 @@ test("members are listed with what is known of each", async () => {
 });
 
 test("each action asks for its change of the members as they are", async () => {
-  const store = new MemoryStore();
+  const store = new PromptStore();
   await said("member add 4=127.0.0.1:63004/127.0.0.1:8004", store);
   await said("member promote 4", store);
   const replaced = await said("member replace 4=[::1]:63004/localhost:8004", store);
@@ -56,14 +56,14 @@ for (const line of [
   "transfer 1 2",
 ]) {
   test(`"${line}" is wrong, and nothing is asked`, async () => {
-    const store = new MemoryStore();
+    const store = new PromptStore();
     assert.match(await said(line, store), /^error: .*column \d+ \(/);
     assert.equal(store.calls, []);
   });
 }
 
 test("a change that failed says what became of it", async () => {
-  const store = new MemoryStore();
+  const store = new PromptStore();
   store.failure = { ok: false, code: "conflict", detail: "no", outcome: "not_applied" };
   assert.is(await said("member remove 3", store), "error: no; nothing was changed");
   store.failure = { ok: false, code: "timeout", detail: "no", outcome: "unknown" };

@@ -14,7 +14,7 @@ import {
 import type { Row } from "../../server/state/commands/row.ts";
 import { must } from "../../server/base/assert.ts";
 import { index } from "../../server/raft/entry.ts";
-import { exampleStatus, MemoryStore } from "./memory-store.ts";
+import { exampleStatus, PromptStore } from "./prompt-store.ts";
 import { parseToCall } from "./store-call.ts";
 
 const encoder = new TextEncoder();
@@ -147,7 +147,7 @@ const row = (key: string, value: string): Row => ({
 /** The text of a line that gets `answer` from the store. */
 async function textOf(line: string, answer: object): Promise<string | null> {
   const give = () => Promise.resolve({ ok: true, ...answer });
-  const store = Object.assign(new MemoryStore(), { put: give, delete: give, get: give });
+  const store = Object.assign(new PromptStore(), { put: give, delete: give, get: give });
   return (await executeLine(store, line, { columns: null })).text;
 }
 

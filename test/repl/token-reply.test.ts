@@ -4,10 +4,10 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ask, executeLine } from "../../repl/execute/execute.ts";
 import { parseLine } from "../../repl/parse/parser.ts";
-import { MemoryStore } from "./memory-store.ts";
+import { PromptStore } from "./prompt-store.ts";
 
 test("a token is also revoked by its text, which is not repeated", async () => {
-  const store = new MemoryStore();
+  const store = new PromptStore();
   const made = await store.tokens.create({ name: "shop", rights: { admin: true } });
   if (!made.ok || made.text === null) throw new Error("the store makes tokens");
   const parsed = parseLine(`token revoke ${made.text}`);
@@ -19,7 +19,7 @@ test("a token is also revoked by its text, which is not repeated", async () => {
 });
 
 test("a second token of a name tells how to revoke only the first", async () => {
-  const store = new MemoryStore();
+  const store = new PromptStore();
   const made = { id: "a".repeat(12), sha256: "a".repeat(64) };
   await store.tokens.create({ name: "mail", rights: { admin: true }, made });
   const options = { columns: null };

@@ -9,7 +9,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { LineExecutor } from "../../repl/line-executor.ts";
 import { formatBlock, parseScript } from "../raft/script-parser.ts";
-import { MemoryStore } from "./memory-store.ts";
+import { PromptStore } from "./prompt-store.ts";
 
 const directory = fileURLToPath(new URL("transcripts/", import.meta.url));
 const isRewriting = process.env["KV_REWRITE"] === "1";
@@ -18,7 +18,7 @@ const isRewriting = process.env["KV_REWRITE"] === "1";
 async function replay(text: string): Promise<string> {
   let nowMs = 0;
   // Between the beginning and the end of each command lie 1.5 milliseconds.
-  const executor = new LineExecutor(new MemoryStore(), () => (nowMs += 1.5));
+  const executor = new LineExecutor(new PromptStore(), () => (nowMs += 1.5));
   const blocks: string[] = [];
   for (const block of parseScript(text)) {
     const output: string[] = [];

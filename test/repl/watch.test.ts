@@ -2,7 +2,6 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { systemClock } from "../../node/process/system.ts";
 import { executeLine } from "../../repl/execute/execute.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
@@ -12,7 +11,7 @@ import type {
   WatchOptions,
   WatchOver,
 } from "../../server/store/watching.ts";
-import { MemoryStore } from "./memory-store.ts";
+import { PromptStore } from "./prompt-store.ts";
 
 const at = index(7);
 const row = {
@@ -35,9 +34,9 @@ async function watchedBy(
   mode: Mode,
   ...batches: (readonly (WatchEvent | WatchOver)[])[]
 ) {
-  const store = new MemoryStore();
+  const store = new PromptStore();
   const asked: WatchOptions[] = [];
-  store.watched = async (given) => {
+  store.watch = async (given) => {
     const { signal: _, ...options } = given;
     asked.push(options);
     const batchesGiven = (async function* (): WatchBatches {
@@ -83,21 +82,20 @@ test("the reason why it is over is an error", async () => {
 });
 
 test("where nobody can end it, it does not begin", async () => {
-  const store = new MemoryStore();
+  const store = new PromptStore();
   const { text } = await executeLine(store, "watch", { columns: null });
   assert.match(text ?? "", /^error: watch needs a terminal/);
 });
 
 test("who leads is shown, and everyone who comes to lead, until Ctrl-C", async () => {
-  const store = new MemoryStore();
-  store.beginWatches(systemClock);
+  const store = new PromptStore();
   const given = new AbortController();
   const shown: string[] = [];
   const election = { kind: "election", name: "e" } as const;
   const asked = { value: new TextEncoder().encode("me"), lease: null, ttlMs: 60_000, waitMs: 0 };
   const steps = [
     () => store.sessions.enter(election, asked),
-    () => store.sessions.leave(election, 1),
+    () => store.sessions.leave(election, 2),
   ];
   const print = async (text: string): Promise<void> => {
     shown.push(text);
@@ -107,7 +105,7 @@ test("who leads is shown, and everyone who comes to lead, until Ctrl-C", async (
   };
   const { signal } = given;
   const { text } = await executeLine(store, "election watch e", { columns: 80, signal, print });
-  assert.equal(shown, ["0 no leader", "1 me (token 1)", "2 no leader"]);
+  assert.equal(shown, ["1 no leader", "2 me (token 2)", "3 no leader"]);
   assert.is(text, "(3 changes)");
 });
 

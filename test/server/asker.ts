@@ -1,8 +1,8 @@
-/** Asks the routes over a store in memory, without a network. */
+/** Asks the routes of a `TestStore`, without a network. */
 
 import type { HttpOptions } from "../../server/api/operations/http-options.ts";
 import { appOf } from "./raw-http.ts";
-import { MapStore } from "./map-store.ts";
+import { TestStore } from "./test-store.ts";
 
 export interface Answered {
   readonly status: number;
@@ -11,8 +11,7 @@ export interface Answered {
   readonly json: Record<string, unknown>;
 }
 
-export function client(options: Partial<HttpOptions> = {}) {
-  const store = new MapStore();
+export function client(options: Partial<HttpOptions> = {}, store = new TestStore()) {
   const app = appOf(store, options);
   const ask = async (method: string, path: string, more: RequestInit = {}): Promise<Answered> => {
     const response = await app.request(`http://localhost:8001${path}`, { method, ...more });

@@ -1,16 +1,16 @@
-/** A listener around a map, and sockets that send it bytes no HTTP client would send. */
+/** A listener around a `TestStore`, and sockets that send it bytes no HTTP client would send. */
 
 import { connect, type Socket } from "node:net";
 import { brotliCompressSync } from "node:zlib";
 import type { OperationsPort } from "../../server/api/access/client-port.ts";
-import { DenoDatabases } from "../../server/features/deno/databases.ts";
+import { notValid } from "../../server/api/access/refusals.ts";
 import { Gate, type GateOptions } from "../../server/api/access/gate.ts";
 import { nodeId } from "../../server/raft/entry.ts";
 import type { Admission } from "../../server/api/http/admission.ts";
 import { unknownKeyspace } from "../../server/api/operations/keyspace-request.ts";
 import { DiskRoom } from "../../server/replica/sharing/disk-room.ts";
 import { Backups } from "../../server/replica/requests/backups.ts";
-import { StoreSessionLists } from "../../server/features/leases/session-lists.ts";
+import { portsOfStore } from "../../server/app/replica-store.ts";
 import { bodyBytesMax, createApp, createDirect } from "../../server/app/app.ts";
 import type { HttpOptions } from "../../server/api/operations/http-options.ts";
 import { listen, type Listener, type ListenOptions } from "../../server/api/http/server.ts";
@@ -23,11 +23,11 @@ import { noKeyspaces } from "../../server/store/keyspaces.ts";
 import { noObjects, type ObjectPort } from "../../server/store/objects.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { ResponseBudget } from "../../server/store/response-budget.ts";
-import { MapStore } from "./map-store.ts";
+import { TestStore } from "./test-store.ts";
 import { untilHolds } from "./until-holds.ts";
 
 export interface TestServer {
-  readonly store: MapStore;
+  readonly store: TestStore;
   readonly port: number;
   readonly listener: Listener;
 }
@@ -53,7 +53,7 @@ export const testPage = {
 
 /** A gate around `store`. Without tokens, it lets every request in. */
 export function gateOf(
-  store: MapStore,
+  store: TestStore,
   operations: Partial<OperationsPort> = {},
   {
     objects = noObjects,
@@ -65,10 +65,8 @@ export function gateOf(
   return new Gate({
     table: store.tokenTable,
     open: {
-      store,
+      ...portsOfStore(store, store.clock),
       objects,
-      deno: new DenoDatabases(store, { ...systemClock, wallMs: () => store.timeMs }),
-      lists: new StoreSessionLists(store, (lease) => store.leaseContent(lease)),
       keyspaces: noKeyspaces,
       operations: {
         nodes: async () => ({ ok: true, answer: { nodes: [] } }),
@@ -92,23 +90,23 @@ export function gateOf(
         ...operations,
       },
     },
-    storeOf: (token) => store.ownedBy(token),
-    refresh: async () => store.failure,
+    storeOf: (token) => store.ownedBy(token, notValid),
+    refresh: () => store.refresh(),
     clock: systemClock,
     ...more,
   });
 }
 
-export function optionsOf(store: MapStore, options: Partial<HttpOptions> = {}): HttpOptions {
+export function optionsOf(store: TestStore, options: Partial<HttpOptions> = {}): HttpOptions {
   return {
     gate: gateOf(store),
     nodeId: nodeId(1),
     notReady: () => null,
     version: "1.2.3",
-    wallMs: () => store.timeMs,
+    wallMs: () => store.clock.wallMs(),
     jobs: {
       replica: store,
-      wallMs: () => store.timeMs,
+      wallMs: () => store.clock.wallMs(),
       random: systemRandom,
     },
     responses: new ResponseBudget(defaultLimits, systemClock),
@@ -119,7 +117,7 @@ export function optionsOf(store: MapStore, options: Partial<HttpOptions> = {}): 
   };
 }
 
-export function appOf(store: MapStore, options: Partial<HttpOptions> = {}) {
+export function appOf(store: TestStore, options: Partial<HttpOptions> = {}) {
   return createApp(optionsOf(store, options));
 }
 
@@ -131,7 +129,7 @@ export interface ServeOptions {
 }
 
 /** To serve `store` as a node does. */
-export function listenOptions(store: MapStore, options: ServeOptions = {}): ListenOptions {
+export function listenOptions(store: TestStore, options: ServeOptions = {}): ListenOptions {
   const { admission, http = {}, limits = {}, port = 0 } = options;
   const given = optionsOf(store, http);
   const app = createApp(given);
@@ -154,8 +152,10 @@ export function listenOptions(store: MapStore, options: ServeOptions = {}): List
   };
 }
 
-export async function serveRows(limits: Partial<Http1Limits> = {}): Promise<TestServer> {
-  const store = new MapStore();
+export async function serveRows(
+  limits: Partial<Http1Limits> = {},
+  store = new TestStore(),
+): Promise<TestServer> {
   const listener = await listen(listenOptions(store, { limits }));
   return { store, listener, port: listener.port };
 }

@@ -7,7 +7,7 @@ import { compareKeys } from "../../server/state/commands/key-range.ts";
 import { noBytes, type Row } from "../../server/state/commands/row.ts";
 import { count, list } from "../../server/state/keys/listing.ts";
 import { mergeRows, type RowReader } from "../../server/state/rows/rows.ts";
-import type { MapStore } from "./map-store.ts";
+import type { TestStore } from "./test-store.ts";
 
 const revision = index(1);
 const later = (run: () => void) => (queueMicrotask(run), { cancel() {} });
@@ -18,7 +18,7 @@ const rowOf = (key: string): Row => ({
 });
 
 /** `keys` says for each key whether it exists or is deleted. The result counts the steps. */
-export function useSteppedRows(store: MapStore, keys: ReadonlyMap<string, boolean>) {
+export function useSteppedRows(store: TestStore, keys: ReadonlyMap<string, boolean>) {
   const sorted = [...keys.keys()].sort(compareKeys);
   const get = (key: string): Row | null => (keys.get(key) === true ? rowOf(key) : null);
   const reader: RowReader = {

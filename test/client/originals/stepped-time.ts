@@ -2,25 +2,21 @@
 
 import type { Client } from "../../../client/client.ts";
 import { dateOf } from "../../../server/state/commands/dates.ts";
-import type { MapStore } from "../../server/map-store.ts";
-import { withEachEdition } from "../store.ts";
+import type { TestStore } from "../../server/test-store.ts";
+import { withEachExpiry } from "../store.ts";
 
-/** Lets time pass. Keys whose time to live is over stay, as in a cluster that has not deleted them yet. */
+/** Lets time pass. Overdue keys stay, as in a cluster that has not swept them yet. */
 export type PassTime = (ms: number) => Promise<void>;
 
 export const withSteppedTime = (
-  run: (kv: Client, pass: PassTime, store: MapStore) => Promise<void>,
+  run: (kv: Client, pass: PassTime, store: TestStore) => Promise<void>,
 ): Promise<void> =>
-  withEachEdition(async (kv, store) => {
+  withEachExpiry(async (kv, store) => {
     const now = Date.now.bind(Date);
     store.timeMs = 1_800_000_000_000;
     Date.now = () => store.timeMs;
     const pass: PassTime = async (ms) => {
       store.timeMs += ms;
-      // A node deletes a key after its date before any request finds it.
-      for (const { key, expiresMs } of [...store.rows.values()]) {
-        if ((dateOf(expiresMs) ?? Infinity) <= store.timeMs) await kv.delete(key);
-      }
       // The store takes its time from its last write.
       await kv.delete("none");
     };
@@ -32,7 +28,7 @@ export const withSteppedTime = (
   });
 
 /** The time until the deadline of each key with `prefix`, whether that is a date or a time to live. */
-export const livesMsIn = ({ rows, timeMs }: MapStore, prefix = ""): number[] =>
+export const livesMsIn = ({ rows, timeMs }: TestStore, prefix = ""): number[] =>
   [...rows.values()]
     .filter(({ key }) => key.startsWith(prefix))
     .map(({ expiresMs = Infinity }) => (dateOf(expiresMs) ?? expiresMs) - timeMs);

@@ -8,7 +8,7 @@ import { Admission, type Lane } from "../../../server/api/http/admission.ts";
 import { admissionLimits } from "../../../server/api/http/admission-limit.ts";
 import { listen } from "../../../server/api/http/server.ts";
 import { stopTime } from "../../fake-time.ts";
-import { MapStore } from "../../server/map-store.ts";
+import { TestStore } from "../../server/test-store.ts";
 import {
   exchange,
   listenOptions,
@@ -34,7 +34,7 @@ function overloaded(admission: Admission, lane: Lane, limit = admission.lanes[la
 }
 
 interface Scene {
-  readonly store: MapStore;
+  readonly store: TestStore;
   readonly port: number;
   readonly admission: Admission;
   /** The requests before end. */
@@ -42,7 +42,7 @@ interface Scene {
 }
 
 async function scene(run: (scene: Scene) => Promise<void>, lane: Lane = "write"): Promise<void> {
-  const store = new MapStore();
+  const store = new TestStore();
   const admission = new Admission(admissionLimits, systemClock.monotonicMs(), routes);
   const listener = await listen(listenOptions(store, { admission }));
   try {
@@ -214,7 +214,7 @@ test("an overloaded keyspace takes no places of the others", async () => {
   );
   const answer = () => ({ status: 200, headers: {}, body: "" });
   const http = { keyspaces: { answer, probe: () => null } };
-  const listener = await listen(listenOptions(new MapStore(), { admission, http }));
+  const listener = await listen(listenOptions(new TestStore(), { admission, http }));
   const limitOf = (name: string) => {
     const head = { method: "PUT", target: `/keyspaces/${name}/v1/kv/k`, headers: new Headers() };
     return admission.limitOf("write", head, { nowMs: () => systemClock.monotonicMs() });
@@ -240,7 +240,7 @@ test("an overloaded keyspace takes no places of the others", async () => {
 });
 
 test("a connection that is cut while it is answered leaves its place", async () => {
-  const store = new MapStore();
+  const store = new TestStore();
   const admission = new Admission(admissionLimits, systemClock.monotonicMs(), routes);
   const held = Promise.withResolvers<void>();
   const get = store.get.bind(store);

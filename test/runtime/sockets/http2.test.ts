@@ -10,7 +10,7 @@ import { parseHttp2Head } from "../../../server/api/http/http2-head.ts";
 import { Http2Progress } from "../../../server/api/http/http2-progress.ts";
 import type { Http1Limits } from "../../../server/api/http/http-limits.ts";
 import { listen, type Listener } from "../../../server/api/http/server.ts";
-import { MapStore } from "../../server/map-store.ts";
+import { TestStore } from "../../server/test-store.ts";
 import { gateOf, listenOptions } from "../../server/raw-http.ts";
 import { untilHolds } from "../../server/until-holds.ts";
 
@@ -23,7 +23,7 @@ test.after.each(async () => {
 });
 
 async function start(limits: Partial<Http1Limits> = {}) {
-  const store = new MapStore();
+  const store = new TestStore();
   const admission = new Admission(admissionLimits, 0, routes);
   const listener = await listen(listenOptions(store, { limits, admission }));
   listeners.push(listener);
@@ -145,7 +145,7 @@ test("all bodies together have one limit, and memory is given back", async () =>
 });
 
 test("requests without a valid token cannot take the place of all others", async () => {
-  const store = new MapStore();
+  const store = new TestStore();
   const gate = gateOf(store);
   const options = listenOptions(store, { http: { gate }, limits: { connectionsMax: 8 } });
   const listener = await listen({ ...options, hasAccess: (asked) => gate.hasAccess(asked) });

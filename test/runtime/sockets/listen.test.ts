@@ -18,7 +18,7 @@ import {
   serveRows,
   statusOfText,
 } from "../../server/raw-http.ts";
-import { MapStore } from "../../server/map-store.ts";
+import { TestStore } from "../../server/test-store.ts";
 import { systemClock } from "../../../node/process/system.ts";
 import { untilHolds } from "../../server/until-holds.ts";
 
@@ -142,7 +142,7 @@ test("a body larger than a value holds its room until it is answered, though its
 });
 
 test("clients without a valid token cannot fill the memory for bodies", async () => {
-  const store = new MapStore();
+  const store = new TestStore();
   const gate = gateOf(store);
   const options = listenOptions(store, { http: { gate }, limits: { readingBytesMax: 4 << 20 } });
   const listener = await listen({ ...options, hasAccess: (asked) => gate.hasAccess(asked) });
@@ -163,7 +163,7 @@ test("clients without a valid token cannot fill the memory for bodies", async ()
 test("who goes away while he waits for a change leaves no watcher behind", async () => {
   const { store, port, listener } = await serveRows();
   const signals: AbortSignal[] = [];
-  store.watched = async ({ signal }) => {
+  store.watch = async ({ signal }) => {
     const given = must(signal, "a watch can be given up");
     signals.push(given);
     const batches = async function* (): WatchBatches {
@@ -248,7 +248,7 @@ function sweptByHand(): { readonly clock: typeof systemClock; readonly sweep: ()
 
 test("where all connections are taken, the one that is idle for longest makes room", async () => {
   const { clock, sweep } = sweptByHand();
-  const options = listenOptions(new MapStore(), { limits: { connectionsMax: 2 } });
+  const options = listenOptions(new TestStore(), { limits: { connectionsMax: 2 } });
   const listener = await listen({ ...options, clock });
   const { port } = listener;
   const [used, idle] = [new RawConnection(port), new RawConnection(port)];
@@ -266,7 +266,7 @@ test("where all connections are taken, the one that is idle for longest makes ro
 
 test("when the node needs more descriptors, idle connections give way to the next one", async () => {
   let max = 3;
-  const listener = await listen({ ...listenOptions(new MapStore()), connectionsMax: () => max });
+  const listener = await listen({ ...listenOptions(new TestStore()), connectionsMax: () => max });
   const idle = [1, 2, 3].map(() => new RawConnection(listener.port));
   const live = "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n";
   for (const connection of idle) await connection.send(live).status();
@@ -279,7 +279,7 @@ test("when the node needs more descriptors, idle connections give way to the nex
 
 test("unfinished requests without a valid token give way to other connections", async () => {
   const { clock, sweep } = sweptByHand();
-  const store = new MapStore();
+  const store = new TestStore();
   const gate = gateOf(store);
   const options = listenOptions(store, { http: { gate }, limits: { connectionsMax: 2 } });
   const hasAccess = (asked: Head): boolean => gate.hasAccess(asked);
@@ -331,7 +331,7 @@ test("pipelined requests are answered in order", async () => {
     `PUT /v1/kv/${key} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nv`;
   const text = put("a") + put("b") + requestText("GET", "/v1/kv/b");
   const received = await exchange(port, text);
-  const order = ['"key":"a","revision":1', '"key":"b","revision":2', "X-KV-Revision: 2\r\n"];
+  const order = ['"key":"a","revision":2', '"key":"b","revision":3', "X-KV-Revision: 3\r\n"];
   const places = order.map((part) => received.toLowerCase().lastIndexOf(part.toLowerCase()));
   assert.ok(!places.includes(-1), received);
   assert.equal(
@@ -493,7 +493,7 @@ test("a taken port is an error with the code EADDRINUSE", async () => {
   const { port, listener } = await serveRows();
   let code = "";
   try {
-    await (await listen(listenOptions(new MapStore(), { port }))).close(0);
+    await (await listen(listenOptions(new TestStore(), { port }))).close(0);
   } catch (error) {
     code = (error as { code: string }).code;
   }
@@ -503,10 +503,10 @@ test("a taken port is an error with the code EADDRINUSE", async () => {
 
 /** A server whose next get is answered only when the returned function is called. */
 async function serveHeld(limits: Partial<Http1Limits> = {}) {
-  const store = new MapStore();
+  const store = new TestStore();
   let release = () => {};
   let asked = false;
-  store.get = (): ReturnType<MapStore["get"]> => {
+  store.get = (): ReturnType<TestStore["get"]> => {
     asked = true;
     return new Promise((resolve) => {
       release = () => resolve({ ok: true, level: "linearizable", row: null });

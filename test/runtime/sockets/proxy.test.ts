@@ -11,7 +11,7 @@ import { newTokenText } from "../../../server/api/access/token-text.ts";
 import { listen } from "../../../server/api/http/server.ts";
 import type { HttpOptions } from "../../../server/api/operations/http-options.ts";
 import type { Rights } from "../../../server/store/tokens.ts";
-import { MapStore } from "../../server/map-store.ts";
+import { TestStore } from "../../server/test-store.ts";
 import { gateOf, listenOptions } from "../../server/raw-http.ts";
 
 const publicName = "kv.example.org";
@@ -34,7 +34,7 @@ function proxyTo(port: number): Server {
 
 interface Scene {
   readonly url: string;
-  readonly store: MapStore;
+  readonly store: TestStore;
   /** The lines of the audit log. */
   readonly audited: readonly string[];
   readonly token: (rights: Rights) => Promise<{ readonly id: string; readonly text: string }>;
@@ -49,8 +49,7 @@ async function behindProxy(
   http: Partial<HttpOptions> = {},
   trustedProxies: readonly string[] | null = null,
 ): Promise<void> {
-  const store = new MapStore();
-  store.beginWatches(systemClock);
+  const store = new TestStore();
   const audited: string[] = [];
   const audit = new Audit({
     clock: systemClock,

@@ -9,7 +9,7 @@ import { Admission } from "../../../server/api/http/admission.ts";
 import { http1Limits } from "../../../server/api/http/http-limits.ts";
 import { listen, type ListenOptions } from "../../../server/api/http/server.ts";
 import { CutOff } from "../../../server/store/failure.ts";
-import { MapStore } from "../../server/map-store.ts";
+import { TestStore } from "../../server/test-store.ts";
 import { listenOptions } from "../../server/raw-http.ts";
 import { untilHolds } from "../../server/until-holds.ts";
 import { leavings, protocols, wireRequest } from "./wire-request.ts";
@@ -23,7 +23,7 @@ test.after.each(async () => {
 
 /** A server whose time limits pass only when the test calls `sweep`. */
 async function start(protocol: Protocol, more: Partial<ListenOptions> = {}) {
-  const store = new MapStore();
+  const store = new TestStore();
   const admission = new Admission(admissionLimits, 0, routes);
   const bugs: unknown[] = [];
   const opened: WireRequest[] = [];

@@ -7,7 +7,7 @@ import * as assert from "uvu/assert";
 import { listen } from "../../../server/api/http/server.ts";
 import { defaultLimits } from "../../../server/limits.ts";
 import { ResponseBudget } from "../../../server/store/response-budget.ts";
-import { MapStore } from "../../server/map-store.ts";
+import { TestStore } from "../../server/test-store.ts";
 import { listenOptions } from "../../server/raw-http.ts";
 import { VirtualTime } from "../../server/simulated-nodes.ts";
 import { untilHolds } from "../../server/until-holds.ts";
@@ -43,7 +43,7 @@ for (const [protocol, open] of Object.entries(clients)) {
       const time = new VirtualTime();
       const limits = { ...defaultLimits, responseBytesMax: 8 << 20 };
       const responses = new ResponseBudget(limits, time.clock());
-      const listener = await listen({ ...listenOptions(new MapStore()), ...routes, responses });
+      const listener = await listen({ ...listenOptions(new TestStore()), ...routes, responses });
       for (const end of ["read", "close", "cut off"] as const) {
         const client = open(listener.port);
         await untilHolds("the response waits", () => responses.bytes > body.byteLength / 2);

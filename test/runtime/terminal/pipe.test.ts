@@ -6,16 +6,16 @@ import * as assert from "uvu/assert";
 import { LineSplitter } from "../../../repl/parse/line-splitter.ts";
 import { runPipe } from "../../../repl/repl.ts";
 import { lineBytesMax } from "../../../repl/parse/words.ts";
-import { MemoryStore } from "../../repl/memory-store.ts";
+import { PromptStore } from "../../repl/prompt-store.ts";
 
 interface Ran {
   readonly how: string;
   readonly lines: string[];
-  readonly store: MemoryStore;
+  readonly store: PromptStore;
 }
 
 async function run(...chunks: (string | Uint8Array)[]): Promise<Ran> {
-  const store = new MemoryStore();
+  const store = new PromptStore();
   const output = new PassThrough({ highWaterMark: 2 ** 30 });
   async function* input(): AsyncGenerator<Uint8Array> {
     for (const chunk of chunks) yield Buffer.from(chunk);
@@ -29,38 +29,38 @@ async function run(...chunks: (string | Uint8Array)[]): Promise<Ran> {
 test("lines run one after another and their answers are printed without prompt or echo", async () => {
   const { how, lines } = await run("put a 1\nget a\ndel a\nget a\n");
   assert.is(how, "end");
-  assert.equal(lines, ["created, revision 1", "1", "deleted, revision 2", "not found"]);
+  assert.equal(lines, ["created, revision 2", "1", "deleted, revision 3", "not found"]);
 });
 
 test("a last line without a newline is executed", async () => {
   const { store } = await run("put a 1\nput b 2");
-  assert.equal([...store.values.keys()], ["a", "b"]);
+  assert.equal([...store.rows.keys()], ["a", "b"]);
 });
 
 test("lines may be cut anywhere, inside a character too", async () => {
   const bytes = Buffer.from("put é 日本\r\nget é\r\n");
   const { lines } = await run(...Array.from(bytes, (byte) => Uint8Array.of(byte)));
-  assert.equal(lines, ["created, revision 1", "日本"]);
+  assert.equal(lines, ["created, revision 2", "日本"]);
 });
 
 test("a line in error is answered and the next one runs", async () => {
   const { lines, store } = await run("frob\nput a b c\n\nput d 1\n");
   assert.match(lines[0] ?? "", /^error: there is no command frob/);
   assert.match(lines[1] ?? "", /^error: .*quotes/);
-  assert.is(lines[2], "created, revision 1");
-  assert.equal([...store.values.keys()], ["d"]);
+  assert.is(lines[2], "created, revision 2");
+  assert.equal([...store.rows.keys()], ["d"]);
 });
 
 test("exit leaves the rest unread", async () => {
   const { how, store } = await run("put a 1\nexit\nput b 1\n");
   assert.is(how, "exit");
-  assert.equal([...store.values.keys()], ["a"]);
+  assert.equal([...store.rows.keys()], ["a"]);
 });
 
 test("a megabyte of garbage is one short error", async () => {
   const { lines } = await run("x".repeat(1_000_000), "\nput a 1\n");
   assert.ok((lines[0] ?? "").length < 200);
-  assert.is(lines[1], "created, revision 1");
+  assert.is(lines[1], "created, revision 2");
 });
 
 test("of an endless line nothing is kept, and the next line runs", async () => {
@@ -68,7 +68,7 @@ test("of an endless line nothing is kept, and the next line runs", async () => {
   const { lines } = await run(...Array.from({ length: 20 }, () => chunk), "\nput a 1\n");
   assert.equal(lines.length, 2);
   assert.match(lines[0] ?? "", new RegExp(`longer than ${lineBytesMax} bytes`));
-  assert.is(lines[1], "created, revision 1");
+  assert.is(lines[1], "created, revision 2");
 });
 
 test("the splitter itself gives a line up as soon as it is too long", () => {
@@ -90,7 +90,7 @@ test("a value of several lines and escape codes is one escaped line", async () =
 });
 
 test("when nobody reads the answers the lines still run", async () => {
-  const store = new MemoryStore();
+  const store = new PromptStore();
   const output = new PassThrough();
   output.destroy(new Error("broken pipe"));
   async function* input(): AsyncGenerator<Uint8Array> {
@@ -101,7 +101,7 @@ test("when nobody reads the answers the lines still run", async () => {
 });
 
 test("an output that throws costs the answers, and the lines still run", async () => {
-  const store = new MemoryStore();
+  const store = new PromptStore();
   async function* input(): AsyncGenerator<Uint8Array> {
     yield Buffer.from("put a 1\nput b 2\n");
   }
@@ -110,14 +110,14 @@ test("an output that throws costs the answers, and the lines still run", async (
     throw new Error("no space left");
   };
   assert.is(await runPipe({ store, input: input(), output }), "end");
-  assert.equal([...store.values.keys()], ["a", "b"]);
+  assert.equal([...store.rows.keys()], ["a", "b"]);
 });
 
 test("lines may begin with a byte order mark, or be UTF-16", async () => {
   const lines = "\ufeffput k ä\r\nget k\r\n";
   for (const input of [Buffer.from(lines), Buffer.from(lines, "utf16le")]) {
     const { lines: answers } = await run(input.subarray(0, 5), input.subarray(5));
-    assert.equal(answers, ["created, revision 1", "ä"]);
+    assert.equal(answers, ["created, revision 2", "ä"]);
   }
 });
 
@@ -128,7 +128,7 @@ test("a transaction is not executed without one of its lines", async () => {
     wrong,
     '"then": [{"op": "put", "key": "a", "value": "1"}]}\n',
   );
-  assert.not.ok(store.values.has("a"));
+  assert.not.ok(store.rows.has("a"));
 });
 
 test.run();

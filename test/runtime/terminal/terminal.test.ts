@@ -5,7 +5,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { nodePrompt, runTerminal, waitingLinesMax } from "../../../repl/repl.ts";
 import type { TerminalPrompt } from "../../../repl/repl.ts";
-import { MemoryStore } from "../../repl/memory-store.ts";
+import { PromptStore } from "../../repl/prompt-store.ts";
 
 class Input extends EventEmitter {
   isRaw = false;
@@ -44,7 +44,7 @@ class Output extends EventEmitter {
 class Screen {
   readonly input = new Input();
   readonly output = new Output();
-  readonly store = new MemoryStore();
+  readonly store = new PromptStore();
   role = "follower";
   readonly session: TerminalPrompt;
   /** "exit" once the session has ended. */
@@ -88,7 +88,7 @@ const prompt = "kv[1 follower]> ";
 test("a line is run and answered, and the prompt comes again", async () => {
   const screen = new Screen();
   screen.type("put a 1\r");
-  await screen.shows(`${prompt}put a 1`, "created, revision 1", prompt);
+  await screen.shows(`${prompt}put a 1`, "created, revision 2", prompt);
 });
 
 test("the terminal is raw while the prompt is open, and given back after", async () => {
@@ -128,9 +128,9 @@ test("the lines of a paste run in order and none is lost, the last one waits for
   );
   await screen.shows(
     `${prompt}put b␉2`,
-    "created, revision 2",
-    `${prompt}put c 3`,
     "created, revision 3",
+    `${prompt}put c 3`,
+    "created, revision 4",
     `${prompt}list`,
   );
   assert.equal(screen.store.calls, ["put a", "put b", "put c"]);
@@ -184,7 +184,7 @@ test("what is typed while a command runs stays below its answer", async () => {
   screen.store.gate = promise;
   screen.type("put a 1\rget");
   resolve();
-  await screen.shows(`${prompt}put a 1`, "created, revision 1", `${prompt}get`);
+  await screen.shows(`${prompt}put a 1`, "created, revision 2", `${prompt}get`);
 });
 
 test("Ctrl-D ends on an empty line, after the lines that wait", async () => {
@@ -224,7 +224,7 @@ test("the history comes back with the arrow, and the line being typed after it",
 
 test("Tab completes, and keys pressed meanwhile mean what they would have meant after", async () => {
   const screen = new Screen();
-  screen.store.values.set("greeting", Buffer.from("hello"));
+  screen.store.set("greeting", Buffer.from("hello"));
   screen.type("get gr\t\r");
   await screen.shows(`${prompt}get greeting `, "hello", prompt);
 });
@@ -232,7 +232,7 @@ test("Tab completes, and keys pressed meanwhile mean what they would have meant 
 test("Tab cuts what could be meant to the width of the terminal", async () => {
   const screen = new Screen();
   const long = "k".repeat(2_000);
-  for (const end of ["1", "2"]) screen.store.values.set(`${long}${end}`, new Uint8Array());
+  for (const end of ["1", "2"]) screen.store.set(`${long}${end}`, new Uint8Array());
   screen.type(`get ${long}\t`);
   const cut = `${"k".repeat(78)}…`;
   await until(
@@ -243,7 +243,7 @@ test("Tab cuts what could be meant to the width of the terminal", async () => {
 
 test("Tab shows what could be meant", async () => {
   const screen = new Screen();
-  for (const key of ["k1", "k2"]) screen.store.values.set(key, new Uint8Array());
+  for (const key of ["k1", "k2"]) screen.store.set(key, new Uint8Array());
   screen.type("get k\t");
   await screen.shows("k1  k2", `${prompt}get k`);
 });
@@ -301,8 +301,8 @@ test("pasted escape codes are drawn as pictures and stored as they are", async (
   screen.type("\x1b[200~put a \x1b[2J\x1b[201~");
   assert.is(screen.last(), `${prompt}put a ␛[2J`);
   screen.type("\r");
-  await screen.shows("created, revision 1", prompt);
-  assert.equal(screen.store.values.get("a"), Uint8Array.from(Buffer.from("\x1b[2J")));
+  await screen.shows("created, revision 2", prompt);
+  assert.equal(screen.store.rows.get("a")?.value, Uint8Array.from(Buffer.from("\x1b[2J")));
 });
 
 test("an overlong line is refused and never run without its end", async () => {

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { createDirect } from "../../../server/app/app.ts";
 import { client } from "../asker.ts";
-import { MapStore } from "../map-store.ts";
+import { TestStore } from "../test-store.ts";
 import { optionsOf } from "../raw-http.ts";
 
 const ours = { clusterId: () => "ours" };
@@ -30,7 +30,7 @@ test("a write for another cluster is rejected and not applied", async () => {
 });
 
 test("a write that takes the short way for keys is rejected too", async () => {
-  const store = new MapStore();
+  const store = new TestStore();
   const direct = createDirect(optionsOf(store, ours));
   const put = async (headers: Headers) => {
     const head = { method: "PUT", target: "/v1/kv/k", url: "http://localhost/v1/kv/k", headers };

@@ -12,7 +12,7 @@ import { defaultLimits } from "../../../server/limits.ts";
 import { jsonPieces } from "../../../server/store/format/json-pieces.ts";
 import { noResponseRoom, ResponseBudget } from "../../../server/store/response-budget.ts";
 import { Random } from "../../raft/random.ts";
-import { MapStore } from "../map-store.ts";
+import { TestStore } from "../test-store.ts";
 import { appOf } from "../raw-http.ts";
 import { VirtualTime } from "../simulated-nodes.ts";
 
@@ -93,7 +93,7 @@ test("a node of an earlier version gets a whole body over the relay", async () =
 });
 
 test("a streamed listing reads its next page only when its client has the last one, and outlasts a lack of room", async () => {
-  const store = new MapStore();
+  const store = new TestStore();
   for (let at = 0; at < 1_500; at++) await store.put(`k/${1_000 + at}`, new Uint8Array(100));
   const list = store.list.bind(store);
   let calls = 0;

@@ -11,7 +11,7 @@ import { frameHeaderBytes } from "../../../server/replica/peers/frame.ts";
 import { PeerEncoder } from "../../../server/replica/peers/peer-codec.ts";
 import type { NodeId } from "../../../server/raft/entry.ts";
 import { countedBy } from "../../allocations.ts";
-import { MapStore } from "../map-store.ts";
+import { TestStore } from "../test-store.ts";
 import { listenOptions } from "../raw-http.ts";
 import { SimulatedNodes } from "../simulated-nodes.ts";
 import { untilSettled, storeOf } from "../simulated-store.ts";
@@ -155,7 +155,7 @@ test("puts at a follower go to the leader in one message", () => {
 
 test(`${many} puts of one turn of a program: one request, one entry, one sync a node, one append to each follower`, async () => {
   const { nodes, leader, costs } = counted();
-  const store = new MapStore();
+  const store = new TestStore();
   const own = storeOf(nodes, leader);
   store.get = (...asked) => own.get(...asked);
   store.transact = (...asked) => own.transact(...asked);

@@ -5,16 +5,16 @@ import * as assert from "uvu/assert";
 import type { Failure } from "../../../server/store/failure.ts";
 import type { Index } from "../../../server/raft/entry.ts";
 import { client, type Answered } from "../asker.ts";
-import { MapStore } from "../map-store.ts";
+import { TestStore } from "../test-store.ts";
 import { appOf } from "../raw-http.ts";
 
 test("a put creates with 201, replaces with 200, and tells the revision", async () => {
   const { ask } = client();
   const created = await ask("PUT", "/v1/kv/a/b%20c", { body: "one" });
   assert.is(created.status, 201);
-  assert.equal(created.json, { key: "a/b c", revision: 1 });
-  assert.is(created.headers.get("etag"), '"1"');
-  assert.is(created.headers.get("x-kv-revision"), "1");
+  assert.equal(created.json, { key: "a/b c", revision: 2 });
+  assert.is(created.headers.get("etag"), '"2"');
+  assert.is(created.headers.get("x-kv-revision"), "2");
   assert.is((await ask("PUT", "/v1/kv/a/b%20c", { body: "two" })).status, 200);
 });
 
@@ -27,8 +27,8 @@ test("a get gives the bytes, the type and the revision", async () => {
   assert.is(got.text, "hello");
   assert.is(got.headers.get("content-type"), "text/plain");
   assert.is(got.headers.get("content-length"), "5");
-  assert.is(got.headers.get("etag"), '"1"');
-  assert.is(got.headers.get("x-kv-revision"), "1");
+  assert.is(got.headers.get("etag"), '"2"');
+  assert.is(got.headers.get("x-kv-revision"), "2");
   assert.is(got.headers.get("x-kv-level"), "linearizable");
   assert.is(got.headers.get("x-kv-age"), null);
 });
@@ -44,8 +44,8 @@ test("delete says whether there was something", async () => {
   const { ask } = client();
   await ask("PUT", "/v1/kv/k", { body: "v" });
   const first = await ask("DELETE", "/v1/kv/k");
-  assert.equal([first.status, first.json], [200, { deleted: 1, revision: 2 }]);
-  assert.equal((await ask("DELETE", "/v1/kv/k")).json, { deleted: 0, revision: 3 });
+  assert.equal([first.status, first.json], [200, { deleted: 1, revision: 3 }]);
+  assert.equal((await ask("DELETE", "/v1/kv/k")).json, { deleted: 0, revision: 4 });
 });
 
 test("all 256 byte values come back as they were", async () => {
@@ -87,9 +87,7 @@ test("a content type that no header can hold is refused", async () => {
 
 test("a stored content type that no header can hold does not break reading", async () => {
   const { ask, store } = client();
-  await ask("PUT", "/v1/kv/k", { body: "v" });
-  const row = store.rows.get("k");
-  if (row) store.rows.set("k", { ...row, contentType: "a\r\nb: c" });
+  store.set("k", new TextEncoder().encode("v"), "a\r\nb: c");
   const got = await ask("GET", "/v1/kv/k");
   assert.equal([got.status, got.headers.get("content-type")], [200, "application/octet-stream"]);
 });
@@ -112,10 +110,11 @@ test("head is a get without the body", async () => {
 });
 
 test("levels are taken by name, a lease read is a linearizable one", async () => {
-  const { ask } = client();
+  const { ask, store } = client();
   await ask("PUT", "/v1/kv/k", { body: "v" });
   const lease = await ask("GET", "/v1/kv/k?level=lease");
   assert.is(lease.headers.get("x-kv-level"), "linearizable");
+  store.timeMs += 12.4;
   const local = await ask("GET", "/v1/kv/k?level=local");
   assert.is(local.headers.get("x-kv-level"), "local");
   assert.is(local.headers.get("x-kv-age"), "12");
@@ -126,7 +125,7 @@ test("levels are taken by name, a lease read is a linearizable one", async () =>
 test("what a read was asked to keep to is named in its answer, whatever that is", async () => {
   const { ask } = client();
   await ask("PUT", "/v1/kv/k", { body: "v" });
-  const known = { headers: { "if-none-match": '"1"' } };
+  const known = { headers: { "if-none-match": '"2"' } };
   for (const [status, path, more] of [
     [200, "/v1/kv/k", {}],
     [304, "/v1/kv/k", known],
@@ -135,16 +134,16 @@ test("what a read was asked to keep to is named in its answer, whatever that is"
     [200, "/v1/kv/:", {}],
   ] as const) {
     for (const level of ["linearizable", "local"]) {
-      const asked = `${path}?min_revision=1&level=${level}`;
+      const asked = `${path}?min_revision=2&level=${level}`;
       const { status: given, headers } = await ask("GET", asked, more);
       const named = ["x-kv-min-revision", "x-kv-level", "x-kv-revision"].map((name) =>
         headers.get(name),
       );
-      assert.equal([given, ...named], [status, "1", level, "1"], asked);
+      assert.equal([given, ...named], [status, "2", level, "2"], asked);
     }
   }
   const plain = await ask("GET", "/v1/kv/none");
-  assert.equal([plain.status, plain.headers.get("x-kv-revision")], [404, "1"]);
+  assert.equal([plain.status, plain.headers.get("x-kv-revision")], [404, "2"]);
   assert.is(plain.headers.get("x-kv-min-revision"), null);
 });
 
@@ -152,11 +151,11 @@ test("a known revision is answered with 304 and no body", async () => {
   const { ask } = client();
   await ask("PUT", "/v1/kv/k", { body: "v" });
   const get = (tag: string) => ask("GET", "/v1/kv/k", { headers: { "if-none-match": tag } });
-  for (const tag of ['"1"', 'W/"1"', '"9", "1"', "*"]) {
+  for (const tag of ['"2"', 'W/"2"', '"10", "2"', "*"]) {
     const { status, text, headers } = await get(tag);
-    assert.equal([status, text, headers.get("etag")], [304, "", '"1"']);
+    assert.equal([status, text, headers.get("etag")], [304, "", '"2"']);
   }
-  assert.is((await get('"2"')).status, 200);
+  assert.is((await get('"3"')).status, 200);
 });
 
 test("what a write asks for and is not supported is refused, and nothing is written", async () => {
@@ -227,7 +226,7 @@ test("other paths are a 404 problem", async () => {
 });
 
 test("a body that was not read is refused for the listener's reason, behind the guard", async () => {
-  const store = new MapStore();
+  const store = new TestStore();
   const body: Failure = { ok: false, code: "too_large", detail: "it is larger than that" };
   const put = async (host: string): Promise<Answered["json"]> => {
     const request = new Request(`http://${host}/v1/kv/k`, { method: "PUT" });
@@ -271,10 +270,10 @@ test("a listing gives rows, text as text and bytes as base64", async () => {
   assert.is(headers.get("x-kv-level"), "linearizable");
   assert.equal(json, {
     rows: [
-      { key: "a", value: "\ufeffä", contentType: "text/x", revision: 1, createRevision: 1 },
-      { key: "b", valueBase64: "/wA=", revision: 2, createRevision: 2 },
+      { key: "a", value: "\ufeffä", contentType: "text/x", revision: 2, createRevision: 2 },
+      { key: "b", valueBase64: "/wA=", revision: 3, createRevision: 3 },
     ],
-    revision: 2,
+    revision: 3,
   });
 });
 
@@ -283,12 +282,12 @@ test("a cursor continues a listing to its end", async () => {
   for (const key of ["p%2F1", "p%2F2", "p%2F%C3%A4", "q"]) await ask("PUT", `/v1/kv/${key}`);
   const first = await ask("GET", "/v1/kv?prefix=p/&limit=2&keys");
   assert.equal(first.json["rows"], [
-    { key: "p/1", revision: 1 },
-    { key: "p/2", revision: 2 },
+    { key: "p/1", revision: 2 },
+    { key: "p/2", revision: 3 },
   ]);
   const cursor = String(first.json["cursor"]);
   const rest = await ask("GET", `/v1/kv?prefix=p/&limit=2&keys=true&cursor=${cursor}`);
-  assert.equal(rest.json, { rows: [{ key: "p/ä", revision: 3 }], revision: 4 });
+  assert.equal(rest.json, { rows: [{ key: "p/ä", revision: 4 }], revision: 5 });
 });
 
 test("a listing's wrong parameters are refused by name", async () => {

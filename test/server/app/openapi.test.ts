@@ -5,8 +5,8 @@ import * as assert from "uvu/assert";
 import { templateOf } from "../../../server/api/operations/operation.ts";
 import { declared } from "../../../server/app/operations.ts";
 import { failureCodes } from "../../../server/store/failure.ts";
-import { client } from "../asker.ts";
-import { MapStore } from "../map-store.ts";
+import { fastClient } from "../api/access/fast-clock.ts";
+import { TestStore } from "../test-store.ts";
 import { appOf } from "../raw-http.ts";
 
 interface Operation {
@@ -34,7 +34,7 @@ const wireNames =
   "min_revision max_stale wait after timeout since prev";
 
 async function documentOf(): Promise<Document> {
-  const { status, json, headers } = await client().ask("GET", "/openapi.json");
+  const { status, json, headers } = await fastClient().ask("GET", "/openapi.json");
   assert.is(status, 200);
   assert.is(headers.get("content-type"), "application/json");
   return json as unknown as Document;
@@ -61,7 +61,7 @@ test("every method of every path in the document is served, and no other", async
   const { paths } = await documentOf();
   for (const [template, item] of Object.entries(paths)) {
     for (const method of methods) {
-      const { status, json, headers } = await client().ask(
+      const { status, json, headers } = await fastClient().ask(
         method.toUpperCase(),
         exampleOf(template),
       );
@@ -78,7 +78,7 @@ test("every route that is served is in the document", async () => {
   const { paths } = await documentOf();
   const examples = Object.keys(paths).map(exampleOf);
   const routes = new Set([
-    ...appOf(new MapStore()).routes.map(({ path }) => path),
+    ...appOf(new TestStore()).routes.map(({ path }) => path),
     ...declared.operations.map((operation) => exampleOf(templateOf(operation))),
   ]);
   assert.ok(routes.has("/v1/txn"));
@@ -109,8 +109,9 @@ test("each operation takes the query parameters that it names, and no others", a
     if (own.length === 0 && !["get", "put", "delete"].includes(operation.operationId)) continue;
     // These operations ignore unrelated parameters, as released versions do.
     if (["members", "ready", "backup"].includes(operation.operationId)) continue;
+    const request = { ask: fastClient().ask, method, path: exampleOf(template) };
     for (const name of names) {
-      const isTaken = await takes(method, exampleOf(template), name, own.includes("op"));
+      const isTaken = await takes(request, name, own.includes("op"));
       assert.is(isTaken, own.includes(name), `${method} ${template}?${name}`);
     }
   }
@@ -143,7 +144,7 @@ test("what is below the least that the document names is refused", async () => {
           const query = place === "query" ? `?prefix=a&${name}=${value}` : "";
           const needed = requiredQueries.get(template) ?? "";
           const plain = template === "/v1/kv" ? query : query.replace("prefix=a&", needed);
-          const { status, json } = await client().ask(method.toUpperCase(), path + plain, more);
+          const { status, json } = await fastClient().ask(method.toUpperCase(), path + plain, more);
           const isRefused = status === 400 && json["field"] === name.toLowerCase();
           assert.is(isRefused, value < least, `${method} ${path}${plain}: ${status}`);
         }
@@ -153,15 +154,21 @@ test("what is below the least that the document names is refused", async () => {
   assert.is(minimums.size, 4);
 });
 
+interface Asked {
+  readonly ask: ReturnType<typeof fastClient>["ask"];
+  readonly method: string;
+  readonly path: string;
+}
+
 /** Whether the route knows the parameter and executes it; with `op`, whether one of them does. */
-async function takes(method: string, path: string, name: string, byOp: boolean): Promise<boolean> {
+async function takes({ ask, method, path }: Asked, name: string, byOp: boolean): Promise<boolean> {
   const queries = byOp
     ? ["incr", "max", "append", "touch"].map(
         (op) => `?op=${op}${name === "op" ? "" : `&${name}=1`}`,
       )
     : [`?${name}=1`];
   for (const query of queries) {
-    const { status, json, text } = await client().ask(method.toUpperCase(), path + query);
+    const { status, json, text } = await ask(method.toUpperCase(), path + query);
     // The failures of Deno KV are text.
     const isUnknown = (typeof json["detail"] === "string" ? json["detail"] : text).startsWith(
       "there is no parameter",
@@ -177,7 +184,7 @@ test("a page of an allowed origin may send every header in the document, and rea
     Object.values(item),
   );
   const headers = { origin: "https://friend.example", "access-control-request-method": "PUT" };
-  const { ask } = client();
+  const { ask } = fastClient();
   const listIn = async (method: string, name: string): Promise<string[]> =>
     ((await ask(method, "/v1/kv/k", { headers })).headers.get(name) ?? "").split(", ");
   const sent = operations.flatMap(({ parameters = [] }) =>
@@ -211,7 +218,7 @@ test("the headers of what changes something are those that are looked at", async
     for (const [name, [value, complaint]] of Object.entries(wrong)) {
       const headers = { [name]: value, "Content-Type": "application/json" };
       const options = { headers, body: template === "/v1/txn" ? "{}" : "" };
-      const { json } = await client().ask(
+      const { json } = await fastClient().ask(
         method.toUpperCase(),
         exampleOf(template) + query,
         options,
@@ -319,7 +326,7 @@ test("operations have names of their own, answers, and their path's parameters",
 
 test("what the routes answer has the fields that the document names", async () => {
   const { components } = await documentOf();
-  const { ask } = client();
+  const { ask } = fastClient();
   const fields = (name: string): string[] =>
     Object.keys(components.schemas[name]?.properties ?? {});
   const asked = [

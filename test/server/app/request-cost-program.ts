@@ -5,13 +5,13 @@ import { KeyShortcut } from "../../../server/app/key-shortcut.ts";
 import { must } from "../../../server/base/assert.ts";
 import { objectCount } from "../../allocations.ts";
 import { idleServices, idleSocket } from "../api/idle-connection.ts";
-import { MapStore } from "../map-store.ts";
+import { TestStore } from "../test-store.ts";
 import { appOf, gateOf, optionsOf } from "../raw-http.ts";
 import { SimulatedNodes } from "../simulated-nodes.ts";
 import { storeOf } from "../simulated-store.ts";
 
 const nodes = new SimulatedNodes({ count: 1 });
-const store = new MapStore();
+const store = new TestStore();
 const gate = gateOf(store);
 const made = await store.tokens.create({ name: "app", rights: { admin: true } });
 const authorization = `Bearer ${made.ok ? made.text : ""}`;

@@ -8,7 +8,7 @@ import type { GateOptions } from "../../../../server/api/access/gate.ts";
 import { masterTokenOf, newTokenText } from "../../../../server/api/access/token-text.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
 import { asJson } from "../../asker.ts";
-import { MapStore } from "../../map-store.ts";
+import { TestStore } from "../../test-store.ts";
 import { appOf, gateOf } from "../../raw-http.ts";
 
 /** A store that logs with this scope, and a token. */
@@ -17,7 +17,7 @@ async function scene(
   rights: Rights = { write: ["app/"] },
   options: Partial<GateOptions> = {},
 ) {
-  const store = new MapStore();
+  const store = new TestStore();
   const events: AuditEvent[] = [];
   const clock = { after: () => ({ cancel() {} }) };
   const audit = new Audit({ clock, scope, write: (event) => events.push(event) });
@@ -50,10 +50,10 @@ test("changes of keys are logged with the scope `all` only, and without values",
     assert.is((await ask("PUT", "/v1/kv/app/1", stale)).status, 412);
     assert.is((await ask("DELETE", "/v1/kv?prefix=app/")).status, 200);
     const expected = [
-      'put ok {"key":"app/1","from":"unknown","revision":2}',
+      'put ok {"key":"app/1","from":"unknown","revision":3}',
       'list ok {"prefix":"app/","from":"unknown"}',
       'put failed {"key":"app/1","from":"unknown"}',
-      'deleteRange ok {"prefix":"app/","from":"unknown","revision":4}',
+      'deleteRange ok {"prefix":"app/","from":"unknown","revision":5}',
     ];
     assert.equal(lines(), scope === "all" ? expected : []);
   }
@@ -62,7 +62,7 @@ test("changes of keys are logged with the scope `all` only, and without values",
 test("a node that has to ask for the newest tokens first logs the change too", async () => {
   const { ask, lines } = await scene("all", undefined, { isBehind: () => true });
   assert.is((await ask("PUT", "/v1/kv/app/1", { body: "hidden" })).status, 201);
-  assert.equal(lines(), ['put ok {"key":"app/1","from":"unknown","revision":2}']);
+  assert.equal(lines(), ['put ok {"key":"app/1","from":"unknown","revision":3}']);
 });
 
 test("a transaction has a line for each key that the executed side changes", async () => {
@@ -75,8 +75,8 @@ test("a transaction has a line for each key that the executed side changes", asy
   };
   assert.is((await ask("POST", "/v1/txn", asJson(transaction))).status, 200);
   assert.equal(lines(), [
-    'transact ok {"key":"app/1","from":"unknown","revision":2}',
-    'transact ok {"key":"app/3","from":"unknown","revision":2}',
+    'transact ok {"key":"app/1","from":"unknown","revision":3}',
+    'transact ok {"key":"app/3","from":"unknown","revision":3}',
   ]);
 });
 
@@ -86,7 +86,7 @@ test("a revoked lease is logged, because its keys are deleted", async () => {
   const { id } = (await granted.json()) as { id: number };
   assert.is((await ask("POST", `/v1/leases/${id}/keepalive`)).status, 200);
   assert.is((await ask("DELETE", `/v1/leases/${id}`)).status, 200);
-  assert.equal(lines(), [`sessions.revokeLease ok {"lease":${id},"from":"unknown","revision":4}`]);
+  assert.equal(lines(), [`sessions.revokeLease ok {"lease":${id},"from":"unknown","revision":5}`]);
 });
 
 test("a change that may have happened is logged as unknown", async () => {
@@ -114,7 +114,7 @@ test("each use of the shared secret's token is logged, and further uses are coun
   const due: (() => void)[] = [];
   const clock = { after: (_ms: number, run: () => void) => (due.push(run), { cancel() {} }) };
   const audit = new Audit({ clock, scope: "admin", write: (event) => events.push(event) });
-  const store = new MapStore();
+  const store = new TestStore();
   const master = masterTokenOf(new Uint8Array(32));
   const gate = gateOf(store, {}, { audit, masterTokens: () => [master] });
   const use = async (address: string): Promise<void> => {

@@ -8,9 +8,8 @@ import { transactionOf } from "../../../../server/state/commands/transaction.ts"
 import { nodeId } from "../../../../server/raft/entry.ts";
 import type { Failure } from "../../../../server/store/failure.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
-import { MapStore } from "../../map-store.ts";
+import { TestStore } from "../../test-store.ts";
 import { gateOf } from "../../raw-http.ts";
-import { systemClock } from "../../../../node/process/system.ts";
 import { untilHolds } from "../../until-holds.ts";
 
 /** A stream for a standby that sends a byte and then waits. */
@@ -25,8 +24,7 @@ const endless = () => {
 };
 
 function scene(masterTokens: () => readonly string[] = () => []) {
-  const store = new MapStore();
-  store.beginWatches(systemClock);
+  const store = new TestStore();
   const { seen, follow } = endless();
   const gate = gateOf(store, { follow }, { masterTokens });
   const token = async (rights: Rights) => {
@@ -132,13 +130,23 @@ const mutation = {
   ...{ expireAtMs: 0n, sumMin: new Uint8Array(), sumMax: new Uint8Array(), sumClamp: false },
 };
 
-/** Requests that take several steps, and that have passed their check. */
-const begun = ({ store, deno }: Awaited<ReturnType<typeof portOf>>) => [
-  deno.write("d", { ...database, mutations: [mutation] }),
-  deno.read("d", [{ start: Uint8Array.of(1), end: Uint8Array.of(2), limit: 1, reverse: false }]),
-  deno.watch("d", [Uint8Array.of(1)], new AbortController().signal),
-  store.tokens.create({ name: "late", rights: { admin: true } }),
-];
+/** Begins requests that take several steps, and that have passed their check. `arrive` lets the last one continue. */
+function begin(node: TestStore, { store, deno }: Awaited<ReturnType<typeof portOf>>) {
+  // Deno's clients are kept waiting for a leader.
+  node.failure = noLeader;
+  const waiting = [
+    deno.write("d", { ...database, mutations: [mutation] }),
+    deno.read("d", [{ start: Uint8Array.of(1), end: Uint8Array.of(2), limit: 1, reverse: false }]),
+    deno.watch("d", [Uint8Array.of(1)], new AbortController().signal),
+  ];
+  node.failure = null;
+  const { promise, resolve: arrive } = Promise.withResolvers<void>();
+  const refresh = node.refresh.bind(node);
+  node.refresh = () => promise.then(refresh);
+  const created = store.tokens.create({ name: "late", rights: { admin: true } });
+  node.refresh = refresh;
+  return { answers: [...waiting, created], arrive };
+}
 
 /** The clock of a node does not keep the process running while nothing else does. */
 async function codesOf(answers: readonly Promise<{ ok: boolean; code?: string }>[]) {
@@ -155,12 +163,10 @@ test("a request in several steps changes and shows nothing after its token was r
   await token({ admin: true });
   const { id, text } = await token({ admin: true });
   const port = await portOf(gate, text);
-  // Deno's clients are kept waiting for a leader.
-  store.failure = noLeader;
-  const answers = begun(port);
-  store.failure = null;
+  const { answers, arrive } = begin(store, port);
   await store.tokens.revoke(id);
   const rows = store.rows.size;
+  arrive();
   assert.equal(
     await codesOf(answers),
     answers.map(() => "unauthorized"),
@@ -271,11 +277,10 @@ test("a request in several steps changes and shows nothing after the cluster was
   const { store, gate, token } = scene();
   const port = await portOf(gate);
   assert.ok((await port.store.get("k")).ok, "the node knows that there is no token");
-  store.failure = noLeader;
-  const answers = begun(port);
-  store.failure = null;
+  const { answers, arrive } = begin(store, port);
   await token({ admin: true });
   const rows = store.rows.size;
+  arrive();
   assert.equal(
     await codesOf(answers),
     answers.map(() => "unauthorized"),
@@ -284,7 +289,7 @@ test("a request in several steps changes and shows nothing after the cluster was
 });
 
 /** From now on, the reads of `store` wait, as for a revision that does not exist yet. Returns what ends the wait. */
-function delayReads(store: MapStore): () => void {
+function delayReads(store: TestStore): () => void {
   const { promise, resolve } = Promise.withResolvers<void>();
   const [get, list] = [store.get.bind(store), store.list.bind(store)];
   store.get = (key, options) => promise.then(() => get(key, options));
@@ -328,15 +333,17 @@ for (const isOpen of [false, true]) {
     assert.is((await events.next()).value?.type, "leader");
     const next = events.next();
     const value = new Uint8Array();
-    const entering = { value, lease: null, ttlMs: 60_000, waitMs: 0 };
-    const election = { kind: "election", name: "e" } as const;
-    const leader = await store.sessions.enter(election, entering);
+    const place = { key: "election/e", value, lease: null, ttlMs: 60_000, waits: false } as const;
     const arrive = delayReads(store);
+    // `enter` would read, and so wait too.
+    const leader = await store.transact(transactionOf([], { op: "join", ...place }));
     await new Promise((done) => setImmediate(done));
     if (reader === null) await token({ admin: true });
     else await store.tokens.revoke(reader.id);
     if (!leader.ok) throw new Error(leader.detail);
-    await store.sessions.proclaim("e", { token: leader.token, value: Uint8Array.of(1) });
+    assert.ok(
+      (await store.sessions.proclaim("e", { token: leader.revision, value: Uint8Array.of(1) })).ok,
+    );
     arrive();
     const { value: last } = await next;
     assert.is(last?.type, isOpen ? undefined : "over");

@@ -3,7 +3,8 @@
 import { systemClock, systemRandom } from "../../../../node/process/system.ts";
 import type { Clock } from "../../../../server/ports.ts";
 import type { JobSurroundings } from "../../../../server/store/job-surroundings.ts";
-import type { MapStore } from "../../map-store.ts";
+import { client } from "../../asker.ts";
+import { TestStore } from "../../test-store.ts";
 
 export const fastClock: Clock = {
   ...systemClock,
@@ -15,7 +16,16 @@ export const fastClock: Clock = {
   },
 };
 
-export function fastJobs(store: MapStore): JobSurroundings {
+/** Every response ends soon, also that of a watch. */
+export function fastClient() {
+  const store = new TestStore({ timers: fastClock });
+  const [watch, watchKeys] = [store.watch.bind(store), store.watchKeys.bind(store)];
+  store.watch = (options) => watch({ forMs: 1, ...options });
+  store.watchKeys = (keys) => watchKeys(keys, AbortSignal.abort());
+  return client({ jobs: fastJobs(store) }, store);
+}
+
+export function fastJobs(store: TestStore): JobSurroundings {
   const wallMs = (): number => Math.floor(fastClock.monotonicMs());
   const replica = store.withLogTime(() => ({ ms: wallMs(), isRecent: true }));
   return { replica, wallMs, random: systemRandom };

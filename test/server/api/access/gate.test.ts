@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { systemClock } from "../../../../node/process/system.ts";
+import { notValid } from "../../../../server/api/access/refusals.ts";
 import { Gate } from "../../../../server/api/access/gate.ts";
 import { TokenTable } from "../../../../server/api/access/token-table.ts";
 import { badRequest, staleFailure } from "../../../../server/store/failure.ts";
@@ -15,7 +16,6 @@ type Ask = (method: string, path: string, more?: RequestInit) => Promise<Answere
 
 function scene() {
   const { ask, store } = client({ clusterId: () => "c1" });
-  store.beginWatches(systemClock);
   const token = async (name: string, rights: Rights, ttlMs?: number) => {
     const made = await store.tokens.create({ name, rights, ...(ttlMs ? { ttlMs } : {}) });
     if (!made.ok) throw new Error(made.detail);
@@ -409,7 +409,7 @@ test("a new member that still copies the state shows nothing of it without a tok
         keyspaces: {} as never,
         deno: {} as never,
       },
-      storeOf: (known) => store.ownedBy(known),
+      storeOf: (known) => store.ownedBy(known, notValid),
       refresh: async () => {
         for (const [key, row] of store.rows) table.changed({ key, row });
         return null;

@@ -8,7 +8,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { listen } from "../../../../server/api/http/server.ts";
 import { Random } from "../../../raft/random.ts";
-import { MapStore } from "../../map-store.ts";
+import { TestStore } from "../../test-store.ts";
 import { gateOf, listenOptions } from "../../raw-http.ts";
 import { fastClock, fastJobs } from "./fast-clock.ts";
 import { JsonSource, oddBodies, oddInHeader, oddInUrl } from "./odd-values.ts";
@@ -82,8 +82,9 @@ function withOddBody(operation: DescribedOperation, source: JsonSource): Sent[] 
 
 /** A node that has a token for everything. `ask` resolves with the status of the answer; 0: there was none. */
 async function serve() {
-  const store = new MapStore();
-  store.beginWatches(fastClock);
+  const store = new TestStore({ timers: fastClock });
+  // The examples delete the lease 2, which must not be that of the token.
+  await store.delete("k");
   const made = await store.tokens.create({ name: "odd", rights: { admin: true } });
   if (!made.ok) throw new Error(made.detail);
   const bugs: unknown[] = [];

@@ -8,7 +8,7 @@ import * as assert from "uvu/assert";
 import { systemClock } from "../../../../node/process/system.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
 import { Random } from "../../../raft/random.ts";
-import { MapStore } from "../../map-store.ts";
+import { TestStore } from "../../test-store.ts";
 import { appOf } from "../../raw-http.ts";
 import { documentOf, type DescribedOperation } from "./described-operations.ts";
 import { fastClock, fastJobs } from "./fast-clock.ts";
@@ -33,8 +33,7 @@ const encoded = (text: string): string => encodeURIComponent(text);
 
 /** A store with data outside of `app/`, and a token with these rights. */
 async function scene(rights: Rights) {
-  const store = new MapStore();
-  store.beginWatches(fastClock);
+  const store = new TestStore({ timers: fastClock });
   store.timeMs = systemClock.wallMs();
   const app = appOf(store, {
     jobs: fastJobs(store),
@@ -113,7 +112,7 @@ function drawRequest(operation: DescribedOperation, random: Random, source: Json
   };
 }
 
-const outsideRows = ({ rows }: MapStore): string =>
+const outsideRows = ({ rows }: TestStore): string =>
   [...rows.values()]
     .filter(({ key }) => key.includes(outside) && !key.includes("app/"))
     .map(({ key, revision }) => `${revision} ${JSON.stringify(key)}`)

@@ -9,7 +9,8 @@ import { clusterNeeds, type NeedsOf } from "../../../../server/api/access/needs.
 import { allows, rightsFor } from "../../../../server/api/access/rights.ts";
 import type { ClusterPort } from "../../../../server/store/cluster.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
-import { asJson, client } from "../../asker.ts";
+import { asJson } from "../../asker.ts";
+import { fastClient } from "./fast-clock.ts";
 import { examplePathOf, requestIds, requestOf } from "./valid-requests.ts";
 
 interface Operation {
@@ -21,7 +22,7 @@ interface Operation {
 }
 
 async function operationsOf(): Promise<Operation[]> {
-  const { json } = await client().ask("GET", "/openapi.json");
+  const { json } = await fastClient().ask("GET", "/openapi.json");
   const paths = json["paths"] as Record<string, Record<string, { operationId: string }>>;
   return Object.entries(paths).flatMap(([template, item]) =>
     Object.entries(item).map(([method, { operationId }]) => ({
@@ -33,7 +34,7 @@ async function operationsOf(): Promise<Operation[]> {
 }
 
 /** The status of the answer to a fresh node, with a token that has `rights`; null: without a token. */
-async function ask(operation: Operation, rights: Rights | null, node = client()) {
+async function ask(operation: Operation, rights: Rights | null, node = fastClient()) {
   const { method, path, operationId, other } = operation;
   const { ask: send, store } = node;
   const name = "walker";
@@ -77,7 +78,7 @@ test("each operation needs a token, and the right that the table names", async (
 
 /** The queue has a job, because a request that finds nothing to take only reads. */
 async function askForBackups(operation: Operation, prefix: string) {
-  const node = client();
+  const node = fastClient();
   const queue = `/v1/jobs/${encodeURIComponent(`${prefix}mail`)}`;
   assert.ok((await node.ask("POST", queue, asJson({ value: "v" }))).status < 300);
   return ask(operation, { backup: true }, node);
@@ -134,9 +135,9 @@ test("a token for app/ gets 403 from every operation on another key", async () =
 
 test("a read at a revision needs the right to read its keys", async () => {
   const reads = [
-    { operationId: "get", path: "/v1/kv/app/k", query: "?revision=1" },
-    { operationId: "list", path: "/v1/kv", query: "?prefix=app/&revision=1" },
-    { operationId: "list", path: "/v1/kv", query: "?prefix=app/&count=true&revision=1" },
+    { operationId: "get", path: "/v1/kv/app/k", query: "?revision=2" },
+    { operationId: "list", path: "/v1/kv", query: "?prefix=app/&revision=2" },
+    { operationId: "list", path: "/v1/kv", query: "?prefix=app/&count=true&revision=2" },
   ];
   for (const { query, ...read } of reads) {
     const operation = { ...read, method: "GET", other: { query } };

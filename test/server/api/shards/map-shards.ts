@@ -1,6 +1,10 @@
 /** The shards of a keyspace as stores in memory, and requests that concern all of them. */
 
-import { shardOfKey, shardOfSelection } from "../../../../client/values/shard-key.ts";
+import {
+  revisionsOfShard,
+  shardOfKey,
+  shardOfSelection,
+} from "../../../../client/values/shard-key.ts";
 import { responseOf } from "../../../../server/api/http/answer.ts";
 import { problemAnswer } from "../../../../server/api/http/problem.ts";
 import { HttpDispatcher } from "../../../../server/api/operations/dispatcher.ts";
@@ -18,7 +22,7 @@ import { must } from "../../../../server/base/assert.ts";
 import { badRequest } from "../../../../server/store/failure.ts";
 import { queryOf } from "../../../../server/store/format/key-path.ts";
 import { ResponseBudget } from "../../../../server/store/response-budget.ts";
-import { MapStore } from "../../map-store.ts";
+import { TestStore } from "../../test-store.ts";
 import { optionsOf } from "../../raw-http.ts";
 import { VirtualTime } from "../../simulated-nodes.ts";
 
@@ -29,7 +33,7 @@ export class MapShards implements AllShards {
   readonly clock = this.time.clock();
   readonly limits: Limits;
   readonly responses = new ResponseBudget(defaultLimits, this.clock);
-  readonly stores: MapStore[];
+  readonly stores: TestStore[];
   readonly #dispatchers: HttpDispatcher[];
   /** Stands between the merge and the shards. */
   intercept = (_shard: number, _call: Arrived, answer: () => Promise<OperationAnswer>) => answer();
@@ -37,15 +41,15 @@ export class MapShards implements AllShards {
   constructor(shards: number, limits: Partial<Limits> = {}) {
     this.layout = { shards, depth: 2 };
     this.limits = { ...defaultLimits, ...limits };
-    this.stores = Array.from({ length: shards }, () => new MapStore());
+    this.stores = Array.from({ length: shards }, () => new TestStore());
     this.#dispatchers = this.stores.map((store) => new HttpDispatcher(optionsOf(store)));
   }
 
-  store(shard: number): MapStore {
+  store(shard: number): TestStore {
     return must(this.stores[shard], "the shard exists");
   }
 
-  storeOf(key: string): MapStore {
+  storeOf(key: string): TestStore {
     return this.store(shardOfKey(key, this.layout));
   }
 
@@ -54,7 +58,11 @@ export class MapShards implements AllShards {
     const owner = shardOfSelection(selection, this.layout) ?? shard;
     if (owner !== shard) return problemAnswer(badRequest(`the range is on shard ${owner}`));
     const dispatcher = must(this.#dispatchers[shard], "the shard exists");
-    const answer = async () => dispatcher.execute(routes.resourceOf(call.target), call);
+    // Each store counts from 0, and not from the first revision of its shard.
+    const target = call.target.replace(/(?<=min_revision=)\d+/, (revision) =>
+      String(Number(revision) % revisionsOfShard),
+    );
+    const answer = async () => dispatcher.execute(routes.resourceOf(target), { ...call, target });
     return this.intercept(shard, call, answer);
   }
 

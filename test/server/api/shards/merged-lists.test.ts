@@ -98,7 +98,7 @@ async function filled(count: number, rows: number, limits = {}, value = bytes("v
 
 test("an answer has the revision of each shard, and no single one", async () => {
   const shards = await filled(3, 20);
-  const revisions = shards.stores.map(({ rows }) => rows.size);
+  const revisions = shards.stores.map(({ rows }) => rows.size + 1);
   for (const target of ["/v1/kv", "/v1/kv?count"]) {
     const answer = await shards.merged(`GET ${target}`);
     const json = (await answer.json()) as Record<string, unknown>;
@@ -213,7 +213,7 @@ test("the rows of a shard that is asked twice are of the revision that the page 
   };
   const { rows, revisions } = await jsonOf(shards.merged("GET /v1/kv?limit=30"));
   assert.equal([rows.length, [...new Set(rows.map(({ value }) => value))]], [30, ["new"]]);
-  assert.equal(revisions, [81, 0, 0, 0, 0, 0, 0, 0]);
+  assert.equal(revisions, [82, 1, 1, 1, 1, 1, 1, 1]);
 });
 
 test("a page whose rows were all deleted while it was made continues after them", async () => {

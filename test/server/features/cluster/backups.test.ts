@@ -8,7 +8,7 @@ import type { Replica } from "../../../../server/replica/loop/replica.ts";
 import type { Room } from "../../../../server/protocol/peer-message.ts";
 import type { BackupMaking } from "../../../../server/ports.ts";
 import { appOf, gateOf } from "../../raw-http.ts";
-import { MapStore } from "../../map-store.ts";
+import { TestStore } from "../../test-store.ts";
 import { VirtualTime } from "../../simulated-nodes.ts";
 
 class Fake implements BackupMaking {
@@ -78,7 +78,7 @@ function scene(): Scene {
     room: new DiskRoom(time.clock(), () => []),
     source,
   });
-  const store = new MapStore();
+  const store = new TestStore();
   const app = appOf(store, { gate: gateOf(store, { backup: () => backups.make() }) });
   const made: Scene = {
     making,

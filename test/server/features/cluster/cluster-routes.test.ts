@@ -2,12 +2,14 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { incarnationOf, memberNamed } from "../../../../lab/process/directories.ts";
+import { nodeId } from "../../../../server/raft/entry.ts";
 import type { Failure } from "../../../../server/store/failure.ts";
 import { appOf } from "../../raw-http.ts";
-import { MapStore } from "../../map-store.ts";
+import { TestStore } from "../../test-store.ts";
 
 function client() {
-  const store = new MapStore();
+  const store = new TestStore();
   const app = appOf(store, {});
   const ask = async (method: string, path: string, options: RequestInit = {}) => {
     const response = await app.request(`http://localhost:8001${path}`, { method, ...options });
@@ -19,14 +21,17 @@ function client() {
 }
 
 const jsonType = { "Content-Type": "application/json" };
-const based = { "If-Match": '"7"' };
+const based = { "If-Match": '"1"' };
 const place = { raft: "127.0.0.1:63004", http: "127.0.0.1:8004" };
 
 test("members are listed with their ETag", async () => {
   const answer = await client().ask("GET", "/v1/members");
   assert.is(answer.status, 200);
-  assert.is(answer.headers.get("etag"), '"7"');
-  assert.equal(answer.body, { members: [], revision: 7 });
+  assert.is(answer.headers.get("etag"), '"1"');
+  assert.equal(answer.body, {
+    members: [memberNamed(nodeId(1), incarnationOf(nodeId(1), 1))],
+    revision: 1,
+  });
 });
 
 test("each change is of the members that If-Match names", async () => {
@@ -42,13 +47,13 @@ test("each change is of the members that If-Match names", async () => {
   assert.is((await ask("DELETE", "/v1/members/4", { headers: based })).status, 200);
   assert.is((await ask("DELETE", "/v1/members/4", { headers: { "If-Match": "*" } })).status, 200);
   assert.equal(store.changes, [
-    { change: { kind: "add", id: 4, ...place }, revision: 7 },
-    { change: { kind: "promote", id: 4 }, revision: 7 },
-    { change: { kind: "replace", id: 4, ...place }, revision: 7 },
-    { change: { kind: "update", id: 4, ...place }, revision: 7 },
-    { change: { kind: "remove", id: 4 }, revision: 7 },
+    { change: { kind: "add", id: 4, ...place }, revision: 1 },
+    { change: { kind: "promote", id: 4 }, revision: 1 },
+    { change: { kind: "replace", id: 4, ...place }, revision: 1 },
+    { change: { kind: "update", id: 4, ...place }, revision: 1 },
+    { change: { kind: "remove", id: 4 }, revision: 1 },
     // For `*`, the members were read.
-    { change: { kind: "remove", id: 4 }, revision: 7 },
+    { change: { kind: "remove", id: 4 }, revision: 1 },
   ]);
 });
 
@@ -77,24 +82,24 @@ test("a change without If-Match is 428, with a malformed one 400, with no curren
   const { store, ask } = client();
   const remove = (tag: string) => ask("DELETE", "/v1/members/4", { headers: { "If-Match": tag } });
   assert.is((await ask("DELETE", "/v1/members/4")).status, 428);
-  for (const malformed of ["7", '"7', ""]) assert.is((await remove(malformed)).status, 400);
-  for (const other of ['W/"7"', '"5", "8"', '"x"']) {
+  for (const malformed of ["1", '"1', ""]) assert.is((await remove(malformed)).status, 400);
+  for (const other of ['W/"1"', '"5", "8"', '"x"']) {
     const { status, headers, body } = await remove(other);
     assert.equal(
       [status, headers.get("etag"), body["outcome"]],
-      [412, '"7"', "not_applied"],
+      [412, '"1"', "not_applied"],
       other,
     );
   }
   assert.equal(store.changes, []);
-  assert.is((await remove('"5", "7"')).status, 200);
-  assert.is(store.changes[0]?.revision, 7);
+  assert.is((await remove('"5", "1"')).status, 200);
+  assert.is(store.changes[0]?.revision, 1);
 });
 
 test("known members are answered with 304", async () => {
-  const headers = { "If-None-Match": 'W/"7"' };
+  const headers = { "If-None-Match": 'W/"1"' };
   const answer = await client().ask("GET", "/v1/members", { headers });
-  assert.equal([answer.status, answer.headers.get("etag"), answer.body], [304, '"7"', {}]);
+  assert.equal([answer.status, answer.headers.get("etag"), answer.body], [304, '"1"', {}]);
 });
 
 test("members that have changed meanwhile are 412 with the revision there is", async () => {
@@ -165,9 +170,10 @@ test("history is given up to a revision, or as far as it goes", async () => {
     headers: jsonType,
     body: JSON.stringify(value),
   });
+  for (let at = 2; at <= 7; at++) await store.put("k", Uint8Array.of(at));
   const some = await ask("POST", "/v1/compact", body({ revision: 5 }));
   assert.is(some.status, 200);
-  const left = { oldestRevision: 5, firstLogIndex: 3, snapshotIndex: 5 };
+  const left = { oldestRevision: 5, firstLogIndex: 1, snapshotIndex: 7 };
   assert.equal(some.body, { nodeId: 1, revision: 5, ...left });
   assert.is((await ask("POST", "/v1/compact", body({}))).body["revision"], 7);
   assert.is((await ask("POST", "/v1/compact")).body["revision"], 7);

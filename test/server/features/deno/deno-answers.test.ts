@@ -5,12 +5,12 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { decodeV8 } from "../../../../client/v8/reader.ts";
 import { encodeV8 } from "../../../../client/v8/writer.ts";
-import { MapStore } from "../../map-store.ts";
+import { TestStore } from "../../test-store.ts";
 import { appOf } from "../../raw-http.ts";
 
 /** A database of a store in memory. */
 function opened(): Promise<library.Kv> {
-  const app = appOf(new MapStore());
+  const app = appOf(new TestStore());
   const fetcher = async (url: string, init: RequestInit): Promise<Response> =>
     Object.defineProperty(await app.request(url, init), "url", { value: url });
   const options = { accessToken: "any", maxRetries: 0, fetcher, encodeV8, decodeV8 };
@@ -74,7 +74,7 @@ test("a key that no write could have stored is not looked up", async () => {
 });
 
 test("a name that no database can have is rejected with the form of names", async () => {
-  const app = appOf(new MapStore());
+  const app = appOf(new TestStore());
   for (const name of ["a%2Fb", "caf%C3%A9", "x".repeat(65)]) {
     const answer = await app.request(`http://localhost:8001/deno/${name}`, { method: "POST" });
     assert.is(answer.status, 404);

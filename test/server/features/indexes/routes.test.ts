@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { RangeReads } from "../../../../server/replica/requests/range-reads.ts";
 import { json as jsonCodec } from "../../../../client/client.ts";
 import { fakeClient } from "../../../client/fake-server.ts";
 import { lastOfCursor } from "../../../../server/api/operations/listing-fields.ts";
@@ -153,11 +154,13 @@ test("a query fails if its index is dropped during it, even if a new one is read
   for (const method of ["list", "count"] as const) {
     for (const isCreatedAgain of [false, true]) {
       const { find, store } = await scene();
-      const read = store[method].bind(store);
-      Reflect.set(store, method, async (options: object) => {
+      // The store reads the entries through its private `RangeReads`.
+      const read = Reflect.get(RangeReads.prototype, method) as (options: object) => unknown;
+      Reflect.set(RangeReads.prototype, method, async function (this: RangeReads, options: object) {
+        Reflect.set(RangeReads.prototype, method, read);
         await store.indexes.drop(definition);
         if (isCreatedAgain) await store.indexes.create(definition);
-        return read(options);
+        return read.call(this, options);
       });
       assert.is(
         problemIn(await find(`count=${method === "count"}`)),

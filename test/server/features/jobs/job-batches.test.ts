@@ -6,7 +6,7 @@ import * as assert from "uvu/assert";
 import { defaultLimits } from "../../../../server/limits.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
 import { isHidden } from "../../../../server/state/rows/hidden-rows.ts";
-import { JobScene, testBothWays, type JobJson } from "./job-scene.ts";
+import { JobScene, testBothWays, type JobJson, withoutSteps } from "./job-scene.ts";
 
 const { jobBatchMax } = defaultLimits;
 const numbers = (length: number): string[] => Array.from({ length }, (_, at) => String(at));
@@ -189,7 +189,7 @@ test("a step lists nothing, and needs one write although a job is lost", async (
 
 test("a step leaves the same rows and the same response as a listing and a transaction", async () => {
   const after = async (hasJobSteps: boolean) => {
-    const scene = new JobScene(hasJobSteps);
+    const scene = new JobScene(hasJobSteps ? [] : withoutSteps);
     const states = ['{"attempt":1,"retryMs":[5],"keysIfFailed":["mail/x"]}', "{", '{"attempt":4}'];
     for (const [at, state] of states.entries()) {
       await scene.store.put(`mail/due/0000000000000${at}-${9 - at}`, Buffer.from(state));
@@ -204,12 +204,13 @@ test("a step leaves the same rows and the same response as a listing and a trans
 for (const hasJobSteps of [false, true]) {
   const when = hasJobSteps ? "a node that does not know of the feature yet" : "the feature is new";
   test(`a repeated request gets the same jobs with ${when}`, async () => {
-    const scene = new JobScene(hasJobSteps);
+    const scene = new JobScene(hasJobSteps ? [] : withoutSteps);
     await addAll(scene, numbers(6));
     const finish = [...fieldOf((await next(scene, { take: 1 })).jobs, "token"), "00000000000001-a"];
     const ask = () => next(scene, { finish, take: 2 }, { "idempotency-key": "a" });
     const first = await ask();
-    scene.store.hasJobSteps = !hasJobSteps;
+    if (hasJobSteps) scene.overlook(withoutSteps);
+    else scene.store.upgrade();
     assert.equal([first.finished, first.jobs.length], [[true, false], 2]);
     assert.equal([await ask(), await scene.count("mail")], [first, [3, 2]]);
   });
@@ -253,8 +254,7 @@ testBothWays(
 );
 
 test("while the cluster has older nodes, a chain is rejected, also an empty one", async () => {
-  const scene = new JobScene();
-  scene.store.hasJobSteps = false;
+  const scene = new JobScene(withoutSteps);
   for (const jobs of [[], [{ value: "a" }]]) {
     const { status, json } = await scene.ask("POST", "mail/add?revisions=own", { jobs });
     assert.equal([status, json["outcome"], scene.store.writes], [501, "not_applied", 0]);

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { JobScene } from "./job-scene.ts";
+import { JobScene, withoutTurns } from "./job-scene.ts";
 
 const moves = [
   ["renew", { ttl: "1h" }],
@@ -31,8 +31,7 @@ for (const [action, body] of moves) {
 }
 
 test("`idUntil` and `running` wait for the feature", async () => {
-  const scene = new JobScene();
-  scene.store.knowsJobTurns = false;
+  const scene = new JobScene(withoutTurns);
   const job = { value: "", id: "a", idUntil: "ended" };
   const responses = [
     await scene.ask("POST", "q", job),
@@ -44,8 +43,7 @@ test("`idUntil` and `running` wait for the feature", async () => {
 
 for (const isKnown of [false, true]) {
   test(`a take ${isKnown ? "keeps the detail of an error" : "drops a detail, as 1.1.0 does"}`, async () => {
-    const scene = new JobScene();
-    scene.store.knowsJobTurns = isKnown;
+    const scene = new JobScene(isKnown ? [] : withoutTurns);
     await scene.add("q", "", { id: "a" });
     const token = String((await scene.take("q"))?.["token"]);
     await scene.ok("POST", `q/${token}/back`, { delay: 0, error: "e", errorDetail: "d" });

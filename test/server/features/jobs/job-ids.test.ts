@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { JobScene, testBothWays, type JobJson } from "./job-scene.ts";
+import { JobScene, testBothWays, type JobJson, withoutOptions, withoutSteps } from "./job-scene.ts";
 
 const pathOf = (job: JobJson | null, queue = "q"): string => `${queue}/${String(job?.["token"])}`;
 const pick = (json: JobJson | null, ...names: string[]) => names.map((name) => json?.[name]);
@@ -102,9 +102,9 @@ testBothWays(
 );
 
 test("a job from before the index is found, and a value without a state is no job", async () => {
-  const scene = new JobScene(false);
+  const scene = new JobScene(withoutSteps);
   const { id } = await scene.ok("POST", "q", { value: "old" });
-  scene.store.hasJobSteps = true;
+  scene.store.upgrade();
   await scene.store.put("q/job/stray", new Uint8Array());
   assert.equal(
     [(await scene.job("q", String(id)))?.["value"], await scene.job("q", "stray")],
@@ -113,10 +113,10 @@ test("a job from before the index is found, and a value without a state is no jo
 });
 
 test("a job that was taken before the index counts as taken", async () => {
-  const scene = new JobScene(false);
+  const scene = new JobScene(withoutSteps);
   await scene.add("q", "v");
   await scene.take("q");
-  scene.store.hasJobSteps = true;
+  scene.store.upgrade();
   assert.equal(pick(await scene.ok("GET", "q/status"), "taken", "delayed"), [1, 0]);
 });
 
@@ -260,8 +260,7 @@ test("a wrong option is rejected by name", async () => {
 });
 
 test("nothing that older members cannot read gets into the log", async () => {
-  const scene = new JobScene();
-  scene.store.knowsJobOptions = false;
+  const scene = new JobScene(withoutOptions);
   const token = "_r099.00000000000001-a";
   const requests = [
     ["POST", "q", { value: "v", id: "a" }],

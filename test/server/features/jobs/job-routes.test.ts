@@ -7,7 +7,7 @@ import { valueBytesMax } from "../../../../server/state/commands/row.ts";
 import { JobQueues } from "../../../../server/features/jobs/job-queues.ts";
 import { bodyBytesMax } from "../../../../server/app/app.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
-import { MapStore } from "../../map-store.ts";
+import { TestStore } from "../../test-store.ts";
 import { appOf } from "../../raw-http.ts";
 import { JobScene, testBothWays, type JobJson } from "./job-scene.ts";
 
@@ -58,7 +58,7 @@ testBothWays("the row of a job tells whether a taker has it", async (scene) => {
 });
 
 test("a batch rejects a transaction with a job, and names the route for it", async () => {
-  const store = new MapStore();
+  const store = new TestStore();
   const json = JSON.stringify({ then: [{ op: "addJob", queue: "mail", value: "x" }] });
   const request = [
     "POST",

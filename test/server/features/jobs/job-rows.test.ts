@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { dueKey, jobToken, jobValueKey } from "../../../../server/state/commands/job-rows.ts";
-import { JobScene, type JobJson } from "./job-scene.ts";
+import { JobScene, type JobJson, withoutOptions } from "./job-scene.ts";
 
 async function takeAndFail(scene: JobScene): Promise<JobJson> {
   const job = await scene.take("q");
@@ -16,8 +16,7 @@ async function listed(scene: JobScene, state: string): Promise<unknown[]> {
 }
 
 test("beside members of 1.0.0, a take drops the error of a job, because their replicas do", async () => {
-  const scene = new JobScene();
-  scene.store.knowsJobOptions = false;
+  const scene = new JobScene(withoutOptions);
   const storedState = (job: JobJson | null): string =>
     new TextDecoder().decode(scene.store.rows.get(dueKey("q", String(job?.["token"])))?.value);
   await scene.add("q", "v", { retry: [0] });

@@ -2,43 +2,54 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { systemRandom } from "../../../../node/process/system.ts";
-import { MapStore } from "../../map-store.ts";
+import type { Feature } from "../../../../server/state/keys/known-features.ts";
+import { TestStore } from "../../test-store.ts";
 import { appOf } from "../../raw-http.ts";
 import { VirtualTime } from "../../simulated-nodes.ts";
 
 export type JobJson = Record<string, unknown>;
 
+/** The features that a cluster lacks while a member does not know the first of them. */
+export const withoutTurns: readonly Feature[] = ["job-turns"];
+export const withoutOptions: readonly Feature[] = ["job-options", ...withoutTurns];
+export const withoutSteps: readonly Feature[] = ["job-steps", ...withoutOptions];
+
 /** Adds a test with the feature `job-steps`, and a test without it. */
 export function testBothWays(name: string, run: (scene: JobScene) => Promise<void>): void {
   test(name, () => run(new JobScene()));
-  test(`without job steps: ${name}`, () => run(new JobScene(false)));
+  test(`without job steps: ${name}`, () => run(new JobScene(withoutSteps)));
 }
 
 /** A store whose time goes on only when the test says so. */
 export class JobScene {
-  readonly store = new MapStore();
+  readonly store: TestStore;
   readonly #time = new VirtualTime();
-  /** The wall clock is this much ahead of the log, as after an outage. */
-  wallAheadMs = 0;
-  readonly #app = appOf(this.store, {
-    wallMs: () => this.wallMs,
-    jobs: { replica: this.store, wallMs: () => this.wallMs, random: systemRandom },
-  });
+  readonly #app: ReturnType<typeof appOf>;
 
-  constructor(hasJobSteps = true) {
-    this.store.hasJobSteps = hasJobSteps;
+  constructor(lacks: readonly Feature[] = []) {
+    this.store = new TestStore({ timers: this.#time.clock(), lacks });
     this.store.timeMs = 1_000_000;
-    this.store.beginWatches(this.#time.clock());
+    this.#app = appOf(this.store);
   }
 
   get wallMs(): number {
-    return this.store.timeMs + this.wallAheadMs;
+    return this.store.clock.wallMs();
+  }
+
+  /** From now on, the routes act as on a node that has not applied the entry with these features yet. */
+  overlook(features: readonly Feature[]): void {
+    const flags = {
+      hasJobSteps: "job-steps",
+      hasJobOptions: "job-options",
+      hasJobTurns: "job-turns",
+    } as const;
+    for (const [name, feature] of Object.entries(flags))
+      if (features.includes(feature)) Object.defineProperty(this.store, name, { value: false });
   }
 
   /** Sets the wall clock, and leaves the clock of the log. */
   setWall(date: string): void {
-    this.wallAheadMs = Date.parse(date) - this.store.timeMs;
+    this.store.wallAheadMs = Date.parse(date) - this.store.timeMs;
   }
 
   /** Makes the store throw after this number of further listings. No timer can end a request that loops without a pause. */
@@ -47,7 +58,7 @@ export class JobScene {
     let left = count;
     store.list = (options) => {
       if (--left < 0) throw new Error("a request keeps reading");
-      return MapStore.prototype.list.call(store, options);
+      return TestStore.prototype.list.call(store, options);
     };
   }
 

@@ -5,18 +5,17 @@ import * as assert from "uvu/assert";
 import { idInToken } from "../../../../client/jobs/job-port.ts";
 import { partsOfToken, tokenOf, turnMax } from "../../../../server/state/commands/job-rows.ts";
 import { indexKeyOf } from "../../../../server/state/jobs/job-index.ts";
-import { JobScene } from "./job-scene.ts";
+import { JobScene, withoutTurns } from "./job-scene.ts";
 
 const valuesIn = async (scene: JobScene) => (await scene.drain("q")).map((job) => job["value"]);
 const addJob = (value: string, more = {}) => ({ op: "addJob", queue: "q", value, ...more });
 
 for (const timing of [{}, { delay: "1s" }, { priority: -3 }, { at: "2030-01-01T00:00Z" }]) {
   test(`jobs with ${JSON.stringify(timing)} keep their order, after the jobs of an older version`, async () => {
-    const scene = new JobScene();
+    const scene = new JobScene(withoutTurns);
     const job = (value: string) => ({ value, ...timing, ...(value !== "plain" && { id: value }) });
-    scene.store.knowsJobTurns = false;
     await scene.ok("POST", "q", job("stored"));
-    scene.store.knowsJobTurns = true;
+    scene.store.upgrade();
     const inTransaction = ["create-41", "charge-41", "plain", "ship-41"];
     const inBatch = Array.from({ length: 30 }, (_, at) => (at % 4 ? `order:${at}` : "plain"));
     await scene.ok("POST", "/v1/txn", { then: inTransaction.map((id) => addJob(id, job(id))) });
@@ -47,7 +46,7 @@ test("a job with a turn is found, counted and cancelled", async () => {
 
 for (const hadTurns of [false, true]) {
   test(`a request counts once if only its ${hadTurns ? "first" : "second"} try has the feature`, async () => {
-    const scene = new JobScene();
+    const scene = new JobScene(hadTurns ? [] : withoutTurns);
     const then = [addJob("c"), { op: "incr", key: "n" }, addJob("d", { id: "d" })];
     const send = async () => [
       await scene.ok(
@@ -58,17 +57,16 @@ for (const hadTurns of [false, true]) {
       ),
       await scene.ok("POST", "/v1/txn", { then }, { "idempotency-key": "b" }),
     ];
-    scene.store.knowsJobTurns = hadTurns;
     const first = await send();
-    scene.store.knowsJobTurns = !hadTurns;
+    if (hadTurns) scene.overlook(withoutTurns);
+    else scene.store.upgrade();
     assert.equal(await send(), first);
     assert.equal(await valuesIn(scene), ["a", "b", "c", "d"]);
   });
 }
 
 test("without the feature, a key with a turn is no job, as for older members", async () => {
-  const scene = new JobScene();
-  scene.store.knowsJobTurns = false;
+  const scene = new JobScene(withoutTurns);
   for (const key of ["q/job/a", "q/due/00000000000001.00000000000001-a"])
     await scene.store.put(key, new Uint8Array());
   assert.not(scene.store.rows.has(indexKeyOf("q", "a")));

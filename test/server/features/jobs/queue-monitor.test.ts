@@ -13,7 +13,7 @@ import {
 } from "../../../../server/features/jobs/queue-monitor.ts";
 import { dueKey, jobToken } from "../../../../server/state/commands/job-rows.ts";
 import { VirtualTime } from "../../simulated-nodes.ts";
-import { JobScene } from "./job-scene.ts";
+import { JobScene, withoutSteps } from "./job-scene.ts";
 
 class Monitored extends JobScene {
   readonly time = new VirtualTime();
@@ -33,8 +33,8 @@ class Monitored extends JobScene {
     onBug: (error) => assert.unreachable(String(error)),
   });
 
-  constructor() {
-    super();
+  constructor(...given: ConstructorParameters<typeof JobScene>) {
+    super(...given);
     const { store, reads } = this;
     const [list, count] = [store.list.bind(store), store.count.bind(store)];
     store.list = (options) => {
@@ -165,10 +165,10 @@ test("queues above the limit are summed, with their failed jobs and the age of t
 });
 
 test("a queue without rows in the index is shown after a request has named it", async () => {
-  const scene = new Monitored();
+  const scene = new Monitored(withoutSteps);
   const key = dueKey("old", jobToken(scene.store.timeMs, "a"));
   await scene.store.put(key, new TextEncoder().encode('{"attempt":0}'));
-  for (const each of [...scene.store.rows.keys()]) if (each !== key) scene.store.rows.delete(each);
+  scene.store.upgrade();
   assert.equal(await scene.shown(), {});
   await scene.count("old");
   await scene.count("unused");
@@ -220,7 +220,7 @@ test("each job that finishes or fails counts once", async () => {
 test("the counters of many queues have a limited number of series", async () => {
   const scene = new Monitored();
   for (const round of [1, 2]) {
-    for (let at = 0; at < 150; at++) scene.store.jobEnds.add(`${round}-${at}`, "finished");
+    for (let at = 0; at < 150; at++) scene.store.jobEnds?.add(`${round}-${at}`, "finished");
     const { ended } = await scene.monitor.scrape();
     const total = ended.reduce((sum, { finished }) => sum + finished, 0);
     assert.equal([ended.length, total], [namedQueuesMax + 1, round * 150]);

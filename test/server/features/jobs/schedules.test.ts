@@ -22,7 +22,7 @@ async function during(hours: number, from: string, timing: object): Promise<stri
   await declare(scene, timing);
   const all: string[] = [];
   for (let quarter = 0; quarter < 4 * hours; quarter++) {
-    scene.wallAheadMs += 900_000;
+    scene.store.wallAheadMs += 900_000;
     all.push(...(await occurrences(scene)));
   }
   return all;

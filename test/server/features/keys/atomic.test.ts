@@ -8,8 +8,8 @@ import { client } from "../../asker.ts";
 test("a counter begins at nothing and tells its value", async () => {
   const { ask } = client();
   const first = await ask("POST", "/v1/kv/c?op=incr");
-  assert.equal([first.status, first.json], [200, { key: "c", value: 1, revision: 1 }]);
-  assert.is(first.headers.get("etag"), '"1"');
+  assert.equal([first.status, first.json], [200, { key: "c", value: 1, revision: 2 }]);
+  assert.is(first.headers.get("etag"), '"2"');
   assert.is((await ask("POST", "/v1/kv/c?op=incr&by=41")).json["value"], 42);
   assert.is((await ask("POST", "/v1/kv/c?op=incr&by=-50")).json["value"], -8);
   assert.is((await ask("GET", "/v1/kv/c")).text, "-8");
@@ -63,9 +63,9 @@ test("what is no integer is not counted with", async () => {
 test("max and min keep the further one, and the row where it stays", async () => {
   const { ask } = client();
   const top = (value: number) => ask("POST", `/v1/kv/t?op=max&value=${value}`);
-  assert.equal((await top(-5)).json, { key: "t", value: -5, revision: 1 });
-  assert.equal((await top(7)).json, { key: "t", value: 7, revision: 2 });
-  assert.equal((await top(6)).json, { key: "t", value: 7, revision: 2 });
+  assert.equal((await top(-5)).json, { key: "t", value: -5, revision: 2 });
+  assert.equal((await top(7)).json, { key: "t", value: 7, revision: 3 });
+  assert.equal((await top(6)).json, { key: "t", value: 7, revision: 3 });
   assert.is((await ask("POST", "/v1/kv/t?op=min&value=3")).json["value"], 3);
   assert.is((await ask("POST", "/v1/kv/t?op=min&value=4")).json["value"], 3);
   assert.is((await ask("POST", "/v1/kv/t?op=max")).json["field"], "value");
@@ -116,7 +116,7 @@ test("getdel gives the bytes once", async () => {
   const taken = await ask("POST", "/v1/kv/g?op=getdel");
   assert.equal([taken.status, taken.text], [200, "secret"]);
   assert.is(taken.headers.get("content-type"), "text/x");
-  assert.is(taken.headers.get("x-kv-revision"), "2");
+  assert.is(taken.headers.get("x-kv-revision"), "3");
   const again = await ask("POST", "/v1/kv/g?op=getdel");
   assert.equal([again.status, again.json["code"]], [404, "not_found"]);
 });

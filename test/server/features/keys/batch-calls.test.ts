@@ -27,13 +27,13 @@ test("each call has its own result or failure, and a repeated request gets the s
   );
   assert.is(status, 200);
   assert.equal(brief, [
-    [1],
-    [1, 1],
-    [2, "9007199254740993"],
-    [412, "if-match", undefined, "not_applied"],
-    [412, "if-none-match", 1, "not_applied"],
-    [1, true, [{ revision: 1 }]],
+    [2],
     [2, 1],
+    [3, "9007199254740993"],
+    [412, "if-match", undefined, "not_applied"],
+    [412, "if-none-match", 2, "not_applied"],
+    [2, true, [{ revision: 2 }]],
+    [3, 1],
   ]);
   const { contentType, expiresMs } = store.rows.get("a") ?? {};
   assert.equal([contentType, expiresMs], ["text/plain", 30_000]);
@@ -80,7 +80,7 @@ test("a batch of queries has only transactions that read, and writes nothing", a
   const query = (...items: unknown[]) =>
     ask("POST", "/v1/batch/queries", { body: `${JSON.stringify(items)}\n` });
   const get = ["txn", { if: [{ key: "a", exists: true }], else: [{ op: "get", key: "a" }] }];
-  assert.is((await query(get, get)).text, "[[0,false,[null]],[0,false,[null]]]\n");
+  assert.is((await query(get, get)).text, "[[1,false,[null]],[1,false,[null]]]\n");
   for (const item of [
     ["incr", "a"],
     ["txn", { else: [{ op: "delete", key: "a" }] }],

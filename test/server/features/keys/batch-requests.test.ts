@@ -21,7 +21,7 @@ test("each item gets the body that its request gets alone, and is executed once"
   ];
   const { text } = await post(ask, items, "hello");
   const [put, counted, ...failed] = JSON.parse(text) as Record<string, unknown>[];
-  assert.equal(put, { key: "a", revision: 1 });
+  assert.equal(put, { key: "a", revision: 2 });
   assert.equal(
     failed.map(({ status, field, outcome }) => [status, field, outcome].join(" ")),
     ["412 if-match not_applied", "400 ttl not_applied", "400 key not_applied"],

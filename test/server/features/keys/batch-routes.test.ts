@@ -34,7 +34,7 @@ test("the writes of a batch have one revision, and their values are the bytes af
     ["delete", "nobody"],
   ];
   const written = await write(ask, items, "hello\n\u00e9");
-  assert.equal([written.status, written.text], [200, "[[2],[2],[2],[2,1],[2,0]]\n"]);
+  assert.equal([written.status, written.text], [200, "[[3],[3],[3],[3,1],[3,0]]\n"]);
   assert.is(written.headers.get("content-type"), "application/vnd.kv.batch");
   const values = [...store.rows.values()].map(({ key, value }) => [
     key,
@@ -62,7 +62,7 @@ test("a batch of reads has each row with its revisions, type and time, in the or
   );
   await ask("POST", "/v1/kv/c?op=touch&ttl=5s");
   const found = await read(ask, ["b", "nobody", "a", "c"]);
-  const line = '[[2,1,3,"text/plain"],null,[3,0,5],[3,0,4,null,5000]]';
+  const line = '[[3,2,3,"text/plain"],null,[4,0,5],[4,0,4,null,5000]]';
   assert.equal([found.status, found.text], [200, `${line}\nyeshellosoon`]);
   assert.is(found.headers.get("content-type"), "application/vnd.kv.batch");
 });
@@ -218,7 +218,7 @@ test("a batch of reads ends before the row that has no room, but has one row at 
   );
   const all = store.getMany.bind(store);
   store.getMany = (keys) => all(keys.slice(0, 1));
-  assert.is((await read(ask, ["a", "b", "c"])).text, "[[1,0,1],0,0]\nv");
+  assert.is((await read(ask, ["a", "b", "c"])).text, "[[2,0,1],0,0]\nv");
 });
 
 test("a listener answers batches as the application does, and takes 1 MiB", async () => {
@@ -226,10 +226,10 @@ test("a listener answers batches as the application does, and takes 1 MiB", asyn
   const post = (path: string, body: string): Promise<string> =>
     exchange(port, requestText("POST", path, "Connection: close\r\n", body));
   const written = await post("/v1/batch", '[["put","a",5]]\nhello');
-  assert.match(written, /^HTTP\/1.1 200 .*\r\n\r\n\[\[1\]\]\n$/s);
+  assert.match(written, /^HTTP\/1.1 200 .*\r\n\r\n\[\[2\]\]\n$/s);
   assert.match(
     await post("/v1/batch/read", '["a"]\n'),
-    /^HTTP\/1.1 200 .*\r\n\r\n\[\[1,0,5\]\]\nhello$/s,
+    /^HTTP\/1.1 200 .*\r\n\r\n\[\[2,0,5\]\]\nhello$/s,
   );
   assert.match(await post("/v1/batch/read", "[]\n"), /^HTTP\/1.1 400 /);
   const line = '[["put","b",1048560]]\n';

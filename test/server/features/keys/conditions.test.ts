@@ -12,12 +12,12 @@ const when = (name: string, value: string, body = "v"): RequestInit => ({
 test("a put with the current ETag is done, with another it is 412 and names the current one", async () => {
   const { ask } = client();
   await ask("PUT", "/v1/kv/k", { body: "one" });
-  assert.is((await ask("PUT", "/v1/kv/k", when("if-match", '"1"', "two"))).status, 200);
-  const late = await ask("PUT", "/v1/kv/k", when("if-match", '"1"', "three"));
+  assert.is((await ask("PUT", "/v1/kv/k", when("if-match", '"2"', "two"))).status, 200);
+  const late = await ask("PUT", "/v1/kv/k", when("if-match", '"2"', "three"));
   assert.is(late.status, 412);
   const { code, outcome, revision } = late.json;
-  assert.equal([code, outcome, revision], ["condition_failed", "not_applied", 2]);
-  assert.is(late.headers.get("etag"), '"2"');
+  assert.equal([code, outcome, revision], ["condition_failed", "not_applied", 3]);
+  assert.is(late.headers.get("etag"), '"3"');
   assert.is((await ask("GET", "/v1/kv/k")).text, "two");
 });
 
@@ -25,7 +25,7 @@ test("a put that must create does so once", async () => {
   const { ask } = client();
   assert.is((await ask("PUT", "/v1/kv/k", when("if-none-match", "*", "one"))).status, 201);
   const again = await ask("PUT", "/v1/kv/k", when("if-none-match", "*", "two"));
-  assert.equal([again.status, again.headers.get("etag")], [412, '"1"']);
+  assert.equal([again.status, again.headers.get("etag")], [412, '"2"']);
   assert.is(again.json["field"], "if-none-match");
   assert.is((await ask("GET", "/v1/kv/k")).text, "one");
 });
@@ -45,23 +45,23 @@ test("a row that went and came again is another one", async () => {
   await ask("PUT", "/v1/kv/k", { body: "one" });
   await ask("DELETE", "/v1/kv/k");
   await ask("PUT", "/v1/kv/k", { body: "one" });
-  assert.is((await ask("PUT", "/v1/kv/k", when("if-match", '"1"'))).status, 412);
+  assert.is((await ask("PUT", "/v1/kv/k", when("if-match", '"2"'))).status, 412);
 });
 
 test("a delete honours conditions as a put does", async () => {
   const { ask } = client();
   await ask("PUT", "/v1/kv/k", { body: "v" });
   const other = await ask("DELETE", "/v1/kv/k", { headers: { "if-match": '"9"' } });
-  assert.equal([other.status, other.headers.get("etag")], [412, '"1"']);
+  assert.equal([other.status, other.headers.get("etag")], [412, '"2"']);
   assert.is(other.json["field"], "if-match");
-  const right = await ask("DELETE", "/v1/kv/k", { headers: { "if-match": '"1"' } });
+  const right = await ask("DELETE", "/v1/kv/k", { headers: { "if-match": '"2"' } });
   assert.equal([right.status, right.json["deleted"]], [200, 1]);
 });
 
 test("both conditions have to hold", async () => {
   const { ask } = client();
   await ask("PUT", "/v1/kv/k", { body: "v" });
-  const headers = { "if-match": "*", "if-none-match": '"1"' };
+  const headers = { "if-match": "*", "if-none-match": '"2"' };
   const same = await ask("PUT", "/v1/kv/k", { body: "w", headers });
   assert.equal([same.status, same.json["field"]], [412, "if-none-match"]);
   await ask("PUT", "/v1/kv/k", { body: "v" });
@@ -75,13 +75,13 @@ test("a write with a list of ETags is done if one of them is current", async () 
     return [status, headers.get("etag"), json["field"]];
   };
   await ask("PUT", "/v1/kv/k", { body: "v" });
-  assert.equal(await put("if-match", '"1", "5"'), [200, '"2"', undefined]);
-  assert.equal(await put("if-match", '"1" ,, "5",'), [412, '"2"', "if-match"]);
-  assert.equal(await put("if-none-match", '"1","2"'), [412, '"2"', "if-none-match"]);
-  assert.equal(await put("if-none-match", '"1", "5"'), [200, '"5"', undefined]);
-  const deleted = await ask("DELETE", "/v1/kv/k", { headers: { "if-match": '"3", "5"' } });
+  assert.equal(await put("if-match", '"2", "6"'), [200, '"3"', undefined]);
+  assert.equal(await put("if-match", '"2" ,, "6",'), [412, '"3"', "if-match"]);
+  assert.equal(await put("if-none-match", '"2","3"'), [412, '"3"', "if-none-match"]);
+  assert.equal(await put("if-none-match", '"2", "6"'), [200, '"6"', undefined]);
+  const deleted = await ask("DELETE", "/v1/kv/k", { headers: { "if-match": '"4", "6"' } });
   assert.equal([deleted.status, deleted.json["deleted"]], [200, 1]);
-  assert.equal(await put("if-match", '"3", "5"'), [412, null, "if-match"]);
+  assert.equal(await put("if-match", '"4", "6"'), [412, null, "if-match"]);
 });
 
 test("a list of ETags and another condition have to hold together", async () => {
@@ -91,21 +91,21 @@ test("a list of ETags and another condition have to hold together", async () => 
     const headers = { "if-match": match, "if-none-match": noneMatch };
     return (await ask("DELETE", "/v1/kv/k", { headers })).status;
   };
-  for (const noneMatch of ["*", '"1"', '"5", "1"']) {
-    assert.is(await statusOf('"1", "2"', noneMatch), 412, noneMatch);
+  for (const noneMatch of ["*", '"2"', '"6", "2"']) {
+    assert.is(await statusOf('"2", "3"', noneMatch), 412, noneMatch);
   }
-  assert.is(await statusOf('"1", "2"', '"2", "3"'), 200);
+  assert.is(await statusOf('"2", "3"', '"3", "4"'), 200);
 });
 
 test("a list of ETags goes with an idempotency key", async () => {
   const { ask, store } = client();
   await ask("PUT", "/v1/kv/k", { body: "v" });
-  const headers = { "if-match": '"1", "2"', "idempotency-key": "a" };
+  const headers = { "if-match": '"2", "3"', "idempotency-key": "a" };
   for (let turn = 0; turn < 2; turn++) {
     const { status, json } = await ask("PUT", "/v1/kv/k", { body: "w", headers });
-    assert.equal([status, json["revision"]], [200, 2]);
+    assert.equal([status, json["revision"]], [200, 3]);
   }
-  assert.is(store.rows.get("k")?.revision, 2);
+  assert.is(store.rows.get("k")?.revision, 3);
 });
 
 test("If-Match compares strongly, If-None-Match weakly, and a foreign ETag matches nothing", async () => {
@@ -113,10 +113,10 @@ test("If-Match compares strongly, If-None-Match weakly, and a foreign ETag match
   await ask("PUT", "/v1/kv/k", { body: "v" });
   const statusOf = async (name: string, tag: string): Promise<number> =>
     (await ask("PUT", "/v1/kv/k", when(name, tag))).status;
-  for (const tag of ['W/"1"', '"a"', '"01"', '"9999999999999999"', '"a,b", W/"1"', '""']) {
+  for (const tag of ['W/"2"', '"a"', '"02"', '"9999999999999999"', '"a,b", W/"2"', '""']) {
     assert.is(await statusOf("if-match", tag), 412, tag);
   }
-  assert.is(await statusOf("if-none-match", 'W/"1"'), 412);
+  assert.is(await statusOf("if-none-match", 'W/"2"'), 412);
   assert.is(await statusOf("if-none-match", '"a"'), 200);
 });
 
@@ -125,8 +125,8 @@ test("a write with weak ETags alone is told to use a strong one", async () => {
   await ask("PUT", "/v1/kv/k", { body: "v" });
   const detail = async (tag: string): Promise<string> =>
     String((await ask("PUT", "/v1/kv/k", when("if-match", tag))).json["detail"]);
-  assert.match(await detail('W/"1"'), /use a strong one, without W\/: the current ETag is "1"/);
-  assert.match(await detail('"7"'), /^the key has revision 1/);
+  assert.match(await detail('W/"2"'), /use a strong one, without W\/: the current ETag is "2"/);
+  assert.match(await detail('"8"'), /^the key has revision 2/);
 });
 
 test("a read with If-Match is answered if the ETag is current", async () => {
@@ -138,9 +138,9 @@ test("a read with If-Match is answered if the ETag is current", async () => {
     });
     return [status, headers.get("etag")];
   };
-  for (const tag of ['"1"', "*", '"2", "1"']) assert.equal(await get(tag), [200, '"1"'], tag);
-  for (const tag of ['"2"', 'W/"1"']) assert.equal(await get(tag), [412, '"1"'], tag);
-  assert.equal(await get('"1"', { "if-none-match": '"1"' }), [304, '"1"']);
+  for (const tag of ['"2"', "*", '"3", "2"']) assert.equal(await get(tag), [200, '"2"'], tag);
+  for (const tag of ['"3"', 'W/"2"']) assert.equal(await get(tag), [412, '"2"'], tag);
+  assert.equal(await get('"2"', { "if-none-match": '"2"' }), [304, '"2"']);
   assert.equal(await get("1"), [400, null]);
   assert.is((await ask("GET", "/v1/kv/none", { headers: { "if-match": "*" } })).status, 404);
 });

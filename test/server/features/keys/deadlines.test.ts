@@ -92,7 +92,7 @@ for (const [name, write] of Object.entries({ ...puts, ...touches })) {
 const deadlines: [Deadline, string, string][] = [
   [{ ttl: "30s" }, "x-ttl", "30"],
   [{ expiresAt: date }, "x-expires-at", date],
-  [{ lease: 1 }, "x-lease", "1"],
+  [{ lease: 2 }, "x-lease", "2"],
 ];
 
 async function keyWith(deadline: Deadline): Promise<Ask> {
@@ -107,7 +107,7 @@ for (const [name, write] of Object.entries(puts)) {
     for (const [deadline, shownIn, expected] of deadlines) {
       const ask = await keyWith(deadline);
       await write(ask, { ttl: "keep" });
-      assert.equal([await header(ask, "etag"), await header(ask, shownIn)], ['"3"', expected]);
+      assert.equal([await header(ask, "etag"), await header(ask, shownIn)], ['"4"', expected]);
     }
   });
 }
@@ -117,7 +117,7 @@ for (const [name, write] of Object.entries(touches)) {
     for (const [deadline, shownIn] of deadlines) {
       const ask = await keyWith(deadline);
       await write(ask, { ttl: "none" });
-      assert.equal([await header(ask, "etag"), await header(ask, shownIn)], ['"2"', null]);
+      assert.equal([await header(ask, "etag"), await header(ask, shownIn)], ['"3"', null]);
     }
   });
 }

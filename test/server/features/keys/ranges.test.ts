@@ -80,15 +80,15 @@ test("a delimiter folds what goes on behind it into groups", async () => {
   const inside = await ask("GET", "/v1/kv?prefix=a/&delimiter=/&keys");
   assert.equal(inside.json["prefixes"], ["a/2/"]);
   assert.equal(inside.json["rows"], [
-    { key: "a/1", revision: 9 },
-    { key: "a/3", revision: 6 },
+    { key: "a/1", revision: 10 },
+    { key: "a/3", revision: 7 },
   ]);
 });
 
 test("a count tells how many without telling which", async () => {
   const { ask } = await filled();
   const { json } = await ask("GET", "/v1/kv?count&prefix=a/");
-  assert.equal(json, { count: 4, revision: 10 });
+  assert.equal(json, { count: 4, revision: 11 });
   assert.is((await ask("GET", "/v1/kv?count")).json["count"], keys.length);
   assert.is((await ask("GET", "/v1/kv?count&limit=5")).json["field"], "limit");
 });
@@ -148,7 +148,7 @@ test("lines whose first page fails are a problem document", async () => {
 test("a selection is deleted at once", async () => {
   const { ask } = await filled();
   const some = await ask("DELETE", "/v1/kv?prefix=a/2/");
-  assert.equal([some.status, some.json], [200, { deleted: 2, revision: 11 }]);
+  assert.equal([some.status, some.json], [200, { deleted: 2, revision: 12 }]);
   assert.is((await ask("DELETE", "/v1/kv?start=a&end=b&limit=2")).json["deleted"], 2);
   assert.equal(await listed(ask, "end=c"), ["a/3", "b", "b/1"]);
   assert.is((await ask("DELETE", "/v1/kv?prefix=none")).json["deleted"], 0);
@@ -157,12 +157,7 @@ test("a selection is deleted at once", async () => {
 
 test("more than is deleted at once is refused without a limit", async () => {
   const { ask, store } = client();
-  const revision = 1 as never;
-  for (let at = 0; at <= rangeRowsMax; at++) {
-    const key = `k${at}`;
-    const value = new Uint8Array();
-    store.rows.set(key, { key, value, contentType: null, revision, createRevision: revision });
-  }
+  for (let at = 0; at <= rangeRowsMax; at++) store.set(`k${at}`, new Uint8Array());
   const { status, json } = await ask("DELETE", "/v1/kv?prefix=k");
   assert.equal([status, json["code"], json["outcome"]], [413, "too_large", "not_applied"]);
   assert.is(json["field"], "limit");

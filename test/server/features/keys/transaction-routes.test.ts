@@ -29,14 +29,14 @@ test("every operation has its result, in order", async () => {
     }),
   );
   assert.is(status, 200);
-  assert.is(headers.get("x-kv-revision"), "2");
-  const at = { revision: 2, createRevision: 2 };
+  assert.is(headers.get("x-kv-revision"), "3");
+  const at = { revision: 3, createRevision: 3 };
   const one = { key: "a/1", value: "one", contentType: "text/plain", ...at };
   assert.equal(json, {
     succeeded: true,
     results: [
-      { revision: 2 },
-      { revision: 2 },
+      { revision: 3 },
+      { revision: 3 },
       one,
       null,
       { rows: [one], more: true },
@@ -48,7 +48,7 @@ test("every operation has its result, in order", async () => {
       { deleted: 0 },
       { deleted: 1 },
     ],
-    revision: 2,
+    revision: 3,
   });
   const left = (await ask("GET", "/v1/kv")).json["rows"] as { key: string }[];
   assert.equal(
@@ -65,10 +65,10 @@ test("conditions decide which side runs", async () => {
     return (await ask("POST", "/v1/txn", asJson(body))).json["succeeded"] as boolean;
   };
   const cases: [object, boolean][] = [
-    [{ key: "k", revision: 1 }, true],
-    [{ key: "k", revision: 2 }, false],
+    [{ key: "k", revision: 2 }, true],
+    [{ key: "k", revision: 3 }, false],
     [{ key: "none", revision: 0 }, true],
-    [{ key: "k", createRevision: 1 }, true],
+    [{ key: "k", createRevision: 2 }, true],
     [{ key: "k", createRevision: 0 }, false],
     [{ key: "k", exists: true }, true],
     [{ key: "none", exists: true }, false],
@@ -129,9 +129,9 @@ test("a row that goes and comes again in a transaction is created anew", async (
     { op: "put", key: "k", value: "w" },
   ];
   await ask("POST", "/v1/txn", asJson({ then: again }));
-  assert.is(store.rows.get("k")?.createRevision, 2);
+  assert.is(store.rows.get("k")?.createRevision, 3);
   await ask("POST", "/v1/txn", asJson({ then: [{ op: "put", key: "k", value: "x" }] }));
-  assert.is(store.rows.get("k")?.createRevision, 2);
+  assert.is(store.rows.get("k")?.createRevision, 3);
 });
 
 test("mistakes are told with the path to them, and nothing is done", async () => {

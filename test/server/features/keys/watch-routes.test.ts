@@ -41,7 +41,7 @@ async function* batched(...batches: (WatchEvent | WatchOver)[][]): WatchBatches 
 function watching(...batches: (WatchEvent | WatchOver)[][]) {
   const asked: WatchOptions[] = [];
   const { ask, store } = client();
-  store.watched = async (options) => {
+  store.watch = async (options) => {
     const { signal: _, ...rest } = options;
     asked.push(rest);
     return { ok: true, batches: batched(...batches, [stopped]) };
@@ -133,7 +133,7 @@ test("what cannot be watched is refused by name", async () => {
 test("history that is gone is 410, with the revision that is left", async () => {
   const { ask, store } = client();
   const detail = "gone";
-  store.watched = async () => ({ ok: false, code: "compacted", detail, oldestRevision: 7 });
+  store.watch = async () => ({ ok: false, code: "compacted", detail, oldestRevision: 7 });
   const { status, json } = await ask("GET", "/v1/watch?since=1");
   assert.equal([status, json["code"], json["oldestRevision"]], [410, "compacted", 7]);
 });
@@ -142,7 +142,7 @@ test("an EventSource is asked to come back where others are refused for now", as
   const { ask, store } = client();
   const eventSource = { headers: { accept: "text/event-stream" } };
   const refuseWith = (code: FailureCode): void => {
-    store.watched = async () => ({ ok: false, code, detail: "why" });
+    store.watch = async () => ({ ok: false, code, detail: "why" });
   };
   for (const code of ["no_leader", "stale", "timeout"] as const) {
     refuseWith(code);
@@ -170,7 +170,7 @@ test("a stream that was cut off is not whole", async () => {
 test("whoever goes away ends the watch", async () => {
   const { store } = client();
   const given = Promise.withResolvers<void>();
-  store.watched = async ({ signal }) => {
+  store.watch = async ({ signal }) => {
     signal?.addEventListener("abort", () => given.resolve());
     return { ok: true, batches: batched([progress(1)]) };
   };
@@ -182,7 +182,7 @@ test("whoever goes away ends the watch", async () => {
 test("a revision of the future is blamed on what named it", async () => {
   const { ask, store } = client();
   const detail = "there is no such revision yet";
-  store.watched = async () => ({ ok: false, code: "bad_request", detail, field: "since" });
+  store.watch = async () => ({ ok: false, code: "bad_request", detail, field: "since" });
   const fieldOf = async (headers: Record<string, string>): Promise<unknown> =>
     (await ask("GET", "/v1/watch?since=99", { headers })).json["field"];
   assert.is(await fieldOf({ "last-event-id": "99" }), "last-event-id");
@@ -191,29 +191,29 @@ test("a revision of the future is blamed on what named it", async () => {
 });
 
 test("a read that waits answers with what changed", async () => {
-  const { ask, store, asked } = watching([progress(1)], [change(1)]);
+  const { ask, store, asked } = watching([progress(2)], [change(2)]);
   await ask("PUT", "/v1/kv/k", { body: "v" });
   const answer = await ask("GET", "/v1/kv/k?wait=30s");
   assert.equal([answer.status, answer.text], [200, "v"]);
   assert.equal(asked, [{ key: "k", forMs: 30_000 }]);
-  store.rows.clear();
-  const gone = await ask("GET", "/v1/kv/k?wait=30s&after=1");
-  assert.equal([gone.status, gone.headers.get("x-kv-revision")], [404, "1"]);
+  await store.delete("k");
+  const gone = await ask("GET", "/v1/kv/k?wait=30s&after=2");
+  assert.equal([gone.status, gone.headers.get("x-kv-revision")], [404, "3"]);
 });
 
 test("a read that waits behind an older revision does not wait", async () => {
   const { ask, store } = watching();
   await ask("PUT", "/v1/kv/k", { body: "1" });
   await ask("PUT", "/v1/kv/k", { body: "2" });
-  const answer = await ask("GET", "/v1/kv/k?wait=30s&after=1");
+  const answer = await ask("GET", "/v1/kv/k?wait=30s&after=2");
   assert.equal([answer.status, answer.text], [200, "2"]);
   // What became of a row that is not there is not known without its history.
-  const { watched } = store;
-  store.watched = async (options) =>
+  const watched = store.watch.bind(store);
+  store.watch = async (options) =>
     options.since === undefined
       ? watched(options)
       : { ok: false, code: "compacted", detail: "gone", oldestRevision: 9 };
-  assert.is((await ask("GET", "/v1/kv/none?wait=30s&after=1")).status, 404);
+  assert.is((await ask("GET", "/v1/kv/none?wait=30s&after=2")).status, 404);
 });
 
 test("a change that comes as the time ends is answered, and not called none", async () => {
@@ -221,18 +221,18 @@ test("a change that comes as the time ends is answered, and not called none", as
   await ask("PUT", "/v1/kv/k", { body: "1" });
   const late = async function* () {
     await ask("PUT", "/v1/kv/k", { body: "2" });
-    yield [progress(1)];
+    yield [progress(2)];
   };
-  store.watched = async () => ({ ok: true, batches: late() });
-  const answer = await ask("GET", "/v1/kv/k?wait=1s&after=1");
+  store.watch = async () => ({ ok: true, batches: late() });
+  const answer = await ask("GET", "/v1/kv/k?wait=1s&after=2");
   assert.equal([answer.status, answer.text], [200, "2"]);
 });
 
 test("a read that waits in vain is 304, and one that cannot is refused", async () => {
   const { ask, store } = client();
-  store.watched = async () => ({ ok: true, batches: batched([progress(2)]) });
+  store.watch = async () => ({ ok: true, batches: batched([progress(3)]) });
   await ask("PUT", "/v1/kv/k", { body: "1" });
-  assert.is((await ask("GET", "/v1/kv/k?wait=30s&after=1")).status, 304);
+  assert.is((await ask("GET", "/v1/kv/k?wait=30s&after=2")).status, 304);
   assert.is((await ask("GET", "/v1/kv/k?wait=30s")).status, 304);
   const headersOf = async (key: string): Promise<(string | null)[]> => {
     const { status, headers } = await ask("GET", `/v1/kv/${key}?wait=1s&level=local`);
@@ -240,9 +240,9 @@ test("a read that waits in vain is 304, and one that cannot is refused", async (
     return ["etag", "x-kv-revision", "x-kv-level", "x-kv-age"].map((name) => headers.get(name));
   };
   const age = (await ask("GET", "/v1/kv/k?level=local")).headers.get("x-kv-age");
-  assert.equal(await headersOf("k"), ['"1"', "1", "local", age]);
+  assert.equal(await headersOf("k"), ['"2"', "2", "local", age]);
   assert.ok(age !== null);
-  assert.equal(await headersOf("none"), [null, "1", "local", age]);
+  assert.equal(await headersOf("none"), [null, "2", "local", age]);
   for (const [query, field] of [
     ["wait=0", "wait"],
     ["wait=-1s", "wait"],
@@ -257,7 +257,7 @@ test("a read that waits in vain is 304, and one that cannot is refused", async (
     assert.equal([status, json["field"]], [400, field], query);
   }
   const detail = "in the future";
-  store.watched = async () => ({ ok: false, code: "bad_request", detail, field: "since" });
+  store.watch = async () => ({ ok: false, code: "bad_request", detail, field: "since" });
   assert.is((await ask("GET", "/v1/kv/k?wait=1s&after=9")).json["field"], "after");
 });
 

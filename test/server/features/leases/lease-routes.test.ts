@@ -7,30 +7,30 @@ import { asJson, client } from "../../asker.ts";
 test("a lease is granted, shown, kept alive and revoked with its keys", async () => {
   const { ask, store } = client();
   const granted = await ask("POST", "/v1/leases", asJson({ ttl: "10s" }));
-  assert.equal([granted.status, granted.json], [201, { id: 1, ttlMs: 10_000 }]);
-  assert.is(granted.headers.get("x-kv-revision"), "1");
-  assert.is((await ask("PUT", "/v1/kv/a?lease=1", { body: "v" })).status, 201);
-  const put = await ask("PUT", "/v1/kv/b", { body: "v", headers: { "x-lease": "1" } });
+  assert.equal([granted.status, granted.json], [201, { id: 2, ttlMs: 10_000 }]);
+  assert.is(granted.headers.get("x-kv-revision"), "2");
+  assert.is((await ask("PUT", "/v1/kv/a?lease=2", { body: "v" })).status, 201);
+  const put = await ask("PUT", "/v1/kv/b", { body: "v", headers: { "x-lease": "2" } });
   assert.is(put.status, 201);
-  await ask("POST", "/v1/txn", asJson({ then: [{ op: "put", key: "c", value: "v", lease: 1 }] }));
+  await ask("POST", "/v1/txn", asJson({ then: [{ op: "put", key: "c", value: "v", lease: 2 }] }));
   const { json } = await ask("GET", "/v1/kv?keys=false");
   assert.equal(
     (json["rows"] as { lease: number }[]).map(({ lease }) => lease),
-    [1, 1, 1],
+    [2, 2, 2],
   );
-  assert.is((await ask("GET", "/v1/kv/a")).headers.get("x-lease"), "1");
+  assert.is((await ask("GET", "/v1/kv/a")).headers.get("x-lease"), "2");
   // A node's time is that of the last entry.
   store.timeMs = 4_000;
   await ask("DELETE", "/v1/kv/none");
-  const left = { id: 1, ttlMs: 10_000, remainingMs: 6_000 };
-  const shown = await ask("GET", "/v1/leases/1");
+  const left = { id: 2, ttlMs: 10_000, remainingMs: 6_000 };
+  const shown = await ask("GET", "/v1/leases/2");
   assert.equal(shown.json, left);
   assert.is(shown.headers.get("x-kv-level"), "linearizable");
-  assert.is(shown.headers.get("x-kv-revision"), "1");
-  const kept = await ask("POST", "/v1/leases/1/keepalive");
-  assert.equal([kept.status, kept.json], [200, { id: 1, ttlMs: 10_000 }]);
-  assert.equal((await ask("GET", "/v1/leases/1")).json, { ...left, remainingMs: 10_000 });
-  const revoked = await ask("DELETE", "/v1/leases/1");
+  assert.is(shown.headers.get("x-kv-revision"), "2");
+  const kept = await ask("POST", "/v1/leases/2/keepalive");
+  assert.equal([kept.status, kept.json], [200, { id: 2, ttlMs: 10_000 }]);
+  assert.equal((await ask("GET", "/v1/leases/2")).json, { ...left, remainingMs: 10_000 });
+  const revoked = await ask("DELETE", "/v1/leases/2");
   assert.equal([revoked.status, revoked.json["deleted"]], [200, 3]);
   assert.equal((await ask("GET", "/v1/kv")).json["rows"], []);
 });

@@ -8,7 +8,7 @@ import { routes } from "../../../../server/app/app.ts";
 import type { QueueKind } from "../../../../server/store/sessions.ts";
 import type { HttpAnswer } from "../../../../server/api/http/answer.ts";
 import { asJson, client } from "../../asker.ts";
-import { MapStore } from "../../map-store.ts";
+import { TestStore } from "../../test-store.ts";
 import { VirtualTime } from "../../simulated-nodes.ts";
 
 interface Asked {
@@ -18,12 +18,8 @@ interface Asked {
 
 /** A store whose time goes on only when the test says so. */
 class Scene {
-  readonly store = new MapStore();
   readonly time = new VirtualTime();
-
-  constructor() {
-    this.store.beginWatches(this.time.clock());
-  }
+  readonly store = new TestStore({ timers: this.time.clock() });
 
   enter(name: string, body: object, kind: QueueKind = "lock", key?: string): Asked {
     const given = new AbortController();
@@ -78,7 +74,7 @@ test("who holds and who leads is read as everything is", async () => {
   const { ask } = client();
   for (const path of ["/v1/locks/a", "/v1/elections/a"]) {
     const { headers } = await ask("GET", path);
-    assert.equal([headers.get("x-kv-level"), headers.get("x-kv-revision")], ["linearizable", "0"]);
+    assert.equal([headers.get("x-kv-level"), headers.get("x-kv-revision")], ["linearizable", "1"]);
   }
 });
 
@@ -90,18 +86,18 @@ test("a lock is free, or held, or given back, and says so", async () => {
     waiting: 0,
   });
   const got = await ask("POST", "/v1/locks/a/b", asJson({ ttl }));
-  assert.equal([got.status, got.json], [200, { name: "a/b", token: 1, lease: 1 }]);
+  assert.equal([got.status, got.json], [200, { name: "a/b", token: 2, lease: 2 }]);
   const { json } = await ask("GET", "/v1/locks/a/b");
-  assert.equal(json, { name: "a/b", holder: { token: 1, lease: 1 }, waiting: 0 });
+  assert.equal(json, { name: "a/b", holder: { token: 2, lease: 2 }, waiting: 0 });
   const held = await ask("POST", "/v1/locks/a/b", asJson({ ttl }));
   assert.equal([held.status, held.json["code"]], [409, "conflict"]);
-  assert.is((await ask("DELETE", "/v1/locks/a/b?token=2")).status, 409);
-  const released = await ask("DELETE", "/v1/locks/a/b?token=1");
+  assert.is((await ask("DELETE", "/v1/locks/a/b?token=3")).status, 409);
+  const released = await ask("DELETE", "/v1/locks/a/b?token=2");
   assert.equal([released.status, released.json["released"]], [200, true]);
-  assert.is((await ask("DELETE", "/v1/locks/a/b?token=1")).status, 409);
-  assert.is((await ask("GET", "/v1/leases/1")).status, 404);
+  assert.is((await ask("DELETE", "/v1/locks/a/b?token=2")).status, 409);
+  assert.is((await ask("GET", "/v1/leases/2")).status, 404);
   const again = await ask("POST", "/v1/locks/a/b", asJson({ ttl }));
-  assert.ok(Number(again.json["token"]) > 1);
+  assert.ok(Number(again.json["token"]) > 2);
 });
 
 test("a lock that was given back is not taken again under the same idempotency key", async () => {
@@ -128,7 +124,7 @@ test("waiters are served in the order in which they came, with tokens that grow"
     await scene.run(50);
   }
   const { json } = await scene.ask("GET", "/v1/locks/a");
-  assert.equal(json, { name: "a", holder: { token: 1, lease: 1 }, waiting: 3 });
+  assert.equal(json, { name: "a", holder: { token: 2, lease: 2 }, waiting: 3 });
   for (let turn = 0; turn < 4; turn++) {
     const answered = asked.map(({ answer }) => answer?.status ?? 0);
     const expected = asked.map((_, at) => (at <= turn ? 200 : 0));
@@ -169,7 +165,7 @@ test("a waiter whose time is over leaves, and so does one whose connection close
   gone.close();
   await scene.run(100);
   const { json } = await scene.ask("GET", "/v1/locks/a");
-  assert.equal(json, { name: "a", holder: { token: 1, lease: 1 }, waiting: 1 });
+  assert.equal(json, { name: "a", holder: { token: 2, lease: 2 }, waiting: 1 });
   await scene.ask("DELETE", `/v1/locks/a?token=${tokenOf(holder)}`);
   await scene.run(100);
   assert.is(last.answer?.status, 200);
@@ -228,7 +224,7 @@ test("who asks again under his idempotency key, or with his lease, has the place
   assert.ok(tokenOf(again) > tokenOf(holder));
 });
 
-/** A lock `a` with a holder, whose token is 1. */
+/** A lock `a` with a holder, whose token is 2. */
 async function withHolder(): Promise<Scene> {
   const scene = new Scene();
   scene.enter("a", { ttl: "1h" });
@@ -246,34 +242,34 @@ const queueOf = async (scene: Scene) => {
 
 test("a waiter for which no watcher is left still gets its turn", async () => {
   const scene = await withHolder();
-  scene.store.watched = async () => ({ ok: false, code: "overloaded", detail: "full" });
+  scene.store.watch = async () => ({ ok: false, code: "overloaded", detail: "full" });
   const waiter = scene.enter("a", long);
   const { writes } = scene.store;
   await scene.run(5_000);
   assert.is(waiter.answer, null);
   assert.ok(scene.store.writes <= writes + 1, "it does not write while it waits");
-  await scene.ask("DELETE", "/v1/locks/a?token=1");
+  await scene.ask("DELETE", "/v1/locks/a?token=2");
   await scene.run(1_100);
   assert.is(waiter.answer?.status, 200);
 });
 
 test("a waiter that fails has no place, unless a request can continue with it", async () => {
   const scene = await withHolder();
-  scene.store.watched = async () => ({ ok: false, code: "stale", detail: "behind" });
+  scene.store.watch = async () => ({ ok: false, code: "stale", detail: "behind" });
   const plain = scene.enter("a", long);
   await scene.run(50);
-  assert.equal([plain.answer?.json["outcome"], await queueOf(scene)], ["not_applied", [1, 0]]);
+  assert.equal([plain.answer?.json["outcome"], await queueOf(scene)], ["not_applied", [2, 0]]);
   const keyed = scene.enter("a", long, "lock", "mine");
   await scene.run(50);
-  assert.equal([keyed.answer?.json["outcome"], await queueOf(scene)], ["unknown", [1, 1]]);
+  assert.equal([keyed.answer?.json["outcome"], await queueOf(scene)], ["unknown", [2, 1]]);
 });
 
 test("a waiter whose code throws has no place", async () => {
   const scene = await withHolder();
-  scene.store.watched = () => Promise.reject(new Error("planted"));
+  scene.store.watch = () => Promise.reject(new Error("planted"));
   const asked = { value: new Uint8Array(), lease: null, ttlMs: 60_000, waitMs: 60_000 };
   const thrown = await scene.store.sessions.enter({ kind: "lock", name: "a" }, asked).catch(String);
-  assert.equal([thrown, await queueOf(scene)], ["Error: planted", [1, 0]]);
+  assert.equal([thrown, await queueOf(scene)], ["Error: planted", [2, 0]]);
 });
 
 test("a waiter that ends while there is no leader loses its place when there is one", async () => {
@@ -287,7 +283,7 @@ test("a waiter that ends while there is no leader loses its place when there is 
   assert.is(late.answer?.json["outcome"], "unknown");
   scene.store.failure = null;
   await scene.run(1_100);
-  assert.equal(await queueOf(scene), [1, 0]);
+  assert.equal(await queueOf(scene), [2, 0]);
 });
 
 test("a node that stops removes the places that no request can continue", async () => {
@@ -301,7 +297,7 @@ test("a node that stops removes the places that no request can continue", async 
     ({ answer }) => `${answer?.status} ${String(answer?.json["outcome"])}`,
   );
   assert.equal(outcomes, ["503 not_applied", "503 unknown", "503 not_applied"]);
-  assert.equal([await queueOf(scene), scene.store.waits.count], [[1, 1], 0]);
+  assert.equal([await queueOf(scene), scene.store.waits.count], [[2, 1], 0]);
 });
 
 test("a waiter whose lease ends hears of it", async () => {
@@ -367,9 +363,8 @@ test("an election has a leader with a value, which it changes, and gives up", as
 });
 
 test("whoever comes to lead is told to those who watch the election", async () => {
-  const { ask, store } = client();
   const time = new VirtualTime();
-  store.beginWatches(time.clock());
+  const { ask, store } = client({}, new TestStore({ timers: time.clock() }));
   const candidate = async (value: string, wait?: string) =>
     Number(
       (await ask("POST", "/v1/elections/e", asJson({ ttl: "60s", value, wait }))).json["token"],
@@ -378,7 +373,7 @@ test("whoever comes to lead is told to those who watch the election", async () =
   const given = new AbortController();
   const watch = await store.watch({ prefix: "\0queue/election/e\0", signal: given.signal });
   assert.ok(watch.ok);
-  store.watched = async () => watch;
+  store.watch = async () => watch;
   const reading = ask("GET", "/v1/elections/e?watch", {
     headers: { accept: "application/x-ndjson" },
   });

@@ -6,11 +6,9 @@ import { closedMark, tokenQueue } from "../../../../server/api/access/token-tabl
 import { transactionOf } from "../../../../server/state/commands/transaction.ts";
 import { StoreSessionLists } from "../../../../server/features/leases/session-lists.ts";
 import { asJson, client } from "../../asker.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
 
 function scene() {
   const { store, ask } = client();
-  store.beginWatches(new VirtualTime().clock());
   const take = async (path: string, body: object = { ttl: "10s" }) =>
     (await ask("POST", path, asJson(body))).json;
   return { store, ask, take };
@@ -81,7 +79,7 @@ test("the lease of an access token names it, and the mark of a closed cluster is
   const answer = await lists.leases({ after: null, limit: 10 });
   assert.ok(answer.ok);
   assert.equal(answer.leases, [
-    { id: 2, ttlMs: 5_000, remainingMs: 5_000, keys: 0, accessToken: "1383b295e8c3" },
+    { id: 3, ttlMs: 5_000, remainingMs: 5_000, keys: 0, accessToken: "1383b295e8c3" },
   ]);
 });
 

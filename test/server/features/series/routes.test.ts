@@ -167,7 +167,7 @@ test("levels are lengthened, and never shortened", async () => {
   const lengthen = (levels: object) => ask("POST", levelsPath, asJson({ levels }));
   const atFirst = { "10s": "1d", "5m": "30d", "1h": "730d" };
   assert.equal((await ask("GET", levelsPath)).json, { levels: atFirst });
-  assert.equal((await lengthen({ "10s": "7d", "1h": "1000d" })).json, { revision: 1 });
+  assert.equal((await lengthen({ "10s": "7d", "1h": "1000d" })).json, { revision: 2 });
   const longer = { ...atFirst, "10s": "7d", "1h": "1000d" };
   assert.equal((await ask("GET", levelsPath)).json, { levels: longer });
   assert.is((await lengthen({ "10s": "7d" })).status, 200, "a repeated request changes nothing");

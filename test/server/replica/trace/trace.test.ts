@@ -221,8 +221,9 @@ test("messages set the clocks of other machines right", () => {
 
 test("the route takes a revision, and nothing else", async () => {
   const { ask } = client();
-  const { status, json } = await ask("GET", "/v1/trace/12");
-  assert.equal([status, json["revision"], json["operation"]], [200, 12, "put"]);
+  await ask("PUT", "/v1/kv/k", { body: "v" });
+  const { status, json } = await ask("GET", "/v1/trace/2");
+  assert.equal([status, json["revision"], json["operation"]], [200, 2, "put"]);
   for (const wrong of ["0", "-1", "x", "1e3", "12/3", ""]) {
     const refused = await ask("GET", `/v1/trace/${wrong}`);
     assert.is(refused.status, 400, wrong);

@@ -1,4 +1,4 @@
-/** A store in memory behind the client port, for the tests of the prompt. */
+/** The store for tests of the prompt. It notes its calls, and describes an example of a larger cluster. */
 
 import { sendLocally } from "./dispatching.ts";
 import type { Taking } from "../../server/store/jobs.ts";
@@ -24,8 +24,8 @@ import { jobsOf } from "../../server/features/jobs/job-queues.ts";
 import type { CommandStore, SendOptions, SentRequest } from "../../server/store/command-store.ts";
 import type { TraceAnswer } from "../../server/store/trace.ts";
 import { exampleTrace } from "../server/example-trace.ts";
-import { RowsClient } from "../server/rows-client.ts";
-import { index, nodeId, term, type NodeId } from "../../server/raft/entry.ts";
+import { TestStore } from "../server/test-store.ts";
+import { index, nodeId, term } from "../../server/raft/entry.ts";
 
 export const exampleStatus: Status = {
   nodeId: nodeId(1),
@@ -76,7 +76,7 @@ export const exampleMembers: readonly MemberInfo[] = [
 
 const zeros = { bytes: (length: number) => new Uint8Array(length) };
 
-export class MemoryStore extends RowsClient implements CommandStore {
+export class PromptStore extends TestStore implements CommandStore {
   readonly #reach = {
     port: { store: this },
     node: {
@@ -92,21 +92,14 @@ export class MemoryStore extends RowsClient implements CommandStore {
     ...this.#reach.node,
     gate: passedGate(this.#reach.port, { isOpen: true }),
   } as HttpOptions;
+  #nextByte = 0;
+  readonly random = {
+    bytes: (length: number) => Uint8Array.from({ length }, () => this.#nextByte++),
+  };
   /** What was asked for, oldest first. */
   readonly calls: string[] = [];
   /** Writes wait for it while it is set. */
   gate: Promise<void> | null = null;
-
-  /** For the tests' own looking and setting, past everything else. */
-  readonly values = {
-    get: (key: string): Uint8Array | undefined => this.rows.get(key)?.value,
-    has: (key: string): boolean => this.rows.has(key),
-    set: (key: string, value: Uint8Array): void => {
-      const revision = index(1);
-      this.rows.set(key, { key, value, contentType: null, revision, createRevision: revision });
-    },
-    keys: (): Iterable<string> => this.rows.keys(),
-  };
 
   wallMs(): number {
     return this.timeMs;
@@ -145,31 +138,24 @@ export class MemoryStore extends RowsClient implements CommandStore {
     return super.list(options);
   }
 
-  async status(): Promise<Result<{ readonly status: Status }>> {
-    return this.failure ?? { ok: true, status: exampleStatus };
+  override async status(): Promise<Result<{ readonly status: Status }>> {
+    return { ok: true, status: exampleStatus };
   }
 
-  async members(): Promise<MembersAnswer> {
-    if (this.failure !== null) return this.failure;
+  override async members(): Promise<MembersAnswer> {
     return { ok: true, members: exampleMembers, revision: 7 };
   }
 
-  async changeMembers(change: MemberChange, revision?: number): Promise<MembersAnswer> {
+  override async changeMembers(change: MemberChange, revision?: number): Promise<MembersAnswer> {
     this.calls.push(`${change.kind} ${change.id} at ${revision ?? "now"}`);
-    if (this.failure !== null) return this.failure;
     return { ok: true, members: exampleMembers, revision: 8 };
   }
 
-  async transferLeadership(to: NodeId): Promise<Result<{ readonly leader: NodeId }>> {
-    return this.failure ?? { ok: true, leader: to };
+  override async trace(revision: number): Promise<TraceAnswer> {
+    return { ok: true, trace: exampleTrace(index(revision)) };
   }
 
-  async trace(revision: number): Promise<TraceAnswer> {
-    return this.failure ?? { ok: true, trace: exampleTrace(index(revision)) };
-  }
-
-  async compact(revision = 7): Promise<CompactAnswer> {
-    if (this.failure !== null) return this.failure;
+  override async compact(revision = 7): Promise<CompactAnswer> {
     const [through, firstLogIndex, oldestRevision] = [index(revision), index(3), index(revision)];
     const reached = { oldestRevision, firstLogIndex, snapshotIndex: through };
     return { ok: true, nodeId: nodeId(1), revision: through, ...reached };

@@ -1,0 +1,324 @@
+/**
+ * The store for tests of routes, clients and the prompt: the real `ReplicaStore` and `Replica` of a cluster of one node, on the
+ * disk and the state machine of `lab`. Its first entry enables the features, so the first write has revision 2.
+ *
+ * Nothing happens by itself, so the revisions of a test do not depend on the speed of the machine:
+ *
+ * - A turn of the replica is a microtask.
+ * - The replica ticks only for `upgrade` and `compact`, so it sweeps no overdue keys until `expire`.
+ * - The time of the log and the time of day move only with `timeMs`.
+ */
+
+import { incarnationOf, memberNamed } from "../../lab/process/directories.ts";
+import { labOptions } from "../../lab/process/options.ts";
+import { MachineFile, SimMachine } from "../../lab/state/machine.ts";
+import { SimDisk } from "../../lab/world/disk.ts";
+import { SeededRandom } from "../../lab/world/random.ts";
+import { systemClock } from "../../node/process/system.ts";
+import { ReplicaStore } from "../../server/app/replica-store.ts";
+import { assert, must } from "../../server/base/assert.ts";
+import type { Clock } from "../../server/ports.ts";
+import { configuration } from "../../server/raft/configuration.ts";
+import { index, nodeId, type NodeId } from "../../server/raft/entry.ts";
+import { Replica } from "../../server/replica/loop/replica.ts";
+import { watchesOf } from "../../server/replica/requests/watching.ts";
+import type { Watches } from "../../server/replica/watch/watches.ts";
+import {
+  decodeCommand,
+  encodeCommand,
+  takesRoom,
+} from "../../server/state/commands/command-codec.ts";
+import { machineNumbers, type MachineNumber } from "../../server/state/commands/command-header.ts";
+import { encodeIndexCommand } from "../../server/state/commands/field-index.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import { dueSteps } from "../../server/state/indexes/steps.ts";
+import { knownFeatures, type Feature } from "../../server/state/keys/known-features.ts";
+import type { MemberChange } from "../../server/store/cluster.ts";
+import type { Failure } from "../../server/store/failure.ts";
+import type { JobReplica } from "../../server/store/job-surroundings.ts";
+import type { KeyHistoryOptions, ListRowsOptions } from "../../server/store/options.ts";
+import { ResponseBudget } from "../../server/store/response-budget.ts";
+import { createGroup, openGroup } from "../../storage/directory/group-files.ts";
+import { ReservedSpace } from "../../storage/disk/reserved-space.ts";
+import { HistoryFiles } from "../../storage/history/history-files.ts";
+import { SnapshotFiles } from "../../storage/snapshots/snapshot-files.ts";
+
+export interface TestStoreOptions {
+  /** Has the timers of waits and watches. Default: the clock of the system. */
+  readonly timers?: Clock;
+  /** The features that the node does not know until `upgrade`. */
+  readonly lacks?: readonly Feature[];
+}
+
+const self = nodeId(1);
+const incarnation = incarnationOf(self, 1);
+const formed = configuration([memberNamed(self, incarnation)]);
+const clusterId = "c1";
+const { limits, logSizes } = labOptions;
+const compactionTicksMax = 100;
+
+/** The methods that `failure` replaces. */
+const requests = {
+  store:
+    "put delete atomic transact transactEach deleteRange writeDeno get getMany queryEach list count history watch refresh " +
+    "status members changeMembers transferLeadership trace compact",
+  series: "add read names remove levels lengthen",
+  indexes: "create drop status list rows count",
+};
+
+function throwError(error: unknown): never {
+  throw error;
+}
+
+export class TestStore extends ReplicaStore {
+  /** While it is set, it is the answer to each request. */
+  failure: Failure | null = null;
+  /** While it is set, chains and commands that can take room are rejected, as by a released node with a low disk. */
+  isFull = false;
+  /** Maximum rows in a page, as if they were long. */
+  pageRowsMax = Infinity;
+  /** While it is set, indexes are neither built nor cleared. Otherwise that happens at once. */
+  holdsIndexSteps = false;
+  /** The number of commands that the store has passed to its replica. */
+  writes = 0;
+  /** The requested changes of the members. The node has no peers, so it executes none. */
+  readonly changes: { change: MemberChange; revision: number | undefined }[] = [];
+  readonly #node: LoneNode;
+
+  constructor(options: TestStoreOptions = {}) {
+    const node = new LoneNode(options);
+    let lastByte = 0;
+    super({
+      self,
+      version: "1.2.3",
+      limits,
+      clock: node.clock,
+      // A scan in `lab` sorts all rows. With a running clock, that would look like a slow disk, and each step would read one row.
+      responses: new ResponseBudget(limits, { ...node.clock, monotonicMs: () => 0 }),
+      plan: [],
+      identityOf: () => null,
+      random: { bytes: (count) => Uint8Array.from({ length: count }, () => lastByte++) },
+      failed: throwError,
+    });
+    this.#node = node;
+    this.formed(node.replica, clusterId, node.start(this.tokenTable));
+    this.#interceptWrites();
+    this.#interceptRequests(this, requests.store);
+    this.#interceptRequests(this.series, requests.series);
+    this.#interceptRequests(this.indexes, requests.indexes);
+  }
+
+  /** The time of the log. It must not go back. */
+  get timeMs(): number {
+    return this.#node.timeMs;
+  }
+
+  set timeMs(ms: number) {
+    this.#node.timeMs = ms;
+  }
+
+  /** The time of day is this much ahead of the log, as after an outage. */
+  set wallAheadMs(ms: number) {
+    this.#node.wallAheadMs = ms;
+  }
+
+  get wallAheadMs(): number {
+    return this.#node.wallAheadMs;
+  }
+
+  /** The clock of the node. */
+  get clock(): Clock {
+    return this.#node.clock;
+  }
+
+  /** A copy of all rows, also the hidden and the overdue ones. */
+  get rows(): ReadonlyMap<string, Row> {
+    return new Map(Array.from(this.#node.machine.rows, (row) => [row.key, row]));
+  }
+
+  /** Stores a value at once, without the checks of a route. */
+  set(key: string, value: Uint8Array, contentType: string | null = null): void {
+    this.#node.execute(encodeCommand({ op: "put", key, value, contentType }));
+  }
+
+  /** Sweeps the overdue keys, as a leader does at a tick. */
+  expire(): void {
+    this.#node.execute(encodeCommand({ op: "expire" }));
+  }
+
+  /** Enables the features that the node has lacked. */
+  upgrade(): void {
+    this.#node.upgrade();
+  }
+
+  forgetHistory(): void {
+    this.#node.history.compact(index(this.#node.replica.appliedIndex));
+  }
+
+  /** The store as a node sees it that has its own idea of the log's time. */
+  withLogTime(time: () => JobReplica["logTime"]): JobReplica {
+    return new Proxy(this, {
+      get(store, name) {
+        const member: unknown = name === "logTime" ? time() : Reflect.get(store, name);
+        return typeof member === "function" ? (member.bind(store) as unknown) : member;
+      },
+    });
+  }
+
+  override list(options: ListRowsOptions) {
+    return super.list(this.#paged(options));
+  }
+
+  override history(key: string, options: KeyHistoryOptions = {}) {
+    return super.history(key, this.#paged(options));
+  }
+
+  override changeMembers(change: MemberChange, revision?: number) {
+    this.changes.push({ change, revision });
+    return this.members();
+  }
+
+  override async transferLeadership(to: NodeId): ReturnType<ReplicaStore["transferLeadership"]> {
+    return { ok: true, leader: to };
+  }
+
+  #paged<Options extends { readonly limit?: number | undefined }>(options: Options): Options {
+    const isLimited = this.pageRowsMax < (options.limit ?? Infinity);
+    return isLimited ? { ...options, limit: this.pageRowsMax } : options;
+  }
+
+  #interceptWrites(): void {
+    const node = this.#node;
+    node.replica.write = (command, done, machine) => {
+      this.writes++;
+      if (this.isFull && (machine ?? machineNumbers.keys) === machineNumbers.keys) {
+        const decoded = decodeCommand(command);
+        // An idempotency key alone fits into the reserve.
+        const plain = decoded.op === "once" ? decoded.command : decoded;
+        if (takesRoom(encodeCommand(plain)) || (plain.op === "batch" && plain.hasNext))
+          return queueMicrotask(() =>
+            done({ ok: false, error: "noSpace", outcome: "not_applied" }),
+          );
+      }
+      node.write(command, done, machine);
+      if (machine === machineNumbers.indexes && !this.holdsIndexSteps) node.runIndexSteps();
+    };
+  }
+
+  #interceptRequests(port: object, names: string): void {
+    for (const name of names.split(" ")) {
+      const method = Reflect.get(port, name) as (...given: unknown[]) => unknown;
+      Reflect.set(port, name, (...given: unknown[]) =>
+        this.failure === null ? method.apply(port, given) : Promise.resolve(this.failure),
+      );
+    }
+  }
+}
+
+/** The replica of a `TestStore`, with its files and its clocks. */
+class LoneNode {
+  timeMs = 0;
+  wallAheadMs = 0;
+  /** Its monotonic time is that of the timers. */
+  readonly clock: Clock;
+  readonly machine: SimMachine;
+  readonly history: HistoryFiles;
+  readonly replica: Replica;
+  readonly write: Replica["write"];
+  readonly #features: Feature[];
+  readonly #due: (() => void)[] = [];
+  #tick = (): void => {};
+
+  constructor({ timers = systemClock, lacks = [] }: TestStoreOptions) {
+    const wallMs = (): number => this.timeMs + this.wallAheadMs;
+    const soon = (run: () => void): void => {
+      if (this.#due.push(run) === 1) void Promise.resolve().then(() => this.#settle());
+    };
+    const holdTick = (_ms: number, tick: () => void) => ((this.#tick = tick), { cancel() {} });
+    this.clock = { ...timers, wallMs, soon };
+    this.#features = knownFeatures.filter((name) => !lacks.includes(name));
+    this.machine = new SimMachine(new MachineFile(), {
+      formed,
+      onApplied() {},
+      changes: null,
+      version: "current",
+    });
+    const { machine } = this;
+    const random = new SeededRandom(1);
+    const disk = new SimDisk(random);
+    const place = { disk, directory: "group", group: 0, owner: 1, drawSalt: () => 1, logSizes };
+    disk.makeDirectory(place.directory);
+    createGroup(place);
+    const opened = openGroup({
+      ...place,
+      openMachine: () => ({ ok: true, store: machine }),
+      setMachineAside() {},
+      hasPeers: () => false,
+    });
+    const { hardState, log, note } = must(opened.ok ? opened.files : null, "new files open");
+    const common = { limits, machine, warn: (text: string) => throwError(new Error(text)) };
+    this.history = new HistoryFiles({ ...common, disk, directory: "group/history", wallMs });
+    this.replica = new Replica({
+      ...common,
+      self,
+      incarnation,
+      formed,
+      features: this.#features,
+      clock: { ...this.clock, monotonicMs: () => this.timeMs },
+      tickClock: { ...this.clock, monotonicMs: () => 0, every: holdTick, after: holdTick },
+      random: { fraction: () => random.float(), bytes: (count) => new Uint8Array(count) },
+      network: { send: () => false, flush() {}, isConnected: () => false, identityOf: () => null },
+      log,
+      hardState,
+      repairs: note,
+      history: this.history,
+      snapshots: new SnapshotFiles({ ...place, clusterId, machine, log, formed, drawId: () => 1 }),
+      space: new ReservedSpace(disk, place.directory),
+      fatal: throwError,
+      leadershipChanged() {},
+      configurationChanged() {},
+    });
+    this.write = this.replica.write.bind(this.replica);
+    const compactLog = this.replica.compactLog.bind(this.replica);
+    this.replica.compactLog = (through, done) => {
+      const request = { isDone: false };
+      compactLog(through, () => ((request.isDone = true), done()));
+      for (let ticks = 0; !request.isDone; ticks++) {
+        assert(ticks < compactionTicksMax, "the log is compacted");
+        this.#tick();
+        this.#settle();
+      }
+    };
+  }
+
+  start(tokens: ReplicaStore["tokenTable"]): Watches {
+    const { clock, history, replica } = this;
+    const watches = watchesOf(replica, { clock, limits, tokens, stored: history });
+    replica.start();
+    replica.campaignNow();
+    this.#settle();
+    return watches;
+  }
+
+  /** Returns when the command is applied. */
+  execute(command: Uint8Array, machine?: MachineNumber): void {
+    this.write(command, (answer) => answer.ok || throwError(new Error(answer.error)), machine);
+    this.#settle();
+  }
+
+  runIndexSteps(): void {
+    this.#settle();
+    for (let due; (due = this.machine.readRows(dueSteps)).length > 0;)
+      for (const op of due) this.execute(encodeIndexCommand({ op }), machineNumbers.indexes);
+  }
+
+  upgrade(): void {
+    this.#features.splice(0, Infinity, ...knownFeatures);
+    this.#tick();
+    this.#settle();
+  }
+
+  #settle(): void {
+    while (this.#due.length > 0) for (const run of this.#due.splice(0)) run();
+  }
+}
