@@ -9,11 +9,12 @@
 import { existsSync, statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { parseArgs } from "node:util";
+import { isEndToEnd, isLong } from "./harness/file-kinds.ts";
 import { itemsOfPart, wholeRun } from "./harness/parts.ts";
 import { killAll, type Runtime, runtimes } from "./harness/run-file.ts";
 import { closingLine, findTests, type TestFile, TestRun } from "./harness/run-files.ts";
 import { runTasks, type RunTask, type TaskQueues } from "./harness/schedule.ts";
-import { isEndToEnd, isLong, type TestGroup } from "./harness/selection.ts";
+import type { PlannedRun } from "./harness/selection.ts";
 import {
   addTimes,
   measuredFile,
@@ -83,13 +84,12 @@ export function queueOf(path: string): keyof TaskQueues {
   return isEndToEnd(path) || inRealTime.test(path) ? "waiting" : "computing";
 }
 
-/** The files of the groups that belong to `part`, the longest first. */
-export function testFiles(groups: readonly TestGroup[], part = wholeRun): TestFile[] {
-  const files = groups.flatMap(({ paths, ...group }) => paths.map((path) => ({ path, ...group })));
-  const sorted = longestFirst(files, recordedTimes());
-  return itemsOfPart(sorted, part).map(({ path, runtime, environmentOf }) => {
+/** The runs that belong to `part`, the longest first. */
+export function testFiles(runs: readonly PlannedRun[], part = wholeRun): TestFile[] {
+  const sorted = longestFirst(runs, recordedTimes());
+  return itemsOfPart(sorted, part).map(({ path, runtime, environment: own }) => {
     const timeoutMs = isEndToEnd(path) ? longTimeoutMs : unitTimeoutMs;
-    const environment = { ...directoryFor(path), ...environmentOf?.(path) };
+    const environment = { ...directoryFor(path), ...own };
     return { path, options: { runtime, timeoutMs, environment, niceness: nicenessOf(path) } };
   });
 }
@@ -143,7 +143,7 @@ async function main(): Promise<void> {
   endChildrenOnSignals();
   const run = new TestRun({ print: console.log });
   for (const runtime of chosenRuntimes(values.runtime)) {
-    const tasks = testTasks(testFiles([{ runtime, paths: chosen }]), run);
+    const tasks = testTasks(testFiles(chosen.map((path) => ({ runtime, path }))), run);
     // Two more for end-to-end tests, because they mostly wait.
     await runTasks(tasks, chosen.some(isEndToEnd) ? jobs + 2 : jobs);
   }

@@ -3,13 +3,12 @@
  *
  *   lint          types, lint, format
  *   check         types, lint, format, unit tests
- *   test          the build, the cheap unit tests, a simulation, the main end-to-end tests
- *   test:medium   the build, and the other files `NAME.test.ts`
- *   test:long     the build, types, lint, format, the other runtimes, the long tests
- *   test:release  the build, and the files `NAME.release.test.ts`
- *   test:rest     `test:medium`, `test:long` and `test:release` in one run: every file that `test` leaves out
- *   test:gate     the builds, and the files of `test:rest` that are in no deep part
+ *   test          the build, the main unit tests, a simulation, the main end-to-end tests
+ *   test:gate     the builds, and the rest of the gate
  *   test:deep P   the builds, and the files of the deep part P, or of `all` parts
+ *   test:rest     the builds, types, lint, format, and every file that `test` leaves out
+ *
+ * `test:medium` is an older name for `test:gate`. `test:long` and `test:release` are older names for `test:rest`.
  *
  * The builds come first. `harness/schedule.ts` says what runs at the same time after them.
  * `--part K/N` runs one of N parts of the files and checks. A file without a result is a failure.
@@ -23,11 +22,10 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { endChildrenOnSignals, testFiles, testTasks } from "./harness.ts";
-import { deepPartNames } from "./harness/deep-parts.ts";
 import { itemsOfPart, parsePart } from "./harness/parts.ts";
 import { closingLine, findTests, seconds, TestRun, timesText } from "./harness/run-files.ts";
 import { jobsFor, runTasks } from "./harness/schedule.ts";
-import { testScripts, testStages } from "./harness/selection.ts";
+import { deepPartNames, testScripts, testStages } from "./harness/selection.ts";
 import { startWitness } from "./harness/stalls.ts";
 import { addTimes, measuredFile, recordedTimes, usedProcessorMs } from "./harness/times.ts";
 
@@ -74,17 +72,6 @@ function runCommand(name: CommandName): Promise<void> {
   });
 }
 
-function leftOutText(scripts: ReturnType<typeof testStages>): string {
-  const files = (script: keyof typeof scripts): string =>
-    `${new Set(scripts[script].flat().flatMap(({ paths }) => paths)).size} files`;
-  return [
-    "--- left out; `npm run test:rest` runs all of it:",
-    `  npm run test:medium   ${files("test:medium")}: slower and new unit tests, each feature on real processes`,
-    `  npm run test:long     ${files("test:long")}: Node.js and Deno, faults, released versions; also types, lint and format`,
-    `  npm run test:release  ${files("test:release")}: the package, the browser, generated clients, more variants`,
-  ].join("\n");
-}
-
 async function main(): Promise<void> {
   const script = testScripts.find((name) => name === process.argv[2]);
   const args = process.argv.slice(3);
@@ -102,14 +89,14 @@ async function main(): Promise<void> {
   // The compiler and the linter are Go programs, and tests start the compiler too. Fewer collections make them faster.
   process.env["GOGC"] ??= "300";
   if (script.startsWith("test")) await runCommand("build");
-  if (script.startsWith("test:") && script !== "test:medium") {
+  if (script.startsWith("test:")) {
     await Promise.all([runCommand("package"), runCommand("releases")]);
     process.env["PACKED_DIRECTORY"] = packageDirectory;
     process.env["RELEASED_DIRECTORY"] = releasedDirectory;
   }
-  const scripts = testStages(findTests("test"), recordedTimes(), deepPart);
-  const stages = scripts[script].map((groups) => testFiles(groups, part));
-  const hasChecks = ["lint", "check", "test:long", "test:rest"].includes(script);
+  const selected = testStages(script, findTests("test"), deepPart);
+  const stages = selected.map((runs) => testFiles(runs, part));
+  const hasChecks = ["lint", "check", "test:rest"].includes(script);
   for (const files of stages) {
     const tests = testTasks(files, run);
     const names = hasChecks && files === stages.at(-1) ? itemsOfPart(checks, part) : [];
@@ -119,14 +106,16 @@ async function main(): Promise<void> {
   await run.repeatLateFiles();
   await witness.stop();
   // A whole run is compared with the selection itself, so a mistake in the division cannot drop a file.
-  const selected = scripts[script].flat().flatMap(({ paths }) => paths);
-  const expected = part.count === 1 ? selected : stages.flat().map(({ path }) => path);
+  const expected = (part.count === 1 ? selected : stages).flat().map(({ path }) => path);
   run.requireResults([...new Set(expected)]);
   if (expected.length > 0) console.log(`--- slowest files:\n${run.slowestFiles(10)}`);
   addTimes(measuredFile, run.times);
+  const recorded = recordedTimes();
+  if ([...run.times.keys()].some((key) => !recorded.has(key)))
+    console.log("--- the budgets do not count new files yet; `npm run test:times` adds them");
   const total = { durationMs: performance.now(), processorMs: usedProcessorMs() };
   console.log(`--- time: ${timesText(total)}`);
-  if (script === "test") console.log(leftOutText(scripts));
+  if (script === "test") console.log("--- the other tests: see docs/internals/development.md");
   for (const line of run.summary) console.log(line);
   console.log(closingLine(tally));
   process.exitCode = tally.failed === 0 ? 0 : 1;

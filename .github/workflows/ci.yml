@@ -32,6 +32,7 @@ jobs:
           - --deep programs
           - --deep simulations
           - --deep settings
+          - --deep variants
     # .ci/run installs packages of Debian. Tests of faults need root, mounts, loop devices and ptrace.
     # Some tests keep their data in /dev/shm, which comes from the host with the loop devices.
     container:

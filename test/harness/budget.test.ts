@@ -1,39 +1,35 @@
-/** The recorded times of the gate and of each deep part stay within their budgets, and the gate tries each promise. */
+/** The recorded times of `npm test`, the gate and each deep part stay within their budgets, and the gate tries each promise. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { queueOf } from "../harness.ts";
-import { deepPartNames, deepParts } from "./deep-parts.ts";
 import { findTests } from "./run-files.ts";
-import { mainFiles, type TestGroup, testStages } from "./selection.ts";
+import { deepPartNames, type PlannedRun, testStages } from "./selection.ts";
 import { recordedTimes, timesKey } from "./times.ts";
 
+/** Two cores have 360 s in three minutes. The build and idle moments take the remainder. */
+const quickSecondsMax = 240;
 /** Two cores have 3,600 s in 30 minutes. Installs, builds, checks and idle moments take the remainder. */
 const gateSecondsMax = 2_600;
 const partSecondsMax = 2_000;
 
 const [all, times] = [findTests("test"), recordedTimes()];
-const stages = testStages(all, times);
-const gate = [...stages.test, ...stages["test:gate"]].flat();
+const quick = testStages("test", all).flat();
+const gate = [...quick, ...testStages("test:gate", all).flat()];
 
-/** Processor seconds. A file that runs alone occupies both cores, also while it waits. */
-function secondsOf(groups: readonly TestGroup[]): number {
-  const costs = groups.flatMap(({ runtime, paths }) =>
-    paths.map((path) => {
-      const { durationMs = 0, processorMs = 0 } = times.get(timesKey(runtime, path)) ?? {};
-      return queueOf(path) === "alone" ? 2 * durationMs : processorMs;
-    }),
-  );
+/** Processor seconds. A file that runs alone occupies both cores, also while it waits. A file without a time counts as 0. */
+function secondsOf(runs: readonly PlannedRun[]): number {
+  const costs = runs.map(({ runtime, path }) => {
+    const { durationMs = 0, processorMs = 0 } = times.get(timesKey(runtime, path)) ?? {};
+    return queueOf(path) === "alone" ? 2 * durationMs : processorMs;
+  });
   return Math.round(costs.reduce((sum, ms) => sum + ms, 0) / 1_000);
 }
 
-test("each run of a file has a recorded time", () => {
-  const commands = [...gate, ...stages["test:deep"].flat()].flatMap(({ runtime, paths }) =>
-    paths
-      .filter((path) => !times.has(timesKey(runtime, path)))
-      .map((path) => `npm run unit -- --runtime ${runtime} ${path}\n`),
-  );
-  assert.ok(commands.length === 0, `record the times:\n${commands.join("")}npm run test:times`);
+test("npm test is within its budget", () => {
+  const seconds = secondsOf(quick);
+  const advice = "take a path out of `quickPaths` in test/harness/selection.ts";
+  assert.ok(seconds <= quickSecondsMax, `${seconds} s exceed ${quickSecondsMax} s; ${advice}`);
 });
 
 test("the gate is within its budget", () => {
@@ -44,23 +40,15 @@ test("the gate is within its budget", () => {
 
 for (const part of deepPartNames) {
   test(`the deep part ${part} is within its budget`, () => {
-    const seconds = secondsOf(testStages(all, times, part)["test:deep"].flat());
+    const seconds = secondsOf(testStages("test:deep", all, part).flat());
     const advice = "move a file to another part, or add a part";
     assert.ok(seconds <= partSecondsMax, `${seconds} s exceed ${partSecondsMax} s; ${advice}`);
   });
 }
 
-test("each listed file exists, is in one part, and is no main file", () => {
-  const listed = deepParts.flatMap(({ paths }) => paths);
-  const isWrong = (path: string, at: number): boolean =>
-    !all.includes(path) || listed.indexOf(path) !== at || mainFiles.includes(path);
-  assert.equal(listed.filter(isWrong), []);
-});
-
-/** The files that try each promise on real processes. */
+/** The files that try each promise, most of them on real processes. */
 const promises = {
-  "an acknowledged write survives":
-    "e2e/kill-leader e2e/kill-all.long faults/power.long faults/unsynced-log.long",
+  "an acknowledged write survives": "e2e/kill-leader e2e/kill-all.long faults/power.long faults/unsynced-log.long",
   "reads are linearizable": "faults/frozen-leader.long faults/partitions.long faults/mixed.long",
   "damaged data is never served": "e2e/damage",
   "a failed write states its outcome": "e2e/no-quorum.long e2e/client",
@@ -75,16 +63,22 @@ const promises = {
   "a sick node costs no more than a dead node": "faults/disk.long faults/outages.long",
   "a protection does not change healthy code": "e2e/application.release",
   "a restore gives a state that the cluster had": "e2e/archive/archive",
-  "a deadline is neither early nor late": "e2e/ttl.release e2e/archive/dates.long",
-  "a job runs, and no queue holds up another":
-    "e2e/job-leader-kills.release e2e/killed-worker.long",
+  "--keep deletes nothing that a kept time needs": "cmd/archive/sim/retention",
+  "a deadline is neither early nor late":
+    "e2e/ttl.release e2e/archive/dates.long lab/late-renewals",
+  "a job runs, and no queue holds up another": "e2e/job-leader-kills.long e2e/killed-worker.long",
+  "background work and uploads leave the service and the history alone": "e2e/room.long",
+  "the promises hold on every runtime": "e2e/cut-off.long e2e/runtime-pairs.long",
+  "text stays text, and no message prints a secret": "e2e/terminal e2e/closed-cluster.long",
+  "the first steps work": "e2e/first-minute e2e/manual.long",
+  "a fast path gives the results of the general path": "node/key-shortcut",
   "other SQLite libraries work": "e2e/settings/oldest-node.release faults/macos.long",
   "stored data opens": "released/stored-directories.long",
   "successive versions form one cluster": "released/upgrade-latest.long",
 };
 
 test("the files that try the promises stay in the gate", () => {
-  const inGate = new Set(gate.flatMap(({ paths }) => paths));
+  const inGate = new Set(gate.map(({ path }) => path));
   for (const [promise, names] of Object.entries(promises)) {
     for (const name of names.split(" "))
       assert.ok(inGate.has(`test/${name}.test.ts`), `the gate needs ${name}: ${promise}`);

@@ -8,8 +8,8 @@ import * as assert from "uvu/assert";
 import { root } from "../e2e/executable.ts";
 import { scenario, type Scope } from "../e2e/scope.ts";
 import { allowedSkips, skipFailure } from "./allowed-skips.ts";
-import { deepPartNames } from "./deep-parts.ts";
 import { parsePart } from "./parts.ts";
+import { deepPartNames } from "./selection.ts";
 
 /** Runs `.ci/suites` with an `npm` that is the given shell script. */
 function suitesWith(scope: Scope, script: string, ...args: string[]) {

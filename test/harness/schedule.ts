@@ -6,8 +6,7 @@
  *   other jobs   the waiting tasks, then the computing ones that are left
  *
  * The longest files begin first, by the times in `times.tsv`.
- * The package and the released executables are built once for a run. Short files and `test/recorded` turn off the
- * optimizing compilers of Bun, which do not pay in a short process.
+ * The package and the released executables are built once for a run.
  */
 
 export type RunTask = () => Promise<void>;

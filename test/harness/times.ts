@@ -1,7 +1,7 @@
 /**
  * The wall time and the processor time of each test file. Every npm script of the tests adds its times to `test-times.tsv`.
- * `times.tsv` beside this file has the recorded times (`record-times.ts`). They decide the order of the files, which files are
- * cheap enough for `npm test`, and whether the gate is within its budget. They never move a file out of the gate.
+ * `times.tsv` beside this file has the recorded times (`record-times.ts`). They only decide the order of the files, and
+ * whether a budget holds (`budget.test.ts`). A file needs no recorded time.
  */
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";

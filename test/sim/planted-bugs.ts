@@ -2,8 +2,8 @@
  * Mistakes that have been made in other systems, or nearly in this one, each as a change of a few words
  * to the source. The simulator has to notice every one.
  *
- * `npm run check` tests that every bug can still be planted. `npm run test:long` plants a sample for each simulator. A seed counts
- * only if it passes without the bug. `planted-bugs.md` has the seed that found each bug, and `npm run sim -- bugs --write` renews
+ * `npm run check` tests that every bug can still be planted. The deep part `simulations` plants a sample for each simulator. A seed
+ * counts only if it passes without the bug. `planted-bugs.md` has the seed that found each bug, and `npm run sim -- bugs --write` renews
  * it. `--only TEXT` selects bugs by name, and `--seeds N` limits each search.
  *
  * If a bug is no longer found, first look for a check that notices the broken rule at once, because a check changes no seed.

@@ -1,4 +1,4 @@
-/** At least one mistake for each rule of `test/lab/deadlines/model.ts`. `npm run test:long` plants all of them. */
+/** At least one mistake for each rule of `test/lab/deadlines/model.ts`. The deep part `simulations` plants all of them. */
 
 import type { PlantedBug } from "./planted-bugs.ts";
 

@@ -6,8 +6,8 @@
  *
  * 1. Write a scripted test that sets up the situation step by step, such as a test with `SimulatedNodes` or `SimDisk`.
  * 2. Add the bug to this list, as a change of the source, with the file and the name of that test.
- * 3. Run `npm run sim -- bugs --only "regression: NAME"`. The test must pass without the bug and fail with it. `npm run
- * test:long` checks this for the whole list.
+ * 3. Run `npm run sim -- bugs --only "regression: NAME"`. The test must pass without the bug and fail with it. The deep
+ * part `simulations` checks this for the whole list.
  */
 
 import { plantedBug, type PlantedBug } from "./planted-bugs.ts";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { packageSources } from "../../scripts/build-inputs.js";
 import { runtimeCommand } from "../harness/run-file.ts";
-import { withoutLastTier } from "../harness/selection.ts";
+import { withoutLastTier } from "../harness/bun-settings.ts";
 import type { PlantedBug, SourceChange } from "./planted-bugs.ts";
 import { recordedSeed } from "./recorded-seeds.ts";
 

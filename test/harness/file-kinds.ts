@@ -1,0 +1,7 @@
+/** What the path of a test file says about it. */
+
+/** An end-to-end test starts the executable. */
+export const isEndToEnd = (path: string): boolean =>
+  /^test\/(?:e2e|faults|recorded|released)\//.test(path);
+
+export const isLong = (path: string): boolean => /\.(?:long|release)\.test\.ts$/.test(path);
