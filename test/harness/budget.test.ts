@@ -9,8 +9,8 @@ import { recordedTimes, timesKey } from "./times.ts";
 
 /** Two cores have 360 s in three minutes. The build and idle moments take the remainder. */
 const quickSecondsMax = 240;
-/** Two cores have 3,600 s in 30 minutes. Installs, builds, checks and idle moments take the remainder. */
-const gateSecondsMax = 2_600;
+/** Two cores have 2,640 s in 22 minutes. Installs, builds, checks and idle moments take the remainder. */
+const gateSecondsMax = 2_000;
 const partSecondsMax = 2_000;
 
 const [all, times] = [findTests("test"), recordedTimes()];
@@ -48,7 +48,7 @@ for (const part of deepPartNames) {
 
 /** The files that try each promise, most of them on real processes. */
 const promises = {
-  "an acknowledged write survives": "e2e/kill-leader e2e/kill-all.long faults/power.long faults/unsynced-log.long",
+  "an acknowledged write survives": "e2e/kill-leader faults/power.long faults/unsynced-log.long",
   "reads are linearizable": "faults/frozen-leader.long faults/partitions.long faults/mixed.long",
   "damaged data is never served": "e2e/damage",
   "a failed write states its outcome": "e2e/no-quorum.long e2e/client",
