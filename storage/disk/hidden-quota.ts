@@ -59,7 +59,7 @@ export class HiddenQuota {
     this.#probeAtMs = options.disk.exists(this.#startPath) ? -Infinity : Infinity;
   }
 
-  /** Call it after a write has found the disk full, and space was released. */
+  /** Call it after a write has found the disk full. */
   suspect(): void {
     const { disk, directory } = this.#options;
     if (disk.space(directory).freeBytes < this.#bytesOf("reportedMin")) return;

@@ -77,6 +77,11 @@ export class ReservedSpace implements DiskSpace {
     return hasReleased;
   }
 
+  lookForQuota(): void {
+    this.#quota?.suspect();
+    this.measure();
+  }
+
   /** For a step that cannot wait for space, such as a start. While it finds the disk full, releases space and repeats it. */
   withRoom<Result>(step: () => Result): Result {
     let wasFull = false;

@@ -6,9 +6,11 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { SimDisk } from "../../lab/world/disk.ts";
 import { SeededRandom } from "../../lab/world/random.ts";
+import { defaultLimits } from "../../server/limits.ts";
 import { index } from "../../server/raft/entry.ts";
+import { DiskMonitor } from "../../server/replica/loop/space/disk-monitor.ts";
 import { DiskError, isFullDisk, readSmallFile, replaceFile } from "../../storage/disk/disk.ts";
-import { resizeFiller } from "../../storage/disk/filler-file.ts";
+import { fillerBytes, resizeFiller } from "../../storage/disk/filler-file.ts";
 import { diskError } from "../../storage/disk/node-disk.ts";
 import { ReservedSpace } from "../../storage/disk/reserved-space.ts";
 import { RaftLog } from "../../storage/log/raft-log.ts";
@@ -175,6 +177,28 @@ test("a quota that is larger than any probe counts whenever it is reached", () =
     assert.is(space.measure().freeBytes, Infinity);
     assert.is(space.reserve(32 << 10), "reserved");
   }
+});
+
+test("a quota is named even if the deleted history leaves more room than a probe", () => {
+  const { disk, space, fill, warnings } = atHiddenQuota();
+  disk.capacityBytes = 2 << 20;
+  resizeFiller(disk, "node/history", 1 << 20);
+  const history = {
+    partBytes: 0,
+    get bytes() {
+      return fillerBytes(disk, "node/history");
+    },
+    fit: ({ spareBytes }: { spareBytes: number }) => {
+      if (spareBytes === -Infinity) disk.remove("node/history");
+    },
+  };
+  const machine = { dataBytes: 0, stateBytes: 0, unsyncedBytes: 0, reusableBytes: 0 };
+  const limits = { ...defaultLimits, diskReserveBytes: 32 << 10 };
+  const monitor = new DiskMonitor({ space, machine, history, limits, warn() {} });
+  fill();
+  assert.ok(monitor.foundFull("log"));
+  assert.equal([history.bytes, space.measure().totalBytes], [0, 2 << 20]);
+  assert.match(warnings.join(), "raise the quota");
 });
 
 test("a hidden quota still counts after a restart", () => {

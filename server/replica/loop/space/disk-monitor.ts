@@ -221,6 +221,8 @@ export class DiskMonitor implements DiskShare {
     const { shared, space } = this.#options;
     const hasLoans = (shared?.diskRoom?.lentBytes ?? 0) > 0;
     if (hasLoans && this.#fitBackups(space.measure().freeBytes) > 0) return space.release();
+    // The space of a large history would hide a quota from the probe.
+    if (this.historyBytes > 0) space.lookForQuota?.();
     return this.shortenHistory(Infinity) > 0 || space.release();
   }
 
