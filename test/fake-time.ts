@@ -4,7 +4,7 @@
  * - `simulateTime` is for tests without I/O. When the test waits, the time jumps to the next timer.
  * - `stopTime` is for tests with sockets. The test waits for the bytes with `untilHolds`, and then calls `pass`.
  *
- * Code that takes a `Clock` needs neither: give it a `VirtualTime`.
+ * Code that takes a `Clock` needs neither: give it a `TestTime`.
  */
 
 import { test } from "uvu";

@@ -7,18 +7,26 @@
  * - A node ends for good when a peer reports that its data directory was removed from the cluster.
  */
 
-import { judgePeer } from "../../server/replica/members/formation.ts";
+import { judgePeer, type Formed } from "../../server/replica/members/formation.ts";
 import type { PeerIdentity } from "../../server/protocol/peer-identity.ts";
 import { must } from "../../server/base/assert.ts";
 import type { SimNetwork } from "../world/network.ts";
 import type { SimTime } from "../world/time.ts";
 import type { Coverage } from "../world/trace.ts";
-import type { SimProcess } from "./process.ts";
+import type { Life, SimProcess } from "./process.ts";
+
+/** The parts of a `SimProcess` that decide about its connections. */
+export interface MeetingNode extends Pick<SimProcess, "id" | "newcomer"> {
+  readonly life: Pick<Life, "replica" | "roster"> | null;
+  enter(life: Pick<Life, "replica" | "roster">, run: () => void): void;
+  form(formed: Formed): void;
+  leave(): void;
+}
 
 export interface MeetingOptions {
   readonly time: SimTime;
   readonly coverage: Coverage;
-  readonly processes: readonly SimProcess[];
+  readonly processes: readonly MeetingNode[];
   readonly network: SimNetwork;
   /** Milliseconds between two attempts to connect. */
   readonly everyMs: number;
@@ -51,7 +59,7 @@ export class Meetings {
   }
 
   /** True if both nodes run and accept each other, and one of them knows the address of the other. */
-  areConnected(a: SimProcess, b: SimProcess): boolean {
+  areConnected(a: MeetingNode, b: MeetingNode): boolean {
     if (!a.life || !b.life) return false;
     const pair = a.id < b.id ? a.id * 16 + b.id : b.id * 16 + a.id;
     const known = this.#verdicts.get(pair);
@@ -61,7 +69,7 @@ export class Meetings {
     return isWelcome;
   }
 
-  #canReach(a: SimProcess, b: SimProcess): boolean {
+  #canReach(a: MeetingNode, b: MeetingNode): boolean {
     const { network } = this.#world;
     if (network.link(a.id, b.id).isCut || network.link(b.id, a.id).isCut) return false;
     return network.isUp(a.id, b.id) && network.isUp(b.id, a.id);
@@ -71,7 +79,7 @@ export class Meetings {
    * Handles rejections of a member. If its data directory was removed from the cluster, the member ends for good.
    * If the peer's configuration does not name the directory, the member asks to join again.
    */
-  #hearOfRejection(process: SimProcess): void {
+  #hearOfRejection(process: MeetingNode): void {
     const identity = process.life?.roster.identity;
     if (!identity) return;
     for (const other of this.#world.processes) {
@@ -91,7 +99,7 @@ export class Meetings {
     }
   }
 
-  #knock(process: SimProcess): void {
+  #knock(process: MeetingNode): void {
     for (const other of this.#world.processes) {
       const { newcomer } = process;
       if (!newcomer) return;
@@ -103,7 +111,7 @@ export class Meetings {
     }
   }
 
-  #knockAt(process: SimProcess, member: SimProcess): void {
+  #knockAt(process: MeetingNode, member: MeetingNode): void {
     const { formation, identity } = must(process.newcomer, "it waits");
     const life = must(member.life, "the member runs");
     formation.disconnected(member.id);
@@ -126,7 +134,7 @@ export class Meetings {
     }
   }
 
-  #meetNewcomer(process: SimProcess, peer: PeerIdentity): void {
+  #meetNewcomer(process: MeetingNode, peer: PeerIdentity): void {
     const { formation, identity } = must(process.newcomer, "it waits");
     if (judgePeer(identity, peer) !== null) return;
     const formed = formation.connected(peer);
@@ -137,7 +145,7 @@ export class Meetings {
 }
 
 /** Returns whether `host` accepts `guest`. If it does, it also learns the address of `guest`. */
-function meet(host: SimProcess, guest: SimProcess): boolean {
+function meet(host: MeetingNode, guest: MeetingNode): boolean {
   const roster = must(host.life, "it runs").roster;
   const { identity } = must(guest.life, "it runs").roster;
   if (roster.judge(identity) !== null) return false;
@@ -145,5 +153,5 @@ function meet(host: SimProcess, guest: SimProcess): boolean {
   return true;
 }
 
-const dials = (a: SimProcess, b: SimProcess): boolean =>
+const dials = (a: MeetingNode, b: MeetingNode): boolean =>
   a.life?.roster.addresses.has(b.id) === true;

@@ -14,7 +14,7 @@ import { recount } from "../bench/recount.ts";
 import { throughout, until } from "../e2e/wait.ts";
 import { withoutWaiting } from "../fake-time.ts";
 import { Random } from "../raft/random.ts";
-import { VirtualTime } from "../server/simulated-nodes.ts";
+import { TestTime } from "../test-time.ts";
 
 const host = "127.0.0.1";
 const ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
@@ -207,7 +207,7 @@ test("a fill writes every key once, those that were refused again", async () => 
 
 test("requests come at the rate that was asked for, and those that find nobody free are counted", async () => {
   const { address, requests, close } = await server(() => ok);
-  const time = new VirtualTime();
+  const time = new TestTime();
   const load = loadOf([address], { perSecond: 400, clients: 100, clock: time.clock() });
   load.start();
   await load.begun;
@@ -239,7 +239,7 @@ test("a client that is refused for now comes again when it was told to", async (
 
 test("what was counted before a recount is forgotten", async () => {
   const { address, requests, close } = await server(() => ok);
-  const time = new VirtualTime();
+  const time = new TestTime();
   const load = loadOf([address], { perSecond: 500, clients: 50, clock: time.clock() });
   load.start();
   await load.begun;
@@ -259,7 +259,7 @@ test("what was counted before a recount is forgotten", async () => {
 
 test("a measurement ends when its duration is over", async () => {
   const { address, close } = await server(() => ok);
-  const time = new VirtualTime();
+  const time = new TestTime();
   const load = loadOf([address], { clock: time.clock() });
   load.start();
   const measured = load.measured(1_000);

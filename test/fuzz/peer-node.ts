@@ -22,7 +22,7 @@ import { encodeCommand } from "../../server/state/commands/command-codec.ts";
 import { frameCommand } from "../../server/state/commands/command-header.ts";
 import { CommitLost } from "../../server/replica/loop/lost-commit.ts";
 import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
-import { SimulatedNodes } from "../server/simulated-nodes.ts";
+import { SimulatedNodes } from "../server/nodes-scene.ts";
 import { mutate } from "./mutation.ts";
 import { encoded } from "./peer.ts";
 import type { Tape } from "./tape.ts";

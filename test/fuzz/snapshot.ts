@@ -4,6 +4,8 @@
  */
 
 import * as assert from "uvu/assert";
+import { SimDisk } from "../../lab/world/disk.ts";
+import { SeededRandom } from "../../lab/world/random.ts";
 import { must } from "../../server/base/assert.ts";
 import { configuration } from "../../server/raft/configuration.ts";
 import { index, nodeId, term } from "../../server/raft/entry.ts";
@@ -14,8 +16,7 @@ import { chunkHeaderBytes, encodeChunk, type ChunkKind } from "../../storage/sna
 import { SnapshotFiles } from "../../storage/snapshots/snapshot-files.ts";
 import { SnapshotReader } from "../../storage/snapshots/reader.ts";
 import { FileSource } from "../../storage/snapshots/chunk-file.ts";
-import { MemoryMachine } from "../server/memory-machine.ts";
-import { MemoryDisk } from "../storage/memory-disk.ts";
+import { TestMachine } from "../server/test-machine.ts";
 import { allocations } from "./allocation.ts";
 import { mutate } from "./mutation.ts";
 import type { Tape } from "./tape.ts";
@@ -27,8 +28,8 @@ const formed = configuration([
   { id: nodeId(1), role: "voter", raft: "a:1", http: "a:2", incarnation: "0" },
 ]);
 
-function machineWith(puts: number): MemoryMachine {
-  const machine = new MemoryMachine();
+function machineWith(puts: number): TestMachine {
+  const machine = new TestMachine();
   for (let at = 1; at <= puts; at++) {
     const value = new Uint8Array((at * 37) % 90).fill(at);
     const command = encodeCommand({ op: "put", key: `k${at % 9}`, value, contentType: null });
@@ -39,15 +40,15 @@ function machineWith(puts: number): MemoryMachine {
 }
 
 interface Place {
-  readonly disk: MemoryDisk;
-  readonly machine: MemoryMachine;
+  readonly disk: SimDisk;
+  readonly machine: TestMachine;
   readonly files: SnapshotFiles;
   /** What was done to the log. */
   readonly resets: string[];
 }
 
 function place(puts: number): Place {
-  const disk = new MemoryDisk();
+  const disk = new SimDisk(new SeededRandom(1));
   const machine = machineWith(puts);
   const resets: string[] = [];
   const log = {
@@ -107,7 +108,7 @@ export function checkTransfer(tape: Tape): void {
 /** Bodies that no node ever wrote, in chunks whose checksums are right. */
 export function checkForged(tape: Tape): void {
   const bytes = forge(tape.pick(snapshots).bytes, tape);
-  const disk = new MemoryDisk();
+  const disk = new SimDisk(new SeededRandom(1));
   disk.makeDirectory(directory);
   const path = `${directory}/forged`;
   const file = disk.open(path, "create");

@@ -4,11 +4,11 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { BackgroundChecks, type NodeCheckOptions } from "../../node/running/background-checks.ts";
 import { TimeShare } from "../../server/base/time-share.ts";
-import { VirtualTime } from "../server/simulated-nodes.ts";
+import { TestTime } from "../test-time.ts";
 
 const seconds = 1_000;
 
-function checksOf(time: VirtualTime, parts: Partial<NodeCheckOptions>): BackgroundChecks {
+function checksOf(time: TestTime, parts: Partial<NodeCheckOptions>): BackgroundChecks {
   return new BackgroundChecks({
     clock: time.clock(),
     time: new TimeShare(time.clock(), 1 / 10),
@@ -33,7 +33,7 @@ const verifying = (rowBytes: number, onRows: (count: number) => void) => (bytesM
 
 /** Bytes a second. */
 function pace(rowBytes: number): number {
-  const time = new VirtualTime();
+  const time = new TestTime();
   let bytes = 0;
   const verify = verifying(rowBytes, (rows) => (bytes += rows * rowBytes));
   const checks = checksOf(time, { machine: { ...cached, verify } });
@@ -43,7 +43,7 @@ function pace(rowBytes: number): number {
 }
 
 test("rows that wait for the disk are verified one at a time, in a tenth of the time", () => {
-  const time = new VirtualTime();
+  const time = new TestTime();
   const readMs = 5;
   let [busyMs, lastEndMs] = [0, 0];
   const verify = verifying(1_000, (rows) => {
@@ -57,7 +57,7 @@ test("rows that wait for the disk are verified one at a time, in a tenth of the 
 });
 
 test("rows and segments are read after their prefetch, and not after a stop", () => {
-  const time = new VirtualTime();
+  const time = new TestTime();
   const [pending, read] = [[] as (() => void)[], new Set<string>()];
   const log = { unverifiedPath: "1", scrub: () => (read.add("log"), (log.unverifiedPath += "1")) };
   const verify = verifying(1_000, () => read.add("rows"));

@@ -7,7 +7,7 @@ import { defaultLimits, raftLimits } from "../../server/limits.ts";
 import { index, nodeId, term, type NodeId } from "../../server/raft/entry.ts";
 import type { Envelope, Message } from "../../server/raft/message.ts";
 import { Raft } from "../../server/raft/raft.ts";
-import { SimulatedNodes } from "../server/simulated-nodes.ts";
+import { SimulatedNodes } from "../server/nodes-scene.ts";
 import { MemoryLog } from "./memory-log.ts";
 
 const { tickMs } = defaultLimits;

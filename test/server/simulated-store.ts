@@ -5,7 +5,7 @@ import { ReplicaStore } from "../../server/app/replica-store.ts";
 import { watchesOf } from "../../server/replica/requests/watching.ts";
 import { must } from "../../server/base/assert.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
-import type { SimulatedNodes } from "./simulated-nodes.ts";
+import type { SimulatedNodes } from "./nodes-scene.ts";
 
 export function storeOf(nodes: SimulatedNodes, id: NodeId, limits = defaultLimits): ReplicaStore {
   const common = { limits, clock: nodes.time.clock() };

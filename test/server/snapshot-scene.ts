@@ -5,7 +5,7 @@ import type { Limits } from "../../server/limits.ts";
 import type { PeerMessage } from "../../server/protocol/peer-message.ts";
 import { must } from "../../server/base/assert.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
-import { SimulatedNodes } from "./simulated-nodes.ts";
+import { SimulatedNodes } from "./nodes-scene.ts";
 
 export const small: Partial<Limits> = {
   logEntriesMax: 40,

@@ -1,8 +1,11 @@
 /**
- * A disk in memory that forgets what was not synced, the way real ones do: sector by sector, in any
- * order; and that fails where a test says so.
+ * A disk in memory for the tests of storage formats. It forgets what was not synced, and fails where a test says so.
+ *
+ * Use `SimDisk` of `lab` unless a test needs one of the harsher faults of this disk: a write that ends within a sector,
+ * rubbish in the sectors that were being written, or a rename of which only one half survives.
  */
 
+import { SeededRandom } from "../../lab/world/random.ts";
 import { DiskError, type Disk, type DiskFile, type OpenMode } from "../../storage/disk/disk.ts";
 import { must } from "../../server/base/assert.ts";
 
@@ -14,15 +17,10 @@ interface Inode {
   durable: Uint8Array;
 }
 
-/** Numbers in [0, 1) from a seed (mulberry32). */
+/** Numbers in [0, 1) from a seed. */
 export function seeded(seed: number): () => number {
-  let state = seed >>> 0;
-  return () => {
-    state = (state + 0x6d2b79f5) >>> 0;
-    let mixed = Math.imul(state ^ (state >>> 15), state | 1);
-    mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61);
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32;
-  };
+  const random = new SeededRandom(seed);
+  return () => random.float();
 }
 
 export class MemoryDisk implements Disk {

@@ -13,7 +13,7 @@ import {
 import { DiskError } from "../../storage/disk/disk.ts";
 import { setAsideDirectory } from "../../storage/directory/set-aside.ts";
 import { sharedPlaces } from "../harness/share.ts";
-import { MemoryMachine } from "../server/memory-machine.ts";
+import { TestMachine } from "../server/test-machine.ts";
 import { entries as entriesOf, killAt } from "./log-scene.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 
@@ -24,7 +24,7 @@ const written = entriesOf(1, last);
 
 interface Scene {
   readonly disk: MemoryDisk;
-  readonly machine: MemoryMachine;
+  machine: TestMachine;
   /** What the state machine's file is said to be. */
   stateDamage: string | null;
   /** There was no such file. */
@@ -39,26 +39,21 @@ function scene(applied: number): Scene {
   disk.makeDirectory(group);
   const drawSalt = (): number => 99;
   createGroup({ disk, directory: group, group: 0, drawSalt, owner });
-  const made: Scene = { disk, machine: new MemoryMachine(), stateDamage: null, isStateNew: false };
+  const made: Scene = { disk, machine: new TestMachine(), stateDamage: null, isStateNew: false };
   const { log, hardState } = opened(made);
   hardState.save({ term: term(1), vote: nodeId(2) });
   for (const entry of written) log.append([entry]);
   log.sync();
   log.close();
-  made.machine.applied = {
-    appliedIndex: index(applied),
-    appliedTerm: term(applied === 0 ? 0 : 1),
-    appliedTimeMs: 0,
-    configuration: null,
-  };
+  for (const entry of written.slice(0, applied)) made.machine.apply({ ...entry, kind: "noop" });
   return made;
 }
 
 function open(
   made: Scene,
-  options: Partial<Pick<OpenGroupOptions<MemoryMachine>, "hasPeers" | "suspect">> = {},
-): OpenGroup<MemoryMachine> {
-  const { disk, machine } = made;
+  options: Partial<Pick<OpenGroupOptions<TestMachine>, "hasPeers" | "suspect">> = {},
+): OpenGroup<TestMachine> {
+  const { disk } = made;
   return openGroup({
     disk,
     directory: group,
@@ -68,10 +63,10 @@ function open(
     logSizes,
     openMachine: (path) =>
       made.stateDamage === null
-        ? { ok: true, store: machine, isNew: made.isStateNew }
+        ? { ok: true, store: made.machine, isNew: made.isStateNew }
         : { ok: false, damage: { path, detail: made.stateDamage } },
     setMachineAside: () => {
-      machine.wipe();
+      made.machine = new TestMachine();
       made.stateDamage = null;
     },
     hasPeers: () => true,
@@ -79,7 +74,7 @@ function open(
   });
 }
 
-function opened(...args: Parameters<typeof open>): GroupFiles<MemoryMachine> {
+function opened(...args: Parameters<typeof open>): GroupFiles<TestMachine> {
   const result = open(...args);
   if (!result.ok) throw new Error(`${result.damage.path}: ${result.damage.detail}`);
   return result.files;
@@ -121,11 +116,11 @@ const contents = (disk: MemoryDisk): string =>
     })
     .join("\n");
 
-const allOf = ({ log }: GroupFiles<MemoryMachine>): LogEntry[] =>
+const allOf = ({ log }: GroupFiles<TestMachine>): LogEntry[] =>
   log.lastIndex < log.firstIndex ? [] : log.entries(log.firstIndex, log.lastIndex, Infinity);
 
 /** What must hold however the files were damaged. */
-function assertHonest(files: GroupFiles<MemoryMachine>, applied: number, what: string): void {
+function assertHonest(files: GroupFiles<TestMachine>, applied: number, what: string): void {
   const { log, note, hardState } = files;
   assert.equal(hardState.current, { term: term(1), vote: nodeId(2) }, what);
   const state = files.machine.applied.appliedIndex;
@@ -197,11 +192,11 @@ test("where the state cannot be made durable, no file of the log goes for its sa
     const made = scene(applied);
     flip(made.disk, logFile(made, file), 80);
     const before = logFiles(made);
-    made.machine.isFull = true;
+    made.machine.file.isFull = true;
     const suspect = { part: "log", detail: "found while running" } as const;
     assert.throws(() => open(made, { suspect }), /no space to sync the state/);
     assert.equal(logFiles(made), before);
-    made.machine.isFull = false;
+    made.machine.file.isFull = false;
     assertHonest(opened(made, { suspect }), applied, "with room again");
   }
 });
@@ -366,7 +361,7 @@ test("a damaged state over a compacted log needs the others for everything", () 
 
 test("a state that is gone is made anew, and that is noted", () => {
   const made = scene(last);
-  made.machine.wipe();
+  made.machine = new TestMachine();
   made.isStateNew = true;
   assertHonest(opened(made), last, "gone");
 });

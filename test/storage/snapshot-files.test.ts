@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import type { MapRows } from "../../lab/state/map-rows.ts";
 import { must } from "../../server/base/assert.ts";
 import { configuration } from "../../server/raft/configuration.ts";
 import { index, nodeId, term } from "../../server/raft/entry.ts";
@@ -11,7 +12,7 @@ import { frameCommand } from "../../server/state/commands/command-header.ts";
 import { DiskError } from "../../storage/disk/disk.ts";
 import type { RaftLog } from "../../storage/log/raft-log.ts";
 import { SnapshotFiles } from "../../storage/snapshots/snapshot-files.ts";
-import { MemoryMachine } from "../server/memory-machine.ts";
+import { TestMachine } from "../server/test-machine.ts";
 import { applyAll } from "./apply-all.ts";
 import { all, appendSynced, entries, filled, killAt, openedLog } from "./log-scene.ts";
 import { seeded, type MemoryDisk } from "./memory-disk.ts";
@@ -22,14 +23,14 @@ const formed = configuration([
 
 interface Place {
   readonly disk: MemoryDisk;
-  readonly machine: MemoryMachine;
+  readonly machine: TestMachine;
   readonly log: RaftLog;
   readonly files: SnapshotFiles;
 }
 
 let lastId = 0;
 
-function files(disk: MemoryDisk, machine: MemoryMachine, log: RaftLog): SnapshotFiles {
+function files(disk: MemoryDisk, machine: TestMachine, log: RaftLog): SnapshotFiles {
   const drawId = (): number => (lastId += 1);
   const options = { disk, directory: "group", group: 0, clusterId: "c", drawId };
   return new SnapshotFiles({ ...options, machine, log, formed });
@@ -38,7 +39,7 @@ function files(disk: MemoryDisk, machine: MemoryMachine, log: RaftLog): Snapshot
 /** With a log of `logged` entries, and a state of `applied` puts that is further on than the log. */
 function place(logged: number, applied: number): Place {
   const { disk, log } = filled(logged);
-  const machine = new MemoryMachine();
+  const machine = new TestMachine();
   const header = { origin: nodeId(1), runId: 2, sequence: 3 };
   for (let at = 1; at <= applied; at++) {
     const value = new Uint8Array((at * 37) % 200).fill(at);
@@ -101,7 +102,9 @@ test("it is of the moment at which it was begun", () => {
   applyAll(from.machine, [
     { index: index(121), term: term(4), kind: "noop", timeMs: 0, data: new Uint8Array(0) },
   ]);
-  from.machine.rows.clear();
+  from.machine.readRows((rows) => {
+    for (const { key } of [...from.machine.rows]) (rows as MapRows).remove(key);
+  });
   while (from.files.work() === "more");
   const to = place(0, 0);
   assert.is(carry(from, to.files), "built");
@@ -210,7 +213,7 @@ test("a part is deleted for another snapshot, and is safe from a store that only
   const again = files(to.disk, to.machine, to.log);
   assert.equal(again.part, { id: info.id, lastIndex: 60, lastTerm: 4 });
   assert.is(again.accept(made(from)), 0);
-  assert.is(to.machine.incoming.saved, null);
+  assert.is(to.machine.file.incoming.saved, null);
 });
 
 test("the check for room counts the part", () => {

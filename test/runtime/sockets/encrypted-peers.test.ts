@@ -11,7 +11,7 @@ import { sockets } from "../../../server/socket/runtime.ts";
 import type { RuntimeSocket, SocketEvents } from "../../../server/socket/socket.ts";
 import { appendMessage, entryAt } from "../../server/peer-messages.ts";
 import { RawSocket } from "../../server/raw-peer.ts";
-import { VirtualTime } from "../../server/simulated-nodes.ts";
+import { TestTime } from "../../test-time.ts";
 import { closeStations, pair, secretOf, station, type Station } from "../../server/station.ts";
 import { untilHolds } from "../../server/until-holds.ts";
 
@@ -171,7 +171,7 @@ test("a peer needs TLS 1.3", async () => {
 
 test("a client that does not finish TLS counts as a stranger, and is disconnected in time", async () => {
   const limits = { strangersMax: 2, handshakeMs: 300 };
-  const time = new VirtualTime();
+  const time = new TestTime();
   const two = await station(2, { secrets, limits, clock: time.clock() });
   const silent: RawSocket[] = [];
   for (let count = 0; count < 3; count++) {

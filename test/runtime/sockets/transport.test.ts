@@ -16,7 +16,7 @@ import { skipped } from "../../harness/skipped.ts";
 import { identityOf } from "../../server/peer-identities.ts";
 import { appendMessage, entryAt, everyPeerMessage, heartbeat } from "../../server/peer-messages.ts";
 import { DeafPeer, dialAs, RawSocket } from "../../server/raw-peer.ts";
-import { VirtualTime } from "../../server/simulated-nodes.ts";
+import { TestTime } from "../../test-time.ts";
 import { closeStations, pair, secretOf, station, Station } from "../../server/station.ts";
 import { untilHolds } from "../../server/until-holds.ts";
 
@@ -486,7 +486,7 @@ test("a peer that does not answer at its first address is found at its second", 
 });
 
 test("garbage, HTTP and a message without a handshake are closed at once", async () => {
-  const one = await station(1, { clock: new VirtualTime().clock() });
+  const one = await station(1, { clock: new TestTime().clock() });
   const inputs = [
     new TextEncoder().encode("GET /v1/status HTTP/1.1\r\nHost: localhost\r\n\r\n"),
     new Uint8Array(100_000).fill(0x91),
@@ -515,7 +515,7 @@ test("one byte at a time does not hold a connection past the deadline", async ()
 });
 
 test("a node of another version is told ours, and closed", async () => {
-  const one = await station(1, { clock: new VirtualTime().clock() });
+  const one = await station(1, { clock: new TestTime().clock() });
   const raw = await RawSocket.open(one.port);
   raw.socket.write(Uint8Array.of(0x6b, 0x76, 0x50, 0x52, 0, 9));
   await raw.closed();
@@ -570,7 +570,7 @@ test("a bomb inside a good frame closes the connection, and what came before it 
 });
 
 test("warnings are bounded in number, and the rest is counted", async () => {
-  const time = new VirtualTime();
+  const time = new TestTime();
   const one = await station(1, { limits: { warningsMax: 3, pingMs: 300 }, clock: time.clock() });
   for (let version = 10; version < 50; version++) {
     const raw = await RawSocket.open(one.port);

@@ -9,7 +9,7 @@ import { defaultLimits } from "../../../server/limits.ts";
 import { ResponseBudget } from "../../../server/store/response-budget.ts";
 import { TestStore } from "../../server/test-store.ts";
 import { listenOptions } from "../../server/raw-http.ts";
-import { VirtualTime } from "../../server/simulated-nodes.ts";
+import { TestTime } from "../../test-time.ts";
 import { untilHolds } from "../../server/until-holds.ts";
 
 /** More than the buffers of a socket take. */
@@ -40,7 +40,7 @@ const responsesByKind = {
 for (const [protocol, open] of Object.entries(clients)) {
   for (const [kind, routes] of Object.entries(responsesByKind)) {
     test(`${protocol}: a ${kind} response counts until it is read, abandoned or cut off`, async () => {
-      const time = new VirtualTime();
+      const time = new TestTime();
       const limits = { ...defaultLimits, responseBytesMax: 8 << 20 };
       const responses = new ResponseBudget(limits, time.clock());
       const listener = await listen({ ...listenOptions(new TestStore()), ...routes, responses });

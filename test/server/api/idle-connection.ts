@@ -6,7 +6,7 @@ import { http1Limits } from "../../../server/api/http/http-limits.ts";
 import { defaultLimits } from "../../../server/limits.ts";
 import type { StreamSocket } from "../../../server/socket/socket.ts";
 import { ResponseBudget } from "../../../server/store/response-budget.ts";
-import { VirtualTime } from "../simulated-nodes.ts";
+import { TestTime } from "../../test-time.ts";
 
 export const idleSocket: StreamSocket = {
   remote: "test",
@@ -24,7 +24,7 @@ export const idleServices = (own: Partial<ConnectionServices>): ConnectionServic
   date: "",
   isDraining: false,
   admission: null,
-  responses: new ResponseBudget(defaultLimits, new VirtualTime().clock()),
+  responses: new ResponseBudget(defaultLimits, new TestTime().clock()),
   bodyMemory: { reserve: () => true, release() {} },
   isStranger: () => false,
   answer: () => ({ status: 404, headers: {}, body: null }),

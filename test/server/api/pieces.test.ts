@@ -14,10 +14,10 @@ import { noResponseRoom, ResponseBudget } from "../../../server/store/response-b
 import { Random } from "../../raft/random.ts";
 import { TestStore } from "../test-store.ts";
 import { appOf } from "../raw-http.ts";
-import { VirtualTime } from "../simulated-nodes.ts";
+import { TestTime } from "../../test-time.ts";
 
 function budgetScene() {
-  const time = new VirtualTime();
+  const time = new TestTime();
   const turns = { count: 0 };
   const soon = (run: () => void) => void setImmediate(() => (turns.count++, run()));
   return { time, turns, responses: new ResponseBudget(defaultLimits, { ...time.clock(), soon }) };

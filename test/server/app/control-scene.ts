@@ -11,7 +11,7 @@ import { watchesOf } from "../../../server/replica/requests/watching.ts";
 import { catalogPrefix } from "../../../server/state/catalog/catalog-command.ts";
 import { CatalogTable } from "../../../server/state/catalog/catalog-table.ts";
 import type { ChangeSink } from "../../../server/state/keys/changes.ts";
-import { VirtualTime } from "../simulated-nodes.ts";
+import { TestTime } from "../../test-time.ts";
 
 export const head = {
   group: 0,
@@ -23,11 +23,7 @@ export const head = {
 
 /** A node with an empty state at index 1. */
 export function controlScene() {
-  const [clock, tokens, catalog] = [
-    new VirtualTime().clock(),
-    new TokenTable(),
-    new CatalogTable(),
-  ];
+  const [clock, tokens, catalog] = [new TestTime().clock(), new TokenTable(), new CatalogTable()];
   const world = { response: {}, isCurrent: true, sink: null as ChangeSink | null };
   const replica = {
     appliedIndex: 1,

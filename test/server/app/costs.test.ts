@@ -13,7 +13,7 @@ import type { NodeId } from "../../../server/raft/entry.ts";
 import { countedBy } from "../../allocations.ts";
 import { TestStore } from "../test-store.ts";
 import { listenOptions } from "../raw-http.ts";
-import { SimulatedNodes } from "../simulated-nodes.ts";
+import { SimulatedNodes } from "../nodes-scene.ts";
 import { untilSettled, storeOf } from "../simulated-store.ts";
 
 const keyBytes = 16;
@@ -75,14 +75,16 @@ function counted(ignored = /^heartbeat|^readIndex/): Scene {
   const costs = new Costs();
   put(nodes, leader, 1);
   for (const id of nodes.ids) {
-    const { disk } = nodes.host(id);
-    disk.beforeOperation = (operation, path) => {
+    const host = nodes.host(id);
+    host.beforeDiskOperation((operation, path) => {
       // The note of how far the log is synced is itself synced once a second, however much is written.
-      if (operation === "sync" && path !== "group/synced") add(costs.syncs, id);
-    };
-    disk.shorten = (bytes) => {
-      add(costs.diskBytes, id, bytes);
-      return bytes;
+      if (["sync", "backgroundSync"].includes(operation) && path !== "group/synced")
+        add(costs.syncs, id);
+    });
+    const write = host.disk.write.bind(host.disk);
+    host.disk.write = (inode, target) => {
+      add(costs.diskBytes, id, target.bytes.byteLength);
+      return write(inode, target);
     };
   }
   const encoder = new PeerEncoder();

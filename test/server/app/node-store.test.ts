@@ -11,8 +11,7 @@ import { must } from "../../../server/base/assert.ts";
 import { nodeId, type NodeId } from "../../../server/raft/entry.ts";
 import type { TransactionCommand } from "../../../server/state/commands/transaction.ts";
 import type { WatchBatches } from "../../../server/store/watching.ts";
-import { SimulatedNodes } from "../simulated-nodes.ts";
-import { RowsMachine } from "../rows-machine.ts";
+import { SimulatedNodes } from "../nodes-scene.ts";
 import { untilSettled, storeOf } from "../simulated-store.ts";
 
 /** A put through `id` that is acknowledged. */
@@ -29,7 +28,8 @@ function startedBehindItsLog(nodes: SimulatedNodes): NodeId {
     "there are followers",
   );
   put(nodes, leader, "old");
-  nodes.time.until(() => nodes.host(id).machine.rows.has("old"), 1_000);
+  nodes.time.until(() => nodes.host(id).machine.has("old"), 1_000);
+  nodes.host(id).machine.sync();
   // Without its acknowledgement it is told of no commit; the third node makes the majority.
   nodes.onMessage = (from, _to, message) =>
     from === id && message.type === "appendAccepted" ? 0 : 1;
@@ -52,8 +52,7 @@ function largeTransaction(bytes: number): TransactionCommand {
 }
 
 test("a transaction that only reads adds no entry to the log, unless it has an idempotency key", async () => {
-  const machine = (): RowsMachine => new RowsMachine();
-  const nodes = new SimulatedNodes({ count: 3, machine });
+  const nodes = new SimulatedNodes({ count: 3 });
   const leader = nodes.awaitLeader();
   const follower = must(
     nodes.ids.find((id) => id !== leader),
@@ -137,7 +136,7 @@ test("once a leader was heard and the log applied, a missing key is missing", as
   const nodes = new SimulatedNodes({ count: 3 });
   const id = startedBehindItsLog(nodes);
   nodes.onMessage = () => 1;
-  nodes.time.until(() => nodes.host(id).machine.rows.has("new"), 5_000);
+  nodes.time.until(() => nodes.host(id).machine.has("new"), 5_000);
   const client = storeOf(nodes, id);
   const missing = await client.get("none", { level: "local" });
   assert.ok(missing.ok);

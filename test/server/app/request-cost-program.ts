@@ -7,7 +7,7 @@ import { objectCount } from "../../allocations.ts";
 import { idleServices, idleSocket } from "../api/idle-connection.ts";
 import { TestStore } from "../test-store.ts";
 import { appOf, gateOf, optionsOf } from "../raw-http.ts";
-import { SimulatedNodes } from "../simulated-nodes.ts";
+import { SimulatedNodes } from "../nodes-scene.ts";
 import { storeOf } from "../simulated-store.ts";
 
 const nodes = new SimulatedNodes({ count: 1 });

@@ -11,8 +11,7 @@ import type {
 import type { Result } from "../../../server/store/failure.ts";
 import { rangeOf } from "../../../server/store/options.ts";
 import { noResponseRoom } from "../../../server/store/response-budget.ts";
-import { RowsMachine } from "../rows-machine.ts";
-import { SimulatedNodes } from "../simulated-nodes.ts";
+import { SimulatedNodes } from "../nodes-scene.ts";
 import { storeOf, untilSettled } from "../simulated-store.ts";
 
 const transaction = (...then: TransactionOperation[]): TransactionCommand => ({
@@ -39,7 +38,7 @@ const requests: Record<string, (store: ReplicaStore, prefix: string) => Promise<
 };
 
 async function fullNode() {
-  const nodes = new SimulatedNodes({ count: 1, machine: () => new RowsMachine() });
+  const nodes = new SimulatedNodes({ count: 1 });
   const store = storeOf(nodes, nodes.awaitLeader());
   const sizes = { "large/1": 1, "large/2": 100_000, "small/1": 1, "small/2": 10_000 };
   for (const [key, bytes] of Object.entries(sizes)) {

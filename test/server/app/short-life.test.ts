@@ -5,19 +5,14 @@ import * as assert from "uvu/assert";
 import { scopedTo } from "../../../server/api/access/key-scope.ts";
 import { isActive, knownFeatures } from "../../../server/state/keys/known-features.ts";
 import { dayLife, requestCount, shortLife } from "../../../server/state/keys/stored-requests.ts";
-import { RowsMachine } from "../rows-machine.ts";
-import { SimulatedNodes } from "../simulated-nodes.ts";
+import { SimulatedNodes } from "../nodes-scene.ts";
 import { storeOf, untilSettled } from "../simulated-store.ts";
 
 const minuteMs = 60_000;
 const value = new Uint8Array(1);
 
 function scene() {
-  const nodes = new SimulatedNodes({
-    count: 1,
-    features: knownFeatures,
-    machine: () => new RowsMachine(),
-  });
+  const nodes = new SimulatedNodes({ count: 1, features: knownFeatures });
   const id = nodes.awaitLeader();
   const { machine } = nodes.replica(id);
   nodes.time.until(() => isActive(machine.applied.configuration, "lasting-requests"), 5_000);

@@ -24,8 +24,7 @@ import { execute } from "../../../server/state/keys/execute.ts";
 import { knownFeatures } from "../../../server/state/keys/known-features.ts";
 import { requestKeptMs } from "../../../server/state/keys/stored-requests.ts";
 import type { TransactEachAnswer } from "../../../server/store/store.ts";
-import { RowsMachine } from "../rows-machine.ts";
-import { SimulatedNodes } from "../simulated-nodes.ts";
+import { SimulatedNodes } from "../nodes-scene.ts";
 import { storeOf, untilSettled } from "../simulated-store.ts";
 
 const put = (key: string, bytes = 1) =>
@@ -160,12 +159,7 @@ test("a batch of deletes takes no room", () => {
 });
 
 function cluster(features: readonly string[] = knownFeatures, limits = {}) {
-  const nodes = new SimulatedNodes({
-    count: 3,
-    machine: () => new RowsMachine(),
-    features,
-    limits,
-  });
+  const nodes = new SimulatedNodes({ count: 3, features, limits });
   const leader = nodes.awaitLeader();
   nodes.time.run(2_000);
   const follower = must(

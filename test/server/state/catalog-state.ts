@@ -1,13 +1,18 @@
 /** A state machine in memory with a table of its catalog, and commands for it. */
 
+import { memberNamed } from "../../../lab/process/directories.ts";
+import { configuration } from "../../../server/raft/configuration.ts";
 import { index, nodeId, term } from "../../../server/raft/entry.ts";
 import { CatalogTable } from "../../../server/state/catalog/catalog-table.ts";
 import { newShard, type Shard } from "../../../server/state/catalog/catalog.ts";
 import { frameCommand, machineNumbers } from "../../../server/state/commands/command-header.ts";
-import { RowsMachine } from "../rows-machine.ts";
+import { knownFeatures } from "../../../server/state/keys/known-features.ts";
+import { TestMachine } from "../test-machine.ts";
 
 export function catalogState() {
-  const [machine, table] = [new RowsMachine(), new CatalogTable()];
+  const [machine, table] = [new TestMachine(), new CatalogTable()];
+  const members = configuration([memberNamed(nodeId(1), "1")], { features: knownFeatures });
+  machine.applied = { ...machine.applied, configuration: members };
   const nothing = (): void => {};
   machine.watch({
     ...{ touched: nothing, applied: nothing, flushing: nothing, replaced: nothing },

@@ -9,13 +9,13 @@ import {
   smallResponseBytesMax,
   tinyResponseBytesMax,
 } from "../../../server/store/response-budget.ts";
-import { VirtualTime } from "../simulated-nodes.ts";
+import { TestTime } from "../../test-time.ts";
 
 const mebibyte = 1 << 20;
 const { responseBytesMax, responseWaitMs, responseStallMs } = defaultLimits;
 
 function scene() {
-  const time = new VirtualTime();
+  const time = new TestTime();
   const budget = new ResponseBudget(defaultLimits, time.clock());
   /** The names of the reads that got their result, and of the responses that were cut off. */
   const [done, cutOff]: [string[], string[]] = [[], []];

@@ -11,13 +11,14 @@ import { nodeConfig, type NodeConfig } from "../../../node/config/node-config.ts
 import type { NodeDirectory } from "../../../node/directory/node-directory.ts";
 import { Peers } from "../../../node/peers/peers.ts";
 import { createLog } from "../../../node/process/log.ts";
+import { must } from "../../../server/base/assert.ts";
 import type { Clock, Random } from "../../../server/ports.ts";
 import type { NodeId } from "../../../server/raft/entry.ts";
-import { Replica } from "../../../server/replica/loop/replica.ts";
+import type { Replica } from "../../../server/replica/loop/replica.ts";
 import { formedConfiguration, type Formed } from "../../../server/replica/members/formation.ts";
 import { whyNotReady } from "../../../server/replica/requests/status.ts";
 import { SharedResources } from "../../../server/replica/sharing/shared-resources.ts";
-import { SimulatedHost } from "../../server/simulated-host.ts";
+import { SceneHost } from "../../server/scene-host.ts";
 import type { MemorySockets } from "./memory-sockets.ts";
 
 export interface MachineWorld {
@@ -32,7 +33,7 @@ interface Run {
   readonly clock: Clock;
   readonly peers: Peers;
   /** The open files. They outlast the deletion of the directory. */
-  readonly files: SimulatedHost;
+  readonly files: SceneHost;
   replica: Replica | null;
 }
 
@@ -50,7 +51,7 @@ export class RestartedMachine {
   readonly #world: MachineWorld;
   readonly #config: NodeConfig;
   readonly #random: Random;
-  #directory: SimulatedHost | null = null;
+  #directory: SceneHost | null = null;
   #directories = 0;
   #run: Run | null = null;
 
@@ -84,12 +85,10 @@ export class RestartedMachine {
     if (this.#run) return;
     const { time, random, sockets } = this.#world;
     const config = this.#config;
-    const files = (this.#directory ??= new SimulatedHost({
+    const files = (this.#directory ??= new SceneHost({
       id: this.id,
       incarnation: incarnationOf(this.id, ++this.#directories),
-      plan: [],
-      drawSalt: () => random.stream("salts").below(2 ** 32),
-      logSizes: undefined,
+      random,
     }));
     const clock = new SimClock({ time, nowMs: () => time.nowMs }).port((task) => {
       if (this.#run === run) task();
@@ -115,7 +114,7 @@ export class RestartedMachine {
     const run: Run = { clock, peers, files, replica: null };
     this.#run = run;
     await peers.transport.listen();
-    if (files.isFormed) this.#open(run);
+    if (files.formed) this.#open(run);
     else peers.seek(files.incarnation);
     peers.transport.dial();
   }
@@ -145,28 +144,16 @@ export class RestartedMachine {
 
   #open(run: Run): void {
     const { clock, peers } = run;
-    const { files, snapshots, formed } = run.files.open();
+    const formed = must(run.files.formed, "the node is a member");
     const own = { self: this.id, incarnation: run.files.incarnation };
-    run.replica = new Replica({
-      ...own,
-      features: [],
+    run.replica = run.files.open({
       formed: formedConfiguration(formed),
       limits: { ...this.#config.limits, diskReserveBytes: 0 },
       clock,
       random: this.#random,
       network: peers.transport,
-      log: files.log,
-      hardState: files.hardState,
-      machine: files.machine,
-      repairs: files.note,
-      snapshots,
-      space: run.files.space,
       fatal: rethrow,
-      leadershipChanged: () => {},
-      configurationChanged: (now) => {
-        files.members.update(now.committed);
-        peers.configurationChanged(now);
-      },
+      configurationChanged: (now) => peers.configurationChanged(now),
       warn: () => {},
     });
     const { configurations } = run.replica;

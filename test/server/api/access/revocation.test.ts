@@ -20,8 +20,7 @@ import { transactionOf } from "../../../../server/state/commands/transaction.ts"
 import type { Clock } from "../../../../server/ports.ts";
 import type { Failure } from "../../../../server/store/failure.ts";
 import { Random } from "../../../raft/random.ts";
-import { RowsMachine } from "../../rows-machine.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 
 const stepMs = 20;
 const stepsOfRun = 700;
@@ -60,10 +59,7 @@ class World {
 
   constructor(seed: number) {
     this.random = new Random(seed);
-    this.nodes = new SimulatedNodes({
-      ...{ count: 3, seed: seed + 1, features: knownFeatures },
-      machine: () => new RowsMachine(),
-    });
+    this.nodes = new SimulatedNodes({ count: 3, seed: seed + 1, features: knownFeatures });
     for (const id of this.nodes.ids) this.open(id);
     this.nodes.onMessage = (from, to) => {
       if (from === this.cutOff || to === this.cutOff) return "lost";

@@ -8,7 +8,7 @@ import { hashOf } from "../../../../server/api/access/token-text.ts";
 import { noStateHash, withoutKey } from "../../../../server/replica/requests/status.ts";
 import { shownValue } from "../../../../server/store/failure.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 import { storeOf } from "../../simulated-store.ts";
 
 test("the status names no key of a damaged row", () => {

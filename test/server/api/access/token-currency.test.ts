@@ -7,10 +7,10 @@ import { doubtAt } from "../../../../server/app/owned-store.ts";
 import { hasNewerTokens } from "../../../../server/replica/members/node-report.ts";
 import { encodeJson } from "../../../../server/protocol/peer-json.ts";
 import { staleFailure } from "../../../../server/store/failure.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { TestTime } from "../../../test-time.ts";
 
 function scene(ageMs: number | null) {
-  const time = new VirtualTime();
+  const time = new TestTime();
   const node = { ageMs, hasLeader: false, othersHaveNewer: false, questions: 0 };
   const currency = new TokenCurrency({
     clock: time.clock(),

@@ -24,12 +24,12 @@ import { queryOf } from "../../../../server/store/format/key-path.ts";
 import { ResponseBudget } from "../../../../server/store/response-budget.ts";
 import { TestStore } from "../../test-store.ts";
 import { optionsOf } from "../../raw-http.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { TestTime } from "../../../test-time.ts";
 
 export class MapShards implements AllShards {
   readonly keyspace = "shop";
   readonly layout: AllShards["layout"];
-  readonly time = new VirtualTime();
+  readonly time = new TestTime();
   readonly clock = this.time.clock();
   readonly limits: Limits;
   readonly responses = new ResponseBudget(defaultLimits, this.clock);

@@ -9,7 +9,7 @@ import type { Room } from "../../../../server/protocol/peer-message.ts";
 import type { BackupMaking } from "../../../../server/ports.ts";
 import { appOf, gateOf } from "../../raw-http.ts";
 import { TestStore } from "../../test-store.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { TestTime } from "../../../test-time.ts";
 
 class Fake implements BackupMaking {
   readonly content = new Uint8Array(300_000).map((_, at) => at % 251);
@@ -18,9 +18,9 @@ class Fake implements BackupMaking {
   closed = 0;
   readonly whenClosed = Promise.withResolvers<void>();
 
-  readonly #time: VirtualTime;
+  readonly #time: TestTime;
 
-  constructor(time: VirtualTime) {
+  constructor(time: TestTime) {
     this.#time = time;
   }
 
@@ -46,7 +46,7 @@ class Fake implements BackupMaking {
 
 interface Scene {
   readonly making: Fake;
-  readonly time: VirtualTime;
+  readonly time: TestTime;
   readonly ask: (method?: string) => Promise<Response>;
   begins: () => BackupMaking | "busy" | "full";
   room: Room;
@@ -55,7 +55,7 @@ interface Scene {
 }
 
 function scene(): Scene {
-  const time = new VirtualTime();
+  const time = new TestTime();
   const making = new Fake(time);
   const replica = {
     read: (done: (answer: { ok: boolean }) => void) => done({ ok: made.hasLeader }),

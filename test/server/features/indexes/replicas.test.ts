@@ -12,8 +12,7 @@ import type { Failure } from "../../../../server/store/failure.ts";
 import type { FileSyncs } from "../../../../storage/state/checkpoint.ts";
 import type { KeyValueStore } from "../../../../storage/state/key-value-store.ts";
 import { Scene } from "../../../storage/store-scene.ts";
-import type { MemoryMachine } from "../../memory-machine.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 import { storeOf, untilSettled } from "../../simulated-store.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kv-indexes-"));
@@ -31,13 +30,13 @@ const value = Buffer.from(JSON.stringify({ name: "n".repeat(250) }));
 
 /** `store` is on a follower. Its reads have very small steps. */
 async function cluster(keyCount: number, features = automaticFeatures) {
-  const machine = (): MemoryMachine => {
+  const database = (): KeyValueStore => {
     const { store } = new Scene(join(root, `${databases.length}.sqlite`), noSyncs);
     databases.push(store);
-    return store as unknown as MemoryMachine;
+    return store;
   };
   const logSizes = { segmentBytes: 64 << 10, preallocateBytes: 64 << 10 };
-  const nodes = new SimulatedNodes({ count: 3, machine, features, logSizes });
+  const nodes = new SimulatedNodes({ count: 3, database, features, logSizes });
   nodes.quotaBytes = 1e9;
   const leader = nodes.awaitLeader();
   nodes.time.run(2_000);

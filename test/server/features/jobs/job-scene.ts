@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import type { Feature } from "../../../../server/state/keys/known-features.ts";
 import { TestStore } from "../../test-store.ts";
 import { appOf } from "../../raw-http.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { TestTime } from "../../../test-time.ts";
 
 export type JobJson = Record<string, unknown>;
 
@@ -23,7 +23,7 @@ export function testBothWays(name: string, run: (scene: JobScene) => Promise<voi
 /** A store whose time goes on only when the test says so. */
 export class JobScene {
   readonly store: TestStore;
-  readonly #time = new VirtualTime();
+  readonly #time = new TestTime();
   readonly #app: ReturnType<typeof appOf>;
 
   constructor(lacks: readonly Feature[] = []) {

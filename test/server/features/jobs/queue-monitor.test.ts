@@ -12,11 +12,11 @@ import {
   type MonitoredReplica,
 } from "../../../../server/features/jobs/queue-monitor.ts";
 import { dueKey, jobToken } from "../../../../server/state/commands/job-rows.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { TestTime } from "../../../test-time.ts";
 import { JobScene, withoutSteps } from "./job-scene.ts";
 
 class Monitored extends JobScene {
-  readonly time = new VirtualTime();
+  readonly time = new TestTime();
   /** It is ahead of `time` while timers fire, so that a round takes no time. */
   nowMs = 0;
   readonly reads = { list: 0, count: 0, linearizable: 0 };
@@ -26,7 +26,7 @@ class Monitored extends JobScene {
   readonly monitor = new QueueMonitor({
     clock: {
       monotonicMs: () => this.nowMs,
-      after: (ms, run) => this.time.at(this.nowMs + ms, run),
+      after: (ms, run) => this.time.clock().after(this.nowMs + ms - this.time.nowMs, run),
       wallMs: () => this.wallMs,
     },
     replicas: () => this.replicas,

@@ -17,11 +17,11 @@ import type { RowChanged } from "../../../../server/state/keys/changes.ts";
 import { openWatch } from "../../../../server/replica/requests/watching.ts";
 import { Watches } from "../../../../server/replica/watch/watches.ts";
 import type { WatchBatches } from "../../../../server/store/watching.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { TestTime } from "../../../test-time.ts";
 
 /** A key that had a row at revision 10, which has gone by revision 11. */
 function scene(appliedIndex = 10) {
-  const time = new VirtualTime();
+  const time = new TestTime();
   const clock = time.clock();
   const watches = new Watches({ clock, limits: defaultLimits, appliedIndex: index(appliedIndex) });
   const reads: ((answer: GetAnswer) => void)[] = [];

@@ -9,7 +9,7 @@ import type { QueueKind } from "../../../../server/store/sessions.ts";
 import type { HttpAnswer } from "../../../../server/api/http/answer.ts";
 import { asJson, client } from "../../asker.ts";
 import { TestStore } from "../../test-store.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { TestTime } from "../../../test-time.ts";
 
 interface Asked {
   answer: { readonly status: number; readonly json: Record<string, unknown> } | null;
@@ -18,7 +18,7 @@ interface Asked {
 
 /** A store whose time goes on only when the test says so. */
 class Scene {
-  readonly time = new VirtualTime();
+  readonly time = new TestTime();
   readonly store = new TestStore({ timers: this.time.clock() });
 
   enter(name: string, body: object, kind: QueueKind = "lock", key?: string): Asked {
@@ -363,7 +363,7 @@ test("an election has a leader with a value, which it changes, and gives up", as
 });
 
 test("whoever comes to lead is told to those who watch the election", async () => {
-  const time = new VirtualTime();
+  const time = new TestTime();
   const { ask, store } = client({}, new TestStore({ timers: time.clock() }));
   const candidate = async (value: string, wait?: string) =>
     Number(

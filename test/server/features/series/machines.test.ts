@@ -16,10 +16,9 @@ import { bucketOf, type SeriesCommand } from "../../../../server/state/commands/
 import { machines } from "../../../../server/state/machines.ts";
 import { levelsKey } from "../../../../server/state/series/series-levels.ts";
 import { nodeId, type NodeId } from "../../../../server/raft/entry.ts";
-import { RowsMachine } from "../../rows-machine.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 import { untilSettled, storeOf } from "../../simulated-store.ts";
-import { MemoryMachine } from "../../memory-machine.ts";
+import { TestMachine } from "../../test-machine.ts";
 
 const bucket = { count: 3, min: -1, max: 2.5, sum: 2, squares: 8.25 };
 const commands: readonly SeriesCommand[] = [
@@ -48,7 +47,7 @@ test("the machines know which commands take room and which can be repeated", () 
   const { series } = machineNumbers;
   const bytes = commands.map(encodeSeriesCommand);
   const purposes = bytes.map(
-    (each) => machines[series].effectOf(new MemoryMachine(), [each]).purpose,
+    (each) => machines[series].effectOf(new TestMachine(), [each]).purpose,
   );
   assert.equal(purposes, ["neutral", "adds", "adds"]);
   assert.equal(bytes.map(machines[series].isRepeatable), [true, true, false]);
@@ -70,8 +69,7 @@ test("the number of the machine is the first byte of a command in the log", () =
 const one = [{ name: "a", timeMs: null, isCount: false, bucket: bucketOf(2) }];
 
 test("nothing gets into the log before every node knows series, and then all nodes agree", async () => {
-  const machine = (): RowsMachine => new RowsMachine();
-  const nodes = new SimulatedNodes({ count: 3, machine });
+  const nodes = new SimulatedNodes({ count: 3 });
   const older = nodeId(3);
   const restart = (id: NodeId): void => {
     nodes.crash(id);

@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { SendRate } from "../../../../server/features/standby/send-rate.ts";
 import { must } from "../../../../server/base/assert.ts";
 import { configuration } from "../../../../server/raft/configuration.ts";
-import type { SimulatedNodes } from "../../simulated-nodes.ts";
+import type { SimulatedNodes } from "../../nodes-scene.ts";
 import { cluster, small, writeKeys } from "../../snapshot-scene.ts";
 import { SimulatedStandby } from "./simulated-standby.ts";
 
@@ -217,7 +217,7 @@ for (const [how, limits] of [
     nodes.time.run(10_000);
     far.assertAlive();
     assert.match(problemOf(far), /entry \d+ of the source needs a newer version of kv: upgrade/);
-    assert.ok(far.host.machine.rows.has("k5"), "it still answers reads");
+    assert.ok(far.host.machine.has("k5"), "it still answers reads");
     far.crash();
     far.host.features = [later];
     far.start();

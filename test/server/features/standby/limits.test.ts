@@ -11,7 +11,7 @@ import { answerAdmitted } from "../../../../server/api/operations/dispatcher.ts"
 import type { Admitted } from "../../../../server/api/operations/operation.ts";
 import { routes } from "../../../../server/app/app.ts";
 import { notStandby, type SourcePort, type StandbyPort } from "../../../../server/store/standby.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { TestTime } from "../../../test-time.ts";
 
 const answerOf = (operations: object, method: string, target: string, body: unknown = "") =>
   answerAdmitted(routes.resourceOf(target), {
@@ -47,7 +47,7 @@ test("each rate that a standby accepts is accepted by its source", async () => {
 });
 
 test("a source that closes its files does not continue a copy of them", () => {
-  const time = new VirtualTime();
+  const time = new TestTime();
   let [isMaking, made] = [false, 0];
   const copies: Partial<SnapshotStore> = {
     newest: null,

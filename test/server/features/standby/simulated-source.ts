@@ -16,7 +16,7 @@ import type { FollowerChange, FollowerInfo } from "../../../../server/store/stan
 import { Watches } from "../../../../server/replica/watch/watches.ts";
 import { SuspensionNote } from "../../../../storage/directory/suspension-note.ts";
 import { SnapshotFiles } from "../../../../storage/snapshots/snapshot-files.ts";
-import type { SimulatedNodes } from "../../simulated-nodes.ts";
+import type { SimulatedNodes } from "../../nodes-scene.ts";
 
 const latencyMs = 5;
 const name = "far";
@@ -65,7 +65,7 @@ export class SimulatedSource implements Source {
     const copies = new SnapshotFiles({
       ...{ disk, directory: "standbys", group: 0, clusterId: "c", machine, log },
       formed: this.#nodes.replica(id).configuration,
-      drawId: () => Math.floor(this.#nodes.fraction() * 2 ** 32),
+      drawId: () => this.#nodes.random.stream("copies").below(2 ** 32),
     });
     const whenApplied = watches.whenApplied.bind(watches);
     const source = { machine, log, copies, whenApplied };

@@ -2,15 +2,12 @@
 
 import * as assert from "uvu/assert";
 import { defaultLimits, type Limits } from "../../../../server/limits.ts";
-import { Replica } from "../../../../server/replica/loop/replica.ts";
 import { must } from "../../../../server/base/assert.ts";
-import { configuration } from "../../../../server/raft/configuration.ts";
-import { nodeId, type LogEntry } from "../../../../server/raft/entry.ts";
+import { nodeId } from "../../../../server/raft/entry.ts";
 import type { SendRate } from "../../../../server/features/standby/send-rate.ts";
 import { Standby } from "../../../../server/features/standby/standby.ts";
-import type { MemoryMachine } from "../../memory-machine.ts";
-import { SimulatedHost } from "../../simulated-host.ts";
-import type { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SceneHost } from "../../scene-host.ts";
+import type { SimulatedNodes } from "../../nodes-scene.ts";
 import { SimulatedSource } from "./simulated-source.ts";
 
 const id = nodeId(9);
@@ -20,7 +17,7 @@ export const asError = (error: unknown): Error =>
 
 export class SimulatedStandby {
   readonly source: SimulatedSource;
-  readonly host: SimulatedHost;
+  readonly host: SceneHost;
   /** What the standby has told its operator. */
   readonly told: string[] = [];
   /** The limit that the standby shares with others. */
@@ -35,18 +32,11 @@ export class SimulatedStandby {
     this.#nodes = nodes;
     this.#limits = { ...defaultLimits, diskReserveBytes: 0, ...limits };
     this.source = new SimulatedSource(nodes);
-    const drawSalt = (): number => Math.floor(nodes.fraction() * 2 ** 32);
-    this.host = new SimulatedHost({
-      id,
-      incarnation: "far",
-      plan: [],
-      drawSalt,
-      logSizes: undefined,
-    });
+    this.host = new SceneHost({ id, incarnation: "far", random: nodes.random });
     const { members } = nodes.replica(must(nodes.running[0], "a node runs")).configuration;
     this.host.form({ clusterId: "c", members });
-    for (const each of nodes.ids) this.#watch(nodes.host(each).machine);
-    this.#watch(this.host.machine);
+    for (const each of nodes.ids) this.#watch(nodes.host(each));
+    this.#watch(this.host);
     this.start();
   }
 
@@ -59,7 +49,6 @@ export class SimulatedStandby {
   }
 
   start(): void {
-    const { files, snapshots, formed } = this.host.open();
     const time = this.#nodes.time.clock();
     const standby = new Standby({
       clock: time,
@@ -67,37 +56,26 @@ export class SimulatedStandby {
       features: this.host.features,
       pace: () => this.pace,
       addresses: () => this.source.addresses,
-      running: () => this.host.replica && { replica: this.host.replica, log: files.log },
+      running: () => this.host.replica && { replica: this.host.replica, log: this.host.log },
       differs: (detail) => this.#ended(new Error(detail)),
       log: { info: (text) => this.told.push(text), warn: (text) => this.told.push(text) },
     });
     this.#standby = standby;
-    this.host.replica = new Replica({
-      self: id,
-      incarnation: this.host.incarnation,
-      features: this.host.features,
-      formed: configuration(formed.members),
+    const replica = this.host.open({
       limits: this.#limits,
       clock: time,
-      random: { fraction: () => this.#nodes.fraction(), bytes: (count) => new Uint8Array(count) },
       network: standby,
-      ...{ log: files.log, hardState: files.hardState, machine: files.machine },
-      ...{ repairs: files.note, snapshots, space: this.host.space },
       fatal: (error) => this.#ended(error),
-      leadershipChanged: () => {},
-      configurationChanged: (now) => files.members.update(now.committed),
       warn: (text) => this.told.push(text),
     });
-    this.host.replica.start();
+    replica.start();
     standby.start();
   }
 
   /** Power loss. */
   crash(): void {
     this.#standby?.close();
-    this.host.replica?.stop();
-    this.host.replica = null;
-    this.host.disk.crash(() => this.#nodes.fraction());
+    this.host.crash();
   }
 
   /** Runs until the standby has all entries of the source. */
@@ -133,15 +111,12 @@ export class SimulatedStandby {
   }
 
   /** Compares the state after each entry with that of all other machines. */
-  #watch(machine: MemoryMachine): void {
-    const apply = machine.apply.bind(machine);
-    machine.apply = (entry: LogEntry) => {
-      const result = apply(entry);
-      const { stateHash } = machine.digest();
-      const known = this.#hashes.get(entry.index);
-      if (known === undefined) this.#hashes.set(entry.index, stateHash);
-      else assert.is(stateHash, known, `the state after entry ${entry.index}`);
-      return result;
+  #watch(host: SceneHost): void {
+    host.onApplied = () => {
+      const { appliedIndex, stateHash } = host.machine.digest();
+      const known = this.#hashes.get(appliedIndex);
+      if (known === undefined) this.#hashes.set(appliedIndex, stateHash);
+      else assert.is(stateHash, known, `the state after entry ${appliedIndex}`);
     };
   }
 }

@@ -7,7 +7,7 @@
 import { SeededRandom, type RandomStreams } from "../../../../lab/world/random.ts";
 import { Coverage, Trace } from "../../../../lab/world/trace.ts";
 import type { NodeId } from "../../../../server/raft/entry.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 import { runChosenSeeds } from "../../../sim/seed-flags.ts";
 import { asError, SimulatedStandby } from "./simulated-standby.ts";
 

@@ -38,7 +38,7 @@ test("a copy continues after a restart of the standby", () => {
   writeKeys(nodes, 300);
   const far = new SimulatedStandby(nodes);
   far.source.rateBytes = 1_000;
-  nodes.time.until(() => far.host.machine.incoming.saved !== null, 20_000);
+  nodes.time.until(() => far.host.machine.file.incoming.saved !== null, 20_000);
   far.crash();
   far.start();
   far.awaitEqual();
@@ -85,7 +85,7 @@ test("a state that differs from the source's is reported", () => {
   writeKeys(nodes, 10);
   const far = new SimulatedStandby(nodes);
   far.awaitEqual();
-  far.host.machine.stateMark = 7;
+  far.host.machine.file.silentChange = 7;
   nodes.time.run(61_000);
   assert.throws(() => far.assertAlive(), /its state at entry \d+ differs from that of the source/);
 });

@@ -5,7 +5,8 @@ import * as assert from "uvu/assert";
 import { nodeId } from "../../../../server/raft/entry.ts";
 import { isPulse } from "../../../../server/replica/condition/pulse.ts";
 import { Vitals } from "../../../../server/replica/condition/vitals.ts";
-import { SimulatedNodes, VirtualTime } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
+import { TestTime } from "../../../test-time.ts";
 
 function cluster(onMessage: SimulatedNodes["onMessage"] = () => 1) {
   const nodes = new SimulatedNodes({ count: 3 });
@@ -63,7 +64,7 @@ test("an invalid pulse is dropped", () => {
 
 test("a late loop counts only if neither work nor the disk explains it", () => {
   const slowLoopMs = (busyMs: number, blockedMs: number): number => {
-    const time = new VirtualTime();
+    const time = new TestTime();
     const vitals = new Vitals(time.clock());
     for (; time.nowMs < 4_000; time.nowMs += 400) {
       vitals.blocked(blockedMs);
@@ -75,7 +76,7 @@ test("a late loop counts only if neither work nor the disk explains it", () => {
 });
 
 test("a starved process is found although some of its pauses fall into a sync", () => {
-  const time = new VirtualTime();
+  const time = new TestTime();
   const vitals = new Vitals(time.clock());
   for (; time.nowMs < 4_000; time.nowMs += 400) {
     if (time.nowMs % 1_200 === 0) vitals.blocked(380);
@@ -85,13 +86,13 @@ test("a starved process is found although some of its pauses fall into a sync", 
 });
 
 test("one long pause of many replicas is no slow disk", () => {
-  const vitals = new Vitals(new VirtualTime().clock());
+  const vitals = new Vitals(new TestTime().clock());
   for (let replica = 0; replica < 8; replica++) vitals.synced(3_000, 3_000, 1);
   assert.is(vitals.figures.slowSyncMs, 0);
 });
 
 test("one long pause of many replicas does not make a slow disk slower", () => {
-  const time = new VirtualTime();
+  const time = new TestTime();
   const vitals = new Vitals(time.clock());
   for (; time.nowMs < 6_000; time.nowMs += 150) vitals.synced(150, 150, 1);
   time.nowMs += 3_000;
@@ -100,7 +101,7 @@ test("one long pause of many replicas does not make a slow disk slower", () => {
 });
 
 test("a sync whose end a paused process notices late is no stall", () => {
-  const vitals = new Vitals(new VirtualTime().clock());
+  const vitals = new Vitals(new TestTime().clock());
   vitals.synced(3_000, 25, 1);
   assert.is(vitals.figures.longestSyncMs, 0);
 });

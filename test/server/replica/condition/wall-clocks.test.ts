@@ -12,7 +12,8 @@ import {
 } from "../../../../server/replica/condition/node-conditions.ts";
 import { isPulse } from "../../../../server/replica/condition/pulse.ts";
 import { WallClocks } from "../../../../server/replica/condition/wall-clocks.ts";
-import { SimulatedNodes, VirtualTime } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
+import { TestTime } from "../../../test-time.ts";
 
 const hourMs = 3_600_000;
 const startMs = Date.UTC(2027, 0);
@@ -20,7 +21,7 @@ const { tickMs } = defaultLimits;
 
 /** `errorsMs` has the error of each wall clock, from node 1. The nodes after the `voters` are learners. */
 function cluster(errorsMs: readonly number[], voters = errorsMs.length) {
-  const time = new VirtualTime();
+  const time = new TestTime();
   const nodes = errorsMs.map((wallMs, at) => ({
     id: nodeId(at + 1),
     role: at < voters ? ("voter" as const) : ("learner" as const),

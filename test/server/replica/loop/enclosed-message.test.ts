@@ -8,7 +8,7 @@ import { nodeId, type NodeId } from "../../../../server/raft/entry.ts";
 import { sendHistoryMessage } from "../../../../server/replica/history/history-messages.ts";
 import { decodeEnclosed } from "../../../../server/replica/loop/enclosed-message.ts";
 import { answer, ask, ofHistory, pulse, recorded, samples } from "../../enclosed-messages.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 
 const textOf = ({ body }: Ask | Answer): string => new TextDecoder().decode(body);
 

@@ -24,8 +24,7 @@ import type { FileSyncs } from "../../../../storage/state/checkpoint.ts";
 import type { KeyValueStore } from "../../../../storage/state/key-value-store.ts";
 import { checkIndexes } from "../../../sim/index-checks.ts";
 import { Scene } from "../../../storage/store-scene.ts";
-import type { MemoryMachine } from "../../memory-machine.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 
 const { tickMs } = defaultLimits;
 const root = mkdtempSync(join(tmpdir(), "kv-index-steps-"));
@@ -38,10 +37,10 @@ test.after(() => {
 /** A sync on another thread would never end in simulated time. */
 const noSyncs: FileSyncs = { begin: (_, done) => done(null), now: () => {}, start: null };
 
-function machine(): MemoryMachine {
+function database(): KeyValueStore {
   const { store } = new Scene(join(root, `${stores.length}.sqlite`), noSyncs);
   stores.push(store);
-  return store as unknown as MemoryMachine;
+  return store;
 }
 
 class Cluster extends SimulatedNodes {
@@ -49,7 +48,7 @@ class Cluster extends SimulatedNodes {
 
   constructor(count: number, limits = {}) {
     const logSizes = { segmentBytes: 64 << 10, preallocateBytes: 64 << 10 };
-    super({ count, machine, features: knownFeatures, logSizes, limits });
+    super({ count, database, features: knownFeatures, logSizes, limits });
     this.awaitLeader();
     this.time.until(() => isActive(this.leading.configurations.committed, "indexes"), 5_000);
   }

@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { must } from "../../../../server/base/assert.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
 import type { PeerMessage } from "../../../../server/protocol/peer-message.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 
 /** A message takes 1 ms. */
 const roundTripMs = 2;

@@ -10,7 +10,7 @@ import { decodePeerMessage, PeerEncoder } from "../../../../server/replica/peers
 import { must } from "../../../../server/base/assert.ts";
 import { index, term, type NodeId } from "../../../../server/raft/entry.ts";
 import { NewerEntry } from "../../../../server/state/keys/newer-entry.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 
 /** Command 99 of a later version. */
 const newerCommand = Uint8Array.of(0x92, 99, 0xc0);
@@ -84,7 +84,7 @@ test("a committed entry of a later version ends the node before it is applied, a
     for (const id of ended) {
       assert.is((nodes.host(id).died as Error).message, told);
       assert.is(nodes.host(id).machine.applied.appliedIndex, at - 1);
-      assert.ok(nodes.host(id).machine.rows.has("k"));
+      assert.ok(nodes.host(id).machine.has("k"));
       nodes.host(id).died = null;
       nodes.start(id);
     }

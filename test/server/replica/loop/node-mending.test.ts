@@ -2,12 +2,12 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import type { SimDisk } from "../../../../lab/world/disk.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
 import { must } from "../../../../server/base/assert.ts";
 import type { NodeId } from "../../../../server/raft/entry.ts";
 import { DiskError } from "../../../../storage/disk/disk.ts";
-import type { MemoryDisk } from "../../../storage/memory-disk.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 
 const logDirectory = "group/log";
 
@@ -34,17 +34,13 @@ const isMending = (nodes: SimulatedNodes, id: NodeId): boolean =>
 /** Damages a byte at so many parts of the used bytes of the newest file of the log. */
 function damageLog(nodes: SimulatedNodes, id: NodeId, part: number): void {
   const { disk } = nodes.host(id);
-  const name = must(disk.list(logDirectory).at(-1), "there is a log");
-  disk.edit(`${logDirectory}/${name}`, (bytes) => {
-    const used = bytes.findLastIndex((byte) => byte !== 0);
-    const at = Math.floor(used * part);
-    bytes[at] = (bytes[at] ?? 0) ^ 0x10;
-  });
+  const path = `${logDirectory}/${must(disk.list(logDirectory).at(-1), "there is a log")}`;
+  disk.rot(path, Math.floor((disk.writtenBytes(path) - 1) * part), 4);
 }
 
 /** The state machine is as old as it may be: everything is to be applied from the log. */
 function forgetApplied(nodes: SimulatedNodes, id: NodeId): void {
-  nodes.host(id).machine.wipe();
+  nodes.host(id).machine.file.wipe();
 }
 
 test("a node with a damaged log is refilled while the others serve, and votes again", () => {
@@ -141,11 +137,16 @@ test("a restart in the middle of the mending goes on with it", () => {
 const noteBytes = 256;
 
 /** Returns what puts the log back as it is now, with the note of how far it is synced. */
-function copyLog(disk: MemoryDisk): () => void {
+function copyLog(disk: SimDisk): () => void {
+  const copies = [logDirectory, "group"].map((directory) => disk.copy(directory));
   const paths = [`${logDirectory}/${must(disk.list(logDirectory)[0], "a file")}`, "group/synced"];
-  const copies = paths.map((path) => [path, disk.bytes(path).slice()] as const);
   return () => {
-    for (const [path, bytes] of copies) disk.edit(path, () => bytes);
+    for (const [at, path] of paths.entries()) {
+      const file = disk.open(path, "readWrite");
+      file.truncate(0);
+      file.write(0, must(copies[at]?.get(path), "it was copied"));
+      file.sync();
+    }
   };
 }
 
@@ -181,9 +182,9 @@ test("a loss noticed on a full disk costs the vote at once, and is noted when th
   forgetApplied(nodes, poor);
   disk.capacityBytes = 1 << 20;
   disk.capacityBytes -= disk.space().freeBytes;
-  disk.beforeOperation = (operation, name) => {
+  host.beforeDiskOperation((operation, name) => {
     if (operation === "create") throw new DiskError(name, "open", "ENOSPC", "the disk is full");
-  };
+  });
   nodes.start(poor);
   nodes.time.run(2_000);
   assert.is(host.died, null);
@@ -192,7 +193,7 @@ test("a loss noticed on a full disk costs the vote at once, and is noted when th
   nodes.crash(leader);
   nodes.time.run(5_000);
   assert.is(nodes.replica(other).leadership.role === "leader", false, "there is no vote for it");
-  disk.beforeOperation = () => {};
+  host.beforeDiskOperation(() => {});
   disk.capacityBytes += noteBytes;
   nodes.time.until(() => isMending(nodes, poor), 2 * defaultLimits.diskCheckMs);
   disk.capacityBytes = Infinity;
@@ -208,7 +209,7 @@ test("a state that was made anew is taken for whole once it has caught up", () =
   const [poor] = others(nodes, leader);
   for (let i = 0; i < 20; i++) put(nodes, leader, `k${i}`);
   nodes.crash(poor);
-  nodes.host(poor).stateDamage = "a page is damaged";
+  nodes.host(poor).machine.file.isDamaged = true;
   nodes.start(poor);
   assert.ok(nodes.replica(poor).info.repairs?.state);
   assert.is(nodes.replica(poor).info.repairs?.log, null);
@@ -226,7 +227,7 @@ test("a damaged state over a compacted log costs the vote until a snapshot has r
   const { term } = nodes.replica(poor).leadership;
   nodes.crash(poor);
   nodes.crash(leader);
-  nodes.host(poor).stateDamage = "a page is damaged";
+  nodes.host(poor).machine.file.isDamaged = true;
   nodes.start(poor);
   assert.ok(nodes.replica(poor).info.repairs?.log && nodes.replica(poor).info.repairs?.state);
   assert.ok(nodes.replica(poor).leadership.term >= term, "what it knew of terms is left");

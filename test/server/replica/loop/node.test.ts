@@ -13,7 +13,7 @@ import type { WriteAnswer } from "../../../../server/replica/loop/pending-writes
 import type { PeerMessage } from "../../../../server/protocol/peer-message.ts";
 import { index, nodeId, term, type NodeId } from "../../../../server/raft/entry.ts";
 import { DiskError } from "../../../../storage/disk/disk.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 
 const others = (nodes: SimulatedNodes, id: NodeId): NodeId[] =>
   nodes.ids.filter((other) => other !== id);
@@ -152,6 +152,13 @@ test("a silent follower delays no write, and causes no election when it returns"
   assert.equal([nodes.awaitLeader(), nodes.replica(leader).leadership.term], [leader, before]);
 });
 
+/** The keys of a node, and whether each was written only once. */
+const writesOn = (nodes: SimulatedNodes, id: NodeId): string[] =>
+  [...nodes.host(id).machine.rows].map(
+    ({ key, revision, createRevision }) =>
+      `${key} ${revision === createRevision ? "once" : "again"}`,
+  );
+
 test("a write whose entry was replaced is proposed again and done once", () => {
   const nodes = new SimulatedNodes({ count: 3 });
   const old = nodes.awaitLeader();
@@ -166,7 +173,7 @@ test("a write whose entry was replaced is proposed again and done once", () => {
   assert.ok(call.answer?.ok);
   nodes.time.run(1_000);
   for (const id of nodes.ids) {
-    assert.equal(nodes.host(id).machine.history, ["put k"], `on node ${id}`);
+    assert.equal(writesOn(nodes, id), ["k once"], `on node ${id}`);
   }
 });
 
@@ -188,7 +195,7 @@ test("a forwarded write delivered twice is done once", () => {
   const call = nodes.put(follower(nodes, leader), "k", "v");
   nodes.time.until(() => call.answer !== null, 1_000);
   nodes.time.run(1_000);
-  assert.equal(nodes.host(leader).machine.history, ["put k"]);
+  assert.equal(writesOn(nodes, leader), ["k once"]);
 });
 
 test("a forwarded write that is lost is unknown, never failed", () => {
@@ -263,9 +270,9 @@ test("handing over makes another node lead within an election timeout", () => {
 test("a failed sync ends the node, and pending requests are answered with errors", () => {
   const nodes = new SimulatedNodes({ count: 3 });
   const leader = nodes.awaitLeader();
-  nodes.host(leader).disk.beforeOperation = (operation, path) => {
+  nodes.host(leader).beforeDiskOperation((operation, path) => {
     if (operation === "sync") throw new DiskError(path, operation, "EIO", "injected");
-  };
+  });
   const write = nodes.put(leader, "k", "v");
   const read = nodes.get(leader, "k");
   nodes.time.until(() => nodes.host(leader).died !== null, 1_000);

@@ -10,7 +10,8 @@ import { statusOf } from "../../../../server/replica/requests/status.ts";
 import { SharedResources } from "../../../../server/replica/sharing/shared-resources.ts";
 import { DiskError } from "../../../../storage/disk/disk.ts";
 import { HistoryScene } from "../../../storage/history-scene.ts";
-import { SimulatedNodes, VirtualTime } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
+import { TestTime } from "../../../test-time.ts";
 
 /** A cluster with one key, in which the leader or a follower waits for the sync of a put. */
 function syncingCluster(
@@ -139,7 +140,7 @@ test("an idle leader whose sync hangs still leads after 1.5 s, and is replaced a
 
 /** The leader waits for a sync. In `delay`, no timer fires for `ms`, and each process uses `share` of a processor. */
 function delayedCluster(share: number) {
-  const time = new VirtualTime();
+  const time = new TestTime();
   let processorMs = 0;
   const sharedBy = () => new SharedResources(defaultLimits, time.clock(), () => processorMs);
   const delay = (ms: number): void => {
@@ -200,9 +201,9 @@ test("a flush that cannot wait syncs the log first, and acknowledges nothing", (
   const { nodes, id, leader, replica } = syncingCluster(3, "follower");
   nodes.time.until(() => replica.appliedIndex > replica.info.stableLogIndex, 1_000);
   const synced: string[] = [];
-  nodes.host(id).disk.beforeOperation = (operation, path) => {
+  nodes.host(id).beforeDiskOperation((operation, path) => {
     if (operation === "sync") synced.push(path.slice(-4));
-  };
+  });
   replica.machine.flush();
   assert.equal(synced, [".log"]);
   nodes.time.run(100);
@@ -218,18 +219,17 @@ test("under steady writes no sync blocks, although segments begin and are delete
   const blocking: string[] = [];
   const seen = new Set<string>();
   for (const id of nodes.ids) {
-    const { disk } = nodes.host(id);
     let isExpected = false;
-    disk.inBackground = (sync) =>
+    nodes.host(id).disk.inBackground = (sync) =>
       void nodes.time.at(nodes.time.nowMs + (id === leader ? 30 : 2), () => {
         isExpected = true;
         sync();
       });
-    disk.beforeOperation = (operation, path) => {
+    nodes.host(id).beforeDiskOperation((operation, path) => {
       seen.add(operation);
       if (operation.startsWith("sync") && !isExpected) blocking.push(path);
       isExpected = false;
-    };
+    });
   }
   for (let count = 0; count < 300; count++) {
     const put = nodes.put(leader, "k", "v".repeat(50));
@@ -281,9 +281,9 @@ test("a runtime without threads may end the sync before its call returns", () =>
 test("a failed sync ends the node", () => {
   const { nodes, id, put, endSync } = syncingCluster(1, "leader");
   const failure = new DiskError("log", "fdatasync", "EIO", "the disk failed");
-  nodes.host(id).disk.beforeOperation = () => {
+  nodes.host(id).beforeDiskOperation(() => {
     throw failure;
-  };
+  });
   endSync();
   assert.is(nodes.host(id).died, failure);
   assert.is(put.answer?.ok === false && put.answer.outcome, "unknown");

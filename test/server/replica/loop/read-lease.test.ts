@@ -7,7 +7,7 @@ import type { PeerMessage } from "../../../../server/protocol/peer-message.ts";
 import type { NodeId } from "../../../../server/raft/entry.ts";
 import { knownFeatures } from "../../../../server/state/keys/known-features.ts";
 import { RaftLog } from "../../../../storage/log/raft-log.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 
 const { readLeaseMs, electionTimeoutMs, firstElectionTimeoutMs, tickMs } = defaultLimits;
 

@@ -2,12 +2,13 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import type { MapRows } from "../../../../lab/state/map-rows.ts";
 import type { Limits } from "../../../../server/limits.ts";
 import type { PeerMessage } from "../../../../server/protocol/peer-message.ts";
 import { decodeEnclosed } from "../../../../server/replica/loop/enclosed-message.ts";
 import { ReplicaDiffers } from "../../../../server/replica/loop/replica-comparison.ts";
-import { nodeId, type NodeId } from "../../../../server/raft/entry.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { index, nodeId, type NodeId } from "../../../../server/raft/entry.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 
 function put(nodes: SimulatedNodes, id: NodeId, key: string): void {
   const call = nodes.put(id, key, "v");
@@ -17,7 +18,8 @@ function put(nodes: SimulatedNodes, id: NodeId, key: string): void {
 
 /** The state changes behind the program's back, as by a bug or by damaged memory. */
 function tamper(nodes: SimulatedNodes, id: NodeId): void {
-  nodes.host(id).machine.stateMark = 1;
+  const row = { key: "tampered", value: new Uint8Array(1), contentType: null };
+  nodes.host(id).machine.readRows((rows) => (rows as MapRows).put(row, index(1)));
 }
 
 function cluster(limits: Partial<Limits> = {}): {
@@ -29,7 +31,7 @@ function cluster(limits: Partial<Limits> = {}): {
   const leader = nodes.awaitLeader();
   put(nodes, leader, "a");
   const followers = nodes.ids.filter((id) => id !== leader);
-  nodes.time.until(() => followers.every((id) => nodes.host(id).machine.rows.has("a")), 2_000);
+  nodes.time.until(() => followers.every((id) => nodes.host(id).machine.has("a")), 2_000);
   return { nodes, leader, followers };
 }
 
@@ -48,7 +50,7 @@ test("a follower that differs is named on every node and ends, to be made anew",
   const text = `the state of node ${wrong} at entry`;
   assert.is(nodes.warnings.filter((warning) => warning.startsWith(text)).length, 3, "each log");
 
-  nodes.host(wrong).stateDamage = "it differs";
+  nodes.host(wrong).machine.file.isDamaged = true;
   nodes.start(wrong);
   nodes.time.until(() => nodes.replica(leader).info.differing.length === 0, 10_000);
   assert.equal([...nodes.host(wrong).machine.rows], [...nodes.host(right).machine.rows]);
@@ -59,7 +61,7 @@ test("a member that comes back with another state is found without new entries",
   const [wrong] = followers as [NodeId, NodeId];
   nodes.crash(wrong);
   nodes.time.run(3_000);
-  tamper(nodes, wrong);
+  nodes.host(wrong).machine.file.silentChange = 1;
   nodes.start(wrong);
   nodes.time.until(() => nodes.host(wrong).died !== null, 10_000);
   assert.instance(nodes.host(wrong).died, ReplicaDiffers);
@@ -128,8 +130,8 @@ function undecided(isRecent = false): {
 }
 
 function awaitRightState(nodes: SimulatedNodes, right: NodeId, behind: NodeId): void {
-  nodes.time.until(() => nodes.host(behind).machine.rows.has("c"), 60_000);
-  assert.is(nodes.host(behind).machine.stateMark, 0);
+  nodes.time.until(() => nodes.host(behind).machine.has("c"), 60_000);
+  assert.not(nodes.host(behind).machine.has("tampered"));
   nodes.time.until(() => !nodes.replica(right).info.isDoubted, 10_000);
   put(nodes, right, "d");
 }
@@ -138,14 +140,14 @@ test("a voter that needs a snapshot does not decide, because it would be a copy 
   const { nodes, wrong, right, behind } = undecided();
   assert.is(nodes.host(right).died, null);
   assert.ok(nodes.replica(right).info.isDoubted && nodes.replica(wrong).info.isDoubted);
-  assert.not(nodes.host(behind).machine.rows.has("c"));
+  assert.not(nodes.host(behind).machine.has("c"));
 });
 
 test("a leader that goes wrong just before it makes a snapshot does not send it", () => {
   const { nodes, wrong, right, behind } = undecided(true);
   assert.is(nodes.host(right).died, null);
   assert.ok(nodes.replica(right).info.isDoubted && nodes.replica(wrong).info.isDoubted);
-  assert.not(nodes.host(behind).machine.rows.has("c"));
+  assert.not(nodes.host(behind).machine.has("c"));
 });
 
 test("a leader sends a snapshot although nobody is left to compare it with", () => {
@@ -156,10 +158,10 @@ test("a leader sends a snapshot although nobody is left to compare it with", () 
   nodes.time.run(60_000);
   for (const id of followers) {
     nodes.crash(id);
-    nodes.host(id).stateDamage = "it is gone";
+    nodes.host(id).machine.file.isDamaged = true;
   }
   for (const id of followers) nodes.start(id);
-  nodes.time.until(() => followers.every((id) => nodes.host(id).machine.rows.has("b9")), 20_000);
+  nodes.time.until(() => followers.every((id) => nodes.host(id).machine.has("b9")), 20_000);
 });
 
 test("a person decides by removing the node that is wrong", () => {
@@ -174,7 +176,7 @@ test("a person decides by deleting the directory of the node that is wrong", () 
   const { nodes, wrong, right, behind } = undecided();
   nodes.wipe(wrong);
   awaitRightState(nodes, right, behind);
-  nodes.time.until(() => nodes.host(wrong).machine.rows.has("d"), 60_000);
+  nodes.time.until(() => nodes.host(wrong).machine.has("d"), 60_000);
 });
 
 test("a learner that differs casts no doubt on the leader", () => {
@@ -184,7 +186,7 @@ test("a learner that differs casts no doubt on the leader", () => {
   const change = { kind: "add", id: learner, raft: "raft-4:1", http: "http-4:1" } as const;
   nodes.replica(leader).changeCluster({ kind: "change", change, revision }, () => {});
   nodes.add(learner);
-  nodes.time.until(() => nodes.host(learner).machine.rows.has("a"), 10_000);
+  nodes.time.until(() => nodes.host(learner).machine.has("a"), 10_000);
   // The other voters do not know the comparison.
   nodes.onMessage = (_from, to, { type }) =>
     type === "ask" && followers.includes(to) ? "lost" : 1;
@@ -213,9 +215,9 @@ const isVerdict = (message: PeerMessage): boolean =>
   message.type === "ask" && decodeEnclosed(message)?.type === "verdict";
 
 function repair(nodes: SimulatedNodes, wrong: NodeId): void {
-  nodes.host(wrong).stateDamage = "it differs";
+  nodes.host(wrong).machine.file.isDamaged = true;
   nodes.start(wrong);
-  nodes.time.until(() => nodes.host(wrong).machine.rows.has("b"), 10_000);
+  nodes.time.until(() => nodes.host(wrong).machine.has("b"), 10_000);
 }
 
 test("a repaired node is no longer named under a leader that missed the verdict", () => {

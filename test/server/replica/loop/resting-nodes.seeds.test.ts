@@ -6,7 +6,7 @@ import { defaultLimits } from "../../../../server/limits.ts";
 import { must } from "../../../../server/base/assert.ts";
 import type { NodeId } from "../../../../server/raft/entry.ts";
 import { sharedNumbers } from "../../../harness/share.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 
 /** Until all that was written is in the database. */
 const restedMs = 10_000;

@@ -4,12 +4,12 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Histogram } from "../../../../server/base/histogram.ts";
 import { Ticker } from "../../../../server/replica/loop/ticker.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { TestTime } from "../../../test-time.ts";
 
 const tickMs = 25;
 
 interface Scene {
-  readonly time: VirtualTime;
+  readonly time: TestTime;
   readonly ticker: Ticker;
   /** What each call came to, and when. */
   readonly calls: [atMs: number, count: number][];
@@ -20,7 +20,7 @@ interface Scene {
 }
 
 function started(restTicks: number, commonRestMs: number | null = null): Scene {
-  const time = new VirtualTime();
+  const time = new TestTime();
   const clock = time.clock();
   const calls: Scene["calls"] = [];
   const lag = new Histogram();

@@ -7,7 +7,7 @@ import { barrierMs } from "../../../../server/replica/members/barriers.ts";
 import type { NodeId } from "../../../../server/raft/entry.ts";
 import type { ObjectAnswer } from "../../../../server/store/objects.ts";
 import { isPulse } from "../../../../server/replica/condition/pulse.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 
 /** Asks `id` for a barrier at its newest entry. */
 function ask(nodes: SimulatedNodes, id: NodeId) {

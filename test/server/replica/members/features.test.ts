@@ -16,7 +16,7 @@ import {
 } from "../../../../server/raft/configuration.ts";
 import { index, nodeId, type NodeId } from "../../../../server/raft/entry.ts";
 import { NewerEntry } from "../../../../server/state/keys/newer-entry.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 
 const member = (id: number, role: Member["role"] = "voter"): Member => ({
   id: nodeId(id),
@@ -146,24 +146,25 @@ test("each member's features are known, and which of them an upgrade waits for",
 
 test("the state is marked for versions without features before the log needs one", () => {
   const nodes = clusterKnowing(["a"], ["a"], []);
-  assert.ok(nodes.ids.every((id) => !nodes.host(id).machine.needsFeatures));
+  assert.ok(nodes.ids.every((id) => !nodes.host(id).machine.file.needsFeatures));
   upgrade(nodes, nodeId(3), ["a"]);
   for (const id of nodes.ids) {
     const { log, machine } = nodes.host(id);
     const append = log.append.bind(log);
     log.append = (entries) => {
       const text = Buffer.concat(entries.map(({ data }) => data)).toString("latin1");
-      if (text.includes('"features"')) assert.ok(machine.needsFeatures);
+      if (text.includes('"features"')) assert.ok(machine.file.needsFeatures);
       return append(entries);
     };
   }
   nodes.time.until(() => isInForceEverywhere(nodes, "a"), 2_000);
-  assert.ok(nodes.ids.every((id) => nodes.host(id).machine.needsFeatures));
+  assert.ok(nodes.ids.every((id) => nodes.host(id).machine.file.needsFeatures));
 });
 
 test("a version that does not know a feature in force ends, before it applies anything", () => {
   const nodes = clusterKnowing(["a"], ["a"], ["a"]);
   nodes.time.until(() => isInForceEverywhere(nodes, "a"), 2_000);
+  nodes.host(nodeId(1)).machine.sync();
   const { revision } = nodes.replica(nodeId(1)).configuration;
   const told = `entry ${revision} needs a newer kv; this node's data is unharmed`;
   for (let start = 0; start < 2; start++) {

@@ -9,7 +9,7 @@ import type {
 } from "../../../../server/replica/members/membership.ts";
 import { memberOf, voters } from "../../../../server/raft/configuration.ts";
 import { nodeId, type NodeId } from "../../../../server/raft/entry.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 
 const healMs = 10_000;
 
@@ -529,7 +529,7 @@ test("a replacement that is repeated before the new machine starts keeps the vot
 /** The state's file is found damaged at a start, and the log does not reach back to its beginning. */
 function damageState(nodes: SimulatedNodes, id: NodeId): void {
   nodes.crash(id);
-  nodes.host(id).stateDamage = "a page is damaged";
+  nodes.host(id).machine.file.isDamaged = true;
 }
 
 const compacting = { logEntriesMax: 2, logTailBytesMin: 1, checkpointBytes: 1 };
@@ -570,7 +570,7 @@ test("a node whose others were all removed keeps what is left, and does not wait
   putMany(nodes, last);
   damageState(nodes, last);
   assert.throws(() => nodes.start(last), /a page is damaged/);
-  assert.is(nodes.host(last).stateDamage, "a page is damaged", "it was left where it is");
+  assert.ok(nodes.host(last).machine.file.isDamaged, "it was left where it is");
 });
 
 test("five nodes go on without two, and take both in again", () => {

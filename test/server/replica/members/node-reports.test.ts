@@ -14,14 +14,14 @@ import type { Network } from "../../../../server/ports.ts";
 import { index, nodeId, type NodeId } from "../../../../server/raft/entry.ts";
 import type { Raft } from "../../../../server/raft/raft.ts";
 import type { Status } from "../../../../server/store/store.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { TestTime } from "../../../test-time.ts";
 
 const ids = [nodeId(1), nodeId(2), nodeId(3)];
 const body = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 /** Node 1 of three. Node 3 is not connected. */
 function scene(features: readonly string[] = ["node-reports"]) {
-  const time = new VirtualTime();
+  const time = new TestTime();
   const sent: string[] = [];
   const members = ids.map((id) => ({ id }));
   const configuration = { members, features };

@@ -9,10 +9,10 @@ import { defaultLimits } from "../../../../server/limits.ts";
 import { index } from "../../../../server/raft/entry.ts";
 import { whenWithin } from "../../../../server/replica/requests/replica-calls.ts";
 import { Watches } from "../../../../server/replica/watch/watches.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { TestTime } from "../../../test-time.ts";
 
 function scene() {
-  const time = new VirtualTime();
+  const time = new TestTime();
   const clock = time.clock();
   const watches = new Watches({ clock, limits: defaultLimits, appliedIndex: index(10) });
   const node = { ageMs: 0 as number | null };

@@ -9,7 +9,7 @@ import type { ClusterAnswer } from "../../../../server/replica/members/membershi
 import { must } from "../../../../server/base/assert.ts";
 import { memberOf } from "../../../../server/raft/configuration.ts";
 import { index, type NodeId } from "../../../../server/raft/entry.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 
 function started(): { nodes: SimulatedNodes; leader: NodeId; late: NodeId; other: NodeId } {
   const nodes = new SimulatedNodes({ count: 3 });

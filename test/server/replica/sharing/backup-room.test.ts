@@ -11,14 +11,14 @@ import { DiskMonitor } from "../../../../server/replica/loop/space/disk-monitor.
 import { Backups } from "../../../../server/replica/requests/backups.ts";
 import { SharedResources } from "../../../../server/replica/sharing/shared-resources.ts";
 import type { MadeBackup } from "../../../../server/store/backup.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { TestTime } from "../../../test-time.ts";
 
 const mb = 1e6;
 /** For a small replica: one and a half watermarks, and the margin. */
 const keptMb = 130;
 
 class SmallNode {
-  readonly time = new VirtualTime();
+  readonly time = new TestTime();
   readonly clock = this.time.clock();
   readonly shared: SharedResources;
   /** "history" if history was deleted, and each state of the disk other than "ok". */

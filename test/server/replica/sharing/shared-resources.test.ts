@@ -9,7 +9,7 @@ import {
 } from "../../../../server/replica/sharing/shared-resources.ts";
 import { KeyedRing } from "../../../../storage/rows/keyed-ring.ts";
 import { HistoryScene } from "../../../storage/history-scene.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { TestTime } from "../../../test-time.ts";
 
 function joined(shared: SharedResources, count: number) {
   return Array.from({ length: count }, () => {
@@ -26,7 +26,7 @@ function joined(shared: SharedResources, count: number) {
 
 /** Two replicas with watches and a history. */
 function twoReplicas(limits: Partial<Limits>): [HistoryScene, HistoryScene] {
-  const shared = new SharedResources({ ...defaultLimits, ...limits }, new VirtualTime().clock());
+  const shared = new SharedResources({ ...defaultLimits, ...limits }, new TestTime().clock());
   const replica = (): HistoryScene => {
     const scene = new HistoryScene(limits, 1, shared);
     const historyBytes = (): number => scene.history.bytes;
@@ -37,7 +37,7 @@ function twoReplicas(limits: Partial<Limits>): [HistoryScene, HistoryScene] {
 }
 
 test("the parts shrink as replicas come, and are whole again when they have gone", () => {
-  const shared = new SharedResources(defaultLimits, new VirtualTime().clock());
+  const shared = new SharedResources(defaultLimits, new TestTime().clock());
   const all = joined(shared, 64);
   assert.equal(new Set(all.map(({ part }) => part)), new Set([1 / 16]));
   assert.is(shared.limits.flushBytes, defaultLimits.flushBytes / 16);
@@ -50,7 +50,7 @@ test("the parts shrink as replicas come, and are whole again when they have gone
 test("a minimum does not raise a limit that the operator has set lower", () => {
   const shared = new SharedResources(
     { ...defaultLimits, watchChangesMax: 16 },
-    new VirtualTime().clock(),
+    new TestTime().clock(),
   );
   joined(shared, 64);
   assert.is(shared.limits.watchChangesMax, 16);
@@ -71,7 +71,7 @@ test("a cache that gets a smaller part frees its memory, and stays within that p
 test("one replica cannot take the memory for waiting writes from the others", () => {
   const shared = new SharedResources(
     { ...defaultLimits, pendingWriteBytesMax: 1_600 },
-    new VirtualTime().clock(),
+    new TestTime().clock(),
   );
   joined(shared, 4);
   const taken = [1, 2, 3, 4].map(() => {

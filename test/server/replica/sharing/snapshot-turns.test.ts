@@ -7,7 +7,8 @@ import type { PeerMessage } from "../../../../server/protocol/peer-message.ts";
 import { must } from "../../../../server/base/assert.ts";
 import { nodeId, type NodeId } from "../../../../server/raft/entry.ts";
 import { SharedResources } from "../../../../server/replica/sharing/shared-resources.ts";
-import { SimulatedNodes, VirtualTime } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
+import { TestTime } from "../../../test-time.ts";
 import { small, writeKeys } from "../../snapshot-scene.ts";
 
 /** A transfer takes about a second. */
@@ -26,7 +27,7 @@ interface Transfer {
 
 /** One group for each pair of a leader and a follower. Each follower has just started, and needs a snapshot. */
 function laggingGroups(pairs: readonly (readonly [number, number])[]) {
-  const time = new VirtualTime();
+  const time = new TestTime();
   const machines = [1, 2, 3].map(() => new SharedResources(limits, time.clock()));
   const sharedBy = (id: NodeId): SharedResources => must(machines[id - 1], "there are three");
   const groups = pairs.map(([leader, follower], count) => {

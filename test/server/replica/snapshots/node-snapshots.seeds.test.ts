@@ -35,11 +35,8 @@ test("the log stays short under writes, on every node, and nothing is lost", () 
 test("nothing is compacted that the state machine might lose", () => {
   const nodes = cluster();
   const leader = nodes.awaitLeader();
-  const { machine } = nodes.host(leader);
-  const sync = machine.sync.bind(machine);
-  let synced = 0;
-  machine.sync = () => (synced = sync());
   writeKeys(nodes, 300);
+  const synced = nodes.host(leader).machine.file.syncedIndex;
   assert.ok(synced > 0);
   assert.ok(nodes.replica(leader).info.firstLogIndex <= synced + 1);
 });
@@ -54,7 +51,7 @@ test("the tail is short where the state is small, and longer where it is large",
   ].map(([stateBytes = 0, reusableBytes = 0]) => {
     const nodes = cluster(limits);
     for (const id of nodes.ids) {
-      Object.assign(nodes.host(id).machine, { stateBytes, reusableBytes });
+      nodes.host(id).machine.fixSizes({ stateBytes, reusableBytes });
     }
     writeKeys(nodes, 600);
     nodes.time.run(10_000);
@@ -144,7 +141,7 @@ test("reads and writes go on while a snapshot is made and sent", () => {
   const nodes = cluster({ snapshotTickSteps: 1 });
   const down = lagging(nodes);
   // Of a large state so much of the log stays as is written until it has arrived.
-  for (const id of nodes.running) nodes.host(id).machine.stateBytes = 1 << 20;
+  for (const id of nodes.running) nodes.host(id).machine.fixSizes({ stateBytes: 1 << 20 });
   nodes.start(down);
   let chunks = 0;
   let answered = 0;
@@ -165,7 +162,7 @@ test("beside few writes a snapshot is sent a piece a tick, and without them as f
   const [beside = 0, alone = 0] = [true, false].map((isBusy) => {
     const nodes = cluster({ snapshotTickBytes: 5_000, snapshotLeisureBytes: 1_000 });
     const down = lagging(nodes);
-    for (const id of nodes.running) nodes.host(id).machine.stateBytes = 1 << 20;
+    for (const id of nodes.running) nodes.host(id).machine.fixSizes({ stateBytes: 1 << 20 });
     nodes.time.run(2_000);
     if (isBusy) writeKeys(nodes, 1);
     nodes.start(down);
@@ -383,19 +380,17 @@ test("power loss at every disk operation of taking a snapshot in", () => {
     const nodes = cluster({}, at);
     const down = lagging(nodes);
     nodes.start(down);
-    const { disk } = nodes.host(down);
     let count = 0;
     let isOver = false;
-    disk.beforeOperation = (_operation, path) => {
+    nodes.host(down).beforeDiskOperation((_operation, path) => {
       isOver ||= nodes.host(down).machine.applied.appliedIndex > 200 && path.includes("00");
       if (isOver || path.includes("hard-state")) return;
       if (++count === at) throw new Error("power loss");
-    };
+    });
     nodes.time.until(() => nodes.host(down).died !== null || isOver, 30_000);
     if (isOver) break;
     points++;
     nodes.host(down).died = null;
-    disk.beforeOperation = () => {};
     nodes.start(down);
     awaitEqual(nodes);
   }
@@ -517,7 +512,7 @@ test("a follower that breaks off again and again does not keep the log for ever"
   const nodes = cluster();
   const down = lagging(nodes);
   nodes.start(down);
-  for (const id of nodes.ids) nodes.host(id).machine.stateBytes = 8 << 10;
+  for (const id of nodes.ids) nodes.host(id).machine.fixSizes({ stateBytes: 8 << 10 });
   let crashes = 0;
   nodes.onMessage = (_, to, message) => {
     if (to !== down || !isLastChunk(message)) return 1;

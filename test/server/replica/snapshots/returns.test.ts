@@ -8,7 +8,7 @@ import type { Limits } from "../../../../server/limits.ts";
 import { Copies, CopyFeed } from "../../../../server/features/standby/copy-feed.ts";
 import type { SnapshotStore } from "../../../../server/ports.ts";
 import { index } from "../../../../server/raft/entry.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { TestTime } from "../../../test-time.ts";
 import { awaitEqual, cluster, lagging, other } from "../../snapshot-scene.ts";
 
 const logBytesMax = 12 << 10;
@@ -193,7 +193,7 @@ test("a snapshot that is sent from a slow disk blocks briefly, and still overtak
 });
 
 test("a copy for a fast standby leaves clients half of the time", () => {
-  const time = new VirtualTime();
+  const time = new TestTime();
   let readMs = 0;
   const read = (): Uint8Array => {
     time.nowMs += 20;
@@ -234,7 +234,7 @@ test("a copy keeps its share of the time, however long its steps and its pauses 
 
 test("a copy is deleted after its last standby has left, however long it takes to make", () => {
   for (const makingMs of [10_000, 60_000]) {
-    const time = new VirtualTime();
+    const time = new TestTime();
     let leftMs = 0;
     const store = {
       newest: null as object | null,

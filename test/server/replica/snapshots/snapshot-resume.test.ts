@@ -24,7 +24,7 @@ function interrupted(limits: Partial<Limits> = {}) {
     link.offsets.push(message.offset);
     return 1;
   };
-  const { incoming } = nodes.host(down).machine;
+  const { incoming } = nodes.host(down).machine.file;
   nodes.start(down);
   nodes.time.until(() => incoming.saved !== null, 20_000);
   const sent = () => must(nodes.host(leader).snapshots, "it runs").newest;
@@ -59,8 +59,7 @@ test("a transfer continues after a connection was broken for longer than its tim
 
 test("a receiver that loses power after every few chunks gets the whole snapshot", () => {
   const { nodes, down, link } = interrupted();
-  const { machine } = nodes.host(down);
-  const isInstalled = (): boolean => machine.applied.appliedIndex > 200;
+  const isInstalled = (): boolean => nodes.host(down).machine.applied.appliedIndex > 200;
   let restarts = 0;
   for (; !isInstalled(); restarts++) {
     assert.ok(restarts < 20, "it makes progress");

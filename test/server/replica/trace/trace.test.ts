@@ -7,7 +7,7 @@ import type { TraceAnswer, WriteTrace } from "../../../../server/store/trace.ts"
 import { EntryTimes, tracedEntries } from "../../../../server/replica/trace/entry-times.ts";
 import { mergedTrace } from "../../../../server/replica/trace/merged-trace.ts";
 import { client } from "../../asker.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 
 function traced(nodes: SimulatedNodes, id: NodeId, revision: number): TraceAnswer {
   let answer: TraceAnswer | null = null;

@@ -14,10 +14,10 @@ import { MapRows } from "../../../../lab/state/map-rows.ts";
 import { SimDisk } from "../../../../lab/world/disk.ts";
 import { SeededRandom } from "../../../../lab/world/random.ts";
 import { KeyCountNote } from "../../../../storage/directory/key-count-note.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { TestTime } from "../../../test-time.ts";
 
 class Scene {
-  readonly time = new VirtualTime();
+  readonly time = new TestTime();
   readonly rows = new Map<string, Row>();
   readonly watches = new Watches({
     clock: this.time.clock(),
@@ -86,7 +86,7 @@ test("the number of the last flush serves the next start, unless the rows are ot
   const disk = new SimDisk(new SeededRandom(1));
   let hash = "counted";
   const keyCount = new KeyCountNote(disk, "g", () => hash);
-  const options = { clock: new VirtualTime().clock(), limits: defaultLimits, keyCount };
+  const options = { clock: new TestTime().clock(), limits: defaultLimits, keyCount };
   const start = (): Watches => new Watches({ ...options, appliedIndex: index(0) });
   const first = start();
   first.keys.add({ type: "count", count: 5_000, rest: null });

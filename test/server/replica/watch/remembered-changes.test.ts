@@ -18,7 +18,7 @@ import { Watches } from "../../../../server/replica/watch/watches.ts";
 import { Random } from "../../../raft/random.ts";
 import { MapRequests } from "../../../../lab/state/map-requests.ts";
 import { MapRows } from "../../../../lab/state/map-rows.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { TestTime } from "../../../test-time.ts";
 
 const limits = {
   watchersMax: 500,
@@ -30,7 +30,7 @@ const limits = {
 
 /** A node, and the one that is started in its place. */
 class Scene {
-  readonly time = new VirtualTime();
+  readonly time = new TestTime();
   readonly rows = new MapRows(new Map<string, Row>());
   readonly requests = new MapRequests();
   watches: Watches;

@@ -8,12 +8,12 @@ import type { Watcher } from "../../../../server/replica/watch/watcher.ts";
 import { prefixRange } from "../../../../server/state/commands/key-range.ts";
 import type { WatchEvent } from "../../../../server/store/watching.ts";
 import { HistoryScene, valueText } from "../../../storage/history-scene.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { TestTime } from "../../../test-time.ts";
 
 const large = (mark: number): string => String(mark).padEnd(100_000);
 
 function sceneWith(limits: Partial<Limits> = {}) {
-  const time = new VirtualTime();
+  const time = new TestTime();
   const shared = new SharedResources(defaultLimits, time.clock());
   const scene = new HistoryScene({ watchChangesMax: 1_000, ...limits }, 1, shared);
   const watch = (prefix: string, since: number | null = null): Watcher => {

@@ -6,7 +6,7 @@ import { defaultLimits } from "../../../../server/limits.ts";
 import type { NodeId } from "../../../../server/raft/entry.ts";
 import { Watches } from "../../../../server/replica/watch/watches.ts";
 import type { WatchBatch, Watcher } from "../../../../server/replica/watch/watcher.ts";
-import { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../nodes-scene.ts";
 
 /** One client that follows one node, over all of its lives. */
 class Follower {
@@ -100,6 +100,8 @@ test("watchers of every node see one sequence, over leader changes and restarts"
       acknowledged.push(`${answer.result.revision} put ${key} ${value}`);
     }
     const victim = nodes.awaitLeader();
+    // A watch cannot begin after the applied index, so the power loss must not lower that index.
+    nodes.host(victim).machine.sync();
     nodes.crash(victim);
     nodes.awaitLeader();
     nodes.start(victim);

@@ -19,7 +19,7 @@ import { Watches, type WatchLimits } from "../../../../server/replica/watch/watc
 import type { WatchBatch, Watcher } from "../../../../server/replica/watch/watcher.ts";
 import { MapRequests } from "../../../../lab/state/map-requests.ts";
 import { MapRows } from "../../../../lab/state/map-rows.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { TestTime } from "../../../test-time.ts";
 
 const limits: WatchLimits = {
   watchersMax: 8,
@@ -41,7 +41,7 @@ const all: Watched = { kind: "prefix", prefix: "" };
 
 /** A node that applies what it is given, and its watchers. */
 class Scene {
-  readonly time = new VirtualTime();
+  readonly time = new TestTime();
   readonly rows = new Map<string, Row>();
   readonly watches: Watches;
   readonly #watched: WatchedRows;
@@ -91,10 +91,10 @@ class Reader {
   readonly events: ChangeEvent[] = [];
   readonly progress: number[] = [];
   end: string | null = null;
-  readonly #time: VirtualTime;
+  readonly #time: TestTime;
   #isAsking = false;
 
-  constructor(watcher: Watcher, time: VirtualTime) {
+  constructor(watcher: Watcher, time: TestTime) {
     this.watcher = watcher;
     this.#time = time;
   }

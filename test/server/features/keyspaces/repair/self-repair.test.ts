@@ -19,7 +19,7 @@ import { nodeId } from "../../../../../server/raft/entry.ts";
 import { changed, nextStep } from "../../../../../server/replica/members/member-change.ts";
 import { memberOfShard, steeringStep } from "../../../../../server/replica/shards/steering.ts";
 import { emptyCatalog, newShard } from "../../../../../server/state/catalog/catalog.ts";
-import { VirtualTime } from "../../../simulated-nodes.ts";
+import { TestTime } from "../../../../test-time.ts";
 
 interface Scene {
   /** One letter for each node. Default: nine nodes in three zones. */
@@ -175,7 +175,7 @@ for (const [name, scene, outcome] of cases) {
 }
 
 test("a vote waits a minute for the learners of its zone, also after a long maintenance", async () => {
-  const time = new VirtualTime();
+  const time = new TestTime();
   let survey = sourcesOf({});
   const targets = new Set<number>();
   const replica = {

@@ -2,6 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { SimDisk } from "../../../../../lab/world/disk.ts";
+import { SeededRandom } from "../../../../../lab/world/random.ts";
 import { defaultLimits } from "../../../../../server/limits.ts";
 import { configuration } from "../../../../../server/raft/configuration.ts";
 import { nodeId } from "../../../../../server/raft/entry.ts";
@@ -12,8 +14,7 @@ import { machineNumbers } from "../../../../../server/state/commands/command-hea
 import type { Command, PlainCommand } from "../../../../../server/state/commands/command.ts";
 import { transactionOf } from "../../../../../server/state/commands/transaction.ts";
 import { ReservedSpace } from "../../../../../storage/disk/reserved-space.ts";
-import { MemoryDisk } from "../../../../storage/memory-disk.ts";
-import { MemoryMachine } from "../../../memory-machine.ts";
+import { TestMachine } from "../../../test-machine.ts";
 
 const self = nodeId(1);
 const remove = { op: "delete", key: "k" } as const;
@@ -25,7 +26,7 @@ const forDay = (command: PlainCommand) =>
 const forMinutes = (command: PlainCommand) => ({ ...forDay(command), isShortLived: true }) as const;
 
 /** `freePart` is the free space as a part of the watermark. */
-function monitorAt(freePart: number, machine = new MemoryMachine()): DiskMonitor {
+function monitorAt(freePart: number, machine = new TestMachine()): DiskMonitor {
   const freeBytes = freePart * defaultLimits.diskFreeBytesMin;
   return new DiskMonitor({
     limits: defaultLimits,
@@ -43,7 +44,7 @@ function ruleAt(freePart: number, features = ["lasting-requests"]): (command: Co
   const members = [
     { id: self, role: "voter", raft: "a:1", http: "a:2", incarnation: "0" },
   ] as const;
-  const machine = new MemoryMachine();
+  const machine = new TestMachine();
   machine.applied = { ...machine.applied, configuration: configuration(members, { features }) };
   const { own, shortage } = monitorAt(freePart, machine);
   if (own === "ok") return () => false;
@@ -99,11 +100,11 @@ test("a disk that is low again and again is logged twice, with the space that a 
 
 test("few inodes make a disk low, unless it reports no inodes, or creates files with 0 free", () => {
   const lines: string[] = [];
-  const disk = new MemoryDisk();
+  const disk = new SimDisk(new SeededRandom(1));
   disk.makeDirectory("node");
   const monitor = new DiskMonitor({
     limits: { ...defaultLimits, diskReserveBytes: 0 },
-    machine: new MemoryMachine(),
+    machine: new TestMachine(),
     space: new ReservedSpace(disk, "node"),
     warn: (line) => void lines.push(line),
   });
@@ -124,10 +125,10 @@ for (const [behaviour, free, total, expected] of [
   ["does not grow on a disk that is almost low", 80, 2_000, [4, 4, 4, 4]],
 ] as const) {
   test(`the reserve ${behaviour}`, () => {
-    const disk = new MemoryDisk();
+    const disk = new SimDisk(new SeededRandom(1));
     disk.makeDirectory("node");
     disk.space = () => ({ freeBytes: free << 20, totalBytes: total << 20 });
-    const machine = new MemoryMachine();
+    const machine = new TestMachine();
     const space = new ReservedSpace(disk, "node");
     const monitor = new DiskMonitor({ limits: defaultLimits, machine, space, warn: () => {} });
     const sizes = [0, 3, 10, 0].map((pending, turn) => {

@@ -8,8 +8,8 @@ import { encodeJson } from "../../../../../server/protocol/peer-json.ts";
 import { index, nodeId, term, type NodeId } from "../../../../../server/raft/entry.ts";
 import { isPulse } from "../../../../../server/replica/condition/pulse.ts";
 import { encodeCommand } from "../../../../../server/state/commands/command-codec.ts";
-import { MemoryMachine } from "../../../memory-machine.ts";
-import { SimulatedNodes } from "../../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../../nodes-scene.ts";
+import type { TestMachine } from "../../../test-machine.ts";
 
 type Call = { answer: WriteAnswer | null };
 
@@ -52,11 +52,11 @@ function read(nodes: SimulatedNodes, id: NodeId, key: string): string | undefine
   return call.answer;
 }
 
-/** Its `dataBytes` follow its rows. */
-function measuredMachine(): MemoryMachine {
-  const machine = new MemoryMachine();
-  const get = () => [...machine.rows.values()].reduce((sum, { value }) => sum + value.length, 0);
-  return Object.defineProperty(machine, "dataBytes", { get });
+/** `dataBytes` follow the rows at once, and not only at checkpoints. `stateBytes` decide the watermark. */
+function measure(machine: TestMachine): void {
+  const get = () => [...machine.rows].reduce((sum, { value }) => sum + value.length, 0);
+  Object.defineProperty(machine, "dataBytes", { get });
+  machine.fixSizes({ stateBytes: 12 << 10 });
 }
 
 function started(limits: Partial<Limits> = {}): {
@@ -65,7 +65,7 @@ function started(limits: Partial<Limits> = {}): {
 } {
   const nodes = new SimulatedNodes({
     count: 3,
-    machine: measuredMachine,
+    onOpened: measure,
     limits: { diskFreeBytesMin: 0, ...limits },
   });
   const leader = nodes.awaitLeader();
@@ -124,10 +124,10 @@ test("the low disk of an earlier version stops additions until its report ends, 
 
 /** The disk has `bytes` free, and is so large that its watermark is `diskFreeBytesMin`. The data counts too. */
 function shrink(nodes: SimulatedNodes, id: NodeId, bytes: number): void {
-  const { disk, machine } = nodes.host(id);
-  const sizeBytes = machine.dataBytes + bytes;
-  disk.space = () => ({
-    freeBytes: Math.max(0, sizeBytes - machine.dataBytes),
+  const host = nodes.host(id);
+  const sizeBytes = host.machine.dataBytes + bytes;
+  host.disk.space = () => ({
+    freeBytes: Math.max(0, sizeBytes - host.machine.dataBytes),
     totalBytes: 2 ** 40,
   });
 }
@@ -428,12 +428,12 @@ for (const earlier of [0, 1]) {
 test("full databases stop applying; what is applied can be read, and it goes on by itself", () => {
   const { nodes, leader } = started();
   const machines = nodes.ids.map((id) => nodes.host(id).machine);
-  for (const machine of machines) machine.isFull = true;
+  for (const machine of machines) machine.file.isFull = true;
   nodes.time.run(defaultLimits.flushMs + 3 * reportMs);
   assert.is(nodes.replica(leader).info.disk.room, "full");
   assert.is(read(nodes, leader, "a"), "1");
   for (const id of nodes.ids) assert.equal(answered(nodes, nodes.put(id, "b", "2")), refused);
-  for (const machine of machines) machine.isFull = false;
+  for (const machine of machines) machine.file.isFull = false;
   nodes.time.run(3 * reportMs);
   assert.ok(answered(nodes, nodes.put(leader, "b", "2"))?.ok);
   assertAlive(nodes);
@@ -512,6 +512,14 @@ for (const count of [1, 2]) {
   });
 }
 
+/** A power loss after the system has written the reserve to the disk. The node itself never syncs that file. */
+function crashLater(nodes: SimulatedNodes, id: NodeId): void {
+  const { disk } = nodes.host(id);
+  if (disk.exists("group/reserve")) disk.open("group/reserve", "readWrite").sync();
+  disk.syncDirectory("group");
+  nodes.crash(id);
+}
+
 for (const [room, diskReserveBytes, freeBytes] of [
   ["its reserve", 1 << 20, 0],
   ["less space than its log preallocates", 0, 150_000],
@@ -521,11 +529,11 @@ for (const [room, diskReserveBytes, freeBytes] of [
     const nodes = new SimulatedNodes({ count: 3, logSizes, limits: { diskReserveBytes } });
     const late = other(nodes, nodes.awaitLeader());
     for (let round = 0; round < 6; round++) {
-      nodes.crash(late);
+      crashLater(nodes, late);
       const leader = nodes.awaitLeader();
       nodes.time.run(reportMs);
       assert.ok(answered(nodes, nodes.put(leader, "a", "x".repeat(100_000)))?.ok);
-      for (const id of nodes.running) nodes.crash(id);
+      for (const id of nodes.running) crashLater(nodes, id);
       for (const id of [leader, late]) {
         const { disk } = nodes.host(id);
         disk.capacityBytes = disk.usedBytes + freeBytes;
@@ -551,7 +559,7 @@ test("after a restart on low disks, a follower with a full database serves until
   nodes.crash(late);
   add(nodes, leader, 20);
   for (const id of nodes.running) nodes.crash(id);
-  nodes.host(late).machine.isFull = true;
+  nodes.host(late).machine.file.isFull = true;
   for (const id of nodes.ids) {
     shrink(nodes, id, 100_000);
     nodes.start(id);

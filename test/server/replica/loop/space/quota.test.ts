@@ -29,8 +29,7 @@ import { isActive, knownFeatures } from "../../../../../server/state/keys/known-
 import type { FileSyncs } from "../../../../../storage/state/checkpoint.ts";
 import type { KeyValueStore } from "../../../../../storage/state/key-value-store.ts";
 import { Scene } from "../../../../storage/store-scene.ts";
-import type { MemoryMachine } from "../../../memory-machine.ts";
-import { SimulatedNodes } from "../../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../../nodes-scene.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kv-quota-"));
 const stores: KeyValueStore[] = [];
@@ -45,14 +44,14 @@ const overQuota: WriteAnswer = { ok: false, error: "overQuota", outcome: "not_ap
 const noSyncs: FileSyncs = { begin: (_, done) => done(null), now: () => {}, start: null };
 
 function cluster() {
-  const machine = (): MemoryMachine => {
+  const database = (): KeyValueStore => {
     const { store } = new Scene(join(root, `${stores.length}.sqlite`), noSyncs);
     stores.push(store);
-    return store as unknown as MemoryMachine;
+    return store;
   };
   const nodes = new SimulatedNodes({
     count: 3,
-    machine,
+    database,
     features: knownFeatures,
     logSizes: { segmentBytes: 64 << 10, preallocateBytes: 64 << 10 },
   });

@@ -4,17 +4,17 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { term, type NodeId } from "../../../../../server/raft/entry.ts";
 import { DiskError } from "../../../../../storage/disk/disk.ts";
-import { SimulatedNodes } from "../../../simulated-nodes.ts";
+import { SimulatedNodes } from "../../../nodes-scene.ts";
 import { awaitEqual, cluster, other, writeKeys } from "../../../snapshot-scene.ts";
 
 /** Returns a function that gives the room back. */
 function rejectVotes(nodes: SimulatedNodes, id: NodeId): () => void {
-  const { disk } = nodes.host(id);
-  disk.beforeOperation = (operation, path) => {
+  const host = nodes.host(id);
+  host.beforeDiskOperation((operation, path) => {
     if (operation === "write" && path.endsWith("hard-state"))
       throw new DiskError(path, operation, "ENOSPC", "no room");
-  };
-  return () => (disk.beforeOperation = () => {});
+  });
+  return () => host.beforeDiskOperation(() => {});
 }
 
 test("an unsaved vote elects no leader, and the election ends when there is room", () => {
