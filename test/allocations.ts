@@ -1,5 +1,6 @@
 /** Counts the objects that a program allocates. The program runs on Bun, without its collector and its optimizer. */
 
+import type * as Jsc from "bun:jsc";
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { installedBun } from "../scripts/build-inputs.js";
@@ -14,6 +15,6 @@ export function countedBy(program: URL): unknown {
 
 /** For the program: its objects so far. */
 export function objectCount(): number {
-  const { heapStats } = import.meta.require("bun:jsc") as typeof import("bun:jsc");
+  const { heapStats } = import.meta.require("bun:jsc") as typeof Jsc;
   return Object.values(heapStats().objectTypeCounts).reduce((sum, count) => sum + count, 0);
 }

@@ -249,8 +249,8 @@ test("reads do not wait for a round whose answers are lost", () => {
 
 test("a request with a token allocates few objects between the socket and the replica", () => {
   const counts = countedBy(new URL("request-cost-program.ts", import.meta.url));
-  const { put, get } = counts as { put: number; get: number };
-  assert.ok(put > 5 && put < 28 && get > 5 && get < 22, JSON.stringify(counts));
+  const { put: ofPut, get: ofGet } = counts as { put: number; get: number };
+  assert.ok(ofPut > 5 && ofPut < 28 && ofGet > 5 && ofGet < 22, JSON.stringify(counts));
 });
 
 test.run();
