@@ -3,7 +3,6 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { rangeRowsMax } from "../../server/state/commands/transaction.ts";
-import { index } from "../../server/raft/entry.ts";
 import { LineExecutor } from "../../repl/line-executor.ts";
 import { PromptStore } from "./prompt-store.ts";
 

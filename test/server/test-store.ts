@@ -11,16 +11,13 @@
 
 import { incarnationOf, memberNamed } from "../../lab/process/directories.ts";
 import { labOptions } from "../../lab/process/options.ts";
-import { MachineFile, SimMachine } from "../../lab/state/machine.ts";
-import { SimDisk } from "../../lab/world/disk.ts";
 import { SeededRandom } from "../../lab/world/random.ts";
 import { systemClock } from "../../node/process/system.ts";
 import { ReplicaStore } from "../../server/app/replica-store.ts";
-import { assert, must } from "../../server/base/assert.ts";
+import { assert } from "../../server/base/assert.ts";
 import type { Clock } from "../../server/ports.ts";
-import { configuration } from "../../server/raft/configuration.ts";
 import { index, nodeId, type NodeId } from "../../server/raft/entry.ts";
-import { Replica } from "../../server/replica/loop/replica.ts";
+import type { Replica } from "../../server/replica/loop/replica.ts";
 import { watchesOf } from "../../server/replica/requests/watching.ts";
 import type { Watches } from "../../server/replica/watch/watches.ts";
 import {
@@ -29,6 +26,7 @@ import {
   takesRoom,
 } from "../../server/state/commands/command-codec.ts";
 import { machineNumbers, type MachineNumber } from "../../server/state/commands/command-header.ts";
+import type { Command } from "../../server/state/commands/command.ts";
 import { encodeIndexCommand } from "../../server/state/commands/field-index.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { dueSteps } from "../../server/state/indexes/steps.ts";
@@ -38,10 +36,9 @@ import type { Failure } from "../../server/store/failure.ts";
 import type { JobReplica } from "../../server/store/job-surroundings.ts";
 import type { KeyHistoryOptions, ListRowsOptions } from "../../server/store/options.ts";
 import { ResponseBudget } from "../../server/store/response-budget.ts";
-import { createGroup, openGroup } from "../../storage/directory/group-files.ts";
-import { ReservedSpace } from "../../storage/disk/reserved-space.ts";
 import { HistoryFiles } from "../../storage/history/history-files.ts";
-import { SnapshotFiles } from "../../storage/snapshots/snapshot-files.ts";
+import { SceneHost } from "./scene-host.ts";
+import { TestMachine } from "./test-machine.ts";
 
 export interface TestStoreOptions {
   /** Has the timers of waits and watches. Default: the clock of the system. */
@@ -52,7 +49,6 @@ export interface TestStoreOptions {
 
 const self = nodeId(1);
 const incarnation = incarnationOf(self, 1);
-const formed = configuration([memberNamed(self, incarnation)]);
 const clusterId = "c1";
 const { limits, logSizes } = labOptions;
 const compactionTicksMax = 100;
@@ -192,7 +188,7 @@ export class TestStore extends ReplicaStore {
     node.replica.write = (command, done, machine) => {
       this.writes++;
       if (this.isFull && (machine ?? machineNumbers.keys) === machineNumbers.keys) {
-        const decoded = decodeCommand(command);
+        const decoded = decodeCommand(command) as Command;
         // An idempotency key alone fits into the reserve.
         const plain = decoded.op === "once" ? decoded.command : decoded;
         if (takesRoom(encodeCommand(plain)) || (plain.op === "batch" && plain.hasNext))
@@ -221,7 +217,7 @@ class LoneNode {
   wallAheadMs = 0;
   /** Its monotonic time is that of the timers. */
   readonly clock: Clock;
-  readonly machine: SimMachine;
+  readonly machine = new TestMachine();
   readonly history: HistoryFiles;
   readonly replica: Replica;
   readonly write: Replica["write"];
@@ -237,46 +233,29 @@ class LoneNode {
     const holdTick = (_ms: number, tick: () => void) => ((this.#tick = tick), { cancel() {} });
     this.clock = { ...timers, wallMs, soon };
     this.#features = knownFeatures.filter((name) => !lacks.includes(name));
-    this.machine = new SimMachine(new MachineFile(), {
-      formed,
-      onApplied() {},
-      changes: null,
-      version: "current",
-    });
-    const { machine } = this;
-    const random = new SeededRandom(1);
-    const disk = new SimDisk(random);
-    const place = { disk, directory: "group", group: 0, owner: 1, drawSalt: () => 1, logSizes };
-    disk.makeDirectory(place.directory);
-    createGroup(place);
-    const opened = openGroup({
-      ...place,
-      openMachine: () => ({ ok: true, store: machine }),
-      setMachineAside() {},
-      hasPeers: () => false,
-    });
-    const { hardState, log, note } = must(opened.ok ? opened.files : null, "new files open");
-    const common = { limits, machine, warn: (text: string) => throwError(new Error(text)) };
-    this.history = new HistoryFiles({ ...common, disk, directory: "group/history", wallMs });
-    this.replica = new Replica({
-      ...common,
-      self,
+    const host = new SceneHost({
+      id: self,
       incarnation,
-      formed,
-      features: this.#features,
+      random: new SeededRandom(1),
+      logSizes,
+      database: this.machine,
+    });
+    host.features = this.#features;
+    host.form({ clusterId, members: [memberNamed(self, incarnation)] });
+    const { disk } = host;
+    const common = {
+      limits,
+      machine: this.machine,
+      warn: (text: string) => throwError(new Error(text)),
+    };
+    this.history = new HistoryFiles({ ...common, disk, directory: "group/history", wallMs });
+    this.replica = host.open({
+      ...common,
       clock: { ...this.clock, monotonicMs: () => this.timeMs },
       tickClock: { ...this.clock, monotonicMs: () => 0, every: holdTick, after: holdTick },
-      random: { fraction: () => random.float(), bytes: (count) => new Uint8Array(count) },
       network: { send: () => false, flush() {}, isConnected: () => false, identityOf: () => null },
-      log,
-      hardState,
-      repairs: note,
       history: this.history,
-      snapshots: new SnapshotFiles({ ...place, clusterId, machine, log, formed, drawId: () => 1 }),
-      space: new ReservedSpace(disk, place.directory),
       fatal: throwError,
-      leadershipChanged() {},
-      configurationChanged() {},
     });
     this.write = this.replica.write.bind(this.replica);
     const compactLog = this.replica.compactLog.bind(this.replica);
