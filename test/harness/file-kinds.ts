@@ -1,4 +1,4 @@
-/** What the path of a test file says about it. */
+/** Tells the kind of a test file from its path. */
 
 /** An end-to-end test starts the executable. */
 export const isEndToEnd = (path: string): boolean =>

@@ -11,7 +11,7 @@ const continued = /^\.\.\. /;
 
 const isTyped = (line: string): boolean => prompt.test(line) || continued.test(line);
 
-/** The revisions of the manual are those of a cluster, which has more entries of its own. */
+/** The manual shows the revisions of a cluster, which has more entries of its own. */
 const withoutRevisions = (text: string): string => text.replaceAll(/revision \d+/g, "revision N");
 
 /** The block with what the prompt says today. */

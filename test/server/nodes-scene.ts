@@ -66,10 +66,10 @@ interface SceneOptions extends Pick<HostOptions, "logSizes" | "onOpened"> {
 
 export class SimulatedNodes {
   readonly time: TestTime;
-  /** Of all machines, members or not. */
+  /** The ids of all machines, members or not. */
   readonly ids: NodeId[];
   /**
-   * What a test may do to a message: refuse to send it, let it pass, deliver it twice, or lose it on
+   * A test may reject a message, let it pass, deliver it twice, or lose it on
    * its way, so that the sender does not know.
    */
   onMessage: (from: NodeId, to: NodeId, message: PeerMessage) => 0 | 1 | 2 | "lost" = () => 1;

@@ -215,7 +215,7 @@ export class TestStore extends ReplicaStore {
 class LoneNode {
   timeMs = 0;
   wallAheadMs = 0;
-  /** Its monotonic time is that of the timers. */
+  /** It takes its monotonic time from the timers. */
   readonly clock: Clock;
   readonly machine = new TestMachine();
   readonly history: HistoryFiles;
