@@ -28,8 +28,8 @@ const lastTierThreshold = 200_000;
 /** The first two tiers begin after a fifth of Bun's default use. So the first 20,000 writes are cheaper, and a start takes longer. */
 const firstTierThreshold = 100;
 const secondTierThreshold = 200;
-/** The heap grows by this factor between two full collections, instead of 2. That saves the memory which the early tiers need. */
-const heapGrowthFactor = 1.8;
+/** The heap grows by this factor between two full collections, instead of 2. That saves the memory which the earlier tiers need. */
+const heapGrowthFactor = 1.7;
 /** The allocator returns free pages to the system at this interval. With Bun's 100 ms, a busy node maps the same pages again and again. */
 const purgeIntervalMs = 2_000;
 
