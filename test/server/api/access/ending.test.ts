@@ -298,8 +298,8 @@ function delayReads(store: TestStore): () => void {
 }
 
 const waitingReads = ({ store, lists }: Awaited<ReturnType<typeof portOf>>) => [
-  store.get("k", { level: "local", minRevision: 99 }),
-  store.list({ level: "local", minRevision: 99 }),
+  store.get("k", { level: "local", minRevision: 2 }),
+  store.list({ level: "local", minRevision: 2 }),
   store.sessions.leader("e"),
   lists.queues("lock", { prefix: "", after: null, limit: 1 }),
 ];
