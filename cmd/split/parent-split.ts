@@ -54,6 +54,8 @@ interface SplitOptions extends Pick<Parent, "plan" | "survey"> {
 /** The page cache of all children together. */
 const cacheKib = 32 << 10;
 const rowsPerStep = 64;
+/** The log of each new replica preallocates this much at its first append. */
+const newLogBytes = 1 << 20;
 
 /** `source` must be verified, because its rows get new checksums. */
 export async function splitParent(
@@ -88,7 +90,7 @@ export async function splitParent(
       shard,
       path: pathOf(shard),
       bytes: fileBytes(pathOf(shard)),
-      replicaBytes: child.replicaBytes + buildBytes,
+      replicaBytes: child.replicaBytes + buildBytes + newLogBytes,
       revision: movedTo(shard, head.applied.appliedIndex),
     }));
   } finally {
