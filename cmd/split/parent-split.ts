@@ -29,6 +29,7 @@ import {
 import { joinRuns, nameOfRun, valuesInRuns } from "../../server/state/series/value-blocks.ts";
 import { shownValue } from "../../server/store/failure.ts";
 import { closeQuietly } from "../../storage/disk/closing-on-error.ts";
+import { logPreallocateBytes } from "../../storage/log/raft-log.ts";
 import { BackupBuilder } from "../../storage/snapshots/backup-builder.ts";
 import type { BackupHead, BackupReader } from "../../storage/snapshots/backup-file.ts";
 import { SqliteError, type SqliteDriver } from "../../storage/sqlite/port.ts";
@@ -54,8 +55,6 @@ interface SplitOptions extends Pick<Parent, "plan" | "survey"> {
 /** The page cache of all children together. */
 const cacheKib = 32 << 10;
 const rowsPerStep = 64;
-/** The log of each new replica preallocates this much at its first append. */
-const newLogBytes = 1 << 20;
 
 /** `source` must be verified, because its rows get new checksums. */
 export async function splitParent(
@@ -84,18 +83,23 @@ export async function splitParent(
     for (const _ of split.mergePendingValues()) await afterStep(rowCount);
     split.finish();
     const indexBytes = source.fieldIndexBytes / factor;
-    // New rows are in the write-ahead log first, and the node keeps room for their checkpoint.
-    const buildBytes = indexBytes + Math.min(indexBytes, 2 * defaultLimits.checkpointBytes);
     return [...children].map(([shard, child]) => ({
       shard,
       path: pathOf(shard),
       bytes: fileBytes(pathOf(shard)),
-      replicaBytes: child.replicaBytes + buildBytes + newLogBytes,
+      replicaBytes: withIndexes(child.replicaBytes, indexBytes) + logPreallocateBytes,
       revision: movedTo(shard, head.applied.appliedIndex),
     }));
   } finally {
     closeQuietly([...children.values()]);
   }
+}
+
+/** While a node builds indexes, it keeps room for a checkpoint in which each new row may change a page of the database. */
+function withIndexes(replicaBytes: number, indexBytes: number): number {
+  if (indexBytes === 0) return replicaBytes;
+  const bytes = replicaBytes + indexBytes;
+  return bytes + Math.min(bytes, 2 * defaultLimits.checkpointBytes);
 }
 
 function checkHead({ applied }: BackupHead, parent: number): void {

@@ -70,10 +70,13 @@ export type OpenLogResult =
   | { readonly ok: true; readonly log: RaftLog; readonly droppedBytes: number }
   | { readonly ok: false; readonly damage: LogDamage };
 
+/** A log takes this much space at its first append. */
+export const logPreallocateBytes: number = 1 << 20;
+
 const defaults = {
   segmentBytes: 4 << 20,
   segmentEntries: 1 << 16,
-  preallocateBytes: 1 << 20,
+  preallocateBytes: logPreallocateBytes,
   cacheBytes: 8 << 20,
   verifiesAll: false,
   owner: 0,
