@@ -14,6 +14,8 @@ export type ShownNodes = ValueOf<typeof nodesJson>;
 
 /** After this time, each node has measured its disk, and the asked node has dropped the earlier reports. */
 const renewalMs = 1_500;
+/** Under steady writes, the nodes never stop deleting history. */
+const settlingRenewalsMax = 4;
 /** No node writes this much in that time. */
 const ampleBytes = 2 ** 32;
 
@@ -38,6 +40,24 @@ export async function currentNodes(
 export const isTightFor = ({ nodes }: ShownNodes, bytes = 0): boolean =>
   nodes.some(({ room }) => room !== undefined && spareForHistory(room) < bytes + ampleBytes);
 
+const displacedOf = ({ nodes }: ShownNodes): number =>
+  nodes.reduce((sum, { room }) => sum + (room?.displacedBytes ?? 0), 0);
+
+/** A node makes room for its last replica only when it measures its disk. So this waits until no node deletes further history. */
+async function settledNodes(
+  cluster: RemoteStore,
+  before: ShownNodes,
+): ReturnType<typeof currentNodes> {
+  let shown = await currentNodes(cluster, isTightFor);
+  for (let count = 0, last = before; shown.ok && count < settlingRenewalsMax; count++) {
+    if (displacedOf(shown.answer) === displacedOf(last)) break;
+    last = shown.answer;
+    const next = await currentNodes(cluster, () => true);
+    if (next.ok) shown = next;
+  }
+  return shown;
+}
+
 /** Adds the history that the nodes have deleted during `restore` to its result, because no backup contains the history. */
 export async function withHistoryCost<Answer extends ReplyForms | Failure | null>(
   cluster: RemoteStore,
@@ -46,7 +66,7 @@ export async function withHistoryCost<Answer extends ReplyForms | Failure | null
   const before = await sendOperation(cluster, showNodes, {});
   const answer = await restore();
   if (!before.ok || answer === null) return answer;
-  const after = await currentNodes(cluster, isTightFor);
+  const after = await settledNodes(cluster, before.answer);
   const costs = (after.ok ? after.answer.nodes : []).flatMap(({ id, room }) => {
     const earlier = nodeIn(before.answer, id)?.room;
     const bytes = room && earlier ? room.displacedBytes - earlier.displacedBytes : 0;
