@@ -146,8 +146,8 @@ export interface DiskSpace {
   reserve(bytes: number): "reserved" | "full";
   /** Releases a part of the reserved space. Returns false if none is reserved. */
   release(): boolean;
-  /** Measures a limit that the file system does not report. Call it while the disk is full. `release` does so too. */
-  lookForQuota?(): void;
+  /** Measures the space under a limit that the file system does not report. Null without such a limit. Call it while the disk is full. */
+  measureQuota?(): MeasuredSpace | null;
 }
 
 /**

@@ -26,8 +26,11 @@ export function fillerBytes(disk: Disk, path: string): number {
   return bytes;
 }
 
-/** Creates the file if necessary. Returns false if the disk is full. The file then keeps the space that it has. */
-export function resizeFiller(disk: Disk, path: string, bytes: number): boolean {
+/**
+ * Creates the file if necessary. Returns false if the disk is full. The file then keeps the space that it has.
+ * "synced" starts a background sync. Its failure loses no data.
+ */
+export function resizeFiller(disk: Disk, path: string, bytes: number, mode?: "synced"): boolean {
   const foundBytes = fillerBytes(disk, path);
   // Versions up to 1.3.0 wrote zeros.
   const keptBytes = readSmallFile(disk, path, 1)?.[0] === 0 ? 0 : foundBytes;
@@ -40,6 +43,7 @@ export function resizeFiller(disk: Disk, path: string, bytes: number): boolean {
       for (let at = keptBytes; at < bytes; at += stepBytes) {
         writeFully(file, at, noise.subarray(0, bytes - at));
       }
+      if (mode === "synced") file.syncSoon();
     } finally {
       file.close();
     }

@@ -59,6 +59,10 @@ export class HiddenQuota {
     this.#probeAtMs = options.disk.exists(this.#startPath) ? -Infinity : Infinity;
   }
 
+  get isKnown(): boolean {
+    return this.#limitBytes !== null;
+  }
+
   /** Call it after a write has found the disk full. */
   suspect(): void {
     const { disk, directory } = this.#options;

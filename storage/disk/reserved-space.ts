@@ -63,10 +63,9 @@ export class ReservedSpace implements DiskSpace {
 
   reserve(bytes: number): "reserved" | "full" {
     if (bytes <= this.#reservedBytes) return "reserved";
-    if (
-      !usingDispensable(this.#disk, this.#path, () => resizeFiller(this.#disk, this.#path, bytes))
-    )
-      return "full";
+    // After a power loss, another program could take the space of an unsynced reserve.
+    const resize = () => resizeFiller(this.#disk, this.#path, bytes, "synced");
+    if (!usingDispensable(this.#disk, this.#path, resize)) return "full";
     this.#reservedBytes = bytes;
     return "reserved";
   }
@@ -77,9 +76,10 @@ export class ReservedSpace implements DiskSpace {
     return hasReleased;
   }
 
-  lookForQuota(): void {
+  measureQuota(): MeasuredSpace | null {
     this.#quota?.suspect();
-    this.measure();
+    const space = this.measure();
+    return this.#quota?.isKnown === true ? space : null;
   }
 
   /** For a step that cannot wait for space, such as a start. While it finds the disk full, releases space and repeats it. */

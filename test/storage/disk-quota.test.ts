@@ -179,7 +179,7 @@ test("a quota that is larger than any probe counts whenever it is reached", () =
   }
 });
 
-test("a quota is named even if the deleted history leaves more room than a probe", () => {
+test("at a quota that is larger than any probe, the node names it and keeps its newer history", () => {
   const { disk, space, fill, warnings } = atHiddenQuota();
   disk.capacityBytes = 2 << 20;
   resizeFiller(disk, "node/history", 1 << 20);
@@ -189,7 +189,10 @@ test("a quota is named even if the deleted history leaves more room than a probe
       return fillerBytes(disk, "node/history");
     },
     fit: ({ spareBytes }: { spareBytes: number }) => {
-      if (spareBytes === -Infinity) disk.remove("node/history");
+      if (spareBytes >= 0) return;
+      const keptBytes = Math.max(0, history.bytes + spareBytes);
+      disk.remove("node/history");
+      resizeFiller(disk, "node/history", keptBytes);
     },
   };
   const machine = { dataBytes: 0, stateBytes: 0, unsyncedBytes: 0, reusableBytes: 0 };
@@ -197,7 +200,8 @@ test("a quota is named even if the deleted history leaves more room than a probe
   const monitor = new DiskMonitor({ space, machine, history, limits, warn() {} });
   fill();
   assert.ok(monitor.foundFull("log"));
-  assert.equal([history.bytes, space.measure().totalBytes], [0, 2 << 20]);
+  // The history leaves 1.5 watermarks, each an eighth of the disk.
+  assert.equal([history.bytes >> 10, space.measure().totalBytes], [1_024 - 384, 2 << 20]);
   assert.match(warnings.join(), "raise the quota");
 });
 
@@ -233,6 +237,18 @@ test("each start has room at a hidden quota, even if the node has used up its re
     while (space.release());
   }
   assert.throws(() => open().withRoom(() => write(1 << 20)), isFullDisk);
+});
+
+test("a reserve that has grown is synced in the background", () => {
+  const disk = new SimDisk(new SeededRandom(1));
+  const [open, sizes] = [disk.open.bind(disk), [] as number[]];
+  disk.open = (path, mode) => {
+    const file = open(path, mode);
+    return Object.assign(file, { syncSoon: () => void sizes.push(file.size()) });
+  };
+  const space = new ReservedSpace(disk, "node");
+  for (const bytes of [1_000, 1_000, 3_000]) space.reserve(bytes);
+  assert.equal(sizes, [1_000, 3_000]);
 });
 
 test("the reserve cannot be compressed, even if an earlier version has made it", () => {

@@ -221,9 +221,21 @@ export class DiskMonitor implements DiskShare {
     const { shared, space } = this.#options;
     const hasLoans = (shared?.diskRoom?.lentBytes ?? 0) > 0;
     if (hasLoans && this.#fitBackups(space.measure().freeBytes) > 0) return space.release();
-    // The space of a large history would hide a quota from the probe.
-    if (this.historyBytes > 0) space.lookForQuota?.();
-    return this.shortenHistory(Infinity) > 0 || space.release();
+    return this.#fitHistoryToQuota() > 0 || this.shortenHistory(Infinity) > 0 || space.release();
+  }
+
+  /** A node may reach a large quota again and again, so it deletes only the history that a disk of that size would not hold. */
+  #fitHistoryToQuota(): number {
+    const { limits, machine, space } = this.#options;
+    const quota = this.historyBytes > 0 ? space.measureQuota?.() : null;
+    if (!quota) return 0;
+    const watermarkBytes = watermarkOf(
+      limits.diskFreeBytesMin,
+      machine.stateBytes,
+      quota.totalBytes,
+    );
+    const { unsyncedBytes } = machine;
+    return this.#fitHistory(spareForHistory({ ...quota, unsyncedBytes, watermarkBytes }));
   }
 
   /** Called after a successful write. */

@@ -512,7 +512,7 @@ for (const count of [1, 2]) {
   });
 }
 
-/** A power loss after the system has written the reserve to the disk. The node itself never syncs that file. */
+/** A power loss after the background sync of the reserve. The simulated disk ends no such sync by itself. */
 function crashLater(nodes: SimulatedNodes, id: NodeId): void {
   const { disk } = nodes.host(id);
   if (disk.exists("group/reserve")) disk.open("group/reserve", "readWrite").sync();
