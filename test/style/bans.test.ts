@@ -122,7 +122,10 @@ test("no file has what is banned where it lies", () => {
 });
 
 test("every file of the product opens with what it is for", () => {
-  const silent = codeFiles().filter(({ text }) => !/^(?:#![^\n]*\n)?\/\*\*/.test(text));
+  // The names of its tests describe a test file.
+  const silent = codeFiles().filter(
+    ({ path, text }) => !path.endsWith(".test.ts") && !/^(?:#![^\n]*\n)?\/\*\*/.test(text),
+  );
   assert.equal(
     silent.map(({ path }) => path),
     [],
