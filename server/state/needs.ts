@@ -25,6 +25,7 @@ import { prefixRange } from "./commands/key-range.ts";
 import {
   rangeRowsMax,
   resultBytesMax,
+  type PutJobOperation,
   type TransactionCommand,
   type TransactionOperation,
 } from "./commands/transaction.ts";
@@ -35,7 +36,7 @@ import { indexKeyOf } from "./jobs/job-index.ts";
 import { rangesOfStem } from "./jobs/reused-ids.ts";
 import { keysOfId } from "./jobs/single-jobs.ts";
 import { decodedCommandOf } from "./keys/newer-entry.ts";
-import type { KeyNeed, Need, PlannedRow, RangeNeed } from "./keys/prefetch.ts";
+import type { KeyNeed, Need, PlainNeed, PlannedRow, RangeNeed, Rounds } from "./keys/prefetch.ts";
 import { seriesKey } from "./series/series-rows.ts";
 
 /** Commands for the catalog and for series have no needs. The catalog is small, and the rows of a series depend on other rows. */
@@ -46,8 +47,9 @@ export function needsOfEntry(entry: LogEntry, indexes: readonly FieldIndex[]): N
     return typeof command === "string" ? [] : [needOfIndexCommand(command)];
   }
   const command = machineNumber === machineNumbers.keys ? decodedCommandOf(entry) : null;
-  const needs = command === null ? [] : needsOfCommand(command, entry.timeMs);
-  return indexes.length === 0 ? needs : withIndexNeeds(needs, indexes);
+  const list = new NeedList(entry.timeMs, indexes.length === 0);
+  if (command !== null) list.command(command);
+  return indexes.length === 0 ? list.needs : withIndexNeeds(list.needs, indexes);
 }
 
 /** The needs of the leader's trial of a write. `command` has no header. */
@@ -110,9 +112,27 @@ function needsOfTakenJob(key: string): KeyNeed[] {
 class NeedList {
   readonly needs: Need[] = [];
   readonly #timeMs: number;
+  readonly #mayDefer: boolean;
 
-  constructor(timeMs: number) {
+  /** With `mayDefer`, the keys of jobs are computed only if they are fetched. */
+  constructor(timeMs: number, mayDefer = false) {
     this.#timeMs = timeMs;
+    this.#mayDefer = mayDefer;
+  }
+
+  /** Adds the needs that `name` gives a list for each item: a state, a value and a row of the index. */
+  #ofJobs<Item>(items: readonly Item[], name: (list: NeedList, item: Item) => void): void {
+    if (!this.#mayDefer || items.length === 0) {
+      for (const item of items) name(this, item);
+      return;
+    }
+    const timeMs = this.#timeMs;
+    function* rounds(_: unknown, keysMax: number): Rounds {
+      const list = new NeedList(timeMs);
+      for (const item of items.slice(0, keysMax)) name(list, item);
+      yield list.needs as PlainNeed[];
+    }
+    this.needs.push({ kind: "rounds", rowCount: 3 * items.length, isEarly: true, rounds });
   }
 
   command(command: ReturnType<typeof decodeCommand>): void {
@@ -215,25 +235,27 @@ class NeedList {
         );
       case "nextJobs": {
         const { queue, finish, take } = operation;
-        for (const token of finish) this.#finishedJob(queue, token);
+        this.#ofJobs(finish, (list, token) => list.#finishedJob(queue, token));
         if (take > 0) this.#dueJobs(queue, take);
         return;
       }
-      case "putJob": {
-        const { queue, token, state, value, placing } = operation;
-        if (placing?.hasNewId !== true)
-          for (const key of keysOfId(queue, partsOfToken(token)?.id ?? "")) this.#key(key, "read");
-        for (const range of rangesOfStem(queue, partsOfToken(token)?.id ?? ""))
-          this.needs.push(rangeNeed(range, 1, "read"));
-        this.#key(valueKeyOfJob(queue, token), this.#row(value.byteLength));
-        return this.#key(dueKey(queue, token), this.#row(state.byteLength));
-      }
+      case "putJob":
+        if (operation.placing?.hasNewId !== true) return this.#newJob(operation);
+        return this.#ofJobs([operation], (list, each) => list.#newJob(each));
       case "cancelJob":
       case "finishJob":
         return this.#finishedJob(operation.queue, operation.token);
       default:
         return unreachable(operation);
     }
+  }
+
+  #newJob({ queue, token, state, value, placing }: PutJobOperation): void {
+    const id = partsOfToken(token)?.id ?? "";
+    if (placing?.hasNewId !== true) for (const key of keysOfId(queue, id)) this.#key(key, "read");
+    for (const range of rangesOfStem(queue, id)) this.needs.push(rangeNeed(range, 1, "read"));
+    this.#key(jobValueKey(queue, id), this.#row(value.byteLength));
+    this.#key(dueKey(queue, token), this.#row(state.byteLength));
   }
 
   /** The first due jobs of the empty lane, and the first jobs with a priority or a date. */

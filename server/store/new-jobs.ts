@@ -7,6 +7,7 @@ import {
   jobToken,
   logLane,
   partsOfToken,
+  retryMsDefault,
   rowsOfJob,
   wallLane,
   type JobState,
@@ -114,10 +115,13 @@ export function putsOfJob(queue: string, token: string, job: NewJob): Transactio
   }));
 }
 
+const plainState = jobStateBytes({ attempt: 0, retryMs: retryMsDefault });
+
 /** The operation that adds any job, unless its id is taken. */
 export function putJobOf(queue: string, token: string, job: NewJob): PutJobOperation {
   const { value, contentType } = job;
-  const state = jobStateBytes(firstStateOf(job));
+  const isPlain = job.retryMs === retryMsDefault && job.keysIfFailed.length === 0 && !job.options;
+  const state = isPlain ? plainState : jobStateBytes(firstStateOf(job));
   return { op: "putJob", queue, token, state, value, contentType };
 }
 

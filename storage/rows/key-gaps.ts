@@ -39,9 +39,14 @@ export class KeyGaps {
     const { scanIndex, twins } = this.#statements;
     if (++this.#misses % missesPerGap !== 0 || !twins.exist) return;
     const after = (scanIndex.backward.get("", key, 1)?.["key"] ?? "") as string;
-    const next = scanIndex.forward.get(key, "", afterEveryKey, 1);
-    const gap = { after, before: (next?.["key"] ?? afterEveryKey) as string };
-    this.#gaps = [gap, ...this.#gaps.slice(0, gapsMax - 1)];
+    this.#gaps = [{ after, before: this.endFrom(key) }, ...this.#gaps.slice(0, gapsMax - 1)];
+  }
+
+  /** The table has no key from `key` to before the result. Throws `StateDamaged`. */
+  endFrom(key: string): string {
+    const { scanIndex, twins } = this.#statements;
+    if (!twins.exist) return key;
+    return (scanIndex.forward.get(key, "", afterEveryKey, 1)?.["key"] ?? afterEveryKey) as string;
   }
 
   /** Call it when the table changes. */

@@ -6,17 +6,16 @@
  *
  * A row that is added and deleted between two flushes is *void*: it changes nothing in the table. Most rows of a busy queue
  * end so. The buffer drops void rows, because every sort, scan and flush would have to pass them.
+ *
+ * Each take scans the states of its queue. So they have an order of their own, and such a scan sorts no other keys.
  */
 
-import { firstWhere } from "../../server/state/commands/first-where.ts";
-import {
-  afterEveryKey,
-  compareKeys,
-  type KeyRange,
-} from "../../server/state/commands/key-range.ts";
+import { duePrefixOf, mayBeJobState } from "../../server/state/commands/job-rows.ts";
+import { afterEveryKey, type KeyRange } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { must } from "../../server/base/assert.ts";
 import type { StoredVersion } from "./row-versions.ts";
+import { mergedKeys, SortedKeys } from "./sorted-keys.ts";
 
 export interface WaitingRow {
   /** The row of this key in the table, at the time when this row is flushed. Null if there is none. */
@@ -31,7 +30,7 @@ export interface WaitingRow {
   isOrdered: boolean;
 }
 
-/** New keys are collected up to this number and then sorted together. */
+/** New keys are collected up to this number and then sorted together, because many are void by then. */
 const recentMax = 1_024;
 /** Up to this number of void rows stay, so that a key that comes and goes needs no query each time. */
 const voidKeptMax = 256;
@@ -40,22 +39,16 @@ const neighbourBits = 4;
 
 const isVoid = ({ stored, row }: WaitingRow): boolean => stored === null && row === null;
 
-interface KeyOrder {
-  /** All ordered keys except the newest ones, in sorted runs. A new run is at most half as long as the one before it. */
-  readonly runs: readonly string[][];
-  readonly recent: string[];
-}
-
 export class RowBuffer {
   readonly #rows = new Map<string, WaitingRow>();
-  /** It is replaced in one step, because the runtime may end a method at any point of its read. */
-  #keys: KeyOrder = { runs: [], recent: [] };
-  #orderedCount = 0;
-  /**
-   * A key has characters from U+E000 to U+FFFF. Only then may the order of JavaScript, which compares UTF-16 units and is
-   * ten times as fast, differ from that of code points.
-   */
-  #hasHighKey = false;
+  /** The ordered keys that may be states of jobs. They have no void rows, because a state never returns. */
+  readonly #states = new SortedKeys();
+  #stateCount = 0;
+  /** The other ordered keys. The newest ones are in `#recent`. */
+  readonly #others = new SortedKeys();
+  #recent: string[] = [];
+  #isSorting = false;
+  #otherCount = 0;
   #voidCount = 0;
   #replacing = 0;
   /** The ranges of rowids with replaced rows. A row whose rowid is unknown has a negative number of its own. */
@@ -102,38 +95,48 @@ export class RowBuffer {
   order(key: string, waiting: WaitingRow): void {
     if (waiting.isOrdered) return;
     waiting.isOrdered = true;
-    this.#orderedCount++;
-    this.#hasHighKey ||= beyondSurrogates.test(key);
-    if (this.#keys.recent.push(key) === recentMax) this.#sortRecent();
+    if (mayBeJobState(key)) {
+      this.#stateCount++;
+      this.#states.add(key);
+    } else {
+      this.#otherCount++;
+      if (this.#recent.push(key) === recentMax) this.#sortRecent();
+    }
   }
 
   /** Whether a row is missing in `within`, because it only replaces a row of the table. */
   get hasUnordered(): boolean {
-    return this.#orderedCount < this.#rows.size;
+    return this.#stateCount + this.#otherCount < this.#rows.size;
   }
 
   /** Changes a row of the buffer again. */
   replace(waiting: WaitingRow, row: Row | null, checksum: number): void {
     if (waiting.stored === null) this.#addedBytes += bytesOf(row) - bytesOf(waiting.row);
-    if (row === null && waiting.row !== null) this.order(waiting.row.key, waiting);
+    const deleted = row === null ? waiting.row?.key : undefined;
+    if (deleted !== undefined) this.order(deleted, waiting);
     if (isVoid(waiting)) this.#voidCount--;
     waiting.row = row;
     waiting.checksum = checksum;
-    if (isVoid(waiting) && ++this.#voidCount > Math.max(voidKeptMax, this.#orderedCount / 2))
-      this.#dropVoid();
+    if (!isVoid(waiting)) return;
+    if (deleted !== undefined && mayBeJobState(deleted)) {
+      this.#rows.delete(deleted);
+      this.#states.delete(deleted);
+      this.#stateCount--;
+    } else if (++this.#voidCount > Math.max(voidKeptMax, this.#otherCount / 2)) this.#dropVoid();
   }
 
-  /** Reads all ordered keys, so call it only if most of them are void. */
+  /** Reads all other keys, so call it only if most of them are void. */
   #dropVoid(): void {
     const stays = (key: string): boolean => {
       if (!isVoid(this.#rowOf(key))) return true;
       this.#rows.delete(key);
-      this.#orderedCount--;
+      this.#otherCount--;
       return false;
     };
-    const { runs, recent } = this.#keys;
-    const left = runs.map((run) => run.filter(stays)).filter((run) => run.length > 0);
-    this.#keys = { runs: left, recent: recent.filter(stays) };
+    // A read that was ended may have left keys in both places.
+    if (this.#isSorting) this.#sortRecent();
+    this.#others.keepOnly(stays);
+    this.#recent = this.#recent.filter(stays);
     this.#voidCount = 0;
   }
 
@@ -147,80 +150,29 @@ export class RowBuffer {
   }
 
   /** The ordered keys of a range and their rows, in the order of a scan. Change no rows during the iteration. */
-  *within({ start, end }: KeyRange, reverse: boolean): Generator<[string, WaitingRow]> {
-    this.#sortRecent();
-    const left: Cursor[] = [];
-    for (const run of this.#keys.runs) {
-      const cursor = { run, from: positionOf(start, run), to: positionOf(end, run) };
-      if (cursor.from < cursor.to) left.push(cursor);
-    }
-    while (left.length > 0) {
-      const key = takeNext(left, reverse);
-      yield [key, this.#rowOf(key)];
-    }
+  *within(range: KeyRange, reverse: boolean): Generator<[string, WaitingRow]> {
+    for (const key of this.#keysIn(range, reverse)) yield [key, this.#rowOf(key)];
   }
 
+  #keysIn(range: KeyRange, reverse: boolean): Generator<string> {
+    if (duePrefixOf(range) !== null) return this.#states.within(range, reverse);
+    if (this.#recent.length > 0) this.#sortRecent();
+    const others = this.#others.within(range, reverse);
+    if (this.#stateCount === 0) return others;
+    return mergedKeys(others, this.#states.within(range, reverse), reverse);
+  }
+
+  /** In this order, successive keys find their lists in the cache of the processor. */
   #sortRecent(): void {
-    if (this.#keys.recent.length === 0) return;
-    const runs = [...this.#keys.runs];
-    let run = this.#keys.recent.toSorted(this.#hasHighKey ? compareKeys : undefined);
-    for (let last = runs.at(-1); last && last.length < 2 * run.length;) {
-      run = merged(last, run, this.#hasHighKey);
-      runs.pop();
-      last = runs.at(-1);
-    }
-    runs.push(run);
-    this.#keys = { runs, recent: [] };
+    this.#isSorting = true;
+    for (const key of this.#recent.toSorted()) this.#others.add(key);
+    this.#recent = [];
+    this.#isSorting = false;
   }
 }
 
 const bytesOf = (row: Row | null): number =>
   row === null ? 0 : row.key.length + row.value.byteLength;
-
-/** The rest of a run. */
-interface Cursor {
-  readonly run: readonly string[];
-  from: number;
-  to: number;
-}
-
-/** Returns the next key, and removes runs that have ended. */
-function takeNext(left: Cursor[], reverse: boolean): string {
-  let next = 0;
-  for (let at = 1; at < left.length; at++) {
-    const order = compareKeys(headOf(left[at], reverse), headOf(left[next], reverse));
-    if (reverse ? order > 0 : order < 0) next = at;
-  }
-  const cursor = must(left[next], "a run is left");
-  const key = headOf(cursor, reverse);
-  if (reverse) cursor.to--;
-  else cursor.from++;
-  if (cursor.from === cursor.to) left.splice(next, 1);
-  return key;
-}
-
-const headOf = (cursor: Cursor | undefined, reverse: boolean): string =>
-  (cursor as Cursor).run[reverse ? (cursor as Cursor).to - 1 : (cursor as Cursor).from] as string;
-
-/** Number of keys in `run` that are before `key`. */
-function positionOf(key: string, run: readonly string[]): number {
-  return firstWhere(run.length, (at) => compareKeys(run[at] as string, key) >= 0);
-}
-
-const beyondSurrogates = /[\ue000-\uffff]/;
-
-function merged(a: readonly string[], b: readonly string[], hasHighKey: boolean): string[] {
-  const isBefore = (left: string, right: string): boolean =>
-    hasHighKey ? compareKeys(left, right) < 0 : left < right;
-  const run: string[] = [];
-  let at = 0;
-  for (const key of b) {
-    for (; at < a.length && isBefore(a[at] as string, key); at++) run.push(a[at] as string);
-    run.push(key);
-  }
-  for (; at < a.length; at++) run.push(a[at] as string);
-  return run;
-}
 
 const allKeys: KeyRange = { start: "", end: afterEveryKey };
 

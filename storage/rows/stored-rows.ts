@@ -12,6 +12,7 @@
 
 import { Buffer } from "node:buffer";
 import { index } from "../../server/raft/entry.ts";
+import { duePrefixOf } from "../../server/state/commands/job-rows.ts";
 import type { KeyRange } from "../../server/state/commands/key-range.ts";
 import { noBytes, type Row } from "../../server/state/commands/row.ts";
 import type { ScanOptions } from "../../server/state/rows/rows.ts";
@@ -22,6 +23,7 @@ import { StateDamaged } from "../tables/state-damaged.ts";
 import type { Statements } from "../tables/statements.ts";
 import { hasColumns } from "../tables/twin-indexes.ts";
 import { KeyGaps } from "./key-gaps.ts";
+import { QueueHeads } from "./queue-heads.ts";
 import { usableRowid, type StoredVersion } from "./row-versions.ts";
 
 /** Rows that a scan reads at a time. Each may wait for the disk, and nothing interrupts a statement. */
@@ -52,6 +54,10 @@ export class StoredRows {
   /** The ends of ranges without rows, by their starts. Each call of an object scans the queue of a lock, which is usually empty. */
   readonly #emptyRanges = new Map<string, string>();
   readonly #gaps: KeyGaps;
+  readonly #heads = new QueueHeads({
+    scan: (range) => this.#scanTable(range, { reverse: false, keysOnly: false }),
+    gapEnd: (key) => this.#gaps.endFrom(key),
+  });
 
   constructor(path: string, statements: Statements) {
     this.#path = path;
@@ -77,6 +83,7 @@ export class StoredRows {
     this.#last = this.#lastHead = null;
     if (this.#emptyRanges.size > 0) this.#emptyRanges.clear();
     this.#gaps.clear();
+    this.#heads.clear();
   }
 
   version(key: string): StoredVersion | null {
@@ -97,7 +104,23 @@ export class StoredRows {
     return found;
   }
 
-  *scan({ start, end }: KeyRange, { reverse, keysOnly, indexOnly }: ScanOptions): Generator<Row> {
+  scan(range: KeyRange, options: ScanOptions): Iterable<Row> {
+    const prefix = duePrefixOf(range);
+    if (prefix === null) return this.#scanTable(range, options);
+    const { reverse, keysOnly } = options;
+    const known = this.#heads.known(prefix, range);
+    if (known !== null) {
+      const rows = keysOnly ? known.map((row) => ({ ...row, value: noBytes })) : known;
+      return reverse ? rows.toReversed() : rows;
+    }
+    const isOfHead = range.start === prefix && !reverse && !keysOnly;
+    return isOfHead ? this.#heads.scan(prefix, range.end) : this.#scanTable(range, options);
+  }
+
+  *#scanTable(
+    { start, end }: KeyRange,
+    { reverse, keysOnly, indexOnly }: ScanOptions,
+  ): Generator<Row> {
     if (this.#emptyRanges.get(start) === end) return;
     const { hasRowids, scanIndex, scanKeys, scanRows, twins } = this.#statements;
     const skipsRows = indexOnly === true && hasRowids && twins.exist;

@@ -9,7 +9,17 @@ import { RowBuffer } from "../../storage/rows/row-buffer.ts";
 import { Random } from "../raft/random.ts";
 
 // UTF-16 would put the second before the first.
-const odd = ["\u{fffd}", "\u{1f600}", "é", "z", "A"];
+const odd = [
+  "\u{fffd}",
+  "\u{1f600}",
+  "é",
+  "z",
+  "A",
+  "q/due/",
+  "q/due/\u{fffd}",
+  "q/due/\u{1f600}",
+  "q/due0",
+];
 
 test("keys come in the order of a scan, of any range, in both directions, at any time", () => {
   const random = new Random(3);

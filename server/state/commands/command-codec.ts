@@ -211,10 +211,14 @@ const isUnusable = (command: { readonly op: string }): command is RefusedResult 
 export const isOnce = (data: Uint8Array, start: number): boolean =>
   data[start] === 0x94 && (data[start + 1] === onceCode || data[start + 1] === shortOnceCode);
 
+/** The entries of a chain have one fingerprint. */
+let lastFingerprint: Uint8Array = new Uint8Array();
+
 export function readOnce(data: Uint8Array, start: number) {
   const reader = new Reader(data, start + 2);
   const requestKey = reader.text(requestKeyBytesMax);
-  const fingerprint = reader.bytes(fingerprintBytes);
+  const fingerprint = reader.repeatedBytes(fingerprintBytes, lastFingerprint);
+  lastFingerprint = fingerprint;
   return { requestKey, fingerprint, commandStart: reader.offset };
 }
 

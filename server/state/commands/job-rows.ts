@@ -109,7 +109,14 @@ export const isWallLane = (lane: string): boolean => lane === scheduleLane || la
 export const priorityOf = (lane: string): number =>
   lane.startsWith("_r") ? priorityMax - Number(lane.slice(2, 5)) : 0;
 
-const digitsOf = (number: number): string => String(number).padStart(timeDigits, "0");
+/** The jobs of one entry have one time. */
+let lastDigits = { number: NaN, text: "" };
+
+function digitsOf(number: number): string {
+  if (number !== lastDigits.number)
+    lastDigits = { number, text: String(number).padStart(timeDigits, "0") };
+  return lastDigits.text;
+}
 
 export const jobToken = (dueMs: number, id: string, lane = ""): string =>
   `${lane}${digitsOf(dueMs)}-${id}`;
@@ -155,7 +162,7 @@ export const hasTurn = (token: string): boolean =>
 
 /** The queue and the token in the key of a job's state. Null for all other keys. */
 export function jobOfKey(key: string): (TokenParts & { readonly queue: string }) | null {
-  const at = key.lastIndexOf("/due/");
+  const at = mayBeJobState(key) ? key.lastIndexOf("/due/") : -1;
   const parts = at > 0 ? partsOfToken(key.slice(at + "/due/".length)) : null;
   if (parts === null) return null;
   const { lane, dueMs, turn, id } = parts;
@@ -186,6 +193,18 @@ export const isOfQueue = (queue: string, key: string): boolean => key.startsWith
 
 /** The keys of all jobs of a queue begin with it. */
 export const duePrefix = (queue: string): string => `${queue}/due/`;
+
+/** False for most keys that are not the state of a job. It is faster than `jobOfKey`. */
+export const mayBeJobState = (key: string): boolean => key.includes("/due/");
+
+/** The `duePrefix` with which all keys of the range begin. Null if there is none. */
+export function duePrefixOf({ start, end }: KeyRange): string | null {
+  const at = start.lastIndexOf("/due/");
+  if (at < 0) return null;
+  const prefix = duePrefix(start.slice(0, at));
+  // The zero follows the slash.
+  return end.startsWith(prefix) || end === `${prefix.slice(0, -1)}0` ? prefix : null;
+}
 
 export const dueKey = (queue: string, token: string): string => duePrefix(queue) + token;
 

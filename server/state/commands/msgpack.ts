@@ -321,6 +321,15 @@ export class Reader {
     return start < 0 ? new Uint8Array() : keptBytes(this.#data, start, this.#at);
   }
 
+  /** Like `bytes`, but returns `last` if that is equal. A comparison of short bytes costs less than a copy. */
+  repeatedBytes(bytesMax: number, last: Uint8Array): Uint8Array {
+    const start = this.#field(0xc4, bytesMax);
+    if (start < 0) return new Uint8Array();
+    let equal = this.#at - start === last.length ? 0 : Infinity;
+    while (equal < last.length && this.#data[start + equal] === last[equal]) equal++;
+    return equal === last.length ? last : keptBytes(this.#data, start, this.#at);
+  }
+
   /** Whether the bytes from `start` to the current offset are ASCII. */
   #isAscii(start: number): boolean {
     let all = 0;

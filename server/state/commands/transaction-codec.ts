@@ -305,6 +305,16 @@ function readKey(reader: Reader): string {
 
 const readValue = (reader: Reader): Uint8Array => reader.bytes(valueBytesMax);
 
+/** Most new jobs have equal states. */
+let lastJobState: Uint8Array = new Uint8Array();
+const sharedStateBytesMax = 256;
+
+function readJobState(reader: Reader): Uint8Array {
+  const state = reader.repeatedBytes(valueBytesMax, lastJobState);
+  if (state.byteLength <= sharedStateBytesMax) lastJobState = state;
+  return state;
+}
+
 function readTtl(reader: Reader): number {
   const ttlMs = reader.count(ttlMsMax);
   if (ttlMs === 0) reader.fail();
@@ -442,7 +452,7 @@ function readOperation(reader: Reader): TransactionOperation | null {
     }
     case "putJob":
     case "putJobInTurn": {
-      const [queue, token, state] = [readKey(reader), readJobToken(reader), readValue(reader)];
+      const [queue, token, state] = [readKey(reader), readJobToken(reader), readJobState(reader)];
       const { value, contentType } = readContent(reader);
       if (op === "putJob") return { op, queue, token, state, value, contentType };
       const placing = { delayMs: reader.count(ttlMsMax), hasNewId: reader.boolean() };

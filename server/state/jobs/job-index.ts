@@ -10,13 +10,13 @@
 
 import { Buffer } from "node:buffer";
 import type { Index } from "../../raft/entry.ts";
-import { dueKey, jobOfKey, tokenOfDueKey } from "../commands/job-rows.ts";
+import { dueKey, duePrefix, jobOfKey, turnMax, type TokenParts } from "../commands/job-rows.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
 import { HeldSchedules } from "./held-schedules.ts";
 import { isHidden } from "../rows/hidden-rows.ts";
 import type { NewRow, Rows } from "../rows/rows.ts";
 import { RowsLayer } from "../rows/rows-layer.ts";
-import { isLimitKey, takenIndexPrefix, TakenJobs } from "./taken-jobs.ts";
+import { isLimitKey, takenIndexPrefix, TakenJobs, type QueuedJob } from "./taken-jobs.ts";
 
 /** The name of a queue follows, and then a NUL. */
 export const jobIndexPrefix = "\0job/";
@@ -32,7 +32,12 @@ export const indexKeyOf = (queue: string, id: string): string => `${jobIndexPref
 
 export const tokenInIndex = ({ value }: Row): string => Buffer.from(value).toString("latin1");
 
-const encoder = new TextEncoder();
+/** A token is ASCII, and a call of the runtime costs more than this loop. */
+function tokenBytes(key: string, start: number): Uint8Array {
+  const bytes = new Uint8Array(key.length - start);
+  for (let at = 0; at < bytes.length; at++) bytes[at] = key.charCodeAt(start + at);
+  return bytes;
+}
 
 /** The rows of one entry, which keep the index. Call `finish` after the last change. */
 export class IndexedJobs extends RowsLayer {
@@ -53,14 +58,15 @@ export class IndexedJobs extends RowsLayer {
   }
 
   /** For older members, a key with a turn is no job. */
-  #jobOf(key: string): ReturnType<typeof jobOfKey> {
-    const job = jobOfKey(key);
+  #jobOf(key: string, known: QueuedJob | undefined): QueuedJob | null {
+    // A time with too many digits gives no token.
+    const job = known !== undefined && known.dueMs <= turnMax ? known : jobOfKey(key);
     return this.#hasJobTurns || job?.turn === 0 ? job : null;
   }
 
-  override put(row: NewRow, revision: Index): RowRevisions | null {
+  override put(row: NewRow, revision: Index, known?: QueuedJob): RowRevisions | null {
     const before = this.#rows.put(row, revision);
-    const job = this.#jobOf(row.key);
+    const job = this.#jobOf(row.key, known);
     if (job === null) {
       this.#taken?.afterOtherChange(row.key);
       return before;
@@ -70,13 +76,13 @@ export class IndexedJobs extends RowsLayer {
     this.#held?.afterPut(job);
     const key = indexKeyOf(job.queue, job.id);
     this.#removed?.delete(key);
-    const value = encoder.encode(tokenOfDueKey(job.queue, row.key));
+    const value = tokenBytes(row.key, duePrefix(job.queue).length);
     this.#rows.put({ key, value, contentType: null }, revision);
     return before;
   }
 
-  override remove(key: string, why?: "delete" | "expire"): RowRevisions | null {
-    const job = this.#jobOf(key);
+  override remove(key: string, why?: "delete" | "expire", known?: QueuedJob): RowRevisions | null {
+    const job = this.#jobOf(key, known);
     if (job !== null) this.#held?.beforeRemoval(job, key);
     const before = this.#rows.remove(key, why);
     if (before === null) return null;
@@ -99,3 +105,23 @@ export class IndexedJobs extends RowsLayer {
     for (const key of this.#removed ?? []) this.#rows.remove(key);
   }
 }
+
+/** Like `put`, for the state of `job`. The index then need not parse the key. */
+export function putState(rows: Rows, job: QueuedJob, row: NewRow, revision: Index): void {
+  if (rows instanceof IndexedJobs) rows.put(row, revision, job);
+  else rows.put(row, revision);
+}
+
+/** Like `remove`, for the state of `job`. */
+export function removeState(rows: Rows, job: QueuedJob | undefined, key: string): void {
+  if (rows instanceof IndexedJobs) rows.remove(key, undefined, job);
+  else rows.remove(key);
+}
+
+export const queued = (queue: string, { lane, dueMs, turn, id }: TokenParts): QueuedJob => ({
+  queue,
+  lane,
+  dueMs,
+  turn,
+  id,
+});

@@ -28,6 +28,7 @@ import {
   type NextJobsResult,
 } from "../commands/transaction.ts";
 import { DueJobs, type DueJob } from "./due-jobs.ts";
+import { putState, queued, removeState } from "./job-index.ts";
 import { JobGate } from "./job-gate.ts";
 import { isSuspect, isUsedUp, jobStateIn, releasedStateIn, takenState } from "./job-state.ts";
 import type { Rows } from "../rows/rows.ts";
@@ -78,12 +79,11 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): 
       usedUp.push(tokenOfDueKey(queue, row.key));
       continue;
     }
-    const token = jobToken(rows.timeMs + leaseMs, parts.id, logLane(priorityOf(parts.lane)));
-    rows.remove(row.key);
-    rows.put(
-      { key: dueKey(queue, token), value: state, contentType: "application/json" },
-      revision,
-    );
+    const [lane, dueMs] = [logLane(priorityOf(parts.lane)), rows.timeMs + leaseMs];
+    const token = jobToken(dueMs, parts.id, lane);
+    const moved = { key: dueKey(queue, token), value: state, contentType: "application/json" };
+    removeState(rows, queued(queue, parts), row.key);
+    putState(rows, { queue, lane, dueMs, turn: 0, id: parts.id }, moved, revision);
     taken.push(token);
     if (isSuspect(before)) suspects.push(token);
   }

@@ -20,7 +20,7 @@ import type {
   TransactionOperation,
   TransactionOperationResult,
 } from "../commands/transaction.ts";
-import { indexKeyOf, tokenInIndex } from "./job-index.ts";
+import { indexKeyOf, queued, removeState, tokenInIndex } from "./job-index.ts";
 import { jobStateIn, keptMsOf } from "./job-state.ts";
 import type { JobTurns } from "./job-turn.ts";
 import type { Rows } from "../rows/rows.ts";
@@ -62,8 +62,9 @@ export function finishJob(
 ): boolean {
   const row = rows.get(dueKey(queue, token));
   if (row === null) return false;
-  const id = partsOfToken(token)?.id ?? "";
-  rows.remove(row.key);
+  const parts = partsOfToken(token);
+  const id = parts?.id ?? "";
+  removeState(rows, parts ? queued(queue, parts) : undefined, row.key);
   rows.remove(jobValueKey(queue, id));
   const state = jobStateIn(row.value);
   if (state.isTaken === true) rows.jobEnded?.(queue, "finished");
