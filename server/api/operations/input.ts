@@ -225,6 +225,22 @@ function jsonOf(declared: JsonBody<FieldSet> | undefined, { head, body }: Checke
     : (declared.parse ?? jsonOfBody)(head, body);
 }
 
+/** `isOptional`: the value of the missing field is undefined. */
+function bodyField([name, field]: [string, Field]) {
+  const missing = valueOfField(field, name, undefined);
+  const isOptional = missing.ok && missing.value === undefined;
+  return { name, field, inBody: traitsOf(field).inBody, isOptional };
+}
+
+/** A batch has many objects with equal fields, and most fields are missing. */
+const bodyFields = new WeakMap<FieldSet, ReturnType<typeof bodyField>[]>();
+
+function bodyFieldsOf(fields: FieldSet): ReturnType<typeof bodyField>[] {
+  let known = bodyFields.get(fields);
+  if (known === undefined) bodyFields.set(fields, (known = Object.entries(fields).map(bodyField)));
+  return known;
+}
+
 /** Checks a JSON object by its fields. `path` leads to it within the body, and is empty for the body itself. */
 export function objectValues<Set extends FieldSet>(
   fields: Set,
@@ -234,9 +250,10 @@ export function objectValues<Set extends FieldSet>(
   const read = reading((): Result<{ readonly values: ValuesOf<Set> }> => {
     const given = new Fields(json, path);
     const values: Values = {};
-    for (const [name, field] of Object.entries(fields)) {
-      const { inBody } = traitsOf(field);
+    for (const { name, field, inBody, isOptional } of bodyFieldsOf(fields)) {
       const input = inBody === undefined ? given.get(name) : inBody.read(given, name);
+      values[name] = undefined;
+      if (input === undefined && isOptional) continue;
       const checked = valueOfField(field, given.path(name), input);
       if (!checked.ok) return checked;
       values[name] = checked.value;
