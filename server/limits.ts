@@ -14,6 +14,7 @@ import {
   leasedKeysMax,
   /** Maximum keys of one lease. */
   leaseKeysMax,
+  stepJobsMax,
 } from "./state/commands/transaction.ts";
 import { requestKeyBytesMax, ttlMsMax, waitMsMax } from "./state/commands/command.ts";
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "./state/commands/row.ts";
@@ -92,10 +93,12 @@ const defaults = {
   batchBytesMax: 1 << 20,
   /** Maximum bytes of values in the response to a batch of reads or queries. One result is always returned. */
   batchReadBytesMax: 4 << 20,
-  /** Maximum jobs in a batch. Each takes two operations of one transaction. */
-  jobBatchMax: 60,
+  /** Maximum jobs in a batch. Without the feature `job-turns`, it is 60. */
+  jobBatchMax: stepJobsMax,
   /** Maximum bytes of the values of the jobs that one batch takes. */
   jobBatchBytesMax: valueBytesMax,
+  /** Maximum requests with `KV-Wait` that wait for a job, for each replica. Further requests get their response at once. */
+  heldTakesMax: 256,
 
   // ---------------------------------------------------------------- expiry, leases and idempotency keys
 

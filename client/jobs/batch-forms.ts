@@ -7,7 +7,7 @@ import { jsonHeaders } from "../requests/request-parts.ts";
 import type { KvError } from "../values/error.ts";
 import type { JobWriteCall } from "./job-port.ts";
 
-/** The nodes accept at most this many jobs in a request. */
+/** Nodes of all versions accept this many jobs in the body of a request. */
 export const jobsPerRequestMax = 60;
 /** A request costs the nodes as much as a dozen jobs. So of 64 calls of `add`, the last four join the next request. */
 export const restShareMax = 0.15;

@@ -10,7 +10,7 @@
  * because of one of its jobs, each call gets the request for a single job.
  */
 
-import { CallQueue, type Sender, type SharedResult } from "../keys/call-queue.ts";
+import { CallQueue, type QueueLoad, type Sender, type SharedResult } from "../keys/call-queue.ts";
 import type { KeyedWritesPort } from "../keys/keyed-writes.ts";
 import type { Call, Reply } from "../requests/call.ts";
 import { jsonOf } from "../requests/reply.ts";
@@ -35,6 +35,8 @@ import { OwnAdds } from "./own-adds.ts";
 const jobUnitsMax = 16 << 10;
 /** Up to this size, a large job shares a request if it has to wait for earlier jobs. Independent large jobs are faster alone. */
 const burstJobUnitsMax = 128 << 10;
+
+const fewJobsMax = 16;
 
 export interface JobBatchPort extends JobPort {
   /** The maximum time of a call. */
@@ -151,7 +153,8 @@ export class JobBatches {
     const together = (calls: readonly Finishing[]) =>
       this.#unlessRejected(this.#finishAll({ path, ttlMs }, calls));
     const senderOf = (): JobSender<Finishing, boolean> => ({
-      newRequest: () => roomOf((call) => (call.place === undefined ? 1 : 2)),
+      newRequest: () => roomForFinishes(this.#port.support.exchangeMax),
+      isWorthMore,
       together,
       alone: async (call) => {
         const isWorthIt = call.place?.isFree() === true && this.isOn;
@@ -250,3 +253,17 @@ function roomOf<T>(jobsOf: (call: T) => number): (call: T) => boolean {
   let count = 0;
   return (call) => (count += jobsOf(call)) <= jobsPerRequestMax;
 }
+
+/** The body has the tokens, and a header may ask for further jobs (`next-request.ts`). */
+function roomForFinishes(exchangeMax: number): (call: Finishing) => boolean {
+  const fitsBody = roomOf<Finishing>(() => 1);
+  let count = 0;
+  return (call) => fitsBody(call) && (count += call.place === undefined ? 1 : 2) <= exchangeMax;
+}
+
+/**
+ * Small requests never merge while each has a connection of its own, and the nodes pay for each one. So a busy worker sends a third
+ * request only if it is large. A worker with few jobs waits for the network, and not for the nodes.
+ */
+const isWorthMore = ({ requests, sent, waiting }: QueueLoad): boolean =>
+  requests < 2 || sent + waiting <= fewJobsMax || 2 * waiting >= jobsPerRequestMax;

@@ -1,7 +1,6 @@
 /** The parts of a client that jobs use, and a job as a node hands it over. */
 
 import type { Transaction } from "../keys/transaction.ts";
-import type { BatchSupport } from "../requests/batch-support.ts";
 import type { Call, Reply } from "../requests/call.ts";
 import type { JobIsolation } from "../requests/job-isolation.ts";
 import type { LocalWorkers } from "../requests/local-workers.ts";
@@ -9,6 +8,7 @@ import type { WaitPart } from "../requests/long-wait.ts";
 import type { RequestPort } from "../requests/port.ts";
 import type { Rules } from "../requests/rules.ts";
 import type { Moment } from "../values/time.ts";
+import type { JobSupport } from "./job-support.ts";
 
 export type JobWriteCall = Pick<Call, "method" | "path" | "headers" | "body">;
 
@@ -23,7 +23,7 @@ export interface JobPort {
   readonly newKey: () => string;
   /** Sends a write that is retried even without an idempotency key. `signal` prevents further tries, but does not cut one off. */
   readonly claim: (
-    call: JobWriteCall & Pick<Call, "onDoubt">,
+    call: JobWriteCall & Pick<Call, "onDoubt" | "waitMs">,
     signal: AbortSignal,
   ) => Promise<Reply>;
   /** A claim with an unknown outcome is retried for at least this time. Only a client that asks each node once needs that. */
@@ -43,8 +43,7 @@ export interface JobPort {
   readonly isInProcess?: boolean;
   /** Set if the node runs in this process. */
   readonly workers?: LocalWorkers | undefined;
-  /** Knows whether the nodes accept `next` and the other batches of jobs. */
-  readonly support: BatchSupport;
+  readonly support: JobSupport;
   readonly isolation: JobIsolation;
   readonly rules: Rules;
   readonly warn: (message: string) => void;

@@ -5,6 +5,8 @@
  *   1. While the outcome is unknown, the client retries with the same idempotency key, also beyond the time limit of a call.
  *   2. If the caller cannot wait any longer, the retries continue without the caller, and the client gives the jobs back.
  *   3. If the lease of a last attempt has ended meanwhile, so that the job has failed, the client moves it back to its queue.
+ *
+ * The body is one that nodes of all versions accept, and headers ask for more. So any node can respond to a retry.
  */
 
 import type { Call, Reply } from "../requests/call.ts";
@@ -14,6 +16,7 @@ import { jsonPost } from "../requests/request-parts.ts";
 import { CallEffect } from "../values/call-effect.ts";
 import { isOutage } from "../values/error.ts";
 import { pause, quietPause, thisMoment } from "../values/time.ts";
+import { jobsPerRequestMax } from "./batch-forms.ts";
 import { gaveBack, heldJobOf, persistent, restoreFailed } from "./handover.ts";
 import { withKey, type HeldJob, type JobWriteCall, type TakingPort } from "./job-port.ts";
 import { againMs, outlastOutages } from "./outages.ts";
@@ -21,9 +24,11 @@ import { againMs, outlastOutages } from "./outages.ts";
 interface NextRequest extends Pick<HeldJob, "path" | "ttlMs"> {
   readonly finish: readonly string[];
   readonly take: number;
+  /** The time for which the node may hold the request if no job is due. Default: 0. */
+  readonly waitMs?: number;
   /** Sends the request for the time of one call. */
   readonly send: (
-    call: JobWriteCall & Pick<Call, "onDoubt">,
+    call: JobWriteCall & Pick<Call, "onDoubt" | "waitMs">,
     signal: AbortSignal,
   ) => Promise<Reply>;
   /** The caller waits for retries until `signal` aborts, or until `performance.now()` reaches `endMs`. */
@@ -34,26 +39,51 @@ interface NextRequest extends Pick<HeldJob, "path" | "ttlMs"> {
 interface NextResponse {
   readonly finished: unknown;
   readonly jobs: HeldJob[];
+  /** No job was due when the request arrived. */
+  readonly waited: boolean;
 }
 
 export async function requestNext(port: TakingPort, request: NextRequest): Promise<NextResponse> {
-  const { path, ttlMs, finish, take, send, signal } = request;
+  const { path, ttlMs, finish, take, waitMs = 0, send, signal } = request;
   const endMs = Math.max(request.endMs, performance.now() + (port.doubtMs ?? 0));
   const from = thisMoment();
   const effect = new CallEffect();
-  const post = jsonPost(`${path}/next`, { finish, take, ttl: `${ttlMs}ms` });
-  const call = { ...withKey(post, port.newKey()), onDoubt: () => effect.mark() };
-  const ask = async (until: AbortSignal): Promise<NextResponse> => {
-    const { finished, jobs, failed } = jsonOf(await effect.of(send(call, until)));
+  let hasDoubt = false;
+  const onDoubt = (): void => {
+    hasDoubt = true;
+    effect.mark();
+  };
+  const body = {
+    finish,
+    take: Math.min(take, jobsPerRequestMax - finish.length),
+    ttl: `${ttlMs}ms`,
+  };
+  const post = jsonPost(`${path}/next`, body);
+  const plain = { ...withKey(post, port.newKey()), onDoubt };
+  const more = {
+    ...(take > body.take && { "KV-Take": String(take) }),
+    ...(waitMs > 0 && { "KV-Wait": `${waitMs}ms` }),
+  };
+  const ask = async (until: AbortSignal, call = plain): Promise<NextResponse> => {
+    const reply = await effect.of(send(call, until));
+    port.support.learn(reply);
+    const { finished, jobs, failed, waited } = jsonOf(reply);
     if (!Array.isArray(jobs) || jobs.length > take) throw notOfNode("unknown");
     if (Array.isArray(failed))
       await Promise.all(failed.map((id) => restoreFailed(port, { path, ttlMs }, String(id))));
-    return { finished, jobs: jobs.map((job) => heldJobOf(job, { path, ttlMs, from })) };
+    const held = jobs.map((job) => heldJobOf(job, { path, ttlMs, from }));
+    return { finished, jobs: held, waited: waited === true };
   };
-  for (;;) {
+  for (let isFirst = true; ; isFirst = false) {
     try {
-      return await ask(signal);
+      if (!isFirst || !port.support.knowsHeaders) return await ask(signal);
+      const first = { ...plain, headers: { ...plain.headers, ...more }, waitMs };
+      const response = await ask(signal, first);
+      // A wait without a job stores no result, so an earlier try that is still on its way could take a job.
+      const isFinal = waitMs === 0 || !hasDoubt || response.jobs.length > 0;
+      return isFinal ? response : await ask(signal);
     } catch (error) {
+      port.support.learn(null);
       const mayHaveJobs = take > 0 && effect.isPossible && (isOutage(error) || signal.aborted);
       if (!mayHaveJobs) throw effect.errorFor(error);
       if (performance.now() < endMs) await pause(againMs, signal);

@@ -6,6 +6,8 @@
  *      faster, 1 follows again.
  *   3. If the caller has aborted during a claim, the job is given back, and the try does not count.
  *
+ * A worker that has just had a job begins with a *held* claim, which waits briefly at the node. So its next job needs no further round trip.
+ *
  * The oldest nodes know none of these requests. With them, the client sends `take` twice a second, a lost response uses up an
  * attempt, and a job that the client has taken goes to the caller even after an abort.
  */
@@ -30,6 +32,8 @@ interface Taking {
   readonly signal: AbortSignal;
   /** A job is probably due, so the first claim needs no read. */
   readonly expectsJob?: boolean;
+  /** The first claim is held, if the nodes can do that. */
+  readonly isHeld?: boolean;
   /** Is called whenever the queue has no job to take. */
   readonly onNone?: () => void;
   /** Set if the call of the program takes many jobs. */
@@ -40,6 +44,10 @@ interface Taking {
 const pollMs = 500;
 /** After this number of claims in a row that get no job although one is due, the client pauses. */
 const emptyClaimsMax = 8;
+/** An abort waits for a held claim, and a worker that freezes meanwhile may get a job. So the wait is short. */
+const heldMsMax = 250;
+/** The client counts the wait as a part of the lease. It takes at most this part, so that a job needs no renewal before it begins. */
+const heldLeasePart = 1 / 6;
 
 /** Resolves to undefined if no job is due in time. */
 export async function takeJob(port: TakingPort, taking: Taking): Promise<HeldJob | undefined> {
@@ -70,12 +78,17 @@ const markingLosses = (port: TakingPort, effect: CallEffect): TakingPort => ({
     }),
 });
 
-/** The result of a read. `unknown` if the node is too old to tell. */
-type DueSign = "due" | "unknown" | undefined;
+/** The reason for a claim. `unknown` if the node is too old to tell whether a job is due. */
+type DueSign = "due" | "held" | "unknown" | undefined;
+
+function firstSign({ support }: TakingPort, { expectsJob, isHeld }: Taking): DueSign {
+  if (expectsJob === true) return "due";
+  return isHeld === true && support.knowsHeaders && !support.isRefused ? "held" : undefined;
+}
 
 async function takeInTime(port: TakingPort, taking: Taking): Promise<HeldJob | undefined> {
   const endMs = performance.now() + taking.waitMs;
-  for (let sign: DueSign = taking.expectsJob === true ? "due" : undefined; ;) {
+  for (let sign = firstSign(port, taking); ;) {
     try {
       for (let claims = 0; claims < emptyClaimsMax; claims++) {
         if (sign === undefined || claims > 0) sign = await awaitDue(port, taking, waitPartOf(0));
@@ -121,13 +134,17 @@ interface JobClaim {
 
 async function requestJob(
   port: TakingPort,
-  { path, ttlMs, signal }: Taking,
+  { path, ttlMs, signal, onNone }: Taking,
   { sign, endMs }: JobClaim,
 ): Promise<HeldJob | undefined> {
   try {
     const request = { path, ttlMs, finish: [], take: 1, send: port.claim, signal, endMs };
-    if (sign === "due" && !port.support.isRefused)
-      return (await requestNext(port, request)).jobs[0];
+    const waitMs = sign === "held" ? Math.min(heldMsMax, Math.floor(heldLeasePart * ttlMs)) : 0;
+    if (sign !== "unknown" && !port.support.isRefused) {
+      const { jobs, waited } = await requestNext(port, { ...request, waitMs });
+      if (waited) onNone?.();
+      return jobs[0];
+    }
   } catch (error) {
     // The node may be older, or a proxy may admit only the paths that it knows.
     if (isOutage(error) || !port.support.isForSome(error)) throw error;

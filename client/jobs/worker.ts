@@ -2,7 +2,7 @@
  * One call of `work`. It has a *place* for each job that may be done at the same time, and takes jobs only for free places.
  *
  *   1. A *taker* reserves one free place, and waits for a single job (`taking.ts`). Only one taker waits, because a wait
- *      is a watcher of the node. The other takers help while jobs are due.
+ *      is a watcher of the node. The other takers help while jobs are due. After a job, the wait begins with a held claim.
  *   2. If the takers get two jobs in a row, more may be due. The taker of the second one takes batches for the other free
  *      places, until one is not full. A single job is no reason for that, because an empty batch is a write too.
  *   3. The request that finishes the job of a place also takes its next job. If no job is due, the place is free.
@@ -16,7 +16,6 @@ import { CallEffect } from "../values/call-effect.ts";
 import { outageMsMax } from "../requests/long-wait.ts";
 import { isOutage, KvError } from "../values/error.ts";
 import { pause } from "../values/time.ts";
-import { jobsPerRequestMax } from "./batch-forms.ts";
 import type { JobPlace } from "./job-batches.ts";
 import { idInToken, type HeldJob } from "./job-port.ts";
 import { JobRun, type JobListener, type JobRunOptions } from "./job-run.ts";
@@ -45,6 +44,8 @@ export interface JobWorkerOptions extends JobRunOptions {
 
 /** Requests for a job that a worker has under way at the same time. */
 const takersMax = 4;
+/** A held claim gets a job before all workers that wait with a read. So after this many, the worker waits as they do. */
+const heldInRowMax = 12;
 /** The pause after a request that has failed. */
 const againMs = 1_000;
 /** A job that may not run now is due again after this time. */
@@ -83,6 +84,9 @@ export class JobWorker implements LocalWorker {
   #begun = 0;
   /** The number of jobs that the takers have got since one of them found none. */
   #inRow = 0;
+  /** Whether the worker has waited for a job, or has ended one, since the last wait began, and that job has lost no lease. */
+  #hasHadJob = false;
+  #heldInRow = 0;
   /** Whether a taker is in a call that waits for a job. */
   #isWaiting = false;
 
@@ -161,9 +165,9 @@ export class JobWorker implements LocalWorker {
   }
 
   async #takeBatches(): Promise<void> {
-    const { batches } = this.#options;
+    const { batches, port } = this.#options;
     while (this.#free > 1 && this.#mayTake && batches.isOn) {
-      const count = Math.min(this.#free, jobsPerRequestMax);
+      const count = Math.min(this.#free, port.support.exchangeMax);
       const jobs = await this.#takeFor(count, () =>
         batches.take(this.#options, count, this.#until),
       );
@@ -196,19 +200,27 @@ export class JobWorker implements LocalWorker {
     const { port, path, ttlMs, onTaken, onTakeError } = this.#options;
     const signal = this.#takingSignal;
     const waits = !this.#isWaiting;
+    const isHeld = waits && this.#holdsNext();
     this.#isWaiting = true;
     try {
-      const onNone = (): void => void (this.#inRow = 0);
+      let hasWaited = false;
+      const onNone = (): void => {
+        hasWaited = true;
+        this.#inRow = 0;
+      };
       const job = await takeJob(port, {
         path,
         ttlMs,
         waitMs: waits ? outageMsMax : 0,
         expectsJob: this.#inRow > 1,
+        isHeld,
         signal,
         onNone,
         effect: this.#effect,
       });
       onTaken();
+      // If the job was due already, more may be, and the taker looks for them with a read.
+      if (job !== undefined && hasWaited) this.#noteJob(job);
       return job === undefined ? [] : [job];
     } catch (error) {
       if (KvError.is(error, ...lasting) && !isOutage(error)) throw error;
@@ -221,6 +233,19 @@ export class JobWorker implements LocalWorker {
     } finally {
       if (waits) this.#isWaiting = false;
     }
+  }
+
+  /** A job that has lost a lease may kill the process, and a held claim could then take another job with it. */
+  #noteJob(job: HeldJob): void {
+    this.#hasHadJob = attemptKindOf(job) === null;
+  }
+
+  /** Whether the wait that begins now has a held claim. */
+  #holdsNext(): boolean {
+    const isHeld = this.#hasHadJob && this.#heldInRow < heldInRowMax;
+    this.#hasHadJob = false;
+    this.#heldInRow = isHeld ? this.#heldInRow + 1 : 0;
+    return isHeld;
   }
 
   /** Keeps a reserved place busy as long as it gets jobs. `first` resolves to its second job. */
@@ -347,6 +372,7 @@ export class JobWorker implements LocalWorker {
     onBegin?.(run);
     await run.run(place);
     this.#runs.delete(run);
+    this.#noteJob(held);
     return place.next;
   }
 

@@ -31,6 +31,14 @@ export const apart = Symbol("apart");
 
 export type SharedResult<R> = R | KvError | typeof again | typeof apart;
 
+export interface QueueLoad {
+  /** The requests without an answer, and the number of their calls. */
+  readonly requests: number;
+  readonly sent: number;
+  /** The calls that could be sent now. */
+  readonly waiting: number;
+}
+
 /** Sends calls. `T` describes a call, and `R` is its result. */
 export interface Sender<T, R> {
   /** Whether the calls change something. Their errors have an outcome. */
@@ -47,6 +55,8 @@ export interface Sender<T, R> {
    * share of the calls that were sent. Default: 0.
    */
   readonly restShareMax?: number;
+  /** If this is false, the calls wait for the next answer or call. It must be true without requests. Default: true. */
+  readonly isWorthMore?: (load: QueueLoad) => boolean;
   /** Whether the call skips the queue if it is likely to be alone. */
   readonly sendsAtOnce?: (item: T) => boolean;
   /** Whether the call only reads, although it is in a lane of writes. */
@@ -94,6 +104,7 @@ export class CallQueue<T, R> {
   #ready: Waiting<T, R>[] = [];
   readonly #lanes = new Map<string, Lane<T, R>>();
   #requests = 0;
+  #sent = 0;
   #isDue = false;
   /** The last request had one call, and began while no other one was under way. */
   #wasAlone = false;
@@ -155,16 +166,19 @@ export class CallQueue<T, R> {
     call.reject(error.withOutcome(this.#sender.isWrite ? outcome : undefined));
   }
 
+  get #maySend(): boolean {
+    const [requests, waiting] = [this.#requests, this.#ready.length];
+    if (requests >= requestsMax || waiting === 0) return false;
+    return this.#sender.isWorthMore?.({ requests, sent: this.#sent, waiting }) ?? true;
+  }
+
   #flushSoon(): void {
-    if (this.#isDue || this.#requests >= requestsMax || this.#ready.length === 0) return;
+    if (this.#isDue || !this.#maySend) return;
     this.#isDue = true;
     const wait = this.#isLikelyAlone() ? afterRunningCode : soon;
     wait(() => {
       const { restShareMax = 0 } = this.#sender;
-      for (
-        let sent = 0;
-        this.#requests < requestsMax && this.#ready.length > sent * restShareMax;
-      ) {
+      for (let sent = 0; this.#maySend && this.#ready.length > sent * restShareMax;) {
         const calls = this.#take();
         sent += calls.length;
         this.#start(calls);
@@ -238,10 +252,12 @@ export class CallQueue<T, R> {
     if (first === undefined) return;
     this.#wasAlone = calls.length === 1 && this.#requests === 0;
     this.#requests++;
+    this.#sent += calls.length;
     first.inContext(() => {
       const sending = calls.length === 1 ? this.#sendAlone(first) : this.#send(calls);
       void sending.then(() => {
         this.#requests--;
+        this.#sent -= calls.length;
         return this.#flushSoon();
       });
     });

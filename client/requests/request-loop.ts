@@ -82,6 +82,8 @@ const shareMsMin = 1_000;
 const writeShareMsMin = 2_500;
 /** Time limit of one try with `eachNodeOnce`. A healthy node answers most calls in a few milliseconds. */
 const turnMsMax = 1_000;
+/** An uncut call that waits at most this long may use a socket. */
+const shortWaitMsMax = 250;
 /** The maximum number of connections on which the last node of a round gets one call. */
 const connectionsTriedMax = 4;
 /** The minimum time for which a long read is trusted that runs beside an earlier request of its call. */
@@ -417,6 +419,11 @@ export class RequestLoop {
         shareMs,
       });
     }
+    const attended = (exchange: Exchange): Exchange => {
+      if (mayLeave && isHeld(call) && this.#probes !== null)
+        void exchange.ended.then(this.#probes.attend(url, () => exchange.giveUp()));
+      return exchange;
+    };
     if (isPlain(call)) {
       // A method may have closed the connection by ending its process, so its retry has to go through `lost-calls.ts`.
       const mayResend = repeatable && (eachNodeOnce || call.needsMethod !== true);
@@ -425,7 +432,7 @@ export class RequestLoop {
       const exchange =
         direct?.ask(url, request, { ...bounds, timeoutMs: Math.min(shareMs, limit.leftMs) }) ??
         null;
-      if (exchange !== null) return exchange;
+      if (exchange !== null) return attended(exchange);
     }
     const bounds =
       call.isUncut === true
@@ -437,10 +444,7 @@ export class RequestLoop {
       needsNewConnection,
       ...bounds,
     });
-    if (mayLeave && isHeld(call) && this.#probes !== null) {
-      void exchange.ended.then(this.#probes.attend(url, () => exchange.giveUp()));
-    }
-    return exchange;
+    return attended(exchange);
   }
 
   /** Undefined if every node that can be asked now has been asked. `last` comes after all others. */
@@ -569,7 +573,8 @@ const isHeld = ({ waitMs = 0 }: Call): boolean => waitMs > 0;
  * not concern a try that is under way.
  */
 const isPlain = ({ signal, timing, waitMs = 0, isUncut }: Call): boolean =>
-  (isUncut === true || signal === undefined) && timing === undefined && waitMs === 0;
+  timing === undefined &&
+  (isUncut === true ? waitMs <= shortWaitMsMax : signal === undefined && waitMs === 0);
 
 const pauseAfter = (round: number, signal: AbortSignal): Promise<void> => {
   const pauseMs = Math.min(pauseMsMax, pauseMsFirst * 2 ** Math.min(round, 10));

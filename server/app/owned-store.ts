@@ -20,6 +20,7 @@ import type {
   KeyHistoryOptions,
   ListRowsOptions,
   EachOptions,
+  GetManyOptions,
   ReadMeta,
   ReadOptions,
   RowSelection,
@@ -255,8 +256,8 @@ export class OwnedStore implements Store {
     return whileKnown(options, this.#store.get(key, options));
   }
 
-  getMany(keys: readonly string[]) {
-    return this.#store.getMany(keys);
+  getMany(keys: readonly string[], options?: GetManyOptions) {
+    return this.#store.getMany(keys, options);
   }
 
   queryEach(transactions: readonly TransactionCommand[]) {

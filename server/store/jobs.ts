@@ -75,7 +75,7 @@ export interface Taking {
   readonly gone: AbortSignal;
 }
 
-export type JobWrite = Pick<WriteOptions, "idempotencyKey" | "fingerprint">;
+export type JobWrite = Pick<WriteOptions, "idempotencyKey" | "fingerprint" | "isOnlyRetry">;
 
 /** `token` is null if the job has failed for good. */
 export type MovedAnswer = Result<{ readonly token: string | null; readonly revision: Index }>;

@@ -145,6 +145,8 @@ export interface WriteOptions extends Abortable {
   readonly ifNoneMatch?: RowMatch;
   /** For a transaction of plain writes that are independent of each other. They may have different shard keys. */
   readonly isBatch?: boolean;
+  /** The transaction only gets the stored result of its idempotency key. Without one, it succeeds with no results and no log entry. */
+  readonly isOnlyRetry?: boolean;
 }
 
 /** The options of a write to a lease, a queue or a series. */
@@ -152,6 +154,11 @@ export type OnceOptions = Pick<
   WriteOptions,
   "idempotencyKey" | "isShortLived" | "fingerprint" | "signal"
 >;
+
+export interface GetManyOptions {
+  /** The caller has just written through this node, and needs only the state after that write. Default: false. */
+  readonly isAfterWrite?: boolean;
+}
 
 /** The options of a batch of calls. */
 export interface EachOptions extends OnceOptions {

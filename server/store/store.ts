@@ -35,6 +35,7 @@ import type {
   CountOptions,
   DeleteRowsOptions,
   EachOptions,
+  GetManyOptions,
   KeyHistoryOptions,
   ListRowsOptions,
   ReadMeta,
@@ -72,7 +73,7 @@ export interface Store extends ClusterPort {
    * Reads several rows, linearizably. Returns the rows of the first keys, at least of one: not all of them if
    * their values together are larger than `batchReadBytesMax`.
    */
-  getMany(keys: readonly string[]): Promise<GetManyAnswer>;
+  getMany(keys: readonly string[], options?: GetManyOptions): Promise<GetManyAnswer>;
   delete(key: string, options?: WriteOptions): Promise<DeleteAnswer>;
   list(options: ListRowsOptions): Promise<ListAnswer>;
   count(options: CountOptions): Promise<CountAnswer>;

@@ -87,6 +87,15 @@ const bugs: readonly PlantedBug[] = [
     replace: "...post",
   },
   {
+    name: "the retry of a held request does not look for its stored result",
+    aim: "held-losses",
+    file: "server/app/replica-store.ts",
+    find: "machine.requests.find(key) !== null",
+    replace: "false",
+    // The client asks again, which would hide the mistake.
+    also: { file: "client/jobs/next-request.ts", find: "hasDoubt = true;", replace: "" },
+  },
+  {
     name: "occurrences pile up behind a backlog",
     aim: "turn-losses",
     file: "server/features/jobs/schedules.ts",

@@ -89,7 +89,7 @@ export function foreignRequest(
 }
 
 const exposedHeaders =
-  "ETag, X-KV-Revision, X-KV-Revisions, X-KV-Create-Revision, X-KV-Level, X-KV-Age, X-KV-Min-Revision, X-KV-Cluster, X-KV-Keyspace, X-KV-Shard, X-KV-Shards, X-KV-Outcome, X-KV-Timed-Keys, X-TTL, X-Expires-At, X-Lease, Retry-After";
+  "ETag, X-KV-Revision, X-KV-Revisions, X-KV-Create-Revision, X-KV-Level, X-KV-Age, X-KV-Min-Revision, X-KV-Cluster, X-KV-Keyspace, X-KV-Shard, X-KV-Shards, X-KV-Outcome, X-KV-Timed-Keys, X-KV-Jobs-Max, X-TTL, X-Expires-At, X-Lease, Retry-After";
 
 /** The headers that let a page of an allowed origin read an answer. Null for all other requests. */
 export function corsHeaders(request: RequestHead, { origins }: WebGuardOptions) {
@@ -115,7 +115,7 @@ export function withCorsHeaders(
 
 const allowedHeaders =
   "Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, Last-Event-ID, " +
-  "KV-Resent, X-KV-Cluster, X-KV-Keyspace, X-Lease, X-TTL";
+  "KV-Resent, KV-Take, KV-Wait, X-KV-Cluster, X-KV-Keyspace, X-Lease, X-TTL";
 
 /** The answer to a preflight request: which methods and headers a page may use. */
 export function preflight(methods: string): HttpAnswer {

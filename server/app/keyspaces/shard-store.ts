@@ -82,8 +82,8 @@ export class ShardStore extends ReplicaStore {
     return this.#refused(check) ?? super.history(key, options);
   }
 
-  override getMany(...[keys]: Given<"getMany">) {
-    return this.#refused((rules) => rules.keys(keys)) ?? super.getMany(keys);
+  override getMany(...[keys, options]: Given<"getMany">) {
+    return this.#refused((rules) => rules.keys(keys)) ?? super.getMany(keys, options);
   }
 
   override queryEach(...[all]: Given<"queryEach">) {

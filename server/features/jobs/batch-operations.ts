@@ -4,13 +4,13 @@ import * as v from "valibot";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { jsonKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
-import { listField } from "../../api/operations/common-fields.ts";
+import { listField, timeField } from "../../api/operations/common-fields.ts";
 import { objectValues } from "../../api/operations/input.ts";
 import { newJobFields, newJobOf } from "../../api/operations/job-fields.ts";
-import type { HttpOperation } from "../../api/operations/operation.ts";
+import type { CheckedCall, HttpOperation } from "../../api/operations/operation.ts";
 import { defaultLimits } from "../../limits.ts";
 import { partsOfToken } from "../../state/commands/job-rows.ts";
-import { badRequest } from "../../store/failure.ts";
+import { badRequest, type Failure, type Result } from "../../store/failure.ts";
 import {
   countField,
   documented,
@@ -19,12 +19,36 @@ import {
   refusedIf,
   withTraits,
   optionalField,
+  valueOfText,
 } from "../../store/field.ts";
+import { parseDuration } from "../../store/format/duration.ts";
 import type { AddedAnswer, AddedJob, NewJob } from "../../store/jobs.ts";
 import { jobLease, ofQueue, takenJob, takenJobJson } from "./fields.ts";
 import { jobsOf } from "./job-queues.ts";
 
 const { jobBatchMax, jobBatchBytesMax } = defaultLimits;
+
+/** Without the feature `job-turns`, a job may take two operations of one transaction. */
+const listedJobsMax = 60;
+/** A frozen worker may get a job until its request ends, and the job then waits for its lease. */
+const heldMsMax = 250;
+
+const jobsMaxAt = ({ node }: CheckedCall): number =>
+  node.jobs.replica.hasJobTurns ? jobBatchMax : listedJobsMax;
+
+/** `subject` names the fields, such as "`jobs` has". */
+async function aboveLimit(
+  count: number,
+  call: CheckedCall,
+  [field, subject]: readonly [string, string],
+): Promise<Failure | null> {
+  // After a start, the node may not know the feature yet.
+  const obstacle = await call.node.jobs.replica.jobTurnsObstacle();
+  if (obstacle !== null && obstacle.code !== "conflict") return obstacle;
+  const max = obstacle === null ? jobBatchMax : listedJobsMax;
+  const detail = `${subject} ${count} jobs; use at most ${max}`;
+  return count > max ? { ok: false, code: "too_large", detail, field } : null;
+}
 
 const tooMany = { 413: `There are more than ${jobBatchMax} jobs.` };
 
@@ -70,6 +94,10 @@ const addJobs = operation({
   async run(_, { queue, jobs: given, revisions }, call) {
     if (given.length === 0 && revisions !== "own")
       return badRequest("`jobs` is empty; give at least one job", "jobs");
+    const tooLarge =
+      given.length > jobsMaxAt(call) &&
+      (await aboveLimit(given.length, call, ["jobs", "`jobs` has"]));
+    if (tooLarge) return tooLarge;
     const jobs: NewJob[] = [];
     for (const [at, json] of given.entries()) {
       const read = objectValues(newJobFields, json, `jobs[${at}]`);
@@ -132,11 +160,53 @@ const perToken = (done: string) =>
     `For each token: whether its job was ${done}. False if the job has another token now, or had ended before.`,
   );
 
+/**
+ * These are headers, because a header is no part of the fingerprint, and older nodes ignore it. So a retry gets the stored
+ * result on any node, even after a rollback.
+ */
+const exchangeHeaders = {
+  "KV-Take": documented(
+    countField(1, jobBatchMax),
+    "In place of `take`, as far as the limit allows. Nodes before 1.4.0 use `take`.",
+  ),
+  "KV-Wait": documented(
+    timeField((text) => {
+      const ms = parseDuration(text);
+      return ms !== null && ms <= heldMsMax ? ms : null;
+    }, `a time from 1ms to ${heldMsMax}ms`),
+    `Maximum time to wait for a job, at most ${heldMsMax}ms. Not with \`finish\`. Nodes before 1.4.0 do not wait.`,
+  ),
+};
+
+function headerValue(
+  { head }: CheckedCall,
+  name: keyof typeof exchangeHeaders,
+): Result<{ readonly value: number | null }> {
+  const text = head.headers.get(name);
+  if (text === null) return { ok: true, value: null };
+  return valueOfText(exchangeHeaders[name], name.toLowerCase(), text);
+}
+
+const exchanged = jsonKind(
+  "The result of each job to finish, and the jobs that were taken, in their order.",
+  namedObject("ExchangedJobs", {
+    finished: perToken("finished"),
+    jobs: v.array(takenJob),
+    failed: documented(
+      v.optional(v.array(v.string())),
+      "The ids of jobs that this request has taken, and that have failed since because their lease has ended.",
+    ),
+    waited: optionalField(v.boolean(), "With `KV-Wait`: true if no job was due at first."),
+  }),
+);
+
+const jobsMaxHeader = "X-KV-Jobs-Max";
+
 const exchangeJobs = operation({
   id: "exchangeJobs",
   summary: "Finishes many jobs and takes the next ones, in one log entry",
   description:
-    `It does not wait. It takes fewer jobs than are due if their values have more than ${jobBatchBytesMax} bytes, or ` +
+    `It waits only with \`KV-Wait\`. It takes fewer jobs than are due if their values have more than ${jobBatchBytesMax} bytes, or ` +
     "if other takers are faster. With an idempotency key, a repeated request gets the same jobs.",
   route: "POST /v1/jobs/{queue}/next",
   path: ofQueue,
@@ -148,29 +218,38 @@ const exchangeJobs = operation({
       ttl: jobLease,
     },
   },
-  answer: jsonKind(
-    "The result of each job to finish, and the jobs that were taken, in their order.",
-    namedObject("ExchangedJobs", {
-      finished: perToken("finished"),
-      jobs: v.array(takenJob),
-      failed: documented(
-        v.optional(v.array(v.string())),
-        "The ids of jobs that this request has taken, and that have failed since because their lease has ended.",
-      ),
-    }),
-  ),
+  headers: exchangeHeaders,
+  answer: {
+    ...exchanged,
+    headers: {
+      [jobsMaxHeader]: documented(natural, "The limit for `finish` and `take` together."),
+    },
+  },
   errors: tooMany,
   async run(_, { queue, finish = [], take, ttl }, call) {
     const count = finish.length + take;
     if (count === 0) return badRequest("there is nothing to do; give `finish` or `take`", "take");
-    if (count > jobBatchMax) {
-      const detail = `\`finish\` and \`take\` are ${count} jobs together; use at most ${jobBatchMax}`;
-      return { ok: false, code: "too_large", detail, field: "take" };
-    }
-    const gone = call.requester.disconnectSignal();
-    const asked = { queue, finish, count: take, leaseMs: ttl, gone };
-    const done = await jobsOf(call).exchange.run(asked, call.once);
-    return done.ok ? { ...done, jobs: done.jobs.map(takenJobJson) } : done;
+    const tooLarge =
+      count > jobsMaxAt(call) &&
+      (await aboveLimit(count, call, ["take", "`finish` and `take` together are"]));
+    if (tooLarge) return tooLarge;
+    const max = jobsMaxAt(call);
+    const [wanted, wait] = [headerValue(call, "KV-Take"), headerValue(call, "KV-Wait")];
+    if (!wanted.ok) return wanted;
+    if (!wait.ok) return wait;
+    if (wait.value !== null && finish.length > 0)
+      return badRequest("a request with `finish` cannot wait; remove `kv-wait`", "kv-wait");
+    const asked = {
+      ...{ queue, finish, leaseMs: ttl, gone: call.requester.disconnectSignal() },
+      count: Math.min(wanted.value ?? take, max - finish.length),
+    };
+    const queues = jobsOf(call);
+    const done = await (wait.value !== null && call.node.jobs.replica.hasJobSteps
+      ? queues.takeHeld(asked, wait.value, call.once)
+      : queues.exchange.run(asked, call.once));
+    if (!done.ok) return done;
+    const answer = exchanged.make({ ...done, jobs: done.jobs.map(takenJobJson) });
+    return { ...answer, headers: { ...answer.headers, [jobsMaxHeader]: String(max) } };
   },
 });
 

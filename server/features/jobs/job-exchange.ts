@@ -38,7 +38,7 @@ import { findJob } from "./job-lookup.ts";
 import { local } from "./queue-lanes.ts";
 
 /** `finished` has an element for each token to finish: false if the job is lost. `failed` has ids, and is missing if it is empty. */
-type Exchanged = Result<{
+export type Exchanged = Result<{
   readonly finished: boolean[];
   readonly jobs: TakenJob[];
   readonly failed?: string[];
@@ -147,19 +147,19 @@ export class JobExchange {
     tokens: readonly string[],
     suspects: readonly string[] = [],
   ): Promise<TakenJob[] | Failure> {
-    const { store } = this.#port;
-    const jobs: TakenJob[] = [];
-    for (const token of tokens) {
-      const state = await store.get(dueKey(queue, token), local);
-      if (!state.ok) return state;
-      if (state.row === null) continue;
-      const value = await store.get(valueKeyOfJob(queue, token), local);
-      if (!value.ok) return value;
-      if (value.row === null) continue;
-      const job = takenJobOf(token, jobStateIn(state.row.value), value.row);
-      jobs.push(suspects.includes(token) ? { ...job, isSuspect: true } : job);
+    const keys = tokens.flatMap((token) => [dueKey(queue, token), valueKeyOfJob(queue, token)]);
+    const rows: (Row | null)[] = [];
+    while (rows.length < keys.length) {
+      const read = await this.#port.store.getMany(keys.slice(rows.length), { isAfterWrite: true });
+      if (!read.ok) return read;
+      rows.push(...read.rows);
     }
-    return jobs;
+    return tokens.flatMap((token, at) => {
+      const [state, value] = [rows[2 * at], rows[2 * at + 1]];
+      if (!state || !value) return [];
+      const job = takenJobOf(token, jobStateIn(state.value), value);
+      return suspects.includes(token) ? { ...job, isSuspect: true } : job;
+    });
   }
 
   /** The ids of the jobs that have failed because a lease has ended. */

@@ -75,7 +75,7 @@ import {
 } from "../../store/new-jobs.ts";
 import type { Store } from "../../store/store.ts";
 import { addedAnswer, tokensFrom } from "./added-jobs.ts";
-import { JobExchange } from "./job-exchange.ts";
+import { JobExchange, type Exchanged } from "./job-exchange.ts";
 import {
   additionOf,
   finishOf,
@@ -85,6 +85,7 @@ import {
   tokenInResults,
 } from "./job-moves.ts";
 import { dueMsOf, JobSearch, type Waiting } from "./job-search.ts";
+import type { AskedJobs } from "./listed-claims.ts";
 import { addOccurrence } from "./schedules.ts";
 
 interface GivingBack {
@@ -196,6 +197,42 @@ export class JobQueues {
   async awaitDue(queue: string, asked: Waiting): Promise<Result<{ readonly isDue: boolean }>> {
     const found = await this.#search.run(queue, asked, async () => ({ ok: true, isDue: true }));
     return found ?? { ok: true, isDue: false };
+  }
+
+  /**
+   * Takes jobs as `exchange` does, but holds the request until a job is due or on its way (`store/held-takes.ts`). If none comes,
+   * nothing is written. `waited` says that the queue had no job to take at first.
+   */
+  async takeHeld(
+    asked: AskedJobs,
+    waitMs: number,
+    once: JobWrite,
+  ): Promise<Exchanged & { readonly waited?: boolean | undefined }> {
+    const { queue, gone } = asked;
+    const held = this.#node.replica.heldTakes.hold(queue, waitMs);
+    // Without a job there is nothing to write, unless an earlier try of the request has taken jobs.
+    const take = (isDue: boolean) => this.exchange.run(asked, { ...once, isOnlyRetry: !isDue });
+    if (held === null) return take(false);
+    const searching = new AbortController();
+    let waited = false;
+    const onNone = (): void => void (waited = true);
+    // The search notices the jobs of other nodes, delays, open gates and the end of a token.
+    const search = this.awaitDue(queue, { waitMs, gone: searching.signal, onNone });
+    const leave = (): void => held.end(false);
+    gone.addEventListener("abort", leave);
+    if (gone.aborted) leave();
+    try {
+      const found = await Promise.race([held.ended, search]);
+      leave();
+      if (typeof found !== "boolean" && !found.ok) return notApplied(found);
+      const taken = await take(typeof found === "boolean" ? found : found.isDue);
+      return { ...taken, waited: waited || undefined };
+    } finally {
+      leave();
+      gone.removeEventListener("abort", leave);
+      // An abort is slow, so it follows the take.
+      searching.abort();
+    }
   }
 
   /** Takes a job, because `due` is due. Returns null if there is nothing to take after all. */

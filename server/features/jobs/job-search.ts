@@ -31,7 +31,10 @@ import { fullUntilMs } from "./job-concurrency.ts";
 import { gateIn, lanesOf, local } from "./queue-lanes.ts";
 import { noteQueue } from "./queue-names.ts";
 
-export type Waiting = Pick<Taking, "waitMs" | "gone">;
+export interface Waiting extends Pick<Taking, "waitMs" | "gone"> {
+  /** Is called whenever the queue has no job to take. */
+  readonly onNone?: () => void;
+}
 
 /** Takers choose among this number of jobs that no other taker of this node is claiming. */
 export const seenMax = 64;
@@ -78,7 +81,7 @@ export class JobSearch {
   /** Calls `use` with jobs that are due, until it returns something other than null. Null if the wait ends before. */
   async run<T>(
     queue: string,
-    { waitMs, gone }: Waiting,
+    { waitMs, gone, onNone }: Waiting,
     use: (due: Row) => Promise<Result<T> | null>,
   ): Promise<Result<T> | null> {
     const { replica } = this.#node;
@@ -115,6 +118,7 @@ export class JobSearch {
       // Other takers of this node are claiming all listed jobs. The next listing is longer.
       if (allDue.length > 0 && allDue.length === look.rows.length && look.more && !isEarly)
         continue;
+      onNone?.();
       if (nowMs >= endMs) return null;
       const isOnWall = ({ key }: Row): boolean => isWallLane(jobOfKey(key)?.lane ?? "");
       const latestMs = Math.min(endMs, look.rows.some(isOnWall) ? nowMs + wallCheckMs : Infinity);

@@ -16,7 +16,7 @@ import { notYet, unreadableHistory } from "./failures.ts";
 
 /** A state, and the history that leads to it. */
 export interface PastReplica {
-  readonly machine: Pick<StateMachine, "applied" | "readRows">;
+  readonly machine: Pick<StateMachine, "applied" | "readRows" | "requests">;
   readonly history: PastSources["history"];
   readonly timer?: ReadTimer | undefined;
 }

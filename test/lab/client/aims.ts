@@ -21,6 +21,8 @@ export const clientAims = {
   "turn-losses": { programs: turns, faults: ["lose"] },
   "turn-crashes": { programs: turns, faults: ["kill", "outage"] },
   "turn-partitions": { programs: turns, faults: ["isolate", "freeze"] },
+  "held-crashes": { programs: ["job-handovers"], faults: ["kill", "freeze"] },
+  "held-losses": { programs: ["job-handovers"], faults: ["lose", "silence"] },
   "job-endings": { programs: ["job-endings"], faults: ["long-outage"] },
   "job-families": { programs: ["job-families"], faults: ["lose", "long-outage"] },
   "job-killers": { programs: ["job-killers"], faults: [] },

@@ -72,6 +72,24 @@ test("jobs run in their order and within their limits, and a lost response costs
   });
 });
 
+const heldAims = clientAimNames.filter((aim) => aim.startsWith("held-"));
+
+test("jobs that are handed to waiting workers keep their order and their attempts", async () => {
+  await searchSeeds({
+    simulate: (seed) => simulateClients(seed, heldAims[seed % heldAims.length]),
+    describe: describeClientRun,
+    hashOf: null,
+    states: [
+      ...["kill", "freeze", "lose", "silence"].map((fault) => `fault: ${fault}`),
+      ...["a held request gets a job", "a held request gets no job"],
+      ...["a worker freezes with a held request", "a worker stops after a job"],
+      "the response with a job is lost",
+    ],
+    seedsMin: 2 * heldAims.length,
+    seedsMax: 60,
+  });
+});
+
 const jobAims = clientAimNames.filter((aim) => aim.startsWith("job-"));
 
 test("jobs end after long outages, and a last attempt can wait for other jobs", async () => {
@@ -87,7 +105,7 @@ test("jobs end after long outages, and a last attempt can wait for other jobs", 
 
 test("the first seed of every other aim holds", async () => {
   for (const aim of clientAimNames.filter(
-    (each) => ![...queueAims, ...turnAims, ...jobAims].includes(each),
+    (each) => ![...queueAims, ...turnAims, ...heldAims, ...jobAims].includes(each),
   )) {
     const run = await simulateClients(1, aim);
     if (run.failure !== null) assert.unreachable(describeClientRun(run, 30));

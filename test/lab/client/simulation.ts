@@ -24,6 +24,7 @@
  * The aims `queue-…` check the ids, schedules, rate limit and commits of jobs against a model (`programs/queues`). There, all
  * nodes also fail at once, and workers die or stall for longer than their leases. The aims `turn-…` also lose responses. They check
  * the order, the limit on running jobs, the overlap of schedules, and that no job fails unrun while its worker lives.
+ * The aims `held-…` check the same for requests that wait at a node for their job.
  * The aims `job-…` have outages that outlast a call, and handlers that wait for other jobs or kill their process.
  *
  * TLS, tokens, nodes of older versions and the connection pool of `fetch` are not simulated. The simulator runs on Bun. On
@@ -48,7 +49,7 @@ import { jobFamilies } from "./programs/queues/families.ts";
 import { jobGate } from "./programs/queues/gate.ts";
 import { jobIds } from "./programs/queues/ids.ts";
 import { jobKillers } from "./programs/queues/killers.ts";
-import { jobOrder } from "./programs/queues/order.ts";
+import { jobHandovers, jobOrder } from "./programs/queues/order.ts";
 import { jobSchedules } from "./programs/queues/schedules.ts";
 import { jobTurns } from "./programs/queues/turns.ts";
 import { seriesCounters } from "./programs/series.ts";
@@ -74,6 +75,7 @@ const aimedPrograms: Readonly<Record<string, Program>> = {
   "job-schedules": jobSchedules,
   "job-gate": jobGate,
   "job-order": jobOrder,
+  "job-handovers": jobHandovers,
   "job-turns": jobTurns,
   "job-endings": jobEndings,
   "job-families": jobFamilies,

@@ -9,8 +9,10 @@ import * as assert from "uvu/assert";
 import { systemRandom } from "../../../../node/process/system.ts";
 import { Gate } from "../../../../server/api/access/gate.ts";
 import { notValid } from "../../../../server/api/access/refusals.ts";
+import { must } from "../../../../server/base/assert.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
 import { DenoDatabases } from "../../../../server/features/deno/databases.ts";
+import { JobQueues } from "../../../../server/features/jobs/job-queues.ts";
 import { ReplicaStore } from "../../../../server/app/replica-store.ts";
 import { watchesOf } from "../../../../server/replica/requests/watching.ts";
 import { nodeId, type NodeId } from "../../../../server/raft/entry.ts";
@@ -244,6 +246,42 @@ test("a node that has not opened its data changes nothing without a token", asyn
   const answer = await changed;
   assert.equal([answer.ok ? "ok" : answer.code, isChanged], ["no_leader", false]);
 });
+
+for (const [event, expected] of [
+  ["its token is revoked", "unauthorized"],
+  ["its client disconnects", 0],
+  ["the leader changes", 0],
+] as const) {
+  test(`a request that waits for a job ends when ${event}`, async () => {
+    const world = new World(1);
+    world.nodes.onMessage = () => 1;
+    const leader = world.nodes.awaitLeader();
+    const settled = async <T>(asked: Promise<T>): Promise<T> => {
+      for (let step = 0; step < 100; step++) await world.step();
+      return asked;
+    };
+    await settled(world.make({ mayExpire: false }));
+    const { store, gate } = must(world.doors.get(leader), "the leader runs");
+    const { id, text } = must(world.tokens[0], "a token is made");
+    const headers = new Headers({ authorization: `Bearer ${text}` });
+    const admitted = await settled(Promise.resolve(gate.admit({ method: "POST", headers }, "")));
+    if (!admitted.ok) throw new Error(admitted.code);
+    const node = { replica: store, wallMs: () => 0, random: systemRandom };
+    const client = new AbortController();
+    const asked = { queue: "mail", finish: [], count: 1, leaseMs: 1_000, gone: client.signal };
+    // The route allows a shorter time, which would end the wait too.
+    const held = new JobQueues(admitted.port.store, node).takeHeld(asked, 60_000, {});
+    await settled(Promise.resolve());
+    assert.is(store.heldTakes.count, 1);
+    if (event === "its client disconnects") client.abort();
+    else if (event === "its token is revoked") void store.tokens.revoke(id);
+    else void store.transferLeadership(nodeId((leader % 3) + 1));
+    await settled(Promise.resolve());
+    assert.is(store.heldTakes.count, 0);
+    const answer = await held;
+    assert.is(answer.ok ? answer.jobs.length : answer.code, expected);
+  });
+}
 
 const ofSource: Failure = { ok: false, code: "wrong_host", detail: "this node is a standby" };
 

@@ -28,9 +28,10 @@ async function next(scene: JobScene, body: object, headers: JobJson = {}) {
 testBothWays(
   "the largest batches are added, taken and finished with one write each",
   async (scene) => {
-    await addAll(scene, numbers(jobBatchMax));
-    const { jobs } = await next(scene, { take: jobBatchMax });
-    assert.equal(fieldOf(jobs, "value"), numbers(jobBatchMax));
+    const max = scene.store.hasJobTurns ? jobBatchMax : 60;
+    await addAll(scene, numbers(max));
+    const { jobs } = await next(scene, { take: max });
+    assert.equal(fieldOf(jobs, "value"), numbers(max));
     const { finished } = await next(scene, { finish: fieldOf(jobs, "token") });
     assert.equal([new Set(finished), scene.store.rows.size], [new Set([true]), 0]);
     assert.is(scene.store.writes, 3);
@@ -135,15 +136,15 @@ test("a wrong batch changes nothing, and its error says what would be right", as
   const wrong: readonly [string, object, number, string, string][] = [
     ["add", {}, 400, "jobs", "a JSON array"],
     ["add", { jobs: [] }, 400, "jobs", "at least one job"],
-    ["add", { jobs: numbers(600).map(() => good) }, 413, "jobs", "at most 60"],
+    ["add", { jobs: numbers(600).map(() => good) }, 413, "jobs", "at most 128"],
     ["add", { jobs: [good, "a"] }, 400, "jobs[1]", "a JSON object"],
     ["add", { jobs: [good, {}] }, 400, "jobs[1].value", "give a string"],
     ["add", { jobs: [good, { ...good, delay: "soon" }] }, 400, "jobs[1].delay", "3650d"],
     ["add", { jobs: [{ ...good, keysIfFailed: ["a"] }] }, 400, "jobs[0].keysIfFailed", "mail/"],
     ["add", { jobs: [{ ...good, weight: 1 }] }, 400, "jobs[0].weight", "the fields are"],
     ["next", {}, 400, "take", "give `finish` or `take`"],
-    ["next", { take: 61 }, 400, "take", "from 0 to 60"],
-    ["next", { take: 60, finish: [token] }, 413, "take", "at most 60"],
+    ["next", { take: 129 }, 400, "take", "from 0 to 128"],
+    ["next", { take: 128, finish: [token] }, 413, "take", "at most 128"],
     ["next", { finish: ["7"] }, 400, "finish", "`token` of each job"],
     ["next", { finish: [token, token] }, 400, "finish", "each job once"],
     ["next", { take: 1, wait: "1s" }, 400, "wait", "the fields are"],

@@ -3,6 +3,9 @@
  *
  * - First attempts are taken in the order in which the jobs were added, if priority and delay are equal.
  * - No job fails or ends without having run, whichever responses are lost.
+ *
+ * With *handovers*, single jobs come often, so that the nodes hold the requests of the workers. Further workers stop at any step,
+ * or freeze with a job for longer than its lease. Only such a short lease may let a job fail unrun, and its worker must restore it.
  */
 
 import type { Client } from "../../../../../client/client.ts";
@@ -15,7 +18,16 @@ const queue = "order";
 /** Jobs with equal terms keep their order. */
 const allTerms = [{}, { priority: 3 }, { delay: 300 }] as const;
 
-export const jobOrder: Program = (scene) => new Order(scene).run();
+const shortTtlMs = 2_000;
+
+export const jobOrder: Program = (scene) => new Order(scene, false).run();
+export const jobHandovers: Program = (scene) => new Order(scene, true).run();
+
+interface WorkTerms {
+  readonly concurrency?: number;
+  readonly ttl?: number;
+  readonly onJob?: () => void;
+}
 
 class Order {
   readonly #scene: ClientScene;
@@ -25,8 +37,13 @@ class Order {
   /** The texts of the jobs that a handler has got. */
   readonly #ran = new Set<string>();
 
-  constructor(scene: ClientScene) {
+  /** The jobs that were last taken with the short lease. */
+  readonly #briefly = new Set<JobLife>();
+  readonly #hasHandovers: boolean;
+
+  constructor(scene: ClientScene, hasHandovers: boolean) {
     this.#scene = scene;
+    this.#hasHandovers = hasHandovers;
     this.#model = new JobModel(scene, queue, {
       taken: (life) => this.#checkTake(life),
       // These workers commit no effect, so that they finish jobs with the requests that take the next jobs.
@@ -41,9 +58,15 @@ class Order {
     const working = [scene.connect(), this.#losingClient()].map((kv) =>
       this.#work(kv, stop.signal),
     );
+    if (this.#hasHandovers)
+      working.push(
+        this.#keepStopping(stop.signal),
+        this.#work(this.#freezingClient(), stop.signal, { concurrency: 1, ttl: shortTtlMs }),
+      );
+    const isOpen = (life: JobLife): boolean => model.isPending(life) || !this.#ran.has(life.text);
     const adding = async (kv: Client): Promise<void> => {
-      await scene.repeat(4_000, () => this.#addBurst(kv));
-      await scene.until(() => !model.lives.some((life) => model.isPending(life)));
+      await scene.repeat(this.#hasHandovers ? 600 : 4_000, () => this.#addBurst(kv));
+      await scene.until(() => !model.lives.some(isOpen));
       stop.abort();
     };
     await Promise.all([adding(scene.connect()), ...working]);
@@ -64,14 +87,51 @@ class Order {
     });
   }
 
-  #work(kv: Client, signal: AbortSignal): Promise<void> {
+  /** Some held requests get their job while the process stands still. */
+  #freezingClient(): Client {
+    const scene = this.#scene;
+    let freezing = Promise.resolve();
+    return scene.connect({
+      async fetch(url, init) {
+        await freezing;
+        const response = await fetch(url, init);
+        if (!new Headers(init.headers).has("kv-wait")) return response;
+        const body = await response.text();
+        const hasJob = body.includes('"token"');
+        if (body.includes('"waited"'))
+          scene.coverage.add(hasJob ? "a held request gets a job" : "a held request gets no job");
+        if (hasJob && scene.chance(0.2)) {
+          scene.coverage.add("a worker freezes with a held request");
+          await (freezing = scene.sleep(2 * shortTtlMs * scene.random.float()));
+        }
+        return new Response(body, response);
+      },
+    });
+  }
+
+  /** Most stops meet the held request that follows a job. */
+  async #keepStopping(end: AbortSignal): Promise<void> {
+    const scene = this.#scene;
+    const kv = scene.connect();
+    while (!end.aborted) {
+      const stop = new AbortController();
+      const onJob = (): void => {
+        if (scene.chance(0.4)) scene.atAnyStep(() => stop.abort(), 250);
+      };
+      await this.#work(kv, AbortSignal.any([end, stop.signal]), { onJob });
+      scene.coverage.add("a worker stops after a job");
+    }
+  }
+
+  #work(kv: Client, signal: AbortSignal, { onJob, ...options }: WorkTerms = {}): Promise<void> {
     const scene = this.#scene;
     return kv.jobs(queue).work(
       async (job) => {
         this.#ran.add(job.text());
         await scene.rest(100);
+        onJob?.();
       },
-      { concurrency: scene.random.pick([1, 1, 3]), signal },
+      { concurrency: scene.random.pick([1, 1, 3]), signal, ...options },
     );
   }
 
@@ -79,7 +139,8 @@ class Order {
     const scene = this.#scene;
     const { random } = scene;
     const usual = random.pick(allTerms);
-    const jobs = Array.from({ length: random.pick([1, 3, 8]) }, () => {
+    const length = random.pick(this.#hasHandovers ? [1, 1, 1, 3] : [1, 3, 8]);
+    const jobs = Array.from({ length }, () => {
       const terms = scene.chance(0.8) ? usual : random.pick(allTerms);
       const value = String(this.#terms.push(terms) - 1);
       const id = `${random.below(100)}-${value}`;
@@ -98,7 +159,11 @@ class Order {
     await Promise.all(calls.map((call) => scene.ending("adding jobs", call)));
   }
 
-  #checkTake({ text, addedAt }: JobLife): void {
+  #checkTake(life: JobLife): void {
+    const { text, addedAt, leaseEndMs } = life;
+    const { history, revision } = this.#scene;
+    if (leaseEndMs - history.timeMs(revision) <= shortTtlMs) this.#briefly.add(life);
+    else this.#briefly.delete(life);
     for (const other of this.#model.lives) {
       if (other.wasTaken || this.#terms[Number(other.text)] !== this.#terms[Number(text)]) continue;
       const isLater = (other.addedAt - addedAt || Number(other.text) - Number(text)) > 0;
@@ -116,7 +181,7 @@ class Order {
     for (const life of this.#model.lives) {
       if (!this.#model.isFailedAt(life, this.#scene.revision)) continue;
       claim(
-        this.#ran.has(life.text),
+        this.#ran.has(life.text) || this.#briefly.has(life),
         () => `job ${life.text} has failed unrun, although its worker lives`,
       );
     }

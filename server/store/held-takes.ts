@@ -1,0 +1,77 @@
+/**
+ * The requests that a node holds, because their workers wait for a job. Nothing here is replicated: it only decides when a
+ * take is proposed.
+ *
+ * A take that is proposed right behind an add shares its round of Raft, and gets its job. So each new job ends the wait of the
+ * take that has waited longest. `server/features/jobs/job-queues.ts` has the other reasons to end a wait.
+ */
+
+import { isWallLane, partsOfToken } from "../state/commands/job-rows.ts";
+import type { TransactionCommand, TransactionOperation } from "../state/commands/transaction.ts";
+
+interface Timers {
+  after(ms: number, run: () => void): { cancel(): void };
+}
+
+export interface HeldTake {
+  /** Resolves to whether a job is on its way. */
+  readonly ended: Promise<boolean>;
+  /** Further calls do nothing. */
+  readonly end: (hasJob: boolean) => void;
+}
+
+export class HeldTakes {
+  readonly #clock: Timers;
+  readonly #countMax: number;
+  /** The takes of each queue, the oldest first. No set is empty. */
+  readonly #queues = new Map<string, Set<HeldTake>>();
+  #count = 0;
+
+  constructor(clock: Timers, countMax: number) {
+    this.#clock = clock;
+    this.#countMax = countMax;
+  }
+
+  get count(): number {
+    return this.#count;
+  }
+
+  /** The take ends after `waitMs` at the latest. Null if too many takes are held. */
+  hold(queue: string, waitMs: number): HeldTake | null {
+    if (this.#count >= this.#countMax) return null;
+    const takes = this.#queues.get(queue) ?? new Set();
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    const end = (hasJob: boolean): void => {
+      if (!takes.delete(take)) return;
+      if (takes.size === 0) this.#queues.delete(queue);
+      this.#count--;
+      timer.cancel();
+      resolve(hasJob);
+    };
+    const take = { ended: promise, end };
+    const timer = this.#clock.after(waitMs, () => end(false));
+    this.#queues.set(queue, takes.add(take));
+    this.#count++;
+    return take;
+  }
+
+  /** Call it when the transaction has its place among the writes of this node. */
+  follow({ then }: TransactionCommand): void {
+    if (this.#count === 0) return;
+    for (const operation of then) {
+      const queue = queueOfDueJob(operation);
+      const [oldest] = (queue === null ? undefined : this.#queues.get(queue)) ?? [];
+      oldest?.end(true);
+    }
+  }
+
+  endAll(): void {
+    for (const takes of this.#queues.values()) for (const take of takes) take.end(false);
+  }
+}
+
+/** Null unless the operation adds a job that is due at once. */
+function queueOfDueJob(operation: TransactionOperation): string | null {
+  if (operation.op !== "putJob" || operation.placing?.delayMs !== 0) return null;
+  return isWallLane(partsOfToken(operation.token)?.lane ?? "") ? null : operation.queue;
+}
