@@ -7,6 +7,7 @@
  *
  * With `--sync-ms 2`, each node and redis has a disk of its own, on which a write takes that long. `disks/slow-disk.c` says
  * what this needs. `--other EXECUTABLE` measures another build of kv in the same rounds.
+ * A second table has the time from `add` to the handler of an idle worker.
  * `deployed/deployment.ts` describes `--deployed`.
  */
 
@@ -34,16 +35,21 @@ const { values: flags } = parseArgs({
     concurrency: { type: "string", default: "1,64" },
     /** The options of the client of kv. Default: `sharedRevisions,default`, and `default` with `--deployed`. */
     clients: { type: "string" },
+    /** The jobs in a second for the time from `add` to the handler. 0 leaves that case out. */
+    "idle-rate": { type: "string", default: "10" },
+    /** The time for which these jobs are added in a round. */
+    "idle-seconds": { type: "string", default: "5" },
     "sync-ms": { type: "string", default: "0" },
     other: { type: "string" },
     rounds: { type: "string", default: "3" },
     /** The time for which jobs are added in a round. */
     seconds: { type: "string", default: "2" },
-    /** The seconds of a round that does not count, in which the runtime of the nodes compiles their code. */
-    "warm-up": { type: "string", default: "25" },
+    /** The seconds of a round at the highest concurrency that does not count, in which the runtime of the nodes compiles their code. */
+    "warm-up": { type: "string", default: "60" },
   },
 });
 
+const concurrencies = flags.concurrency.split(",").map(Number);
 const syncMs = Number(flags["sync-ms"]);
 if (!(syncMs >= 0)) throw new Error("--sync-ms is a number of milliseconds, such as 2");
 const deployment = flags.deployed ? new Deployment(Number(flags.results)) : undefined;
@@ -53,7 +59,8 @@ const clients = (flags.clients ?? (flags.deployed ? "default" : "sharedRevisions
 if (clients.some((kind) => kind !== "sharedRevisions" && kind !== "default"))
   throw new Error("--clients is sharedRevisions, default, or both with a comma between them");
 
-type Subject = Omit<JobLoad, "packages" | "concurrency" | "seconds"> & { readonly name: string };
+type Pace = Pick<JobLoad, "concurrency" | "seconds" | "perSecond">;
+type Subject = Omit<JobLoad, "packages" | keyof Pace> & { readonly name: string };
 
 function versionOfBullMq(): string {
   try {
@@ -87,21 +94,21 @@ async function startKv(name: string, version: KvVersion): Promise<Subject[]> {
   }));
 }
 
-async function roundOf(subject: Subject, concurrency: number, seconds: number) {
-  const words: JobLoad = { ...subject, packages: flags.packages, concurrency, seconds };
+async function roundOf(subject: Subject, pace: Pace) {
+  const words: JobLoad = { ...subject, packages: flags.packages, ...pace };
   const output = await outputOfLoad("node", new URL("load.ts", import.meta.url), words);
   return JSON.parse(output) as JobFigures;
 }
 
 /** Returns the figures of each round, for each subject. */
-async function measure(concurrency: number, all: readonly Subject[]): Promise<JobFigures[][]> {
+async function measure(pace: Pace, all: readonly Subject[]): Promise<JobFigures[][]> {
   const results = all.map((subject) => ({ subject, rounds: [] as JobFigures[] }));
   for (let round = 1; round <= Number(flags.rounds); round++) {
     for (const { subject, rounds } of round % 2 === 1 ? results : results.toReversed()) {
-      const figures = await roundOf(subject, concurrency, Number(flags.seconds));
+      const figures = await roundOf(subject, pace);
       rounds.push(figures);
       const rate = figures.perSecond.toFixed(0);
-      console.error(`${concurrency} at a time, round ${round}: ${subject.name} ${rate}/s`);
+      console.error(`${pace.concurrency} at a time, round ${round}: ${subject.name} ${rate}/s`);
     }
   }
   return results.map(({ rounds }) => rounds);
@@ -125,20 +132,24 @@ const builds = [
   ...(await startKv("kv", { executable: kvExecutable })),
   ...(other === undefined ? [] : await startKv("other", { executable: other, client })),
 ];
-for (const each of builds) await roundOf(each, 4, Number(flags["warm-up"]) / clients.length);
+for (const each of builds)
+  await roundOf(each, {
+    concurrency: Math.max(...concurrencies),
+    seconds: Number(flags["warm-up"]) / clients.length,
+  });
 const all: readonly Subject[] = [...builds, { name: "BullMQ", store: "BullMQ", ...redis }];
 for (const disk of disks) await disk.setSpeed({ ...fullSpeed, writeUs: 1_000 * syncMs });
 
 const rows = [
   ["concurrency", "store", "jobs/s", "÷ BullMQ", "client µs", "servers µs", ...footprintHead],
 ];
-for (const concurrency of flags.concurrency.split(",")) {
-  const results = await measure(Number(concurrency), all);
+for (const concurrency of concurrencies) {
+  const results = await measure({ concurrency, seconds: Number(flags.seconds) }, all);
   const bullRate = summaryOf(results.at(-1) ?? [], "perSecond").median;
   for (const [at, rounds] of results.entries()) {
     const { median, least, most } = summaryOf(rounds, "perSecond");
     rows.push([
-      concurrency,
+      String(concurrency),
       all[at]?.name ?? "",
       `${whole(median)} (${whole(least)}-${whole(most)})`,
       (median / bullRate).toFixed(2),
@@ -148,9 +159,25 @@ for (const concurrency of flags.concurrency.split(",")) {
     ]);
   }
 }
+const perSecond = Number(flags["idle-rate"]);
+const idle = [["store", "p50 ms", "p99 ms", "servers µs"]];
+const idlePace = { concurrency: 1, seconds: Number(flags["idle-seconds"]), perSecond };
+for (const [at, rounds] of perSecond > 0 ? (await measure(idlePace, all)).entries() : []) {
+  const { median, least, most } = summaryOf(rounds, "startMsP50");
+  idle.push([
+    all[at]?.name ?? "",
+    `${median.toFixed(1)} (${least.toFixed(1)}-${most.toFixed(1)})`,
+    summaryOf(rounds, "startMsP99").median.toFixed(1),
+    whole(summaryOf(rounds, "serversUs").median),
+  ]);
+}
 console.log(`\n${cpus().length} × ${cpus()[0]?.model ?? "unknown"}\n${versions}`);
 if (deployment !== undefined) console.log(await deployment.summary());
 if (syncMs > 0) console.log(`disks on which a write takes ${syncMs} ms`);
 console.log(`${flags.rounds} rounds that add for ${flags.seconds} s, medians (least-most)\n`);
 printColumns(rows);
+if (perSecond > 0) {
+  console.log(`\nFrom add to the handler, at ${perSecond} jobs a second\n`);
+  printColumns(idle);
+}
 process.exit(0);
