@@ -97,7 +97,7 @@ const defaults = {
   jobBatchMax: stepJobsMax,
   /** Maximum bytes of the values of the jobs that one batch takes. */
   jobBatchBytesMax: valueBytesMax,
-  /** Maximum requests with `KV-Wait` that wait for a job, for each replica. Further requests get their response at once. */
+  /** Maximum requests with `KV-Wait` that wait for a job, for each replica. Further requests do not wait. */
   heldTakesMax: 256,
 
   // ---------------------------------------------------------------- expiry, leases and idempotency keys

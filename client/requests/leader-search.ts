@@ -64,8 +64,11 @@ export class LeaderSearch {
     this.#sender = sender;
   }
 
-  /** With `mayMove`, the request ends like one that has timed out if its node is sick. Otherwise only later calls avoid the node. */
-  attend(exchange: Exchange, mayMove: boolean): void {
+  /**
+   * With `mayMove`, the request ends like one that has timed out if its node is sick. Otherwise only later calls avoid the node.
+   * The request is not slow while the node may hold it for `waitMs`.
+   */
+  attend(exchange: Exchange, mayMove: boolean, waitMs = 0): void {
     if (this.#options.endpoints.count < 2) return;
     const request = { exchange, mayMove };
     let ticks = 0;
@@ -76,7 +79,7 @@ export class LeaderSearch {
       const pauseMs = mayElect ? electionRoundMs : roundMs;
       if (performance.now() - this.#round.startMs >= pauseMs) this.#beginRound();
     };
-    let cancel = afterQuietly(tickMs, tick);
+    let cancel = afterQuietly(waitMs + tickMs, tick);
     const ended = (): void => {
       cancel();
       if (this.#slow.delete(request) && this.#slow.size === 0) this.#end();

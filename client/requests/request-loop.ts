@@ -82,7 +82,7 @@ const shareMsMin = 1_000;
 const writeShareMsMin = 2_500;
 /** Time limit of one try with `eachNodeOnce`. A healthy node answers most calls in a few milliseconds. */
 const turnMsMax = 1_000;
-/** An uncut call that waits at most this long may use a socket. */
+/** An uncut call with at most this wait counts as a slow write, so that a dead connection is noticed as soon. */
 const shortWaitMsMax = 250;
 /** The maximum number of connections on which the last node of a round gets one call. */
 const connectionsTriedMax = 4;
@@ -299,7 +299,7 @@ export class RequestLoop {
           newest = this.#send(url, call, { ...progress, asked, running, turnMs });
           running.add(newest);
           if (!eachNodeOnce && !isLong && !isHeld(call))
-            this.#search?.attend(newest, mayMove(call));
+            this.#search?.attend(newest, mayMove(call), call.waitMs);
         }
         if (newest === null || running.size === 0) break;
         const hasMore = endpoints.candidates().some((each) => !asked.has(each));
@@ -419,11 +419,6 @@ export class RequestLoop {
         shareMs,
       });
     }
-    const attended = (exchange: Exchange): Exchange => {
-      if (mayLeave && isHeld(call) && this.#probes !== null)
-        void exchange.ended.then(this.#probes.attend(url, () => exchange.giveUp()));
-      return exchange;
-    };
     if (isPlain(call)) {
       // A method may have closed the connection by ending its process, so its retry has to go through `lost-calls.ts`.
       const mayResend = repeatable && (eachNodeOnce || call.needsMethod !== true);
@@ -432,7 +427,7 @@ export class RequestLoop {
       const exchange =
         direct?.ask(url, request, { ...bounds, timeoutMs: Math.min(shareMs, limit.leftMs) }) ??
         null;
-      if (exchange !== null) return attended(exchange);
+      if (exchange !== null) return exchange;
     }
     const bounds =
       call.isUncut === true
@@ -444,7 +439,10 @@ export class RequestLoop {
       needsNewConnection,
       ...bounds,
     });
-    return attended(exchange);
+    if (mayLeave && isHeld(call) && this.#probes !== null) {
+      void exchange.ended.then(this.#probes.attend(url, () => exchange.giveUp()));
+    }
+    return exchange;
   }
 
   /** Undefined if every node that can be asked now has been asked. `last` comes after all others. */
@@ -565,16 +563,18 @@ const limitMsOf = ({ waitMs = 0, spentMs = 0 }: Call, timeoutMs: number): number
 
 const shareMsLeastOf = ({ write }: Call): number => (write ? writeShareMsMin : shareMsMin);
 
-/** Whether the node is asked to wait before it answers. */
-const isHeld = ({ waitMs = 0 }: Call): boolean => waitMs > 0;
+/** Whether the node is asked to wait for long before it answers. */
+const isHeld = ({ waitMs = 0, isUncut }: Call): boolean =>
+  waitMs > (isUncut === true ? shortWaitMsMax : 0);
 
 /**
  * Sockets have no signals, and long waits would keep their connections from other calls. The signal of an uncut call does
  * not concern a try that is under way.
  */
-const isPlain = ({ signal, timing, waitMs = 0, isUncut }: Call): boolean =>
-  timing === undefined &&
-  (isUncut === true ? waitMs <= shortWaitMsMax : signal === undefined && waitMs === 0);
+const isPlain = (call: Call): boolean =>
+  (call.isUncut === true || call.signal === undefined) &&
+  call.timing === undefined &&
+  !isHeld(call);
 
 const pauseAfter = (round: number, signal: AbortSignal): Promise<void> => {
   const pauseMs = Math.min(pauseMsMax, pauseMsFirst * 2 ** Math.min(round, 10));

@@ -75,6 +75,17 @@ story("a try that arrives after the empty response to its retry takes no job", a
   assert.equal([seen, (await taken(lab.kv.jobs("mail"))).attempt], [[], 1]);
 });
 
+story("a held request on a dead connection is repeated as soon as any other write", async (lab) => {
+  let count = 0;
+  const { seen, stop } = await holdingWorker(lab, (request, send) =>
+    has(request, "kv-wait") && ++count === 1 ? send().then(() => new Promise(() => {})) : send(),
+  );
+  await add(lab, "one");
+  await lab.sleep("3s");
+  assert.equal(seen, ["one"]);
+  await stop();
+});
+
 story(
   "a worker that waits with reads gets jobs beside one that holds its requests",
   async (lab) => {

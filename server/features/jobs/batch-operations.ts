@@ -173,7 +173,7 @@ const exchangeHeaders = {
     timeField((text) => {
       const ms = parseDuration(text);
       return ms !== null && ms <= heldMsMax ? ms : null;
-    }, `a time from 1ms to ${heldMsMax}ms`),
+    }, `a time with its unit, above 0 and at most ${heldMsMax}ms`),
     `Maximum time to wait for a job, at most ${heldMsMax}ms. Not with \`finish\`. Nodes before 1.4.0 do not wait.`,
   ),
 };

@@ -210,22 +210,24 @@ export class JobQueues {
   ): Promise<Exchanged & { readonly waited?: boolean | undefined }> {
     const { queue, gone } = asked;
     const held = this.#node.replica.heldTakes.hold(queue, waitMs);
-    // Without a job there is nothing to write, unless an earlier try of the request has taken jobs.
-    const take = (isDue: boolean) => this.exchange.run(asked, { ...once, isOnlyRetry: !isDue });
-    if (held === null) return take(false);
     const searching = new AbortController();
     let waited = false;
     const onNone = (): void => void (waited = true);
     // The search notices the jobs of other nodes, delays, open gates and the end of a token.
-    const search = this.awaitDue(queue, { waitMs, gone: searching.signal, onNone });
-    const leave = (): void => held.end(false);
+    const search = (ms: number) =>
+      this.awaitDue(queue, { waitMs: ms, gone: searching.signal, onNone });
+    const leave = (): void => held?.end(false);
     gone.addEventListener("abort", leave);
     if (gone.aborted) leave();
     try {
-      const found = await Promise.race([held.ended, search]);
+      let found = held !== null && (await Promise.race([held.ended, search(waitMs)]));
       leave();
+      // An empty response must not pass over a job that is due.
+      if (found === false && !waited && !gone.aborted) found = await search(0);
       if (typeof found !== "boolean" && !found.ok) return notApplied(found);
-      const taken = await take(typeof found === "boolean" ? found : found.isDue);
+      const isDue = typeof found === "boolean" ? found : found.isDue;
+      // Without a job there is nothing to write, unless an earlier try of the request has taken jobs.
+      const taken = await this.exchange.run(asked, { ...once, isOnlyRetry: !isDue });
       return { ...taken, waited: waited || undefined };
     } finally {
       leave();

@@ -44,6 +44,18 @@ test("a job that is due is taken at once", async () => {
   assert.equal([valuesOf(json ?? {}), json?.["waited"]], [["one"], undefined]);
 });
 
+test("a job that is due is taken even if the time ends before the node has seen it", async () => {
+  const scene = new JobScene();
+  await scene.add("mail", "one");
+  const { store } = scene;
+  const [list, slow] = [store.list.bind(store), Promise.withResolvers<void>()];
+  store.list = (options) => slow.promise.then(() => list(options));
+  const held = await hold(scene);
+  await scene.run(250);
+  slow.resolve();
+  assert.equal(await gotOf(scene, held), ["one"]);
+});
+
 test("without a job, the request ends after its time and writes nothing", async () => {
   const scene = new JobScene();
   const held = await hold(scene, { "idempotency-key": "k" });
@@ -91,11 +103,13 @@ for (const [gate, body] of [
   });
 }
 
-test("beyond the limit, a request is not held and writes nothing", async () => {
+test("beyond the limit, a request is not held, and writes only if a job is due", async () => {
   const scene = new JobScene();
   for (let count = 0; count < defaultLimits.heldTakesMax; count++)
     scene.store.heldTakes.hold("other", 250);
   assert.equal([await gotOf(scene, await hold(scene)), scene.store.writes], [[], 0]);
+  await scene.add("mail", "one");
+  assert.equal(await gotOf(scene, await hold(scene)), ["one"]);
   await scene.run(250);
   assert.is((await hold(scene)).json, null);
 });
@@ -109,8 +123,8 @@ test("wrong headers are rejected, and no job is finished", async () => {
   const scene = new JobScene();
   const finish = [await scene.add("mail", "one")];
   for (const [name, value, body, advice] of [
-    ["kv-wait", "251ms", { take: 1 }, "1ms to 250ms"],
-    ["kv-wait", "soon", { take: 1 }, "1ms to 250ms"],
+    ["kv-wait", "251ms", { take: 1 }, "at most 250ms"],
+    ["kv-wait", "soon", { take: 1 }, "at most 250ms"],
     ["kv-wait", "10ms", { finish }, "cannot wait"],
     ["kv-take", "129", { finish }, "1 to 128"],
     ["kv-take", "1, 2", { finish }, "1 to 128"],
