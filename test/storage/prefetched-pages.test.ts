@@ -9,8 +9,9 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Command, Query } from "../../server/state/commands/command.ts";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
+import { roundsOf } from "../../server/state/keys/fetch-rounds.ts";
 import type { Need } from "../../server/state/keys/prefetch.ts";
-import { needsOfCommand, needsOfQuery } from "../../server/state/needs.ts";
+import { needsOfCommand, needsOfEntry, needsOfQuery } from "../../server/state/needs.ts";
 import { firstTokenOf, putJobInTurn } from "../../server/store/new-jobs.ts";
 import type { WalkedState } from "../../storage/prefetch/need-walk.ts";
 import type { RowTable } from "../../storage/rows/row-table.ts";
@@ -183,5 +184,25 @@ for (const priority of [0, 5]) {
     }
   });
 }
+
+test("an entry that adds and finishes jobs fetches all rows that its command needs", () =>
+  withScene((scene) => {
+    const job = {
+      value: new Uint8Array(1),
+      contentType: null,
+      delayMs: 0,
+      retryMs: [],
+      keysIfFailed: [],
+    };
+    const tokens = ["a", "b", "c"].map((id) => firstTokenOf(job, 0, { next: () => id }));
+    const step = { op: "nextJobs", queue: "q", finish: tokens, take: 0, leaseMs: 1 } as const;
+    for (const operation of [step, ...tokens.map((token) => putJobInTurn("q", token, job))]) {
+      const command = transactionOf([], operation);
+      const needs = needsOfEntry(scene.commandEntry(command), []);
+      assert.is(needs.length, 1, "the keys are not computed yet");
+      const fetched = scene.store.readRows((rows) => [...roundsOf(needs, rows)]);
+      assert.equal(fetched, [needsOfCommand(command, 0)]);
+    }
+  }));
 
 test.run();
