@@ -104,6 +104,7 @@ interface Generation {
 export class HistoryFiles implements HistoryStore, CopiedHistory {
   readonly reader: SegmentReader = new SegmentReader(this);
   readonly copies: HistoryCopyFiles | null;
+  displacedBytes = 0;
   readonly #options: HistoryFilesOptions;
   readonly #place: HistoryPlace;
   readonly #times: ChangeTimes | null;
@@ -126,6 +127,8 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
   #lastChange: Index;
   /** Maximum size. 0: nothing is stored, and the floor follows the changes. */
   #bytesMax: number;
+  /** Whether the free space decides the maximum size, and not a limit. */
+  #isBoundBySpace = false;
   /** This history's part of the size that leaves the room for a backup. */
   #besideBackupBytes = Infinity;
   /** New changes up to this value of `BesideBackup.addedBytes` replace no further old ones. */
@@ -387,8 +390,12 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
   /** The history lacks a change up to `revision`, so all of it is useless. It stays empty until the next `fit`. */
   #writeFailed(error: unknown, revision: Index): void {
     if (!(error instanceof DiskError)) throw error;
-    if (error.code === "ENOSPC") this.#noteShortOfSpace();
-    else this.#options.warn(`the history cannot be written, so it begins again: ${error.message}`);
+    if (error.code === "ENOSPC") {
+      this.#noteShortOfSpace();
+      this.displacedBytes += this.bytes;
+    } else {
+      this.#options.warn(`the history cannot be written, so it begins again: ${error.message}`);
+    }
     this.#bytesMax = 0;
     this.#deleteAll(revision);
   }
@@ -401,7 +408,8 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
     const allowed = shared?.historyBytesMax(ofNode, this.bytes) ?? ofNode;
     this.#bytesMax = Math.max(0, Math.min(allowed, this.bytes + spareBytes));
     if (spareBytes < 0) this.copies?.dropIncoming();
-    if (this.#bytesMax === allowed) this.#isShortOfSpace = false;
+    this.#isBoundBySpace = this.#bytesMax !== allowed;
+    if (!this.#isBoundBySpace) this.#isShortOfSpace = false;
     else if (this.bytes >= this.#bytesMax * (1 - generationSizePart)) this.#noteShortOfSpace();
     // The system clock may have been set back.
     const ageMs = Math.abs(wallMs() - (this.#generation?.beganMs ?? NaN));
@@ -481,7 +489,12 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
   /** Deletes the generations that are too old, and the oldest ones while the history is too large. */
   #trim(revision: Index): void {
     const isOld = ({ end }: HistorySegment): boolean => end !== null && this.#isOld(end.wallMs);
-    this.#deleteWhile((last) => this.bytes > this.#bytesMax || isOld(last), revision);
+    this.#deleteWhile((last, bytes) => {
+      if (isOld(last)) return true;
+      const isTooLarge = this.bytes > this.#bytesMax;
+      if (isTooLarge && this.#isBoundBySpace) this.displacedBytes += bytes;
+      return isTooLarge;
+    }, revision);
   }
 
   #isOld(appliedMs: number): boolean {

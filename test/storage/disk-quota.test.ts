@@ -185,6 +185,7 @@ test("at a quota that is larger than any probe, the node names it and keeps its 
   resizeFiller(disk, "node/history", 1 << 20);
   const history = {
     partBytes: 0,
+    displacedBytes: 0,
     get bytes() {
       return fillerBytes(disk, "node/history");
     },

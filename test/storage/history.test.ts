@@ -236,6 +236,23 @@ test("it gives space back when the disk needs it, says so once, and grows again 
   assert.ok(scene.checkList(then));
 });
 
+test("it counts what a lack of space deletes, also between two measurements, and not what a limit deletes", () => {
+  const scene = new HistoryScene({ historyBytesMax: 100_000 });
+  const { history } = scene;
+  scene.fit();
+  fill(scene, 1_000);
+  assert.ok(history.floor > 0);
+  assert.is(history.displacedBytes, 0);
+  const { bytes } = history;
+  scene.fit(-30_000);
+  assert.is(history.displacedBytes, bytes - history.bytes);
+  scene.fit(1);
+  const { displacedBytes, floor } = history;
+  fill(scene, 10, "y");
+  assert.ok(history.floor > floor);
+  assert.ok(history.displacedBytes > displacedBytes);
+});
+
 test("only new changes shorten it for a backup, and then it stays below that size", () => {
   const scene = new HistoryScene({ historyBytesMax: 200_000 });
   fill(scene, 700);

@@ -65,7 +65,15 @@ export interface ReplicaOptions extends ReplicaPorts {
   /** The history on disk. The replica limits its size, and lets it copy old rows. Default: no history. */
   readonly history?: Pick<
     HistoryStore,
-    "bytes" | "partBytes" | "fit" | "isBehind" | "catchUp" | "owedKeys" | "copies" | "floor"
+    | "bytes"
+    | "partBytes"
+    | "displacedBytes"
+    | "fit"
+    | "isBehind"
+    | "catchUp"
+    | "owedKeys"
+    | "copies"
+    | "floor"
   >;
   readonly repairs: RepairStore;
   /** Default: after a crash, the replica knows only that the entries of its database were committed. */

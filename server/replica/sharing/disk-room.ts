@@ -108,9 +108,12 @@ export class DiskRoom {
     this.#historyTotals.addedBytes += bytes;
   }
 
-  /** The space of this history is free at once. */
   historyDisplaced(bytes: number): void {
     this.#historyTotals.displacedBytes += bytes;
+  }
+
+  /** These bytes were deleted since the last measurement, and their space is free at once. */
+  freed(bytes: number): void {
     this.#freeBytes += bytes;
   }
 

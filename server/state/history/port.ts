@@ -75,6 +75,8 @@ export interface HistoryStore {
   readonly bytes: number;
   /** Size of the largest part that can only be deleted as a whole. */
   readonly partBytes: number;
+  /** The bytes that were deleted for lack of space since the start, in `fit` or for a new change. */
+  readonly displacedBytes: number;
   readonly reader: HistoryReader;
   /** Null if the replica exchanges no history with the other members. */
   readonly copies: HistoryCopies | null;

@@ -36,7 +36,7 @@ export interface DiskMonitorOptions extends Pick<ReplicaPorts, "limits" | "warn"
     StateMachine,
     "dataBytes" | "stateBytes" | "unsyncedBytes" | "reusableBytes"
   >;
-  readonly history?: Pick<HistoryStore, "bytes" | "partBytes" | "fit">;
+  readonly history?: Pick<HistoryStore, "bytes" | "partBytes" | "displacedBytes" | "fit">;
   readonly shared?: { readonly diskRoom?: DiskRoom };
 }
 
@@ -89,6 +89,8 @@ export class DiskMonitor implements DiskShare {
   #neededBytes = 0;
   /** The size of the history after its last `fit`. */
   #fittedBytes: number;
+  /** The `displacedBytes` of the history that the room knows of. */
+  #displacedBytes = 0;
   /** The last backup was smaller than its data by `part`. Later data may save nothing, so only `dataBytes` count. */
   #saving = { part: 0, dataBytes: 0 };
   #reservableBytes = 0;
@@ -349,7 +351,9 @@ export class DiskMonitor implements DiskShare {
     });
     this.#fittedBytes = history.bytes;
     const deletedBytes = Math.max(0, bytes - history.bytes);
-    if (spareBytes < 0) room?.historyDisplaced(deletedBytes);
+    room?.historyDisplaced(history.displacedBytes - this.#displacedBytes);
+    this.#displacedBytes = history.displacedBytes;
+    if (spareBytes < 0) room?.freed(deletedBytes);
     return deletedBytes;
   }
 

@@ -53,6 +53,7 @@ class SmallNode {
       history: {
         bytes: Math.min(mb, shared.limits.historyBytesMax),
         partBytes: 0,
+        displacedBytes: 0,
         fit: ({ spareBytes, besideBackup }) => {
           this.historyBytesMax = besideBackup?.bytesMax ?? Infinity;
           if (spareBytes < 0) harms.add("history");
