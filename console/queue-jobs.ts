@@ -15,6 +15,7 @@ export interface QueueStatus extends Readonly<Record<(typeof stateOf)[JobStage],
   readonly paused: boolean;
   readonly limit: { readonly max: number; readonly perMs: number } | null;
   readonly concurrency?: number;
+  readonly waitingInGroups?: number;
 }
 
 export type JobValue = Pick<JsonEntry, "value" | "valueBase64">;
@@ -30,6 +31,10 @@ export interface ListedJob extends JobValue {
   /** The wall time of its failure. Version 1.0.0 has not stored it. */
   readonly endedAtMs?: number;
   readonly error?: string;
+  readonly group?: string;
+  readonly waitsInGroup?: boolean;
+  /** The number of jobs that wait because its group is at its limit. */
+  readonly holdsUp?: number;
 }
 
 export interface ListedSchedule extends JobValue {

@@ -50,6 +50,10 @@ const gateText = ({ paused, limit, concurrency }: QueueStatus): string =>
     ...(concurrency ? [`limited to ${amountText(concurrency, "job")} at a time`] : []),
   ].join(" and ");
 
+/** Empty if no job waits in a group. */
+const groupsText = ({ waitingInGroups }: QueueStatus): string =>
+  waitingInGroups ? `${amountText(waitingInGroups, "job")} waiting in groups` : "";
+
 export function queuesView(view: OpenView): View {
   const name = view.query.get("name");
   return name ? oneQueue(view, name) : allQueues(view);
@@ -73,9 +77,8 @@ async function queueLines(found: string, signal: AbortSignal): Promise<LiveRow[]
           name,
         }),
       );
-      return [
-        [found, nameLink(viewAddress("queues", { name }), name), ...numbers, gateText(status)],
-      ];
+      const heldBack = [gateText(status), groupsText(status)].filter(Boolean).join("; ");
+      return [[found, nameLink(viewAddress("queues", { name }), name), ...numbers, heldBack]];
     } catch (error) {
       if (!noQueueCodes.has(codeOf(error))) throw error;
     }
@@ -144,6 +147,14 @@ function idCell(queue: string, { id, uniqueId }: ListedJob): HTMLElement {
   return nameLink(viewAddress("key", { name: jobValueKey(queue, id) }), id);
 }
 
+const groupCell = ({ group, waitsInGroup, holdsUp }: ListedJob): HTMLElement =>
+  h(
+    "div",
+    group !== undefined && h("span.name", keyText(group)),
+    waitsInGroup === true && h("div.quiet", "waits for earlier jobs"),
+    holdsUp !== undefined && h("div.warn", `holds up ${amountText(holdsUp, "job")}`),
+  );
+
 function timeOf({ dueInMs, endedAtMs }: ListedJob): string {
   if (dueInMs !== undefined) return relativeText(dueInMs);
   return endedAtMs === undefined ? "" : momentText(endedAtMs);
@@ -206,12 +217,13 @@ function oneQueue({ query, signal }: OpenView, name: string): View {
       timeOf(job),
       countText(job.attempts),
       String(job.priority),
+      groupCell(job),
       () => hasButtons && buttons(job),
     ]);
     return { lines, cursor: next ?? undefined };
   };
 
-  const columns = ["Job", "Value", timeColumns[stage], "Tries", "Priority", ""];
+  const columns = ["Job", "Value", timeColumns[stage], "Tries", "Priority", "Group", ""];
   const empty =
     stage === "failed"
       ? "No failed job is kept here."

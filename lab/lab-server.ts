@@ -1,6 +1,7 @@
 /** Runs the HTTP interface and the objects of the product in one simulated process. They end with the process. */
 
 import { connect, type Client, type Fetch } from "../client/client.ts";
+import { newRules } from "../client/edition.ts";
 import type { AnyKind } from "../client/objects/kind.ts";
 import { localFetch, localOrigin } from "../node/http/local-fetch.ts";
 import { guardSettings } from "../node/service/guard/guard-settings.ts";
@@ -124,7 +125,8 @@ export class LabServer {
     const stored = this.#objectHost(timeOfDay.nowMs);
     const guard = setting.guardOf?.(this, stored.kv) ?? instantMethods(process);
     const { logError, trials } = guard;
-    const host = { ...stored, clock: guard.clock, randomBytes: this.#randomBytes };
+    const { edition } = newRules({ edition: setting.edition });
+    const host = { ...stored, clock: guard.clock, randomBytes: this.#randomBytes, edition };
     this.registry = new ObjectRegistry({ ...setting, host, guard, warn: () => {} });
     this.runner = new Runner({
       ...host,

@@ -28,6 +28,7 @@ export function heldJobOf(json: unknown, terms: Pick<HeldJob, "path" | "ttlMs" |
     errorDetail: typeof job["errorDetail"] === "string" ? job["errorDetail"] : undefined,
     wantsResult: job["wantsResult"] === true,
     schedule: occurrenceOf(job["schedule"]),
+    group: typeof job["group"] === "string" ? job["group"] : undefined,
     isSuspect,
     lostLeases: typeof lostLeases === "number" ? lostLeases : undefined,
     ttlMs,

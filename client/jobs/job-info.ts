@@ -36,6 +36,12 @@ export interface JobInfo<T = Uint8Array, R = unknown> {
   /** When the job has failed. */
   readonly endedAt?: Date;
   readonly schedule?: JobOccurrence;
+  readonly group?: string;
+  readonly groupMax?: number;
+  /** Set if the job waits for earlier jobs of its group. Its state is `due`. */
+  readonly waitsInGroup?: boolean;
+  /** Only in `list`: the number of jobs that wait because the group of this job is at its `groupMax`. */
+  readonly holdsUp?: number;
   /** Missing if the job has finished. Reading it throws `undecodable` if the codec cannot decode it. */
   readonly value?: T;
   readonly contentType?: string;
@@ -81,6 +87,10 @@ function infoOf(json: JobInfoJson, codecs: JobCodecs): JobInfo<unknown> {
     ...(error !== undefined && { error }),
     ...(endedAtMs !== undefined && { endedAt: new Date(endedAtMs) }),
     ...(schedule !== undefined && { schedule }),
+    ...(json.group !== undefined && { group: json.group }),
+    ...(json.groupMax !== undefined && { groupMax: json.groupMax }),
+    ...(json.waitsInGroup !== undefined && { waitsInGroup: json.waitsInGroup }),
+    ...(json.holdsUp !== undefined && { holdsUp: json.holdsUp }),
     ...(contentType !== undefined && { contentType }),
   };
   if ((json.value ?? json.valueBase64) !== undefined)
@@ -144,6 +154,7 @@ export async function awaitResult(
       if (job === null) throw new KvError("not_found", `${name} ${seen ? isGone : isUnknown}`);
       const json = checked(job);
       seen = json.state === "due" ? "; no worker has asked for it" : `; it is ${json.state}`;
+      if (json.waitsInGroup === true) seen = "; it waits for earlier jobs of its group";
       if (json.error !== undefined) seen += `. Its last error: ${json.error}`;
       // The call may have used the id in the token of the job.
       name = `the job ${JSON.stringify(json.id)}`;

@@ -83,6 +83,7 @@ export interface HeldJob {
   /** Whether the nodes keep a result of the job. */
   readonly wantsResult?: boolean;
   readonly schedule?: JobOccurrence | undefined;
+  readonly group?: string | undefined;
   /** Whether the job may have killed its earlier takers. */
   readonly isSuspect?: boolean;
   /** The number of its leases that have run out. Undefined if there is none, or if the nodes do not count them. */

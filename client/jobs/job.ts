@@ -105,6 +105,15 @@ export class Job<T = Uint8Array, R = unknown> {
     assignOwn(this, "schedule", own);
   }
 
+  /** Undefined unless the job was added with a `group`. */
+  get group(): string | undefined {
+    return this.#hold.held.group;
+  }
+
+  set group(own: string | undefined) {
+    assignOwn(this, "group", own);
+  }
+
   /** Why the job has failed. Undefined unless it was taken from a queue of failed jobs. */
   get error(): string | undefined {
     return this.#hold.held.error;

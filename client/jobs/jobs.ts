@@ -27,7 +27,7 @@
 
 import { isError } from "../values/realms.ts";
 import { jobIdText, newJobJson } from "../requests/new-job.ts";
-import type { AddOptions, JobId, NewJobJson } from "../requests/new-job.ts";
+import type { AddOptions, GroupOptions, JobId, NewJobJson } from "../requests/new-job.ts";
 import { withOlderNodes } from "../requests/older-nodes.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import type { CheckedMethod } from "../requests/option-names.ts";
@@ -141,17 +141,21 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
     value: Given,
     options?: AddOptions,
   ): Promise<IsCall extends true ? AddedJob<R> : PlainAddedJob>;
-  /** Only a client with the edition obeys `signal`. */
+  /** Only a client with the edition obeys `signal`, `group` and `groupMax`. */
   add<IsCall extends true = true>(
     value: Given,
-    options?: AddOptions & CallOptions,
+    options?: AddOptions & CallOptions & GroupOptions,
   ): Promise<IsCall extends true ? AddedJob<R> : PlainAddedJob>;
   // This is the released signature. With it and `IsCall`, a function of a test that returns only these members is still an `add`.
   add(value: Given, options?: AddOptions): Promise<PlainAddedJob>;
-  async add(value: Given, options: AddOptions & CallOptions = {}): Promise<PlainAddedJob> {
+  async add(
+    value: Given,
+    options: AddOptions & CallOptions & GroupOptions = {},
+  ): Promise<PlainAddedJob> {
     options = checkOptions("jobs.add", options, this.#port.rules);
     const signal = this.#signalOfAdd(options);
-    const job = newJobJson(...this.#codecs.encoded(value, options));
+    const grouping = this.#port.rules.edition === undefined ? undefined : options;
+    const job = newJobJson(...this.#codecs.encoded(value, options), grouping);
     const { token, revision, uniqueId } = await this.#add(job, signal);
     const id = job.id ?? idInToken(token ?? "");
     const cancel = async (): Promise<void> => {
@@ -277,7 +281,7 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
     }
   }
 
-  /** The number of jobs that can be taken now, and of those that are taken or wait for their time. */
+  /** The number of jobs that can be taken now or wait in a group, and of those that are taken or wait for their time. */
   async count(): Promise<{ readonly due: number; readonly later: number }> {
     const { due, later } = jsonOf(await this.#port.read(this.#path));
     if (typeof due !== "number" || typeof later !== "number") throw notOfNode();

@@ -19,6 +19,8 @@ export interface QueueStatus {
   readonly limit: { readonly max: number; readonly perMs: number } | null;
   /** Maximum number of taken jobs. Missing if the queue has no such limit. */
   readonly concurrency?: number;
+  /** The part of `due` that waits for earlier jobs of a group. Missing if it is 0. */
+  readonly waitingInGroups?: number;
 }
 
 /** All workers together take at most `max` jobs in any period of the length `per`. */
@@ -35,7 +37,7 @@ export interface RetryFailedOptions extends CallOptions {
 export async function fetchStatus(requests: QueueRequests): Promise<QueueStatus> {
   const json = await requests.send({ method: "GET", action: "status" });
   if (typeof json["delayed"] !== "number") throw notOfNode();
-  const { due, delayed, taken, failed, oldestDueMs, paused, limit, concurrency } =
+  const { due, delayed, taken, failed, oldestDueMs, paused, limit, concurrency, waitingInGroups } =
     json as unknown as QueueStatus;
   return {
     due,
@@ -46,6 +48,7 @@ export async function fetchStatus(requests: QueueRequests): Promise<QueueStatus>
     paused,
     limit,
     ...(concurrency !== undefined && { concurrency }),
+    ...(waitingInGroups !== undefined && { waitingInGroups }),
   };
 }
 

@@ -20,7 +20,7 @@
  */
 
 import { isBytes } from "../values/realms.ts";
-import { newJobJson, type AddOptions } from "../requests/new-job.ts";
+import { newJobJson, type AddOptions, type GroupOptions } from "../requests/new-job.ts";
 import { base64Of, type Value } from "../values/bytes.ts";
 import { lifetimeJson, type Lifetime } from "./lifetime.ts";
 import { isDate, type ExpiryDate } from "../values/date.ts";
@@ -72,7 +72,7 @@ export type Operation<V = Value> =
   | { readonly op: "append"; readonly key: string; readonly value: Value };
 
 /** Adds a job as `kv.jobs(queue).add(value, options)` does. It counts as two operations. */
-export interface JobOperation extends AddOptions {
+export interface JobOperation extends AddOptions, GroupOptions {
   readonly op: "addJob";
   readonly queue: string;
   readonly value: Value;
@@ -98,7 +98,7 @@ export type OperationResult<E = Entry> =
 interface JobResult {
   readonly op: "addJob";
   readonly revision: number;
-  /** The id of the job. Set if the operation has `id`, `at`, `keepId`, `keepResult`, or a `priority` other than 0. */
+  /** The id of the job. Set if the operation has `id`, `at`, `keepId`, `keepResult`, `group`, or a `priority` other than 0. */
   readonly id?: string;
   /** Set together with `id`. False if the id was taken: the transaction has then skipped this job. */
   readonly added?: boolean;
@@ -336,7 +336,11 @@ function operationJson(operation: AnyOperation): object {
       return { op, key: operation.key, value: operation.value.toString() };
     case "addJob":
       // The node rejects the fields that it does not know.
-      return { ...operation, value: undefined, ...newJobJson(operation.value, operation) };
+      return {
+        ...operation,
+        value: undefined,
+        ...newJobJson(operation.value, operation, operation),
+      };
     default:
       return withBytes(operation);
   }

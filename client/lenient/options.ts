@@ -19,7 +19,7 @@ import {
   warnOfArgument,
   warnOfOption,
 } from "../requests/option-checks.ts";
-import { namesOf, type CheckedMethod as Method } from "../requests/option-names.ts";
+import { namesWithoutEdition, type CheckedMethod as Method } from "../requests/option-names.ts";
 import type { OptionRules } from "../requests/rules.ts";
 import type { Warn } from "../values/warning.ts";
 import { isGuard, newIndexFilter, withoutIndex } from "./deletion-guards.ts";
@@ -109,7 +109,7 @@ function check<T extends object>(
     return {} as T;
   }
   rejectNarrowing(method, options);
-  const names = namesOf(method);
+  const names = namesWithoutEdition(method);
   for (const name of Object.keys(options)) {
     // With these rules, the value of `edition` is no edition of kv.
     if (names.includes(name) && name !== "edition") continue;
@@ -133,5 +133,5 @@ function hasKnownName(method: Method, options: object): boolean {
   // Programs pass their whole configuration.
   if (method === "connect") return true;
   const known = keyMethods.has(method) ? keyNames : sharedNames;
-  return [...known, ...namesOf(method)].some((name) => name in options);
+  return [...known, ...namesWithoutEdition(method)].some((name) => name in options);
 }

@@ -25,12 +25,13 @@ interface RowSource {
 /** The objects of a client. */
 export const fetchedObjects = (
   kv: RowSource & ObjectHost["kv"] & { readonly layout: ShardLayout | null },
-  { warn, strictOptions }: Rules,
+  { warn, strictOptions, edition }: Rules,
 ): ObjectsInUse =>
   new ObjectsInUse({
     kv,
     warn,
     strictOptions,
+    edition,
     data: () => new FetchedData(kv),
     layout: () => kv.layout,
     clock: { monotonicMs: () => performance.now() },

@@ -3,22 +3,25 @@
  * batch, or a delivery long after the method has returned.
  */
 
-import { newJobJson, type AddOptions } from "../requests/new-job.ts";
+import { newJobJson, type AddOptions, type GroupOptions } from "../requests/new-job.ts";
 import { badArgument } from "../values/error.ts";
 import { livesMsMax, pauseMsOf } from "../values/time.ts";
 import { bytesBeyond, fitsInKey } from "./stored-size.ts";
 
 const idBytesMax = 256;
 const priorityMax = 100;
+const groupMaxMax = 10_000;
 const keyBytesMax = 2_048;
 const failedKeysMax = 16;
 const failedBytesMax = 1 << 20;
 const [atMsMin, atMsMax] = [1e11, Date.UTC(5_000, 0)];
 
+type JobOptions = AddOptions & GroupOptions;
+
 /** Returns a copy that JSON can hold, without the options that are not set. Throws `bad_request`. */
-export function checkedJobOptions(queue: string, value: string, given: AddOptions): AddOptions {
-  const fields = Object.entries({ ...newJobJson("", given), value: undefined });
-  const options: AddOptions = Object.fromEntries(
+export function checkedJobOptions(queue: string, value: string, given: JobOptions): JobOptions {
+  const fields = Object.entries({ ...newJobJson("", given, given), value: undefined });
+  const options: JobOptions = Object.fromEntries(
     fields.filter(([, each]) => (each ?? null) !== null),
   );
   const { priority = 0, at = atMsMin, contentType, keysIfFailed } = options;
@@ -45,17 +48,36 @@ export function checkedJobOptions(queue: string, value: string, given: AddOption
       "is too long; use at most 3650d",
     );
   checkId(options);
+  checkGroup(options);
   return keysIfFailed === undefined
     ? options
     : { ...options, keysIfFailed: failedKeys(queue, value, keysIfFailed) };
 }
 
+const isId = (id: unknown): boolean => fitsInKey(id, idBytesMax) && !/\p{Cc}/u.test(id);
+const idForm = `has 1 to ${idBytesMax} bytes without control characters`;
+
+function checkGroup({ group, groupMax, at, priority }: JobOptions): void {
+  check(group === undefined || isId(group), "group", idForm);
+  check(
+    group === undefined || (at === undefined && !priority),
+    "group",
+    "allows neither `at` nor a `priority`",
+  );
+  if (groupMax === undefined) return;
+  check(group !== undefined, "groupMax", "needs a `group`");
+  check(
+    Number.isInteger(groupMax) && groupMax >= 1 && groupMax <= groupMaxMax,
+    "groupMax",
+    `is a whole number from 1 to ${groupMaxMax}`,
+  );
+}
+
 function checkId({ id, idUntil, keepId = 0 }: AddOptions): void {
-  const isId = fitsInKey(id, idBytesMax) && !/\p{Cc}/u.test(id);
-  check(id === undefined || isId, "id", `has 1 to ${idBytesMax} bytes without control characters`);
+  check(id === undefined || isId(id), "id", idForm);
   if (idUntil === undefined) return;
   check(["taken", "ended"].includes(idUntil), "idUntil", 'is "taken" or "ended"');
-  check(isId && keepId === 0, "idUntil", "needs an `id`, and no `keepId`");
+  check(isId(id) && keepId === 0, "idUntil", "needs an `id`, and no `keepId`");
 }
 
 function failedKeys(queue: string, value: string, given: unknown): string[] {
@@ -75,6 +97,6 @@ function failedKeys(queue: string, value: string, given: unknown): string[] {
   return keys;
 }
 
-function check(holds: boolean, name: keyof AddOptions, rule: string): void {
+function check(holds: boolean, name: keyof JobOptions, rule: string): void {
   if (!holds) throw badArgument(`\`${name}\` ${rule}`, name);
 }

@@ -3,7 +3,7 @@
  * `object-calls.ts`.
  */
 
-import type { AddOptions } from "../requests/new-job.ts";
+import type { AddOptions, GroupOptions } from "../requests/new-job.ts";
 import type { StandardSchema } from "../values/codec.ts";
 import type { Duration } from "../values/time.ts";
 import type { JsonArguments, JsonOf } from "./json-types.ts";
@@ -161,7 +161,7 @@ export interface FullSelf<S> extends Self<S> {
     options?: { readonly delay?: Duration },
   ) => Sending<K["methods"]>;
   /** Adds a job together with the changes of the method. The value is stored as JSON. The queue must be named in `sendsTo`. */
-  readonly addJob: (queue: string, value: unknown, options?: AddOptions) => void;
+  readonly addJob: (queue: string, value: unknown, options?: AddOptions & GroupOptions) => void;
   /** Deletes the state, the rows and the alarms when the method returns. Its messages, jobs and other keys are kept. */
   readonly delete: () => void;
   /** Deletes the object after `delay`. It replaces the last expiry, and null cancels that. */

@@ -49,6 +49,8 @@ export interface EffectScope {
   readonly warn: (text: string) => void;
   /** Whether `rows.list` rejects an unknown option. */
   readonly strictOptions?: boolean | undefined;
+  /** With it, `addJob` takes a group. */
+  readonly edition?: number | undefined;
 }
 
 type Members = Pick<FullSelf<object>, "alarms" | "send" | "addJob" | "delete" | "expire">;
@@ -223,10 +225,10 @@ export class MethodEffects {
 
   addJob(name: unknown, given: unknown, options: unknown): void {
     const inputs = this.#inputs("addJob");
-    const { kind, id, layout } = this.#scope;
+    const { kind, id, layout, edition } = this.#scope;
     const queue = inputs.queue(name, kind, layout);
     const value = inputs.jobValue(given);
-    const { delayMs, retryMs, others } = inputs.jobOptions(queue, value, options);
+    const { delayMs, retryMs, others } = inputs.jobOptions({ queue, value }, options, edition);
     const timing = { ...(delayMs > 0 && { delay: delayMs }), ...(retryMs && { retry: retryMs }) };
     const to: JobTarget =
       Object.keys(others).length === 0

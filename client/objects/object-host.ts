@@ -28,6 +28,8 @@ export interface ObjectHost extends Pick<TurnOptions, "clock"> {
   readonly warn: (text: string) => void;
   /** Whether `rows.list` rejects an unknown option. */
   readonly strictOptions?: boolean | undefined;
+  /** With it, `self.addJob` takes a group. */
+  readonly edition?: number | undefined;
 }
 
 /** Keeps methods that do not return from blocking the cluster. */

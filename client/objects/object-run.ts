@@ -81,6 +81,7 @@ export class ObjectRun {
       kindNamed: host.kindNamed,
       warn: host.warn,
       strictOptions: host.strictOptions,
+      edition: host.edition,
     };
     this.#stored = row?.json ?? null;
     this.#before = this.hasTombstone ? tombstone : null;

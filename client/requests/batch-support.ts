@@ -40,6 +40,8 @@ export class BatchSupport {
   /** Whether some calls may succeed alone after this error of a batch. */
   isForSome(error: unknown): boolean {
     if (!KvError.is(error) || error.outcome === "unknown") return false;
+    // The cluster does not know groups yet, but it takes the other jobs.
+    if (error.code === "conflict") return error.field === "group";
     const isUnknown = unknownCodes.has(error.code) && error.field !== "lease";
     if (isUnknown) this.refused();
     return unknownCodes.has(error.code) || codesOfSome.has(error.code);

@@ -33,14 +33,28 @@ export interface AddOptions {
   readonly keepResult?: Duration;
 }
 
+/** `add`, `adding` and `self.addJob` obey these options only with `edition: 2027`. */
+export interface GroupOptions {
+  /**
+   * The groups of a queue take turns, and the jobs of a group start in the order of adding. A group has the form of an `id`. Not
+   * together with `delay`, `at` or a `priority` other than 0.
+   */
+  readonly group?: JobId;
+  /**
+   * The job starts only while fewer earlier jobs of its group are unfinished: 1 to 10,000. With 1, a group keeps its order across
+   * retries and lost leases. Default: no limit.
+   */
+  readonly groupMax?: number;
+}
+
 /** A number stands for its text, so 7 and "7" are the same id. */
 export type JobId = string | number;
 
-export function jobIdText(id: JobId, outcome?: "not_applied"): string {
+export function jobIdText(id: JobId, outcome?: "not_applied", field = "id"): string {
   const given: unknown = id;
   if (typeof given === "string") return given;
   if (typeof given === "bigint" || Number.isFinite(given)) return String(id);
-  throw badArgument('`id` is a string or a number, such as "order-41"', "id", { outcome });
+  throw badArgument(`\`${field}\` is a string or a number, such as "order-41"`, field, { outcome });
 }
 
 function wallMsOf(at: Date | number): number {
@@ -54,12 +68,14 @@ function wallMsOf(at: Date | number): number {
   throw badArgument(detail, "at", { outcome: "not_applied" });
 }
 
-function checkedPriority(priority: number): number {
-  // JSON would turn NaN into null, which means no priority.
-  if (Number.isFinite(priority)) return priority;
-  const detail = "`priority` is a whole number from -100 to 100";
-  throw badArgument(detail, "priority", { outcome: "not_applied" });
+/** JSON would turn NaN into null, which means that the option is not set. */
+function finite(number: number, field: string, range: string): number {
+  if (Number.isFinite(number)) return number;
+  const detail = `\`${field}\` is a whole number from ${range}`;
+  throw badArgument(detail, field, { outcome: "not_applied" });
 }
+
+const checkedPriority = (priority: number): number => finite(priority, "priority", "-100 to 100");
 
 /** Programs without types pass null for an option that they do not set. */
 const ifSet = <T, U>(option: T | null | undefined, convert: (option: T) => U): U | undefined =>
@@ -71,7 +87,12 @@ export interface NewJobJson {
   readonly [field: string]: unknown;
 }
 
-export function newJobJson(value: Value, options: AddOptions): NewJobJson {
+/** Only `grouping` names a group, because released programs may have such a member in `options`. */
+export function newJobJson(
+  value: Value,
+  options: AddOptions,
+  grouping: GroupOptions = {},
+): NewJobJson {
   const { delay, retry, keysIfFailed, contentType, id, priority, at, keepId, keepResult } = options;
   if (!Array.isArray(retry ?? [])) {
     const detail = '`retry` is a list of pauses, such as ["1s", "1m"], or [] for a single try';
@@ -92,5 +113,7 @@ export function newJobJson(value: Value, options: AddOptions): NewJobJson {
       keepResult,
       (time) => `${millisecondsOf(time, "keepResult", "not_applied")}ms`,
     ),
+    group: ifSet(grouping.group, (name) => jobIdText(name, "not_applied", "group")),
+    groupMax: ifSet(grouping.groupMax, (max) => finite(max, "groupMax", "1 to 10000")),
   };
 }

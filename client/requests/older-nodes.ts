@@ -8,11 +8,11 @@ const olderTexts = [
   /^the path does not name a job/,
   /^`(?:\w+\[\d+\]\.)?(?:id|priority|at|keepId|keepResult|error|retry)` is not a known field here; the fields are (?:delay, tried|(?:op, queue, )?value, contentType, delay, retry, keysIfFailed$)/,
   /^`\w+\[\d+\]\.op` is "finishJob"; use one of/,
-  /^`(?:\w+\[\d+\]\.)?(?:overlap|idUntil)` is not a known field here/,
+  /^`(?:\w+\[\d+\]\.)?(?:overlap|idUntil|group|groupMax)` is not a known field here/,
 ];
 
 /** The options that nodes of 1.1.0 reject too. */
-const newestOptions = /\b(?:overlap|idUntil|running|finished)$/;
+const newestOptions = /\b(?:overlap|idUntil|running|finished|group|groupMax)$/;
 
 const isOfOlderNode = (error: KvError): boolean =>
   error.code === "method_not_allowed" ||
@@ -23,7 +23,8 @@ export function withOlderNodes(error: unknown, subject: string): unknown {
   if (!KvError.is(error) || !isOfOlderNode(error)) return error;
   const option = newestOptions.exec(error.field ?? "")?.[0];
   const what = option === undefined ? subject : `\`${option}\``;
-  const version = option !== undefined || what === "jobs.concurrency" ? "1.2.0" : "1.1.0";
+  const earlier = option !== undefined || what === "jobs.concurrency" ? "1.2.0" : "1.1.0";
+  const version = option?.startsWith("group") === true ? "1.4.0" : earlier;
   const detail = `${what} needs nodes of version ${version} or later; upgrade the nodes`;
   const { status, outcome } = error;
   return new KvError("not_implemented", detail, { status, outcome, cause: error });

@@ -121,6 +121,8 @@ export function adviceFor(method: CheckedMethod, unknownName = ""): string {
   if (unknownName === "keyspace") return "call the method on kv.keyspace(name) instead";
   if (unknownName === "edition") return "give the number 2027 to `connect`";
   const names = namesOf(method);
+  // A method has the rejected name only with the edition.
+  if (names.includes(unknownName)) return "it needs a client with `edition: 2027`";
   const all = `its options are ${names.join(", ")}`;
   if (method.endsWith("deleteRange") && ["equals", "startsWith", "cursor"].includes(unknownName))
     return `to delete by a query of an index, use index.deleteMatches(query) instead of deleteRange; ${all}`;

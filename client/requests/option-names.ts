@@ -21,6 +21,8 @@ const list = [
 const watched = [...range, ...call, "key", "since", "prev"] as const;
 const waiting = [...call, "ttl", "wait"] as const;
 const ofJob = ["retry", "keysIfFailed", "contentType", "priority", "keepResult"] as const;
+/** Without the edition, `add` treats these names as unknown, because released programs may pass them for other purposes. */
+export const groupNames = ["group", "groupMax"] as const;
 const indexQuery = [...read, "equals", "start", "end", "startsWith"] as const;
 const indexList = [...indexQuery, "reverse", "limit", "cursor", "once"] as const;
 const rows = [...range, "after", "limit", "reverse"] as const;
@@ -123,7 +125,7 @@ export const checkedMethods = {
   "a change of the members": writes([...call, "revision"]),
   "cluster.transferLeadership": writes(call),
   "cluster.compact": writes(call),
-  "jobs.add": writes(["delay", ...ofJob, "id", "at", "keepId", "idUntil", ...call]),
+  "jobs.add": writes(["delay", ...ofJob, "id", "at", "keepId", "idUntil", ...groupNames, ...call]),
   "jobs.take": writes(waiting),
   "jobs.cancel": writes([...call, "running", "finished"]),
   "jobs.retryFailed": writes([...call, "id"]),
@@ -194,8 +196,14 @@ export type CheckedMethod = keyof typeof checkedMethods;
 
 export const namesOf = (method: CheckedMethod): readonly string[] => checkedMethods[method].names;
 
+const plainAddNames = without(namesOf("jobs.add"), groupNames);
+
+export const namesWithoutEdition = (method: CheckedMethod): readonly string[] =>
+  method === "jobs.add" ? plainAddNames : namesOf(method);
+
 /** The options that a copy takes over from a prototype. Classes of released programs may use the excluded names for other purposes. */
 export const inheritedNames = without(namesIn(checkedMethods), [
   ...["expiresAt", "keyspace", "flat", "equals", "cursor", "displaceHistory", "sharedRequests"],
   ...["value", "expiry", "database", "seeds", "nodes", "objects", "once", "startsWith"],
+  ...groupNames,
 ]);

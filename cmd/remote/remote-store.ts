@@ -330,7 +330,7 @@ function takeRemoteJob(kv: Client, queue: string, { leaseMs, waitMs, gone }: Tak
       name: held.schedule.name,
       atMs: held.schedule.at.getTime(),
     };
-    const more = { id, attemptsLeft, wantsResult, schedule } as const;
+    const more = { id, attemptsLeft, wantsResult, schedule, group: held.group } as const;
     return { job: { token, attempt, value: { value, contentType }, ...more } };
   });
 }

@@ -1,7 +1,7 @@
 /** The children that get each kind of hidden row. A kind without a rule stops the split, because its rows might be lost. */
 
 import { revisionsOfShard, shardOfSelection } from "../../client/values/shard-key.ts";
-import { dueKey } from "../../server/state/commands/job-rows.ts";
+import { dueKey, groupLanes } from "../../server/state/commands/job-rows.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { IndexList, StoredIndex } from "../../server/state/indexes/index-list.ts";
 import { textOf } from "../../server/state/indexes/index-rows.ts";
@@ -50,12 +50,17 @@ const dropped: Rule = () => [];
 const toAll: Rule = (row, { shards }) => shards.map((shard) => [shard, row]);
 const byName: Rule = (row, { plan }, name) => [[shardIn(plan.layout, name), row]];
 
-/** The row follows the state of its job, whose token is its value. */
-const withJob: Rule = (row, { plan }, name) => {
-  const queue = plan.renames.queue(name);
-  const key = row.key.replace(`/${name}\0`, () => `/${queue}\0`);
-  return [[shardIn(plan.layout, dueKey(queue, textOf(row))), { ...row, key }]];
-};
+/** The row follows the state of a job of its queue. */
+const withState =
+  (tokenOf: (row: Row) => string): Rule =>
+  (row, { plan }, name) => {
+    const queue = plan.renames.queue(name);
+    const key = row.key.replace(`/${name}\0`, () => `/${queue}\0`);
+    return [[shardIn(plan.layout, dueKey(queue, tokenOf(row))), { ...row, key }]];
+  };
+
+/** The value of the row is the token of its job. */
+const withJob = withState(textOf);
 
 const placeIn = (shard: number, row: Row): Placed => [
   shard,
@@ -102,6 +107,7 @@ export const hiddenRules: ReadonlyMap<string, Rule> = new Map(
     dates: toAll,
     job: withJob,
     taken: withJob,
+    group: withState(() => groupLanes),
     series: byName,
     "series-page": byName,
     "series-levels": toAll,

@@ -20,6 +20,7 @@ import {
   type TokenParts,
 } from "../../server/state/commands/job-rows.ts";
 import { concurrencyKey, queueOfGateRow, usedKey } from "../../server/state/jobs/job-gate.ts";
+import { jobStateIn } from "../../server/state/jobs/job-state.ts";
 import { heldIdOf } from "../../server/state/jobs/reused-ids.ts";
 import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
@@ -143,6 +144,8 @@ export class JobWriter implements Batches {
       job?.lane === scheduleLane
         ? isNewerSchedule(entry.value)
         : entry.key === concurrencyKey(queue);
+    if (job !== null && jobStateIn(entry.value).group !== undefined)
+      await this.#target.requireGroups(queue);
     if (isNewer) await this.#target.requireTurns(queue);
     if (job?.lane !== "") await this.#target.requireOptions(queue);
     if (job !== null && (await this.#isTaken(job, entry)))

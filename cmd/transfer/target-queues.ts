@@ -10,6 +10,7 @@ import {
   jobValueKey,
   tokenOf,
 } from "../../server/state/commands/job-rows.ts";
+import { laneOfGroup } from "../../server/state/jobs/job-groups.ts";
 import { heldIdOf } from "../../server/state/jobs/reused-ids.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
@@ -25,6 +26,7 @@ export class TargetQueues {
   readonly #store: JobStore;
   readonly #takenIds = new Map<string, ReadonlySet<string>>();
   #hasOptions = false;
+  #hasGroups = false;
   #hasTurns: boolean | null = null;
 
   constructor(store: JobStore) {
@@ -79,6 +81,15 @@ export class TargetQueues {
     if (await this.hasTurns(queue)) return;
     const has = `the queue ${renderKey(queue)} has a limit on its concurrency or a schedule`;
     const detail = `${has} that this cluster would misread; upgrade all nodes to version 1.2.0 or later first, without --features-of 1.1.0`;
+    throw new StoreRefused({ ok: false, code: "conflict", detail, outcome: "not_applied" });
+  }
+
+  /** Throws a `StoreRefused` unless the cluster has the feature `job-groups`. Without it, no worker gets a job that waits in a group. */
+  async requireGroups(queue: string): Promise<void> {
+    this.#hasGroups ||= await this.#accepts(queue, jobToken(0, "_", laneOfGroup("_")));
+    if (this.#hasGroups) return;
+    const has = `the queue ${renderKey(queue)} has jobs with a group, which this cluster would ignore`;
+    const detail = `${has}; upgrade all nodes to version 1.4.0 or later first, without --features-of`;
     throw new StoreRefused({ ok: false, code: "conflict", detail, outcome: "not_applied" });
   }
 

@@ -18,6 +18,11 @@ export function jobMetrics({ queues, ended, ageMs }: ScrapedQueues): Metric[] {
       samples(({ due }) => due),
     ),
     gauge(
+      "kv_jobs_waiting_in_groups",
+      "Due jobs that wait for earlier jobs of their group.",
+      samples(({ waitingInGroups = 0 }) => waitingInGroups),
+    ),
+    gauge(
       "kv_jobs_delayed",
       "Jobs that wait for their time, or for their next try.",
       samples(({ delayed }) => delayed),

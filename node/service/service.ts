@@ -164,7 +164,7 @@ export async function serve(
     : keyspaceData(kv, { find, nowMs }, (shard) => replicas.preferred(shard)?.reader() ?? null);
   const warn = (text: string): void => server.log.warn(text);
   const rules = newRules({ edition, warn });
-  const host = { kv, ...stored, clock: server.clock };
+  const host = { kv, ...stored, clock: server.clock, edition: rules.edition };
   const logError = (text: string): void => server.log.error(text);
   let note: MethodNote | null = null;
   const trials = new Trials({ kv, nodeId: () => server.id, note: () => note });

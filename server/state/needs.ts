@@ -15,10 +15,12 @@ import { denoPrefix, type DenoWriteCommand } from "./commands/deno-write.ts";
 import { decodeIndexCommand } from "./commands/field-index.ts";
 import {
   dueKey,
+  isInGroupLane,
   jobOfKey,
   jobValueKey,
   partsOfToken,
   rangesOfLane,
+  tokenOf,
   valueKeyOfJob,
 } from "./commands/job-rows.ts";
 import { prefixRange } from "./commands/key-range.ts";
@@ -32,6 +34,7 @@ import {
 import { heldDatesKey, leaseKey, leaseOfKey, placeKey, queuePrefix } from "./rows/hidden-rows.ts";
 import type { FieldIndex } from "./indexes/index-list.ts";
 import { needOfIndexCommand, trialNeedsOf, withIndexNeeds } from "./keys/index-write-needs.ts";
+import { needOfGroups, needsOfLane, needsOfTakenJob } from "./keys/job-needs.ts";
 import { indexKeyOf } from "./jobs/job-index.ts";
 import { rangesOfStem } from "./jobs/reused-ids.ts";
 import { keysOfId } from "./jobs/single-jobs.ts";
@@ -98,16 +101,6 @@ function rangeNeed(range: RangeNeed["range"], limit: number, use: RangeNeed["use
 
 /** A row with a number. */
 const smallRow: PlannedRow = { valueBytes: 20 };
-
-/** The value of a job and its row in the index are sorted by the id, so they may be far from the rows of the next job. */
-function needsOfTakenJob(key: string): KeyNeed[] {
-  const job = jobOfKey(key);
-  if (job === null) return [];
-  return [
-    { kind: "key", key: jobValueKey(job.queue, job.id), use: "read" },
-    { kind: "key", key: indexKeyOf(job.queue, job.id), use: smallRow },
-  ];
-}
 
 class NeedList {
   readonly needs: Need[] = [];
@@ -192,8 +185,11 @@ class NeedList {
       case "revision":
         return this.#key(operation.key, "read");
       case "delete":
-      case "getdel":
+      case "getdel": {
+        const job = jobOfKey(operation.key);
+        if (job !== null) this.needs.push(needOfGroups(job.queue, [tokenOf(job)]));
         return this.#key(operation.key, "delete");
+      }
       case "touch":
       case "incr":
         return this.#key(operation.key, this.#row(smallRow.valueBytes, operation));
@@ -237,6 +233,7 @@ class NeedList {
         const { queue, finish, take } = operation;
         this.#ofJobs(finish, (list, token) => list.#finishedJob(queue, token));
         if (take > 0) this.#dueJobs(queue, take);
+        this.needs.push(needOfGroups(queue, finish, { count: take, logMs: this.#timeMs }));
         return;
       }
       case "putJob":
@@ -244,6 +241,7 @@ class NeedList {
         return this.#ofJobs([operation], (list, each) => list.#newJob(each));
       case "cancelJob":
       case "finishJob":
+        this.needs.push(needOfGroups(operation.queue, [operation.token]));
         return this.#finishedJob(operation.queue, operation.token);
       default:
         return unreachable(operation);
@@ -291,6 +289,7 @@ class NeedList {
     this.needs.push({ kind: "key", key, use });
     const job = use === "read" ? null : jobOfKey(key);
     if (job === null) return;
+    if (isInGroupLane(job.lane)) this.needs.push(...needsOfLane(job.queue, job.lane));
     this.needs.push({
       kind: "key",
       key: indexKeyOf(job.queue, job.id),

@@ -16,6 +16,8 @@ export interface JobReplica extends Pick<Store, "get" | "list"> {
   readonly hasJobOptions: boolean;
   /** Whether the feature `job-turns` is in force. */
   readonly hasJobTurns: boolean;
+  /** Whether the feature `job-groups` is in force. */
+  readonly hasJobGroups: boolean;
   /** The time of day on which most members agree. `ownMs` is the wall clock of this node. */
   agreedWallMs(ownMs: number): number;
   /** Whether this node has yet to hear the clocks of the other members. Default: false. */

@@ -30,6 +30,9 @@ export interface JobOptions {
   readonly keepIdMs?: number | undefined;
   readonly keepResultMs?: number | undefined;
   readonly schedule?: JobSchedule | undefined;
+  /** Both need the feature `job-groups`. */
+  readonly group?: string | undefined;
+  readonly groupMax?: number | undefined;
 }
 
 /** The schedule that has added a job, and the wall time of the occurrence. */
@@ -60,6 +63,7 @@ export interface TakenJob {
   readonly errorDetail?: string | undefined;
   readonly wantsResult?: true | undefined;
   readonly schedule?: JobSchedule | undefined;
+  readonly group?: string | undefined;
   /** The job may have killed its earlier takers. */
   readonly isSuspect?: true;
   readonly lostLeases?: number | undefined;
@@ -91,7 +95,7 @@ export interface AddedJob {
 export type AddedAnswer = Result<{ readonly jobs: AddedJob[]; readonly revision: Index }>;
 
 export const jobCounts = v.object({
-  due: documented(natural, "Jobs that can be taken now."),
+  due: documented(natural, "Jobs that can be taken now, or wait for their turn in a group."),
   later: documented(natural, "Jobs that are taken, or wait for their time."),
   // Left out by older versions.
   timeMs: optionalField(natural, "The time of the cluster, by which jobs are due."),

@@ -13,6 +13,7 @@ import {
   type JobState,
 } from "../state/commands/job-rows.ts";
 import type { PutJobOperation, TransactionOperation } from "../state/commands/transaction.ts";
+import { laneOfGroup } from "../state/jobs/job-groups.ts";
 import { firstReusedId, stemOfHash } from "../state/jobs/reused-ids.ts";
 import { shownValue, type Failure } from "./failure.ts";
 import type { JobReplica } from "./job-surroundings.ts";
@@ -86,8 +87,9 @@ export const additionObstacle = async (
 
 /** The token of a new job. */
 export function firstTokenOf(job: NewJob, nowMs: number, ids: Pick<JobIds, "next">): string {
-  const { id, priority = 0, atMs } = job.options ?? {};
+  const { id, priority = 0, atMs, group } = job.options ?? {};
   const own = id === undefined ? ids.next() : firstIdOf(job, id, ids);
+  if (group !== undefined) return jobToken(nowMs, own, laneOfGroup(group));
   if (atMs !== undefined) return jobToken(atMs, own, wallLane(priority));
   return jobToken(nowMs + job.delayMs, own, logLane(priority));
 }
@@ -95,7 +97,7 @@ export function firstTokenOf(job: NewJob, nowMs: number, ids: Pick<JobIds, "next
 export function firstStateOf({ retryMs, keysIfFailed, options }: NewJob): JobState {
   const state = { attempt: 0, retryMs, ...(keysIfFailed.length === 0 ? {} : { keysIfFailed }) };
   if (options === undefined) return state;
-  const { id, keepIdMs, keepResultMs, schedule } = options;
+  const { id, keepIdMs, keepResultMs, schedule, group, groupMax } = options;
   return {
     ...state,
     id: id === undefined || (idInKeys(id) === id && !options.idUntil) ? undefined : id,
@@ -103,6 +105,8 @@ export function firstStateOf({ retryMs, keysIfFailed, options }: NewJob): JobSta
     keepResultMs,
     schedule: schedule?.name,
     scheduledMs: schedule?.atMs,
+    group,
+    groupMax,
   };
 }
 

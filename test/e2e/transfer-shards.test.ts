@@ -32,7 +32,8 @@ scenario("renamed queues keep failed jobs, schedules, limits, ids and results", 
   using kv = client();
   const check = await fillSampleQueue(kv);
   const file = (await exported(scope, "{mail}")).replaceAll("{mail}", "mail");
-  const flags = "--rename-queue mail={mail} --rename-queue maillimited={mail}limited";
+  const flags =
+    "--rename-queue mail={mail} --rename-queue maillimited={mail}limited --rename-queue mailgrouped={mail}grouped";
   const dry = await imported(scope, file, "--dry-run");
   assert.match(
     dry,

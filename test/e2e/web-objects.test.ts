@@ -51,6 +51,27 @@ function scenarios(path: string): void {
     },
   );
 
+  scenario("a queue shows the job that holds up a group", async (scope) => {
+    const { kv } = scene();
+    const job = {
+      op: "addJob",
+      queue: "{hooks}",
+      value: "ping",
+      group: "<b>7",
+      groupMax: 1,
+    } as const;
+    await kv.txn().do(job, job, job).commit();
+    await (await kv.jobs(job.queue).take())?.giveBack({ delay: "1h" });
+    const page = await opened(scope, "#queues?keyspace=shop");
+    await tableRow(page, /hooks.* 2 jobs waiting in groups$/).waitFor();
+    await linkIn(page, "{hooks}").click();
+    await tableRow(page, / ping .* <b>7 waits for earlier jobs/)
+      .first()
+      .waitFor();
+    await linkIn(page, "Later 1").click();
+    await tableRow(page, / ping .* <b>7 holds up 2 jobs/).waitFor();
+  });
+
   scenario("jobs are shown by their stage, and are retried and deleted", async (scope) => {
     const mails = scene().kv.jobs("mail/eu");
     const page = await opened(scope, "#queues?keyspace=shop");

@@ -53,6 +53,8 @@ const stateFields = [
   "priority",
   "max",
   "perMs",
+  "group",
+  "groupMax",
 ];
 const strayKeys = [
   "due/~paused",
@@ -109,7 +111,11 @@ class Requests {
 
   #job(): object {
     const rare = this.#some(4, { at: dates, keepId: [0, "1s"], idUntil: ["taken", "ended"] });
-    return { ...this.#content(), id: this.#mostly(ids), ...rare };
+    const grouping = this.#tape.once(2) && {
+      group: this.#mostly(ids),
+      ...this.#some(2, { groupMax: [1, 2] }),
+    };
+    return { ...this.#content(), id: this.#mostly(ids), ...rare, ...grouping };
   }
 
   #timing(): object {

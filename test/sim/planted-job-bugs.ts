@@ -130,6 +130,20 @@ const bugs: readonly PlantedBug[] = [
     find: "this.#running.spare > 0",
     replace: "false",
   },
+  {
+    name: "a group ignores its limit after a failed attempt",
+    aim: "group-losses",
+    file: "server/state/jobs/job-groups.ts",
+    find: "    group.released++;\n",
+    replace: "    if (jobStateIn(state).error === undefined) group.released++;\n",
+  },
+  {
+    name: "a retried job passes the jobs of its group",
+    aim: "group-losses",
+    file: "server/features/jobs/job-control.ts",
+    find: "replica.hasJobGroups ? state : withoutGroup(state)",
+    replace: "withoutGroup(state)",
+  },
 ];
 
 export const plantedJobBugs: readonly PlantedBug[] = bugs.map((bug) => ({

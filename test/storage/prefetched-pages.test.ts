@@ -146,11 +146,24 @@ test("a row is found in a table without rowids", () =>
 test("a read of a page that was not fetched fails", () =>
   withOnly([], 0, (scene) => assert.throws(() => scene.get(scatteredKey(1_234)))));
 
-for (const priority of [0, 5]) {
-  test(`a take of jobs with ids and priority ${priority} reads only fetched pages`, () => {
+for (const [terms, optionsOf, pagesMax = 150] of [
+  ["priority 0", () => ({ priority: 0 })],
+  ["priority 5", () => ({ priority: 5 })],
+  ["one group", () => ({ group: "g" })],
+  ["many groups", (nth: number) => ({ group: `g${nth % 500}` }), 300],
+] as const) {
+  test(`a take of jobs with ids and ${terms} reads only fetched pages`, () => {
     const before = { file, state };
+    const take = transactionOf([], {
+      op: "nextJobs",
+      queue: "q",
+      finish: [],
+      take: 10,
+      leaseMs: 1,
+    });
+    let needs: Need[] = [];
     storeFile((scene) => {
-      scene.bringIntoForce(["twin-indexes", "job-steps", "job-options", "job-turns"]);
+      scene.bringIntoForce(["twin-indexes", "job-steps", "job-options", "job-turns", "job-groups"]);
       const plain = {
         value: new Uint8Array(500),
         contentType: null,
@@ -159,22 +172,18 @@ for (const priority of [0, 5]) {
         keysIfFailed: [],
       };
       for (let nth = 0; nth < 2_000; nth++) {
-        const job = { ...plain, options: { id: `order:${nth}`, priority } };
+        const job = { ...plain, options: { id: `order:${nth}`, ...optionsOf(nth) } };
         scene.do(
           transactionOf([], putJobInTurn("q", firstTokenOf(job, 0, { next: () => "" }), job)),
         );
       }
       scene.store.sync();
-    });
-    const take = transactionOf([], {
-      op: "nextJobs",
-      queue: "q",
-      finish: [],
-      take: 10,
-      leaseMs: 1,
+      needs = scene.store.readRows((rows) =>
+        [...roundsOf(needsOfCommand(take, 2_500), rows)].flat(),
+      );
     });
     try {
-      withOnly(needsOfCommand(take, 2_500), 150, (scene) => {
+      withOnly(needs, pagesMax, (scene) => {
         const done = scene.do(take, 2_500);
         const [step] = done.op === "transaction" ? done.results : [];
         assert.is(step?.op === "nextJobs" && step.taken.length, 10);
@@ -199,9 +208,12 @@ test("an entry that adds and finishes jobs fetches all rows that its command nee
     for (const operation of [step, ...tokens.map((token) => putJobInTurn("q", token, job))]) {
       const command = transactionOf([], operation);
       const needs = needsOfEntry(scene.commandEntry(command), []);
-      assert.is(needs.length, 1, "the keys are not computed yet");
-      const fetched = scene.store.readRows((rows) => [...roundsOf(needs, rows)]);
-      assert.equal(fetched, [needsOfCommand(command, 0)]);
+      assert.ok(
+        needs.every(({ kind }) => kind === "rounds"),
+        "the keys are not computed yet",
+      );
+      const fetched = (named: Need[]) => scene.store.readRows((rows) => [...roundsOf(named, rows)]);
+      assert.equal(fetched(needs), fetched(needsOfCommand(command, 0)));
     }
   }));
 

@@ -49,6 +49,7 @@ const failedKeysMax = 16;
 export const jobIdBytesMax = 256;
 /** The id that a program has chosen stays taken for this time after the end of its job. */
 const keepIdMsDefault = 86_400_000;
+const groupMaxMax = 10_000;
 const atMsMax = Date.UTC(5_000, 0);
 
 /** An id, or the name of a schedule. */
@@ -125,7 +126,32 @@ export const newJobFields = {
     withTraits(v.picklist(idEnds, idEnds.join(" or ")), { label: "EVENT" }),
     "The id is free again when a worker has `taken` the job, or when the job has `ended`, also by a failure.",
   ),
+  group: optionalField(
+    jobNameField(jobIdBytesMax, "NAME"),
+    "The groups of a queue take turns, and the jobs of a group start in the order of adding. Not with `delay`, `at` or `priority`.",
+  ),
+  groupMax: optionalField(
+    withTraits(countField(1, groupMaxMax), { label: "N" }),
+    "The job starts only while fewer earlier jobs of its group are unfinished. With 1, they run one after the other.",
+  ),
 };
+
+/** A group has one order, so no option may give a job another place. */
+function groupProblem(
+  { group, groupMax, delay, at, priority }: Partial<ValuesOf<typeof newJobFields>>,
+  prefix: string,
+): Failure | null {
+  if (group === undefined) {
+    const field = `${prefix}groupMax`;
+    return groupMax === undefined
+      ? null
+      : badRequest(`\`${field}\` limits a group; give a \`group\` too`, field);
+  }
+  const name = delay ? "delay" : at !== undefined ? "at" : priority ? "priority" : null;
+  if (name === null) return null;
+  const detail = `the jobs of a group start in the order of adding; leave out \`${prefix}${name}\` or \`${prefix}group\``;
+  return badRequest(detail, prefix + name);
+}
 
 /** Checks the fields of a job against each other. `prefix` leads to them within the body, such as `jobs[2].`. */
 export function newJobOf(
@@ -138,7 +164,9 @@ export function newJobOf(
     const detail = `\`${prefix}at\` and \`${prefix}delay\` are both given; give one of them`;
     return badRequest(detail, `${prefix}at`);
   }
-  const { id, idUntil, priority, keepResult } = fields;
+  const problem = groupProblem(fields, prefix);
+  if (problem !== null) return problem;
+  const { id, idUntil, priority, keepResult, group, groupMax } = fields;
   if (idUntil !== undefined && (id === undefined || (fields.keepId ?? 0) > 0)) {
     const advice = id === undefined ? "give an `id` too" : "leave out `keepId`";
     return badRequest(
@@ -161,9 +189,18 @@ export function newJobOf(
   const delayMs = delay ?? 0;
   const job = { value, contentType: contentType ?? null, delayMs, retryMs, keysIfFailed: keys };
   const { keepId = id === undefined || idUntil ? undefined : keepIdMsDefault } = fields;
-  if ((id ?? at ?? keepId ?? keepResult) === undefined && !priority) return job;
+  if ((id ?? at ?? keepId ?? keepResult ?? group) === undefined && !priority) return job;
   return {
     ...job,
-    options: { id, idUntil, priority, atMs: at, keepIdMs: keepId, keepResultMs: keepResult },
+    options: {
+      id,
+      idUntil,
+      priority,
+      atMs: at,
+      keepIdMs: keepId,
+      keepResultMs: keepResult,
+      group,
+      groupMax,
+    },
   };
 }

@@ -82,6 +82,7 @@ export const takenJob = v.object({
   schedule: v.optional(jobSchedule),
   error: optionalField(v.string(), "In a queue of failed jobs: why the job has failed."),
   errorDetail: optionalField(v.string(), "The causes and the place of `error`."),
+  group: v.optional(v.string()),
 });
 
 export const takenJobJson = ({
@@ -96,6 +97,7 @@ export const takenJobJson = ({
   schedule,
   error,
   errorDetail,
+  group,
 }: TakenJob) => ({
   token,
   attempt,
@@ -109,4 +111,5 @@ export const takenJobJson = ({
   lostLeases,
   error,
   errorDetail,
+  group,
 });

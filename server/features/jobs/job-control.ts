@@ -8,8 +8,9 @@ import {
   tokenOfDueKey,
   valueKeyOfJob,
   type JobClocks,
+  type JobState,
 } from "../../state/commands/job-rows.ts";
-import { valueBytesMax } from "../../state/commands/row.ts";
+import { valueBytesMax, type Row } from "../../state/commands/row.ts";
 import {
   operationsMax,
   type TransactionCommand,
@@ -17,13 +18,20 @@ import {
   type TransactionOperationResult,
 } from "../../state/commands/transaction.ts";
 import { limitKey, pausedKey, usedKey, type RateLimit } from "../../state/jobs/job-gate.ts";
-import { jobStateIn } from "../../state/jobs/job-state.ts";
+import { jobStateIn, withoutGroup } from "../../state/jobs/job-state.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { recentClocks } from "../../store/job-surroundings.ts";
 import type { JobWrite } from "../../store/jobs.ts";
 import { infoOf, stateInQueue, type JobInfo } from "./job-info.ts";
 import type { StoredJob } from "./job-lookup.ts";
-import { cancellationOf, finishOf, forgettingOf, remove, retryOf } from "./job-moves.ts";
+import {
+  cancellationOf,
+  finishOf,
+  forgettingOf,
+  remove,
+  retryOf,
+  withdrawalOf,
+} from "./job-moves.ts";
 import { findFailedJob, findJobsToCancel } from "./named-jobs.ts";
 import type { QueueAccess } from "./queue-access.ts";
 import { local } from "./queue-lanes.ts";
@@ -94,7 +102,7 @@ export async function cancelJob(
   const parts = chosen.map((job) => {
     if (job.place === "done") return forgettingOf(job);
     if (asked.running === true) return cancellationOf(queue, job.token);
-    return finishOf(job.place === "failed" ? failedQueue(queue) : queue, job.token);
+    return withdrawalOf(job.place === "failed" ? failedQueue(queue) : queue, job.token);
   });
   const named = chosen.flatMap((job) => {
     const { uniqueId, state } = infoOf(job, asked.id, clocks);
@@ -106,15 +114,18 @@ export async function cancelJob(
       : await access.node.replica.list({ prefix: pausedKey(queue), limit: 1, ...local });
   const done = await runAll(access, parts, once);
   if (!done.ok) return done;
-  const cancelled = done.results.some((each) => each.op === "delete" && each.deleted > 0);
+  const deletes = done.results.filter((each) => each.op === "delete");
+  const cancelled = deletes.some(({ deleted }) => deleted > 0);
+  // If a worker has taken a job of a group meanwhile, the other jobs are cancelled without it.
+  const hasAll = asked.running === true || deletes.every(({ deleted }) => deleted > 0);
   // A retry gets the result of its first try, which has cancelled other jobs than this lookup has found.
-  const isOfLookup = cancelled && seen?.ok === true && done.revision > seen.revision;
+  const isOfLookup = cancelled && hasAll && seen?.ok === true && done.revision > seen.revision;
   return { ok: true, cancelled, revision: done.revision, ...(isOfLookup && { jobs: named }) };
 }
 
 // ------------------------------------------------------------------ failed jobs
 
-/** The transaction of `retryOf` has this number of operations. */
+/** The transaction of `retryOf` has at most this number of operations. */
 const operationsPerRetry = 4;
 const retriesMax = operationsMax / operationsPerRetry;
 
@@ -140,19 +151,30 @@ export async function retryJobs(
   if ("ok" in moves) return notApplied(moves);
   const done = await runAll(access, moves.parts, once);
   if (!done.ok) return done;
-  const retried = done.results.length / operationsPerRetry;
+  const retried = done.results.filter(({ op }) => op === "delete").length / 2;
   const more = id === undefined && moves.parts.length > 0;
   return { ok: true, revision: done.revision, retried, more, before: moves.beforeMs };
 }
 
 type Retries = { readonly parts: TransactionCommand[]; readonly beforeMs: number } | Failure;
 
+/** A program may have written a group into a state before the cluster knew groups. */
+function stateToRetry({ replica }: QueueAccess["node"], { value }: Row): JobState {
+  const state = jobStateIn(value);
+  return replica.hasJobGroups ? state : withoutGroup(state);
+}
+
 async function retryById(access: QueueAccess, id: string, clocks: JobClocks): Promise<Retries> {
   const found = await findFailedJob(access, id);
   if (!found.ok) return found;
   const job = unheld(found.job, clocks);
   if (job?.place !== "failed") return { parts: [], beforeMs: clocks.logMs };
-  const moved = { token: job.token, state: jobStateIn(job.state.value), found: job.value, clocks };
+  const moved = {
+    token: job.token,
+    state: stateToRetry(access.node, job.state),
+    found: job.value,
+    clocks,
+  };
   return { parts: [retryOf(access.queue, moved)], beforeMs: clocks.logMs };
 }
 
@@ -182,7 +204,7 @@ async function oldestRetries(
       if (value.row === null || twin.row !== null) continue;
       bytes += value.row.value.byteLength + row.value.byteLength;
       if (parts.length > 0 && bytes > valueBytesMax) return { parts, beforeMs };
-      const job = { token, state: jobStateIn(row.value), found: value.row, clocks };
+      const job = { token, state: stateToRetry(node, row), found: value.row, clocks };
       parts.push(retryOf(queue, job, node.replica.hasJobTurns ? parts.length : 0));
       if (parts.length === retriesMax) return { parts, beforeMs };
     }

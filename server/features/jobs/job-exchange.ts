@@ -204,6 +204,7 @@ const takenJobOf = (token: string, state: JobState, value: Row): TakenJob => ({
   attemptsLeft: state.retryMs && Math.max(0, state.retryMs.length + 1 - state.attempt),
   wantsResult: state.keepResultMs ? true : undefined,
   schedule: scheduleIn(state),
+  group: state.group,
   ...(state.failure && reasonIn(state, state.failure.hasLeaseEnded)),
   value,
 });

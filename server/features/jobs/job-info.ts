@@ -4,6 +4,7 @@ import * as v from "valibot";
 import { valueProperties } from "../../api/operations/common-fields.ts";
 import {
   dueInMsOf,
+  isInGroupLane,
   partsOfToken,
   priorityOf,
   type JobClocks,
@@ -46,6 +47,16 @@ export const jobInfo = namedObject("JobInfo", {
   errorDetail: optionalField(v.string(), "The causes and the place of `error`."),
   endedAtMs: optionalField(natural, "The wall time at which the job has failed."),
   schedule: v.optional(jobSchedule),
+  group: v.optional(v.string()),
+  groupMax: v.optional(natural),
+  waitsInGroup: optionalField(
+    v.boolean(),
+    "Set if the job waits for earlier jobs of its group. Its state is `due`.",
+  ),
+  holdsUp: optionalField(
+    natural,
+    "In a listing: the number of jobs that wait because the group of this job is at its `groupMax`.",
+  ),
   ...contentProperties,
   keepsResult: optionalField(
     v.boolean(),
@@ -89,6 +100,8 @@ export function infoOf(job: StoredJob, idInKeys: string, clocks: JobClocks): Job
     priority: 0,
     ...reasonIn(state, false),
     schedule: scheduleIn(state),
+    group: state.group,
+    groupMax: state.groupMax,
     keepsResult: keepsResult(job, state),
     ...(job.place === "done"
       ? { result: job.result ? contentJson(job.result) : undefined }
@@ -101,6 +114,7 @@ export function infoOf(job: StoredJob, idInKeys: string, clocks: JobClocks): Job
     const priority = priorityOf(parts.lane);
     const shown = {
       state: stateInQueue(state, dueInMs),
+      waitsInGroup: isInGroupLane(parts.lane) || undefined,
       ...reasonIn(state, hasLeaseEnded),
     };
     return { ...common, ...shown, priority, dueInMs };

@@ -6,6 +6,7 @@
 import {
   dueKey,
   failedQueue,
+  isInGroupLane,
   isOfQueue,
   jobDoneKey,
   jobStateBytes,
@@ -15,6 +16,7 @@ import {
   partsOfToken,
   priorityOf,
   retryMsDefault,
+  tokenAt,
   tokenOf,
   tokenOfDueKey,
   valueKeyOfJob,
@@ -29,6 +31,7 @@ import {
   type TransactionOperation,
   type TransactionOperationResult,
 } from "../../state/commands/transaction.ts";
+import { laneOfGroup } from "../../state/jobs/job-groups.ts";
 import { keptMsOf } from "../../state/jobs/job-state.ts";
 import type { NewJob } from "../../store/jobs.ts";
 import { putsOfJob } from "../../store/new-jobs.ts";
@@ -78,8 +81,15 @@ export const lastingFinishOf = (queue: string, token: string): TransactionComman
 export const finishOf = (queue: string, token: string): TransactionCommand =>
   asHolder(queue, token, [remove(valueKeyOfJob(queue, token))]);
 
+/** Deletes a job unless it has moved. A release from the lane of its group does not count, and the result tells whether the job was deleted. */
+export const withdrawalOf = (queue: string, token: string): TransactionCommand =>
+  isInGroupLane(token)
+    ? transactionOf([], { op: "cancelJob", queue, token })
+    : finishOf(queue, token);
+
 /** Deletes a job whatever its worker does meanwhile, unless the worker finishes it. It needs the feature `job-turns`. */
-export function cancellationOf(queue: string, token: string): TransactionCommand {
+export function cancellationOf(queue: string, known: string): TransactionCommand {
+  const token = isInGroupLane(known) ? tokenAt(known, 0) : known;
   const queues = [queue, failedQueue(queue)];
   const then = queues.map((each) => ({ op: "cancelJob", queue: each, token }) as const);
   return { op: "transaction", conditions: [], then, otherwise: [] };
@@ -186,7 +196,7 @@ export function lastMoveOf(
   return asHolder(queue, token, [done, ...keys.map(put), ...(ttlMs === 0 ? [] : [record])]);
 }
 
-/** Moves a job from the queue of failed jobs back to `queue`, with all its tries. `token` is its token there. */
+/** Moves a job from the queue of failed jobs back to `queue`, with all its tries. `token` is its token there. It deletes two rows. */
 export function retryOf(
   queue: string,
   { token, state, found, clocks }: MovedJob & { readonly found: Row },
@@ -203,11 +213,26 @@ export function retryOf(
     failure: undefined,
   };
   const key = jobValueKey(queue, id);
-  const { conditions, then } = asHolder(failedQueue(queue), token, [
-    remove(found.key),
-    { op: "put", key, value: found.value, contentType: found.contentType },
-    stateRow(queue, tokenOf({ lane: logLane(priority), dueMs: clocks.logMs, turn, id }), again),
-  ]);
+  const { value, contentType } = found;
+  const lane = state.group === undefined ? logLane(priority) : laneOfGroup(state.group);
+  const to = tokenOf({ lane, dueMs: clocks.logMs, turn, id });
+  // Only the state machine knows the end of a group. The condition below keeps the id free.
+  const placing = { delayMs: 0, hasNewId: true };
+  const puts: TransactionOperation[] =
+    state.group === undefined
+      ? [{ op: "put", key, value, contentType }, stateRow(queue, to, again)]
+      : [
+          {
+            op: "putJob",
+            queue,
+            token: to,
+            state: jobStateBytes(again),
+            value,
+            contentType,
+            placing,
+          },
+        ];
+  const { conditions, then } = asHolder(failedQueue(queue), token, [remove(found.key), ...puts]);
   const isFree = { kind: "exists", key, not: true } as const;
   return { op: "transaction", conditions: [...conditions, isFree], then, otherwise: [] };
 }

@@ -23,7 +23,7 @@
  *   job-concurrency.ts sets the limit on taken jobs
  *   schedules.ts     adds a job for each occurrence of a schedule
  *
- * `server/state/jobs/next-jobs.ts` finishes and takes jobs in one entry, and `client/jobs/worker.ts` is the worker.
+ * `server/state/jobs/next-jobs.ts` finishes and takes jobs in one entry, `job-groups.ts` beside it lets groups take turns, and `client/jobs/worker.ts` is the worker.
  */
 
 import { scopedTo } from "../../api/access/key-scope.ts";
@@ -31,6 +31,7 @@ import type { Reach } from "../../api/operations/operation.ts";
 import { transactionAnswer } from "../../replica/requests/command-answers.ts";
 import {
   dueKey,
+  isInGroupLane,
   jobToken,
   partsOfToken,
   scheduleLane,
@@ -83,6 +84,7 @@ import {
   lastMoveOf,
   moveOf,
   tokenInResults,
+  withdrawalOf,
 } from "./job-moves.ts";
 import { dueMsOf, JobSearch, type Waiting } from "./job-search.ts";
 import type { AskedJobs } from "./listed-claims.ts";
@@ -103,6 +105,12 @@ interface GivingBack {
 
 /** The pause of a job that never fails for good. */
 const pauseMsDefault = 60_000;
+
+const waitsInGroup: Failure = {
+  ...lostJob,
+  detail:
+    "this is the token of a job that waits in its group; take the job first, and use its new token",
+};
 
 /** The queues of a node for each view of the store. Each token has its own view. */
 const ofNodes = new WeakMap<JobSurroundings, WeakMap<Store, JobQueues>>();
@@ -327,6 +335,7 @@ export class JobQueues {
     tokens: readonly string[],
     once: JobWrite,
   ): Promise<Result<{ readonly givenBack: boolean[] }>> {
+    if (tokens.some(isInGroupLane)) return { ...waitsInGroup, field: "tokens" };
     const firstMs = await this.#firstMs(queue, tokens);
     if (typeof firstMs !== "number") return firstMs;
     const giveBack = async (from: string, at: number): Promise<MovedAnswer> => {
@@ -368,7 +377,11 @@ export class JobQueues {
     const { replica } = this.#node;
     const obstacle = replica.hasJobOptions ? null : await finishObstacle(replica);
     if (obstacle !== null) return obstacle;
-    const finish = replica.hasJobOptions ? lastingFinishOf : finishOf;
+    const finish = isInGroupLane(token)
+      ? withdrawalOf
+      : replica.hasJobOptions
+        ? lastingFinishOf
+        : finishOf;
     return this.#moved(queue, finish(queue, token), once);
   }
 
@@ -377,6 +390,8 @@ export class JobQueues {
    * try may have moved the job.
    */
   async #stateOf(queue: string, token: string): Promise<JobState | Failure> {
+    // A move would take the job out of the order of its group.
+    if (isInGroupLane(token)) return waitsInGroup;
     const clocks = await recentClocks(this.#store, this.#node);
     if ("ok" in clocks) return clocks;
     const answer = await this.#store.get(dueKey(queue, token));
@@ -410,7 +425,8 @@ export class JobQueues {
     const answer = await this.#store.transact(transaction, once);
     // The caller has sent no transaction, so the error names no operation.
     if (!answer.ok) return failedOperationIn(answer)?.cause ?? answer;
-    if (!answer.succeeded) return lostJob;
+    const [first] = answer.results;
+    if (!answer.succeeded || (first?.op === "delete" && first.deleted === 0)) return lostJob;
     return { ok: true, token: tokenInResults(queue, answer.results), revision: answer.revision };
   }
 }

@@ -13,6 +13,7 @@ import {
   dueInMsOf,
   dueKey,
   duePrefix,
+  isInGroupLane,
   isWallLane,
   jobOfKey,
   partsOfToken,
@@ -55,10 +56,12 @@ type Look = Result<{
   readonly revision: number;
 }>;
 
-/** The log time from which the job with this key is due. Infinity for other keys. */
+/** The log time from which the job with this key is due. Infinity for other keys, and for a job that its group has yet to release. */
 export function dueMsOf(queue: string, key: string, clocks: JobClocks): number {
   const parts = partsOfToken(tokenOfDueKey(queue, key));
-  return parts === null ? Infinity : clocks.logMs + dueInMsOf(parts, clocks);
+  return parts === null || isInGroupLane(parts.lane)
+    ? Infinity
+    : clocks.logMs + dueInMsOf(parts, clocks);
 }
 
 /** A random whole number from 0 to before `count`. */

@@ -12,12 +12,16 @@ import type { JobInfo } from "./job-info.ts";
 const olderTexts =
   /^`\w+` is not a known field here|^there is no parameter|^the path does not name a job|^`then\[0\]\.op` is "finishJob"/;
 
-const newestFields: ReadonlySet<unknown> = new Set(["idUntil", "running", "finished"]);
+/** The first release with each field that nodes of 1.1.0 do not know. */
+const releasesOfFields: ReadonlyMap<unknown, string> = new Map([
+  ...["idUntil", "running", "finished"].map((field) => [field, "1.2.0"] as const),
+  ...["group", "groupMax"].map((field) => [field, "1.4.0"] as const),
+]);
 
 /** Null unless the node has rejected the request because its version is older. */
 export const olderNodeText = ({ code, detail, field }: Failure): string | null =>
   code === "method_not_allowed" || (code === "bad_request" && olderTexts.test(detail))
-    ? `this command or one of its flags needs nodes of version ${newestFields.has(field) ? "1.2.0" : "1.1.0"} or later; upgrade the nodes`
+    ? `this command or one of its flags needs nodes of version ${releasesOfFields.get(field) ?? "1.1.0"} or later; upgrade the nodes`
     : null;
 
 /** Does what `olderNodeText` does, for a request that nodes of version 1.1.0 reject too. */
@@ -75,12 +79,25 @@ export function factsReply(
   return reply(text, json, { table, isNo });
 }
 
+/** Empty for a job without a group. */
+function groupText({ group, groupMax, waitsInGroup, holdsUp }: JobInfo): string {
+  if (group === undefined) return "";
+  const facts = [
+    renderKey(group),
+    groupMax !== undefined && `at most ${groupMax} at a time`,
+    waitsInGroup === true && "waits for earlier jobs",
+    holdsUp !== undefined && `holds up ${counted(holdsUp, "job", "jobs")}`,
+  ];
+  return facts.filter(Boolean).join(", ");
+}
+
 export const jobFacts = (job: JobInfo) => ({
   id: renderKey(job.id),
   unique: job.uniqueId ?? "",
   state: stateText(job),
   tries: String(job.attempts),
   priority: job.priority === 0 ? "" : String(job.priority),
+  group: groupText(job),
   schedule: job.schedule === undefined ? "" : renderKey(job.schedule.name),
   error: renderLine(job.error ?? ""),
   detail: renderLine(job.errorDetail?.replaceAll("\n", "; ") ?? ""),
@@ -88,13 +105,17 @@ export const jobFacts = (job: JobInfo) => ({
   result: contentText(job.result),
 });
 
-export const jobsTable = (jobs: readonly JobInfo[]): Table => ({
-  header: ["id", "state", "tries", "priority", "value", "error"],
-  rows: jobs.map((job) => {
-    const { id, state, tries, value, error } = jobFacts(job);
-    return [id, state, tries, String(job.priority), value, error];
-  }),
-});
+/** Scripts read the columns, so the column of the groups is the last one, and is missing if no job has a group. */
+export function jobsTable(jobs: readonly JobInfo[]): Table {
+  const hasGroups = jobs.some(({ group }) => group !== undefined);
+  return {
+    header: ["id", "state", "tries", "priority", "value", "error", ...(hasGroups ? ["group"] : [])],
+    rows: jobs.map((job) => {
+      const { id, state, tries, value, error, group } = jobFacts(job);
+      return [id, state, tries, String(job.priority), value, error, ...(hasGroups ? [group] : [])];
+    }),
+  };
+}
 
 /** Empty unless the job has `idUntil`. It is a remark, because scripts read the lines and columns of a list. */
 export const uniqueIdRemark = (job: JobInfo): string[] =>
@@ -103,8 +124,10 @@ export const uniqueIdRemark = (job: JobInfo): string[] =>
     : [`${renderKey(job.id)}, ${stateText(job)}, has the unique id ${job.uniqueId}`];
 
 export function jobLine(job: JobInfo): string {
-  const { id, state, priority, value, error } = jobFacts(job);
+  const { id, state, priority, group, value, error } = jobFacts(job);
   const tries = job.attempts === 0 ? "" : counted(job.attempts, "try", "tries");
-  const facts = [state, tries, priority && `priority ${priority}`].filter(Boolean).join(", ");
+  const facts = [state, tries, priority && `priority ${priority}`, group && `group ${group}`]
+    .filter(Boolean)
+    .join(", ");
   return [id, facts, value, error && `error: ${error}`].filter(Boolean).join("  ");
 }

@@ -50,7 +50,7 @@ export const listJobsOperation = operation({
   id: "listJobs",
   summary: "Lists the jobs of a queue that are in one state",
   description:
-    "The highest priority comes first. A page may be short or empty although another one follows.",
+    "The highest priority comes first, and jobs that wait in groups come last. A page may be short or empty although another one follows.",
   route: "GET /v1/jobs/{queue}/list",
   path: ofQueue,
   query: {
@@ -85,6 +85,10 @@ export const queueStatus = operation({
       paused: v.boolean(),
       limit: v.nullable(v.object({ max: natural, perMs: natural })),
       concurrency: optionalField(natural, "Maximum number of taken jobs, if the queue has one."),
+      waitingInGroups: optionalField(
+        natural,
+        "The part of `due` that waits for earlier jobs of a group. Missing if it is 0.",
+      ),
     }),
   ),
   run: async (_, { queue }, call) => ({ ...(await statusOf(accessTo(queue, call))), queue }),
@@ -96,6 +100,10 @@ export const queueStatus = operation({
       const { due, delayed, taken, failed, oldestDueMs, paused, limit } = status;
       const facts = {
         due: String(due),
+        "in groups":
+          status.waitingInGroups === undefined
+            ? ""
+            : `${status.waitingInGroups} of the due jobs wait for earlier jobs`,
         delayed: String(delayed),
         taken: String(taken),
         failed: String(failed),

@@ -2,6 +2,7 @@
 
 import {
   dueKey,
+  groupLanes,
   isWallLane,
   jobToken,
   partsOfToken,
@@ -31,6 +32,8 @@ export interface QueueLanes {
   /** The lanes of jobs, the highest priority first. The empty lane is always among them. */
   readonly lanes: readonly string[];
   readonly hasSchedules: boolean;
+  /** Whether jobs wait in the lanes of groups. These lanes are not among `lanes`. */
+  readonly hasGroups: boolean;
   readonly gate: JobGate;
 }
 
@@ -47,7 +50,7 @@ export async function lanesOf(
   queue: string,
   { logMs, ...read }: ReadOptions & { readonly logMs: number },
 ): Promise<Result<QueueLanes>> {
-  // Each lane is one group, because it ends with the delimiter.
+  // Each lane is one prefix, because it ends with the delimiter. The lanes of all groups share a prefix.
   const listed = await store.list({ prefix: dueKey(queue, "_"), delimiter: ".", ...read });
   if (!listed.ok) return listed;
   const found = listed.prefixes
@@ -57,6 +60,7 @@ export async function lanesOf(
   return {
     ok: true,
     lanes: lanes.sort(compareLanes),
+    hasGroups: listed.prefixes.includes(dueKey(queue, groupLanes)),
     hasSchedules: found.includes(scheduleLane),
     gate: gateIn(queue, listed.rows, logMs),
   };

@@ -91,6 +91,7 @@ const sumOf = (sum: QueueNumbers, added: QueueNumbers): QueueNumbers => ({
   failed: sum.failed + added.failed,
   oldestDueMs: Math.max(sum.oldestDueMs, added.paused ? 0 : added.oldestDueMs),
   paused: false,
+  waitingInGroups: (sum.waitingInGroups ?? 0) + (added.waitingInGroups ?? 0),
 });
 
 const hasJobs = ({ due, delayed, taken, failed }: QueueNumbers): boolean =>

@@ -6,6 +6,8 @@ import {
   dueKey,
   duePrefix,
   failedQueue,
+  groupLanes,
+  isInGroupLane,
   isWallLane,
   partsOfToken,
   rangesOfLane,
@@ -14,8 +16,10 @@ import {
   valueKeyOfJob,
   type JobClocks,
 } from "../../state/commands/job-rows.ts";
+import type { KeyRange } from "../../state/commands/key-range.ts";
 import { valueBytesMax } from "../../state/commands/row.ts";
 import type { RateLimit } from "../../state/jobs/job-gate.ts";
+import { groupIn, groupKeyOf, laneOfGroup, rangeOfGroup } from "../../state/jobs/job-groups.ts";
 import { jobStateIn } from "../../state/jobs/job-state.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import { clocksOf, type JobSurroundings } from "../../store/job-surroundings.ts";
@@ -33,6 +37,8 @@ export interface QueueStatus extends Readonly<Record<ListedState, number>> {
   readonly limit: RateLimit | null;
   /** Missing if the number of taken jobs has no limit. */
   readonly concurrency?: number | undefined;
+  /** The part of `due` that waits for earlier jobs of a group. Missing if it is 0. */
+  readonly waitingInGroups?: number | undefined;
 }
 
 /** The part of `QueueAccess` that a count needs. */
@@ -58,14 +64,22 @@ async function surveyOf(
 /** How many jobs may be taken now, and how many are taken or wait for their time. */
 export async function countsOf(access: CountAccess, read?: ReadOptions): Promise<JobCountAnswer> {
   const survey = await surveyOf(access, read);
-  return survey.ok ? countsIn(access, survey) : survey;
+  const counts = survey.ok ? await countsIn(access, survey) : survey;
+  if (!counts.ok) return counts;
+  const { inGroups: _, ...answer } = counts;
+  return answer;
 }
 
 async function countsIn(
   { store, queue }: CountAccess,
-  { lanes, clocks }: Survey,
-): Promise<JobCountAnswer> {
-  const counts = { due: 0, later: 0, revision: index(0) };
+  { lanes, hasGroups, clocks }: Survey,
+): Promise<Failure | (Exclude<JobCountAnswer, Failure> & { readonly inGroups: number })> {
+  const waiting = hasGroups
+    ? await store.count({ prefix: dueKey(queue, groupLanes), ...local })
+    : null;
+  if (waiting?.ok === false) return waiting;
+  const inGroups = waiting?.count ?? 0;
+  const counts = { due: inGroups, later: 0, revision: index(0), inGroups };
   for (const lane of lanes) {
     const ranges = rangesOfLane(queue, lane, clocks);
     for (const part of ["due", "later"] as const) {
@@ -102,6 +116,7 @@ export async function statusOf(
     paused: survey.gate.isPaused,
     limit: survey.gate.limit,
     concurrency: survey.gate.concurrency ?? undefined,
+    waitingInGroups: counts.inGroups || undefined,
   };
 }
 
@@ -152,29 +167,75 @@ interface ListedJobs {
 /** A page looks at this number of rows of a lane. Delayed and taken jobs lie among each other. */
 const pageRowsMax = 1_000;
 
+/** The ranges that a page may list. The jobs that wait in groups come last. */
+function rangesToList(
+  queue: string,
+  { lanes, hasGroups, clocks }: Survey,
+  { state, after }: ListedJobs,
+): (KeyRange & { readonly after: string | null })[] {
+  const from = partsOfToken(after ?? "")?.lane;
+  const hasDue = state === "due" || state === "failed";
+  const ranges = lanes
+    .filter((lane) => from === undefined || (!isInGroupLane(from) && compareLanes(lane, from) >= 0))
+    .map((lane) => {
+      const { due, later } = rangesOfLane(queue, lane, clocks);
+      return {
+        lane,
+        start: hasDue ? due.start : later.start,
+        end: state === "due" ? due.end : later.end,
+      };
+    });
+  if (hasGroups && hasDue) ranges.push({ lane: groupLanes, ...rangeOfGroup(queue, groupLanes) });
+  const own = from !== undefined && isInGroupLane(from) ? groupLanes : from;
+  return ranges.map(({ lane, ...range }) => ({
+    ...range,
+    after: after !== undefined && lane === own ? dueKey(queue, after) : null,
+  }));
+}
+
+/** Adds `holdsUp` to the jobs whose groups are at their limit. It counts each group once. */
+async function withHeldUp(
+  { store, node, queue }: QueueAccess,
+  jobs: readonly JobInfo[],
+): Promise<JobInfo[] | Failure> {
+  const counts = new Map<string, number>();
+  const counted = jobs.filter(({ state, waitsInGroup }) => state !== "failed" && !waitsInGroup);
+  for (const group of new Set(counted.flatMap((job) => job.group ?? []))) {
+    const lane = laneOfGroup(group);
+    const stored = await node.replica.get(groupKeyOf(queue, lane), local);
+    if (!stored.ok) return stored;
+    // While a released job has not moved, its group waits only for a worker.
+    if (groupIn(stored.row).front !== undefined) continue;
+    const waiting = await store.count({ prefix: dueKey(queue, lane), ...inLoop(counts.size) });
+    if (!waiting.ok) return waiting;
+    counts.set(group, waiting.count);
+  }
+  return jobs.map((job) => {
+    const holdsUp = job.waitsInGroup ? 0 : counts.get(job.group ?? "");
+    return holdsUp ? { ...job, holdsUp } : job;
+  });
+}
+
+type JobPage = Result<{ readonly jobs: JobInfo[]; readonly next: string | null }>;
+
 /** One page, the highest priority first. `next` is null after the last page. */
-export async function listJobs(
-  access: QueueAccess,
-  { state, after, limit }: ListedJobs,
-): Promise<Result<{ readonly jobs: JobInfo[]; readonly next: string | null }>> {
-  const { store } = access;
+export async function listJobs(access: QueueAccess, asked: ListedJobs): Promise<JobPage> {
+  const page = await pageOf(access, asked);
+  if (!page.ok) return page;
+  const jobs = await withHeldUp(access, page.jobs);
+  return "ok" in jobs ? jobs : { ...page, jobs };
+}
+
+async function pageOf(access: QueueAccess, asked: ListedJobs): Promise<JobPage> {
+  const [{ store }, { state, limit }] = [access, asked];
   const queue = state === "failed" ? failedQueue(access.queue) : access.queue;
   const survey = await surveyOf({ ...access, queue });
   if (!survey.ok) return survey;
   const { clocks } = survey;
-  const from = partsOfToken(after ?? "")?.lane;
-  const lanes = survey.lanes.filter((lane) => from === undefined || compareLanes(lane, from) >= 0);
   const jobs: JobInfo[] = [];
   let bytes = 0;
-  for (const lane of lanes) {
-    const { due, later } = rangesOfLane(queue, lane, clocks);
-    const listed = await store.list({
-      start: state === "due" || state === "failed" ? due.start : later.start,
-      end: state === "due" ? due.end : later.end,
-      after: after !== undefined && lane === from ? dueKey(queue, after) : null,
-      limit: pageRowsMax,
-      ...local,
-    });
+  for (const range of rangesToList(queue, survey, asked)) {
+    const listed = await store.list({ ...range, limit: pageRowsMax, ...local });
     if (!listed.ok) return listed;
     let next: string | null = null;
     for (const row of listed.rows) {

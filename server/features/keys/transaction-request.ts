@@ -60,10 +60,23 @@ export function operationJson(operation: RequestedOperation): object {
       const { queue, value, contentType, delayMs, retryMs, keysIfFailed } = operation;
       const job = { valueBase64: inBase64(value), contentType: contentType ?? undefined };
       const times = { delay: `${delayMs}ms`, retry: retryMs.map((ms) => `${ms}ms`) };
-      const { id, idUntil, priority, atMs, keepIdMs, keepResultMs } = operation.options ?? {};
+      const { id, idUntil, priority, atMs, keepIdMs, keepResultMs, group, groupMax } =
+        operation.options ?? {};
       const at = atMs === undefined ? {} : { delay: undefined, at: new Date(atMs).toISOString() };
       const kept = { idUntil, keepId: msText(keepIdMs), keepResult: msText(keepResultMs) };
-      return { op, queue, ...job, ...times, keysIfFailed, id, priority, ...at, ...kept };
+      return {
+        op,
+        queue,
+        ...job,
+        ...times,
+        keysIfFailed,
+        id,
+        priority,
+        ...at,
+        ...kept,
+        group,
+        groupMax,
+      };
     }
     case "finishJob": {
       const { queue, token, result } = operation;

@@ -21,6 +21,7 @@
  * | `_rRANK.` | another priority. RANK is 000 for the highest one | clock of the log |
  * | `_rRANKw.` | not taken yet, and due at a date | wall clock |
  * | `_s.` | schedules. They have the rows of a job, but are never taken | wall clock |
+ * | `_g.HASH.` | wait for their turn in a group, with the feature `job-groups` (`jobs/job-groups.ts`) | clock of the log |
  *
  * With the feature `job-turns`, the first token of a job is `TIME.TURN-ID` if its id alone would sort it before an earlier job of
  * the same millisecond (`jobs/job-turn.ts`). The *turn* has 14 digits too, because released clients find the id after 14 digits.
@@ -64,6 +65,10 @@ export interface JobState {
   /** The name of the schedule that has added the job, and the wall time of the occurrence. */
   readonly schedule?: string | undefined;
   readonly scheduledMs?: number | undefined;
+  /** The name of its group. Without the feature `job-groups`, the next take drops it, and `groupMax` too. */
+  readonly group?: string | undefined;
+  /** The job starts only while fewer earlier jobs of its group are unfinished. */
+  readonly groupMax?: number | undefined;
   /** Set if the job has failed for good. In the queue of failed jobs, `attempt` begins again, and `retryMs` is missing. */
   readonly failure?: JobFailure | undefined;
 }
@@ -88,13 +93,20 @@ export const retriesMax = 64;
 
 /** Enough digits for every log time. With a fixed length, the keys are in the order of the times. */
 const timeDigits = 14;
-const tokenForm = /^(?:_s\.|_r(?:[01]\d\d|200)w?\.)?\d{14}(?:\.(?!0{14})\d{14})?-[\w-]{1,64}$/;
+const tokenForm =
+  /^(?:_s\.|_g\.[\da-f]{32}\.|_r(?:[01]\d\d|200)w?\.)?\d{14}(?:\.(?!0{14})\d{14})?-[\w-]{1,64}$/;
 export const turnMax = 10 ** timeDigits - 1;
 
 /** Priorities are whole numbers from its negative to it. One step may look at the first job of each. */
 export const priorityMax = 100;
 
 export const scheduleLane = "_s.";
+
+/** The lanes of all groups begin with it. */
+export const groupLanes = "_g.";
+
+/** Takes a lane or a token. */
+export const isInGroupLane = (token: string): boolean => token.startsWith(groupLanes);
 
 /** Both lanes of a priority begin with it, except for the empty lane. */
 export const rankOf = (priority: number): string =>
@@ -139,7 +151,7 @@ export function partsOfToken(token: string): TokenParts | null {
   // Groups in the expression would take twice as long.
   if (!tokenForm.test(token)) return null;
   const dash = token.indexOf("-");
-  const start = token.startsWith("_") ? token.indexOf(".") + 1 : 0;
+  const start = token.startsWith("_") ? token.indexOf(".", isInGroupLane(token) ? 3 : 0) + 1 : 0;
   const turn = dash === start + timeDigits ? 0 : numberAt(token, dash - timeDigits);
   return {
     lane: token.slice(0, start),
@@ -184,9 +196,9 @@ export interface JobClocks {
 export const nowInLane = (lane: string, { logMs, wallMs }: JobClocks): number =>
   isWallLane(lane) ? wallMs : logMs;
 
-/** Negative if the job has been due for some time. */
+/** Negative if the job has been due for some time. A job in the lane of a group has no delay, even if the clock of a node is behind. */
 export const dueInMsOf = ({ lane, dueMs }: TokenParts, clocks: JobClocks): number =>
-  dueMs - nowInLane(lane, clocks);
+  Math.min(dueMs - nowInLane(lane, clocks), isInGroupLane(lane) ? 0 : Infinity);
 
 /** The rights on a queue are those on all keys below its name, so every program with them may write this key. */
 export const isOfQueue = (queue: string, key: string): boolean => key.startsWith(`${queue}/`);

@@ -99,7 +99,10 @@ export interface FinishJobOperation {
   readonly result: Pick<Row, "value" | "contentType"> | null;
 }
 
-/** Deletes a job, even if it has got another token since. Its result is the result of a delete. It needs the feature `job-turns`. */
+/**
+ * Deletes a job, even if it has got another token since. A token in the lane of a group is valid only until the job is taken.
+ * The result is the result of a delete. It needs the feature `job-turns`.
+ */
 export interface CancelJobOperation {
   readonly op: "cancelJob";
   readonly queue: string;

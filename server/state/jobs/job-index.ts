@@ -10,9 +10,18 @@
 
 import { Buffer } from "node:buffer";
 import type { Index } from "../../raft/entry.ts";
-import { dueKey, duePrefix, jobOfKey, turnMax, type TokenParts } from "../commands/job-rows.ts";
+import {
+  dueKey,
+  duePrefix,
+  isInGroupLane,
+  jobOfKey,
+  turnMax,
+  type TokenParts,
+} from "../commands/job-rows.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
+import type { DueJob } from "./due-jobs.ts";
 import { HeldSchedules } from "./held-schedules.ts";
+import { groupIndexPrefix, JobGroups } from "./job-groups.ts";
 import { isHidden } from "../rows/hidden-rows.ts";
 import type { NewRow, Rows } from "../rows/rows.ts";
 import { RowsLayer } from "../rows/rows-layer.ts";
@@ -23,7 +32,10 @@ export const jobIndexPrefix = "\0job/";
 
 /** The index is read only at the newest revision, and is never watched. So the histories leave its rows out. */
 export const isInJobIndex = (key: string): boolean =>
-  isHidden(key) && (key.startsWith(jobIndexPrefix) || key.startsWith(takenIndexPrefix));
+  isHidden(key) &&
+  (key.startsWith(jobIndexPrefix) ||
+    key.startsWith(takenIndexPrefix) ||
+    key.startsWith(groupIndexPrefix));
 
 /** If this is false, `IndexedJobs` only passes on a change of the key. */
 export const concernsJobs = (key: string): boolean => jobOfKey(key) !== null || isLimitKey(key);
@@ -48,25 +60,35 @@ export class IndexedJobs extends RowsLayer {
   /** Both are null without the feature `job-turns`. */
   readonly #taken: TakenJobs | null;
   readonly #held: HeldSchedules | null;
+  /** Null without the feature `job-groups`. */
+  readonly #groups: JobGroups | null;
 
-  constructor(rows: Rows, hasJobTurns: boolean) {
+  constructor(rows: Rows, hasJobTurns: boolean, hasJobGroups: boolean) {
     super(rows);
     this.#rows = rows;
     this.#hasJobTurns = hasJobTurns;
     this.#taken = hasJobTurns ? new TakenJobs(rows) : null;
     this.#held = hasJobTurns ? new HeldSchedules(this) : null;
+    this.#groups = hasJobGroups ? new JobGroups(this) : null;
   }
 
-  /** For older members, a key with a turn is no job. */
+  /** For older members, a key with a turn or in the lane of a group is no job. */
   #jobOf(key: string, known: QueuedJob | undefined): QueuedJob | null {
     // A time with too many digits gives no token.
     const job = known !== undefined && known.dueMs <= turnMax ? known : jobOfKey(key);
-    return this.#hasJobTurns || job?.turn === 0 ? job : null;
+    if (job === null || (this.#groups === null && isInGroupLane(job.lane))) return null;
+    return this.#hasJobTurns || job.turn === 0 ? job : null;
+  }
+
+  /** The state that is about to be replaced or removed, if the groups need it. */
+  #oldState(job: QueuedJob | null, key: string): Uint8Array | undefined {
+    return job === null || this.#groups === null ? undefined : this.#rows.get(key)?.value;
   }
 
   override put(row: NewRow, revision: Index, known?: QueuedJob): RowRevisions | null {
-    const before = this.#rows.put(row, revision);
     const job = this.#jobOf(row.key, known);
+    const old = this.#oldState(job, row.key);
+    const before = this.#rows.put(row, revision);
     if (job === null) {
       this.#taken?.afterOtherChange(row.key);
       return before;
@@ -74,6 +96,8 @@ export class IndexedJobs extends RowsLayer {
     if (before !== null) this.#taken?.afterRemoval(job);
     this.#taken?.afterPut(job, row, revision);
     this.#held?.afterPut(job);
+    if (old !== undefined) this.#groups?.afterRemoval(job, row.key, old);
+    this.#groups?.afterPut(job, row.value);
     const key = indexKeyOf(job.queue, job.id);
     this.#removed?.delete(key);
     const value = tokenBytes(row.key, duePrefix(job.queue).length);
@@ -84,11 +108,13 @@ export class IndexedJobs extends RowsLayer {
   override remove(key: string, why?: "delete" | "expire", known?: QueuedJob): RowRevisions | null {
     const job = this.#jobOf(key, known);
     if (job !== null) this.#held?.beforeRemoval(job, key);
+    const old = this.#oldState(job, key);
     const before = this.#rows.remove(key, why);
     if (before === null) return null;
     if (job === null) this.#taken?.afterOtherChange(key);
     else {
       this.#taken?.afterRemoval(job);
+      if (old !== undefined) this.#groups?.afterRemoval(job, key, old);
       (this.#removed ??= new Set()).add(indexKeyOf(job.queue, job.id));
     }
     return before;
@@ -100,7 +126,12 @@ export class IndexedJobs extends RowsLayer {
     return hint && this.#rows.get(dueKey(queue, tokenInIndex(hint)));
   }
 
+  releaseGroups(revision: Index): readonly DueJob[] {
+    return this.#groups?.release(revision) ?? [];
+  }
+
   finish(revision: Index): void {
+    this.#groups?.finish(revision);
     this.#held?.release(revision);
     for (const key of this.#removed ?? []) this.#rows.remove(key);
   }
@@ -117,6 +148,10 @@ export function removeState(rows: Rows, job: QueuedJob | undefined, key: string)
   if (rows instanceof IndexedJobs) rows.remove(key, undefined, job);
   else rows.remove(key);
 }
+
+/** Makes the next jobs of groups due before the end of the entry, and returns them. The trial of a write releases none. */
+export const releaseGroups = (rows: Rows, revision: Index): readonly DueJob[] =>
+  rows instanceof IndexedJobs ? rows.releaseGroups(revision) : [];
 
 export const queued = (queue: string, { lane, dueMs, turn, id }: TokenParts): QueuedJob => ({
   queue,

@@ -57,8 +57,15 @@ export function jobStateIn(bytes: Uint8Array): JobState {
   return state;
 }
 
+/** A group must not change how the other fields are read, because members without the feature `job-groups` do not see it. */
 function parsedState(bytes: Uint8Array): JobState {
   const fields = fieldsOf(decodeJson(bytes));
+  const state = stateWithoutGroup(fields);
+  const group = textOf(fields["group"]);
+  return group ? { ...state, group, groupMax: countOf(fields["groupMax"]) || undefined } : state;
+}
+
+function stateWithoutGroup(fields: JsonFields): JobState {
   const lostLeases = countOf(fields["lostLeases"]);
   const state = lostLeases ? { ...firstFields(fields), lostLeases } : firstFields(fields);
   // Most jobs have no further fields.
@@ -101,6 +108,10 @@ export const takenState = (state: JobState, hasJobTurns: boolean): JobState => (
   errorDetail: hasJobTurns ? state.errorDetail : undefined,
   lostLeases: hasJobTurns ? lostLeasesOf(state) : undefined,
 });
+
+/** The state as members without the feature `job-groups` read it. */
+export const withoutGroup = (state: JobState): JobState =>
+  state.group === undefined ? state : { ...state, group: undefined, groupMax: undefined };
 
 const lostLeasesOf = ({ isTaken, lostLeases }: JobState): number | undefined =>
   isTaken === true ? (lostLeases ?? 0) + 1 : lostLeases;

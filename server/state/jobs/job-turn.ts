@@ -18,6 +18,7 @@ import {
 import type { KeyRange } from "../commands/key-range.ts";
 import type { PutJobOperation } from "../commands/transaction.ts";
 import type { Rows } from "../rows/rows.ts";
+import type { QueuedJob } from "./taken-jobs.ts";
 
 /** Maximum number of keys that the search for the last job looks at. A program may have put other keys among the jobs. */
 const scannedKeysMax = 16;
@@ -30,22 +31,28 @@ function rangeOfMoment(queue: string, lane: string, dueMs: number): KeyRange {
   return { start, end: `${start.slice(0, -1)}/` };
 }
 
-/** Places the jobs of successive operations. No other operation may run between them, because the last job is remembered. */
+/** Places successive jobs. Nothing else may add a job between them, because the last job is remembered. */
 export class JobTurns {
-  #last: (TokenParts & { readonly queue: string }) | null = null;
+  #last: QueuedJob | null = null;
 
   /** The token of a job that the caller stores. `asked` has the parts of the token in the operation. */
   next(rows: Rows, { queue, token, placing }: PutJobOperation, asked: TokenParts): string {
-    const known = this.#last;
-    this.#last = null;
-    if (placing === undefined) return token;
+    if (placing === undefined) {
+      this.#last = null;
+      return token;
+    }
     const { lane, id } = asked;
     const dueMs = isWallLane(lane) ? asked.dueMs : rows.timeMs + placing.delayMs;
+    return tokenOf(this.place(rows, { queue, lane, dueMs, id }));
+  }
+
+  /** Gives a job the turn after the other jobs of its millisecond. */
+  place(rows: Rows, { queue, lane, dueMs, id }: Omit<QueuedJob, "turn">): QueuedJob {
+    const known = this.#last;
     const isKnown = known?.queue === queue && known.lane === lane && known.dueMs === dueMs;
     const last = isKnown ? known : lastJobIn(rows, queue, rangeOfMoment(queue, lane, dueMs));
     const turn = last === null ? 0 : Math.min(turnMax, last.turn + (id > last.id ? 0 : 1));
-    this.#last = { queue, lane, dueMs, turn, id };
-    return tokenOf(this.#last);
+    return (this.#last = { queue, lane, dueMs, turn, id });
   }
 }
 

@@ -28,9 +28,16 @@ import {
   type NextJobsResult,
 } from "../commands/transaction.ts";
 import { DueJobs, type DueJob } from "./due-jobs.ts";
-import { putState, queued, removeState } from "./job-index.ts";
+import { putState, queued, releaseGroups, removeState } from "./job-index.ts";
 import { JobGate } from "./job-gate.ts";
-import { isSuspect, isUsedUp, jobStateIn, releasedStateIn, takenState } from "./job-state.ts";
+import {
+  isSuspect,
+  isUsedUp,
+  jobStateIn,
+  releasedStateIn,
+  takenState,
+  withoutGroup,
+} from "./job-state.ts";
 import type { Rows } from "../rows/rows.ts";
 import { finishJob } from "./single-jobs.ts";
 import { freePlaces, revokeEndedLeases } from "./taken-jobs.ts";
@@ -44,6 +51,8 @@ interface Step {
   readonly hasJobOptions: boolean;
   /** The feature `job-turns` is in force. */
   readonly hasJobTurns: boolean;
+  /** The feature `job-groups` is in force. */
+  readonly hasJobGroups: boolean;
 }
 
 export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): NextJobsResult {
@@ -55,14 +64,20 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): 
     if (isHeld) rows.remove(valueKeyOfJob(queue, token));
     return isHeld;
   });
-  const { jobs, schedules, gate } = choose(rows, operation, step);
+  releaseGroups(rows, revision);
+  const { jobs, count, schedules, gate } = choose(rows, operation, step);
   const taken: string[] = [];
   const usedUp = schedules.map(({ row }) => tokenOfDueKey(queue, row.key));
   const suspects: string[] = [];
   let valueBytes = 0;
   /** Jobs with equal states share the bytes of the new state. */
   let last: { readonly before: JobState; readonly state: Uint8Array } | undefined;
-  for (const { row, parts } of jobs) {
+  for (let at = 0; at < count; at++) {
+    // Each take may release the next job of its group, which has priority 0. So a lone group can fill the whole request.
+    if (!isBeforeReleased(jobs[at])) jobs.splice(at, 0, ...releaseGroups(rows, revision));
+    const job = jobs[at];
+    if (job === undefined) break;
+    const { row, parts } = job;
     const value = rows.get(jobValueKey(queue, parts.id))?.value;
     if (value === undefined) {
       // A program has deleted the value.
@@ -72,8 +87,10 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): 
     valueBytes += value.byteLength;
     if (valueBytes > valueBytesMax) break;
     const before = hasJobOptions ? jobStateIn(row.value) : releasedStateIn(row.value);
-    if (last?.before !== before)
-      last = { before, state: jobStateBytes(takenState(before, step.hasJobTurns)) };
+    if (last?.before !== before) {
+      const kept = step.hasJobGroups ? before : withoutGroup(before);
+      last = { before, state: jobStateBytes(takenState(kept, step.hasJobTurns)) };
+    }
     const { state } = last;
     if (isUsedUp(before) || state.byteLength > valueBytesMax) {
       usedUp.push(tokenOfDueKey(queue, row.key));
@@ -98,8 +115,13 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): 
   return suspects.length === 0 ? result : { ...result, suspects };
 }
 
+const isBeforeReleased = (job: DueJob | undefined): boolean =>
+  job !== undefined && priorityOf(job.parts.lane) >= 0;
+
 interface Chosen {
-  readonly jobs: readonly DueJob[];
+  readonly jobs: DueJob[];
+  /** Maximum number of jobs that the request and the limits allow. */
+  readonly count: number;
   readonly schedules: readonly DueJob[];
   readonly gate: JobGate | null;
 }
@@ -112,12 +134,12 @@ function choose(
 ): Chosen {
   const due = new DueJobs(rows, queue, { logMs: rows.timeMs, wallMs, hasJobTurns });
   if (take === 0 || !hasJobOptions || !due.hasMoreThanPlainJobs)
-    return { jobs: due.inLane("", take), schedules: [], gate: null };
+    return { jobs: due.inLane("", take), count: take, schedules: [], gate: null };
   const gate = new JobGate(queue, (key) => rows.get(key), rows.timeMs);
   const max = hasJobTurns ? gate.concurrency : null;
   const room = Math.min(gate.room, max === null ? Infinity : freePlaces(rows, queue, max));
-  if (room === 0) return { jobs: [], schedules: [], gate };
+  if (room === 0) return { jobs: [], count: 0, schedules: [], gate };
   const schedules = due.inLane(scheduleLane, schedulesMax);
   const count = Math.min(take, room, stepJobsMax - schedules.length);
-  return { jobs: due.first(count), schedules, gate };
+  return { jobs: due.first(count), count, schedules, gate };
 }

@@ -8,6 +8,7 @@ import type { Index } from "../../raft/entry.ts";
 import {
   dueKey,
   failedQueue,
+  isInGroupLane,
   jobDoneKey,
   jobResultKey,
   jobValueKey,
@@ -20,6 +21,7 @@ import type {
   TransactionOperation,
   TransactionOperationResult,
 } from "../commands/transaction.ts";
+import { tokenAfterRelease } from "./job-groups.ts";
 import { indexKeyOf, queued, removeState, tokenInIndex } from "./job-index.ts";
 import { jobStateIn, keptMsOf } from "./job-state.ts";
 import type { JobTurns } from "./job-turn.ts";
@@ -52,14 +54,18 @@ export function putJob(
 }
 
 export const finishesLostJob = (rows: Rows, operation: TransactionOperation): boolean =>
-  operation.op === "finishJob" && rows.revisions(dueKey(operation.queue, operation.token)) === null;
+  operation.op === "finishJob" &&
+  rows.revisions(
+    dueKey(operation.queue, tokenAfterRelease(rows, operation.queue, operation.token)),
+  ) === null;
 
 /** Returns false if no job has the token. A job that no taker has is cancelled, and leaves nothing. */
 export function finishJob(
   rows: Rows,
-  { queue, token, result }: Omit<FinishJobOperation, "op">,
+  { queue, token: given, result }: Omit<FinishJobOperation, "op">,
   revision: Index,
 ): boolean {
+  const token = tokenAfterRelease(rows, queue, given);
   const row = rows.get(dueKey(queue, token));
   if (row === null) return false;
   const parts = partsOfToken(token);
@@ -79,12 +85,13 @@ export function finishJob(
   return true;
 }
 
-/** Returns false if the queue does not have the job. */
+/** Returns false if the queue does not have the job. With a token in the lane of a group, it also returns false once the job was taken. */
 export function cancelJob(rows: Rows, { queue, token }: CancelJobOperation): boolean {
   const id = partsOfToken(token)?.id ?? "";
   // A job that is not in the index has not moved.
-  const indexed = rows.get(indexKeyOf(queue, id));
-  if (rows.remove(dueKey(queue, indexed ? tokenInIndex(indexed) : token)) === null) return false;
+  const indexed = isInGroupLane(token) ? null : rows.get(indexKeyOf(queue, id));
+  const current = indexed ? tokenInIndex(indexed) : tokenAfterRelease(rows, queue, token);
+  if (rows.remove(dueKey(queue, current)) === null) return false;
   rows.remove(jobValueKey(queue, id));
   return true;
 }

@@ -41,7 +41,7 @@ export function execute(rows: Rows, requests: RequestStore, execution: Execution
   const { command, features } = execution;
   const indexed =
     mayChangeJobs(command) && features.has("job-options")
-      ? new IndexedJobs(rows, features.has("job-turns"))
+      ? new IndexedJobs(rows, features.has("job-turns"), features.has("job-groups"))
       : null;
   const result = executeOn(indexed ?? rows, requests, execution);
   indexed?.finish(execution.entry.index);

@@ -265,6 +265,7 @@ class Run {
           revision: this.#revision,
           hasJobOptions: this.#features.has("job-options"),
           hasJobTurns: this.#features.has("job-turns"),
+          hasJobGroups: this.#features.has("job-groups"),
         });
       case "putJob": {
         const step = { revision: this.#revision, turns: (this.#turns ??= new JobTurns()) };

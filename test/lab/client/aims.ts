@@ -23,6 +23,8 @@ export const clientAims = {
   "turn-partitions": { programs: turns, faults: ["isolate", "freeze"] },
   "held-crashes": { programs: ["job-handovers"], faults: ["kill", "freeze"] },
   "held-losses": { programs: ["job-handovers"], faults: ["lose", "silence"] },
+  "group-crashes": { programs: ["job-groups"], faults: ["kill", "outage"] },
+  "group-losses": { programs: ["job-groups"], faults: ["lose", "isolate"] },
   "job-endings": { programs: ["job-endings"], faults: ["long-outage"] },
   "job-families": { programs: ["job-families"], faults: ["lose", "long-outage"] },
   "job-killers": { programs: ["job-killers"], faults: [] },

@@ -90,6 +90,23 @@ test("jobs that are handed to waiting workers keep their order and their attempt
   });
 });
 
+const groupAims = clientAimNames.filter((aim) => aim.startsWith("group-"));
+
+test("groups keep their order and their limits, and strand no job", async () => {
+  await searchSeeds({
+    simulate: (seed) => simulateClients(seed, groupAims[seed % groupAims.length]),
+    describe: describeClientRun,
+    hashOf: null,
+    states: [
+      ...["kill", "outage", "lose", "isolate"].map((fault) => `fault: ${fault}`),
+      ...["a job keeps its place in a group across attempts", "jobs of a group run together"],
+      ...["a failed job joins its group again", "a worker dies with a job"],
+    ],
+    seedsMin: 2 * groupAims.length,
+    seedsMax: 60,
+  });
+});
+
 const jobAims = clientAimNames.filter((aim) => aim.startsWith("job-"));
 
 test("jobs end after long outages, and a last attempt can wait for other jobs", async () => {
@@ -105,7 +122,7 @@ test("jobs end after long outages, and a last attempt can wait for other jobs", 
 
 test("the first seed of every other aim holds", async () => {
   for (const aim of clientAimNames.filter(
-    (each) => ![...queueAims, ...turnAims, ...heldAims, ...jobAims].includes(each),
+    (each) => ![...queueAims, ...turnAims, ...heldAims, ...groupAims, ...jobAims].includes(each),
   )) {
     const run = await simulateClients(1, aim);
     if (run.failure !== null) assert.unreachable(describeClientRun(run, 30));

@@ -25,6 +25,7 @@
  * nodes also fail at once, and workers die or stall for longer than their leases. The aims `turn-…` also lose responses. They check
  * the order, the limit on running jobs, the overlap of schedules, and that no job fails unrun while its worker lives.
  * The aims `held-…` check the same for requests that wait at a node for their job.
+ * The aims `group-…` check the order and the limits of groups.
  * The aims `job-…` have outages that outlast a call, and handlers that wait for other jobs or kill their process.
  *
  * TLS, tokens, nodes of older versions and the connection pool of `fetch` are not simulated. The simulator runs on Bun. On
@@ -47,6 +48,7 @@ import { objectCallers, tagList } from "./programs/objects.ts";
 import { jobEndings } from "./programs/queues/endings.ts";
 import { jobFamilies } from "./programs/queues/families.ts";
 import { jobGate } from "./programs/queues/gate.ts";
+import { jobGroups } from "./programs/queues/groups.ts";
 import { jobIds } from "./programs/queues/ids.ts";
 import { jobKillers } from "./programs/queues/killers.ts";
 import { jobHandovers, jobOrder } from "./programs/queues/order.ts";
@@ -77,6 +79,7 @@ const aimedPrograms: Readonly<Record<string, Program>> = {
   "job-order": jobOrder,
   "job-handovers": jobHandovers,
   "job-turns": jobTurns,
+  "job-groups": jobGroups,
   "job-endings": jobEndings,
   "job-families": jobFamilies,
   "job-killers": jobKillers,

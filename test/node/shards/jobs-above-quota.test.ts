@@ -76,4 +76,27 @@ scenario(
   },
 );
 
+scenario("a group above the quota is worked off in its order", async (scope) => {
+  const nodes = await keyspaceNodes(scope);
+  await nodes.create({ name: "full", on: [1], maxBytes });
+  const kv = nodes.nodeOf(1).kv.keyspace("full");
+  const jobs = queueOf(kv);
+  const job = { op: "addJob", queue: jobs.name, value: "", group: "g", groupMax: 1 } as const;
+  const add = (id: string) =>
+    kv
+      .txn()
+      .do({ ...job, id })
+      .commit();
+  for (const id of ["d", "c", "b", "a"]) await add(id);
+  await kv.put("large", new Uint8Array(maxBytes));
+  assert.is((await rejection(add("new"))).code, "no_space");
+  await (await takeFrom(jobs)).fail();
+  assert.equal([await jobs.retryFailed(), await jobs.cancel("b")], [1, true]);
+  for (const id of ["c", "a", "d"]) {
+    const taken = await takeFrom(jobs);
+    assert.is(taken.id, id);
+    await taken.finish();
+  }
+});
+
 test.run();

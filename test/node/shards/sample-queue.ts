@@ -6,6 +6,7 @@ import { must } from "../../../server/base/assert.ts";
 
 const queue = "{mail}";
 const limitedQueue = "{mail}limited";
+const groupedQueue = "{mail}grouped";
 const at = Date.UTC(2999, 0, 31);
 const leapDays = { cron: "30 2 29 2 *", timeZone: "Europe/Berlin" };
 
@@ -32,9 +33,11 @@ export async function fillSampleQueue(source: Client): Promise<(copy: Client) =>
   for (const value of ["taken", "due"]) await limited.add(value);
   await limited.concurrency(1);
   await takeFrom(limited);
+  const checkGroups = await fillGroups(source);
   const schedules = await Array.fromAsync(jobs.schedules());
   const dateKeys = await keysOfDates(source);
   return async (kv) => {
+    await checkGroups(kv);
     assert.is(await kv.jobs(limitedQueue).take(), undefined);
     await kv.jobs(limitedQueue).concurrency(2);
     assert.is((await takeFrom(kv.jobs(limitedQueue))).text(), "due");
@@ -55,6 +58,31 @@ export async function fillSampleQueue(source: Client): Promise<(copy: Client) =>
     for (const id of ["failed", "high", "plain", "low"]) {
       const job = await takeFrom(copy);
       assert.equal([job.id, job.text()], [id, id]);
+      await job.finish();
+    }
+  };
+}
+
+/** A job that waits for its next attempt holds up its group. Another job of the group has failed. */
+async function fillGroups(source: Client): Promise<(copy: Client) => Promise<void>> {
+  const adding = (kv: Client, ids: readonly string[]) => {
+    const job = { op: "addJob", queue: groupedQueue, value: "", group: "g", groupMax: 1 } as const;
+    return kv
+      .txn()
+      .do(...ids.map((id) => ({ ...job, id })))
+      .commit();
+  };
+  await adding(source, ["failed", "delayed", "z", "y", "x"]);
+  await (await takeFrom(source.jobs(groupedQueue))).fail();
+  await (await takeFrom(source.jobs(groupedQueue))).giveBack({ delay: "1h" });
+  return async (kv) => {
+    const jobs = kv.jobs(groupedQueue);
+    await adding(kv, ["new"]);
+    assert.equal([await jobs.retryFailed(), await jobs.take()], [1, undefined]);
+    await jobs.cancel("delayed");
+    for (const id of ["z", "y", "x", "new", "failed"]) {
+      const job = await takeFrom(jobs);
+      assert.equal([job.id, await jobs.take()], [id, undefined]);
       await job.finish();
     }
   };

@@ -1,0 +1,194 @@
+/**
+ * Lets the groups of a queue take turns, and limits their unfinished jobs. It needs the feature `job-groups`.
+ *
+ * A new job of a group waits in the lane of that group (`commands/job-rows.ts`), where no take looks. So a take never skips a
+ * job, however long a group is. The state machine *releases* the first job of the lane to the end of the empty lane if
+ *
+ *   1. the job that was released before it has moved, for example because a worker has taken it, and
+ *   2. the group has fewer jobs outside its lane than the `groupMax` of that first job.
+ *
+ *     add ──► lane of the group ──release──► due ──► taken ──► finished, failed or cancelled
+ *                                            └───── counted ─────┘
+ *
+ * The hidden row `\0group/QUEUE\0LANE` has a `StoredGroup`, and exists while the group has a job outside its lane. It follows
+ * from the changes of the states, whichever command makes them. So an import makes it again.
+ *
+ * By rule 1, one change releases at most one job. That bounds the work of an entry.
+ */
+
+import { createHash } from "node:crypto";
+import { decodeJson, isCount } from "../../base/json.ts";
+import type { Index } from "../../raft/entry.ts";
+import {
+  dueKey,
+  groupLanes,
+  isInGroupLane,
+  partsOfToken,
+  tokenOf,
+  tokenOfDueKey,
+} from "../commands/job-rows.ts";
+import { prefixRange, type KeyRange } from "../commands/key-range.ts";
+import type { Row } from "../commands/row.ts";
+import { ScanEffort, type RowReader, type Rows } from "../rows/rows.ts";
+import type { DueJob } from "./due-jobs.ts";
+import { jobStateIn } from "./job-state.ts";
+import { JobTurns } from "./job-turn.ts";
+import type { QueuedJob } from "./taken-jobs.ts";
+
+export const groupIndexPrefix = "\0group/";
+
+export const groupKeyOf = (queue: string, lane: string): string =>
+  `${groupIndexPrefix}${queue}\0${lane}`;
+
+export const rangeOfGroup = (queue: string, lane: string): KeyRange =>
+  prefixRange(dueKey(queue, lane));
+
+/** Each move of a job needs the lane of its group several times. */
+let lastLane = { group: "", lane: "" };
+
+export function laneOfGroup(group: string): string {
+  if (group !== lastLane.group) {
+    const hash = createHash("sha256").update(group).digest("hex").slice(0, 32);
+    lastLane = { group, lane: `${groupLanes}${hash}.` };
+  }
+  return lastLane.lane;
+}
+
+/** The lane of the group in which a job counts. Null for a job without a group, and for a failed job. */
+export function laneOfState(state: Uint8Array): string | null {
+  const { group, failure } = jobStateIn(state);
+  return group === undefined || failure !== undefined ? null : laneOfGroup(group);
+}
+
+export interface StoredGroup {
+  /** The number of jobs outside the lane. They are due, are taken, or wait for their next attempt. */
+  released: number;
+  /** The tokens of the last released job, before and after its release. Missing once that job has moved. */
+  front?: { readonly from: string; readonly to: string } | undefined;
+}
+
+/** `row` is the hidden row of the group, or null if there is none. */
+export function groupIn(row: Row | null): StoredGroup {
+  const { released, front } = ((row && decodeJson(row.value)) ?? {}) as Partial<StoredGroup>;
+  return { released: isCount(released) ? released : 0, front };
+}
+
+/** The token that a job has now. A release does not outdate the token that its add has returned. */
+export function tokenAfterRelease(rows: RowReader, queue: string, token: string): string {
+  const lane = isInGroupLane(token) ? partsOfToken(token)?.lane : undefined;
+  if (lane === undefined) return token;
+  const { front } = groupIn(rows.get(groupKeyOf(queue, lane)));
+  return front?.from === token ? front.to : token;
+}
+
+/** Maximum number of keys that the search for the first job of a lane looks at. A program may have put other keys there. */
+const scannedRowsMax = 16;
+
+interface Group extends StoredGroup {
+  readonly queue: string;
+  readonly lane: string;
+  /** Whether `released` or `front` has changed in this entry. */
+  isChanged: boolean;
+}
+
+/** The rows of `job-index.ts`, which reports each change of a state back to `JobGroups`. */
+interface IndexedRows extends Rows {
+  put(row: Parameters<Rows["put"]>[0], revision: Index, job?: QueuedJob): ReturnType<Rows["put"]>;
+  remove(key: string, why?: "delete" | "expire", job?: QueuedJob): ReturnType<Rows["remove"]>;
+}
+
+const encoder = new TextEncoder();
+
+/** Keeps the groups during one entry. */
+export class JobGroups {
+  readonly #rows: IndexedRows;
+  /** By the key of the hidden row. */
+  readonly #groups = new Map<string, Group>();
+  /** The groups that may have a job to release, in the order of their changes. */
+  readonly #touched = new Set<Group>();
+  readonly #turns = new JobTurns();
+
+  constructor(rows: IndexedRows) {
+    this.#rows = rows;
+  }
+
+  /** Call it after the state with this key was replaced or removed. `state` is the old state. */
+  afterRemoval(job: QueuedJob, key: string, state: Uint8Array): void {
+    if (isInGroupLane(job.lane)) return void this.#touch(job.queue, job.lane);
+    const lane = laneOfState(state);
+    if (lane === null) return;
+    const group = this.#touch(job.queue, lane);
+    // A program may have written the state before the feature was in force.
+    group.released = Math.max(0, group.released - 1);
+    if (group.front?.to === tokenOfDueKey(job.queue, key)) group.front = undefined;
+    group.isChanged = true;
+  }
+
+  afterPut(job: QueuedJob, state: Uint8Array): void {
+    if (isInGroupLane(job.lane)) return void this.#touch(job.queue, job.lane);
+    const lane = laneOfState(state);
+    if (lane === null) return;
+    const group = this.#touch(job.queue, lane);
+    group.released++;
+    group.isChanged = true;
+  }
+
+  /** Releases the jobs that the changes since the last call allow, and returns them in their order. */
+  release(revision: Index): DueJob[] {
+    const jobs: DueJob[] = [];
+    for (const group of this.#touched) {
+      const first = group.front === undefined ? this.#firstIn(group) : null;
+      if (first !== null && group.released < (jobStateIn(first.row.value).groupMax ?? Infinity))
+        jobs.push(this.#release(group, first, revision));
+    }
+    this.#touched.clear();
+    return jobs;
+  }
+
+  #release(group: Group, { row, parts: waiting }: DueJob, revision: Index): DueJob {
+    const [rows, { queue }] = [this.#rows, group];
+    const job = this.#turns.place(rows, { queue, lane: "", dueMs: rows.timeMs, id: waiting.id });
+    const front = { from: tokenOfDueKey(queue, row.key), to: tokenOf(job) };
+    const moved = { key: dueKey(queue, front.to), value: row.value, contentType: row.contentType };
+    rows.remove(row.key, undefined, { queue, ...waiting });
+    rows.put(moved, revision, job);
+    group.front = front;
+    return { row: { ...moved, revision, createRevision: revision }, parts: job };
+  }
+
+  /** Call it after the last change of the command. */
+  finish(revision: Index): void {
+    this.release(revision);
+    for (const [key, { released, front, isChanged }] of this.#groups) {
+      if (!isChanged) continue;
+      if (released === 0) this.#rows.remove(key);
+      else {
+        const value = encoder.encode(JSON.stringify({ released, front }));
+        this.#rows.put({ key, value, contentType: null }, revision);
+      }
+    }
+  }
+
+  #touch(queue: string, lane: string): Group {
+    const key = groupKeyOf(queue, lane);
+    let group = this.#groups.get(key);
+    if (group === undefined) {
+      const { released, front } = groupIn(this.#rows.get(key));
+      this.#groups.set(key, (group = { queue, lane, released, front, isChanged: false }));
+    }
+    this.#touched.add(group);
+    return group;
+  }
+
+  #firstIn({ queue, lane }: Group): DueJob | null {
+    // With an effort, the table remembers where the deleted rows are.
+    const options = { reverse: false, keysOnly: false, effort: new ScanEffort(Infinity) };
+    let count = 0;
+    for (const row of this.#rows.scan(rangeOfGroup(queue, lane), options)) {
+      const parts = partsOfToken(tokenOfDueKey(queue, row.key));
+      if (parts !== null && laneOfState(row.value) === lane) return { row, parts };
+      if (++count === scannedRowsMax) break;
+    }
+    return null;
+  }
+}

@@ -1,0 +1,64 @@
+/** The rows that a take and the groups of a queue need, and that no operation names (`../needs.ts`). */
+
+import { dueKey, jobOfKey, jobValueKey, rangesOfLane } from "../commands/job-rows.ts";
+import { prefixRange } from "../commands/key-range.ts";
+import type { KeyNeed, PlainNeed, PlannedRow, Rounds, RoundsNeed } from "./prefetch.ts";
+import { firstKeysIn, type RowReader } from "../rows/rows.ts";
+import { groupKeyOf, laneOfState, rangeOfGroup } from "../jobs/job-groups.ts";
+import { indexKeyOf } from "../jobs/job-index.ts";
+
+const hiddenRow: PlannedRow = { valueBytes: 20 };
+
+/** The value of a job and its row in the index are sorted by the id, so they may be far from the rows of the next job. */
+export function needsOfTakenJob(key: string): KeyNeed[] {
+  const job = jobOfKey(key);
+  if (job === null) return [];
+  return [
+    { kind: "key", key: jobValueKey(job.queue, job.id), use: "read" },
+    { kind: "key", key: indexKeyOf(job.queue, job.id), use: hiddenRow },
+  ];
+}
+
+/** The rows that release the first `count` jobs of a group. */
+export const needsOfLane = (queue: string, lane: string, count = 1): PlainNeed[] => [
+  { kind: "key", key: groupKeyOf(queue, lane), use: hiddenRow },
+  {
+    kind: "range",
+    range: rangeOfGroup(queue, lane),
+    limit: count,
+    use: "delete",
+    related: needsOfTakenJob,
+  },
+];
+
+/**
+ * The groups of the jobs with these tokens, and of the first jobs that a take gets. Only the state of a job names its group.
+ *
+ * It counts as no row, so it is fetched only while other rows are cold. A cached queue pays nothing for it.
+ */
+export function needOfGroups(
+  queue: string,
+  tokens: readonly string[],
+  { count, logMs } = { count: 0, logMs: 0 },
+): RoundsNeed {
+  function* rounds(rows: RowReader): Rounds {
+    const groups = prefixRange(groupKeyOf(queue, ""));
+    const { due } = rangesOfLane(queue, "", { logMs, wallMs: 0 });
+    const first: PlainNeed[] = [{ kind: "range", range: groups, limit: 1, use: "keys" }];
+    yield count === 0
+      ? first
+      : [...first, { kind: "range", range: due, limit: count, use: "read" }];
+    if (firstKeysIn(rows, groups, 1).length === 0) return;
+    const taken = count === 0 ? [] : firstKeysIn(rows, due, count);
+    const lanes = new Set<string>();
+    for (const key of [...tokens.map((token) => dueKey(queue, token)), ...taken]) {
+      const state = rows.get(key);
+      const lane = state && laneOfState(state.value);
+      if (lane !== null) lanes.add(lane);
+    }
+    // The groups share the part of the take that the due jobs leave.
+    const share = 1 + Math.ceil((count - taken.length) / lanes.size);
+    yield [...lanes].flatMap((lane) => needsOfLane(queue, lane, share));
+  }
+  return { kind: "rounds", rowCount: 0, isEarly: count === 0, rounds };
+}
