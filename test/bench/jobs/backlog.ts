@@ -2,8 +2,10 @@
  * `npm run bench -- job-backlog`: the cost of a take, of a get of a job by its id, and of a scrape, with a short queue and
  * with a long one. Each queue is on a node of its own, and both nodes get their requests in turns. A job that was taken is
  * finished and replaced, so the queues keep their lengths. It fails if a request takes over twice as long with the long queue.
+ * With `--groups one`, all jobs are in one group. With `--groups each`, each job has a group of its own.
  */
 
+import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { setTimeout as pause } from "node:timers/promises";
@@ -17,6 +19,7 @@ const { values: flags } = parseArgs({
   options: {
     short: { type: "string", default: "1000" },
     long: { type: "string", default: "1000000" },
+    groups: { type: "string", default: "none" },
     rounds: { type: "string", default: "5" },
     /** The takes and the gets in a round. */
     requests: { type: "string", default: "300" },
@@ -26,6 +29,8 @@ const requests = Number(flags.requests);
 const ratioMax = 2;
 const queuePath = "/v1/jobs/bench";
 const newJob = { value: "x".repeat(100) };
+const groupOf = { none: () => undefined, one: () => "one", each: () => randomUUID() }[flags.groups];
+if (groupOf === undefined) throw new Error("--groups is none, one or each");
 const addersAtOnce = 4;
 /** A scrape that follows another one at once waits for the next check of the cluster. */
 const scrapes = { count: 10, pauseMs: 150 };
@@ -62,6 +67,12 @@ class Backlog {
     backlog.#ids.add(first.id);
     await backlog.#add(length - 1);
     return backlog;
+  }
+
+  /** The peak of the node's resident memory. */
+  get peakMegabytes(): number {
+    const status = readFileSync(`/proc/${this.#processId}/status`, "latin1");
+    return (1_024 * Number(/VmHWM:\s*(\d+)/.exec(status)?.[1])) / 1e6;
   }
 
   async measure(): Promise<Record<Kind, Cost>> {
@@ -102,7 +113,7 @@ class Backlog {
       while (left > 0) {
         const length = Math.min(left, defaultLimits.jobBatchMax);
         left -= length;
-        const jobs = Array.from({ length }, () => newJob);
+        const jobs = Array.from({ length }, () => ({ ...newJob, group: groupOf?.() }));
         const response = await this.#send(`${queuePath}/add`, { jobs });
         for (const token of (JSON.parse(response) as { tokens: string[] }).tokens)
           this.#ids.add(idOf(token));
@@ -151,6 +162,7 @@ for (const kind of kinds) {
     if (figure === "us") isMet &&= many <= ratioMax * few;
   }
 }
+rows.push(["peak memory", "MB", ...both.map(({ peakMegabytes }) => peakMegabytes.toFixed(0)), ""]);
 console.log(`${cpus().length} × ${cpus()[0]?.model ?? "unknown"}`);
 console.log(
   `${flags.rounds} rounds of ${requests} takes and gets and ${scrapes.count} scrapes, medians\n`,

@@ -13,6 +13,7 @@
 
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
+import { must } from "../../../server/base/assert.ts";
 import { kvExecutable } from "../cluster.ts";
 import { Deployment, deploymentFlags, startThreeNodes } from "../deployed/deployment.ts";
 import type { KvVersion } from "../deployed/stored-results.ts";
@@ -35,6 +36,8 @@ const { values: flags } = parseArgs({
     concurrency: { type: "string", default: "1,64" },
     /** The options of the client of kv. Default: `sharedRevisions,default`, and `default` with `--deployed`. */
     clients: { type: "string" },
+    /** Numbers of groups, such as 1,200. Each is a further case for this build, with the default options. */
+    groups: { type: "string" },
     /** The jobs in a second for the time from `add` to the handler. 0 leaves that case out. */
     "idle-rate": { type: "string", default: "10" },
     /** The time for which these jobs are added in a round. */
@@ -128,14 +131,23 @@ const redis = await spawnRedis(
   deployment,
 );
 const { other, "other-client": client } = flags;
+const own = await startKv("kv", { executable: kvExecutable });
+const grouped = (flags.groups?.split(",") ?? []).map((count): Subject => ({
+  ...must(own[0], "--clients names a client"),
+  name: `kv, groups: ${count}`,
+  sharesRevisions: false,
+  groups: Number(count),
+}));
 const builds = [
-  ...(await startKv("kv", { executable: kvExecutable })),
+  ...own,
+  ...grouped,
   ...(other === undefined ? [] : await startKv("other", { executable: other, client })),
 ];
 for (const each of builds)
   await roundOf(each, {
     concurrency: Math.max(...concurrencies),
-    seconds: Number(flags["warm-up"]) / clients.length,
+    seconds:
+      Number(flags["warm-up"]) / builds.filter(({ ports }) => ports[0] === each.ports[0]).length,
   });
 const all: readonly Subject[] = [...builds, { name: "BullMQ", store: "BullMQ", ...redis }];
 for (const disk of disks) await disk.setSpeed({ ...fullSpeed, writeUs: 1_000 * syncMs });

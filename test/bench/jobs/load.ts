@@ -18,6 +18,8 @@ export interface JobLoad {
   readonly packages: string;
   /** The client of kv has the option `sharedRevisions`. Otherwise it has its default options. */
   readonly sharesRevisions?: boolean;
+  /** The jobs of kv take turns among this number of groups. */
+  readonly groups?: number | undefined;
   /** The `client/client.ts` of another version. */
   readonly client?: string | undefined;
   readonly access?: Access | undefined;
@@ -75,9 +77,15 @@ async function kvQueue(): Promise<MeasuredQueue> {
   const { connect } = await loadLibrary(given.client);
   const hosts = ports.map((port) => originAt(port, access));
   const options = given.sharesRevisions ? { sharedRevisions: true } : {};
-  const jobs = connect(hosts, { ...options, ...kvLogin(access) }).jobs(name);
+  const { groups } = given;
+  const jobs = connect(hosts, {
+    ...options,
+    ...(groups && { edition: 2027 }),
+    ...kvLogin(access),
+  }).jobs(name);
+  let count = 0;
   return {
-    add: (each) => jobs.add(JSON.stringify(each)),
+    add: (each) => jobs.add(JSON.stringify(each), groups ? { group: count++ % groups } : undefined),
     work(handler) {
       const stop = new AbortController();
       const working = jobs.work((job) => handler(job.json()), { concurrency, signal: stop.signal });
