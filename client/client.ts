@@ -199,6 +199,7 @@ export type { Duration } from "./values/time.ts";
 export type { Condition, Operation, OperationResult, Transaction } from "./keys/transaction.ts";
 export type { AnyOperation, JobOperation, TouchOperation } from "./keys/transaction.ts";
 export type { TransactionResult } from "./keys/transaction.ts";
+export type { JoinedTransaction } from "./keys/joined-transaction.ts";
 export { TypedStore } from "./typed-store.ts";
 export type { FullTypedChange, TypedChange, TypedEntry } from "./typed-store.ts";
 export type { UpdateOptions } from "./keys/update.ts";

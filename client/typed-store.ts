@@ -356,7 +356,10 @@ export class TypedStore<T> {
     );
   }
 
-  /** A transaction on the keys of this store. `append` takes the bytes as they are stored. `addJob` uses neither the prefix nor the codec. */
+  /**
+   * A transaction on the keys of this store. `append` takes the bytes as they are stored. `addJob` uses neither the prefix nor
+   * the codec. `and` joins the transactions of other stores and queues.
+   */
   txn(): Transaction<[], [], false, T, TypedEntry<T>> {
     return this.#client.txn({
       condition: (condition) => {

@@ -26,6 +26,7 @@
  */
 
 import { isError } from "../values/realms.ts";
+import { operationOfJob, type Transaction } from "../keys/transaction.ts";
 import { jobIdText, newJobJson } from "../requests/new-job.ts";
 import type { AddOptions, GroupOptions, JobId, NewJobJson } from "../requests/new-job.ts";
 import { withOlderNodes } from "../requests/older-nodes.ts";
@@ -152,10 +153,7 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
     value: Given,
     options: AddOptions & CallOptions & GroupOptions = {},
   ): Promise<PlainAddedJob> {
-    options = checkOptions("jobs.add", options, this.#port.rules);
-    const signal = this.#signalOfAdd(options);
-    const grouping = this.#port.rules.edition === undefined ? undefined : options;
-    const job = newJobJson(...this.#codecs.encoded(value, options), grouping);
+    const { job, signal } = this.#newJob(value, options);
     const { token, revision, uniqueId } = await this.#add(job, signal);
     const id = job.id ?? idInToken(token ?? "");
     const cancel = async (): Promise<void> => {
@@ -170,6 +168,30 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
       { revision, cancel },
       { id, added: token !== null, result },
     );
+  }
+
+  /** A transaction that adds the job as `add` would, for `and` or `job.commit`. It sends nothing before its `commit`. */
+  adding(
+    value: Given,
+    options: AddOptions & GroupOptions = {},
+  ): Transaction<["addJob"], [], false> {
+    const { job, signal } = this.#newJob(value, options);
+    if (signal !== undefined) {
+      const detail = "jobs.adding sends nothing, so it takes no `signal`; give it to `commit`";
+      throw badArgument(detail, "signal", { outcome: "not_applied" });
+    }
+    return this.#port.txn().do(operationOfJob(this.name, job));
+  }
+
+  /** Checks and encodes the arguments of `add` and `adding`. */
+  #newJob(
+    value: Given,
+    given: AddOptions & CallOptions & GroupOptions,
+  ): { readonly job: NewJobJson; readonly signal: AbortSignal | undefined } {
+    const options = checkOptions("jobs.add", given, this.#port.rules);
+    const signal = this.#signalOfAdd(options);
+    const grouping = this.#port.rules.edition === undefined ? undefined : options;
+    return { job: newJobJson(...this.#codecs.encoded(value, options), grouping), signal };
   }
 
   /** Released programs without the edition add their job even if the signal has aborted. */

@@ -278,7 +278,8 @@ export class KeyCalls {
         const options = optionsAtCall(checkOptions(method, given, rules));
         return this.#commit(json, options, partsOfTxn);
       },
-      { ...view, operation, keyspace: this.#port.keyspace },
+      // Each `connect` makes its own rules. Its keyspaces, its shards and the requests of a Worker share them.
+      { ...view, operation, keyspace: this.#port.keyspace, origin: rules },
     );
   }
 

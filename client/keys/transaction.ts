@@ -8,7 +8,8 @@
  *     .otherwise({ op: "get", key: "seat/7" })
  *     .commit();
  *
- *   1. `when`, `do` and `otherwise` collect conditions and operations. They send nothing.
+ *   1. `when`, `do` and `otherwise` collect conditions and operations. `and` copies those of another transaction, such as
+ *      that of another typed store. These methods send nothing.
  *   2. `commit` sends all of them in one request.
  *   3. The nodes execute the operations of `do` if all conditions are met, otherwise those of `otherwise`.
  *   4. Each operation has its result at the same place in the list. TypeScript knows the type of each result,
@@ -20,11 +21,17 @@
  */
 
 import { isBytes } from "../values/realms.ts";
-import { newJobJson, type AddOptions, type GroupOptions } from "../requests/new-job.ts";
+import {
+  newJobJson,
+  type AddOptions,
+  type GroupOptions,
+  type NewJobJson,
+} from "../requests/new-job.ts";
 import { base64Of, type Value } from "../values/bytes.ts";
+import type { JoinedTransaction, ResultList, Results } from "./joined-transaction.ts";
 import { lifetimeJson, type Lifetime } from "./lifetime.ts";
 import { isDate, type ExpiryDate } from "../values/date.ts";
-import { badArgument } from "../values/error.ts";
+import { badArgument, type KvError } from "../values/error.ts";
 import { entryOfJson, isJsonRow, bytesOfJson, type Entry } from "../values/entry.ts";
 import { integerOf, type Integer } from "../values/integer.ts";
 import { valueCopyOf } from "../values/value-bytes.ts";
@@ -78,6 +85,17 @@ export interface JobOperation extends AddOptions, GroupOptions {
   readonly value: Value;
 }
 
+const encodedJob = Symbol("encodedJob");
+
+/** The operation of `queue.adding`. Its queue has already checked and encoded the value and the options. */
+type EncodedJobOperation = JobOperation & { readonly [encodedJob]?: NewJobJson };
+
+/** The operation that adds `job` as it is now. */
+export function operationOfJob(queue: string, job: NewJobJson): EncodedJobOperation {
+  const copy = JSON.parse(JSON.stringify(job)) as NewJobJson;
+  return { op: "addJob", queue, value: "", [encodedJob]: copy };
+}
+
 /** `Operation` and `OperationResult` do not include jobs, because released programs handle each of their members. */
 export type AnyOperation<V = Value> = Operation<V> | JobOperation;
 
@@ -104,9 +122,9 @@ interface JobResult {
   readonly added?: boolean;
 }
 
-type AnyResult<E = Entry> = OperationResult<E> | JobResult;
+export type AnyResult<E = Entry> = OperationResult<E> | JobResult;
 
-type Names = readonly AnyOperation["op"][];
+export type Names = readonly AnyOperation["op"][];
 type KeyNames = readonly Operation["op"][];
 
 /** The results of operations with these names. A place whose operation is not known has any result. */
@@ -136,8 +154,16 @@ export interface TransactionView<V, E> {
   readonly condition: (condition: Condition<V>) => Condition;
   readonly operation: (operation: Operation<V>) => Operation;
   readonly entry: (entry: Entry) => E;
-  /** The name of the keyspace, for errors. */
+  /** The name of the keyspace, for errors and for `and`. */
   readonly keyspace?: string;
+  /** An object that only the clients of one `connect` share. `and` compares it. */
+  readonly origin?: object;
+}
+
+/** An operation as the nodes get it, and the function with which its store shows the entries of its result. */
+interface StoredOperation {
+  readonly operation: AnyOperation;
+  readonly entry: (entry: Entry) => unknown;
 }
 
 export const plainView: TransactionView<Value, Entry> = {
@@ -186,8 +212,8 @@ export class Transaction<
   E = Entry,
 > {
   readonly #conditions: Condition[] = [];
-  readonly #then: AnyOperation[] = [];
-  readonly #otherwise: AnyOperation[] = [];
+  readonly #then: StoredOperation[] = [];
+  readonly #otherwise: StoredOperation[] = [];
   readonly #send: (json: TransactionJson, options: WriteCallOptions) => Promise<unknown>;
   readonly #view: TransactionView<V, E>;
 
@@ -234,6 +260,37 @@ export class Transaction<
   }
 
   /**
+   * Appends the conditions and operations that `part` has now, and leaves `part` unchanged. They keep the prefix and the codec
+   * of their store. If all conditions of all parts are met, every `do` is executed, otherwise every `otherwise`.
+   * Throws `bad_request` if `part` belongs to another keyspace or to another `connect`.
+   */
+  and<T extends Names, O extends Names, C extends boolean, PartV, PartE>(
+    part: Transaction<T, O, C, PartV, PartE>,
+  ): JoinedTransaction<
+    [...ResultList<Then, E>, ...ResultList<T, PartE>],
+    [...ResultList<Else, E>, ...ResultList<O, PartE>],
+    Conditional | C
+  >;
+  and<T extends Results, O extends Results, C extends boolean>(
+    part: JoinedTransaction<T, O, C>,
+  ): JoinedTransaction<
+    [...ResultList<Then, E>, ...T],
+    [...ResultList<Else, E>, ...O],
+    Conditional | C
+  >;
+  and(part: unknown, ...further: readonly unknown[]): unknown {
+    if (further.length > 0) throw badPart("`and` takes one part; use `and(first).and(second)`");
+    if (typeof part !== "object" || part === null || !(#view in part)) throw noPart(part);
+    if (part === this)
+      throw badPart("`part` is the transaction itself; start each part with its own `txn()`");
+    checkSameClient(this.#view, part.#view);
+    for (const condition of part.#conditions) this.#conditions.push(condition);
+    for (const operation of part.#then) this.#then.push(operation);
+    for (const operation of part.#otherwise) this.#otherwise.push(operation);
+    return this;
+  }
+
+  /**
    * Sends the transaction. Rejects with `conflict` if an operation is not possible, such as `incr` on text. Nothing
    * was changed then.
    */
@@ -251,8 +308,8 @@ export class Transaction<
   ) => Promise<Committed<Then, Else, Conditional, E>> {
     const json = {
       if: this.#conditions.map(withBytes),
-      then: this.#then.map(operationJson),
-      else: this.#otherwise.map(operationJson),
+      then: this.#then.map(({ operation }) => operationJson(operation)),
+      else: this.#otherwise.map(({ operation }) => operationJson(operation)),
     };
     // The program may add operations while the request is under way.
     const [ifMet, otherwise] = [[...this.#then], [...this.#otherwise]];
@@ -267,30 +324,56 @@ export class Transaction<
       const side = succeeded ? ifMet : otherwise;
       return {
         succeeded,
-        results: side.map(({ op }, at) => this.#viewed(resultOf(op, results[at]))),
+        results: side.map(({ operation, entry }, at) =>
+          viewed(resultOf(operation.op, results[at]), entry),
+        ),
         revision,
       } as never;
     };
   }
 
-  #stored(given: AnyOperation<V> | TouchOperation): AnyOperation {
+  #stored(given: AnyOperation<V> | TouchOperation): StoredOperation {
     // A view changes only the key of a touch, in any of its forms.
     const operation = given as AnyOperation<V>;
-    return copyOf(operation.op === "addJob" ? operation : this.#view.operation(operation));
+    const placed = operation.op === "addJob" ? operation : this.#view.operation(operation);
+    return { operation: copyOf(placed), entry: this.#view.entry };
   }
+}
 
-  #viewed(result: AnyResult): AnyResult<E> {
-    const { entry } = this.#view;
-    switch (result.op) {
-      case "range":
-        return { ...result, entries: result.entries.map(entry) };
-      case "get":
-      case "touch":
-        return { ...result, entry: result.entry === undefined ? undefined : entry(result.entry) };
-      default:
-        return result;
-    }
+function viewed(result: AnyResult, entry: StoredOperation["entry"]): AnyResult<unknown> {
+  switch (result.op) {
+    case "range":
+      return { ...result, entries: result.entries.map(entry) };
+    case "get":
+    case "touch":
+      return { ...result, entry: result.entry === undefined ? undefined : entry(result.entry) };
+    default:
+      return result;
   }
+}
+
+const badPart = (detail: string): KvError =>
+  badArgument(detail, "part", { outcome: "not_applied" });
+
+/** The error for an argument of `and` that lacks the private fields of this class. */
+function noPart(given: unknown): KvError {
+  const isOfOtherCopy = typeof given === "object" && given !== null && prepareCommit in given;
+  return badPart(
+    isOfOtherCopy
+      ? "`part` comes from another copy of the library kv; make all parts with one client"
+      : "`part` is not a transaction; use `store.txn().do(…)` without `commit()`, or `queue.adding(value)`",
+  );
+}
+
+type ClientOfView = Pick<TransactionView<unknown, unknown>, "keyspace" | "origin">;
+
+/** One client sends all parts. A part of another client would reach a keyspace or a cluster that its program has not named. */
+function checkSameClient(own: ClientOfView, part: ClientOfView): void {
+  if (part.origin !== own.origin)
+    throw badPart("`part` comes from another `connect`; make all parts with one client");
+  if (part.keyspace === own.keyspace) return;
+  const detail = `\`part\` is for the keyspace ${part.keyspace}, but the transaction is for the keyspace ${own.keyspace}; make all parts with the client of one keyspace`;
+  throw badPart(detail);
 }
 
 /** For programs that no compiler has checked. */
@@ -334,13 +417,16 @@ function operationJson(operation: AnyOperation): object {
     case "max":
     case "min":
       return { op, key: operation.key, value: operation.value.toString() };
-    case "addJob":
+    case "addJob": {
+      const job = (operation as EncodedJobOperation)[encodedJob];
+      if (job !== undefined) return { op, queue: operation.queue, ...job };
       // The node rejects the fields that it does not know.
       return {
         ...operation,
         value: undefined,
         ...newJobJson(operation.value, operation, operation),
       };
+    }
     default:
       return withBytes(operation);
   }

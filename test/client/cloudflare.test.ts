@@ -99,6 +99,15 @@ scenario(
   },
 );
 
+scenario("in a Worker, a request can join a part that the module has made", async (scope) => {
+  const address = endpoint();
+  imitateWorker(scope);
+  const kv = connect(address);
+  const counting = kv.txn().do({ op: "incr", key: "joined" });
+  const { results } = await request.run("first", () => kv.txn().and(counting).commit());
+  assert.equal(results, [{ op: "incr", value: 1 }]);
+});
+
 scenario("in a Worker, the edition holds for each request, and for adapters", async (scope) => {
   const address = endpoint();
   imitateWorker(scope);

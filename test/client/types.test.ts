@@ -10,6 +10,7 @@ import type {
   Entry,
   Integer,
   Jobs,
+  JoinedTransaction,
   KvError,
   Mirror,
   Operation,
@@ -119,6 +120,61 @@ test("typed stores have typed transactions", () =>
     assert.is(deleted.deleted, 1);
     assert.is((await kv.get("user/bob"))?.contentType, "application/json");
   }));
+
+/** Only the compiler checks this function. */
+export async function typesOfJoinedTransactions(kv: Client): Promise<unknown[]> {
+  const [ages, names] = [kv.typed(json<number>(), "age/"), kv.typed(json<string>(), "name/")];
+  const mails = kv.jobs("mail", json<{ to: string }>());
+  const get = { op: "get", key: "a" } as const;
+  const inner = () =>
+    names
+      .txn()
+      .do(get)
+      .and(mails.adding({ to: "a" }));
+  const plain = await ages.txn().do(get).and(inner()).and(kv.txn().do(get)).and(inner()).commit();
+  typed<true>().is(plain.succeeded, true);
+  typed<6>().is(plain.results.length, true);
+  typed<TypedEntry<number> | undefined>().is(plain.results[0].entry, true);
+  typed<TypedEntry<string> | undefined>().is(plain.results[1].entry, true);
+  typed<boolean | undefined>().is(plain.results[2].added, true);
+  typed<Entry | undefined>().is(plain.results[3].entry, true);
+  typed<TypedEntry<string> | undefined>().is(plain.results[4].entry, true);
+
+  const claim = ages.txn().when({ key: "a", exists: false }).otherwise(get);
+  const job = await mails.take();
+  for (const done of [await inner().and(claim).commit(), await job?.commit(inner().and(claim))]) {
+    if (done === undefined) continue;
+    if (done.succeeded) typed<TypedEntry<string> | undefined>().is(done.results[0].entry, true);
+    else typed<TypedEntry<number> | undefined>().is(done.results[0].entry, true);
+  }
+
+  let any: JoinedTransaction = inner();
+  for (const to of ["a", "b"]) any = any.and(mails.adding({ to })).and(claim);
+  typed<boolean>().is((await any.commit()).succeeded, true);
+
+  // A released program may give its transactions a wider type, and replace some of their methods.
+  const wide: Transaction[] = [
+    kv.txn().do(get),
+    kv.txn().when({ key: "a", revision: 1 }).otherwise(get),
+  ];
+  const replaced: Pick<Transaction, "commit"> = {
+    commit: async () => ({ succeeded: true, results: [], revision: 1 }),
+  };
+  return [
+    wide.map((part) => inner().and(part)),
+    replaced,
+    // @ts-expect-error A key of a joined transaction would have no store.
+    inner().do(get),
+    // @ts-expect-error An operation is no part.
+    ages.txn().and(get),
+    // @ts-expect-error `add` sends its job at once.
+    ages.txn().and(mails.add({ to: "a" })),
+    // @ts-expect-error The value has another type.
+    mails.adding({ to: 1 }),
+    // @ts-expect-error `commit` takes the signal.
+    mails.adding({ to: "a" }, { signal: AbortSignal.abort() }),
+  ];
+}
 
 test("a schema gives a codec its type, and rejects other values with the reason", () =>
   withStore(async (kv) => {

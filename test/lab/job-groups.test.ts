@@ -89,6 +89,17 @@ withEdition("`cancel` and `result` of an add know a job in its group", async ({ 
   assert.not.ok("waitingInGroups" in (await jobs.status()));
 });
 
+for (const edition of [2027, undefined]) {
+  story(`\`adding\` obeys a group only with the edition: ${edition}`, async (lab) => {
+    const { kv, warnings } = relayedClient(lab, undefined, { ...(edition && { edition }) });
+    await kv
+      .txn()
+      .and(kv.jobs("q").adding("v", { group: 7 }))
+      .commit();
+    assert.equal([await groupsIn(kv), warnings.length], edition ? [["7"], 0] : [[undefined], 1]);
+  });
+}
+
 withEdition("a wrong group is rejected by name, and a schedule has none", async ({ kv }) => {
   const jobs = kv.jobs("q");
   for (const [field, options] of [
