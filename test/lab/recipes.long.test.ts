@@ -1,8 +1,6 @@
 /** The recipes of `docs/use/redis.md` under races and faults. The tests run the code of the page. */
 
 import { EventEmitter } from "node:events";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { json, KvError, type Client, type Job, type Jobs } from "../../client/client.ts";
@@ -12,6 +10,7 @@ import { kvErrorOf } from "../client/errors.ts";
 import { scopedTest } from "../e2e/scope.ts";
 import { codeBlocks, pageAt } from "../style/manual.ts";
 import { startWorker, until } from "./job-scene.ts";
+import { loadRecipes } from "./recipe-code.ts";
 import { relayedClient } from "./relayed-client.ts";
 
 interface Recipes {
@@ -32,24 +31,15 @@ interface Recipes {
   readonly process: EventEmitter;
 }
 
-/** The declarations of each program lie between `connect` and its last paragraph, which calls them. */
-const declarations = codeBlocks(pageAt("docs/use/redis.md").text, "ts")
-  .map((code) => /= connect\(.*\n([^]*)\n\n/.exec(code)?.[1])
-  .join("\n");
-const names = declarations.match(/(?<=^(?:const|async function) )\w+/gm)?.join();
+const programs = codeBlocks(pageAt("docs/use/redis.md").text, "ts");
 
 type RecipeStory = (lab: FullLab, on: (kv: Client) => Recipes) => Promise<void>;
 
 function recipe(name: string, run: RecipeStory, nodes = 3): void {
   scopedTest(name, async (scope) => {
-    const file = join(scope.temporaryDirectory(), "recipes.mts");
-    writeFileSync(
-      file,
-      `export function make(kv, json, KvError, process) { ${declarations}\nreturn { process, ${names} }; }`,
-    );
-    const { make } = (await import(file)) as { make: (...used: unknown[]) => Recipes };
+    const make = await loadRecipes<Recipes>(scope, programs);
     await simulate({ nodes, seeds: 1, edition: 2027 }, (lab) =>
-      run(lab, (kv) => make(kv, json, KvError, new EventEmitter())),
+      run(lab, (kv) => make({ kv, json, KvError, process: new EventEmitter() })),
     );
   });
 }
