@@ -4,7 +4,11 @@
  * one gap. So one proof of the gap serves all of them, until the table changes.
  */
 
-import { afterEveryKey, compareKeys } from "../../server/state/commands/key-range.ts";
+import {
+  afterEveryKey,
+  compareKeys,
+  type KeyRange,
+} from "../../server/state/commands/key-range.ts";
 import type { Statements } from "../tables/statements.ts";
 
 /** A gap costs two more queries, so only one of this many missing keys gets one. It is prime, so that it follows no pattern. */
@@ -32,6 +36,13 @@ export class KeyGaps {
       if (compareKeys(after, key) < 0 && compareKeys(key, before) < 0) return true;
     }
     return false;
+  }
+
+  /** If this is true, the table has no key in the range. */
+  covers({ start, end }: KeyRange): boolean {
+    return this.#gaps.some(
+      ({ after, before }) => compareKeys(after, start) < 0 && compareKeys(end, before) <= 0,
+    );
   }
 
   /** Call it if a query has proven that the table lacks `key`. Throws `StateDamaged`. */

@@ -83,7 +83,9 @@ export class SortedKeys {
   /** The list of the first key that is not before `bound`, and its place there. A bound may have any characters. */
   #positionOf(bound: string): readonly [list: number, place: number] {
     const lists = this.#lists;
-    const isBehind = (key: string): boolean => compareKeys(key, bound) >= 0;
+    const isHigh = this.#hasHighKey || beyondSurrogates.test(bound);
+    const isBehind = (key: string): boolean =>
+      isHigh ? compareKeys(key, bound) >= 0 : key >= bound;
     const at = firstWhere(lists.length, (each) => isBehind(lastOf(lists[each] as string[])));
     const list = lists[at] ?? [];
     return [at, firstWhere(list.length, (each) => isBehind(list[each] as string))];

@@ -107,6 +107,7 @@ export class StoredRows {
   scan(range: KeyRange, options: ScanOptions): Iterable<Row> {
     const prefix = duePrefixOf(range);
     if (prefix === null) return this.#scanTable(range, options);
+    if (this.#gaps.covers(range)) return [];
     const { reverse, keysOnly } = options;
     const known = this.#heads.known(prefix, range);
     if (known !== null) {

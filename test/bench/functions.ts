@@ -6,7 +6,7 @@
  * JavaScript program with N calls under way, as in `npm run bench -- program`, and `--case NAME` selects one
  * of its cases, with the default client; with `--series N`, it adds values to N
  * series, as in `npm run bench -- series`. With `--jobs N`, it adds and does jobs with N in flight, as in
- * `npm run bench -- jobs`, and `--shared-revisions` gives the client of either program that option.
+ * `npm run bench -- jobs`, in `--groups N` if it is given, and `--shared-revisions` gives the client of either program that option.
  * `deployed/deployment.ts` describes `--deployed`, which does not go with `--series`.
  */
 
@@ -40,6 +40,7 @@ const { values: flags } = parseArgs({
     case: { type: "string" },
     series: { type: "string" },
     jobs: { type: "string" },
+    groups: { type: "string", default: "0" },
     "shared-revisions": { type: "boolean", default: false },
     get: { type: "boolean", default: false },
     clients: { type: "string", default: String(profiledLoad.clients) },
@@ -197,6 +198,7 @@ async function loadFor(loadSeconds: number): Promise<number> {
       ...{ store: "kv", ports: [await cluster.port("leader")], processIds: [], packages: "" },
       ...{ concurrency: Number(flags.jobs), seconds: loadSeconds, access: nodes.access },
       sharesRevisions: flags["shared-revisions"],
+      groups: Number(flags.groups),
     };
     const output = await outputOfLoad("node", new URL("jobs/load.ts", import.meta.url), words);
     return (JSON.parse(output) as JobFigures).perSecond;

@@ -57,6 +57,17 @@ test("the stored states of many queues are read once, although the end of each s
   assert.ok(queries < 600, `${queries} queries for 5,000 scans`);
 });
 
+test("scans of the empty lanes of many groups need few queries, and find a stored lane", () => {
+  const laneOf = (at: number) => `q/due/_g.${at}.`;
+  const queries = queriesOf(["a", `${laneOf(2_500)}1`, "z"], (scene) => {
+    for (let at = 1_000; at < 3_000; at++) {
+      scene.put(`${laneOf(at)}0`, "v");
+      assert.is(scene.keys({ prefix: laneOf(at) }).length, at === 2_500 ? 2 : 1);
+    }
+  });
+  assert.ok(queries < 700, `${queries} queries for 2,000 lanes`);
+});
+
 test("the states of queues are listed as in a map, whenever the rows are flushed", () => {
   withScene((scene) => {
     const random = new Random(2);

@@ -27,9 +27,9 @@ import {
   tokenOf,
   tokenOfDueKey,
 } from "../commands/job-rows.ts";
-import { prefixRange, type KeyRange } from "../commands/key-range.ts";
+import { compareKeys, prefixRange, type KeyRange } from "../commands/key-range.ts";
 import type { Row } from "../commands/row.ts";
-import { ScanEffort, type RowReader, type Rows } from "../rows/rows.ts";
+import type { RowReader, Rows } from "../rows/rows.ts";
 import type { DueJob } from "./due-jobs.ts";
 import { jobStateIn } from "./job-state.ts";
 import { JobTurns } from "./job-turn.ts";
@@ -44,14 +44,18 @@ export const rangeOfGroup = (queue: string, lane: string): KeyRange =>
   prefixRange(dueKey(queue, lane));
 
 /** Each move of a job needs the lane of its group several times. */
-let lastLane = { group: "", lane: "" };
+const knownLanes = new Map<string, string>();
+const knownLanesMax = 4_096;
+const knownGroupLengthMax = 256;
 
 export function laneOfGroup(group: string): string {
-  if (group !== lastLane.group) {
-    const hash = createHash("sha256").update(group).digest("hex").slice(0, 32);
-    lastLane = { group, lane: `${groupLanes}${hash}.` };
-  }
-  return lastLane.lane;
+  let lane = knownLanes.get(group);
+  if (lane !== undefined) return lane;
+  lane = `${groupLanes}${createHash("sha256").update(group).digest("hex").slice(0, 32)}.`;
+  if (knownLanes.size === knownLanesMax) knownLanes.clear();
+  // A program may have written any text into a state.
+  if (group.length <= knownGroupLengthMax) knownLanes.set(group, lane);
+  return lane;
 }
 
 /** The lane of the group in which a job counts. Null for a job without a group, and for a failed job. */
@@ -65,12 +69,15 @@ export interface StoredGroup {
   released: number;
   /** The tokens of the last released job, before and after its release. Missing once that job has moved. */
   front?: { readonly from: string; readonly to: string } | undefined;
+  /** Where the search for the first job begins, as a token without its lane. So it passes no deleted rows. Missing if the lane is empty. */
+  rest?: string | undefined;
 }
 
 /** `row` is the hidden row of the group, or null if there is none. */
 export function groupIn(row: Row | null): StoredGroup {
-  const { released, front } = ((row && decodeJson(row.value)) ?? {}) as Partial<StoredGroup>;
-  return { released: isCount(released) ? released : 0, front };
+  if (row === null) return { released: 0, front: undefined, rest: "" };
+  const { released, front, rest } = (decodeJson(row.value) ?? {}) as Partial<StoredGroup>;
+  return { released: isCount(released) ? released : 0, front, rest };
 }
 
 /** The token that a job has now. A release does not outdate the token that its add has returned. */
@@ -81,13 +88,15 @@ export function tokenAfterRelease(rows: RowReader, queue: string, token: string)
   return front?.from === token ? front.to : token;
 }
 
-/** Maximum number of keys that the search for the first job of a lane looks at. A program may have put other keys there. */
+/** Maximum number of keys that one search for the first job of a lane looks at. A program may have put other keys there. */
 const scannedRowsMax = 16;
 
 interface Group extends StoredGroup {
   readonly queue: string;
   readonly lane: string;
-  /** Whether `released` or `front` has changed in this entry. */
+  /** The keys in the lane begin with it. */
+  readonly laneKey: string;
+  /** Whether a stored field has changed in this entry. */
   isChanged: boolean;
 }
 
@@ -98,6 +107,11 @@ interface IndexedRows extends Rows {
 }
 
 const encoder = new TextEncoder();
+
+function setRest(group: Group, rest: string | undefined): void {
+  group.isChanged ||= rest !== group.rest;
+  group.rest = rest;
+}
 
 /** Keeps the groups during one entry. */
 export class JobGroups {
@@ -124,8 +138,13 @@ export class JobGroups {
     group.isChanged = true;
   }
 
-  afterPut(job: QueuedJob, state: Uint8Array): void {
-    if (isInGroupLane(job.lane)) return void this.#touch(job.queue, job.lane);
+  afterPut(job: QueuedJob, key: string, state: Uint8Array): void {
+    if (isInGroupLane(job.lane)) {
+      const group = this.#touch(job.queue, job.lane);
+      const place = key.slice(group.laneKey.length);
+      if (group.rest === undefined || compareKeys(place, group.rest) < 0) setRest(group, place);
+      return;
+    }
     const lane = laneOfState(state);
     if (lane === null) return;
     const group = this.#touch(job.queue, lane);
@@ -137,9 +156,12 @@ export class JobGroups {
   release(revision: Index): DueJob[] {
     const jobs: DueJob[] = [];
     for (const group of this.#touched) {
-      const first = group.front === undefined ? this.#firstIn(group) : null;
-      if (first !== null && group.released < (jobStateIn(first.row.value).groupMax ?? Infinity))
-        jobs.push(this.#release(group, first, revision));
+      if (group.front !== undefined || group.rest === undefined) continue;
+      const { first, next } = this.#firstIn(group, group.rest);
+      const isHeld =
+        first !== null && group.released >= (jobStateIn(first.row.value).groupMax ?? Infinity);
+      setRest(group, (isHeld ? first.row.key : next)?.slice(group.laneKey.length));
+      if (first !== null && !isHeld) jobs.push(this.#release(group, first, revision));
     }
     this.#touched.clear();
     return jobs;
@@ -159,11 +181,11 @@ export class JobGroups {
   /** Call it after the last change of the command. */
   finish(revision: Index): void {
     this.release(revision);
-    for (const [key, { released, front, isChanged }] of this.#groups) {
+    for (const [key, { released, front, rest, isChanged }] of this.#groups) {
       if (!isChanged) continue;
       if (released === 0) this.#rows.remove(key);
       else {
-        const value = encoder.encode(JSON.stringify({ released, front }));
+        const value = encoder.encode(JSON.stringify({ released, front, rest }));
         this.#rows.put({ key, value, contentType: null }, revision);
       }
     }
@@ -173,22 +195,26 @@ export class JobGroups {
     const key = groupKeyOf(queue, lane);
     let group = this.#groups.get(key);
     if (group === undefined) {
-      const { released, front } = groupIn(this.#rows.get(key));
-      this.#groups.set(key, (group = { queue, lane, released, front, isChanged: false }));
+      const { released, front, rest } = groupIn(this.#rows.get(key));
+      const laneKey = dueKey(queue, lane);
+      group = { queue, lane, laneKey, released, front, rest, isChanged: false };
+      this.#groups.set(key, group);
     }
     this.#touched.add(group);
     return group;
   }
 
-  #firstIn({ queue, lane }: Group): DueJob | null {
-    // With an effort, the table remembers where the deleted rows are.
-    const options = { reverse: false, keysOnly: false, effort: new ScanEffort(Infinity) };
+  /** The first job of the lane, and the key after it. */
+  #firstIn({ queue, lane, laneKey }: Group, rest: string): { first: DueJob | null; next?: string } {
+    const range = { start: laneKey + rest, end: `${laneKey.slice(0, -1)}/` };
+    let first: DueJob | null = null;
     let count = 0;
-    for (const row of this.#rows.scan(rangeOfGroup(queue, lane), options)) {
-      const parts = partsOfToken(tokenOfDueKey(queue, row.key));
-      if (parts !== null && laneOfState(row.value) === lane) return { row, parts };
-      if (++count === scannedRowsMax) break;
+    for (const { key } of this.#rows.scan(range, { reverse: false, keysOnly: true })) {
+      if (first !== null || count++ === scannedRowsMax) return { first, next: key };
+      const parts = partsOfToken(tokenOfDueKey(queue, key));
+      const row = parts && this.#rows.get(key);
+      if (parts !== null && row !== null && laneOfState(row.value) === lane) first = { row, parts };
     }
-    return null;
+    return { first };
   }
 }

@@ -97,7 +97,7 @@ export class IndexedJobs extends RowsLayer {
     this.#taken?.afterPut(job, row, revision);
     this.#held?.afterPut(job);
     if (old !== undefined) this.#groups?.afterRemoval(job, row.key, old);
-    this.#groups?.afterPut(job, row.value);
+    this.#groups?.afterPut(job, row.key, row.value);
     const key = indexKeyOf(job.queue, job.id);
     this.#removed?.delete(key);
     const value = tokenBytes(row.key, duePrefix(job.queue).length);

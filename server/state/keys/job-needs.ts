@@ -19,13 +19,13 @@ export function needsOfTakenJob(key: string): KeyNeed[] {
   ];
 }
 
-/** The rows that release the first `count` jobs of a group. */
+/** The rows that release the first `count` jobs of a group. A release also looks at the next job. */
 export const needsOfLane = (queue: string, lane: string, count = 1): PlainNeed[] => [
   { kind: "key", key: groupKeyOf(queue, lane), use: hiddenRow },
   {
     kind: "range",
     range: rangeOfGroup(queue, lane),
-    limit: count,
+    limit: count + 1,
     use: "delete",
     related: needsOfTakenJob,
   },
