@@ -198,7 +198,7 @@ const defaults = {
   applyBytesMax: 2 << 20,
   /** Applied changes are flushed to SQLite after this many bytes of entries. */
   flushBytes: 4 << 20,
-  /** Applied changes are flushed after this many changes of rows. It bounds the time to apply them again after a crash. */
+  /** Applied changes are flushed after this many changes of rows. It bounds their memory, and the time to apply them again after a crash. */
   flushChanges: 40_000,
   /**
    * While the changed rows are small and the disk has plenty of space, `flushBytes`, `flushPages` and `checkpointBytes` count

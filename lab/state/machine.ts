@@ -234,6 +234,7 @@ export class SimMachine implements StateMachine {
   unflushedBytes = 0;
   unsyncedBytes = 0;
   readonly writtenPart = 1;
+  readonly unflushedRows = 0;
   stateBytes = 0;
   readonly reusableBytes = 0;
 

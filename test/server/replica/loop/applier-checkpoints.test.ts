@@ -30,6 +30,7 @@ function endless(
     applied: { appliedIndex: 0 },
     unflushedBytes: 0,
     unsyncedBytes: 0,
+    unflushedRows: 0,
     writtenPart: 1,
     isFlushing: false,
     scatteredPages: (_bytes: number): number => 0,
@@ -171,6 +172,17 @@ test("after a flush that wrote less than estimated, the next is at most twice as
 
 test("the changes that a crash makes a node apply again are limited, however small they are", () => {
   assert.is(entriesPerFlush({ entryBytes: 1, flushChanges: 70 }), 70);
+});
+
+test("the rows that wait in memory are limited, however few changes the results show", () => {
+  const sizes = { flushBytes: 1e9, checkpointBytes: 1e12, freeBytes: 1e15, flushChanges: 70 };
+  const { applier, machine, applied } = endless(() => index(1), undefined, sizes);
+  const flushedAt = [0];
+  const get = () => 10 * (applied() - Number(flushedAt.at(-1)));
+  Object.defineProperty(machine, "unflushedRows", { get });
+  machine.flushSome = () => (flushedAt.push(applied()), "done");
+  while (flushedAt.length < 4) applier.run();
+  assert.equal(flushedAt.slice(1, 4), [1, 8, 15]);
 });
 
 test.run();

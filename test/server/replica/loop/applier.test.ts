@@ -20,7 +20,7 @@ class Scene {
   /** Of the log. */
   reads = 0;
 
-  constructor(count: number, result: CommandResult | null) {
+  constructor(count: number, result: CommandResult | null, newRows = 0) {
     const log = {
       commitIndex: count,
       stableIndex: count,
@@ -38,7 +38,8 @@ class Scene {
     };
     const machine = {
       applied: { appliedIndex: 0 },
-      apply: (_entry: LogEntry) => result,
+      apply: (_entry: LogEntry) => ((machine.unflushedRows += newRows), result),
+      unflushedRows: 0,
       isFlushing: false,
       unflushedBytes: 0,
       unsyncedBytes: 0,
@@ -125,6 +126,12 @@ test("a large deletion only begins a flush, and the next one has to keep up", ()
   const scene = new Scene(2, { op: "transaction", succeeded: true, results, revision: index(1) });
   scene.turns();
   assert.equal(scene.flushed, [defaultLimits.flushRows, 8_004]);
+});
+
+test("a flush keeps up with the rows that a result does not show", () => {
+  const scene = new Scene(1_500, { op: "put", created: true, revision: index(1) }, 3);
+  scene.turns();
+  assert.equal(scene.flushed, [defaultLimits.flushRows, 3_000]);
 });
 
 test.run();
