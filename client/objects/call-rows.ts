@@ -23,7 +23,7 @@
  */
 
 import type { AnyOperation, Condition, Operation, Transaction } from "../keys/transaction.ts";
-import type { AddOptions } from "../requests/new-job.ts";
+import type { AddOptions, GroupOptions } from "../requests/new-job.ts";
 import type { CallOptions } from "../requests/options.ts";
 import type { Entry } from "../values/entry.ts";
 import { objectIn } from "../values/error.ts";
@@ -51,7 +51,7 @@ export interface JobTarget {
   readonly delayMs: number;
   readonly retryMs?: readonly number[];
   /** All options, if the job has more than a delay and pauses. */
-  readonly options?: AddOptions;
+  readonly options?: AddOptions & GroupOptions;
 }
 
 export interface StoredCall {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, type Job } from "../../client/client.ts";
+import { object } from "../../client/objects/object.ts";
 import { Cluster } from "../e2e/cluster.ts";
 import { root } from "../e2e/executable.ts";
 import { outcomeAt } from "../e2e/keyspaces.ts";
@@ -19,6 +20,12 @@ import { replaceNode, startReleased } from "./upgrade.ts";
 
 const waitMs = 120_000;
 const inOrder = { group: "g", groupMax: 1 };
+const sender = object(
+  "sender",
+  {},
+  { send: ({ addJob }) => addJob("{q}", "v", inOrder) },
+  { sendsTo: ["{q}"] },
+);
 const endpointsOf = ({ nodes }: Cluster) =>
   nodes.map(({ httpPort }) => `http://127.0.0.1:${httpPort}`);
 
@@ -73,6 +80,22 @@ scopedTest(
     for (const { id } of cluster.nodes) await replaceNode(cluster, id, "b7abc4ed");
     assert.equal(await jobs.count(), { due: 19, later: 0 });
     await assertSameDigest(scope, cluster);
+  },
+);
+
+scopedTest(
+  "with a hold, an object stores no job with a group for another shard key",
+  async (scope) => {
+    const cluster = await Cluster.start(scope, { size: 1, flags: ["--features-of", "1.3.0"] });
+    using kv = connect(endpointsOf(cluster), { edition: 2027, timeout: waitMs });
+    assert.match(
+      await outcomeAt(scope, cluster, "keyspace create shop --shards 2 --replicas 1"),
+      /^0 /,
+    );
+    const shop = kv.keyspace("shop");
+    const ofObject = await rejection(shop.object(sender, "1").send());
+    assert.equal([ofObject.code, ofObject.outcome], ["conflict", "not_applied"]);
+    assert.is(await shop.count({ prefix: "sender/" }), 0);
   },
 );
 
@@ -133,7 +156,10 @@ scopedTest(
     }
     await workOff("shell", async () => {
       const script = join(scope.temporaryDirectory(), "handle.sh");
-      writeFileSync(script, `echo "shell $(cat)" >>'${log}'; [ "$KV_JOB_ATTEMPT" = 2 ]`);
+      writeFileSync(
+        script,
+        `echo "shell $(cat)" >>'${log}'; [ "$KV_JOB_GROUP $KV_JOB_ATTEMPT" = "g 2" ]`,
+      );
       for (let run = 0; run < 6; run++)
         await outcomeAt(scope, cluster, `job take q --wait 2m -- sh ${script}`);
       return async () => {};

@@ -1,0 +1,24 @@
+/**
+ * A job for another shard key is stored with its sender, and added later. So the nodes cannot reject its group in the transaction
+ * of the method. If they lack the feature `job-groups`, such a job would hold up the later jobs of its object.
+ */
+
+import { KvError } from "../values/error.ts";
+import type { ObjectHost } from "./object-host.ts";
+
+/** A feature stays enabled. */
+const confirmed = new WeakSet<ObjectHost>();
+
+/** Rejects if the nodes reject groups. `key` is the key of the sender, whose shard is asked. */
+export async function requireGroups(host: ObjectHost, key: string): Promise<void> {
+  if (confirmed.has(host)) return;
+  const job = { op: "addJob", queue: `${key}/groups`, value: "", group: "any" } as const;
+  try {
+    // Without a condition, `otherwise` is never executed.
+    await host.kv.txn().otherwise(job).commit();
+    confirmed.add(host);
+  } catch (error) {
+    // Another failure says nothing about groups, and the transaction of the method has its own.
+    if (!KvError.is(error) || error.field?.endsWith("group") === true) throw error;
+  }
+}
