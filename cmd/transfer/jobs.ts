@@ -20,13 +20,14 @@ import {
   type TokenParts,
 } from "../../server/state/commands/job-rows.ts";
 import { concurrencyKey, queueOfGateRow, usedKey } from "../../server/state/jobs/job-gate.ts";
+import { laneOfState } from "../../server/state/jobs/job-groups.ts";
 import { jobStateIn } from "../../server/state/jobs/job-state.ts";
 import { heldIdOf } from "../../server/state/jobs/reused-ids.ts";
 import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { StoreRefused, type Batches } from "./batches.ts";
 import type { Exported } from "./entry.ts";
-import { TargetQueues, type JobStore } from "./target-queues.ts";
+import { TargetQueues, type JobStore, type QueueContent } from "./target-queues.ts";
 
 interface JobKey extends TokenParts {
   readonly queue: string;
@@ -165,10 +166,11 @@ export class JobWriter implements Batches {
   async flush(): Promise<void> {
     await this.#batches.flush();
     const wallMs = this.#wallMs();
-    const known = new Map<string, Set<string>>();
-    for (const job of this.#held) {
-      const ids = known.get(job.queue) ?? (await this.#target.idsIn(job.queue));
-      known.set(job.queue, ids);
+    const known = new Map<string, QueueContent>();
+    for (const [at, job] of this.#held.entries()) {
+      const content = known.get(job.queue) ?? (await this.#target.contentOf(job.queue));
+      known.set(job.queue, content);
+      const { ids, groupLanes } = content;
       if (ids.has(job.id) || this.#keptValueKeys.has(jobValueKey(job.queue, job.id))) {
         this.#counts.kept++;
         continue;
@@ -177,7 +179,11 @@ export class JobWriter implements Batches {
       const dueMs = Math.max(0, Math.min(dueMsMax, await this.#dueMsOf(job, wallMs)));
       // An older cluster would never give out a job with a turn.
       const turn = job.turn > 0 && (await this.#target.hasTurns(job.queue)) ? job.turn : 0;
-      const key = dueKey(job.queue, tokenOf({ ...job, dueMs, turn }));
+      // A job that had its turn in the source must wait again if its group has jobs here. It precedes the other imported jobs.
+      const lane = laneOfState(job.entry.value);
+      const waits = lane !== null && lane !== job.lane && groupLanes.has(lane);
+      const place = waits ? { lane, dueMs: 0, turn: at } : { dueMs, turn };
+      const key = dueKey(job.queue, tokenOf({ ...job, ...place }));
       await this.#batches.add({ ...job.entry, key }, job.line);
     }
     await this.#batches.flush();

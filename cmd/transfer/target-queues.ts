@@ -10,7 +10,7 @@ import {
   jobValueKey,
   tokenOf,
 } from "../../server/state/commands/job-rows.ts";
-import { laneOfGroup } from "../../server/state/jobs/job-groups.ts";
+import { laneOfGroup, laneOfState } from "../../server/state/jobs/job-groups.ts";
 import { heldIdOf } from "../../server/state/jobs/reused-ids.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
@@ -19,6 +19,13 @@ import { StoreRefused } from "./batches.ts";
 export type JobStore = Pick<CommandStore, "send" | "list"> & {
   readonly layout: ShardLayout | null;
 };
+
+export interface QueueContent {
+  /** The ids of the jobs and schedules, and the stems that they hold. */
+  readonly ids: Set<string>;
+  /** The lanes of the groups that have unfinished jobs. */
+  readonly groupLanes: ReadonlySet<string>;
+}
 
 const pageRowsMax = 1_000;
 
@@ -33,14 +40,16 @@ export class TargetQueues {
     this.#store = store;
   }
 
-  /** The ids of the jobs and schedules that the queue has now, and the stems that they hold. Throws a `StoreRefused`. */
-  async idsIn(queue: string): Promise<Set<string>> {
-    const ids = new Set<string>();
+  /** Reads the queue as it is now. Throws a `StoreRefused`. */
+  async contentOf(queue: string): Promise<QueueContent> {
+    const [ids, groupLanes] = [new Set<string>(), new Set<string>()];
     for await (const { key, value } of this.#rowsBelow(duePrefix(queue), { keysOnly: false })) {
       const id = jobOfKey(key)?.id ?? "";
       ids.add(id).add(heldIdOf(queue, id, value));
+      const lane = laneOfState(value);
+      if (lane !== null) groupLanes.add(lane);
     }
-    return ids;
+    return { ids, groupLanes };
   }
 
   /**
@@ -50,12 +59,12 @@ export class TargetQueues {
   async takenIdsOf(queue: string): Promise<ReadonlySet<string>> {
     const known = this.#takenIds.get(queue);
     if (known !== undefined) return known;
-    const ids = await this.idsIn(queue);
+    const { ids } = await this.contentOf(queue);
     const origin = queue.replace(/\/failed$/, "");
     const valuePrefix = jobValueKey(origin, "");
     try {
-      for (const id of await this.idsIn(origin === queue ? failedQueue(queue) : origin))
-        ids.add(id);
+      const other = await this.contentOf(origin === queue ? failedQueue(queue) : origin);
+      for (const id of other.ids) ids.add(id);
       for await (const { key } of this.#rowsBelow(valuePrefix, { keysOnly: true })) {
         if (key.endsWith(".done")) ids.add(key.slice(valuePrefix.length, -".done".length));
       }

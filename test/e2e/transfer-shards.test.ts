@@ -97,6 +97,27 @@ scenario("a rename that merges two queues gets a note", async (scope) => {
   );
 });
 
+scenario("an import into a group that has jobs keeps its limit and both orders", async (scope) => {
+  using kv = client();
+  const shop = kv.keyspace("shop");
+  const add = (into: typeof kv, queue: string, value: string) =>
+    into.txn().do({ op: "addJob", queue, value, group: "g", groupMax: 1 }).commit();
+  for (const value of ["a1", "a2"]) await add(kv, "merged", value);
+  for (const value of ["b1", "b2"]) await add(shop, "{merged}", value);
+  const jobs = shop.jobs("{merged}");
+  let job = await takeFrom(jobs);
+  await imported(scope, await exported(scope, "merged/"), "--rename-queue merged={merged}");
+  const order = [job.text()];
+  while (order.length < 4) {
+    assert.is(await jobs.take(), undefined);
+    await job.finish();
+    order.push((job = await takeFrom(jobs)).text());
+  }
+  await job.finish();
+  const of = (source: string) => order.filter((value) => value.startsWith(source));
+  assert.equal([...of("a"), ...of("b")], ["a1", "a2", "b1", "b2"]);
+});
+
 scenario("failed jobs without their queue are stored and named", async (scope) => {
   const file = jobLines("fax/failed") + jobLines("{fits}/failed");
   assert.match(
