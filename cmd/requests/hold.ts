@@ -98,7 +98,11 @@ export async function runJob(
     return exitCodes.refused;
   }
   const { code, how } = await runCommand(command, {
-    variables: { KV_JOB_ID: job.id, KV_JOB_ATTEMPT: String(job.attempt) },
+    variables: {
+      KV_JOB_ID: job.id,
+      KV_JOB_ATTEMPT: String(job.attempt),
+      KV_JOB_GROUP: job.group ?? "",
+    },
     input: job.value,
     lost: job.signal,
     why: () =>

@@ -85,6 +85,7 @@ recipe(
   "values of any length read back, and a removal leaves no key",
   async (lab, on) => {
     const { store, load, remove } = on(lab.kv);
+    assert.match(String(await store("", valueOf(1)).catch(String)), "needs a name");
     await store("a/b", valueOf(1));
     for (const length of [(2 << 20) + 1, 1 << 20, 0]) {
       const value = Buffer.alloc(length, `${length} bytes`);

@@ -74,4 +74,18 @@ recipe("20 callers that change and delete five customers leave no wrong key", as
   assert.ok(verdicts.filter(Boolean).length > 10 && verdicts.includes(false));
 });
 
+recipe(
+  "all tags of a customer with the most tags can be replaced and deleted",
+  async (_lab, on) => {
+    const { save, tags } = on(0);
+    const withTags = (email: string, length: number) => ({
+      email,
+      tags: Array.from({ length }, (_, at) => email + at),
+    });
+    for (const email of ["a", "b"]) assert.ok(await save("1", withTags(email, 60)));
+    assert.match(String(await save("1", withTags("b", 61)).catch(String)), "too_big");
+    assert.equal([await save("1", null), await tags.count()], [true, 0]);
+  },
+);
+
 test.run();

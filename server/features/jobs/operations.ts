@@ -224,7 +224,7 @@ export const jobDeclarations: readonly Declaration[] = [
       details:
         "kv job take QUEUE -- COMMAND does one job with a command, which reads the value from standard input.\n" +
         "The job is finished if the command ends with exit code 0. Otherwise it is given back, with the\n" +
-        "exit code or the signal as its error. The command finds KV_JOB_ID and KV_JOB_ATTEMPT in its environment.",
+        "exit code or the signal as its error. Its environment has KV_JOB_ID, KV_JOB_ATTEMPT and KV_JOB_GROUP.",
       example: "kv job add mail 'to Ada' --delay 5m\n  kv job take mail --wait 1h -- ./send.sh",
     },
     subject: "session",
