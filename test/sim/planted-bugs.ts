@@ -230,6 +230,12 @@ const replicaBugs: readonly PlantedBug[] = [
     find: "if (expected && expected !== own && !expected.settled) {",
     replace:
       "if (expected && result) this.#settle(expected, { ok: true, result });\n    if (expected && expected !== own && !expected.settled) {",
+    // The first entry of a term takes back nearly all such writes.
+    also: {
+      file: "server/replica/loop/pending-writes.ts",
+      find: "place.index <= index || place.term >= term",
+      replace: "true",
+    },
   },
   {
     name: "the applied index is stored in a second transaction",
