@@ -19,10 +19,12 @@ function endless(
   {
     entryBytes = 10,
     freeBytes = 0,
+    checkpointBytesMax = Infinity,
     ...changed
   }: Partial<typeof limits> & {
     entryBytes?: number;
     freeBytes?: number;
+    checkpointBytesMax?: number;
   } = {},
 ) {
   let applied = 0;
@@ -66,7 +68,7 @@ function endless(
       own: "ok",
       freeBytes,
       neededBytes: 0,
-      checkpointBytesMax: Infinity,
+      checkpointBytesMax,
       foundRoom: () => {},
     } as unknown as DiskMonitor,
     limits: { ...limits, ...changed },
@@ -108,6 +110,19 @@ test("a tick begins no further part of a flush when its time is over", () => {
 test("a leader goes on", () => {
   const { applier } = endless(() => "more", { kind: "leader" });
   for (let run = 0; run < 1_000; run++) assert.is(applier.run(), "more");
+});
+
+test("on a small disk, a leader applies no more during a checkpoint than the reserve covers", () => {
+  let isSynced = false;
+  const sizes = { checkpointBytesMax: 2_000 };
+  const syncSome = () => (isSynced ? index(1) : "more");
+  const { applier, machine } = endless(syncSome, { kind: "leader" }, sizes);
+  let runs = 0;
+  while (applier.run() === "more") assert.ok(++runs < 10_000, "it waits");
+  assert.is(machine.unflushedBytes, 500);
+  isSynced = true;
+  applier.tick(25);
+  assert.is(applier.run(), "more");
 });
 
 test("rows that are scattered are committed and synced before as much is gathered as may be", () => {
