@@ -11,11 +11,14 @@ import type { TransactionCommand, TransactionOperation } from "../state/commands
 
 interface Timers {
   after(ms: number, run: () => void): { cancel(): void };
+  soon(run: () => void): void;
 }
 
 export interface HeldTake {
   /** Resolves to whether a job is on its way. */
   readonly ended: Promise<boolean>;
+  /** Aborts after the end, once the replica has sent its entries. An abort is slow, and then overlaps with their sync. */
+  readonly signal: AbortSignal;
   /** Further calls do nothing. */
   readonly end: (hasJob: boolean) => void;
 }
@@ -41,14 +44,16 @@ export class HeldTakes {
     if (this.#count >= this.#countMax) return null;
     const takes = this.#queues.get(queue) ?? new Set();
     const { promise, resolve } = Promise.withResolvers<boolean>();
+    const ending = new AbortController();
     const end = (hasJob: boolean): void => {
       if (!takes.delete(take)) return;
       if (takes.size === 0) this.#queues.delete(queue);
       this.#count--;
       timer.cancel();
       resolve(hasJob);
+      this.#clock.soon(() => ending.abort());
     };
-    const take = { ended: promise, end };
+    const take = { ended: promise, signal: ending.signal, end };
     const timer = this.#clock.after(waitMs, () => end(false));
     this.#queues.set(queue, takes.add(take));
     this.#count++;

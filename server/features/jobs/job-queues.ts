@@ -218,20 +218,19 @@ export class JobQueues {
   ): Promise<Exchanged & { readonly waited?: boolean | undefined }> {
     const { queue, gone } = asked;
     const held = this.#node.replica.heldTakes.hold(queue, waitMs);
-    const searching = new AbortController();
     let waited = false;
     const onNone = (): void => void (waited = true);
     // The search notices the jobs of other nodes, delays, open gates and the end of a token.
-    const search = (ms: number) =>
-      this.awaitDue(queue, { waitMs: ms, gone: searching.signal, onNone });
+    const search = (ms: number, until: AbortSignal) =>
+      this.awaitDue(queue, { waitMs: ms, gone: until, onNone });
     const leave = (): void => held?.end(false);
     gone.addEventListener("abort", leave);
     if (gone.aborted) leave();
     try {
-      let found = held !== null && (await Promise.race([held.ended, search(waitMs)]));
+      let found = held !== null && (await Promise.race([held.ended, search(waitMs, held.signal)]));
       leave();
       // An empty response must not pass over a job that is due.
-      if (found === false && !waited && !gone.aborted) found = await search(0);
+      if (found === false && !waited && !gone.aborted) found = await search(0, gone);
       if (typeof found !== "boolean" && !found.ok) return notApplied(found);
       const isDue = typeof found === "boolean" ? found : found.isDue;
       // Without a job there is nothing to write, unless an earlier try of the request has taken jobs.
@@ -240,8 +239,6 @@ export class JobQueues {
     } finally {
       leave();
       gone.removeEventListener("abort", leave);
-      // An abort is slow, so it follows the take.
-      searching.abort();
     }
   }
 
@@ -377,11 +374,8 @@ export class JobQueues {
     const { replica } = this.#node;
     const obstacle = replica.hasJobOptions ? null : await finishObstacle(replica);
     if (obstacle !== null) return obstacle;
-    const finish = isInGroupLane(token)
-      ? withdrawalOf
-      : replica.hasJobOptions
-        ? lastingFinishOf
-        : finishOf;
+    if (isInGroupLane(token)) return this.#moved(queue, withdrawalOf(queue, token), once);
+    const finish = replica.hasJobOptions ? lastingFinishOf : finishOf;
     return this.#moved(queue, finish(queue, token), once);
   }
 
