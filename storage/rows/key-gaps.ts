@@ -1,19 +1,25 @@
 /**
  * Remembers some gaps between the keys of the table. A put of a new key must prove that the table lacks that key, with one
  * query of the index and one of its twin. Keys that begin with a time or a counter, such as those of jobs, all fall into
- * one gap. So one proof of the gap serves all of them, until the table changes.
+ * one gap. So one proof of the gap serves all of them, until the table changes. Each group of jobs has a gap of its own.
  */
 
+import { firstWhere } from "../../server/state/commands/first-where.ts";
 import {
   afterEveryKey,
   compareKeys,
+  isFrom,
   type KeyRange,
 } from "../../server/state/commands/key-range.ts";
+import { dueKey, groupLanes } from "../../server/state/commands/job-rows.ts";
 import type { Statements } from "../tables/statements.ts";
 
 /** A gap costs two more queries, so only one of this many missing keys gets one. It is prime, so that it follows no pattern. */
 const missesPerGap = 61;
-const gapsMax = 8;
+const gapsMax = 1_024;
+
+/** The next jobs of a group follow in the same gap, so such a key gets one at once while there is room. */
+const groupLanePart = dueKey("", groupLanes);
 
 /** Invariant: the table has no key between these two. */
 interface Gap {
@@ -23,6 +29,7 @@ interface Gap {
 
 export class KeyGaps {
   readonly #statements: Statements;
+  /** In order. They do not overlap. */
   #gaps: readonly Gap[] = [];
   #misses = 0;
 
@@ -32,25 +39,36 @@ export class KeyGaps {
 
   /** If this is true, the table lacks `key`. */
   has(key: string): boolean {
-    for (const { after, before } of this.#gaps) {
-      if (compareKeys(after, key) < 0 && compareKeys(key, before) < 0) return true;
-    }
-    return false;
+    const gap = this.#gaps[this.#countBefore(key) - 1];
+    return gap !== undefined && compareKeys(key, gap.before) < 0;
   }
 
   /** If this is true, the table has no key in the range. */
   covers({ start, end }: KeyRange): boolean {
-    return this.#gaps.some(
-      ({ after, before }) => compareKeys(after, start) < 0 && compareKeys(end, before) <= 0,
-    );
+    const gap = this.#gaps[this.#countBefore(start) - 1];
+    return gap !== undefined && compareKeys(end, gap.before) <= 0;
+  }
+
+  /** The number of gaps that begin before `key`. */
+  #countBefore(key: string): number {
+    const gaps = this.#gaps;
+    if (gaps.length === 0) return 0;
+    const isBehind = isFrom(key);
+    return firstWhere(gaps.length, (at) => isBehind((gaps[at] as Gap).after));
   }
 
   /** Call it if a query has proven that the table lacks `key`. Throws `StateDamaged`. */
   missed(key: string): void {
     const { scanIndex, twins } = this.#statements;
-    if (++this.#misses % missesPerGap !== 0 || !twins.exist) return;
+    const isDue = ++this.#misses % missesPerGap === 0;
+    const isOfGroup = this.#gaps.length < gapsMax && key.includes(groupLanePart);
+    if (!(isDue || isOfGroup) || !twins.exist) return;
     const after = (scanIndex.backward.get("", key, 1)?.["key"] ?? "") as string;
-    this.#gaps = [{ after, before: this.endFrom(key) }, ...this.#gaps.slice(0, gapsMax - 1)];
+    const gap = { after, before: this.endFrom(key) };
+    const gaps = this.#gaps;
+    const at = this.#countBefore(key);
+    this.#gaps =
+      gaps.length < gapsMax ? gaps.toSpliced(at, 0, gap) : gaps.with(Math.max(0, at - 1), gap);
   }
 
   /** The table has no key from `key` to before the result. Throws `StateDamaged`. */

@@ -5,7 +5,7 @@
  */
 
 import { firstWhere } from "../../server/state/commands/first-where.ts";
-import { compareKeys, type KeyRange } from "../../server/state/commands/key-range.ts";
+import { compareKeys, isFrom, type KeyRange } from "../../server/state/commands/key-range.ts";
 
 const listKeysMax = 64;
 const beyondSurrogates = /[\ue000-\uffff]/;
@@ -80,13 +80,14 @@ export class SortedKeys {
     return from;
   }
 
-  /** The list of the first key that is not before `bound`, and its place there. A bound may have any characters. */
-  #positionOf(bound: string): readonly [list: number, place: number] {
+  /** The list of the first key that is not before `bound`, and its place there. A bound may have any characters. No list before `from` has that key. */
+  #positionOf(bound: string, from = 0): readonly [list: number, place: number] {
     const lists = this.#lists;
-    const isHigh = this.#hasHighKey || beyondSurrogates.test(bound);
-    const isBehind = (key: string): boolean =>
-      isHigh ? compareKeys(key, bound) >= 0 : key >= bound;
-    const at = firstWhere(lists.length, (each) => isBehind(lastOf(lists[each] as string[])));
+    const isBehind = isFrom(bound);
+    const endsBehind = (each: number): boolean => isBehind(lastOf(lists[each] as string[]));
+    // A short range ends in the list in which it begins.
+    const at =
+      from < lists.length && endsBehind(from) ? from : firstWhere(lists.length, endsBehind);
     const list = lists[at] ?? [];
     return [at, firstWhere(list.length, (each) => isBehind(list[each] as string))];
   }
@@ -95,7 +96,7 @@ export class SortedKeys {
   *within({ start, end }: KeyRange, reverse: boolean): Generator<string> {
     const lists = this.#lists;
     const [first, from] = this.#positionOf(start);
-    const [last, to] = this.#positionOf(end);
+    const [last, to] = this.#positionOf(end, first);
     for (let count = 0; count <= last - first; count++) {
       const at = reverse ? last - count : first + count;
       const list = lists[at] ?? [];

@@ -35,6 +35,9 @@ const indexLengthPerScan = 8 << 10;
 const indexKeysMax = 64;
 const emptyRangesMax = 256;
 
+/** The result of a scan that is known to be empty without a query. */
+export const noRows: readonly Row[] = [];
+
 const noRevision = index(0);
 const keyAlone = (key: string): Row => ({
   key,
@@ -107,7 +110,7 @@ export class StoredRows {
   scan(range: KeyRange, options: ScanOptions): Iterable<Row> {
     const prefix = duePrefixOf(range);
     if (prefix === null) return this.#scanTable(range, options);
-    if (this.#gaps.covers(range)) return [];
+    if (this.#gaps.covers(range)) return noRows;
     const { reverse, keysOnly } = options;
     const known = this.#heads.known(prefix, range);
     if (known !== null) {

@@ -68,6 +68,17 @@ test("scans of the empty lanes of many groups need few queries, and find a store
   assert.ok(queries < 700, `${queries} queries for 2,000 lanes`);
 });
 
+test("new jobs behind the stored jobs of many groups need few queries", () => {
+  const lanes = Array.from({ length: 100 }, (_, at) => `q/due/_g.${at}.`);
+  const stored = lanes.map((lane) => `${lane}1`);
+  const queries = queriesOf(stored, (scene) => {
+    for (let time = 2_000; time < 2_050; time++)
+      for (const lane of lanes) scene.put(lane + time, "v");
+    for (const key of stored) assert.ok(scene.get(key));
+  });
+  assert.ok(queries < 1_000, `${queries} queries for 5,000 jobs`);
+});
+
 test("the states of queues are listed as in a map, whenever the rows are flushed", () => {
   withScene((scene) => {
     const random = new Random(2);
@@ -104,7 +115,7 @@ test("the states of queues are listed as in a map, whenever the rows are flushed
 
 test("keys that come and go are found as in a map, whenever the rows are flushed", () => {
   // UTF-16 would put the second before the first.
-  const starts = ["\u{fffd}", "\u{1f600}", "a", "z"];
+  const starts = ["\u{fffd}", "\u{1f600}", "a", "q/due/_g.", "z"];
   withScene((scene) => {
     const random = new Random(1);
     const drawKey = (): string => `${random.pick(starts)}${random.below(40)}`;

@@ -213,7 +213,7 @@ export const mayBeJobState = (key: string): boolean => key.includes("/due/");
 export function duePrefixOf({ start, end }: KeyRange): string | null {
   const at = start.lastIndexOf("/due/");
   if (at < 0) return null;
-  const prefix = duePrefix(start.slice(0, at));
+  const prefix = start.slice(0, at + "/due/".length);
   // The zero follows the slash.
   return end.startsWith(prefix) || end === `${prefix.slice(0, -1)}0` ? prefix : null;
 }
@@ -221,7 +221,7 @@ export function duePrefixOf({ start, end }: KeyRange): string | null {
 export const dueKey = (queue: string, token: string): string => duePrefix(queue) + token;
 
 export const tokenOfDueKey = (queue: string, key: string): string =>
-  key.slice(duePrefix(queue).length);
+  key.slice(queue.length + "/due/".length);
 
 export const jobValueKey = (queue: string, id: string): string => `${queue}/job/${id}`;
 

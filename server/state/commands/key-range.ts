@@ -49,6 +49,12 @@ export function compareKeys(a: string, b: string): number {
   return a.length - b.length;
 }
 
+const highUnit = /[\ud800-\uffff]/;
+
+/** Tells which keys are not before `bound`. The order of JavaScript is faster, and differs only if both keys have a unit from U+D800 on. */
+export const isFrom = (bound: string): ((key: string) => boolean) =>
+  highUnit.test(bound) ? (key) => compareKeys(key, bound) >= 0 : (key) => key >= bound;
+
 /** Ranks surrogates after all other UTF-16 units, because they encode the code points from U+10000. */
 const rank = (unit: number): number =>
   unit >= 0xe000 ? unit - 0x800 : unit >= 0xd800 ? unit + 0x2000 : unit;

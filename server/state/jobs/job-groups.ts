@@ -73,9 +73,14 @@ export interface StoredGroup {
   rest?: string | undefined;
 }
 
-/** `row` is the hidden row of the group, or null if there is none. */
-export function groupIn(row: Row | null): StoredGroup {
+/** The groups that this process has written, by their bytes. Each job reads its group three times. */
+const writtenGroups = new WeakMap<Uint8Array, Readonly<StoredGroup>>();
+
+/** Reads the hidden row of a group. Without a row, no job is outside the lane, and the search begins at its start. */
+export function groupIn(row: Row | null): Readonly<StoredGroup> {
   if (row === null) return { released: 0, front: undefined, rest: "" };
+  const written = writtenGroups.get(row.value);
+  if (written !== undefined) return written;
   const { released, front, rest } = (decodeJson(row.value) ?? {}) as Partial<StoredGroup>;
   return { released: isCount(released) ? released : 0, front, rest };
 }
@@ -126,9 +131,9 @@ export class JobGroups {
     this.#rows = rows;
   }
 
-  /** Call it after the state with this key was replaced or removed. `state` is the old state. */
-  afterRemoval(job: QueuedJob, key: string, state: Uint8Array): void {
-    if (isInGroupLane(job.lane)) return void this.#touch(job.queue, job.lane);
+  /** Call it after the state with this key was replaced or removed. `state` is the old state, or undefined for a job in a lane. */
+  afterRemoval(job: QueuedJob, key: string, state: Uint8Array | undefined): void {
+    if (state === undefined) return void this.#touch(job.queue, job.lane);
     const lane = laneOfState(state);
     if (lane === null) return;
     const group = this.#touch(job.queue, lane);
@@ -185,7 +190,9 @@ export class JobGroups {
       if (!isChanged) continue;
       if (released === 0) this.#rows.remove(key);
       else {
-        const value = encoder.encode(JSON.stringify({ released, front, rest }));
+        const stored = { released, front, rest };
+        const value = encoder.encode(JSON.stringify(stored));
+        writtenGroups.set(value, stored);
         this.#rows.put({ key, value, contentType: null }, revision);
       }
     }
@@ -206,7 +213,7 @@ export class JobGroups {
 
   /** The first job of the lane, and the key after it. */
   #firstIn({ queue, lane, laneKey }: Group, rest: string): { first: DueJob | null; next?: string } {
-    const range = { start: laneKey + rest, end: `${laneKey.slice(0, -1)}/` };
+    const range = { start: laneKey + rest, end: rangeOfGroup(queue, lane).end };
     let first: DueJob | null = null;
     let count = 0;
     for (const { key } of this.#rows.scan(range, { reverse: false, keysOnly: true })) {

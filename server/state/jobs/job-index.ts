@@ -80,9 +80,10 @@ export class IndexedJobs extends RowsLayer {
     return this.#hasJobTurns || job.turn === 0 ? job : null;
   }
 
-  /** The state that is about to be replaced or removed, if the groups need it. */
+  /** The state that is about to be replaced or removed, if the groups need it. A lane names its group itself. */
   #oldState(job: QueuedJob | null, key: string): Uint8Array | undefined {
-    return job === null || this.#groups === null ? undefined : this.#rows.get(key)?.value;
+    if (job === null || this.#groups === null || isInGroupLane(job.lane)) return undefined;
+    return this.#rows.get(key)?.value;
   }
 
   override put(row: NewRow, revision: Index, known?: QueuedJob): RowRevisions | null {
@@ -114,7 +115,7 @@ export class IndexedJobs extends RowsLayer {
     if (job === null) this.#taken?.afterOtherChange(key);
     else {
       this.#taken?.afterRemoval(job);
-      if (old !== undefined) this.#groups?.afterRemoval(job, key, old);
+      this.#groups?.afterRemoval(job, key, old);
       (this.#removed ??= new Set()).add(indexKeyOf(job.queue, job.id));
     }
     return before;

@@ -44,16 +44,21 @@ function firstFields(fields: JsonFields): JobState {
 export const releasedStateIn = (bytes: Uint8Array): JobState =>
   firstFields(fieldsOf(decodeJson(bytes)));
 
-/** The jobs of a batch usually have equal states, so the last two short states are remembered: those before and after a take. */
-let recent: readonly { readonly bytes: Uint8Array; readonly state: JobState }[] = [];
-const recentBytesMax = 256;
+/** The jobs of a queue, or of one group, usually have equal states. So short states are remembered, by a hash of their bytes. */
+const known = new Map<number, { readonly bytes: Uint8Array; readonly state: JobState }>();
+const knownMax = 2_048;
+const knownBytesMax = 256;
 
 /** Fields that are missing or invalid are left out. */
 export function jobStateIn(bytes: Uint8Array): JobState {
-  for (const known of recent) if (areEqualBytes(known.bytes, bytes)) return known.state;
+  if (bytes.length > knownBytesMax) return parsedState(bytes);
+  let hash = 0;
+  for (let at = 0; at < bytes.length; at++) hash = (31 * hash + (bytes[at] as number)) & 0xffffff;
+  const found = known.get(hash);
+  if (found !== undefined && areEqualBytes(found.bytes, bytes)) return found.state;
   const state = parsedState(bytes);
-  if (bytes.length <= recentBytesMax)
-    recent = [{ bytes: new Uint8Array(bytes), state }, ...recent.slice(0, 1)];
+  if (known.size === knownMax) known.clear();
+  known.set(hash, { bytes: new Uint8Array(bytes), state });
   return state;
 }
 

@@ -70,8 +70,6 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): 
   const usedUp = schedules.map(({ row }) => tokenOfDueKey(queue, row.key));
   const suspects: string[] = [];
   let valueBytes = 0;
-  /** Jobs with equal states share the bytes of the new state. */
-  let last: { readonly before: JobState; readonly state: Uint8Array } | undefined;
   for (let at = 0; at < count; at++) {
     // Each take may release the next job of its group, which has priority 0. So a lone group can fill the whole request.
     if (!isBeforeReleased(jobs[at])) jobs.splice(at, 0, ...releaseGroups(rows, revision));
@@ -87,11 +85,7 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): 
     valueBytes += value.byteLength;
     if (valueBytes > valueBytesMax) break;
     const before = hasJobOptions ? jobStateIn(row.value) : releasedStateIn(row.value);
-    if (last?.before !== before) {
-      const kept = step.hasJobGroups ? before : withoutGroup(before);
-      last = { before, state: jobStateBytes(takenState(kept, step.hasJobTurns)) };
-    }
-    const { state } = last;
+    const state = takenBytes(step.hasJobGroups ? before : withoutGroup(before), step);
     if (isUsedUp(before) || state.byteLength > valueBytesMax) {
       usedUp.push(tokenOfDueKey(queue, row.key));
       continue;
@@ -113,6 +107,17 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): 
   }
   const result = { op: "nextJobs", finished, taken, usedUp } as const;
   return suspects.length === 0 ? result : { ...result, suspects };
+}
+
+/** Jobs with equal states share the bytes of the new state. */
+const knownTaken = new WeakMap<JobState, Uint8Array>();
+
+function takenBytes(before: JobState, { hasJobTurns }: Step): Uint8Array {
+  if (!hasJobTurns) return jobStateBytes(takenState(before, false));
+  let bytes = knownTaken.get(before);
+  if (bytes === undefined)
+    knownTaken.set(before, (bytes = jobStateBytes(takenState(before, true))));
+  return bytes;
 }
 
 const isBeforeReleased = (job: DueJob | undefined): boolean =>
