@@ -3,7 +3,7 @@
  * of the method. If they lack the feature `job-groups`, such a job would hold up the later jobs of its object.
  */
 
-import { KvError } from "../values/error.ts";
+import { isPassing, KvError } from "../values/error.ts";
 import type { ObjectHost } from "./object-host.ts";
 
 /** A feature stays enabled. */
@@ -18,7 +18,9 @@ export async function requireGroups(host: ObjectHost, key: string): Promise<void
     await host.kv.txn().otherwise(job).commit();
     confirmed.add(host);
   } catch (error) {
-    // Another failure says nothing about groups, and the transaction of the method has its own.
-    if (!KvError.is(error) || error.field?.endsWith("group") === true) throw error;
+    if (!KvError.is(error)) throw error;
+    // After an outage, the transaction of the method might succeed unchecked. Other failures would reject it too.
+    if (isPassing(error) || error.field?.endsWith("group") === true)
+      throw error.withOutcome("not_applied");
   }
 }

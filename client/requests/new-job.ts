@@ -36,7 +36,7 @@ export interface AddOptions {
 /** `add`, `adding` and `self.addJob` obey these options only with `edition: 2027`. */
 export interface GroupOptions {
   /**
-   * The groups of a queue take turns, and the jobs of a group start in the order of adding. A group has the form of an `id`. Not
+   * The groups of a queue take turns, and the jobs of a group are taken in the order of adding. A group has the form of an `id`. Not
    * together with `delay`, `at` or a `priority` other than 0.
    */
   readonly group?: JobId;

@@ -190,20 +190,24 @@ for (const queue of ["{hooks}", "{customer/7}hooks"]) {
     ));
 }
 
-test("without the feature, an object stores no job with a group for another shard key", () =>
-  simulate({ keyspace: { shards: 2, replicas: 1 }, seeds: 1, edition: 2027 }, async (lab) => {
-    let isHeld = true;
-    const held: ClientRelay = ({ body }, send) =>
-      isHeld && String(body).includes('"group"') ? refusal(409, "conflict", "group") : send();
-    const { kv } = relayedClient(lab, held, { edition: 2027, keyspace: "test" });
-    const seven = kv.object(customer, "7");
-    const error = await rejection(seven.add("{hooks}", [inOrder]));
-    assert.equal([error.code, error.outcome], ["conflict", "not_applied"]);
-    assert.is(await kv.count({ prefix: "customer/" }), 0);
-    isHeld = false;
-    await seven.add("{hooks}", [inOrder]);
-    assert.ok(await kv.get("customer/7"));
-  }));
+for (const [when, status, code, field] of [
+  ["without the feature", 409, "conflict", "group"],
+  ["while the feature is unknown", 503, "no_leader", undefined],
+] as const)
+  test(`${when}, an object stores no job with a group for another shard key`, () =>
+    simulate({ keyspace: { shards: 2, replicas: 1 }, seeds: 1, edition: 2027 }, async (lab) => {
+      let isHeld = true;
+      const held: ClientRelay = ({ body }, send) =>
+        isHeld && String(body).includes('"group":"any"') ? refusal(status, code, field) : send();
+      const { kv } = relayedClient(lab, held, { edition: 2027, keyspace: "test" });
+      const seven = kv.object(customer, "7");
+      const error = await rejection(seven.add("{hooks}", [inOrder]));
+      assert.equal([error.code, error.outcome], [code, "not_applied"]);
+      assert.is(await kv.count({ prefix: "customer/" }), 0);
+      isHeld = false;
+      await seven.add("{hooks}", [inOrder]);
+      assert.ok(await kv.get("customer/7"));
+    }));
 
 test("without the edition, an object cannot add a job with a group", () =>
   simulate({ objects: [customer], seeds: 1 }, async (lab) => {

@@ -128,7 +128,7 @@ export const newJobFields = {
   ),
   group: optionalField(
     jobNameField(jobIdBytesMax, "NAME"),
-    "The groups of a queue take turns, and the jobs of a group start in the order of adding. Not with `delay`, `at` or `priority`.",
+    "The groups of a queue take turns, and the jobs of a group are taken in the order of adding. Not with `delay`, `at` or `priority`.",
   ),
   groupMax: optionalField(
     withTraits(countField(1, groupMaxMax), { label: "N" }),
@@ -149,7 +149,7 @@ function groupProblem(
   }
   const name = delay ? "delay" : at !== undefined ? "at" : priority ? "priority" : null;
   if (name === null) return null;
-  const detail = `the jobs of a group start in the order of adding; leave out \`${prefix}${name}\` or \`${prefix}group\``;
+  const detail = `the jobs of a group are taken in the order of adding; leave out \`${prefix}${name}\` or \`${prefix}group\``;
   return badRequest(detail, prefix + name);
 }
 

@@ -91,7 +91,7 @@ const addJob = operation({
       keepId: "the id stays taken for this time after the job has ended (default: 1d)",
       keepResult: contentFlags.keepResult,
       idUntil: "free the id when the job is taken, or has ended: taken or ended",
-      group: "groups take turns, and the jobs of a group start in their order",
+      group: "groups take turns, and the jobs of a group are taken in their order",
       groupMax: "start the job only while fewer than N earlier jobs of its group are unfinished",
     },
     explain: olderNodeText,

@@ -16,10 +16,10 @@ import {
   valueKeyOfJob,
   type JobClocks,
 } from "../../state/commands/job-rows.ts";
-import type { KeyRange } from "../../state/commands/key-range.ts";
+import { prefixRange, type KeyRange } from "../../state/commands/key-range.ts";
 import { valueBytesMax } from "../../state/commands/row.ts";
 import type { RateLimit } from "../../state/jobs/job-gate.ts";
-import { groupIn, groupKeyOf, laneOfGroup, rangeOfGroup } from "../../state/jobs/job-groups.ts";
+import { groupIn, groupKeyOf, laneOfGroup } from "../../state/jobs/job-groups.ts";
 import { jobStateIn } from "../../state/jobs/job-state.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import { clocksOf, type JobSurroundings } from "../../store/job-surroundings.ts";
@@ -185,7 +185,8 @@ function rangesToList(
         end: state === "due" ? due.end : later.end,
       };
     });
-  if (hasGroups && hasDue) ranges.push({ lane: groupLanes, ...rangeOfGroup(queue, groupLanes) });
+  if (hasGroups && hasDue)
+    ranges.push({ lane: groupLanes, ...prefixRange(dueKey(queue, groupLanes)) });
   const own = from !== undefined && isInGroupLane(from) ? groupLanes : from;
   return ranges.map(({ lane, ...range }) => ({
     ...range,

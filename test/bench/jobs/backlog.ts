@@ -30,7 +30,7 @@ const ratioMax = 2;
 const queuePath = "/v1/jobs/bench";
 const newJob = { value: "x".repeat(100) };
 const groupOf = { none: () => undefined, one: () => "one", each: () => randomUUID() }[flags.groups];
-if (groupOf === undefined) throw new Error("--groups is none, one or each");
+if (groupOf === undefined) throw new Error('--groups is "none", "one" or "each"');
 const addersAtOnce = 4;
 /** A scrape that follows another one at once waits for the next check of the cluster. */
 const scrapes = { count: 10, pauseMs: 150 };
