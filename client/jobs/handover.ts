@@ -5,7 +5,7 @@ import { jsonPost } from "../requests/request-parts.ts";
 import { bytesOfJson } from "../values/entry.ts";
 import { isOutage, KvError } from "../values/error.ts";
 import { elapsedMs, thisMoment } from "../values/time.ts";
-import { renewedToken } from "./job-hold.ts";
+import { renewedToken } from "./job-token.ts";
 import { idInToken, occurrenceOf, queueOfPath, withKey } from "./job-port.ts";
 import type { HeldJob, TakingPort } from "./job-port.ts";
 import { outlastOutages } from "./outages.ts";

@@ -19,8 +19,9 @@ import { warnOnce } from "../values/warning.ts";
 import { reasonOf } from "./failure-reason.ts";
 import type { JobBatches, JobPlace } from "./job-batches.ts";
 import { asErrorOfResult, type JobCodecs } from "./job-codecs.ts";
-import { cancelledText, givingBack, JobHold, type JobStep } from "./job-hold.ts";
+import { cancelledText, givingBack, JobHold } from "./job-hold.ts";
 import type { HeldJob, JobPort } from "./job-port.ts";
+import type { JobStep } from "./job-token.ts";
 import { committing, Job } from "./job.ts";
 import type { Patience } from "./outages.ts";
 

@@ -15,8 +15,9 @@ import { badArgument, decoded } from "../values/error.ts";
 import type { Duration } from "../values/time.ts";
 import { reasonOf, sendReason } from "./failure-reason.ts";
 import type { JobCodecs } from "./job-codecs.ts";
-import { explainLoss, givingBack, type JobHold, type JobStep } from "./job-hold.ts";
+import { explainLoss, givingBack, type JobHold } from "./job-hold.ts";
 import { idInToken, queueOfPath, type JobOccurrence } from "./job-port.ts";
+import type { JobStep } from "./job-token.ts";
 import { assignOwn } from "../values/newer-members.ts";
 
 export interface FinishOptions<R = unknown> {
@@ -89,7 +90,7 @@ export class Job<T = Uint8Array, R = unknown> {
 
   /** The number of attempts after this one: 0 in the last attempt. Undefined if there is no limit, and with nodes before 1.1.0. */
   get attemptsLeft(): number | undefined {
-    return this.#hold.held.attemptsLeft;
+    return this.#hold.attempts.left;
   }
 
   set attemptsLeft(own: number | undefined) {

@@ -10,7 +10,8 @@
  * `keysIfFailed`, or the job to the queue `NAME/failed`.
  *
  *   job.ts              a job that was taken
- *   job-hold.ts         its token and its lease
+ *   job-hold.ts         its lease, and the ways to end it
+ *   job-token.ts        its token, which each renewal changes
  *   taking.ts           waits for one job, and takes it
  *   next-request.ts     the request that takes jobs, and its retries
  *   handover.ts         a job that was taken, but not begun

@@ -6,7 +6,7 @@
 import type { AttemptKind } from "../requests/last-attempts.ts";
 import { pause } from "../values/time.ts";
 import { persistent, returnedToken } from "./handover.ts";
-import { renewedToken } from "./job-hold.ts";
+import { renewedToken } from "./job-token.ts";
 import type { HeldJob, JobPort } from "./job-port.ts";
 
 const delayMsMin = 2_000;
