@@ -12,6 +12,7 @@
 import { incarnationOf, memberNamed } from "../../lab/process/directories.ts";
 import { labOptions } from "../../lab/process/options.ts";
 import { SeededRandom } from "../../lab/world/random.ts";
+import { after } from "../../client/values/time.ts";
 import { systemClock } from "../../node/process/system.ts";
 import { ReplicaStore } from "../../server/app/replica-store.ts";
 import { assert } from "../../server/base/assert.ts";
@@ -211,6 +212,12 @@ export class TestStore extends ReplicaStore {
   }
 }
 
+/** No socket keeps the process alive. So the pauses of a read that takes long must do that, or the test would end without a result. */
+const realTimers: Clock = {
+  ...systemClock,
+  after: (ms, run) => (ms < 1_000 ? { cancel: after(ms, run) } : systemClock.after(ms, run)),
+};
+
 /** The replica of a `TestStore`, with its files and its clocks. */
 class LoneNode {
   timeMs = 0;
@@ -225,7 +232,7 @@ class LoneNode {
   readonly #due: (() => void)[] = [];
   #tick = (): void => {};
 
-  constructor({ timers = systemClock, lacks = [] }: TestStoreOptions) {
+  constructor({ timers = realTimers, lacks = [] }: TestStoreOptions) {
     const wallMs = (): number => this.timeMs + this.wallAheadMs;
     const soon = (run: () => void): void => {
       if (this.#due.push(run) === 1) void Promise.resolve().then(() => this.#settle());
