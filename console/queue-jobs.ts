@@ -1,6 +1,7 @@
-/** The requests about one queue: its status, pages of its jobs and schedules, and the changes that a person can make. */
+/** The requests about one queue: its status, pages of its jobs and schedules, the steps of a job, and the changes that a person can make. */
 
 import type { JsonEntry } from "../client/values/entry.ts";
+import type { StepRecord } from "../client/values/step-records.ts";
 import { askNode, change, withQuery } from "./api.ts";
 import { dataPath } from "./keyspace-choice.ts";
 import { pageLines } from "./paged-table.ts";
@@ -35,6 +36,10 @@ export interface ListedJob extends JobValue {
   readonly waitsInGroup?: boolean;
   /** The number of jobs that wait because its group is at its limit. */
   readonly holdsUp?: number;
+  readonly hasSteps?: boolean;
+  /** The names of its waiting steps, if it is suspended. */
+  readonly waitsFor?: readonly string[];
+  readonly waitingSinceMs?: number;
 }
 
 export interface ListedSchedule extends JobValue {
@@ -69,6 +74,11 @@ export async function jobsPage(
     asked.after = page.next;
   }
 }
+
+export const stepsOfJob = (queue: string, id: string, signal: AbortSignal) =>
+  askNode<{ records: StepRecord[]; wallMs: number }>(withQuery(queuePath(queue, "steps"), { id }), {
+    signal,
+  });
 
 export const schedulesPage = (queue: string, after: string | undefined, signal: AbortSignal) =>
   askNode<{ schedules: ListedSchedule[]; next: string | null }>(

@@ -12,6 +12,7 @@ import {
   momentText,
   relativeText,
 } from "./format.ts";
+import { jobStepsView } from "./job-steps.ts";
 import { keysFrom } from "./listing.ts";
 import {
   choiceBar,
@@ -55,7 +56,8 @@ const groupsText = ({ waitingInGroups }: QueueStatus): string =>
   waitingInGroups ? `${amountText(waitingInGroups, "job")} waiting in groups` : "";
 
 export function queuesView(view: OpenView): View {
-  const name = view.query.get("name");
+  const [name, id] = [view.query.get("name"), view.query.get("job")];
+  if (name && id) return jobStepsView(view, name, id);
   return name ? oneQueue(view, name) : allQueues(view);
 }
 
@@ -128,11 +130,20 @@ function valueCell(content: JobValue): HTMLElement {
   return h(isText ? "div.cut" : "div.cut.quiet", text);
 }
 
-/** The value of a job and, below it, the error of its last try. */
-const jobCell = (job: ListedJob): HTMLElement =>
+/** The value of a job and, below it, its group, its steps, what it waits for, and the error of its last try. */
+const jobCell = (queue: string, job: ListedJob): HTMLElement =>
   h(
     "div.job",
     valueCell(job),
+    job.group !== undefined && h("div.cut.quiet", `group ${keyText(job.group)}`),
+    job.waitsInGroup === true && h("div.quiet", "waits for earlier jobs"),
+    job.holdsUp !== undefined && h("div.warn", `holds up ${amountText(job.holdsUp, "job")}`),
+    job.hasSteps === true && stepsLink(queue, job),
+    job.waitsFor !== undefined &&
+      h(
+        "div.quiet",
+        `waits for ${job.waitsFor.map(keyText).join(", ")} since ${momentText(job.waitingSinceMs ?? 0)}`,
+      ),
     job.error &&
       h("div.error.bad", job.error.replaceAll(/[^\S\n]/g, " ").replaceAll(/.+/g, keyText)),
   );
@@ -147,13 +158,10 @@ function idCell(queue: string, { id, uniqueId }: ListedJob): HTMLElement {
   return nameLink(viewAddress("key", { name: jobValueKey(queue, id) }), id);
 }
 
-const groupCell = ({ group, waitsInGroup, holdsUp }: ListedJob): HTMLElement =>
-  h(
-    "div",
-    group !== undefined && h("span.name", keyText(group)),
-    waitsInGroup === true && h("div.quiet", "waits for earlier jobs"),
-    holdsUp !== undefined && h("div.warn", `holds up ${amountText(holdsUp, "job")}`),
-  );
+function stepsLink(name: string, { id, uniqueId = id }: ListedJob): HTMLElement {
+  const href = viewAddress("queues", { name, job: uniqueId });
+  return h("a", { href, "aria-label": `Steps of job ${keyText(id)}` }, "Steps");
+}
 
 function timeOf({ dueInMs, endedAtMs }: ListedJob): string {
   if (dueInMs !== undefined) return relativeText(dueInMs);
@@ -213,17 +221,16 @@ function oneQueue({ query, signal }: OpenView, name: string): View {
     const lines = jobs.map((job): LiveRow => [
       job.uniqueId ?? job.id,
       idCell(stage === "failed" ? failedQueue(name) : name, job),
-      jobCell(job),
+      jobCell(name, job),
       timeOf(job),
       countText(job.attempts),
       String(job.priority),
-      groupCell(job),
       () => hasButtons && buttons(job),
     ]);
     return { lines, cursor: next ?? undefined };
   };
 
-  const columns = ["Job", "Value", timeColumns[stage], "Tries", "Priority", "Group", ""];
+  const columns = ["Job", "Value", timeColumns[stage], "Tries", "Priority", ""];
   const empty =
     stage === "failed"
       ? "No failed job is kept here."

@@ -17,7 +17,7 @@ const mayBeWaived = ({ attempt, lostLeases = Infinity }: HeldJob): boolean =>
 export class AttemptCount {
   wantsWaiver = false;
   readonly #port: JobPort;
-  readonly #held: HeldJob;
+  #held: HeldJob;
   /** Whether the nodes have stored the attempt as waived. Null if a request may have changed that. */
   #isWaived: boolean | null = false;
 
@@ -34,6 +34,14 @@ export class AttemptCount {
   /** Whether the nodes certainly count the running attempt. */
   get counts(): boolean {
     return this.#isWaived === false;
+  }
+
+  /** Call it when a stored step has made the running attempt the first one, and has cleared the lost leases. */
+  restore(): void {
+    const { attempt, attemptsLeft: left } = this.#held;
+    const attemptsLeft = left === undefined ? undefined : left + attempt - 1;
+    this.#held = { ...this.#held, attempt: 1, attemptsLeft, lostLeases: undefined };
+    this.#isWaived = false;
   }
 
   /** Rejects only after an outage. If the nodes reject the write, the job must still be given back. */

@@ -188,6 +188,17 @@ export class JobHold {
     };
   }
 
+  /** Sends a request that does not end the job, until a node responds. Renewals continue between the tries. */
+  whileHeld<T>(patience: Patience, step: JobStep<T>): Promise<T> {
+    const send = async (): Promise<T> => {
+      this.#checkHeld();
+      // With an outdated token, the job would seem lost.
+      await this.#token.ascertain();
+      return step(this.#token.text);
+    };
+    return outlastOutages(() => this.#token.inTurn(send), patience);
+  }
+
   /** Sends nothing if `tryToEnd` has ended the job. If no node responds, `settle` sends `again`. */
   async end(step: JobStep, again: JobStep = step): Promise<void> {
     this.#checkTimeout();
@@ -204,8 +215,7 @@ export class JobHold {
 
   /** `hasEnded` tells from the result of `step` whether the job has ended. Without it, each result ends the job. */
   async tryToEnd<T>(step: JobStep<T>, hasEnded?: (result: T) => boolean): Promise<T> {
-    this.#checkTimeout();
-    if (this.isOver) throw notHeld("an earlier call has ended it or given it back");
+    this.#checkHeld();
     const trying = this.#token.inTurn((token) => this.#try(step, token, hasEnded));
     this.#trying = trying;
     try {
@@ -293,6 +303,11 @@ export class JobHold {
       if (KvError.is(error, "not_found")) this.#isCancelled ||= this.hasLease;
       throw error;
     }
+  }
+
+  #checkHeld(): void {
+    this.#checkTimeout();
+    if (this.isOver) throw notHeld("an earlier call has ended it or given it back");
   }
 
   #checkTimeout(): void {

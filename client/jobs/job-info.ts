@@ -42,6 +42,9 @@ export interface JobInfo<T = Uint8Array, R = unknown> {
   readonly waitsInGroup?: boolean;
   /** Only in `list`: the number of jobs that wait because the group of this job is at its `groupMax`. */
   readonly holdsUp?: number;
+  /** Set if the job is suspended: the names of its waiting steps, at most eight. Its state is `delayed`. */
+  readonly waitsFor?: readonly string[];
+  readonly waitingSince?: Date;
   /** Missing if the job has finished. Reading it throws `undecodable` if the codec cannot decode it. */
   readonly value?: T;
   readonly contentType?: string;
@@ -60,8 +63,11 @@ export interface JobResultOptions extends CallOptions {
 }
 
 interface JobInfoJson
-  extends StoredJson, Omit<JobInfo, "endedAt" | "schedule" | "result" | keyof StoredJson> {
+  extends
+    StoredJson,
+    Omit<JobInfo, "endedAt" | "waitingSince" | "schedule" | "result" | keyof StoredJson> {
   readonly endedAtMs?: number;
+  readonly waitingSinceMs?: number;
   readonly schedule?: unknown;
   /** False if the time for which the result was kept is over. */
   readonly keepsResult?: boolean;
@@ -91,6 +97,8 @@ function infoOf(json: JobInfoJson, codecs: JobCodecs): JobInfo<unknown> {
     ...(json.groupMax !== undefined && { groupMax: json.groupMax }),
     ...(json.waitsInGroup !== undefined && { waitsInGroup: json.waitsInGroup }),
     ...(json.holdsUp !== undefined && { holdsUp: json.holdsUp }),
+    ...(json.waitsFor !== undefined && { waitsFor: json.waitsFor }),
+    ...(json.waitingSinceMs !== undefined && { waitingSince: new Date(json.waitingSinceMs) }),
     ...(contentType !== undefined && { contentType }),
   };
   if ((json.value ?? json.valueBase64) !== undefined)
@@ -155,6 +163,7 @@ export async function awaitResult(
       const json = checked(job);
       seen = json.state === "due" ? "; no worker has asked for it" : `; it is ${json.state}`;
       if (json.waitsInGroup === true) seen = "; it waits for earlier jobs of its group";
+      if (json.waitsFor !== undefined) seen = `; it waits for ${JSON.stringify(json.waitsFor)}`;
       if (json.error !== undefined) seen += `. Its last error: ${json.error}`;
       // The call may have used the id in the token of the job.
       name = `the job ${JSON.stringify(json.id)}`;

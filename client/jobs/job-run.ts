@@ -5,12 +5,14 @@
  *   it throws, or its result is bad   give back, with the error as the reason
  *   the nodes reject its result       give back for the time of a lease, with the rejection as the reason
  *   it exceeds `timeout`              give back and abort `job.signal`. The handler may go on, but can no longer end the job
+ *   its steps interrupt it            suspend, give back or fail, as `job-steps.ts` decides
  *   the value cannot be decoded       fail without calling the handler, because another attempt would get the same value
  *
  * Each ending is repeated until a node responds or the worker stops. That includes a `finish` or `fail` of the handler.
  * After an outage has cut off a `commit`, the finish has the time of one call, and then the job returns to its queue.
  */
 
+import { jsonPost } from "../requests/request-parts.ts";
 import { currentContext } from "../values/call-context.ts";
 import { errorWith, isOutage, KvError } from "../values/error.ts";
 import { attempt } from "../values/read-back.ts";
@@ -21,9 +23,11 @@ import type { JobBatches, JobPlace } from "./job-batches.ts";
 import { asErrorOfResult, type JobCodecs } from "./job-codecs.ts";
 import { cancelledText, givingBack, JobHold } from "./job-hold.ts";
 import type { HeldJob, JobPort } from "./job-port.ts";
+import { JobSteps, type Interruption } from "./job-steps.ts";
 import type { JobStep } from "./job-token.ts";
-import { committing, Job } from "./job.ts";
+import { committing, type Job } from "./job.ts";
 import type { Patience } from "./outages.ts";
+import { ResumableJob } from "./resumable-job.ts";
 
 export type JobListener = (error: unknown, job: Job<unknown>) => void;
 
@@ -53,6 +57,10 @@ export class JobRun {
   /** Undefined if the handler has no time limit. */
   readonly #timeout: AbortController | undefined;
   #cancelTimer: (() => void) | undefined;
+  /** Null until the handler calls a step. */
+  #steps: JobSteps | null = null;
+  /** Ends the wait for the handler. Null once that wait is over. */
+  #leaveHandler: ((result: undefined) => void) | null = null;
 
   constructor(options: JobRunOptions, held: HeldJob, patience: Patience) {
     const { port, batches, codecs, timeoutMs } = options;
@@ -60,7 +68,18 @@ export class JobRun {
     this.#patience = patience;
     this.#timeout = timeoutMs === undefined ? undefined : new AbortController();
     this.#hold = new JobHold(port, held, this.#timeout?.signal);
-    this.#job = new Job(this.#hold, codecs, (token) => batches.finish(held, token));
+    this.#job = new ResumableJob({
+      hold: this.#hold,
+      codecs,
+      finish: (token) => batches.finish(held, token),
+      steps: () => (this.#steps ??= this.#newSteps()),
+    });
+  }
+
+  #newSteps(): JobSteps {
+    const steps = new JobSteps(this.#hold, this.#patience, () => this.#leaveHandler?.(undefined));
+    if (this.#leaveHandler === null) void steps.end(true);
+    return steps;
   }
 
   get isOver(): boolean {
@@ -102,6 +121,7 @@ export class JobRun {
       return this.#endAfter(error);
     }
     if (result === timedOut) return this.#endAfterTimeout();
+    if (this.#steps?.interruption) return this.#endInterrupted(this.#steps.interruption);
     const hasResult = result !== undefined && hold.held.wantsResult === true;
     if (hasResult) this.#warnIfTooLate(result);
     if (hold.isOver) return;
@@ -116,6 +136,37 @@ export class JobRun {
     } catch (error) {
       this.#reportLost(error, notFinished);
     }
+  }
+
+  async #endInterrupted(interruption: Interruption): Promise<void> {
+    const hold = this.#hold;
+    switch (interruption.kind) {
+      case "suspend": {
+        const { port, held } = hold;
+        const suspend: JobStep = (token) =>
+          port.write(jsonPost(`${held.path}/${token}/suspend`, interruption.suspension));
+        return this.#endWithAttempt(hold.counting(suspend), "suspended");
+      }
+      case "pause":
+        return this.#endWithAttempt(givingBack(hold, { tried: false }), "given back");
+      case "error":
+        return this.#endAfter(interruption.error);
+      case "fatal":
+        return this.#endAfter(interruption.error, { retry: false });
+      case "noSpace":
+        this.#reportLost(interruption.error, notContinued);
+        return this.#storeRejection("a step was rejected", interruption.error);
+      case "lost":
+        this.#reportLost(interruption.error, notContinued);
+        return hold.drop();
+      default:
+        return interruption satisfies never;
+    }
+  }
+
+  async #endWithAttempt(step: JobStep, what: string): Promise<void> {
+    if (!this.#hold.isOver)
+      await this.#end(step).catch((lost: unknown) => this.#reportLost(lost, what));
   }
 
   #warnIfTooLate(result: unknown): void {
@@ -153,11 +204,25 @@ export class JobRun {
     const { handler, port, queue } = this.#options;
     const guard = port.workers?.guard;
     const { token } = this.#hold.held;
-    const call = (): unknown => handler(this.#job);
+    // The guard must not watch a handler that will never continue.
+    const call = (): Promise<unknown> =>
+      new Promise((resolve, reject) => {
+        this.#leaveHandler = resolve;
+        Promise.resolve(handler(this.#job)).then(resolve, reject);
+      });
     // A handler may change its context, and the next job of this place must not inherit that.
-    const result: unknown = await currentContext().runInAsyncScope(
-      guard ? () => guard.run({ queue, token }, call) : call,
-    );
+    let result: unknown;
+    let hasReturned = false;
+    try {
+      result = await currentContext().runInAsyncScope(
+        guard ? () => guard.run({ queue, token }, call) : call,
+      );
+      hasReturned = true;
+    } finally {
+      this.#leaveHandler = null;
+      if (this.#steps !== null) await this.#steps.end(hasReturned);
+    }
+    if (this.#steps?.interruption) return undefined;
     // If the handler has not awaited a `commit` that fails, the job must not count as done.
     if (this.#hold.trying !== null) await this.#hold.trying;
     if (!this.#hold.isOver) this.#hold.commits.onReturn((text) => this.#warnOnce(text));
@@ -201,15 +266,16 @@ export class JobRun {
       if (isOfResult) return this.#endAfter(asErrorOfResult(error));
       this.#reportLost(error, notFinished);
       const isHeld = KvError.is(error) && error.code !== "conflict" && !this.#hold.isOver;
-      if (isHeld && !isOutage(error)) await this.#storeRejection(error);
+      if (isHeld && !isOutage(error))
+        await this.#storeRejection("the handler has returned, but its result was rejected", error);
       this.#hold.drop();
     }
   }
 
   /** The job waits as long as a lease lasts, because short pauses would use up its attempts before there is space again. */
-  async #storeRejection({ message }: KvError): Promise<void> {
+  async #storeRejection(what: string, { message }: KvError): Promise<void> {
     const hold = this.#hold;
-    const reason = reasonOf(`the handler has returned, but its result was rejected: ${message}`);
+    const reason = reasonOf(`${what}: ${message}`);
     // If this fails too, the job returns after its lease, which `onLost` has reported.
     await this.#end(givingBack(hold, { delay: `${hold.held.ttlMs}ms` }, reason)).catch(() => {});
   }
@@ -256,3 +322,4 @@ export class JobRun {
 }
 
 const notFinished = "finished, and may be done again";
+const notContinued = "continued";

@@ -107,12 +107,19 @@ export class Job<T = Uint8Array, R = unknown> {
   }
 
   /** Undefined unless the job was added with a `group`. */
-  get group(): string | undefined {
-    return this.#hold.held.group;
-  }
+  declare group?: string | undefined;
 
-  set group(own: string | undefined) {
-    assignOwn(this, "group", own);
+  // An accessor of a class cannot be optional, and a program that imitates a job lacks this member.
+  static {
+    Object.defineProperty(this.prototype, "group", {
+      configurable: true,
+      get(this: Job) {
+        return this.#hold.held.group;
+      },
+      set(this: Job, own: unknown) {
+        assignOwn(this, "group", own);
+      },
+    });
   }
 
   /** Why the job has failed. Undefined unless it was taken from a queue of failed jobs. */

@@ -19,6 +19,9 @@
  *   parking.ts          a job that waits for its turn after lost leases
  *   worker.ts           `work`: keeps its places busy
  *   job-run.ts          one attempt of a worker: the handler, its timeout and its result
+ *   resumable-job.ts    `step`, `sleep`, `waitFor` and `children`
+ *   job-steps.ts        runs these calls in one attempt, and interrupts it
+ *   step-store.ts       their records
  *   job-batches.ts      calls that share a request
  *   job-codecs.ts       typed values and results
  *   job-info.ts         reads jobs and results
@@ -39,6 +42,7 @@ import { escaped, wellFormed } from "../requests/request-parts.ts";
 import type { Value } from "../values/bytes.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import { millisecondsOf, pauseMsOf, type Duration } from "../values/time.ts";
+import { childQueues } from "./child-jobs.ts";
 import type { JobBatches } from "./job-batches.ts";
 import type { JobCodecs } from "./job-codecs.ts";
 import { JobHold } from "./job-hold.ts";
@@ -46,13 +50,15 @@ import { awaitResult, fetchJob, keepsNoResult, listJobs } from "./job-info.ts";
 import type { JobInfo, JobListOptions, JobResultOptions, ListedJobState } from "./job-info.ts";
 import { idInToken, type JobPort } from "./job-port.ts";
 import type { JobListener, JobRunOptions } from "./job-run.ts";
-import { Job } from "./job.ts";
+import type { Job } from "./job.ts";
 import { cancelJob, type JobCancelOptions } from "./cancelling.ts";
 import { fetchStatus, putConcurrency, putLimit, retryFailedJobs } from "./queue-control.ts";
 import type { QueueRate, QueueStatus, RetryFailedOptions } from "./queue-control.ts";
 import { QueueRequests } from "./queue-requests.ts";
+import { ResumableJob } from "./resumable-job.ts";
 import { listSchedules, putSchedule } from "./schedules.ts";
 import type { JobSchedule, ScheduleOptions, ScheduleTimes } from "./schedules.ts";
+import { checkName, jsonOfValue, valueOfJson } from "./step-values.ts";
 import { takeJob } from "./taking.ts";
 import { JobWorker } from "./worker.ts";
 
@@ -136,6 +142,7 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
       throw badArgument("`.` and `..` are not names of queues; use another name", "name");
     }
     this.#path = `/v1/jobs/${escaped(name, "name")}`;
+    childQueues.set(this, { name, codecs, txn: port.txn });
   }
 
   /** Resolves when the job is on the disks of a majority of the nodes. */
@@ -234,7 +241,8 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
     });
     if (held === undefined) return undefined;
     const hold = new JobHold(this.#port, held);
-    return new Job(hold, this.#codecs, (token) => this.#batches.finish(held, token));
+    const finish = (token: string) => this.#batches.finish(held, token);
+    return new ResumableJob({ hold, codecs: this.#codecs, finish, steps: null });
   }
 
   /**
@@ -244,10 +252,19 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
    * was taken was then passed to `handler`, or given back without using up a try, or has failed because its value is undecodable.
    * Rejects with an error of `onError` or `onLost`, or with one that another request would get too, such as `forbidden`.
    */
-  async work(
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters
+  work<IsCall extends true = true>(
+    handler: (
+      job: IsCall extends true ? ResumableJob<T, R> : Job<T, R>,
+    ) => R | void | Promise<R | void>,
+    options?: WorkOptions<T, R>,
+  ): Promise<void>;
+  // This is the released signature. With it and `IsCall`, a function of a test that passes a plain `Job` is still a `work`.
+  work(
     handler: (job: Job<T, R>) => R | void | Promise<R | void>,
-    options: WorkOptions<T, R> = {},
-  ): Promise<void> {
+    options?: WorkOptions<T, R>,
+  ): Promise<void>;
+  async work(handler: (job: never) => unknown, options: WorkOptions<T, R> = {}): Promise<void> {
     options = checkOptions("jobs.work", options, this.#port.rules);
     const { concurrency = 1, ttl = ttlMsDefault, timeout, signal } = options;
     if (!Number.isSafeInteger(concurrency) || concurrency < 1) {
@@ -335,6 +352,23 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
   async result(id: JobId, options: JobResultOptions = {}): Promise<R> {
     const requests = this.#requests("jobs.result", options);
     return (await awaitResult(requests, this.#codecs, jobIdText(id))) as R;
+  }
+
+  /**
+   * Ends the `waitFor` of this name in a job, now or when the job gets there. `value` is JSON of at most 256 KiB. Resolves to false if
+   * an earlier signal or the timeout has ended that wait. Rejects with `not_found` unless the job waits, runs or has failed.
+   */
+  async signal(
+    id: JobId,
+    name: string,
+    value?: unknown,
+    options: CallOptions = {},
+  ): Promise<boolean> {
+    const requests = this.#requests("jobs.signal", options);
+    checkName(name);
+    const json = jsonOfValue(value, "the value of a signal", this.#port);
+    const body = { id: jobIdText(id, "not_applied"), name, value: valueOfJson(json) };
+    return requests.verdict({ method: "POST", action: "signal", body }, "first");
   }
 
   /** Deletes a job that is due, delayed or failed. Resolves to false if the job is unknown, or needs `running` or `finished`. */

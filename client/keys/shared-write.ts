@@ -138,7 +138,13 @@ export function sharedGetAndDelete(
   return { op: "getdel", key, value: "", json: JSON.stringify({ then }), returnsValues: true };
 }
 
-const neverShared: ReadonlySet<unknown> = new Set(["range", "deleteRange", "addJob", "finishJob"]);
+const neverShared: ReadonlySet<unknown> = new Set([
+  "range",
+  "deleteRange",
+  "addJob",
+  "finishJob",
+  "putStep",
+]);
 
 /** Whether a batch may have the transaction. `text` is `json` as text. */
 export function isSmallTransaction(json: TransactionJson, text: string): boolean {

@@ -6,7 +6,7 @@ import { badArgument, KvError } from "../values/error.ts";
 import { callError } from "./call-error.ts";
 import type { Kind } from "./kind.ts";
 import { Refusal } from "./refusal.ts";
-import { storedJson, type NoJson, type OnLoss } from "./stored-json.ts";
+import { storedJson, type NoJson, type OnLoss } from "../values/stored-json.ts";
 
 /** Maximum characters of a schema's message and of its path. Both may repeat the argument. */
 const issueCharactersMax = 300;

@@ -15,7 +15,7 @@ import { checkedJobOptions } from "./job-options.ts";
 import type { AnyKind } from "./kind.ts";
 import { idProblem, kindForm, methodForm, remoteIdProblem } from "./object-id.ts";
 import { shardFitProblem } from "./shard-fit.ts";
-import { NoJson, storedJson, type OnLoss } from "./stored-json.ts";
+import { NoJson, storedJson, type OnLoss } from "../values/stored-json.ts";
 import { bytesBeyond, fitsInKey } from "./stored-size.ts";
 import { isRecord } from "./argument-copy.ts";
 

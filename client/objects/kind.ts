@@ -6,7 +6,7 @@
 import type { AddOptions, GroupOptions } from "../requests/new-job.ts";
 import type { StandardSchema } from "../values/codec.ts";
 import type { Duration } from "../values/time.ts";
-import type { JsonArguments, JsonOf } from "./json-types.ts";
+import type { JsonArguments, JsonOf } from "../values/json-types.ts";
 
 /** The arguments of a method are JSON. */
 export type ObjectMethod<S> = (self: Self<S>, ...args: never[]) => unknown;

@@ -15,7 +15,7 @@ import { accepts } from "./checked-arguments.ts";
 import { dueAfter, EffectInputs } from "./effect-inputs.ts";
 import type { PendingAlarm, FullSelf, AnyKind } from "./kind.ts";
 import type { NotedReads } from "./noted-reads.ts";
-import type { OnLoss } from "./stored-json.ts";
+import type { OnLoss } from "../values/stored-json.ts";
 import type { ObjectHost } from "./object-host.ts";
 import { additionOfTarget, jobNameStart } from "./outgoing-jobs.ts";
 

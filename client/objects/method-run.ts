@@ -9,7 +9,7 @@ import type { FullMethod, ObjectRows, RowsOptions, FullSelf } from "./kind.ts";
 import { effectMembers, MethodEffects, type EffectScope } from "./method-effects.ts";
 import { checkedJson, checkedState, checkedValue, parsedValue } from "./object-values.ts";
 import { listRows } from "./row-listing.ts";
-import { warnOfLoss, type OnLoss } from "./stored-json.ts";
+import { warnOfLoss, type OnLoss } from "../values/stored-json.ts";
 import { fitsInKey } from "./stored-size.ts";
 
 /** A transaction has room for this many writes of a call, the state and the results of calls. */

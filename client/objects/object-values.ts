@@ -9,7 +9,7 @@ import {
   storedJson,
   withArticle,
   type OnLoss,
-} from "./stored-json.ts";
+} from "../values/stored-json.ts";
 import { bytesBeyond } from "./stored-size.ts";
 
 /** The nodes refuse larger values. */

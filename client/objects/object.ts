@@ -12,6 +12,7 @@
  * This file is `kv/object`. It imports nothing of the server, so a definition can be bundled for a browser.
  */
 
+import type { NotInferred } from "../values/json-types.ts";
 import type { StandardSchema } from "../values/codec.ts";
 import { methodTimeoutMs } from "./method-timeout.ts";
 import { copyOf, isRecord } from "./argument-copy.ts";
@@ -25,11 +26,8 @@ import type {
   MethodSchemas,
 } from "./kind.ts";
 import { isMethodName, kindNameProblem } from "./object-id.ts";
-import { NoJson, storedJson } from "./stored-json.ts";
+import { NoJson, storedJson } from "../values/stored-json.ts";
 import { isAsyncFunction } from "./async-code.ts";
-
-/** Like `NoInfer`, which TypeScript 5.2 lacks. */
-type NotInferred<T> = [T][T extends unknown ? 0 : never];
 
 /**
  * Defines a kind of objects. An object that does not exist yet has the state `initial`. Throws a `TypeError` if the
@@ -180,7 +178,7 @@ function refuseDates(
 
 export { defineObject as object };
 export { Refusal, type RefusalFields, type RefusalOptions } from "./refusal.ts";
-export type { JsonOf } from "./json-types.ts";
+export type { JsonOf } from "../values/json-types.ts";
 export type {
   Kind,
   KindOptions,

@@ -3,7 +3,7 @@
 import { warnOnce } from "../values/warning.ts";
 import { bytesOf } from "../values/bytes.ts";
 import type { RefusalJson } from "../values/error.ts";
-import { storedJson, warnOfLoss, type NoJson, type OnLoss } from "./stored-json.ts";
+import { storedJson, warnOfLoss, type NoJson, type OnLoss } from "../values/stored-json.ts";
 
 const codeCharactersMax = 64;
 const dataBytesMax = 8_192;

@@ -15,11 +15,11 @@ import { jsonHeaders } from "../requests/request-parts.ts";
 import { textOf } from "../values/bytes.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import { argumentsJson } from "./checked-arguments.ts";
-import type { JsonArguments, JsonOf, NullForUndefined } from "./json-types.ts";
+import type { JsonArguments, JsonOf, NullForUndefined } from "../values/json-types.ts";
 import type { Kind } from "./kind.ts";
 import { isMethodName, kindNameProblem, remoteIdProblem } from "./object-id.ts";
 import { Refusal } from "./refusal.ts";
-import { warnOfLoss } from "./stored-json.ts";
+import { warnOfLoss } from "../values/stored-json.ts";
 
 /** The methods of an object without `self`. Arguments and results are JSON, so a result `undefined` arrives as null. */
 export type RemoteStub<M> = unknown extends M

@@ -4,7 +4,7 @@ import { KvError } from "../values/error.ts";
 
 /** A path such as `QUEUE/status` looks like `QUEUE/TOKEN` to these nodes. Released versions send these texts. */
 const olderTexts = [
-  /^there is no parameter `(?:id|name|running|finished)` here/,
+  /^there is no parameter `(?:id|name|running|finished|token|after)` here/,
   /^the path does not name a job/,
   /^`(?:\w+\[\d+\]\.)?(?:id|priority|at|keepId|keepResult|error|retry)` is not a known field here; the fields are (?:delay, tried|(?:op, queue, )?value, contentType, delay, retry, keysIfFailed$)/,
   /^`\w+\[\d+\]\.op` is "finishJob"; use one of/,
@@ -24,7 +24,7 @@ export function withOlderNodes(error: unknown, subject: string): unknown {
   const option = newestOptions.exec(error.field ?? "")?.[0];
   const what = option === undefined ? subject : `\`${option}\``;
   const earlier = option !== undefined || what === "jobs.concurrency" ? "1.2.0" : "1.1.0";
-  const version = option?.startsWith("group") === true ? "1.4.0" : earlier;
+  const version = /^(?:`group|job\.step|jobs\.signal)/.test(what) ? "1.4.0" : earlier;
   const detail = `${what} needs nodes of version ${version} or later; upgrade the nodes`;
   const { status, outcome } = error;
   return new KvError("not_implemented", detail, { status, outcome, cause: error });

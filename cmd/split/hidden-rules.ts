@@ -108,6 +108,7 @@ export const hiddenRules: ReadonlyMap<string, Rule> = new Map(
     job: withJob,
     taken: withJob,
     group: withState(() => groupLanes),
+    steps: withState(() => ""),
     series: byName,
     "series-page": byName,
     "series-levels": toAll,

@@ -138,7 +138,7 @@ export async function runImport(
   let isUndecoded = false;
   const options = recordOptions(flags, name, () => (isUndecoded = true));
   const source = new TextSource(bytesOf(name), encodingOf(flags));
-  const renames = new QueueRenames(flags["rename-queue"]?.split("\0") ?? []);
+  const renames = new QueueRenames(flags["rename-queue"]?.split("\0") ?? [], flags.prefix);
   const store = isDry ? null : (await patientStore(target)).store;
   const layout = store === null ? await layoutForDryRun(target) : store.layout;
   const objects = new UnfitObjects(layout);

@@ -12,6 +12,7 @@ import { sendOperation } from "../../server/api/operations/sending.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import {
   dueKey,
+  failedQueue,
   isWallLane,
   jobOfKey,
   jobValueKey,
@@ -21,9 +22,11 @@ import {
 } from "../../server/state/commands/job-rows.ts";
 import { concurrencyKey, queueOfGateRow, usedKey } from "../../server/state/jobs/job-gate.ts";
 import { laneOfState } from "../../server/state/jobs/job-groups.ts";
-import { jobStateIn } from "../../server/state/jobs/job-state.ts";
+import { jobStateIn, usesSteps } from "../../server/state/jobs/job-state.ts";
 import { heldIdOf } from "../../server/state/jobs/reused-ids.ts";
+import { pageOfKey, recordIn } from "../../server/state/jobs/step-pages.ts";
 import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
+import { renderKey } from "../../server/store/format/terminal-text.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { StoreRefused, type Batches } from "./batches.ts";
 import type { Exported } from "./entry.ts";
@@ -48,9 +51,32 @@ export function queueOfGate(key: string): string | null {
   return queue === null || queueNameProblem(queue) !== null ? null : queue;
 }
 
+/** The queue whose job has steps in this row. Null for all other rows. */
+export function queueOfPage({ key, value }: Pick<Exported, "key" | "value">): string | null {
+  const queue = pageOfKey(key)?.queue;
+  if (queue === undefined || queueNameProblem(queue) !== null) return null;
+  // A plain key may look like a page.
+  return recordIn(value.subarray(0, value.indexOf(10))) === null ? null : queue;
+}
+
 /** Whether a keyspace with this layout can have the queue. `layout` is null without shards. */
 export const fitsLayout = (queue: string, layout: ShardLayout | null): boolean =>
   layout === null || shardKeyOfPrefix(`${queue}/`, layout.depth) !== null;
+
+/** The problem if the row is the state of a child whose end could not reach its parent with this layout. Otherwise null. */
+export function partedChildText(
+  { key, value }: Pick<Exported, "key" | "value">,
+  layout: ShardLayout | null,
+): string | null {
+  const job = layout && jobIn(key);
+  const parent = job && jobStateIn(value).parent;
+  if (!layout || !job || !parent) return null;
+  const [own, other] = [job, parent].map(({ queue }) =>
+    shardKeyOfPrefix(`${queue}/`, layout.depth),
+  );
+  if (own === other || own === null || other === null) return null;
+  return `jobs of the queue ${renderKey(parent.queue)} wait for children in ${renderKey(job.queue)}, which has another shard key; give both names the same part in braces with --rename-queue, and in the programs`;
+}
 
 /** The time of the log. It is read once for each queue, so that its jobs keep their order. Each shard has a time of its own. */
 export class JobClock {
@@ -133,14 +159,23 @@ export class JobWriter implements Batches {
 
   async add(entry: Exported, line: number | null): Promise<void> {
     if (this.#keptValueKeys.has(entry.key)) return;
-    const job = jobIn(entry.key);
-    const queue = job?.queue ?? queueOfGate(entry.key);
+    const [job, page] = [jobIn(entry.key), pageOfKey(entry.key)];
+    const queue = job?.queue ?? queueOfGate(entry.key) ?? queueOfPage(entry);
     // A key is a plain one if the keyspace cannot have its queue.
     if (queue === null || !fitsLayout(queue, this.#store.layout))
       return this.#batches.add(entry, line);
     // The recent takes have the times of another log, and must not replace the takes of this cluster.
     if (entry.key === usedKey(queue)) return;
+    // The steps of a failed job stay in its first queue.
+    const isKept = (each: string): boolean =>
+      this.#keptValueKeys.has(jobValueKey(each, page?.id ?? ""));
+    if (page !== null && [queue, failedQueue(queue)].some(isKept)) return;
     this.#checkedLine = line;
+    const detail = partedChildText(entry, this.#store.layout);
+    if (detail !== null)
+      throw new StoreRefused({ ok: false, code: "conflict", detail, outcome: "not_applied" });
+    if (page !== null || (job !== null && usesSteps(jobStateIn(entry.value))))
+      await this.#target.requireSteps(queue);
     const isNewer =
       job?.lane === scheduleLane
         ? isNewerSchedule(entry.value)

@@ -22,11 +22,11 @@ export const baseOfQueue = (queue: string): string =>
     ? baseOfQueue(queue.slice(0, -failedEnd.length))
     : queue;
 
-/** The queue in the key of a state, a value, a result, a pause, a limit or a receipt. Null for all other keys. */
+/** The queue in the key of a state, a value, a result, steps, a pause, a limit or a receipt. Null for all other keys. */
 const queueOfKey = (key: string): string | null =>
   jobIn(key)?.queue ??
   queueOfGate(key) ??
-  /^(.+)\/job\/[\w-]{1,64}(?:\.done|\.result)?$/s.exec(key)?.[1] ??
+  /^(.+)\/job\/[\w-]{1,64}(?:\.done|\.result|\.steps\d{3})?$/s.exec(key)?.[1] ??
   // Without its receipt, a job that is halfway between two shards would be added twice.
   /^(.+)\/receipt\/[\da-f]{32}$/s.exec(key)?.[1] ??
   null;
@@ -48,9 +48,11 @@ export class QueueRenames {
   /** The new names that the input has as queues too. Jobs with equal ids collide there. */
   readonly merged: Set<string> = new Set();
   readonly #used = new Set<string>();
+  readonly #prefix: string;
 
-  /** `texts` are the values of the flag. Throws a `UsageError`. */
-  constructor(texts: readonly string[]) {
+  /** `texts` are the values of the flag. The keys already begin with `prefix`, but the names in their values lack it. Throws a `UsageError`. */
+  constructor(texts: readonly string[], prefix = "") {
+    this.#prefix = prefix;
     for (const text of texts) {
       const [, from = "", to = ""] = /^(.*)=([^=]*)$/s.exec(text) ?? [];
       const flag = `--rename-queue ${shownValue(text)}`;
@@ -97,7 +99,7 @@ export class QueueRenames {
   }
 
   row<T extends { readonly key: string; readonly value: Uint8Array }>(row: T): T {
-    if (this.names.size === 0) return row;
+    if (this.names.size === 0 && this.#prefix === "") return row;
     if (placeOfRecordKey(row.key)?.type === "outgoing") {
       const call = this.#redirected(decodeJson(row.value));
       return call === null ? row : { ...row, value: jsonBytes(call) };
@@ -105,13 +107,22 @@ export class QueueRenames {
     const from = queueOfKey(row.key);
     if (from === null) return row;
     const to = this.queue(from);
-    if (to === from) return row;
-    const state = jobIn(row.key) && withFailureKeysMoved(decodeJson(row.value), from, to);
+    const json = jobIn(row.key) && decodeJson(row.value);
+    const moved = to === from ? null : withFailureKeysMoved(json, from, to);
+    const state = this.#withParentMoved(moved ?? json) ?? moved;
     return {
       ...row,
       key: to + row.key.slice(from.length),
       value: state === null ? row.value : jsonBytes(state),
     };
+  }
+
+  /** Null unless this is the state of a child whose parent's queue gets another name. */
+  #withParentMoved(state: unknown): RecordFields | null {
+    if (!isObject(state) || !isObject(state["parent"])) return null;
+    const { queue: from } = state["parent"];
+    const queue = typeof from === "string" ? this.queue(this.#prefix + from) : from;
+    return queue === from ? null : { ...state, parent: { ...state["parent"], queue } };
   }
 
   /** Null unless the record of an outgoing call has a job for a renamed queue. */

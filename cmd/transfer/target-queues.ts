@@ -1,6 +1,9 @@
 /** The queues of the cluster into which an import stores jobs. */
 
 import type { ShardLayout } from "../../client/values/shard-key.ts";
+import { sendOperation } from "../../server/api/operations/sending.ts";
+import { olderNodeText } from "../../server/features/jobs/job-text.ts";
+import { getSteps } from "../../server/features/jobs/step-operations.ts";
 import { sendTransaction } from "../../server/features/keys/transaction.ts";
 import {
   duePrefix,
@@ -34,6 +37,7 @@ export class TargetQueues {
   readonly #takenIds = new Map<string, ReadonlySet<string>>();
   #hasOptions = false;
   #hasGroups = false;
+  #hasSteps = false;
   #hasTurns: boolean | null = null;
 
   constructor(store: JobStore) {
@@ -98,6 +102,18 @@ export class TargetQueues {
     this.#hasGroups ||= await this.#accepts(queue, jobToken(0, "_", laneOfGroup("_")));
     if (this.#hasGroups) return;
     const has = `the queue ${renderKey(queue)} has jobs with a group, which this cluster would ignore`;
+    const detail = `${has}; upgrade all nodes to version 1.4.0 or later first, without --features-of`;
+    throw new StoreRefused({ ok: false, code: "conflict", detail, outcome: "not_applied" });
+  }
+
+  /** Throws a `StoreRefused` unless the cluster has the feature `step-records`. Without it, nothing wakes a suspended job. */
+  async requireSteps(queue: string): Promise<void> {
+    if (this.#hasSteps) return;
+    const found = await sendOperation(this.#store, getSteps, { queue, id: "_" });
+    this.#hasSteps = found.ok || found.code === "not_found";
+    if (found.ok || this.#hasSteps) return;
+    if (found.code !== "conflict" && olderNodeText(found) === null) throw new StoreRefused(found);
+    const has = `the queue ${renderKey(queue)} has jobs with steps, which this cluster would ignore`;
     const detail = `${has}; upgrade all nodes to version 1.4.0 or later first, without --features-of`;
     throw new StoreRefused({ ok: false, code: "conflict", detail, outcome: "not_applied" });
   }

@@ -1,7 +1,7 @@
 /**
  * Leaves out the jobs of queues that a keyspace with shards cannot have, because their names have no whole shard key. A job has
  * two keys, and neither is stored. An export has the key with the due time first, but other input may have the value first.
- * Schedules and remembered jobs with their results are such pairs too. The pause and the rate limit of the queue are left out as well.
+ * Schedules and remembered jobs with their results are such pairs too. The pause, the rate limit and the steps of the queue are left out as well.
  *
  * The queue of the failed jobs has one more segment, so it may fit. Its jobs are stored then, and a note names them.
  */
@@ -12,7 +12,7 @@ import { counted } from "../../server/store/format/counted.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
 import type { Batches } from "./batches.ts";
 import { listed, listedMax, type Exported } from "./entry.ts";
-import { fitsLayout, jobIn, queueOfGate } from "./jobs.ts";
+import { fitsLayout, jobIn, queueOfGate, queueOfPage } from "./jobs.ts";
 import type { PendingCallWriter } from "./pending-calls.ts";
 import { baseOfQueue, type QueueRenames } from "./queue-renames.ts";
 
@@ -145,10 +145,10 @@ export class UnfitQueueFilter implements Batches {
   }
 }
 
-/** `valueKey` is the other key of a job, and null for a pause or a rate limit. Null if the entry may be a plain key. */
+/** `valueKey` is the other key of a job, and null for a pause, a rate limit or steps. Null if the entry may be a plain key. */
 export function partOfQueue(entry: Exported): { queue: string; valueKey: string | null } | null {
-  const gated = queueOfGate(entry.key);
-  if (gated !== null) return { queue: gated, valueKey: null };
+  const owner = queueOfGate(entry.key) ?? queueOfPage(entry);
+  if (owner !== null) return { queue: owner, valueKey: null };
   const job = jobIn(entry.key);
   if (job !== null && hasJobState(entry))
     return { queue: job.queue, valueKey: jobValueKey(job.queue, job.id) };

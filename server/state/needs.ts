@@ -34,7 +34,7 @@ import {
 import { heldDatesKey, leaseKey, leaseOfKey, placeKey, queuePrefix } from "./rows/hidden-rows.ts";
 import type { FieldIndex } from "./indexes/index-list.ts";
 import { needOfIndexCommand, trialNeedsOf, withIndexNeeds } from "./keys/index-write-needs.ts";
-import { needOfGroups, needsOfLane, needsOfTakenJob } from "./keys/job-needs.ts";
+import { needOfRelatedJobs, needsOfLane, needsOfStep, needsOfTakenJob } from "./keys/job-needs.ts";
 import { indexKeyOf } from "./jobs/job-index.ts";
 import { rangesOfStem } from "./jobs/reused-ids.ts";
 import { keysOfId } from "./jobs/single-jobs.ts";
@@ -187,7 +187,7 @@ class NeedList {
       case "delete":
       case "getdel": {
         const job = jobOfKey(operation.key);
-        if (job !== null) this.needs.push(needOfGroups(job.queue, [tokenOf(job)]));
+        if (job !== null) this.needs.push(needOfRelatedJobs(job.queue, [tokenOf(job)]));
         return this.#key(operation.key, "delete");
       }
       case "touch":
@@ -233,7 +233,7 @@ class NeedList {
         const { queue, finish, take } = operation;
         this.#ofJobs(finish, (list, token) => list.#finishedJob(queue, token));
         if (take > 0) this.#dueJobs(queue, take);
-        this.needs.push(needOfGroups(queue, finish, { count: take, logMs: this.#timeMs }));
+        this.needs.push(needOfRelatedJobs(queue, finish, { count: take, logMs: this.#timeMs }));
         return;
       }
       case "putJob":
@@ -241,8 +241,11 @@ class NeedList {
         return this.#ofJobs([operation], (list, each) => list.#newJob(each));
       case "cancelJob":
       case "finishJob":
-        this.needs.push(needOfGroups(operation.queue, [operation.token]));
+        this.needs.push(needOfRelatedJobs(operation.queue, [operation.token]));
         return this.#finishedJob(operation.queue, operation.token);
+      case "appendStep":
+        this.needs.push(...needsOfStep(operation));
+        return;
       default:
         return unreachable(operation);
     }

@@ -26,6 +26,8 @@ export interface JobReplica extends Pick<Store, "get" | "list"> {
   jobOptionsObstacle(): Promise<Failure | null>;
   /** Why the cluster does not have the feature `job-turns` now. Null if it has. */
   jobTurnsObstacle(): Promise<Failure | null>;
+  /** Why the cluster does not have the feature `step-records` now. Null if it has. */
+  stepRecordsObstacle(): Promise<Failure | null>;
 }
 
 export interface JobSurroundings {

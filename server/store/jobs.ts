@@ -1,6 +1,7 @@
 /** The part of the store's contract about jobs, which one program adds and another one does. */
 
 import * as v from "valibot";
+import type { JobParent } from "../state/commands/job-rows.ts";
 import type { Row } from "../state/commands/row.ts";
 import type { IdUntil } from "../state/jobs/reused-ids.ts";
 import type { Index } from "../raft/entry.ts";
@@ -33,6 +34,8 @@ export interface JobOptions {
   /** Both need the feature `job-groups`. */
   readonly group?: string | undefined;
   readonly groupMax?: number | undefined;
+  /** Only the node sets it. It needs the feature `step-records`. */
+  readonly parent?: JobParent | undefined;
 }
 
 /** The schedule that has added a job, and the wall time of the occurrence. */
@@ -48,6 +51,13 @@ export const lostJob: Failure = {
     "no job has this token now: it was finished, its lease has ended and another client has it, or it was renewed",
   field: "token",
   outcome: "not_applied",
+};
+
+export const unknownJob: Failure = {
+  ok: false,
+  code: "not_found",
+  detail: "no job with this id waits, runs or has failed; it was never added, or it has ended",
+  field: "id",
 };
 
 export interface TakenJob {

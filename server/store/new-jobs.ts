@@ -97,7 +97,7 @@ export function firstTokenOf(job: NewJob, nowMs: number, ids: Pick<JobIds, "next
 export function firstStateOf({ retryMs, keysIfFailed, options }: NewJob): JobState {
   const state = { attempt: 0, retryMs, ...(keysIfFailed.length === 0 ? {} : { keysIfFailed }) };
   if (options === undefined) return state;
-  const { id, keepIdMs, keepResultMs, schedule, group, groupMax } = options;
+  const { id, keepIdMs, keepResultMs, schedule, group, groupMax, parent } = options;
   return {
     ...state,
     id: id === undefined || (idInKeys(id) === id && !options.idUntil) ? undefined : id,
@@ -107,6 +107,7 @@ export function firstStateOf({ retryMs, keysIfFailed, options }: NewJob): JobSta
     scheduledMs: schedule?.atMs,
     group,
     groupMax,
+    parent,
   };
 }
 

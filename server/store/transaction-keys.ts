@@ -58,6 +58,10 @@ const isOfGroupLane = (each: TransactionOperation): boolean =>
 export const namesGroupLane = ({ then, otherwise }: TransactionCommand): boolean =>
   then.some(isOfGroupLane) || otherwise.some(isOfGroupLane);
 
+/** Whether the transaction needs the feature `step-records`. */
+export const appendsStep = ({ then }: TransactionCommand): boolean =>
+  then.some(({ op }) => op === "appendStep");
+
 /** Undefined if the transaction has neither a key nor a range. */
 export function firstKeyOf(transaction: TransactionCommand): string | undefined {
   const { keys, ranges } = namedIn(transaction);

@@ -4,6 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { json, type Client, type connect, type Job, type Jobs } from "../../client/client.ts";
 import type { Entry, FieldIndex, KindObjects, Series, Transaction } from "../../client/client.ts";
+import type { ResumableJob } from "../../client/jobs/resumable-job.ts";
 import type { ObjectRows } from "../../client/objects/kind.ts";
 import type { checkedMethods } from "../../client/requests/option-names.ts";
 import type { Service } from "../../node/service/service.ts";
@@ -23,6 +24,8 @@ type Methods = Omit<Client, "mirror"> &
     [M in keyof FieldIndex<Entry> as `index.${M}`]: FieldIndex<Entry>[M];
   } & {
     "job.giveBack": Job["giveBack"];
+    "job.waitFor": ResumableJob["waitFor"];
+    "job.children": ResumableJob["children"];
     "job.finish": Job["finish"];
     "job.commit": Job["commit"];
     "rows.list": ObjectRows["list"];

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { NoJson, storedJson } from "../../client/objects/stored-json.ts";
+import { NoJson, storedJson } from "../../client/values/stored-json.ts";
 import { SeededRandom } from "../../lab/world/random.ts";
 
 function resultOf(value: unknown): {

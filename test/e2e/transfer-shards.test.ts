@@ -6,6 +6,7 @@ import { connect } from "../../client/client.ts";
 import { recordKey } from "../../client/objects/call-rows.ts";
 import { deliverOutgoing } from "../../client/objects/delivery.ts";
 import { fillSampleQueue, takeFrom } from "../node/shards/sample-queue.ts";
+import { fillSteps } from "../node/shards/sample-steps.ts";
 import { Cluster } from "./cluster.ts";
 import { createKeyspaceAt, outcomeAt } from "./keyspaces.ts";
 import { scenario, shared, type Scope } from "./scope.ts";
@@ -32,16 +33,28 @@ scenario("renamed queues keep failed jobs, schedules, limits, ids and results", 
   using kv = client();
   const check = await fillSampleQueue(kv);
   const file = (await exported(scope, "{mail}")).replaceAll("{mail}", "mail");
-  const flags =
-    "--rename-queue mail={mail} --rename-queue maillimited={mail}limited --rename-queue mailgrouped={mail}grouped";
+  const flags = ["", "limited", "grouped", "parents", "children"]
+    .map((end) => `--rename-queue mail${end}={mail}${end}`)
+    .join(" ");
   const dry = await imported(scope, file, "--dry-run");
   assert.match(
     dry,
     /^0 [^]*"mail\/job\/low"[^]*would skip these queues: mail \(5 jobs, 1 schedule\)/,
   );
   assert.match(dry.replaceAll("'", ""), "import with --rename-queue mail={mail} --rename-queue");
+  const parting = flags.replace("{mail}children", "{children}");
+  assert.match(await imported(scope, file, parting), /^1 .*has another shard key.* 0 keys were/s);
   assert.match(await imported(scope, file, flags), /^0 imported \d+ keys\n$/);
   await check(kv.keyspace("shop"));
+});
+
+scenario("with --prefix, the copy of a child reports to the copy of its parent", async (scope) => {
+  using kv = client();
+  const check = await fillSteps(kv, ["own/p", "own/c"]);
+  const input = await exported(scope, "own/");
+  assert.match(await outcomeAt(scope, cluster(), "import --prefix copy/", { input }), /^0 /);
+  await check(kv, ["copy/own/p", "copy/own/c"]);
+  assert.is((await kv.jobs("own/p").get("parent"))?.state, "delayed");
 });
 
 scenario("a rename moves keysIfFailed, and no plain key", async (scope) => {

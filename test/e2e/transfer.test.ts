@@ -141,7 +141,7 @@ scenario("a queue keeps all its options, and a second import doubles nothing", a
   await assertJobs(to);
 
   await to.jobs("{mail}").schedule("leap", { every: "7d" }, "newer");
-  assert.match((await target.run("$kv import file")).err, "12 jobs were not imported");
+  assert.match((await target.run("$kv import file")).err, "13 jobs were not imported");
   const schedules = await Array.fromAsync(to.jobs("{mail}").schedules());
   assert.equal(
     schedules.map(({ value }) => new TextDecoder().decode(value)),

@@ -65,11 +65,33 @@ function scenarios(path: string): void {
     const page = await opened(scope, "#queues?keyspace=shop");
     await tableRow(page, /hooks.* 2 jobs waiting in groups$/).waitFor();
     await linkIn(page, "{hooks}").click();
-    await tableRow(page, / ping .* <b>7 waits for earlier jobs/)
+    await tableRow(page, / ping group <b>7 waits for earlier jobs/)
       .first()
       .waitFor();
     await linkIn(page, "Later 1").click();
-    await tableRow(page, / ping .* <b>7 holds up 2 jobs/).waitFor();
+    await tableRow(page, / ping group <b>7 holds up 2 jobs/).waitFor();
+  });
+
+  scenario("a queue shows what a job waits for, and its steps as text", async (scope) => {
+    const jobs = scene().kv.jobs("{orders}");
+    await jobs.add("pears", { id: "order 41" });
+    const stop = new AbortController();
+    const working = jobs.work(
+      async (job) => {
+        await job.step("<i>charge", () => "<b>paid");
+        await job.waitFor("<u>approval", { timeout: "3d" });
+      },
+      { signal: stop.signal },
+    );
+    const page = await opened(scope, "#queues?keyspace=shop&name={orders}&show=later");
+    await tableRow(page, / pears Steps of job order 41 waits for <u>approval since /).waitFor();
+    stop.abort();
+    await working;
+    await linkIn(page, "Steps of job order 41").click();
+    await tableRow(page, /<i>charge step done .*"<b>paid"/).waitFor();
+    await tableRow(page, /<u>approval waitFor until /).waitFor();
+    await jobs.cancel("order 41");
+    await page.getByText("This job has ended").waitFor();
   });
 
   scenario("jobs are shown by their stage, and are retried and deleted", async (scope) => {

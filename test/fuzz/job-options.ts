@@ -1,5 +1,5 @@
 /**
- * The routes for the ids, dates, schedules, results and limits of jobs, with any fields. A program also writes nonsense into the
+ * The routes for the ids, dates, schedules, steps, results and limits of jobs, with any fields. A program also writes nonsense into the
  * rows of the queue. Every request ends without an internal error, and a request with a wrong field changes nothing.
  */
 
@@ -55,6 +55,9 @@ const stateFields = [
   "perMs",
   "group",
   "groupMax",
+  "clearedLeases",
+  "suspension",
+  "parent",
 ];
 const strayKeys = [
   "due/~paused",
@@ -68,6 +71,7 @@ const strayKeys = [
   "job/a",
   "job/a.done",
   "job/a.result",
+  "job/a.steps000",
   "failed/job/a",
 ];
 
@@ -126,6 +130,18 @@ class Requests {
     return { cron, ...this.#some(2, { timeZone: zones }) };
   }
 
+  /** The operations of a step. */
+  #step(token: string): object[] {
+    const own = this.#tape.pick<Record<string, readonly unknown[]>>([
+      { kind: ["step"], value: ["1", '","kind":"step"'] },
+      { kind: ["sleep", "wait"], untilMs: [0, 2_000_000] },
+      { kind: ["signal"] },
+      { kind: ["children"], at: [0, 1], total: [2] },
+    ]);
+    const step = { op: "putStep", queue: "q", token, ...this.#some(1, { name: ids, ...own }) };
+    return "total" in own ? [step, { op: "addJob", queue: "q", ...this.#content() }] : [step];
+  }
+
   /** Deletes a row of the queue, or changes a field of its JSON, or writes something else there. */
   #damage(): object {
     const tape = this.#tape;
@@ -136,7 +152,13 @@ class Requests {
     const text = new TextDecoder().decode(rows.get(key)?.value);
     const before = text.startsWith("{") ? (JSON.parse(text) as object) : {};
     const any = this.#anything();
-    const inner = [{ everyMs: any }, { cron: any, timeZone: "UTC" }, { atMs: any, priority: any }];
+    const inner = [
+      { everyMs: any },
+      { cron: any, timeZone: "UTC" },
+      { atMs: any, priority: any },
+      { sinceMs: 1, wakeAt: any, waitsFor: any },
+      { queue: "q", id: "a", link: any, at: 0 },
+    ];
     const field = tape.pick([any, any, [any], ...inner]);
     const value = tape.once(4)
       ? [[any, tape.edge()]]
@@ -166,6 +188,14 @@ class Requests {
       () => txn(this.#damage()),
       () => txn(this.#damage()),
       () => ["POST", "q/take", {}],
+      () => ["POST", "/v1/txn", { then: this.#step(token) }],
+      () => ["POST", "q/signal", this.#some(1, { id: ids, name: ids, value: odd })],
+      () => [
+        "POST",
+        `q/${token}/suspend`,
+        this.#some(2, { at: dates, wakeAt: [1, 2], waitsFor: [["a"]] }),
+      ],
+      () => ["GET", tape.once(2) ? `q/steps?id=${id()}` : `q/steps?token=${token}`],
       () => ["POST", "q/next", { finish: tape.once(2) ? [token] : [], take: 3 }],
       () => ["POST", `q/${token}/back`, this.#some(2, back)],
       () => [tape.pick(["GET", "GET", "DELETE"]), `q/job?id=${id()}`],
@@ -203,7 +233,8 @@ export async function checkJobOptions(tape: Tape): Promise<void> {
     scene.limitReads(1_000);
     const { status, json } = await scene.ask(...request);
     const shown = JSON.stringify([request, json]);
-    assert.ok(status < 300 || [400, 409, 413].includes(status), shown);
+    const isUnknownJob = status === 404 && /^q\/(?:signal|steps)/.test(request[1]);
+    assert.ok(status < 300 || [400, 409, 413].includes(status) || isUnknownJob, shown);
     if (status === 400) assert.is(scene.store.writes, writes, shown);
     requests.tokens.push(
       ...(JSON.stringify(json).match(/(?:~\w+\.)?\d{14}(?:\.\d{14})?-[\w-]+/g) ?? []),

@@ -1,7 +1,7 @@
 /** The common parts of the stories about the options of jobs. */
 
 import { test } from "uvu";
-import type { Job, Jobs, WorkOptions } from "../../client/client.ts";
+import type { Job, Jobs, ResumableJob, WorkOptions } from "../../client/client.ts";
 import { simulate, type Lab, type Story } from "../../lab/simulate.ts";
 
 export const story = (name: string, run: Story, nodes = 1): void =>
@@ -36,7 +36,7 @@ export async function post(lab: Lab, path: string, json: object) {
 /** Starts a worker that collects what `onError` and `onLost` get. `stop` resolves when `work` has. */
 export function startWorker<T, R, G>(
   jobs: Jobs<T, R, G>,
-  handler: Parameters<Jobs<T, R, G>["work"]>[0],
+  handler: (job: ResumableJob<T, R>) => R | void | Promise<R | void>,
   options: WorkOptions<T, R> = {},
 ) {
   const [errors, lost]: [unknown[], unknown[]] = [[], []];

@@ -1,6 +1,7 @@
-/** The recipes of `docs/use/redis.md` under races and faults. The tests run the code of the page. */
+/** The recipes of `docs/use/redis.md` under races and faults. The tests run the code of the page, and that of 1.3.0 for a parent. */
 
 import { EventEmitter } from "node:events";
+import { readFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { json, KvError, type Client, type Job, type Jobs } from "../../client/client.ts";
@@ -31,7 +32,10 @@ interface Recipes {
   readonly process: EventEmitter;
 }
 
-const programs = codeBlocks(pageAt("docs/use/redis.md").text, "ts");
+const programs = [
+  ...codeBlocks(pageAt("docs/use/redis.md").text, "ts"),
+  readFileSync(new URL("../released/parent-recipe.txt", import.meta.url), "utf8"),
+];
 
 type RecipeStory = (lab: FullLab, on: (kv: Client) => Recipes) => Promise<void>;
 

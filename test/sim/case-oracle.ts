@@ -247,6 +247,7 @@ class Trial {
       case "cancelJob":
       case "putJob":
       case "finishJob":
+      case "appendStep":
         throw new Error("no case has jobs");
       case "holdDates":
       case "resumeDates":

@@ -99,7 +99,7 @@ const bugs: readonly PlantedBug[] = [
     name: "occurrences pile up behind a backlog",
     aim: "turn-losses",
     file: "server/features/jobs/schedules.ts",
-    find: "!catchUp && last.state?.attempt === 0",
+    find: "!catchUp && last.state !== null && !hasBegun(last.state)",
     replace: "false",
   },
   {
@@ -143,6 +143,27 @@ const bugs: readonly PlantedBug[] = [
     file: "server/features/jobs/job-control.ts",
     find: "replica.hasJobGroups ? state : withoutGroup(state)",
     replace: "withoutGroup(state)",
+  },
+  {
+    name: "a step whose response is lost commits twice",
+    aim: "step-crashes",
+    file: "server/state/jobs/step-records.ts",
+    find: "if (pages.inPlaceOf(line) !== null || (isSignal",
+    replace: "if ((isSignal && pages.inPlaceOf(line) !== null) || (isSignal",
+  },
+  {
+    name: "a signal that precedes the suspension is missed",
+    aim: "step-losses",
+    file: "server/state/jobs/step-upkeep.ts",
+    find: "jobStateIn(state).suspension !== undefined",
+    replace: "state.length === 0",
+  },
+  {
+    name: "steps reach a later job with the same id",
+    aim: "step-losses",
+    file: "server/state/jobs/single-jobs.ts",
+    find: "removePages(rows, queue, asked.id);",
+    replace: "void removePages;",
   },
 ];
 

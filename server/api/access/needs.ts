@@ -282,6 +282,7 @@ const operationNeeds: {
       : onJobs({ queue }),
   cancelJob: onJobs,
   finishJob: onJobs,
+  appendStep: onJobs,
   holdDates: one("admin"),
   resumeDates: one("admin"),
   // Requests cannot contain these. `SessionPort` makes them, and has needs of its own.

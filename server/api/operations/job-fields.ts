@@ -50,7 +50,7 @@ export const jobIdBytesMax = 256;
 /** The id that a program has chosen stays taken for this time after the end of its job. */
 const keepIdMsDefault = 86_400_000;
 const groupMaxMax = 10_000;
-const atMsMax = Date.UTC(5_000, 0);
+export const atMsMax = Date.UTC(5_000, 0);
 
 /** An id, or the name of a schedule. */
 export const jobNameField = (bytesMax: number, label: string) =>
@@ -82,7 +82,7 @@ function wallTimeOf(input: string | number): number | null {
   return ms >= (/^\d+$/.test(text) ? 1e11 : 1) && ms <= atMsMax ? ms : null;
 }
 
-const wallTimeField = withTraits(
+export const wallTimeField = withTraits(
   parsedBy(v.union([v.string(), v.number()]), wallTimeOf, dateForm),
   {
     label: "DATE",

@@ -2,6 +2,8 @@
  * A transaction as `POST /v1/txn` and the command `txn` take it. It may have the operation `addJob`, which no log entry has:
  * the node that gets the request turns it into `putJob`. Until the feature `job-turns` is in force, a job without options becomes
  * two puts, which all versions know. A repeated request makes other keys, but its idempotency key is bound to the body, so it adds no job.
+ *
+ * The operation `putStep` becomes `appendStep` in the same way (`step-fields.ts`).
  */
 
 import * as v from "valibot";
@@ -12,6 +14,7 @@ import {
   type TransactionCommand,
   type TransactionOperation,
 } from "../../state/commands/transaction.ts";
+import { hashOfLink } from "../../state/jobs/step-records.ts";
 import type { Result } from "../../store/failure.ts";
 import { endReading, Fields, reading } from "../../store/format/json-fields.ts";
 import {
@@ -30,13 +33,14 @@ import {
 } from "../../store/new-jobs.ts";
 import { objectValues } from "./input.ts";
 import { newJobFields, newJobOf } from "./job-fields.ts";
+import { appendStepOf, stepFields, stepProblem, type RequestedStep } from "./step-fields.ts";
 
 export interface JobAddition extends NewJob {
   readonly op: "addJob";
   readonly queue: string;
 }
 
-export type RequestedOperation = TransactionOperation | JobAddition;
+export type RequestedOperation = TransactionOperation | JobAddition | RequestedStep;
 export type RequestedTransaction = TransactionWith<RequestedOperation>;
 
 export const requestedTransactionOf = (
@@ -47,14 +51,17 @@ export const requestedTransactionOf = (
     const transaction = readTransactionWith(fields, readRequested);
     checkLength(fields, "then", transaction.then);
     checkLength(fields, "else", transaction.otherwise);
+    checkStep(fields, transaction);
     return transaction;
   });
 
 const additionFields = { op: v.unknown(), queue: v.unknown(), ...newJobFields };
+const putStepFields = { op: v.unknown(), queue: v.unknown(), token: v.unknown(), ...stepFields };
 
 function readRequested(json: unknown, path: string): RequestedOperation {
   const op = (json as { readonly op?: unknown } | null)?.op;
-  if (op !== "addJob" && op !== "finishJob") return readTransactionOperation(json, path);
+  if (op !== "addJob" && op !== "finishJob" && op !== "putStep")
+    return readTransactionOperation(json, path);
   const fields = new Fields(json, path);
   fields.get("op");
   const queue = fields.text("queue");
@@ -63,15 +70,47 @@ function readRequested(json: unknown, path: string): RequestedOperation {
   // No URL could name such a queue, so no program could take the job.
   if (queue === "." || queue === "..") fields.wrong("queue", "another name than . and ..");
   if (op === "finishJob") return readFinish(fields, queue);
+  if (op === "putStep") return { op, queue, token: readToken(fields), step: readStep(json, path) };
   const read = objectValues(additionFields, json, path);
   const job = read.ok ? newJobOf(queue, read.values, `${path}.`) : read;
   return "ok" in job ? endReading(job) : { op, queue, ...job };
 }
 
-function readFinish(fields: Fields, queue: string): FinishJobOperation {
+function readToken(fields: Fields): string {
   const token = fields.text("token");
   if (partsOfToken(token) === null)
     fields.wrong("token", "the `token` of the job, from the last answer about it");
+  return token;
+}
+
+function readStep(json: unknown, path: string): RequestedStep["step"] {
+  const read = objectValues(putStepFields, json, path);
+  if (!read.ok) return endReading(read);
+  const { op: _op, queue: _queue, token: _token, ...step } = read.values;
+  const problem = stepProblem(step, `${path}.`);
+  return problem === null ? step : endReading(problem);
+}
+
+const isStep = (each: RequestedOperation): each is RequestedStep => each.op === "putStep";
+const isAddition = (each: RequestedOperation): each is JobAddition => each.op === "addJob";
+
+/** A step commits with all of its writes or with none. */
+function checkStep(fields: Fields, { then, otherwise }: RequestedTransaction): void {
+  const [step, further] = [...then, ...otherwise].filter(isStep);
+  if (step === undefined) return;
+  if (otherwise.length > 0) fields.fail("else", "is not possible in a step; leave it out");
+  if (further !== undefined) fields.fail("then", "has two steps; send one in each transaction");
+  const { kind, at = 0, total = 0 } = step.step;
+  if (kind !== "children") return;
+  const children = then.filter(isAddition);
+  if (children.length === 0 || at + children.length > total)
+    fields.fail("then", `adds ${children.length} children; add 1 to ${total - at}`);
+  if (children.some((each) => each.options?.id !== undefined || each.keysIfFailed.length > 0))
+    fields.fail("then", "has a child with `id` or `keysIfFailed`; leave them out");
+}
+
+function readFinish(fields: Fields, queue: string): FinishJobOperation {
+  const token = readToken(fields);
   const result = fields.hasInAnyForm("result")
     ? { value: fields.value("result"), contentType: fields.contentType() }
     : null;
@@ -86,7 +125,8 @@ function checkLength(fields: Fields, name: string, side: readonly RequestedOpera
   fields.fail(name, detail, "too_large");
 }
 
-const isOfJob = ({ op }: RequestedOperation): boolean => op === "addJob" || op === "finishJob";
+const isOfJob = ({ op }: RequestedOperation): boolean =>
+  op === "addJob" || op === "finishJob" || op === "putStep";
 
 export const concernsNoJob = (
   transaction: RequestedTransaction,
@@ -95,18 +135,41 @@ export const concernsNoJob = (
 
 /** Whether the operation needs the feature `job-options`. */
 export const needsJobOptions = (each: RequestedOperation): boolean =>
-  each.op === "finishJob" || (each.op === "addJob" && each.options !== undefined);
+  each.op === "finishJob" ||
+  each.op === "putStep" ||
+  (each.op === "addJob" && each.options !== undefined);
 
-/** The transaction for the log. `nowMs` is the log time, as this node knows it. */
+interface JobContext {
+  /** The log time and the time of day, as this node knows them. */
+  readonly nowMs: number;
+  readonly wallMs: number;
+  readonly ids: Pick<JobIds, "next">;
+  /** Makes the secret that children share with their parent. */
+  readonly newLink: () => string;
+  readonly hasJobTurns: boolean;
+}
+
+/** The transaction for the log. */
 export function withPutsOfJobs(
   transaction: RequestedTransaction,
-  { nowMs, ids, hasJobTurns }: { nowMs: number; ids: Pick<JobIds, "next">; hasJobTurns: boolean },
+  { nowMs, wallMs, ids, newLink, hasJobTurns }: JobContext,
 ): TransactionCommand {
+  const step = transaction.then.find(isStep);
+  const children = step?.step.kind === "children" ? transaction.then.filter(isAddition) : [];
+  const link = children.length > 0 ? newLink() : undefined;
+  const ofChildren = link !== undefined && { count: children.length, link: hashOfLink(link) };
+  const withParent = (job: JobAddition): NewJob => {
+    if (step === undefined || link === undefined) return job;
+    const at = (step.step.at ?? 0) + children.indexOf(job);
+    const parent = { queue: step.queue, id: partsOfToken(step.token)?.id ?? "", link, at };
+    return { ...job, options: { ...job.options, parent } };
+  };
   const side = (operations: readonly RequestedOperation[]): TransactionOperation[] =>
     operations.flatMap((each) => {
+      if (each.op === "putStep") return appendStepOf(each, { storedMs: wallMs, ...ofChildren });
       if (each.op !== "addJob") return each;
       const put = hasJobTurns ? putJobInTurn : needsJobOptions(each) ? putJobOf : putsOfJob;
-      return put(each.queue, firstTokenOf(each, nowMs, ids), each);
+      return put(each.queue, firstTokenOf(each, nowMs, ids), withParent(each));
     });
   return { ...transaction, then: side(transaction.then), otherwise: side(transaction.otherwise) };
 }

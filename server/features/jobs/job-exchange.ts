@@ -202,7 +202,7 @@ const takenJobOf = (token: string, state: JobState, value: Row): TakenJob => ({
   lostLeases: state.lostLeases,
   id: idOfJob(token, state),
   attemptsLeft: state.retryMs && Math.max(0, state.retryMs.length + 1 - state.attempt),
-  wantsResult: state.keepResultMs ? true : undefined,
+  wantsResult: state.keepResultMs || state.parent ? true : undefined,
   schedule: scheduleIn(state),
   group: state.group,
   ...(state.failure && reasonIn(state, state.failure.hasLeaseEnded)),

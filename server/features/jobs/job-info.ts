@@ -5,6 +5,7 @@ import { valueProperties } from "../../api/operations/common-fields.ts";
 import {
   dueInMsOf,
   isInGroupLane,
+  neverMs,
   partsOfToken,
   priorityOf,
   type JobClocks,
@@ -57,6 +58,12 @@ export const jobInfo = namedObject("JobInfo", {
     natural,
     "In a listing: the number of jobs that wait because the group of this job is at its `groupMax`.",
   ),
+  hasSteps: optionalField(v.boolean(), "Set if the job has stored a step, and has not finished."),
+  waitsFor: optionalField(
+    v.array(v.string()),
+    "Set if the job is suspended: the names of its waiting steps. Without a deadline, it has no `dueInMs`.",
+  ),
+  waitingSinceMs: optionalField(natural, "The wall time at which the job was suspended."),
   ...contentProperties,
   keepsResult: optionalField(
     v.boolean(),
@@ -102,6 +109,7 @@ export function infoOf(job: StoredJob, idInKeys: string, clocks: JobClocks): Job
     schedule: scheduleIn(state),
     group: state.group,
     groupMax: state.groupMax,
+    hasSteps: (job.place !== "done" && state.clearedLeases !== undefined) || undefined,
     keepsResult: keepsResult(job, state),
     ...(job.place === "done"
       ? { result: job.result ? contentJson(job.result) : undefined }
@@ -112,12 +120,16 @@ export function infoOf(job: StoredJob, idInKeys: string, clocks: JobClocks): Job
     const dueInMs = dueInMsOf(parts, clocks);
     const hasLeaseEnded = dueInMs <= 0 && state.isTaken === true;
     const priority = priorityOf(parts.lane);
+    const suspension = dueInMs > 0 ? state.suspension : undefined;
     const shown = {
       state: stateInQueue(state, dueInMs),
       waitsInGroup: isInGroupLane(parts.lane) || undefined,
+      waitsFor: suspension && [...suspension.waitsFor],
+      waitingSinceMs: suspension?.sinceMs,
       ...reasonIn(state, hasLeaseEnded),
     };
-    return { ...common, ...shown, priority, dueInMs };
+    const isEndless = suspension !== undefined && parts.dueMs === neverMs;
+    return { ...common, ...shown, priority, dueInMs: isEndless ? undefined : dueInMs };
   }
   // Older versions have stored nothing about a failure.
   if (failure === undefined) return job.place === "done" ? common : { ...common, state: "failed" };

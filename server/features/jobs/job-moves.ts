@@ -183,7 +183,7 @@ export function lastMoveOf(
     priority: priorityOf(lane),
     retryMs,
   };
-  const failed = { attempt: 0, ...kept, lostLeases: undefined, failure };
+  const failed = { attempt: 0, ...kept, lostLeases: undefined, parent: undefined, failure };
   // The row of the job is an ordinary one, so it may name any key.
   const keys = keysIfFailed.filter((key) => isOfQueue(queue, key));
   if (keys.length === 0) {
@@ -209,6 +209,7 @@ export function retryOf(
     attempt: 0,
     isTaken: undefined,
     lostLeases: undefined,
+    clearedLeases: state.clearedLeases && 0,
     retryMs,
     failure: undefined,
   };

@@ -22,6 +22,7 @@
  *   job-control.ts   cancels jobs, retries failed jobs, and sets the pause and the rate limit
  *   job-concurrency.ts sets the limit on taken jobs
  *   schedules.ts     adds a job for each occurrence of a schedule
+ *   step-operations.ts reads the steps of a job, and sends it signals
  *
  * `server/state/jobs/next-jobs.ts` finishes and takes jobs in one entry, `job-groups.ts` beside it lets groups take turns, and `client/jobs/worker.ts` is the worker.
  */
@@ -33,11 +34,14 @@ import {
   dueKey,
   isInGroupLane,
   jobToken,
+  neverMs,
   partsOfToken,
+  priorityOf,
   scheduleLane,
   tokenAt,
   tokenOfDueKey,
   valueKeyOfJob,
+  wallLane,
   type JobState,
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
@@ -100,6 +104,13 @@ interface GivingBack {
   readonly isFinal?: boolean;
   readonly error?: string | undefined;
   readonly errorDetail?: string | undefined;
+  readonly once: JobWrite;
+}
+
+interface Suspending {
+  readonly atMs: number | undefined;
+  readonly wakeAt: number | undefined;
+  readonly waitsFor: readonly string[] | undefined;
   readonly once: JobWrite;
 }
 
@@ -321,6 +332,22 @@ export class JobQueues {
       return this.#fail(queue, token, isSuspect ? state : triedState(state), once);
     const pauseMs = delayMs ?? state.retryMs?.[state.attempt - 1] ?? pauseMsDefault;
     return move(this.#tokenAfter(token, pauseMs), triedState(state));
+  }
+
+  /** Gives the job back with its attempt. It is due at `atMs` on the wall clock, or once it has `wakeAt` records of steps. */
+  async suspend(
+    queue: string,
+    token: string,
+    { atMs = neverMs, wakeAt, waitsFor = [], once }: Suspending,
+  ): Promise<MovedAnswer> {
+    const stored =
+      (await this.#node.replica.stepRecordsObstacle()) ?? (await this.#stateOf(queue, token));
+    if ("ok" in stored) return stored;
+    const { id = "", lane = "" } = partsOfToken(token) ?? {};
+    const to = jobToken(atMs, id, wallLane(priorityOf(lane)));
+    const suspension = { wakeAt, waitsFor, sinceMs: clocksOf(this.#node).wallMs };
+    const state = { ...untriedState(stored), suspension };
+    return this.#moved(queue, moveOf(queue, { from: token, to, state }), once);
   }
 
   /**

@@ -33,6 +33,12 @@ export const withOlderNodes = (failure: Failure): Failure => ({
   detail: olderNodeText(failure) ?? failure.detail,
 });
 
+/** Does what `withOlderNodes` does, for a request that all nodes before 1.4.0 reject. */
+export const withNodesWithoutSteps = (failure: Failure): Failure => ({
+  ...failure,
+  detail: olderNodeText(failure)?.replace(/1\.\d\.0/, "1.4.0") ?? failure.detail,
+});
+
 interface Content {
   readonly value?: string | undefined;
   readonly valueBase64?: string | undefined;
@@ -91,10 +97,17 @@ function groupText({ group, groupMax, waitsInGroup, holdsUp }: JobInfo): string 
   return facts.filter(Boolean).join(", ");
 }
 
+/** Empty unless the job is suspended. */
+function waitText({ waitsFor, waitingSinceMs = 0 }: JobInfo): string {
+  if (waitsFor === undefined) return "";
+  return `for ${waitsFor.map((name) => renderKey(name)).join(", ")} since ${dateText(waitingSinceMs)}`;
+}
+
 export const jobFacts = (job: JobInfo) => ({
   id: renderKey(job.id),
   unique: job.uniqueId ?? "",
   state: stateText(job),
+  waits: waitText(job),
   tries: String(job.attempts),
   priority: job.priority === 0 ? "" : String(job.priority),
   group: groupText(job),
@@ -105,16 +118,12 @@ export const jobFacts = (job: JobInfo) => ({
   result: contentText(job.result),
 });
 
-/** Scripts read the columns, so the column of the groups is the last one, and is missing if no job has a group. */
+/** Scripts read the columns, so the newer columns come last, and are missing if they would be empty. */
 export function jobsTable(jobs: readonly JobInfo[]): Table {
-  const hasGroups = jobs.some(({ group }) => group !== undefined);
-  return {
-    header: ["id", "state", "tries", "priority", "value", "error", ...(hasGroups ? ["group"] : [])],
-    rows: jobs.map((job) => {
-      const { id, state, tries, value, error, group } = jobFacts(job);
-      return [id, state, tries, String(job.priority), value, error, ...(hasGroups ? [group] : [])];
-    }),
-  };
+  const facts = jobs.map((job) => ({ ...jobFacts(job), priority: String(job.priority) }));
+  const newer = (["group", "waits"] as const).filter((name) => facts.some((job) => job[name]));
+  const header = ["id", "state", "tries", "priority", "value", "error", ...newer] as const;
+  return { header, rows: facts.map((job) => header.map((name) => job[name])) };
 }
 
 /** Empty unless the job has `idUntil`. It is a remark, because scripts read the lines and columns of a list. */
@@ -124,9 +133,15 @@ export const uniqueIdRemark = (job: JobInfo): string[] =>
     : [`${renderKey(job.id)}, ${stateText(job)}, has the unique id ${job.uniqueId}`];
 
 export function jobLine(job: JobInfo): string {
-  const { id, state, priority, group, value, error } = jobFacts(job);
+  const { id, state, waits, priority, group, value, error } = jobFacts(job);
   const tries = job.attempts === 0 ? "" : counted(job.attempts, "try", "tries");
-  const facts = [state, tries, priority && `priority ${priority}`, group && `group ${group}`]
+  const facts = [
+    state,
+    waits && `waits ${waits}`,
+    tries,
+    priority && `priority ${priority}`,
+    group && `group ${group}`,
+  ]
     .filter(Boolean)
     .join(", ");
   return [id, facts, value, error && `error: ${error}`].filter(Boolean).join("  ");

@@ -39,6 +39,7 @@ import { lookupOperations } from "./lookup-operations.ts";
 import { accessTo } from "./queue-access.ts";
 import { countsOf } from "./queue-survey.ts";
 import { scheduleOperations, schedulesCommand } from "./schedule-operations.ts";
+import { getSteps, signalCommand, signalJob, stepsCommand } from "./step-operations.ts";
 import {
   backCommand,
   failCommand,
@@ -46,6 +47,7 @@ import {
   finishJob,
   giveJobBack,
   renewJob,
+  suspendJob,
 } from "./token-operations.ts";
 
 const addedJob = namedObject("AddedJob", {
@@ -197,7 +199,7 @@ const otherPaths = (action: string): PathPrefix => ({
     ok: false,
     code: "not_found",
     detail:
-      "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/add, QUEUE/next, QUEUE/back, QUEUE/job, QUEUE/list, QUEUE/status, QUEUE/retry, QUEUE/pause, QUEUE/resume, QUEUE/limit, QUEUE/concurrency, QUEUE/schedule, QUEUE/schedules, QUEUE/TOKEN, QUEUE/TOKEN/renew or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
+      "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/add, QUEUE/next, QUEUE/back, QUEUE/job, QUEUE/list, QUEUE/status, QUEUE/retry, QUEUE/pause, QUEUE/resume, QUEUE/limit, QUEUE/concurrency, QUEUE/schedule, QUEUE/schedules, QUEUE/steps, QUEUE/signal, QUEUE/TOKEN, QUEUE/TOKEN/renew, QUEUE/TOKEN/suspend or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
   },
 });
 
@@ -234,12 +236,15 @@ export const jobDeclarations: readonly Declaration[] = [
   ...[awaitJob, takeJob].map(onShardOfQueue),
   jobTakeCommand,
   finishCommand,
-  ...[renewJob, giveJobBack].map(onShardOfQueue),
+  ...[renewJob, giveJobBack, suspendJob].map(onShardOfQueue),
   backCommand,
   failCommand,
   concurrencyCommand,
   retryCommand,
   ...lookupCommands,
+  stepsCommand,
+  signalCommand,
+  ...[getSteps, signalJob].map(onShardOfQueue),
   ...[countJobs, ...lookupOperations, ...controlOperations, ...scheduleOperations].map(
     onShardOfQueue,
   ),

@@ -27,6 +27,7 @@ import {
   jobValueKey,
   partsOfToken,
   priorityMax,
+  neverMs,
   scheduleLane,
   tokenOfDueKey,
   valueKeyOfJob,
@@ -39,12 +40,11 @@ import type {
   TransactionOperation,
 } from "../../state/commands/transaction.ts";
 import {
-  neverMs,
   progressIn,
   scheduleIdOf,
   type ScheduleProgress,
 } from "../../state/jobs/held-schedules.ts";
-import { jobStateIn } from "../../state/jobs/job-state.ts";
+import { hasBegun, jobStateIn } from "../../state/jobs/job-state.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { countField } from "../../store/field.ts";
 import { clocksOf } from "../../store/job-surroundings.ts";
@@ -211,7 +211,8 @@ async function turnOf(
   if (!last.ok) return last;
   const isAlone = !overlap && node.replica.hasJobTurns;
   if (isAlone && last.state !== null) return [stateOf(queue, schedule, neverMs)];
-  if (!catchUp && last.state?.attempt === 0) return [stateOf(queue, { ...schedule, nextMs })];
+  if (!catchUp && last.state !== null && !hasBegun(last.state))
+    return [stateOf(queue, { ...schedule, nextMs })];
   const own = { id: `${name}@${new Date(dueMs).toISOString()}`, schedule: { name, atMs: dueMs } };
   const added = { ...job, options: { ...job.options, ...own } };
   const put = node.replica.hasJobTurns ? putJobInTurn : putJobOf;

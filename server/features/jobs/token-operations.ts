@@ -1,13 +1,17 @@
-/** Requests and commands that name a job by its token: they finish it, renew its lease, or give it back. */
+/** Requests and commands that name a job by its token: they finish it, renew its lease, suspend it, or give it back. */
 
 import * as v from "valibot";
+import { waitNamesMax } from "../../../client/values/step-records.ts";
 import { writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand } from "../../api/operations/command.ts";
-import { booleanField, pauseField } from "../../api/operations/common-fields.ts";
+import { booleanField, listField, pauseField } from "../../api/operations/common-fields.ts";
+import { wallTimeField } from "../../api/operations/job-fields.ts";
 import { jsonContent, sendOperation } from "../../api/operations/sending.ts";
+import { stepNameField } from "../../api/operations/step-fields.ts";
 import { partsOfToken } from "../../state/commands/job-rows.ts";
 import { badRequest } from "../../store/failure.ts";
 import {
+  countField,
   documented,
   namedObject,
   natural,
@@ -20,7 +24,7 @@ import { delayHelp, jobLease, ofQueue, ttlHelp } from "./fields.ts";
 import { jobsOf } from "./job-queues.ts";
 import { withOlderNodes } from "./job-text.ts";
 
-const tokenOfJob = withTraits(
+export const tokenOfJob = withTraits(
   v.pipe(
     documented(v.string(), "The `token` of the job, from the last answer about it."),
     refusedIf(
@@ -87,6 +91,34 @@ const errorField = withTraits(
   ),
   { label: "TEXT", jsonSchema: { type: "string" } },
 );
+
+export const suspendJob = operation({
+  id: "suspendJob",
+  summary:
+    "Gives a job back with its attempt, until a date or until it has further records of steps",
+  route: "POST /v1/jobs/{queue}/{token}/suspend",
+  path: ofJob,
+  body: {
+    component: "Suspend",
+    fields: {
+      at: optionalField(wallTimeField, "The wall time at which the job is due. Default: never."),
+      wakeAt: optionalField(
+        countField(1, 1_000_000),
+        "The job is due once it has this number of records, also if it has them already.",
+      ),
+      waitsFor: optionalField(
+        listField(stepNameField, waitNamesMax),
+        "The names that the job shows.",
+      ),
+    },
+  },
+  answer: writtenKind("The new token.", movedJob),
+  errors: lost,
+  run: async (_, { queue, token, at, wakeAt, waitsFor }, call) =>
+    (at ?? wakeAt) === undefined
+      ? badRequest("the job would never be due; give `at` or `wakeAt`", "at")
+      : jobsOf(call).suspend(queue, token, { atMs: at, wakeAt, waitsFor, once: call.once }),
+});
 
 export const giveJobBack = operation({
   id: "giveJobBack",

@@ -65,7 +65,7 @@ const typed = (operations: readonly RequestedOperation[]): RequestedOperation[] 
 
 function renderResult(op: string, result: Readonly<Record<string, unknown>> | null): string {
   if (result === null) return "not found";
-  if (op === "put") return "put";
+  if (op === "put" || op === "putStep") return "put";
   if (op === "addJob") return result["added"] === false ? "not added: the id is taken" : "added";
   if (op === "finishJob") return "finished";
   if (op === "delete" || op === "deleteRange") return `deleted ${String(result["deleted"])}`;

@@ -1,5 +1,6 @@
-/** Executes a transaction that adds or finishes jobs. Its results and failures name the operations of the request, not those of the log. */
+/** Executes a transaction that adds or finishes jobs, or stores a step. Its results and failures name the operations of the request, not those of the log. */
 
+import { Buffer } from "node:buffer";
 import {
   concernsNoJob,
   needsJobOptions,
@@ -22,8 +23,16 @@ export const firstKeyWithJobs = (sent: RequestedTransaction): string | undefined
   firstKeyOf(
     concernsNoJob(sent)
       ? sent
-      : withPutsOfJobs(sent, { nowMs: 0, ids: { next: () => "0" }, hasJobTurns: false }),
+      : withPutsOfJobs(sent, {
+          nowMs: 0,
+          wallMs: 0,
+          ids: { next: () => "0" },
+          newLink: () => "0",
+          hasJobTurns: false,
+        }),
   );
+
+const linkBytes = 16;
 
 type JsonAnswer = Result<{
   readonly succeeded: boolean;
@@ -43,7 +52,13 @@ export async function transactWithJobs(
   const clocks = obstacle ?? (await recentClocks(store, jobs));
   if ("ok" in clocks) return clocks;
   const { hasJobTurns } = jobs.replica;
-  const logged = withPutsOfJobs(sent, { nowMs: clocks.logMs, ids: jobIdsOf(jobs), hasJobTurns });
+  const logged = withPutsOfJobs(sent, {
+    nowMs: clocks.logMs,
+    wallMs: clocks.wallMs,
+    ids: jobIdsOf(jobs),
+    newLink: () => Buffer.from(jobs.random.bytes(linkBytes)).toString("base64url"),
+    hasJobTurns,
+  });
   const done = await store.transact(logged, once);
   if (!done.ok) {
     const detail = splitQueueIn(done, sent);

@@ -84,6 +84,8 @@ export function operationJson(operation: RequestedOperation): object {
       const contentType = result.contentType ?? undefined;
       return { op, queue, token, resultBase64: inBase64(result.value), contentType };
     }
+    case "putStep":
+      return { op, queue: operation.queue, token: operation.token, ...operation.step };
     case "append":
       return { op, key: operation.key, valueBase64: inBase64(operation.value) };
     case "max":

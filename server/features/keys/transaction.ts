@@ -19,6 +19,7 @@ import {
 } from "../../api/operations/requested-transaction.ts";
 import { jsonContent, sendOperation } from "../../api/operations/sending.ts";
 import { byKeyInBody } from "../../api/operations/shard-concern.ts";
+import { stepFields } from "../../api/operations/step-fields.ts";
 import { defaultLimits } from "../../limits.ts";
 import { conditionsMax, operationsMax, rangeRowsMax } from "../../state/commands/transaction.ts";
 import type { CommandStore, SendOptions, SentRequest } from "../../store/command-store.ts";
@@ -79,6 +80,11 @@ const stepsByOp = {
     ),
     ...textOrBase64("result"),
     contentType: contentTypeField,
+  },
+  putStep: {
+    queue: v.string(),
+    token: documented(v.string(), "If no taken job has this token, the whole transaction fails."),
+    ...stepFields,
   },
 };
 

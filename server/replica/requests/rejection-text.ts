@@ -2,7 +2,7 @@
  * Turns the reason why an operation was rejected into a sentence for the client, and names the field with the problem.
  */
 
-import { lostJob } from "../../store/jobs.ts";
+import { lostJob, unknownJob } from "../../store/jobs.ts";
 import type { Rejection } from "../../state/commands/rejection.ts";
 import type { FailedResult } from "../../state/commands/transaction.ts";
 import { unreachable } from "../../base/assert.ts";
@@ -59,6 +59,14 @@ function ownText({ reason, key, numbers: [a, b] }: Rejection): RejectionText {
       return { detail: `the results have more than ${a} bytes or ${b} rows; ask for less` };
     case "jobLost":
       return { detail: lostJob.detail, field: "token" };
+    case "jobUnknown":
+      return { detail: unknownJob.detail, field: "id" };
+    case "stepStored":
+      return { detail: "the job has a record with this name already", field: "name" };
+    case "stepsFull": {
+      const detail = `the steps and signals of the job would have more than ${a} bytes; store large values in keys, or continue in a new job`;
+      return { detail, field: "value" };
+    }
     default:
       return unreachable(reason);
   }

@@ -7,6 +7,7 @@
  * | `QUEUE/job/ID` | the value of the job |
  * | `QUEUE/job/ID.done` | the last state of a job that has ended. It has a time to live, and keeps the id taken |
  * | `QUEUE/job/ID.result` | the result of a job, with a time to live |
+ * | `QUEUE/job/ID.steps000` | the first records of its steps (`jobs/step-pages.ts`) |
  * | `QUEUE/due/_paused`, `_limit`, `_used`, `_concurrency` | the pause and the limits of the queue (`jobs/job-gate.ts`) |
  *
  * TIME is the log time from which a program may take the job. The first row is due first. A job that is taken moves to
@@ -19,7 +20,7 @@
  * |---|---|---|
  * | empty | priority 0 | clock of the log |
  * | `_rRANK.` | another priority. RANK is 000 for the highest one | clock of the log |
- * | `_rRANKw.` | not taken yet, and due at a date | wall clock |
+ * | `_rRANKw.` | not taken yet or suspended, and due at a date | wall clock |
  * | `_s.` | schedules. They have the rows of a job, but are never taken | wall clock |
  * | `_g.HASH.` | wait for their turn in a group, with the feature `job-groups` (`jobs/job-groups.ts`) | clock of the log |
  *
@@ -69,8 +70,32 @@ export interface JobState {
   readonly group?: string | undefined;
   /** The job starts only while fewer earlier jobs of its group are unfinished. */
   readonly groupMax?: number | undefined;
+  /** Set once a step is stored: the lost leases that steps have cleared. Without the feature `step-records`, the next take drops it and the next two fields. */
+  readonly clearedLeases?: number | undefined;
+  /** Set while the job waits between two steps. */
+  readonly suspension?: JobSuspension | undefined;
+  /** Set while the job has to report its end to another job. */
+  readonly parent?: JobParent | undefined;
   /** Set if the job has failed for good. In the queue of failed jobs, `attempt` begins again, and `retryMs` is missing. */
   readonly failure?: JobFailure | undefined;
+}
+
+export interface JobSuspension {
+  /** The job is due before its time once its pages have this number of records. */
+  readonly wakeAt?: number | undefined;
+  /** The names of the waiting steps, and the wall time of the suspension. Both are only shown. */
+  readonly waitsFor: readonly string[];
+  readonly sinceMs: number;
+}
+
+export interface JobParent {
+  readonly queue: string;
+  /** The id in its keys. */
+  readonly id: string;
+  /** A secret, whose hash is in the pages of the parent. */
+  readonly link: string;
+  /** The position among the children of one call. */
+  readonly at: number;
 }
 
 /** How a job has failed, and the options that it gets back if it is retried. */
@@ -96,6 +121,9 @@ const timeDigits = 14;
 const tokenForm =
   /^(?:_s\.|_g\.[\da-f]{32}\.|_r(?:[01]\d\d|200)w?\.)?\d{14}(?:\.(?!0{14})\d{14})?-[\w-]{1,64}$/;
 export const turnMax = 10 ** timeDigits - 1;
+
+/** The time in the key of a job or a schedule that no time makes due. */
+export const neverMs = 10 ** timeDigits - 1;
 
 /** Priorities are whole numbers from its negative to it. One step may look at the first job of each. */
 export const priorityMax = 100;
@@ -248,6 +276,10 @@ export const valueKeyOfJob = (queue: string, token: string): string =>
 
 /** The queue that gets the failed jobs of `queue`. */
 export const failedQueue = (queue: string): string => `${queue}/failed`;
+
+/** The queue whose failed jobs are in `queue`. Null for other queues. */
+export const originOfFailed = (queue: string): string | null =>
+  queue.endsWith("/failed") ? queue.slice(0, -"/failed".length) || null : null;
 
 const encoder = new TextEncoder();
 

@@ -19,6 +19,9 @@ export const rejectionReasons = [
   "valueTooLong",
   "resultsTooLarge",
   "jobLost",
+  "jobUnknown",
+  "stepStored",
+  "stepsFull",
 ] as const;
 
 export type RejectionReason = (typeof rejectionReasons)[number];
@@ -30,7 +33,7 @@ export interface Rejection {
   /**
    * Numbers that explain the reason, in this order:
    *
-   * - `deadlinesFull`, `leasedKeysFull`, `rangeTooLarge`: the maximum
+   * - `deadlinesFull`, `leasedKeysFull`, `rangeTooLarge`, `stepsFull`: the maximum
    * - `leaseGone`: the lease
    * - `leaseFull`: the lease, the maximum
    * - `tokenGone`: the token
@@ -44,8 +47,13 @@ export interface Rejection {
 /** Maximum number of `numbers` in a rejection. */
 export const rejectionNumbersMax = 2;
 
-const tooLarge: readonly RejectionReason[] = ["rangeTooLarge", "valueTooLong", "resultsTooLarge"];
-const notFound: readonly RejectionReason[] = ["leaseGone", "tokenGone"];
+const tooLarge: readonly RejectionReason[] = [
+  "rangeTooLarge",
+  "valueTooLong",
+  "resultsTooLarge",
+  "stepsFull",
+];
+const notFound: readonly RejectionReason[] = ["leaseGone", "tokenGone", "jobUnknown"];
 
 /** The failure code that the client gets. */
 export function rejectionCode(reason: RejectionReason): "conflict" | "too_large" | "not_found" {

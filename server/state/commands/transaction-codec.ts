@@ -71,6 +71,7 @@ const operationCodes = [
   "resumeDates",
   "cancelJob",
   "putJobInTurn",
+  "appendStep",
 ] as const;
 
 // ------------------------------------------------------------------ writing
@@ -127,6 +128,7 @@ function jobOperationBytes(operation: Extract<TransactionOperation, { queue: str
   if (operation.op === "nextJobs") return bytes + jobTokensBytes(operation.finish);
   const named = bytes + jobTokensBytes([operation.token]);
   if (operation.op === "cancelJob") return named;
+  if (operation.op === "appendStep") return named + operation.line.byteLength;
   if (operation.op === "putJob") return named + operation.state.byteLength + placingBytes;
   const { value, contentType } = operation.result ?? {};
   return named + (value?.byteLength ?? 0) + (contentType?.length ?? 0) * bytesPerUnit;
@@ -248,6 +250,10 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
       if (result !== null) writer.bytes(result.value).textOrNil(result.contentType);
       return;
     }
+    case "appendStep":
+      writer.text(operation.queue).text(operation.token);
+      writer.boolean(operation.isSignal).bytes(operation.line);
+      return;
     case "holdDates":
     case "resumeDates":
       return;
@@ -463,6 +469,10 @@ function readOperation(reader: Reader): TransactionOperation | null {
     case "finishJob": {
       const [queue, token] = [readKey(reader), readJobToken(reader)];
       return { op, queue, token, result: reader.boolean() ? readContent(reader) : null };
+    }
+    case "appendStep": {
+      const [queue, token] = [readKey(reader), readJobToken(reader)];
+      return { op, queue, token, isSignal: reader.boolean(), line: readValue(reader) };
     }
     case "holdDates":
     case "resumeDates":

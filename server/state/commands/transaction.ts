@@ -109,6 +109,19 @@ export interface CancelJobOperation {
   readonly token: string;
 }
 
+/**
+ * Appends a record to the steps of a job (`jobs/step-records.ts`). It fails if no taken job has the token, or if the job has a record
+ * in the same place. The result is the result of a put. It needs the feature `step-records`.
+ */
+export interface AppendStepOperation {
+  readonly op: "appendStep";
+  readonly queue: string;
+  readonly token: string;
+  /** Only the id in the token counts, and a second record is no failure. */
+  readonly isSignal: boolean;
+  readonly line: Uint8Array;
+}
+
 export interface NextJobsResult {
   readonly op: "nextJobs";
   /** For each token to finish: false if no job had it. */
@@ -195,7 +208,8 @@ export type TransactionOperation =
   | NextJobsOperation
   | PutJobOperation
   | CancelJobOperation
-  | FinishJobOperation;
+  | FinishJobOperation
+  | AppendStepOperation;
 
 export interface TransactionCommand {
   readonly op: "transaction";

@@ -9,15 +9,19 @@
 import { createHash } from "node:crypto";
 import { decodeJson, isCount } from "../../base/json.ts";
 import type { Index } from "../../raft/entry.ts";
-import { dueKey, jobOfKey, jobToken, jobValueKey, scheduleLane } from "../commands/job-rows.ts";
+import {
+  dueKey,
+  jobOfKey,
+  jobToken,
+  jobValueKey,
+  neverMs,
+  scheduleLane,
+} from "../commands/job-rows.ts";
 import type { Row } from "../commands/row.ts";
 import type { TransactionOperation } from "../commands/transaction.ts";
 import { jobStateIn } from "./job-state.ts";
 import type { RowReader, Rows } from "../rows/rows.ts";
 import type { QueuedJob } from "./taken-jobs.ts";
-
-/** The time in the key of a schedule that only the end of its last occurrence releases. */
-export const neverMs = 10 ** 14 - 1;
 
 /** The id in the keys of a schedule. */
 export const scheduleIdOf = (name: string): string =>

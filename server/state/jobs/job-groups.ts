@@ -131,9 +131,9 @@ export class JobGroups {
     this.#rows = rows;
   }
 
-  /** Call it after the state with this key was replaced or removed. `state` is the old state, or undefined for a job in a lane. */
-  afterRemoval(job: QueuedJob, key: string, state: Uint8Array | undefined): void {
-    if (state === undefined) return void this.#touch(job.queue, job.lane);
+  /** Call it after the state with this key was replaced or removed. `state` is the old state. */
+  afterRemoval(job: QueuedJob, key: string, state: Uint8Array): void {
+    if (isInGroupLane(job.lane)) return void this.#touch(job.queue, job.lane);
     const lane = laneOfState(state);
     if (lane === null) return;
     const group = this.#touch(job.queue, lane);

@@ -22,6 +22,8 @@ import type { Row, RowRevisions } from "../commands/row.ts";
 import type { DueJob } from "./due-jobs.ts";
 import { HeldSchedules } from "./held-schedules.ts";
 import { groupIndexPrefix, JobGroups } from "./job-groups.ts";
+import { pageOfKey } from "./step-pages.ts";
+import { stepsIndexPrefix, StepUpkeep } from "./step-upkeep.ts";
 import { isHidden } from "../rows/hidden-rows.ts";
 import type { NewRow, Rows } from "../rows/rows.ts";
 import { RowsLayer } from "../rows/rows-layer.ts";
@@ -35,10 +37,12 @@ export const isInJobIndex = (key: string): boolean =>
   isHidden(key) &&
   (key.startsWith(jobIndexPrefix) ||
     key.startsWith(takenIndexPrefix) ||
-    key.startsWith(groupIndexPrefix));
+    key.startsWith(groupIndexPrefix) ||
+    key.startsWith(stepsIndexPrefix));
 
 /** If this is false, `IndexedJobs` only passes on a change of the key. */
-export const concernsJobs = (key: string): boolean => jobOfKey(key) !== null || isLimitKey(key);
+export const concernsJobs = (key: string): boolean =>
+  jobOfKey(key) !== null || isLimitKey(key) || pageOfKey(key) !== null;
 
 export const indexKeyOf = (queue: string, id: string): string => `${jobIndexPrefix}${queue}\0${id}`;
 
@@ -62,14 +66,21 @@ export class IndexedJobs extends RowsLayer {
   readonly #held: HeldSchedules | null;
   /** Null without the feature `job-groups`. */
   readonly #groups: JobGroups | null;
+  /** Null without the feature `step-records`. */
+  readonly #steps: StepUpkeep | null;
 
-  constructor(rows: Rows, hasJobTurns: boolean, hasJobGroups: boolean) {
+  constructor(
+    rows: Rows,
+    features: { has(name: "job-turns" | "job-groups" | "step-records"): boolean },
+  ) {
     super(rows);
+    const hasJobTurns = features.has("job-turns");
     this.#rows = rows;
     this.#hasJobTurns = hasJobTurns;
     this.#taken = hasJobTurns ? new TakenJobs(rows) : null;
     this.#held = hasJobTurns ? new HeldSchedules(this) : null;
-    this.#groups = hasJobGroups ? new JobGroups(this) : null;
+    this.#groups = features.has("job-groups") ? new JobGroups(this) : null;
+    this.#steps = features.has("step-records") ? new StepUpkeep(this) : null;
   }
 
   /** For older members, a key with a turn or in the lane of a group is no job. */
@@ -80,18 +91,20 @@ export class IndexedJobs extends RowsLayer {
     return this.#hasJobTurns || job.turn === 0 ? job : null;
   }
 
-  /** The state that is about to be replaced or removed, if the groups need it. A lane names its group itself. */
+  /** The state that is about to be replaced or removed, if groups or steps need it. */
   #oldState(job: QueuedJob | null, key: string): Uint8Array | undefined {
-    if (job === null || this.#groups === null || isInGroupLane(job.lane)) return undefined;
+    if (job === null || (this.#groups ?? this.#steps) === null) return undefined;
     return this.#rows.get(key)?.value;
   }
 
   override put(row: NewRow, revision: Index, known?: QueuedJob): RowRevisions | null {
     const job = this.#jobOf(row.key, known);
-    const old = this.#oldState(job, row.key);
+    // A lane names its group itself.
+    const old = job && isInGroupLane(job.lane) ? undefined : this.#oldState(job, row.key);
     const before = this.#rows.put(row, revision);
     if (job === null) {
       this.#taken?.afterOtherChange(row.key);
+      this.#steps?.afterOtherChange(row.key, before === null ? 1 : 0);
       return before;
     }
     if (before !== null) this.#taken?.afterRemoval(job);
@@ -99,6 +112,7 @@ export class IndexedJobs extends RowsLayer {
     this.#held?.afterPut(job);
     if (old !== undefined) this.#groups?.afterRemoval(job, row.key, old);
     this.#groups?.afterPut(job, row.key, row.value);
+    this.#steps?.afterPut(job, row.value);
     const key = indexKeyOf(job.queue, job.id);
     this.#removed?.delete(key);
     const value = tokenBytes(row.key, duePrefix(job.queue).length);
@@ -112,10 +126,13 @@ export class IndexedJobs extends RowsLayer {
     const old = this.#oldState(job, key);
     const before = this.#rows.remove(key, why);
     if (before === null) return null;
-    if (job === null) this.#taken?.afterOtherChange(key);
-    else {
+    if (job === null) {
+      this.#taken?.afterOtherChange(key);
+      this.#steps?.afterOtherChange(key, -1);
+    } else {
       this.#taken?.afterRemoval(job);
-      this.#groups?.afterRemoval(job, key, old);
+      if (old !== undefined) this.#groups?.afterRemoval(job, key, old);
+      if (old !== undefined) this.#steps?.afterRemoval(job, old);
       (this.#removed ??= new Set()).add(indexKeyOf(job.queue, job.id));
     }
     return before;
@@ -132,6 +149,7 @@ export class IndexedJobs extends RowsLayer {
   }
 
   finish(revision: Index): void {
+    this.#steps?.finish(revision);
     this.#groups?.finish(revision);
     this.#held?.release(revision);
     for (const key of this.#removed ?? []) this.#rows.remove(key);

@@ -6,7 +6,13 @@
  */
 
 import { ttlMsMax } from "../commands/command.ts";
-import { priorityMax, type JobFailure, type JobState } from "../commands/job-rows.ts";
+import {
+  priorityMax,
+  type JobFailure,
+  type JobParent,
+  type JobState,
+  type JobSuspension,
+} from "../commands/job-rows.ts";
 import { areEqualBytes } from "../commands/row.ts";
 import { decodeJson, isCount } from "../../base/json.ts";
 
@@ -62,15 +68,34 @@ export function jobStateIn(bytes: Uint8Array): JobState {
   return state;
 }
 
-/** A group must not change how the other fields are read, because members without the feature `job-groups` do not see it. */
+/** The fields of groups and steps must not change how the other fields are read, because members without these features do not see them. */
 function parsedState(bytes: Uint8Array): JobState {
   const fields = fieldsOf(decodeJson(bytes));
-  const state = stateWithoutGroup(fields);
+  let state = earlierFields(fields);
   const group = textOf(fields["group"]);
-  return group ? { ...state, group, groupMax: countOf(fields["groupMax"]) || undefined } : state;
+  if (group) state = { ...state, group, groupMax: countOf(fields["groupMax"]) || undefined };
+  if (!stepFields.some((name) => name in fields)) return state;
+  return {
+    ...state,
+    clearedLeases: countOf(fields["clearedLeases"]),
+    suspension: suspensionOf(fieldsOf(fields["suspension"])),
+    parent: parentOf(fieldsOf(fields["parent"])),
+  };
 }
 
-function stateWithoutGroup(fields: JsonFields): JobState {
+const stepFields = ["clearedLeases", "suspension", "parent"] as const;
+
+function suspensionOf({ wakeAt, waitsFor, sinceMs }: JsonFields): JobSuspension | undefined {
+  if (!isCount(sinceMs)) return undefined;
+  return { wakeAt: countOf(wakeAt), waitsFor: listOf(waitsFor, isKey) ?? [], sinceMs };
+}
+
+function parentOf({ queue, id, link, at }: JsonFields): JobParent | undefined {
+  const isId = typeof id === "string" && /^[\w-]{1,64}$/.test(id);
+  return isKey(queue) && isId && isKey(link) && isCount(at) ? { queue, id, link, at } : undefined;
+}
+
+function earlierFields(fields: JsonFields): JobState {
   const lostLeases = countOf(fields["lostLeases"]);
   const state = lostLeases ? { ...firstFields(fields), lostLeases } : firstFields(fields);
   // Most jobs have no further fields.
@@ -112,7 +137,38 @@ export const takenState = (state: JobState, hasJobTurns: boolean): JobState => (
   isTaken: true,
   errorDetail: hasJobTurns ? state.errorDetail : undefined,
   lostLeases: hasJobTurns ? lostLeasesOf(state) : undefined,
+  suspension: undefined,
 });
+
+/** A job that kills its process may store a step with a new name in each run. So steps clear only this number of lost leases. */
+export const clearedLeasesMax = 50;
+
+/** A stored step does not change the result, so it holds until the next take. */
+export const restoresAttempts = ({ clearedLeases = 0, lostLeases = 0 }: JobState): boolean =>
+  clearedLeases + lostLeases < clearedLeasesMax;
+
+/** The state after a stored step, in which the running attempt counts as the first. It is `state` itself if nothing changes. */
+export function steppedState(state: JobState): JobState {
+  const { attempt, clearedLeases, lostLeases = 0 } = state;
+  const isRestored = attempt === 1 && lostLeases === 0;
+  if (isRestored || !restoresAttempts(state))
+    return clearedLeases === undefined ? { ...state, clearedLeases: 0 } : state;
+  const cleared = (clearedLeases ?? 0) + lostLeases;
+  return { ...state, attempt: 1, lostLeases: undefined, clearedLeases: cleared };
+}
+
+/** A suspended job has used no attempt, but it has begun. */
+export const hasBegun = ({ attempt, clearedLeases }: JobState): boolean =>
+  attempt > 0 || clearedLeases !== undefined;
+
+export const usesSteps = (state: JobState): boolean =>
+  stepFields.some((name) => state[name] !== undefined);
+
+/** The state as members without the feature `step-records` read it. */
+export const withoutSteps = (state: JobState): JobState =>
+  usesSteps(state)
+    ? { ...state, clearedLeases: undefined, suspension: undefined, parent: undefined }
+    : state;
 
 /** The state as members without the feature `job-groups` read it. */
 export const withoutGroup = (state: JobState): JobState =>

@@ -8,7 +8,6 @@
  * The result has no values, because it is stored with the idempotency key of the request.
  */
 
-import type { Index } from "../../raft/entry.ts";
 import {
   dueKey,
   jobStateBytes,
@@ -37,16 +36,16 @@ import {
   releasedStateIn,
   takenState,
   withoutGroup,
+  withoutSteps,
 } from "./job-state.ts";
 import type { Rows } from "../rows/rows.ts";
-import { finishJob } from "./single-jobs.ts";
+import { finishJob, type JobEntry } from "./single-jobs.ts";
 import { freePlaces, revokeEndedLeases } from "./taken-jobs.ts";
 
 /** Maximum number of due schedules that one operation reports. */
 const schedulesMax = 16;
 
-interface Step {
-  readonly revision: Index;
+interface Step extends JobEntry {
   /** The feature `job-options` is in force. */
   readonly hasJobOptions: boolean;
   /** The feature `job-turns` is in force. */
@@ -59,7 +58,7 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): 
   const { queue, finish, leaseMs } = operation;
   const { revision, hasJobOptions } = step;
   const finished = finish.map((token) => {
-    if (hasJobOptions) return finishJob(rows, { queue, token, result: null }, revision);
+    if (hasJobOptions) return finishJob(rows, { queue, token, result: null }, step);
     const isHeld = rows.remove(dueKey(queue, token)) !== null;
     if (isHeld) rows.remove(valueKeyOfJob(queue, token));
     return isHeld;
@@ -85,7 +84,7 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): 
     valueBytes += value.byteLength;
     if (valueBytes > valueBytesMax) break;
     const before = hasJobOptions ? jobStateIn(row.value) : releasedStateIn(row.value);
-    const state = takenBytes(step.hasJobGroups ? before : withoutGroup(before), step);
+    const state = takenBytes(before, step);
     if (isUsedUp(before) || state.byteLength > valueBytesMax) {
       usedUp.push(tokenOfDueKey(queue, row.key));
       continue;
@@ -112,7 +111,10 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): 
 /** Jobs with equal states share the bytes of the new state. */
 const knownTaken = new WeakMap<JobState, Uint8Array>();
 
-function takenBytes(before: JobState, { hasJobTurns }: Step): Uint8Array {
+function takenBytes(stored: JobState, step: Step): Uint8Array {
+  const { hasJobTurns, hasJobGroups, hasStepRecords } = step;
+  const known = hasJobGroups ? stored : withoutGroup(stored);
+  const before = hasStepRecords ? known : withoutSteps(known);
   if (!hasJobTurns) return jobStateBytes(takenState(before, false));
   let bytes = knownTaken.get(before);
   if (bytes === undefined)

@@ -16,7 +16,7 @@ import { dueKey, failedQueue, jobValueKey, partsOfToken } from "../commands/job-
 import { prefixRange, type KeyRange } from "../commands/key-range.ts";
 import type { PutJobOperation } from "../commands/transaction.ts";
 import { indexKeyOf, tokenInIndex } from "./job-index.ts";
-import { jobStateIn } from "./job-state.ts";
+import { hasBegun, jobStateIn, withoutSteps } from "./job-state.ts";
 import { ScanEffort, type RowReader } from "../rows/rows.ts";
 
 export const idEnds = ["taken", "ended"] as const;
@@ -44,21 +44,26 @@ export const rangesOfStem = (queue: string, id: string): KeyRange[] =>
       )
     : [];
 
-/** The id in the key of a state, a value, a result or a row of the index. Null if the key is not of a job with `idUntil`. */
+/** The id in the key of a state, a value, a result, a page of steps or a row of the index. Null if the key is not of a job with `idUntil`. */
 export function reusedIdIn(key: string): string | null {
-  const id = key.replace(/\.(?:done|result)$/, "").slice(-idLength);
+  const id = key.replace(/\.(?:done|result|steps\d{3})$/, "").slice(-idLength);
   return idForm.test(id) ? id : null;
 }
 
 /** The stem if the job with this state holds an id with `idUntil`. Otherwise `id`, which is the id in its keys. */
 export function heldIdOf(queue: string, id: string, state: Uint8Array): string {
   if (!idForm.test(id) || queue.endsWith(failedQueue(""))) return id;
-  const { attempt, id: given } = jobStateIn(state);
-  return given !== undefined && (id.endsWith("e") || attempt === 0) ? id.slice(0, stemLength) : id;
+  const read = jobStateIn(state);
+  const holds = read.id !== undefined && (id.endsWith("e") || !hasBegun(read));
+  return holds ? id.slice(0, stemLength) : id;
 }
 
 /** The token with which a job is added. If another job holds the id, the token has the id in the keys of that job, so `putJob` adds nothing. */
-export function tokenToAdd(rows: RowReader, { queue, token, state }: PutJobOperation): string {
+export function tokenToAdd(
+  rows: RowReader,
+  { queue, token, state }: PutJobOperation,
+  hasStepRecords: boolean,
+): string {
   const id = partsOfToken(token)?.id ?? "";
   // A program may choose a plain id of this form. The state of that job has no `id`.
   if (!idForm.test(id) || jobStateIn(state).id === undefined) return token;
@@ -66,7 +71,8 @@ export function tokenToAdd(rows: RowReader, { queue, token, state }: PutJobOpera
     .flatMap((range) => firstIdIn(rows, range) ?? [])
     .sort();
   if (newest === undefined) return token;
-  if (holdsId(rows, queue, newest)) return token.slice(0, -idLength) + newest;
+  if (holdsId(rows, { queue, id: newest, hasStepRecords }))
+    return token.slice(0, -idLength) + newest;
   const number = Math.max(0, Number(newest.slice(stemLength, numberEnd)) - 1);
   const digits = String(number).padStart(numberDigits, "0");
   return token.slice(0, stemLength - idLength) + digits + id.slice(numberEnd);
@@ -79,11 +85,16 @@ function firstIdIn(rows: RowReader, range: KeyRange): string | null {
   return null;
 }
 
-function holdsId(rows: RowReader, queue: string, id: string): boolean {
+function holdsId(
+  rows: RowReader,
+  { queue, id, hasStepRecords }: { queue: string; id: string; hasStepRecords: boolean },
+): boolean {
   if (rows.revisions(jobValueKey(queue, id)) === null) return false;
   if (id.endsWith("e")) return true;
   const indexed = rows.get(indexKeyOf(queue, id));
   const state = indexed && rows.get(dueKey(queue, tokenInIndex(indexed)));
   // The index lacks a job that the running transaction has added.
-  return state === null || jobStateIn(state.value).attempt === 0;
+  if (state === null) return true;
+  const read = jobStateIn(state.value);
+  return !hasBegun(hasStepRecords ? read : withoutSteps(read));
 }

@@ -25,9 +25,17 @@ import { tokenAfterRelease } from "./job-groups.ts";
 import { indexKeyOf, queued, removeState, tokenInIndex } from "./job-index.ts";
 import { jobStateIn, keptMsOf } from "./job-state.ts";
 import type { JobTurns } from "./job-turn.ts";
+import { removePages } from "./step-pages.ts";
+import { endWithResult, reportToParent } from "./step-records.ts";
 import type { Rows } from "../rows/rows.ts";
 
 const json = "application/json";
+
+export interface JobEntry {
+  readonly revision: Index;
+  /** The feature `step-records` is in force. */
+  readonly hasStepRecords: boolean;
+}
 
 /** The id is taken if one of these keys exists. */
 export const keysOfId = (queue: string, id: string): string[] => [
@@ -39,7 +47,7 @@ export const keysOfId = (queue: string, id: string): string[] => [
 export function putJob(
   rows: Rows,
   operation: PutJobOperation,
-  { revision, turns }: { readonly revision: Index; readonly turns: JobTurns },
+  { revision, hasStepRecords, turns }: JobEntry & { readonly turns: JobTurns },
 ): TransactionOperationResult {
   const { op, queue, state, value, contentType, placing } = operation;
   const asked = must(partsOfToken(operation.token), "the codec has checked the token");
@@ -47,14 +55,16 @@ export function putJob(
     placing?.hasNewId === true ||
     keysOfId(queue, asked.id).every((key) => rows.revisions(key) === null);
   if (!isFree) return { op, token: operation.token, isAdded: false };
+  // A job that has ended in this entry may have passed on its id, and still has its pages.
+  if (hasStepRecords && placing?.hasNewId !== true) removePages(rows, queue, asked.id);
   const token = turns.next(rows, operation, asked);
   rows.put({ key: jobValueKey(queue, asked.id), value, contentType }, revision);
   rows.put({ key: dueKey(queue, token), value: state, contentType: json }, revision);
   return { op, token, isAdded: true };
 }
 
-export const finishesLostJob = (rows: Rows, operation: TransactionOperation): boolean =>
-  operation.op === "finishJob" &&
+export const needsLostJob = (rows: Rows, operation: TransactionOperation): boolean =>
+  (operation.op === "finishJob" || (operation.op === "appendStep" && !operation.isSignal)) &&
   rows.revisions(
     dueKey(operation.queue, tokenAfterRelease(rows, operation.queue, operation.token)),
   ) === null;
@@ -63,7 +73,7 @@ export const finishesLostJob = (rows: Rows, operation: TransactionOperation): bo
 export function finishJob(
   rows: Rows,
   { queue, token: given, result }: Omit<FinishJobOperation, "op">,
-  revision: Index,
+  { revision, hasStepRecords }: JobEntry,
 ): boolean {
   const token = tokenAfterRelease(rows, queue, given);
   const row = rows.get(dueKey(queue, token));
@@ -74,6 +84,8 @@ export function finishJob(
   rows.remove(jobValueKey(queue, id));
   const state = jobStateIn(row.value);
   if (state.isTaken === true) rows.jobEnded?.(queue, "finished");
+  if (hasStepRecords && state.parent !== undefined && state.isTaken === true)
+    reportToParent(rows, state.parent, { end: endWithResult(result), revision });
   const keptMs = keptMsOf(state);
   if (keptMs === 0 || state.isTaken !== true) return true;
   const done = { key: jobDoneKey(queue, id), value: row.value, contentType: json };

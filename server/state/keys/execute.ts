@@ -40,9 +40,7 @@ export interface Execution {
 export function execute(rows: Rows, requests: RequestStore, execution: Execution): CommandResult {
   const { command, features } = execution;
   const indexed =
-    mayChangeJobs(command) && features.has("job-options")
-      ? new IndexedJobs(rows, features.has("job-turns"), features.has("job-groups"))
-      : null;
+    mayChangeJobs(command) && features.has("job-options") ? new IndexedJobs(rows, features) : null;
   const result = executeOn(indexed ?? rows, requests, execution);
   indexed?.finish(execution.entry.index);
   return result;

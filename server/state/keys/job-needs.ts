@@ -1,11 +1,22 @@
-/** The rows that a take and the groups of a queue need, and that no operation names (`../needs.ts`). */
+/** The rows that takes, groups and steps need, and that no operation names (`../needs.ts`). */
 
-import { dueKey, jobOfKey, jobValueKey, rangesOfLane } from "../commands/job-rows.ts";
+import {
+  dueKey,
+  jobOfKey,
+  jobValueKey,
+  partsOfToken,
+  rangesOfLane,
+  valueKeyOfJob,
+} from "../commands/job-rows.ts";
+import type { AppendStepOperation } from "../commands/transaction.ts";
 import { prefixRange } from "../commands/key-range.ts";
 import type { KeyNeed, PlainNeed, PlannedRow, Rounds, RoundsNeed } from "./prefetch.ts";
 import { firstKeysIn, type RowReader } from "../rows/rows.ts";
 import { groupKeyOf, laneOfState, rangeOfGroup } from "../jobs/job-groups.ts";
 import { indexKeyOf } from "../jobs/job-index.ts";
+import { jobStateIn } from "../jobs/job-state.ts";
+import { pagesMax, rangeOfPages } from "../jobs/step-pages.ts";
+import { stepsCountKey } from "../jobs/step-upkeep.ts";
 
 const hiddenRow: PlannedRow = { valueBytes: 20 };
 
@@ -31,12 +42,38 @@ export const needsOfLane = (queue: string, lane: string, count = 1): PlainNeed[]
   },
 ];
 
+/** The pages of a job, and its row in the index, which leads to a state that may have to wake. */
+const needsOfPages = (queue: string, id: string): PlainNeed[] => [
+  { kind: "range", range: rangeOfPages(queue, id), limit: pagesMax, use: "read" },
+  { kind: "key", key: indexKeyOf(queue, id), use: hiddenRow },
+];
+
+export const needsOfStep = ({ queue, token }: AppendStepOperation): PlainNeed[] => [
+  { kind: "key", key: dueKey(queue, token), use: "read" },
+  { kind: "key", key: valueKeyOfJob(queue, token), use: "read" },
+  { kind: "key", key: stepsCountKey(queue), use: hiddenRow },
+  ...needsOfPages(queue, partsOfToken(token)?.id ?? ""),
+];
+
+/** The pages that the end of these jobs deletes, and the pages of their parents. */
+function needsOfEndedSteps(rows: RowReader, queue: string, tokens: readonly string[]): PlainNeed[] {
+  const hasPages = rows.get(stepsCountKey(queue)) !== null;
+  return tokens.flatMap((token) => {
+    const state = rows.get(dueKey(queue, token));
+    const parent = state && jobStateIn(state.value).parent;
+    return [
+      ...(hasPages ? needsOfPages(queue, partsOfToken(token)?.id ?? "") : []),
+      ...(parent ? needsOfPages(parent.queue, parent.id) : []),
+    ];
+  });
+}
+
 /**
- * The groups of the jobs with these tokens, and of the first jobs that a take gets. Only the state of a job names its group.
+ * The groups, steps and parents of the jobs with these tokens, and the groups of the first jobs that a take gets. Only the state of a job names them.
  *
  * It counts as no row, so it is fetched only while other rows are cold. A cached queue pays nothing for it.
  */
-export function needOfGroups(
+export function needOfRelatedJobs(
   queue: string,
   tokens: readonly string[],
   { count, logMs } = { count: 0, logMs: 0 },
@@ -44,10 +81,15 @@ export function needOfGroups(
   function* rounds(rows: RowReader): Rounds {
     const groups = prefixRange(groupKeyOf(queue, ""));
     const { due } = rangesOfLane(queue, "", { logMs, wallMs: 0 });
-    const first: PlainNeed[] = [{ kind: "range", range: groups, limit: 1, use: "keys" }];
+    const first: PlainNeed[] = [
+      { kind: "range", range: groups, limit: 1, use: "keys" },
+      { kind: "key", key: stepsCountKey(queue), use: "read" },
+    ];
     yield count === 0
       ? first
       : [...first, { kind: "range", range: due, limit: count, use: "read" }];
+    const ofSteps = needsOfEndedSteps(rows, queue, tokens);
+    if (ofSteps.length > 0) yield ofSteps;
     if (firstKeysIn(rows, groups, 1).length === 0) return;
     const taken = count === 0 ? [] : firstKeysIn(rows, due, count);
     const lanes = new Set<string>();

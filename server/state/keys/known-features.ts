@@ -56,6 +56,8 @@ const firstReleases = {
   indexes: "1.2.0",
   /** Jobs may have groups, which take turns. A token may name the lane of a group. */
   "job-groups": "1.4.0",
+  /** Jobs may have records of their steps, be suspended, and report to a parent. A transaction may have `appendStep`. */
+  "step-records": "1.4.0",
   /** The log may have commands of the catalog, the cluster more than 16 members, and the peer port frames of shards. */
   keyspaces: "0.3.0",
   /** A keyspace may have several shards. An earlier version would take the first one for the whole keyspace. */

@@ -4,8 +4,8 @@
  */
 
 import type { Index } from "../../raft/entry.ts";
+import { rejected, type Failed } from "../commands/failed.ts";
 import { integerBytes, integerOfBytes } from "../commands/integer.ts";
-import type { RejectionReason } from "../commands/rejection.ts";
 import { deadlinesMax } from "../rows/deadlines.ts";
 import {
   firstPlace,
@@ -17,20 +17,11 @@ import {
 } from "../rows/hidden-rows.ts";
 import type { Rows } from "../rows/rows.ts";
 import {
-  type FailedResult,
   type TransactionOperation,
   type TransactionOperationResult,
   leasedKeysMax,
   leaseKeysMax,
 } from "../commands/transaction.ts";
-
-export type Failed = Pick<FailedResult, "op" | "why">;
-
-export const rejected = (
-  reason: RejectionReason,
-  key: string | null,
-  ...numbers: (number | bigint)[]
-): Failed => ({ op: "failed", why: { reason, key, numbers: numbers.map(BigInt) } });
 
 export const tooManyDeadlines: Failed = rejected("deadlinesFull", null, deadlinesMax);
 

@@ -35,6 +35,9 @@ export function releasedSentence({ reason, key, numbers: [a, b] }: Rejection): s
     case "resultsTooLarge":
       return `the results are more than ${a} bytes or ${b} rows; ask for less`;
     case "jobLost":
+    case "jobUnknown":
+    case "stepStored":
+    case "stepsFull":
       // No node of that version applies an entry with this reason.
       return "";
     default:

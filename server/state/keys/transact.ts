@@ -8,6 +8,7 @@
  */
 
 import { unreachable } from "../../base/assert.ts";
+import { rejected, type Failed } from "../commands/failed.ts";
 import type { Index } from "../../raft/entry.ts";
 import type { DeleteCommand, PutCommand } from "../commands/command.ts";
 import { expiresMsOf } from "../commands/dates.ts";
@@ -22,16 +23,15 @@ import {
   attachProblem,
   hasRoomFor,
   putProblem,
-  rejected,
   runOnLeases,
   tooManyDeadlines,
-  type Failed,
 } from "./lease-operations.ts";
 import { queueOfFailure } from "../rows/job-ends.ts";
 import { nextJobs } from "../jobs/next-jobs.ts";
 import { Overlay, type RowReader, type Rows } from "../rows/rows.ts";
 import { tokenToAdd } from "../jobs/reused-ids.ts";
-import { cancelJob, finishesLostJob, finishJob, putJob } from "../jobs/single-jobs.ts";
+import { cancelJob, finishJob, needsLostJob, putJob, type JobEntry } from "../jobs/single-jobs.ts";
+import { appendStep } from "../jobs/step-records.ts";
 import {
   isReadOperation,
   rangeRowsMax,
@@ -52,7 +52,7 @@ export function transact(
 ): TransactionCommandResult | FailedResult {
   const succeeded = conditions.every((condition) => holds(rows, condition));
   // A worker that has lost its job must write nothing, so the other side does not run either.
-  const lostAt = succeeded ? -1 : then.findIndex((each) => finishesLostJob(rows, each));
+  const lostAt = succeeded ? -1 : then.findIndex((each) => needsLostJob(rows, each));
   if (lostAt >= 0) return { ...rejected("jobLost", null), position: lostAt };
   const operations = succeeded ? then : otherwise;
   const { revision } = options;
@@ -96,6 +96,7 @@ const failingEarly: ReadonlySet<TransactionOperation["op"]> = new Set([
   "nextJobs",
   "putJob",
   "finishJob",
+  "appendStep",
   "deleteRange",
   "leaseRevoke",
 ]);
@@ -262,27 +263,33 @@ class Run {
         return runOnLeases(this.#rows, operation, this.#revision);
       case "nextJobs":
         return nextJobs(this.#rows, operation, {
-          revision: this.#revision,
+          ...this.#jobEntry,
           hasJobOptions: this.#features.has("job-options"),
           hasJobTurns: this.#features.has("job-turns"),
           hasJobGroups: this.#features.has("job-groups"),
         });
       case "putJob": {
-        const step = { revision: this.#revision, turns: (this.#turns ??= new JobTurns()) };
+        const step = { ...this.#jobEntry, turns: (this.#turns ??= new JobTurns()) };
         if (!this.#features.has("job-turns") || operation.placing?.hasNewId)
           return putJob(this.#rows, operation, step);
-        const token = tokenToAdd(this.#rows, operation);
+        const token = tokenToAdd(this.#rows, operation, step.hasStepRecords);
         return putJob(this.#rows, { ...operation, token }, step);
       }
       case "cancelJob":
         return { op: "delete", deleted: cancelJob(this.#rows, operation) ? 1 : 0 };
       case "finishJob":
-        return finishJob(this.#rows, operation, this.#revision)
+        return finishJob(this.#rows, operation, this.#jobEntry)
           ? { op }
           : rejected("jobLost", null);
+      case "appendStep":
+        return appendStep(this.#rows, operation, this.#revision);
       default:
         return unreachable(op);
     }
+  }
+
+  get #jobEntry(): JobEntry {
+    return { revision: this.#revision, hasStepRecords: this.#features.has("step-records") };
   }
 
   #put(operation: PutOperation): TransactionOperationResult | Failed {

@@ -223,6 +223,9 @@ class Trial {
   #purpose(changes: SizeChanges, rowGrowth: number, keptBytes: number): WritePurpose {
     // A scheduled job may be the work that frees space.
     if (addsSoleOccurrence(this.#rows, this.#done)) return "neutral";
+    // A job frees its space only after its last step. Its children are new jobs.
+    const has = (op: TransactionOperation["op"]) => this.#done.some((each) => each.op === op);
+    if (has("appendStep") && !has("putJob")) return "neutral";
     if (rowGrowth > 0) return purposeOfGrowth(changes, rowGrowth);
     // Without its key, such a transaction is a read, and needs no space.
     if (this.#reads && !this.#writes && keptBytes > 0) return "adds";
@@ -352,6 +355,8 @@ function mostBytesOf(operation: TransactionOperation): number {
       const { queue, token, result } = operation;
       return keySize(dueKey(queue, token)) + (result?.value.byteLength ?? 0);
     }
+    case "appendStep":
+      return keySize(dueKey(operation.queue, operation.token)) + operation.line.byteLength;
     case "leaseGrant":
       return 2 * rowOverheadBytes;
     default:

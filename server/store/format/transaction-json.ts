@@ -124,7 +124,7 @@ function readComparison(
 }
 
 const operationNames =
-  "put, get, delete, deleteRange, range, incr, max, min, append, touch, addJob, finishJob";
+  "put, get, delete, deleteRange, range, incr, max, min, append, touch, addJob, finishJob, putStep";
 
 export function readTransactionOperation(json: unknown, path: string): TransactionOperation {
   const fields = new Fields(json, path);
@@ -167,6 +167,8 @@ function operationIn(fields: Fields): TransactionOperation {
       return { op, key: fields.key(), value: fields.value() };
     case "addJob":
       return fields.fail("op", "adds a job; send this transaction to /v1/txn");
+    case "putStep":
+      return fields.fail("op", "stores a step; send this transaction to /v1/txn");
     case "finishJob":
       return fields.fail("op", "finishes a job; send this transaction to /v1/txn");
     default:

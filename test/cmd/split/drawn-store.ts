@@ -25,6 +25,7 @@ import {
 } from "../../../server/state/commands/transaction.ts";
 import { concurrencyKey, limitKey } from "../../../server/state/jobs/job-gate.ts";
 import { laneOfGroup } from "../../../server/state/jobs/job-groups.ts";
+import { lineOf } from "../../../server/state/jobs/step-pages.ts";
 import { partKey } from "../../../server/state/keys/joined-results.ts";
 import { leaseOfKey } from "../../../server/state/rows/hidden-rows.ts";
 import { archiveElections } from "../../../server/store/archive.ts";
@@ -188,6 +189,13 @@ export class DrawnStore {
       put(limitKey(queue), { max: 9, perMs: 60_000 }),
       { op: "nextJobs", queue, finish: [], take: 1, leaseMs: this.#ttlMs() },
       { op: "finishJob", queue, token, result: value },
+      {
+        op: "appendStep",
+        queue,
+        token,
+        isSignal: true,
+        line: lineOf({ kind: "signal", name: "go", at: 0 }),
+      },
     ]);
     shard.run(written(operation));
   }

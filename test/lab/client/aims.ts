@@ -25,6 +25,8 @@ export const clientAims = {
   "held-losses": { programs: ["job-handovers"], faults: ["lose", "silence"] },
   "group-crashes": { programs: ["job-groups"], faults: ["kill", "outage"] },
   "group-losses": { programs: ["job-groups"], faults: ["lose", "isolate"] },
+  "step-crashes": { programs: ["job-steps"], faults: ["kill", "outage"] },
+  "step-losses": { programs: ["job-steps"], faults: ["lose", "isolate"] },
   "job-endings": { programs: ["job-endings"], faults: ["long-outage"] },
   "job-families": { programs: ["job-families"], faults: ["lose", "long-outage"] },
   "job-killers": { programs: ["job-killers"], faults: [] },

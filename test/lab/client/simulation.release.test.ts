@@ -107,6 +107,23 @@ test("groups keep their order and their limits, and strand no job", async () => 
   });
 });
 
+const stepAims = clientAimNames.filter((aim) => aim.startsWith("step-"));
+
+test("steps commit once, miss no signal, and end with their job", async () => {
+  await searchSeeds({
+    simulate: (seed) => simulateClients(seed, stepAims[seed % stepAims.length]),
+    describe: describeClientRun,
+    hashOf: null,
+    states: [
+      ...["kill", "outage", "lose", "isolate"].map((fault) => `fault: ${fault}`),
+      ...["a worker dies in a step", "a stored step returns its result"],
+      ...["a parent gets the results of its children", "a job with steps passes on its id"],
+    ],
+    seedsMin: 2 * stepAims.length,
+    seedsMax: 60,
+  });
+});
+
 const jobAims = clientAimNames.filter((aim) => aim.startsWith("job-"));
 
 test("jobs end after long outages, and a last attempt can wait for other jobs", async () => {
@@ -122,7 +139,10 @@ test("jobs end after long outages, and a last attempt can wait for other jobs", 
 
 test("the first seed of every other aim holds", async () => {
   for (const aim of clientAimNames.filter(
-    (each) => ![...queueAims, ...turnAims, ...heldAims, ...groupAims, ...jobAims].includes(each),
+    (each) =>
+      ![...queueAims, ...turnAims, ...heldAims, ...groupAims, ...stepAims, ...jobAims].includes(
+        each,
+      ),
   )) {
     const run = await simulateClients(1, aim);
     if (run.failure !== null) assert.unreachable(describeClientRun(run, 30));

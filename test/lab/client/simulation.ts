@@ -25,7 +25,7 @@
  * nodes also fail at once, and workers die or stall for longer than their leases. The aims `turn-…` also lose responses. They check
  * the order, the limit on running jobs, the overlap of schedules, and that no job fails unrun while its worker lives.
  * The aims `held-…` check the same for requests that wait at a node for their job.
- * The aims `group-…` check the order and the limits of groups.
+ * The aims `group-…` check the order and the limits of groups, and the aims `step-…` check steps, signals and children.
  * The aims `job-…` have outages that outlast a call, and handlers that wait for other jobs or kill their process.
  *
  * TLS, tokens, nodes of older versions and the connection pool of `fetch` are not simulated. The simulator runs on Bun. On
@@ -53,6 +53,7 @@ import { jobIds } from "./programs/queues/ids.ts";
 import { jobKillers } from "./programs/queues/killers.ts";
 import { jobHandovers, jobOrder } from "./programs/queues/order.ts";
 import { jobSchedules } from "./programs/queues/schedules.ts";
+import { jobSteps } from "./programs/queues/steps.ts";
 import { jobTurns } from "./programs/queues/turns.ts";
 import { seriesCounters } from "./programs/series.ts";
 import { waitingGets } from "./programs/waits.ts";
@@ -80,6 +81,7 @@ const aimedPrograms: Readonly<Record<string, Program>> = {
   "job-handovers": jobHandovers,
   "job-turns": jobTurns,
   "job-groups": jobGroups,
+  "job-steps": jobSteps,
   "job-endings": jobEndings,
   "job-families": jobFamilies,
   "job-killers": jobKillers,

@@ -168,6 +168,7 @@ const jobWrites: WriteCases = {
   "job.commit": withTakenJob((job, kv) => job.commit(kv.txn().do({ op: "incr", key: "k" }))),
   "jobs.add, with an id": onQueue(addWithId),
   "jobs.cancel": onQueue((jobs) => jobs.cancel("a"), addWithId),
+  "jobs.signal": onQueue((jobs) => jobs.signal("a", "go"), addWithId),
   "jobs.retryFailed": onQueue((jobs) => jobs.retryFailed(), addFailedJob),
   "jobs.pause": onQueue(pauseQueue),
   "jobs.resume": onQueue((jobs) => jobs.resume(), pauseQueue),

@@ -53,7 +53,7 @@ const withoutWrites = {
   series: "count add get list levels",
   jobs: "adding count status get list result schedules",
   addedJob: "result",
-  job: "text json",
+  job: "text json step sleep waitFor children",
   objects: "index list rows pending failed",
   keyv: "get getMany iterator on",
   sessions: "get length all",

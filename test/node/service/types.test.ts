@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import * as v from "valibot";
 import { z } from "zod";
-import type { JsonArguments, JsonOf } from "../../../client/objects/json-types.ts";
+import type { JsonArguments, JsonOf } from "../../../client/values/json-types.ts";
 import type { Client } from "../../../client/client.ts";
 import {
   object,

@@ -99,4 +99,30 @@ scenario("a group above the quota is worked off in its order", async (scope) => 
   }
 });
 
+scenario(
+  "a job above the quota stores its steps, sleeps, gets its signal and ends",
+  async (scope) => {
+    const nodes = await keyspaceNodes(scope);
+    await nodes.create({ name: "full", on: [1], maxBytes });
+    const kv = nodes.nodeOf(1).kv.keyspace("full");
+    const jobs = queueOf(kv);
+    const { result } = await jobs.add("", { id: "j", retry: [], keepResult: "1h" });
+    await kv.put("large", new Uint8Array(maxBytes));
+    assert.is((await rejection(jobs.add("new"))).code, "no_space");
+    const stop = new AbortController();
+    const working = jobs.work(
+      async (job) => {
+        await job.step("ask", (txn) => txn.do({ op: "put", key: `${jobs.name}/asked`, value: "" }));
+        await job.sleep("rest", "50ms");
+        await job.step("tell", () => jobs.signal("j", "go", 7));
+        return job.waitFor("go", { timeout: "1h" });
+      },
+      { signal: stop.signal },
+    );
+    assert.equal(await result(), { value: 7 });
+    stop.abort();
+    await working;
+  },
+);
+
 test.run();

@@ -2,6 +2,7 @@
 
 import * as assert from "uvu/assert";
 import type { Client } from "../../../client/client.ts";
+import { fillSteps } from "./sample-steps.ts";
 import { must } from "../../../server/base/assert.ts";
 
 const queue = "{mail}";
@@ -34,10 +35,12 @@ export async function fillSampleQueue(source: Client): Promise<(copy: Client) =>
   await limited.concurrency(1);
   await takeFrom(limited);
   const checkGroups = await fillGroups(source);
+  const checkSteps = await fillSteps(source);
   const schedules = await Array.fromAsync(jobs.schedules());
   const dateKeys = await keysOfDates(source);
   return async (kv) => {
     await checkGroups(kv);
+    await checkSteps(kv);
     assert.is(await kv.jobs(limitedQueue).take(), undefined);
     await kv.jobs(limitedQueue).concurrency(2);
     assert.is((await takeFrom(kv.jobs(limitedQueue))).text(), "due");

@@ -16,6 +16,7 @@ import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { refusalOf } from "./backup-scene.ts";
 import { settleMs } from "./keyspace-nodes.ts";
+import { fillSteps } from "./sample-steps.ts";
 import { splitScene } from "./split-scene.ts";
 
 const keys = Array.from({ length: 20 }, (_, at) => `cart/${at}`);
@@ -73,6 +74,17 @@ scenario("a renamed queue keeps its failed jobs, and overwrites no job", async (
   assert.match(await split(file, { renameQueue: ["mail={mail}"] }), /^ok/);
   for (const queue of ["{mail}", "{mail}/failed"])
     assert.is((await kv.keyspace("new").jobs(queue).count()).due, 1);
+});
+
+scenario("a split keeps a parent with its children, and the parent resumes", async (scope) => {
+  const { kv, backUp, split } = await splitScene(scope);
+  const check = await fillSteps(kv, ["parents", "children"]);
+  const file = await backUp();
+  const renamed = (children: string) =>
+    split(file, { renameQueue: ["parents={p}", `children=${children}`] });
+  assert.match(await renamed("{c}"), /^not_applied: .*has another shard key/);
+  assert.match(await renamed("{p}children"), /^ok/);
+  await check(kv.keyspace("new"), ["{p}", "{p}children"]);
 });
 
 scenario("a keyspace keeps its depth and its quota, and its source is unchanged", async (scope) => {

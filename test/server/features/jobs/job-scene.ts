@@ -10,7 +10,7 @@ import { TestTime } from "../../../test-time.ts";
 export type JobJson = Record<string, unknown>;
 
 /** The features that a cluster lacks while a member does not know the first of them. */
-export const withoutGroups: readonly Feature[] = ["job-groups"];
+export const withoutGroups: readonly Feature[] = ["job-groups", "step-records"];
 export const withoutTurns: readonly Feature[] = ["job-turns", ...withoutGroups];
 export const withoutOptions: readonly Feature[] = ["job-options", ...withoutTurns];
 export const withoutSteps: readonly Feature[] = ["job-steps", ...withoutOptions];

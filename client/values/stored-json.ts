@@ -1,6 +1,6 @@
 /** Turns values into JSON for the store. Rejects values that JSON would change without an error, such as `NaN`. */
 
-import { warnOnce } from "../values/warning.ts";
+import { warnOnce } from "./warning.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 

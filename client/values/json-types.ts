@@ -58,3 +58,6 @@ export type JsonArguments<A extends readonly unknown[]> = {
 
 /** Keeps the members of a union that JSON keeps. */
 type JsonOnly<T> = T extends Carried<T> ? T : never;
+
+/** Like `NoInfer`, which TypeScript 5.2 lacks. */
+export type NotInferred<T> = [T][T extends unknown ? 0 : never];

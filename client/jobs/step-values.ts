@@ -1,0 +1,85 @@
+/** Checks what a program gives to steps and signals: names, times, values, and its use of a step's transaction. */
+
+import type { Transaction } from "../keys/transaction.ts";
+import { NoJson, storedJson, warnOfLoss } from "../values/stored-json.ts";
+import { bytesOf, textOf } from "../values/bytes.ts";
+import { isDate } from "../values/date.ts";
+import { badArgument, KvError } from "../values/error.ts";
+import { stepNameBytesMax, stepValueBytesMax } from "../values/step-records.ts";
+import { livesMsMax, pauseMsOf, type Duration } from "../values/time.ts";
+import type { JobPort } from "./job-port.ts";
+
+const notApplied = { outcome: "not_applied" } as const;
+
+/** The nodes have the same rule, but would reject the name only after the step has run. */
+export function checkName(name: string): void {
+  const bytes = typeof name === "string" && /^\P{Cc}+$/u.test(name) ? bytesOf(name) : null;
+  if (bytes !== null && bytes.length <= stepNameBytesMax && textOf(bytes) === name) return;
+  const detail = `\`name\` is a text of 1 to ${stepNameBytesMax} bytes without control characters`;
+  throw badArgument(detail, "name", notApplied);
+}
+
+/** The nodes accept the dates of jobs up to this one. */
+const dateMsMax = Date.UTC(5_000, 0);
+
+/** Returns the function that makes a deadline of `time` and the present time of day. */
+export function deadlineOf(time: Duration | Date, field: string): (nowMs: number) => number {
+  if (isDate(time)) {
+    const dateMs = Math.max(0, time.getTime());
+    if (dateMs <= dateMsMax) return () => dateMs;
+    throw badArgument(`\`${field}\` is a valid Date before the year 5000, or a duration`, field);
+  }
+  const ms = pauseMsOf(time, field);
+  if (ms <= livesMsMax) return (nowMs) => Math.ceil(nowMs) + ms;
+  throw badArgument(`\`${field}\` is too long; use at most 3650d, or for a date a Date`, field);
+}
+
+/** Throws `bad_request` or `too_large`. `subject` names the value in errors and warnings. */
+export function jsonOfValue(
+  value: unknown,
+  subject: string,
+  { warn }: JobPort,
+): string | undefined {
+  let json: string | undefined;
+  try {
+    json = storedJson(value, (loss) =>
+      warnOfLoss(warn, `kv: ${subject.replace(/ ".*/s, "")}`, loss),
+    );
+  } catch (error) {
+    if (!(error instanceof NoJson)) throw error;
+    const detail = `${subject} has ${error.message}, which JSON cannot carry; use plain data`;
+    throw badArgument(detail, "value", notApplied);
+  }
+  const bytes = json === undefined ? 0 : bytesOf(json).length;
+  if (bytes <= stepValueBytesMax) return json;
+  const detail = `${subject} has ${bytes} bytes; the maximum is ${stepValueBytesMax}, so store it in a key`;
+  throw new KvError("too_large", detail, notApplied);
+}
+
+export const valueOfJson = (json: string | undefined): unknown =>
+  json === undefined ? undefined : JSON.parse(json);
+
+const rejecting = (detail: string) => (): never => {
+  throw badArgument(detail, "txn", notApplied);
+};
+
+const ownCommit = {
+  commit: rejecting("the transaction of a step commits with its result; leave out `commit`"),
+  otherwise: rejecting("a step has no `otherwise`, because it fails if a condition is not met"),
+};
+const late = rejecting(
+  "the step has ended, so its transaction takes no further part; await that work in the step",
+);
+
+/** Resolves to the result of `run`. A transaction that it returns is no result. */
+export async function withinStep(
+  txn: Transaction<[], [], false>,
+  run: (txn: never) => unknown,
+): Promise<unknown> {
+  try {
+    const result: unknown = await run(Object.assign(txn, ownCommit) as never);
+    return result === txn ? undefined : result;
+  } finally {
+    Object.assign(txn, { when: late, do: late, and: late });
+  }
+}

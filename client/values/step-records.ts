@@ -1,0 +1,87 @@
+/** The records that the nodes keep of the steps of a job. Workers, nodes, commands and the console share this form. */
+
+/**
+ * | kind | stands for | fields |
+ * |---|---|---|
+ * | `step` | `job.step` | `value`: the result as JSON, unless it is undefined |
+ * | `sleep`, `wait` | the start of `job.sleep` or `job.waitFor` | `untilMs` |
+ * | `signal` | the end of a `wait` | `value` as JSON, or the `problem` `timeout` |
+ * | `children` | `count` added children, from the position `at` on | `total`, `link` |
+ * | `child` | the end of the child at the position `at` | its result, or a `problem` and an `error` |
+ */
+export const stepKinds = ["step", "sleep", "wait", "signal", "children", "child"] as const;
+export type StepKind = (typeof stepKinds)[number];
+
+export const stepProblems = ["timeout", "failed", "lost", "cancelled", "too_large"] as const;
+export type StepProblem = (typeof stepProblems)[number];
+
+/** A job has at most one record with these fields. `at` is 0 except for children. */
+export interface StepPlace {
+  readonly kind: StepKind;
+  readonly name: string;
+  readonly at: number;
+}
+
+export interface StepRecord extends StepPlace {
+  /** The time of day at which it was stored. Missing for a child, because the state machine has no wall clock. */
+  readonly storedMs?: number | undefined;
+  readonly untilMs?: number | undefined;
+  readonly value?: string | undefined;
+  readonly valueBase64?: string | undefined;
+  readonly contentType?: string | undefined;
+  readonly problem?: StepProblem | undefined;
+  readonly error?: string | undefined;
+  readonly count?: number | undefined;
+  readonly total?: number | undefined;
+  /** The hash of the secret that the children have. */
+  readonly link?: string | undefined;
+}
+
+export const stepNameBytesMax = 256;
+export const stepValueBytesMax: number = 256 << 10;
+/** The limit for all records of a job. */
+export const stepsBytesMax: number = 1 << 20;
+export const childrenMax = 1_000;
+/** A suspended job shows at most this number of names. */
+export const waitNamesMax = 8;
+
+export const placeText = ({ kind, name, at }: StepPlace): string => `${kind} ${at} ${name}`;
+
+/** One call of a handler, or a signal that no call has awaited yet, as an operator sees it. */
+export interface StepSummary {
+  readonly kind: "step" | "sleep" | "waitFor" | "signal" | "children";
+  readonly name: string;
+  /** It has no text of a user. */
+  readonly state: string;
+  readonly storedMs: number | undefined;
+  /** JSON. */
+  readonly value: string | undefined;
+}
+
+/** `wallMs` is the present time, and `dateText` shows a time. */
+export function summariesOf(
+  records: readonly StepRecord[],
+  wallMs: number,
+  dateText: (ms: number) => string,
+): StepSummary[] {
+  const byPlace = new Map(records.map((record) => [placeText(record), record]));
+  const beside = (kind: StepKind, name: string) => byPlace.get(placeText({ kind, name, at: 0 }));
+  return records.flatMap(({ kind, name, at, storedMs, untilMs = 0, value, total }) => {
+    const shown = (rest: Pick<StepSummary, "kind" | "state"> & Partial<StepSummary>) => [
+      { name, storedMs, value, ...rest },
+    ];
+    if (kind === "step") return shown({ kind, state: "done" });
+    if (kind === "sleep")
+      return shown({ kind, state: untilMs > wallMs ? `until ${dateText(untilMs)}` : "done" });
+    if (kind === "signal") return beside("wait", name) ? [] : shown({ kind, state: "not awaited" });
+    if (kind === "wait") {
+      const end = beside("signal", name);
+      const state = !end ? `until ${dateText(untilMs)}` : end.problem ? "timed out" : "signalled";
+      return shown({ kind: "waitFor", state, value: end?.value });
+    }
+    if (kind === "child" || at > 0) return [];
+    const ended = records.filter((each) => each.kind === "child" && each.name === name);
+    const rejected = ended.filter(({ problem }) => problem !== undefined).length;
+    return shown({ kind, state: `${ended.length} of ${total} ended, ${rejected} rejected` });
+  });
+}

@@ -1,0 +1,240 @@
+/** Requests and commands that read the steps of a job, or send it a signal (`state/jobs/step-records.ts`). */
+
+import * as v from "valibot";
+import {
+  stepKinds,
+  stepProblems,
+  summariesOf,
+  type StepRecord,
+} from "../../../client/values/step-records.ts";
+import { jsonKind, writtenKind } from "../../api/operations/answer-kinds.ts";
+import { operation, ownCommand } from "../../api/operations/command.ts";
+import { jobIdField } from "../../api/operations/job-fields.ts";
+import { sendOperation } from "../../api/operations/sending.ts";
+import { stepNameField, valueProblem } from "../../api/operations/step-fields.ts";
+import { dueKey, jobToken, partsOfToken } from "../../state/commands/job-rows.ts";
+import { transactionOf } from "../../state/commands/transaction.ts";
+import { jobStateIn, restoresAttempts } from "../../state/jobs/job-state.ts";
+import { lineOf, linesIn, pagesMax, rangeOfPages, recordIn } from "../../state/jobs/step-pages.ts";
+import { failedOperationIn } from "../../store/failure-reason.ts";
+import { badRequest, notApplied, type Failure, type Result } from "../../store/failure.ts";
+import {
+  countField,
+  documented,
+  namedObject,
+  natural,
+  optionalField,
+  withTraits,
+} from "../../store/field.ts";
+import { nothing, reply } from "../../store/format/reply-forms.ts";
+import { renderKey } from "../../store/format/terminal-text.ts";
+import { clocksOf } from "../../store/job-surroundings.ts";
+import { lostJob, unknownJob } from "../../store/jobs.ts";
+import { idInKeys } from "../../store/new-jobs.ts";
+import { ofQueue } from "./fields.ts";
+import { contentProperties } from "./job-info.ts";
+import { contentText, dateText, withNodesWithoutSteps } from "./job-text.ts";
+import { findNewestJob } from "./named-jobs.ts";
+import { accessTo, type QueueAccess } from "./queue-access.ts";
+import { tokenOfJob } from "./token-operations.ts";
+
+/** The id in the keys of the job. Null unless the job waits, runs or has failed. */
+async function unfinishedId(access: QueueAccess, id: string): Promise<string | null | Failure> {
+  const found = await findNewestJob(access, id);
+  if (!found.ok) return found;
+  if (found.job === null || found.job.place === "done") return null;
+  return partsOfToken(found.job.token)?.id ?? null;
+}
+
+interface StepsQuery {
+  readonly id?: string | undefined;
+  readonly token?: string | undefined;
+  readonly after?: number | undefined;
+}
+
+async function readSteps(
+  access: QueueAccess,
+  { id, token, after = 0 }: StepsQuery,
+): Promise<Result<v.InferOutput<typeof jobSteps>>> {
+  if ((id === undefined) === (token === undefined))
+    return badRequest("name the job; give either `id` or `token`", "id");
+  const { store, node, queue } = access;
+  const obstacle = await node.replica.stepRecordsObstacle();
+  if (obstacle !== null) return obstacle;
+  const own = id === undefined ? partsOfToken(token ?? "")?.id : await unfinishedId(access, id);
+  if (typeof own !== "string") return own ?? unknownJob;
+  const then = [
+    { op: "range", range: rangeOfPages(queue, own), limit: pagesMax },
+    { op: "get", key: dueKey(queue, token ?? "") },
+  ] as const;
+  const read = await store.transact({ op: "transaction", conditions: [], then, otherwise: [] });
+  if (!read.ok) return failedOperationIn(read)?.cause ?? read;
+  const [pages, held] = read.results;
+  const state = held?.op === "get" && held.row !== null ? jobStateIn(held.row.value) : null;
+  if (token !== undefined && state === null) return lostJob;
+  const lines = pages?.op === "range" ? pages.rows.flatMap((row) => [...linesIn(row.value)]) : [];
+  return {
+    ok: true,
+    records: lines.slice(after).map(recordIn).filter(isRecord),
+    count: lines.length,
+    wallMs: clocksOf(node).wallMs,
+    restoresAttempts: state === null ? undefined : restoresAttempts(state),
+  };
+}
+
+const stepRecord = namedObject("StepRecord", {
+  kind: v.picklist(stepKinds),
+  name: v.string(),
+  at: documented(natural, "The position of a child, or of the first one that a record has added."),
+  storedMs: optionalField(natural, "The wall time at which the record was stored."),
+  untilMs: optionalField(natural, "The wall time at which a sleep or a wait ends."),
+  ...contentProperties,
+  problem: optionalField(v.picklist(stepProblems), "Why a wait or a child has no value."),
+  error: optionalField(v.string(), "The last error of a child that has failed."),
+  count: optionalField(natural, "The number of children that this record has added."),
+  total: optionalField(natural, "The number of all children with this name."),
+  link: v.optional(v.string()),
+});
+
+/** A page is an ordinary key, so a program may have written anything there. */
+const isRecord = (record: StepRecord | null): record is StepRecord => v.is(stepRecord, record);
+
+const jobSteps = namedObject("JobSteps", {
+  records: documented(v.array(stepRecord), "In the order of storing."),
+  count: documented(natural, "The number of all records."),
+  wallMs: documented(natural, "The time of day on which the nodes agree."),
+  restoresAttempts: optionalField(
+    v.boolean(),
+    "With `token`: whether a stored step restores the attempts of the job.",
+  ),
+});
+
+const noJob = { 404: "No job with this id waits, runs or has failed." };
+const noFeature = "The feature `step-records` is not enabled.";
+
+export const getSteps = operation({
+  id: "getJobSteps",
+  summary: "Reads the records of the steps of a job",
+  route: "GET /v1/jobs/{queue}/steps",
+  path: ofQueue,
+  query: {
+    id: v.optional(jobIdField),
+    token: v.optional(tokenOfJob),
+    after: optionalField(countField(0, 1_000_000), "The number of records to leave out."),
+  },
+  answer: jsonKind("The records.", jobSteps),
+  errors: { ...noJob, 409: `No job has this token. ${noFeature}` },
+  run: (_, { queue, ...query }, call) => readSteps(accessTo(queue, call), query),
+});
+
+export const stepsCommand = ownCommand({
+  name: "job steps",
+  help: "Show the steps of a job, and what it waits for",
+  example: "job steps orders order-41",
+  fields: { ...ofQueue, id: jobIdField },
+  words: ["queue", "id"],
+  isWrite: false,
+  async run(store, { queue, id }, signal) {
+    const found = await sendOperation(store, getSteps, { queue, id }, { signal });
+    if (!found.ok) return withNodesWithoutSteps(found);
+    const { records, wallMs } = found.answer;
+    const rows = summariesOf(records, wallMs, dateText).map((step) => [
+      step.storedMs === undefined ? "" : dateText(step.storedMs),
+      step.kind,
+      renderKey(step.name),
+      step.state,
+      contentText(step),
+    ]);
+    if (rows.length === 0) return nothing("no steps", found.answer);
+    const table = () => ({ header: ["since", "kind", "name", "state", "value"], rows });
+    const text = () => rows.map((row) => row.filter(Boolean).join("  ")).join("\n");
+    return reply(text, found.answer, { table });
+  },
+});
+
+const signalled = namedObject("SignalledJob", {
+  first: documented(
+    v.boolean(),
+    "False if the job has had a signal or a timeout of this name. The request has then changed nothing.",
+  ),
+  revision: natural,
+});
+
+/** Null if the value is nested too deeply for the runtime, or has a number such as 1e999. */
+function jsonText(value: unknown): string | undefined | null {
+  try {
+    return JSON.stringify(value, (_, part: unknown) => {
+      if (typeof part === "number" && !Number.isFinite(part)) throw new RangeError();
+      return part;
+    });
+  } catch {
+    return null;
+  }
+}
+
+const unfitValue = badRequest(
+  "`value` is nested too deeply, or has a number above 1e308; send it as a string",
+  "value",
+);
+
+export const signalJob = operation({
+  id: "signalJob",
+  summary: "Sends a job a signal, which ends its wait of this name, now or later",
+  route: "POST /v1/jobs/{queue}/signal",
+  path: ofQueue,
+  body: {
+    component: "Signal",
+    fields: {
+      id: jobIdField,
+      name: stepNameField,
+      value: optionalField(withTraits(v.unknown(), { jsonSchema: {} }), "Any JSON."),
+    },
+  },
+  answer: writtenKind("Whether the signal counts.", signalled),
+  errors: { ...noJob, 409: noFeature, 413: "The value, or all records of the job, are too large." },
+  async run(_, { queue, id, name, value: given }, call) {
+    const value = jsonText(given);
+    if (value === null) return unfitValue;
+    const access = accessTo(queue, call);
+    const own = valueProblem(value, "value") ?? (await unfinishedId(access, id));
+    if (own !== null && typeof own !== "string") return notApplied(own);
+    // Without a job, the request is still written, because its idempotency key may have a result.
+    const token = jobToken(0, own ?? idInKeys(id));
+    const storedMs = clocksOf(access.node).wallMs;
+    const line = lineOf({ kind: "signal", name, at: 0, storedMs, value });
+    const signal = transactionOf([], { op: "appendStep", queue, token, isSignal: true, line });
+    const done = await access.store.transact(signal, call.once);
+    if (!done.ok) return failedOperationIn(done)?.cause ?? done;
+    const [result] = done.results;
+    return { ok: true, first: result?.op === "put" && result.created, revision: done.revision };
+  },
+});
+
+export const signalCommand = ownCommand({
+  name: "job signal",
+  help: "Send a job the signal that it waits for, with a value as JSON",
+  example: `job signal orders order-41 approval '{"by":"sales"}'`,
+  fields: {
+    ...ofQueue,
+    id: jobIdField,
+    name: stepNameField,
+    json: v.optional(withTraits(v.string(), { label: "JSON" })),
+  },
+  words: ["queue", "id", "name", "json"],
+  isWrite: true,
+  async run(store, { json, ...named }, signal) {
+    let value: unknown;
+    try {
+      value = json === undefined ? undefined : JSON.parse(json);
+    } catch {
+      const detail = `the value of a signal is JSON; write a text in double quotes, such as '"yes"'`;
+      return notApplied(badRequest(detail, "value"));
+    }
+    if (jsonText(value) === null) return notApplied(unfitValue);
+    const done = await sendOperation(store, signalJob, { ...named, value }, { signal });
+    if (!done.ok) return withNodesWithoutSteps(done);
+    return done.answer.first
+      ? reply(`signalled, revision ${done.answer.revision}`, done.answer)
+      : nothing("not signalled: the job has had a signal or a timeout of this name", done.answer);
+  },
+});

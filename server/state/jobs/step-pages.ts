@@ -1,0 +1,127 @@
+/**
+ * The records of the steps of a job (`client/values/step-records.ts`) are lines of JSON in ordinary rows, its *pages*:
+ * `QUEUE/job/ID.steps000`, `001` and so on. With one row, each step would write all earlier records to the history again. With
+ * a row for each record, the end of a job would have no useful bound.
+ *
+ * Each line begins with the place of its record. The quotes in a text are escaped, so a search for bytes finds only true fields.
+ */
+
+import { Buffer } from "node:buffer";
+import { stepKinds, type StepRecord } from "../../../client/values/step-records.ts";
+import { decodeJson, isCount } from "../../base/json.ts";
+import type { Index } from "../../raft/entry.ts";
+import { jobValueKey } from "../commands/job-rows.ts";
+import { prefixRange, type KeyRange } from "../commands/key-range.ts";
+import type { RowReader, Rows } from "../rows/rows.ts";
+
+/** A page with this size gets no further line. */
+const fullPageBytes = 16 << 10;
+export const pagesMax = 1_000;
+const lineFeed = 10;
+/** The kind is the last field of a place. */
+const kindField = ',"kind":"';
+
+const pageKey = (queue: string, id: string, number: number): string =>
+  `${jobValueKey(queue, id)}.steps${String(number).padStart(3, "0")}`;
+
+export const rangeOfPages = (queue: string, id: string): KeyRange =>
+  prefixRange(`${jobValueKey(queue, id)}.steps`);
+
+export interface PageKey {
+  readonly queue: string;
+  readonly id: string;
+  readonly isFirst: boolean;
+}
+
+/** Null for all other keys. */
+export function pageOfKey(key: string): PageKey | null {
+  if (!key.endsWith(".steps", key.length - 3)) return null;
+  const [, queue, id = "", number] = /^(.+)\/job\/([\w-]{1,64})\.steps(\d{3})$/s.exec(key) ?? [];
+  return queue === undefined ? null : { queue, id, isFirst: number === "000" };
+}
+
+export const lineOf = ({ kind, name, at, ...rest }: StepRecord): Uint8Array =>
+  Buffer.from(`${JSON.stringify({ name, at, kind, ...rest })}\n`);
+
+const bufferOf = ({ buffer, byteOffset, byteLength }: Uint8Array): Buffer =>
+  Buffer.from(buffer, byteOffset, byteLength);
+
+/** The lines of a page, without their ends. */
+export function* linesIn(page: Uint8Array): Generator<Uint8Array> {
+  for (let start = 0, end; (end = page.indexOf(lineFeed, start)) >= 0; start = end + 1)
+    yield page.subarray(start, end);
+}
+
+/** Null if a program has written something else into a page. Only the place is checked. */
+export function recordIn(line: Uint8Array): StepRecord | null {
+  const record = (decodeJson(line) ?? {}) as Partial<StepRecord>;
+  const { kind, name, at } = record;
+  const isValid = stepKinds.some((each) => each === kind) && typeof name === "string";
+  return isValid && isCount(at) ? (record as StepRecord) : null;
+}
+
+/** The pages of one job, as they are when it is made. */
+export class StepPages {
+  readonly #queue: string;
+  readonly #id: string;
+  readonly #pages: Buffer[] = [];
+
+  constructor(rows: RowReader, queue: string, id: string) {
+    this.#queue = queue;
+    this.#id = id;
+    for (let number = 0; number < pagesMax; number++) {
+      const row = rows.get(pageKey(queue, id, number));
+      if (row === null) break;
+      this.#pages.push(bufferOf(row.value));
+    }
+  }
+
+  get bytes(): number {
+    return this.#pages.reduce((sum, { length }) => sum + length, 0);
+  }
+
+  get lineCount(): number {
+    let count = 0;
+    for (const page of this.#pages)
+      for (let at = -1; (at = page.indexOf(lineFeed, at + 1)) >= 0;) count++;
+    return count;
+  }
+
+  /** The record with the same place as this line. */
+  inPlaceOf(line: Uint8Array): StepRecord | null {
+    const bytes = bufferOf(line);
+    const kindAt = bytes.indexOf(kindField) + kindField.length;
+    return this.#recordWith(bytes.subarray(0, bytes.indexOf('"', kindAt) + 1));
+  }
+
+  /** The record of the children with this hash of a link. */
+  withLink(hash: string): StepRecord | null {
+    return this.#recordWith(`"link":"${hash}"`);
+  }
+
+  #recordWith(part: string | Buffer): StepRecord | null {
+    for (const page of this.#pages) {
+      const at = page.indexOf(part);
+      if (at < 0) continue;
+      const start = page.lastIndexOf(lineFeed, at) + 1;
+      return recordIn(page.subarray(start, page.indexOf(lineFeed, at)));
+    }
+    return null;
+  }
+
+  /** Call it at most once. */
+  append(rows: Rows, line: Uint8Array, revision: Index): void {
+    const last = this.#pages.at(-1);
+    const fits = last !== undefined && last.length < fullPageBytes;
+    const value = new Uint8Array((fits ? last.length : 0) + line.length);
+    if (fits) value.set(last);
+    value.set(line, value.length - line.length);
+    const key = pageKey(this.#queue, this.#id, this.#pages.length - Number(fits));
+    rows.put({ key, value, contentType: "application/x-ndjson" }, revision);
+  }
+}
+
+export function removePages(rows: Rows, queue: string, id: string): void {
+  for (let number = 0; number < pagesMax; number++)
+    if (rows.remove(pageKey(queue, id, number)) === null) return;
+}

@@ -1,0 +1,95 @@
+/** Adds records to the pages of a job: by the operation `appendStep`, and when a child ends. It needs the feature `step-records`. */
+
+import { Buffer, isUtf8 } from "node:buffer";
+import { createHash } from "node:crypto";
+import {
+  stepsBytesMax,
+  stepValueBytesMax,
+  type StepRecord,
+} from "../../../client/values/step-records.ts";
+import type { Index } from "../../raft/entry.ts";
+import { rejected, type Failed } from "../commands/failed.ts";
+import {
+  dueKey,
+  failedQueue,
+  jobStateBytes,
+  jobValueKey,
+  partsOfToken,
+  type JobParent,
+} from "../commands/job-rows.ts";
+import type { Row } from "../commands/row.ts";
+import type { AppendStepOperation, TransactionOperationResult } from "../commands/transaction.ts";
+import type { RowReader, Rows } from "../rows/rows.ts";
+import { jobStateIn, steppedState } from "./job-state.ts";
+import { lineOf, recordIn, StepPages } from "./step-pages.ts";
+
+/** Whether the job waits, runs or has failed. Its pages stay for that time. */
+export const isUnfinished = (rows: RowReader, queue: string, id: string): boolean =>
+  [queue, failedQueue(queue)].some((each) => rows.revisions(jobValueKey(each, id)) !== null);
+
+export function appendStep(
+  rows: Rows,
+  { queue, token, isSignal, line }: AppendStepOperation,
+  revision: Index,
+): TransactionOperationResult | Failed {
+  const id = partsOfToken(token)?.id ?? "";
+  // A signal leaves the state alone, because a renewal may have read it and will write it back.
+  const held = isSignal ? null : rows.get(dueKey(queue, token));
+  const state = held && jobStateIn(held.value);
+  if (isSignal && !isUnfinished(rows, queue, id)) return rejected("jobUnknown", null);
+  if (!isSignal && state?.isTaken !== true) return rejected("jobLost", null);
+  const pages = new StepPages(rows, queue, id);
+  if (pages.inPlaceOf(line) !== null || (isSignal && isTooLate(pages, line)))
+    return isSignal ? { op: "put", created: false, revision } : rejected("stepStored", null);
+  if (pages.bytes + line.length > stepsBytesMax) return rejected("stepsFull", null, stepsBytesMax);
+  pages.append(rows, line, revision);
+  const stepped = state && steppedState(state);
+  if (held && stepped && stepped !== state)
+    rows.put(
+      { key: held.key, value: jobStateBytes(stepped), contentType: held.contentType },
+      revision,
+    );
+  return { op: "put", created: true, revision };
+}
+
+/** Whether the wait for this signal has timed out. Only a worker stores that timeout, and none may be running. */
+function isTooLate(pages: StepPages, line: Uint8Array): boolean {
+  const signal = recordIn(line);
+  const wait = signal && pages.inPlaceOf(lineOf({ ...signal, kind: "wait" }));
+  return (wait?.untilMs ?? Infinity) <= (signal?.storedMs ?? 0);
+}
+
+/** The pages have only this hash. So a reader of the parent cannot make a job that passes for its child. */
+export const hashOfLink = (link: string): string =>
+  createHash("sha256").update(link).digest("base64url");
+
+export type ChildEnd = Omit<StepRecord, "kind" | "name" | "at">;
+
+export function endWithResult(result: Pick<Row, "value" | "contentType"> | null): ChildEnd {
+  if (result === null) return {};
+  if (result.value.length > stepValueBytesMax) return { problem: "too_large" };
+  const [bytes, contentType] = [Buffer.from(result.value), result.contentType ?? undefined];
+  return isUtf8(bytes)
+    ? { value: bytes.toString(), contentType }
+    : { valueBase64: bytes.toString("base64"), contentType };
+}
+
+/**
+ * Stores the first end of a child. A later job with the id of the parent lacks the link, so an orphan reports nothing.
+ * The parent must wake, so a short record may exceed the limit of the pages.
+ */
+export function reportToParent(
+  rows: Rows,
+  { queue, id, link, at }: JobParent,
+  { end, revision }: { readonly end: ChildEnd; readonly revision: Index },
+): void {
+  const pages = new StepPages(rows, queue, id);
+  const added = pages.withLink(hashOfLink(link));
+  if (added === null || pages.bytes > 2 * stepsBytesMax) return;
+  const place = { kind: "child", name: added.name, at } as const;
+  const line = lineOf({ ...place, ...end });
+  if (pages.inPlaceOf(line) !== null) return;
+  const hasResult = (end.value ?? end.valueBase64) !== undefined;
+  const short = { ...place, problem: hasResult ? "too_large" : end.problem } as const;
+  pages.append(rows, pages.bytes + line.length > stepsBytesMax ? lineOf(short) : line, revision);
+}

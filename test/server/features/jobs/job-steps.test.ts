@@ -1,0 +1,86 @@
+/** The routes of steps with bad input. `test/lab/job-steps.test.ts` has their rules. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { JobScene } from "./job-scene.ts";
+
+async function takenScene(lacks: ConstructorParameters<typeof JobScene>[0] = []) {
+  const scene = new JobScene(lacks);
+  await scene.add("q", "v", { id: "j" });
+  const token = String((await scene.take("q"))?.["token"]);
+  const step = { op: "putStep", queue: "q", token, kind: "step", name: "a" };
+  return { scene, token, step };
+}
+
+const incr = { op: "incr", key: "count" };
+const child = { op: "addJob", queue: "kids", value: "v" };
+
+test("a wrong request names its field, and writes nothing", async () => {
+  const { scene, token, step } = await takenScene();
+  const children = { ...step, kind: "children", at: 0, total: 1 };
+  const signal = { id: "j", name: "go" };
+  const { writes } = scene.store;
+  for (const [status, field, path, body] of [
+    [400, "then[0].kind", "/v1/txn", { then: [{ ...step, kind: "child" }] }],
+    [400, "then[0].name", "/v1/txn", { then: [{ ...step, name: "a\n" }] }],
+    [400, "then[0].name", "/v1/txn", { then: [{ ...step, name: "x".repeat(257) }] }],
+    [400, "then[0].token", "/v1/txn", { then: [{ ...step, token: "j" }] }],
+    [400, "then[0].link", "/v1/txn", { then: [{ ...children, link: "x" }, child] }],
+    [400, "then[0].untilMs", "/v1/txn", { then: [{ ...step, untilMs: 1 }] }],
+    [400, "then[0].untilMs", "/v1/txn", { then: [{ ...step, kind: "sleep" }] }],
+    [413, "then[0].value", "/v1/txn", { then: [{ ...step, value: "1".repeat(300_000) }] }],
+    [400, "then", "/v1/txn", { then: [step, { ...step, name: "b" }] }],
+    [400, "else", "/v1/txn", { then: [step], else: [incr] }],
+    [400, "then", "/v1/txn", { then: [children] }],
+    [400, "then", "/v1/txn", { then: [children, child, child] }],
+    [400, "then", "/v1/txn", { then: [children, { ...child, id: "c" }] }],
+    [400, "parent", "kids", { value: "v", parent: { queue: "q", id: "j", link: "x", at: 0 } }],
+    [400, "name", "q/signal", { id: "j" }],
+    [400, "name", "q/signal", { ...signal, name: "" }],
+    [413, "value", "q/signal", { ...signal, value: "x".repeat(300_000) }],
+    [400, "at", `q/${token}/suspend`, {}],
+    [400, "wakeAt", `q/${token}/suspend`, { wakeAt: 0 }],
+    [400, "id", "q/steps"],
+    [400, "id", `q/steps?id=j&token=${token}`],
+  ] as const) {
+    const found = await scene.ask(body === undefined ? "GET" : "POST", path, body);
+    assert.equal([found.status, found.json["field"]], [status, field], JSON.stringify(found.json));
+  }
+  assert.is(scene.store.writes, writes);
+});
+
+test("a step commits once, and only with the present token of its job", async () => {
+  const { scene, token, step } = await takenScene();
+  const commit = async (fields = {}) =>
+    (await scene.ask("POST", "/v1/txn", { then: [incr, { ...step, ...fields }] })).status;
+  assert.equal([await commit(), await commit()], [200, 409]);
+  const suspended = await scene.ok("POST", `q/${token}/suspend`, { wakeAt: 2 });
+  for (const old of [token, suspended["token"]])
+    assert.is(await commit({ name: "b", token: old }), 409);
+  assert.is(new TextDecoder().decode(scene.store.rows.get("count")?.value), "1");
+});
+
+test("a repeated signal keeps its result, also after its job has ended", async () => {
+  const { scene, token } = await takenScene();
+  const send = (key: string) =>
+    scene.ask("POST", "q/signal", { id: "j", name: "go" }, { "idempotency-key": key });
+  const first = await send("one");
+  assert.equal([first.json["first"], (await send("two")).json["first"]], [true, false]);
+  await scene.ok("DELETE", `q/${token}`);
+  assert.equal([await send("one"), (await send("three")).status], [first, 404]);
+});
+
+test("without the feature, no request about steps reaches the log", async () => {
+  const { scene, token, step } = await takenScene(["step-records"]);
+  const { writes } = scene.store;
+  for (const [method, path, body] of [
+    ["POST", "/v1/txn", { then: [incr, step] }],
+    ["POST", "q/signal", { id: "j", name: "go" }],
+    ["POST", `q/${token}/suspend`, { wakeAt: 1 }],
+    ["GET", "q/steps?id=j"],
+  ] as const)
+    assert.is((await scene.ask(method, path, body)).status, 409, path);
+  assert.is(scene.store.writes, writes);
+});
+
+test.run();
