@@ -9,6 +9,7 @@
  * - `etcd --delays`: `cc`, `ip`, and Linux with root and `/dev/net/tun`
  * - `program`: `--redis FILE`, `--etcd FILE`, and `--packages DIR` with the npm packages `ioredis` and `etcd3`
  * - `jobs`: `redis-server` or `--redis FILE`, and `--packages DIR` with the npm packages `bullmq` and `ioredis`
+ * - `steps`: PostgreSQL, and `--packages DIR` with the npm package `@dbos-inc/dbos-sdk`
  * - `keyspaces`: a C compiler, `cc`, and Linux with root, which limits the processor time of each node
  * - `capacity`: Linux with root
  * - `disks`: `cc`, `mkfs.ext4`, and Linux with root, `/dev/fuse` and loop devices. `--etcd FILE` is optional
@@ -104,6 +105,10 @@ const bench: Record<string, Program> = {
   jobs: {
     summary: "jobs that one program adds and does, beside BullMQ on redis",
     command: ["node", "test/bench/jobs/compare.ts"],
+  },
+  steps: {
+    summary: "steps of jobs that one program stores, beside DBOS on PostgreSQL",
+    command: ["node", "test/bench/jobs/steps.ts"],
   },
   "job-backlog": {
     summary: "a take, a get of a job and a scrape with a thousand and with a million waiting jobs",

@@ -12,9 +12,12 @@
  */
 
 import { cpus } from "node:os";
+import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { connect } from "../../../client/client.ts";
 import { must } from "../../../server/base/assert.ts";
 import { kvExecutable } from "../cluster.ts";
+import { kvLogin, originAt } from "../deployed/access.ts";
 import { Deployment, deploymentFlags, startThreeNodes } from "../deployed/deployment.ts";
 import type { KvVersion } from "../deployed/stored-results.ts";
 import { fullSpeed, SlowDisk } from "../disks/slow-disk.ts";
@@ -38,6 +41,8 @@ const { values: flags } = parseArgs({
     clients: { type: "string" },
     /** Numbers of groups, such as 1,200. Each is a further case for this build, with the default options. */
     groups: { type: "string" },
+    /** A number of jobs that sleep in another queue. It is a further case for this build, on nodes of its own. */
+    sleeping: { type: "string" },
     /** The jobs in a second for the time from `add` to the handler. 0 leaves that case out. */
     "idle-rate": { type: "string", default: "10" },
     /** The time for which these jobs are added in a round. */
@@ -97,6 +102,27 @@ async function startKv(name: string, version: KvVersion): Promise<Subject[]> {
   }));
 }
 
+/** Resolves when all of them are suspended. */
+async function addSleepingJobs({ ports, access }: Subject, count: number): Promise<void> {
+  const kv = connect(
+    ports.map((port) => originAt(port, access)),
+    kvLogin(access),
+  );
+  const [jobs, stop] = [kv.jobs("sleeping"), new AbortController()];
+  const working = jobs.work((job) => job.sleep("rest", "30d"), {
+    concurrency: 128,
+    signal: stop.signal,
+  });
+  let left = count;
+  const keepAdding = async (): Promise<void> => {
+    while (left-- > 0) await jobs.add("x".repeat(100));
+  };
+  await Promise.all(Array.from({ length: 64 }, keepAdding));
+  while ((await jobs.status()).delayed < count) await pause(2_000);
+  stop.abort();
+  await working;
+}
+
 async function roundOf(subject: Subject, pace: Pace) {
   const words: JobLoad = { ...subject, packages: flags.packages, ...pace };
   const output = await outputOfLoad("node", new URL("load.ts", import.meta.url), words);
@@ -138,9 +164,15 @@ const grouped = (flags.groups?.split(",") ?? []).map((count): Subject => ({
   sharesRevisions: false,
   groups: Number(count),
 }));
+const besideSleeping =
+  flags.sleeping === undefined
+    ? []
+    : await startKv("kv, sleeping jobs", { executable: kvExecutable });
+for (const each of besideSleeping.slice(0, 1)) await addSleepingJobs(each, Number(flags.sleeping));
 const builds = [
   ...own,
   ...grouped,
+  ...besideSleeping,
   ...(other === undefined ? [] : await startKv("other", { executable: other, client })),
 ];
 for (const each of builds)
