@@ -51,7 +51,7 @@ const unitsMask = 0x1fff;
 const placesShift = 14;
 
 /** Maximum bytes of an item. Longer items are not stored. */
-export const itemBytesMax = chunkBytes / 8;
+export const itemBytesMax = chunkBytes / 2;
 
 interface Chunk {
   readonly bytes: Uint8Array;
@@ -120,7 +120,7 @@ export class KeyedRing {
   add(key: string, bytesLength: number): Place {
     const unitBytes = isWide(key) ? 2 : 1;
     const length = keyByte + key.length * unitBytes + bytesLength;
-    if (length > itemBytesMax) return 0;
+    if (length > itemBytesMax || key.length > unitsMask) return 0;
     const places = (length + 7) >>> 3;
     const place = this.#makeRoom(places);
     const { bytes, words } = this.#chunkOf(place);

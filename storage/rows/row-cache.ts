@@ -1,10 +1,11 @@
 /**
- * Caches small rows of the table. A cached row needs no database query and no verification. Large rows are
- * not cached, because copying them takes longer than reading them.
+ * Caches small rows of the table. A cached row needs no database query and no verification. Large rows gain
+ * little, and would displace many small ones.
  */
 
 import type { Row } from "../../server/state/commands/row.ts";
 import type { Index } from "../../server/raft/entry.ts";
+import { fullPageBytes, pageOfKey } from "../../server/state/jobs/step-pages.ts";
 import { KeyedRing, type Place } from "./keyed-ring.ts";
 
 /**
@@ -58,7 +59,7 @@ export class RowCache {
 
   /** Adds a row that was read from the table and verified. */
   add(row: Row): void {
-    if (row.value.byteLength > cachedValueBytesMax || this.#find(row.key) !== 0) return;
+    if (!isWorthCaching(row) || this.#find(row.key) !== 0) return;
     this.#isAdding = true;
     const type = this.#typeNumber(row.contentType);
     const place = this.#ring.add(row.key, neededBytes(row));
@@ -124,6 +125,10 @@ export class RowCache {
     return this.#types.push(type) - 1;
   }
 }
+
+/** Each step of a job reads all its earlier pages, so they are cached although they are large. */
+const isWorthCaching = ({ key, value: { byteLength } }: Row): boolean =>
+  byteLength <= cachedValueBytesMax || (byteLength <= 2 * fullPageBytes && pageOfKey(key) !== null);
 
 const neededBytes = ({ value, expiresMs, lease }: Row): number =>
   value.byteLength + (expiresMs === undefined && lease === undefined ? 0 : endBytes);

@@ -93,6 +93,7 @@ test("what is longer than an item may be is not kept, and what is as long is", (
   const headBytes = 32;
   assert.is(ring.add("k", itemBytesMax - headBytes), 0);
   assert.is(ring.find("k"), 0);
+  assert.is(ring.add("k".repeat(8_192), 0), 0);
   for (let i = 0; i < 100; i++) {
     const place = ring.add(`${i}`.padStart(3), itemBytesMax - headBytes - 3);
     assert.is(ring.room(place), itemBytesMax - headBytes - 3);

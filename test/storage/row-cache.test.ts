@@ -66,6 +66,18 @@ test("large rows are not kept, nor one that has become large", () => {
   assert.is(cache.get("at most"), null);
 });
 
+test("the full pages of a job with many steps are kept", () => {
+  const cache = new RowCache();
+  const pages = Array.from({ length: 60 }, (_, at) =>
+    sized(`q/job/a.steps${100 + at}`, 16_500 + at),
+  );
+  for (const page of pages) cache.add(page);
+  assert.equal(
+    pages.map(({ key }) => cache.get(key)),
+    pages,
+  );
+});
+
 test("with more content types than have a number, no row has another's", () => {
   const cache = new RowCache();
   const rows = Array.from({ length: 1_000 }, (_, i) => ({

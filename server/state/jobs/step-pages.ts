@@ -15,7 +15,7 @@ import { prefixRange, type KeyRange } from "../commands/key-range.ts";
 import type { RowReader, Rows } from "../rows/rows.ts";
 
 /** A page with this size gets no further line. */
-const fullPageBytes = 16 << 10;
+export const fullPageBytes: number = 16 << 10;
 export const pagesMax = 1_000;
 const lineFeed = 10;
 /** The kind is the last field of a place. */
