@@ -68,12 +68,12 @@ export function mayBeSecret(path: string): boolean {
   return Buffer.byteLength(path) >= secretBytesMin && !existsSync(first);
 }
 
-/** Whether the file is on a read-only mount. Each line of `table` is a mount: device, place, type and options. */
+/** Whether the file is on a read-only mount, or is such a mount itself. Each line of `table` is a mount: device, place, type and options. */
 export function isReadOnly(path: string, table: string): boolean {
   let nearest = { place: "", options: "" };
   for (const line of table.split("\n")) {
     const [, place = "", , options = ""] = line.split(" ");
-    const isAbove = place !== "" && path.startsWith(place === "/" ? place : `${place}/`);
+    const isAbove = place !== "" && `${path}/`.startsWith(place === "/" ? place : `${place}/`);
     // A later mount hides an earlier one at the same place.
     if (isAbove && place.length >= nearest.place.length) nearest = { place, options };
   }

@@ -135,6 +135,7 @@ test("a file is on the mount that is nearest above it", () => {
   );
   assert.equal(readOnly, [true, false, false, false]);
   assert.not(isReadOnly("/key", ""));
+  assert.ok(isReadOnly("/key", `${table}/dev/sda1 /key ext4 ro 0 0\n`));
 });
 
 test("the plain port serves everything on loopback, and health checks elsewhere", () => {
