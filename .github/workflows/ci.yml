@@ -11,8 +11,9 @@ on:
 permissions:
   contents: read
 
+# GitHub keeps only one waiting run in a group, so each push has a group of its own.
 concurrency:
-  group: ${{ github.event_name }}-${{ github.ref }}
+  group: ${{ github.event_name }}-${{ github.event_name == 'push' && github.sha || github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
