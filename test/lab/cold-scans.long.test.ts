@@ -28,7 +28,7 @@ const ask =
     const response = await server.fetch(url, { headers: {}, ...init });
     const text = await response.text();
     assert.ok(response.ok, `${path}: ${text}`);
-    return text.replace(/"(?:revision|timeMs|dueInMs|remaining\w*)":-?[\d.]+/g, "");
+    return text.replace(/"(?:revision|timeMs|wallMs|dueInMs|remaining\w*)":-?[\d.]+/g, "");
   };
 
 const watchPast: Read = async ({ process }, since) => {
@@ -67,6 +67,7 @@ const scansOf: Record<string, Read[]> = {
   queueStatus: [ask("/v1/jobs/later/status")],
   listJobs: [ask("/v1/jobs/q/list?state=due&limit=1000")],
   listSchedules: [ask("/v1/jobs/later/schedules")],
+  getJobSteps: [ask("/v1/jobs/long/steps?id=a")],
   series: [ask("/v1/series?names&limit=1000")],
   indexRows: ["", "&count"].map((shape) => ask(`/v1/indexes/rows?prefix=i/&fields=a${shape}`)),
   denoRead: [(server) => denoOf(server).read("", [denoRange])],
@@ -122,6 +123,12 @@ async function fill(server: LabServer): Promise<number> {
   await postAll("/v1/locks/EACH", { ttl: "1h" });
   await postAll("/v1/elections/EACH", { ttl: "1h", value: "" });
   await postAll("/v1/jobs/q", { value: "" });
+  await ask("/v1/jobs/long", { value: "", id: "a" })(server, 0);
+  await putAll(
+    server,
+    (at) => `long/job/a.steps${String(at).slice(-3)}`,
+    '{"name":"a","at":0,"kind":"step"}\n',
+  );
   await postAll("/v1/jobs/later", { value: "", delay: "1d" });
   await postAll("/v1/jobs/later/schedule?name=EACH", { value: "", every: "3650d" }, "PUT");
   await ask("/v1/series", { values: numbers.map((at) => ({ name: `s${at}`, value: 1 })) })(
