@@ -9,6 +9,7 @@ import type {
 import type { JsonOf, NotInferred } from "../values/json-types.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { badArgument, KvError } from "../values/error.ts";
+import { attempt } from "../values/read-back.ts";
 import type { Duration } from "../values/time.ts";
 import { awaitChildren, childQueues, newChildren, type ChildOptions } from "./child-jobs.ts";
 import type { JobCodecs } from "./job-codecs.ts";
@@ -128,12 +129,16 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
   ): Promise<PromiseSettledResult<Result>[]> {
     const steps = this.#stepsFor(name);
     const target = childQueues.get(queue);
-    if (target === undefined)
-      throw badArgument("`queue` is not a queue of this library; use `kv.jobs(name)`", "queue");
+    const { port, held } = this.#parts.hold;
+    if (target === undefined || attempt(() => port.txn().and(target.txn())) === null)
+      throw badArgument(
+        "`queue` is not a queue of the worker's client and keyspace; use its `kv.jobs(name)`",
+        "queue",
+      );
     if (!Array.isArray(values))
       throw badArgument("`values` is an array with the value of each child", "values");
     const call = { name, queue: target, values, options };
-    const jobs = newChildren(call, this.#parts.hold.held);
+    const jobs = newChildren(call, held);
     await steps.begin(name);
     return (await awaitChildren(steps, call, jobs)) as never;
   }

@@ -480,13 +480,14 @@ story("wrong children are rejected, and none is added", async (lab) => {
       () => job.children("c", "parts" as never, []),
       () => job.children("d", parts, ["v", {} as never]),
       () => job.children("e", parts, ["v"], { colour: 1 } as never),
+      () => job.children("f", lab.kv.jobs("parts"), ["v"]),
     ])
       messages.push((await rejection(call())).field ?? "");
     assert.equal(await job.children("none", parts, []), []);
     await job.children("many", parts, Array<string>(1_001).fill("v"));
   });
   assert.match((await rejection(jobs.result("j"))).message, "at most 1000 children");
-  assert.equal(messages, ["id", "group", "queue", "value", "colour"]);
+  assert.equal(messages, ["id", "group", "queue", "value", "colour", "queue"]);
   assert.is((await parts.count()).due, 0);
   await worker.stop();
 });
