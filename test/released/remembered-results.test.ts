@@ -15,6 +15,7 @@ import {
 } from "../../server/state/commands/transaction.ts";
 import { index } from "../../server/raft/entry.ts";
 import { deadlinesMax } from "../../server/state/rows/deadlines.ts";
+import { lineOf } from "../../server/state/jobs/step-pages.ts";
 import { execute } from "../../server/state/keys/execute.ts";
 import { rowOf } from "../../server/state/rows/rows.ts";
 import { scenario } from "../e2e/scope.ts";
@@ -26,6 +27,14 @@ import { checkOutReleased, whyNoHistory } from "./history.ts";
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 const none = new Uint8Array(0);
 const long = new Uint8Array(valueBytesMax - 1);
+const line = lineOf({ kind: "step", name: "a", at: 0 });
+const step = {
+  op: "appendStep",
+  queue: "q",
+  token: "00000000000001-b",
+  isSignal: false,
+  line,
+} as const;
 
 /** Rows that make each kind of rejection possible. */
 function firstRows(): Map<string, Row> {
@@ -39,6 +48,8 @@ function firstRows(): Map<string, Row> {
   add('te"xt', utf8("text"));
   add("seven", utf8("7"));
   add("large", utf8(String(2n ** 63n - 1n)));
+  add(`q/due/${step.token}`, utf8('{"attempt":1,"isTaken":true}'));
+  add("q/job/b.steps000", line);
   return rows;
 }
 
@@ -76,6 +87,9 @@ const rejections: readonly (readonly [TransactionOperation, Counts?])[] = [
 /** No version that stores sentences knows these operations. */
 const laterRejections: typeof rejections = [
   [{ op: "finishJob", queue: "q", token: "00000000000001-a", result: null }],
+  [{ ...step, isSignal: true }],
+  [step],
+  [{ ...step, line: lineOf({ kind: "step", name: "b", at: 0, value: "1".repeat(1 << 20) }) }],
 ];
 
 const present = { execute, MapRows, MapRequests };
