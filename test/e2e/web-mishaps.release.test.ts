@@ -247,6 +247,8 @@ function scenarios(path: string): void {
     });
     await visit(page, "#queues?name=slow");
     await linkIn(page, "Due 1").waitFor();
+    // The pause begins only when the jobs have arrived too.
+    await tableRow(page, /first/).waitFor();
     await queue.add("second");
     // The usual pause is 2 s. If the page took the slow response for a long list, it would pause for 40 s.
     await page.clock.runFor(2_500);
