@@ -1,6 +1,9 @@
 # An image with kv, for the processor type of the machine that builds it. In the root of the repository:
-#   docker build --file deploy/Dockerfile --tag kv .
+#   docker build --file deploy/Dockerfile --tag kv:1.4.0 .
 
+ARG BASE=docker.io/library/debian:stable-slim
+
+# A release replaces this stage with its own executable: see scripts/image.ts.
 FROM node:24-slim AS build
 WORKDIR /source
 COPY package.json package-lock.json ./
@@ -19,7 +22,7 @@ COPY storage storage
 ARG KV_BUILD_COMMIT
 RUN npm run build
 
-FROM debian:stable-slim
+FROM $BASE
 COPY --from=build /source/kv /usr/local/bin/kv
 RUN useradd --uid 10001 kv && install --directory --owner kv /data /archive
 USER kv

@@ -7,10 +7,9 @@
  */
 
 import { spawnSync } from "node:child_process";
-import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
-import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { checksums, writeChecksums } from "./checksums.ts";
 import { buildExecutable } from "./executable.ts";
 
 /** The name of each platform in kv's file names, and its target in Bun. */
@@ -26,7 +25,6 @@ const platforms: Readonly<Record<string, string>> = {
 };
 
 const directory = "release";
-const checksums = "SHA256SUMS";
 
 function fail(problem: string, code: number): never {
   console.error(`release: ${problem}`);
@@ -73,15 +71,6 @@ function emptyDirectory(): void {
   mkdirSync(directory);
 }
 
-function writeChecksums(): void {
-  const names = readdirSync(directory);
-  const lines = names.sort().map((name) => {
-    const hash = createHash("sha256").update(readFileSync(join(directory, name)));
-    return `${hash.digest("hex")}  ${name}\n`;
-  });
-  writeFileSync(join(directory, checksums), lines.join(""));
-}
-
 const all = [...Object.keys(platforms), "package"];
 const chosen = process.argv.slice(2);
 const unknown = chosen.find((name) => !all.includes(name));
@@ -95,5 +84,5 @@ emptyDirectory();
 for (const name of all.filter((each) => chosen.length === 0 || chosen.includes(each))) {
   console.log(join(directory, name === "package" ? pack() : build(name, version)));
 }
-writeChecksums();
+writeChecksums(directory);
 console.log(join(directory, checksums));

@@ -34,6 +34,7 @@ jobs:
           - --deep simulations
           - --deep settings
           - --deep variants
+          - --deep deployment
     # .ci/run installs packages of Debian. Tests of faults need root, mounts, loop devices and ptrace.
     # Some tests keep their data in /dev/shm, which comes from the host with the loop devices.
     container:
@@ -51,7 +52,7 @@ jobs:
         with:
           go-version: stable
           cache: false
-      - name: Install micromamba, with which .ci/run installs SeaweedFS
+      - name: Install micromamba, with which .ci/run installs SeaweedFS and Kubernetes
         uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

@@ -9,9 +9,9 @@ import { commands } from "../../cmd/commands.ts";
 import { root } from "../e2e/executable.ts";
 
 const directory = join(root, "deploy");
-const files = readdirSync(directory).map((name) => {
-  return { name, text: readFileSync(join(directory, name), "utf8") };
-});
+const files = readdirSync(directory, { recursive: true, withFileTypes: true })
+  .filter((item) => item.isFile())
+  .map(({ parentPath, name }) => ({ text: readFileSync(join(parentPath, name), "utf8") }));
 
 test("every variable is one of kv", () => {
   const all = files.flatMap(({ text }) => text.match(/\bKV_[A-Z_]+/g) ?? []);
@@ -39,7 +39,7 @@ test("the npm package has the files that need no source, and no secrets", () => 
   const manifest = readFileSync(join(root, "package.json"), "utf8");
   const packed = (JSON.parse(manifest) as { files: string[] }).files;
   const forSource = ["Dockerfile", "compose.yaml", ".env"];
-  const expected = files.map(({ name }) => name).filter((name) => !forSource.includes(name));
+  const expected = readdirSync(directory).filter((name) => !forSource.includes(name));
   assert.equal(
     packed.filter((path) => path.startsWith("deploy")),
     expected.sort().map((name) => `deploy/${name}`),

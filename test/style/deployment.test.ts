@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { version } from "../../node/process/version.ts";
 import { packageSources } from "../../scripts/build-inputs.js";
 import { root } from "../e2e/executable.ts";
 
@@ -81,7 +82,22 @@ test("the build of the image copies the sources of the program, and the license"
 });
 
 test("the manifest for Kubernetes hides the secret from other users", () => {
-  assert.match(textOf("docs/operate/deployment.md"), /secretName: kv, defaultMode: 0[0-7]{2}0 /);
+  assert.match(textOf("deploy/kubernetes.yaml"), /secretName: "kv", defaultMode: 0[0-7]{2}0 /);
+});
+
+test("the chart, its rendered files and the manual name the image of this version", () => {
+  const paths = [
+    "chart/Chart.yaml",
+    "kubernetes.yaml",
+    "archive.yaml",
+    "../docs/operate/deployment.md",
+  ];
+  for (const path of paths) {
+    const named = textOf(`deploy/${path}`).match(
+      /(?<=^(?:appV|v)ersion: |example\.org\/kv:)[\w.-]+/gm,
+    );
+    assert.equal([...new Set(named)], [version], path);
+  }
 });
 
 test("the README says when a cluster is open", () => {

@@ -1,0 +1,93 @@
+/** The chart and its rendered file take over a cluster of 1.3.0, from the manifest in its manual, while one pod is down. */
+
+import { spawnSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { version } from "../../../node/process/version.ts";
+import { skipped } from "../../harness/skipped.ts";
+import { buildReleased, whyNoHistory } from "../../released/history.ts";
+import { releasedExecutable, root } from "../executable.ts";
+import { scopedTest } from "../scope.ts";
+import { until } from "../wait.ts";
+import { kubernetesPrograms } from "./control-plane.ts";
+import { addImage, isSkipped } from "./engine.ts";
+import { repository, Site, startKubernetes, stepMs, stepsWith } from "./site.ts";
+
+const release = "b7abc4ed";
+const oldPage = spawnSync("git", ["show", `${release}:docs/operate/deployment.md`], { cwd: root });
+const [, oldManifest = ""] = /```yaml\n([^`]*)/.exec(String(oldPage.stdout)) ?? [];
+
+/** Returns the ids of the pods. */
+async function startOld(site: Site): Promise<string[]> {
+  writeFileSync(join(site.shell.directory, "kv.yaml"), oldManifest);
+  await site.shell.run(`
+    kubectl create secret generic kv --from-file=secret=secret
+    kubectl apply -f kv.yaml
+    kubectl wait statefulset/kv --for 'jsonpath={.status.readyReplicas}=3' --timeout 5m`);
+  await site.makeToken();
+  site.startWrites();
+  await site.assertSound();
+  await site.kubelet.fail("kv-0", "machine");
+  return site.ids();
+}
+
+async function finishAdoption(site: Site, before: readonly string[]): Promise<void> {
+  await site.restrict();
+  await site.replacementStops(/kv-0 has the present template, and does not run/);
+  await site.assertSound();
+  assert.equal((await site.ids()).slice(1), before.slice(1));
+  site.kubelet.failures.clear();
+  assert.equal(await site.replacePods(), ["kv-2", "kv-1"]);
+  assert.is(await site.tags(), `${version} ${version} ${version}`);
+  await site.assertSound();
+}
+
+async function withHelm(site: Site): Promise<void> {
+  const before = await startOld(site);
+  await site.shell.fails("sh deploy/chart/replace-pods.sh", /has the strategy RollingUpdate/);
+  await site.shell.run(`
+    echo 'featuresOf: 1.3.0' > kv-values.yaml
+    ${stepsWith("--take-ownership").replace(/^sh .*/m, "")}`);
+  await finishAdoption(site, before);
+  // The hold has kept the way back.
+  await site.shell.run(
+    "helm upgrade kv deploy/chart --values kv-values.yaml --set image.tag=1.3.0",
+  );
+  await site.replacePods();
+  assert.match(await site.kv("--version"), "kv/1.3.0");
+  await site.assertSound();
+}
+
+async function withRenderedFile(site: Site): Promise<void> {
+  const before = await startOld(site);
+  const [patch] = stepsWith("--take-ownership").split("\n");
+  await site.shell.run(`${patch}; kubectl apply --validate=strict -f deploy/kubernetes.yaml`);
+  await finishAdoption(site, before);
+}
+
+/** The control: without it, these tests could pass because the scripted kubelet hides the fault. */
+async function withOldManifest(site: Site): Promise<void> {
+  await startOld(site);
+  await site.shell.run(`kubectl set image statefulset/kv kv=${repository}:next`);
+  await until("the rolling update takes the majority", stepMs, () =>
+    site.kubelet.runningAfterStops.includes(1),
+  );
+}
+
+scopedTest("an installation of 1.3.0 is adopted beside a dead pod", async (scope) => {
+  if (isSkipped(...kubernetesPrograms)) return;
+  const lacking = whyNoHistory(release);
+  if (lacking !== null) return skipped(lacking);
+  buildReleased(scope, release);
+  const plane = await startKubernetes(scope);
+  for (const tag of ["latest", "1.3.0"])
+    addImage(`${repository}:${tag}`, releasedExecutable(release));
+  for (const story of [withHelm, withRenderedFile, withOldManifest]) {
+    console.log(`story: ${story.name}`);
+    await Site.use(scope, { plane, namespace: story.name.toLowerCase(), family: 4 }, story);
+  }
+});
+
+test.run();
