@@ -18,6 +18,7 @@ import { nodeFlags, type NodeFlagValues } from "../node/config/node-flags.ts";
 import { NodeSettings } from "../node/config/node-settings.ts";
 import { report } from "../node/process/output.ts";
 import { subcommand } from "./command-line/subcommand.ts";
+import { keyFlags } from "./archive/key/key-flag.ts";
 import { isArchiveLocation, restoreTargetOf, targetFlags } from "./archive/restore/target.ts";
 
 const backupCommand = subcommand({
@@ -67,6 +68,7 @@ const restoreCommand = subcommand({
     "hold-dates": holdDatesFlag,
     ...targetFlags,
     "skip-damaged": { help: "Leave out the keyspaces of an archive that need a damaged object" },
+    ...keyFlags,
   },
   example: "kv restore monday.sqlite --data-dir new-data",
   async run({ words, flags }) {
@@ -79,13 +81,18 @@ const restoreCommand = subcommand({
     };
     const target = restoreTargetOf(flags, Date.now());
     const skipsDamaged = flags["skip-damaged"] === true;
+    const keyFile = flags["key-file"];
     if (isArchiveLocation(options.file)) {
       const { restoreFromArchive } = await import("./archive/restore/commands.ts");
-      return restoreFromArchive({ ...options, skipsDamaged }, target).then(report);
+      return restoreFromArchive({ ...options, keyFile, skipsDamaged }, target).then(report);
     }
     if (target.kind !== "newest" || skipsDamaged)
       throw new UsageError(
         `${options.file} is no archive; ${skipsDamaged ? "--skip-damaged needs" : "--at and --revision need"} the location of kv archive run`,
+      );
+    if (keyFile !== undefined)
+      throw new UsageError(
+        `${options.file} is no archive, so --key-file has no effect; for an encrypted backup, pipe age --decrypt into kv restore -`,
       );
     const { restore, restoreInput } = await import("./directory/restore.ts");
     return (options.file === standardInputName ? restoreInput : restore)(options).then(report);

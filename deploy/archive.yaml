@@ -38,7 +38,7 @@ spec:
           command:
             - sh
             - -c
-            # The secret may name other endpoints. The secret of an open cluster has no token.
+            # Without TLS in the chart, the secret may name other endpoints. The secret of an open cluster has no token.
             - |
               test -s /secret/KV_ENDPOINTS || export KV_ENDPOINTS=kv-0.kv:8001,kv-1.kv:8001,kv-2.kv:8001
               test -s "$KV_TOKEN_FILE" || unset KV_TOKEN_FILE

@@ -38,6 +38,7 @@ services:
   #   ARCHIVE_TOKEN_FILE=/data/token. KV_TOKEN works too, but a new value needs a new container.
   # This command stores or replaces the token:
   #   docker compose --file deploy/compose.yaml run --rm -T --entrypoint sh archive -c 'umask 077; cat > /data/token' < token
+  # For an encrypted archive, store the key as /data/key in the same way, and add KV_KEY_FILE=/data/key to deploy/.env.
   archive:
     <<: *node
     profiles: [archive]
@@ -47,6 +48,7 @@ services:
       # The KV_TOKEN_FILE of your shell names a file outside the container.
       - KV_TOKEN_FILE=${ARCHIVE_TOKEN_FILE:-}
       - KV_TOKEN
+      - KV_KEY_FILE
       - AWS_ACCESS_KEY_ID
       - AWS_SECRET_ACCESS_KEY
       - AWS_REGION

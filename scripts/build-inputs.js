@@ -11,6 +11,7 @@ export const bundledPackages = [
   "@msgpack/msgpack",
   "@smithy/core",
   "@valibot/to-json-schema",
+  "age-encryption",
   "aws4fetch",
   "cac",
   "croner",

@@ -4,7 +4,7 @@
  *
  * These benchmarks need other programs or rights:
  *
- * - `archive`: `weed` (conda-forge: `seaweedfs`)
+ * - `archive`, `archive-key`: `weed` (conda-forge: `seaweedfs`)
  * - `etcd`, `hot`: `--etcd FILE`, and `h2load` (Debian: `nghttp2-client`)
  * - `etcd --delays`: `cc`, `ip`, and Linux with root and `/dev/net/tun`
  * - `program`: `--redis FILE`, `--etcd FILE`, and `--packages DIR` with the npm packages `ioredis` and `etcd3`
@@ -75,6 +75,10 @@ const bench: Record<string, Program> = {
     summary:
       "lag, memory and idle objects of an archiver, and restores of up to 1 GB beside 1.0.0; needs weed",
     command: ["node", "test/bench/archive.ts"],
+  },
+  "archive-key": {
+    summary: "time and memory of archiving and restoring 1 GB, with a key and without; needs weed",
+    command: ["node", "test/bench/archive-key.ts"],
   },
   "console-folder": {
     summary: "time in which the console opens a folder of 100,000 keys; fails above 300 ms",

@@ -8,6 +8,7 @@ import { report } from "../../node/process/output.ts";
 import { parseBytes } from "../../server/store/format/byte-size.ts";
 import { parseDuration } from "../../server/store/format/duration.ts";
 import { subcommand } from "../command-line/subcommand.ts";
+import { keyFlags, readArchiveKey } from "./key/key-flag.ts";
 
 const actions = {
   run: { help: "Write every change of the cluster to the archive, until a signal" },
@@ -49,6 +50,7 @@ const archiveFlags = {
     actions: ["verify"],
     help: "verify: Rebuild only the newest state, and not the earlier times",
   },
+  "key-file": { ...keyFlags["key-file"], actions: ["run", "list", "verify"] },
   ...clientFlags,
   output: { ...clientFlags.output, actions: ["list", "verify"] },
 } as const;
@@ -61,7 +63,7 @@ export const archiveCommand = subcommand({
   actions,
   example: "kv archive run s3://bucket/prod --keep 7d",
   footer:
-    "S3 takes AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else a profile (AWS_PROFILE) or the role of the\nmachine or pod. It also takes AWS_REGION, AWS_ENDPOINT_URL, AWS_CA_BUNDLE, and KV_S3_SSE for encryption.\nkv restore and kv keyspace restore read an archive.",
+    "S3 takes AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else a profile (AWS_PROFILE) or the role of the\nmachine or pod. It also takes AWS_REGION, AWS_ENDPOINT_URL, AWS_CA_BUNDLE, and KV_S3_SSE for encryption by the server.\nkv restore and kv keyspace restore read an archive.",
   asksNodes: ([action]) => action === "run" || action === "forget",
   run: ({ words: [action = "", location = ""], flags }) =>
     runAction(action, location, flags).then(report),
@@ -87,7 +89,8 @@ async function runAction(
     import("./read/archive.ts"),
     import("./store/open-store.ts"),
   ]);
-  const archive = new Archive(openStore(location, { waitsThroughOutage: action === "verify" }));
+  const store = openStore(location, { waitsThroughOutage: action === "verify" });
+  const archive = new Archive(store, await readArchiveKey(flags["key-file"]));
   const isJson = parseMode(flags.output) === "json";
   if (action === "list") return (await import("./list.ts")).listArchive(archive, isJson);
   if (action === "verify")

@@ -92,11 +92,11 @@ function rowsOfSpan(span: TimeSpan, whole: readonly TimeSpan[]): string[] {
   });
 }
 
-async function checkSegments({ store }: Archive, newest: SegmentHead): Promise<ObjectCheck> {
+async function checkSegments({ store, key }: Archive, newest: SegmentHead): Promise<ObjectCheck> {
   const names = new Set((await store.list("base")).map((name) => `base/${name}`));
   const shown = new ArchiveProgress();
   const check = new ObjectCheck({
-    archive: new Archive(withoutColdObjects(store)),
+    archive: new Archive(withoutColdObjects(store), key),
     progress: shown.show,
     history: null,
     checkBase: ({ name }) =>
@@ -115,7 +115,7 @@ function withoutColdObjects(store: ObjectStore): ObjectStore {
     readPart: (name, offset, bytes) => store.readPart(name, offset, bytes).catch(nullIfCold),
     list: (folder) => store.list(folder),
     create: (name, bytes) => store.create(name, bytes),
-    upload: (name, path) => store.upload(name, path),
+    upload: (name, content) => store.upload(name, content),
     remove: (name) => store.remove(name),
   };
 }

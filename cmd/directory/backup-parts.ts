@@ -136,6 +136,8 @@ const compressed: readonly (readonly [start: string, format: string, unpack: str
   ["504b0304", "zip", "unzip"],
 ];
 
+const ageStart = Buffer.from("age-encryption").toString("hex");
+
 /**
  * Explains why a file cannot be a backup, if the error of SQLite is not clear.
  * Returns the reason why a file cannot be a backup, from its first bytes. Null if it is an SQLite database or an archive.
@@ -146,6 +148,8 @@ export function whyNoDatabase(path: string): string | null {
   const [, format, unpack] = compressed.find(([bytes]) => start.startsWith(bytes)) ?? [];
   if (format !== undefined)
     return `it is compressed with ${format}; unpack it first: ${unpack} ${path}`;
+  if (start.startsWith(ageStart))
+    return "it is encrypted; open it first, with age --decrypt --identity KEY";
   return start === sqliteStart || start === archiveStart
     ? null
     : "it is not an SQLite database, and therefore not a backup of kv";

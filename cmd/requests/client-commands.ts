@@ -52,6 +52,7 @@ import { OutputError, printStderr, write } from "../../node/process/output.ts";
 import { assert } from "../../server/base/assert.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { shutdownSignals } from "../process/signals.ts";
+import { keyFlags } from "../archive/key/key-flag.ts";
 import { restoreTargetOf, targetFlags } from "../archive/restore/target.ts";
 
 /** The last paragraphs of the help of each command that sends a request. */
@@ -77,6 +78,7 @@ const shellFlags: Readonly<Record<string, FlagTable>> = {
     },
     at: { ...targetFlags.at, actions: ["restore"] },
     revision: { ...targetFlags.revision, actions: ["restore"] },
+    "key-file": { ...keyFlags["key-file"], actions: ["restore"] },
     "from-keyspace": {
       value: "NAME",
       help: "restore: The name of the keyspace in the backup, if it differs",
@@ -225,11 +227,13 @@ function restoreOf(
     if (file !== undefined)
       throw new UsageError("--archive cannot be combined with --file; use one of them");
     return import("../archive/restore/commands.ts").then(({ restoreKeyspaceFromArchive }) =>
-      restoreKeyspaceFromArchive({ ...upload, file: archive }, target),
+      restoreKeyspaceFromArchive({ ...upload, file: archive, keyFile: text("key-file") }, target),
     );
   }
   if (target.kind !== "newest")
     throw new UsageError("--at and --revision need an archive; add --archive LOCATION");
+  if (text("key-file") !== undefined)
+    throw new UsageError("--key-file needs an archive; add --archive LOCATION");
   if (file === undefined && source !== undefined)
     throw new UsageError("--from-keyspace names a keyspace in a backup; add --file BACKUP");
   if (file === undefined) return null;

@@ -5,8 +5,8 @@
 #
 # 1. While a pod with the present template does not run, no pod is replaced: the template may be broken.
 # 2. Outdated pods that do not run come first, because they have no vote to lose.
-# 3. A running pod is evicted only if all replaced pods are ready, and a node confirms that every shard
-#    keeps its majority without it. An eviction respects the disruption budget, as a drain does.
+# 3. A running pod is stopped only if all replaced pods are ready, and a majority of the nodes confirms that every
+#    shard keeps its majority without it. A ready pod is evicted, which respects the disruption budget as a drain does.
 #
 # The script fails after WAIT_SECONDS (default: 600) without progress. It is safe to interrupt, and to run again.
 set -eu
@@ -16,6 +16,7 @@ fail() {
   exit "${2:-1}"
 }
 
+manual=docs/operate/kubernetes.md
 wait_seconds=${WAIT_SECONDS:-600}
 case $wait_seconds in *[!0-9]* | 0?*) fail "WAIT_SECONDS must be a whole number, such as 600" 2 ;; esac
 case ${1:--} in -h | --help) exec sed -n '2,11s/^# \{0,1\}//p' "$0" ;; -*) ;;
@@ -34,18 +35,36 @@ progress() {
   deadline=$(($(date +%s) + wait_seconds))
 }
 
-# Evicts one of the outdated pods, or puts the obstacle into `reason`.
-evict_one() {
-  for pod in $outdated; do
-    for asked in $running; do
-      reason=$(kubectl "$@" exec "$asked" --container kv -- kv health --stop-host "$pod.kv" 2>&1) || continue
+# Whether `pod` may stop. Each node that counts must respond itself, because the others need seconds to notice that it hangs.
+may_stop() {
+  agreed=0 reason="too few other pods run"
+  for asked in $running; do
+    [ "$asked" != "$pod" ] || continue
+    if said=$(kubectl "$@" exec "$asked" --container kv -- kv health --stop-host "$pod.kv" 2>&1); then
+      agreed=$((agreed + 1))
+      [ "$agreed" -le $((replicas / 2)) ] || return 0
+    else
+      reason="$asked says: $said"
+    fi
+  done
+  return 1
+}
+
+# Stops one of the outdated pods that run, or puts the obstacle into `reason`.
+stop_one() {
+  for pod in $unready $outdated; do
+    may_stop "$@" || continue
+    case " $unready" in
+    # The budget counts such a pod as down already, and may forbid its eviction.
+    *" $pod "*) kubectl "$@" delete pod "$pod" --wait=false --ignore-not-found >/dev/null ;;
+    *)
       reason=$(echo '{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "'"$pod"'"}}' |
-        kubectl "$@" create --raw "/api/v1/namespaces/$namespace/pods/$pod/eviction" --filename - 2>&1) || break
-      echo "replacing $pod"
-      reason="$pod does not end"
-      progress
-      return
-    done
+        kubectl "$@" create --raw "/api/v1/namespaces/$namespace/pods/$pod/eviction" --filename - 2>&1) || continue
+      ;;
+    esac
+    echo "replacing $pod"
+    progress
+    return
   done
   reason="no outdated pod may stop: $reason"
 }
@@ -56,9 +75,9 @@ while :; do
   read -r namespace strategy replicas generation observed revision <<END
 $fields
 END
-  [ "$strategy" = OnDelete ] || fail "the StatefulSet kv has the strategy $strategy; apply the chart or kubernetes.yaml first"
+  [ "$strategy" = OnDelete ] || fail "the StatefulSet kv has the strategy $strategy; follow $manual#adopt-an-installation-of-130"
 
-  reason='' outdated='' down='' running='' is_broken='' count=0
+  reason='' outdated='' unready='' down='' running='' is_broken='' count=0
   if [ "$observed" = "$generation" ]; then
     pods=$(kubectl "$@" get pods --selector app=kv,statefulset.kubernetes.io/pod-name --output "go-template=$pod_fields")
     for each in $pods; do
@@ -69,7 +88,8 @@ END
       *,"$revision",*+ready) ;;
       *,"$revision",running) reason="$pod has the present template, and is not ready" ;;
       *,"$revision",*) reason="$pod has the present template, and does not run" is_broken=1 ;;
-      *,running*) outdated="$pod $outdated" ;;
+      *,running) unready="$pod $unready" ;;
+      *,running+ready) outdated="$pod $outdated" ;;
       *) down="$down $pod" ;;
       esac
     done
@@ -85,11 +105,15 @@ END
     done
     progress
   elif [ -z "$reason" ]; then
-    [ -n "$outdated" ] || break
-    evict_one "$@"
+    [ -n "$unready$outdated" ] || break
+    stop_one "$@"
   fi
   [ "$(date +%s)" -le "$deadline" ] || fail "no progress in $wait_seconds s, because $reason
-See kubectl describe pod, and kubectl logs. Remove the cause or undo the change, and run this script again."
+See kubectl describe pod, kubectl logs, and $manual#update-the-pods. Then run this script again."
   sleep 1
 done
+# A node rejects the name of a host that is no member.
+if kubectl "$@" exec kv-0 --container kv -- kv health --stop-host "kv-$replicas.kv" >/dev/null 2>&1; then
+  fail "kv-$replicas is a member, but has no pod; scale the StatefulSet back up, or follow $manual#five-nodes"
+fi
 echo "all $replicas pods are ready, and have the present template"

@@ -34,6 +34,8 @@ archiver:
   keep: 7d
   # An existing secret with KV_TOKEN and the variables AWS_…
   secretName: kv-archive
+  # For an encrypted archive: an existing secret, whose key `key` is from `kv secret --archive-key`.
+  keySecretName: ""
   # The volume of the spool.
   storage:
     size: 10Gi

@@ -36,6 +36,7 @@ const variables: readonly string[] = [
   "KV_AFTER_METHOD_TIMEOUT",
   "KV_EXIT_IN_METHOD",
   // The archiver reads these.
+  "KV_KEY_FILE",
   "KV_S3_SSE",
   "KV_S3_SSE_KMS_KEY_ID",
   lifelineVariable,

@@ -28,7 +28,11 @@ function costsOfChildren() {
   };
 }
 
-async function measure(executable: string, location: string, nodes: number): Promise<RestoreCost> {
+export async function measureRestore(
+  executable: string,
+  location: string,
+  nodes: number,
+): Promise<RestoreCost> {
   // The temporary files are on the measured disk too.
   const directory = mkdtempSync(join(process.cwd(), "kv-data-bench-"));
   const members = Array.from(
@@ -60,8 +64,8 @@ async function measure(executable: string, location: string, nodes: number): Pro
 }
 
 export const compareRestores = async (location: string, nodes: number) => ({
-  released: await measure(releasedExecutable(comparedRelease), location, nodes),
-  own: await measure(kvExecutable, location, nodes),
+  released: await measureRestore(releasedExecutable(comparedRelease), location, nodes),
+  own: await measureRestore(kvExecutable, location, nodes),
 });
 
 export const costText = (cost: RestoreCost): string =>

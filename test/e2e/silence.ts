@@ -3,8 +3,14 @@
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 
-const fileFlags: readonly string[] = ["--secret-file", "--token-file", "--tls-key", "--out"];
-const fileVariables = ["KV_SECRET_FILE", "KV_TOKEN_FILE", "KV_TLS_KEY"];
+const fileFlags: readonly string[] = [
+  "--secret-file",
+  "--token-file",
+  "--tls-key",
+  "--key-file",
+  "--out",
+];
+const fileVariables = ["KV_SECRET_FILE", "KV_TOKEN_FILE", "KV_TLS_KEY", "KV_KEY_FILE"];
 const textVariables = ["KV_SECRET", "KV_TOKEN"];
 
 /** A shorter line could be in an output by chance. */

@@ -1,6 +1,7 @@
-/** The parsers of a continuous archive: segments, the XML of S3, and the time of a restore. */
+/** The parsers of a continuous archive: segments, files of keys, the XML of S3, and the time of a restore. */
 
 import * as assert from "uvu/assert";
+import { identityIn } from "../../cmd/archive/key/key-flag.ts";
 import { decodeSegment, encodeEntryRun, encodeSegment } from "../../cmd/archive/read/format.ts";
 import { restoreTargetOf } from "../../cmd/archive/restore/target.ts";
 import { xmlTexts } from "../../cmd/archive/store/s3-store.ts";
@@ -39,6 +40,22 @@ export function checkArchiveSegment(tape: Tape): void {
   if (typeof forged === "string") return assert.is(forged, "damaged");
   for (const entry of forged.runs.flatMap(({ entries }) => entries))
     assert.ok(Number.isSafeInteger(entry.index));
+}
+
+export function checkArchiveKeyFile(tape: Tape): void {
+  const identity = `AGE-SECRET-KEY-1${"QPZRY9X8GF2TVDW0".repeat(4)}`;
+  const file = Buffer.from(
+    `# public key: age1qq\r\n${identity}\r\n`,
+    tape.pick(["utf8", "utf16le"]),
+  );
+  assert.is(identityIn(file.toString(), "file"), identity);
+  try {
+    const text = Buffer.from(mutate(Uint8Array.from(file), tape)).toString();
+    assert.match(identityIn(text, "file"), /^AGE-SECRET-KEY-\S+$/);
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    assert.not.match(error.message, "QPZRY");
+  }
 }
 
 export function checkArchiveTexts(tape: Tape): void {

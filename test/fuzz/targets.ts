@@ -1,6 +1,6 @@
 /** Every fuzz target by name. */
 
-import { checkArchiveSegment, checkArchiveTexts } from "./archive-segment.ts";
+import { checkArchiveKeyFile, checkArchiveSegment, checkArchiveTexts } from "./archive-segment.ts";
 import { checkArchive, checkArchiveContents } from "./backup-archive.ts";
 import { checkBatch } from "./batch.ts";
 import { checkControlCopy } from "./control-copy.ts";
@@ -79,6 +79,7 @@ export const targets: readonly Target[] = [
   onTape("backup-archive", { tapeBytesMax: 128, testRuns: 300 }, checkArchive),
   onTape("backup-contents", { tapeBytesMax: 64, testRuns: 1_000 }, checkArchiveContents),
   onTape("archive-segment", { tapeBytesMax: 128, testRuns: 300 }, checkArchiveSegment),
+  onTape("archive-key-file", { tapeBytesMax: 64, testRuns: 1_000 }, checkArchiveKeyFile),
   onTape("archive-texts", { tapeBytesMax: 64, testRuns: 1_000 }, checkArchiveTexts),
   onTape("proxies", { tapeBytesMax: 128, testRuns: 500 }, checkProxies),
   onTape("pem", { tapeBytesMax: 128, testRuns: 200 }, checkPem),

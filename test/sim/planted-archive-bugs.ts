@@ -53,6 +53,12 @@ const bugs: readonly PlantedBug[] = [
     find: "for (const run of part.runs)",
     replace: "for (const run of number === last ? part.runs : [])",
   },
+  {
+    name: "a spool takes any key",
+    file: `${record}/spool-files.ts`,
+    find: "const subject = `the spool ${this.#directory.path} belongs to an archive that`;",
+    replace: "const subject = ``; if (isEncrypted) return new Uint8Array();",
+  },
 ];
 
 export const plantedArchiveBugs: readonly PlantedBug[] = bugs.map((bug) => ({

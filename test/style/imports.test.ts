@@ -114,6 +114,7 @@ const table: readonly Rule[] = [
       ...["aws4fetch", "@aws-sdk/", "@smithy/"],
     ],
   },
+  { from: "cmd/archive/key/", may: ["cmd/", "node/", "node:", "age-encryption"] },
   {
     from: "cmd/",
     may: [
@@ -222,19 +223,21 @@ const shellRooms: Readonly<Record<string, readonly string[]>> = {
   "cmd/process/": [],
   "cmd/command-line/": [],
   "cmd/remote/": [],
-  "cmd/certificates/": ["cmd/process/", "cmd/command-line/"],
   "cmd/directory/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
   "cmd/serve/": ["cmd/process/", "cmd/command-line/", "cmd/remote/", "cmd/directory/"],
   "cmd/archive/store/": [],
-  "cmd/archive/read/": ["cmd/process/", "cmd/remote/", "cmd/archive/store/"],
+  "cmd/archive/key/": ["cmd/archive/store/"],
+  "cmd/certificates/": ["cmd/process/", "cmd/command-line/", "cmd/archive/key/"],
+  "cmd/archive/read/": ["cmd/process/", "cmd/remote/", "cmd/archive/store/", "cmd/archive/key/"],
   "cmd/archive/record/": [
     ...["cmd/process/", "cmd/remote/", "cmd/directory/"],
-    ...["cmd/archive/store/", "cmd/archive/read/"],
+    ...["cmd/archive/store/", "cmd/archive/key/", "cmd/archive/read/"],
   ],
   "cmd/archive/restore/": [
     "cmd/process/",
     "cmd/directory/",
     "cmd/archive/store/",
+    "cmd/archive/key/",
     "cmd/archive/read/",
   ],
   "cmd/archive/": ["cmd/command-line/", "cmd/serve/"],
@@ -242,7 +245,7 @@ const shellRooms: Readonly<Record<string, readonly string[]>> = {
   "cmd/split/": ["cmd/process/", "cmd/remote/", "cmd/directory/", "cmd/transfer/"],
   "cmd/requests/": [
     ...["cmd/process/", "cmd/command-line/", "cmd/remote/"],
-    ...["cmd/directory/", "cmd/archive/restore/", "cmd/split/"],
+    ...["cmd/directory/", "cmd/archive/key/", "cmd/archive/restore/", "cmd/split/"],
   ],
   "cmd/bench/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
 };

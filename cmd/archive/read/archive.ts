@@ -11,12 +11,21 @@
  * - A *gap* is a time whose entries the cluster had deleted before they were archived. A new base ends it.
  *
  * No index is stored. Heads grow in time and revision, so a binary search over the segments finds a point.
- * This file reads and verifies the objects. Its methods reject with a `StartError`.
+ * `../key/archive-key.ts` explains encrypted archives. This file reads and verifies the objects. Its methods reject with a `StartError`.
  */
 
 import { createHash } from "node:crypto";
 import { StartError } from "../../../node/process/exit.ts";
-import { decodeSegment, folderOfSegment, nameOfSegment } from "./format.ts";
+import {
+  hasAgeHeader,
+  headerBytesMax,
+  keyMismatch,
+  Undecryptable,
+  WrongKey,
+  type ArchiveKey,
+} from "../key/archive-key.ts";
+import { openSegment } from "./encrypted-segments.ts";
+import { folderOfSegment, nameOfSegment, placeOfBase } from "./format.ts";
 import type { ArchiveBase, ArchiveSegment, SegmentHead, ShardPoint } from "./format.ts";
 import { ColdObject, objectPartBytes, type ObjectStore } from "../store/object-store.ts";
 
@@ -46,6 +55,9 @@ export function asColdResult(error: unknown): ColdObject {
 
 export const damagedAdvice = "kv archive verify shows whether another time can be restored";
 
+const foreignAdvice =
+  "no archiver mixes such objects, so find out how they got there, and move the foreign ones away";
+
 /** A search ends after this many cold heads, because most of an archive may be cold. */
 const coldReadsMax = 64;
 
@@ -62,9 +74,14 @@ function mayStayUnused<T>(read: Promise<T>): Promise<T> {
 
 export class Archive {
   readonly store: ObjectStore;
+  /** Null for a plain archive. */
+  readonly key: ArchiveKey | null;
+  /** The first head that the key has opened. One key may serve several clusters, so all heads must agree with it. */
+  #firstOpened: SegmentHead | null = null;
 
-  constructor(store: ObjectStore) {
+  constructor(store: ObjectStore, key: ArchiveKey | null = null) {
     this.store = store;
+    this.key = key;
   }
 
   /** The numbers of the stored segments from `first` on, in order. */
@@ -90,6 +107,7 @@ export class Archive {
   async end(
     warn: (text: string) => void,
   ): Promise<{ readonly last: number; readonly head: SegmentHead | null }> {
+    await this.#openOldest();
     let last = 0;
     for (const folder of (await this.#folders()).toReversed()) {
       for (const sequence of (await this.#sequencesIn(folder)).toReversed()) {
@@ -99,7 +117,41 @@ export class Archive {
         warn(`${head.detail}, so the archive ends before it`);
       }
     }
+    if (last === 0) await this.#checkKeyOfBases();
     return { last, head: null };
+  }
+
+  /** A restore of the newest state might otherwise read only objects of another cluster. */
+  async #openOldest(): Promise<void> {
+    if (this.key === null) return;
+    const oldest = await this.sequences(0).next();
+    if (oldest.done !== true)
+      await this.head(oldest.value).catch(asDamageResult).catch(asColdResult);
+  }
+
+  /** A location may have only bases, if a plain archiver of 1.3.0 was stopped early, or if its segments are lost. */
+  async #checkKeyOfBases(): Promise<void> {
+    const names = (await this.store.list("base")).map((name) => `base/${name}`);
+    const name = names.findLast((each) => placeOfBase(each) !== null);
+    if (name === undefined) return;
+    const start = await this.store.readPart(name, 0, headerBytesMax).catch(asColdResult);
+    if (start === null || (start instanceof ColdObject && this.key === null)) return;
+    if (start instanceof ColdObject) throw start;
+    const isEncrypted = hasAgeHeader(start);
+    const fits = this.key === null ? !isEncrypted : (await this.key.decrypt([start])) !== null;
+    if (!fits) throw this.#wrongKey(name, isEncrypted);
+  }
+
+  #wrongKey(name: string, isEncrypted: boolean): WrongKey {
+    const [{ location }, opened] = [this.store, this.#firstOpened];
+    if (opened === null) {
+      const planted = isEncrypted ? "" : "; if the other objects are encrypted, move this one away";
+      return new WrongKey(`${location}: ${keyMismatch(name, isEncrypted, this.key)}${planted}`);
+    }
+    const kind = isEncrypted ? "has another key than" : "is not encrypted, unlike";
+    return new WrongKey(
+      `${location}: ${name} ${kind} ${nameOfSegment(opened.sequence)}; ${foreignAdvice}`,
+    );
   }
 
   /** Like `end`, but rejects if there is no head. */
@@ -112,7 +164,7 @@ export class Archive {
   }
 
   async head(sequence: number): Promise<SegmentHead> {
-    const found = this.#decoded(sequence, await this.store.read(nameOfSegment(sequence)));
+    const found = await this.#decoded(sequence, await this.store.read(nameOfSegment(sequence)));
     if (found instanceof ArchiveDamaged) throw found;
     return found.head;
   }
@@ -180,19 +232,34 @@ export class Archive {
     for (let sequence = first; sequence <= last; sequence++) {
       const bytes = await next;
       next = mayStayUnused(readWhole(sequence + 1));
-      yield [sequence, this.#decoded(sequence, bytes)];
+      yield [sequence, await this.#decoded(sequence, bytes)];
     }
   }
 
-  #decoded(sequence: number, bytes: Uint8Array | null): ArchiveSegment | ArchiveDamaged {
-    const found = bytes === null ? "missing" : decodeSegment(bytes);
+  async #decoded(
+    sequence: number,
+    bytes: Uint8Array | null,
+  ): Promise<ArchiveSegment | ArchiveDamaged> {
+    const found = bytes === null ? "missing" : await openSegment(bytes, this.key);
+    if (found === "plain" || found === "encrypted")
+      throw this.#wrongKey(nameOfSegment(sequence), found === "encrypted");
     if (found === "newer")
       throw new StartError(`${this.store.location} was written by a later version; upgrade kv`);
-    if (typeof found !== "string" && found.head.sequence === sequence) return found;
-    return new ArchiveDamaged(
-      this.store,
-      `${nameOfSegment(sequence)} is ${found === "missing" ? found : "damaged"}`,
+    if (typeof found === "string" || found.head.sequence !== sequence) {
+      const state = found === "missing" ? found : "damaged";
+      return new ArchiveDamaged(this.store, `${nameOfSegment(sequence)} is ${state}`);
+    }
+    if (this.key !== null) this.#checkCluster(found.head);
+    return found;
+  }
+
+  #checkCluster(head: SegmentHead): void {
+    const first = (this.#firstOpened ??= head);
+    if (first.clusterId === head.clusterId) return;
+    const both = [head, first].map(
+      (each) => `${nameOfSegment(each.sequence)} belongs to cluster ${each.clusterId}`,
     );
+    throw new WrongKey(`${this.store.location}: ${both.join(", but ")}; ${foreignAdvice}`);
   }
 
   /** How many of these bases, and of the segments from `first` to `last`, are not in the store. It reads only names. */
@@ -217,19 +284,32 @@ export class Archive {
     return baseIn(before) ?? null;
   }
 
-  /** The bytes of a base. They are verified only after the last part. */
-  async *partsOf({ name, bytes, sha256 }: ArchiveBase): AsyncGenerator<Uint8Array> {
+  /** The plain bytes of a base. They are verified only after the last part. */
+  async *partsOf(base: ArchiveBase): AsyncGenerator<Uint8Array> {
+    const damaged = new ArchiveDamaged(this.store, `${base.name} is damaged`);
+    const stored = this.#storedParts(base);
+    const parts = this.key === null ? stored : await this.key.decrypt(stored);
     const hash = createHash("sha256");
-    for (let offset = 0; offset < bytes; offset += objectPartBytes) {
-      const part = await this.store.readPart(
-        name,
-        offset,
-        Math.min(objectPartBytes, bytes - offset),
-      );
-      if (part === null) throw new ArchiveDamaged(this.store, `${name} is missing`);
-      hash.update(part);
-      yield part;
+    try {
+      for await (const part of parts ?? []) {
+        hash.update(part);
+        yield part;
+      }
+    } catch (error) {
+      throw error instanceof Undecryptable ? damaged : error;
     }
-    if (hash.digest("hex") !== sha256) throw new ArchiveDamaged(this.store, `${name} is damaged`);
+    if (hash.digest("hex") !== base.sha256) throw damaged;
+  }
+
+  async *#storedParts({ name, bytes }: ArchiveBase): AsyncGenerator<Uint8Array> {
+    // A head has the size of the plain base. Encryption adds a header, and 16 bytes to each 64 KiB.
+    const bytesMax = this.key === null ? bytes : bytes + Math.ceil(bytes / 4096) + headerBytesMax;
+    for (let offset = 0; offset < bytesMax; offset += objectPartBytes) {
+      const wanted = Math.min(objectPartBytes, bytesMax - offset);
+      const part = await this.store.readPart(name, offset, wanted);
+      if (part === null) throw new ArchiveDamaged(this.store, `${name} is missing`);
+      yield part;
+      if (part.length < wanted) return;
+    }
   }
 }

@@ -9,7 +9,8 @@ import { index, term, type LogEntry } from "../../../server/raft/entry.ts";
 import { keyspaceSettingsJson } from "../../../server/store/archive.ts";
 import { natural } from "../../../server/store/field.ts";
 
-const version = 1;
+/** The numbers in the first line of a segment. */
+export const formats = { plain: 1, encrypted: 2 } as const;
 const firstLineForm = /^kv-archive (\d{1,9}) ([0-9a-f]{64})\n/;
 const contentBytesMax = 64 << 20;
 
@@ -156,26 +157,41 @@ export const encodeEntryRun = ({ group, entries }: EntryRun): Uint8Array =>
     entries.map((each) => [each.index, each.term, each.kind, each.timeMs, each.data]),
   ]);
 
-const checksumOf = (found: number, packed: Uint8Array): string =>
-  createHash("sha256").update(`kv-archive ${found}`).update(packed).digest("hex");
+const checksumOf = (format: number, body: Uint8Array): string =>
+  createHash("sha256").update(`kv-archive ${format}`).update(body).digest("hex");
+
+/** Puts the first line before `body`. Every version reads that line, and so tells a newer format from damage. */
+export const framed = (format: number, body: Uint8Array): Uint8Array =>
+  Buffer.concat([Buffer.from(`kv-archive ${format} ${checksumOf(format, body)}\n`), body]);
+
+/** The bytes after the first line, without a check. */
+export const bodyOf = (bytes: Uint8Array): Uint8Array => bytes.subarray(bytes.indexOf(0x0a) + 1);
+
+/** Null if the first line does not fit the rest. */
+export function unframed(
+  bytes: Uint8Array,
+): { readonly format: number; readonly body: Uint8Array } | null {
+  const [, found, checksum] =
+    firstLineForm.exec(Buffer.from(bytes.subarray(0, 100)).toString("latin1")) ?? [];
+  const [format, body] = [Number(found), bodyOf(bytes)];
+  return checksum === checksumOf(format, body) ? { format, body } : null;
+}
 
 /** `runs` are results of `encodeEntryRun`. */
 export function encodeSegment(head: SegmentHead, runs: readonly Uint8Array[]): Uint8Array {
   const content = Buffer.concat([Buffer.from(`${JSON.stringify(head)}\n`), ...runs]);
-  const packed = gzipSync(content, { level: 1 });
-  return Buffer.concat([
-    Buffer.from(`kv-archive ${version} ${checksumOf(version, packed)}\n`),
-    packed,
-  ]);
+  return framed(formats.plain, gzipSync(content, { level: 1 }));
 }
 
-/** `newer`: the segment is whole, and has the format of a later version. Never throws. */
+/** Reads a plain segment. `newer`: the segment is whole, and has another format. Never throws. */
 export function decodeSegment(bytes: Uint8Array): ArchiveSegment | "damaged" | "newer" {
-  const [line, found, checksum] =
-    firstLineForm.exec(Buffer.from(bytes.subarray(0, 100)).toString("latin1")) ?? [];
-  const packed = bytes.subarray(line?.length);
-  if (checksum !== checksumOf(Number(found), packed)) return "damaged";
-  if (Number(found) !== version) return "newer";
+  const frame = unframed(bytes);
+  if (frame === null) return "damaged";
+  return frame.format === formats.plain ? unpackSegment(frame.body) : "newer";
+}
+
+/** Reads the body of a plain segment. Never throws. */
+export function unpackSegment(packed: Uint8Array): ArchiveSegment | "damaged" {
   try {
     // The last four bytes are the size of the content (RFC 1952). With one chunk, the content is not copied again.
     const size = Buffer.from(packed.subarray(-4)).readUInt32LE();

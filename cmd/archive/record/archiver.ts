@@ -117,7 +117,7 @@ class Archiver {
     this.#recording = {
       ...shared,
       basesFrom: () => this.#basesFrom,
-      bases: new BaseMaker(shared),
+      bases: new BaseMaker({ ...shared, ownsLocation: () => this.#hasStored }),
       clusterState: () => this.#clusterState(),
       add: (run) => this.#add(run),
       seal: () => this.#save(true),
@@ -155,7 +155,8 @@ class Archiver {
     const { keyspaces } = (await this.#clock.firstStateOf(cluster)).state;
     const left = this.#spool.load();
     const start = left?.newest ?? (await storedStart(this.#options));
-    log.info(`archiving cluster ${clusterId} to ${archive.store.location}`);
+    const form = archive.key === null ? "" : ", encrypted";
+    log.info(`archiving cluster ${clusterId} to ${archive.store.location}${form}`);
     if (left === null) this.#spool.begin(start);
     else log.info(`continuing from the spool in ${directory.path}`);
     this.#stored.head = left?.stored ?? start;

@@ -6,17 +6,33 @@
  *
  * The numbers count the files without holes. A process can continue from any part, so it uses the files up to the first
  * one that is missing or damaged. No restore can pass that hole. The later files get the ending `.unused`, and kv never deletes them.
+ *
+ * For an encrypted archive, each file is still plain. It is wrapped in format 2 with the fingerprint of the key, so that
+ * no other key, and no earlier version, uploads or deletes it.
  */
 
+import { Buffer } from "node:buffer";
 import { StartError } from "../../../node/process/exit.ts";
 import { DiskError, readSmallFile, replaceFile } from "../../../storage/disk/disk.ts";
-import { decodeSegment, type ArchiveSegment, type SegmentHead } from "../read/format.ts";
+import { keyMismatch, WrongKey, type ArchiveKey } from "../key/archive-key.ts";
+import {
+  bodyOf,
+  decodeSegment,
+  formats,
+  framed,
+  unframed,
+  type ArchiveSegment,
+  type SegmentHead,
+} from "../read/format.ts";
 import { isoTime } from "../read/heads.ts";
 import type { ArchiverPorts, SpoolDirectory } from "./ports.ts";
 
 type FileKind = "stored" | "kva";
 
 const nameForm = /^(\d{1,15})\.(stored|kva)(?:-new)?$/;
+
+const keyLine = ({ fingerprint }: ArchiveKey): Buffer =>
+  Buffer.from(`spool of key ${fingerprint}\n`);
 
 export interface FoundFile {
   readonly number: number;
@@ -27,8 +43,10 @@ export interface FoundFile {
 export class SpoolFiles {
   readonly #directory: SpoolDirectory;
   readonly #log: ArchiverPorts["log"];
+  readonly #key: ArchiveKey | null;
 
-  constructor({ directory, log }: Pick<ArchiverPorts, "directory" | "log">) {
+  constructor({ archive, directory, log }: Pick<ArchiverPorts, "archive" | "directory" | "log">) {
+    this.#key = archive.key;
     this.#directory = directory;
     this.#log = log;
   }
@@ -80,20 +98,35 @@ export class SpoolFiles {
 
   /** Returns false if the disk does not take the file. */
   write(number: number, kind: FileKind, bytes: Uint8Array): boolean {
-    const { disk, path } = this.#directory;
+    const [{ disk, path }, key] = [this.#directory, this.#key];
+    const file =
+      key === null ? bytes : framed(formats.encrypted, Buffer.concat([keyLine(key), bytes]));
     return this.#tried(() => {
       this.#directory.make();
-      replaceFile(disk, { path: `${path}/${number}.${kind}` }, bytes);
+      replaceFile(disk, { path: `${path}/${number}.${kind}` }, file);
       disk.syncDirectory(path);
     });
   }
 
-  /** Null if the file cannot be read. */
+  /** Returns the bytes of `write`. Null if the file cannot be read. Throws a `WrongKey` if it was written for another key. */
   read(number: number, kind: FileKind): Uint8Array | null {
     const { disk, path } = this.#directory;
     let bytes: Uint8Array | null = null;
     this.#tried(() => (bytes = readSmallFile(disk, `${path}/${number}.${kind}`, Infinity)));
-    return bytes;
+    return bytes && this.#unwrapped(bytes);
+  }
+
+  /** A file that is damaged or newer stays as it is, so that its decoding says so. */
+  #unwrapped(file: Uint8Array): Uint8Array {
+    const [frame, key] = [unframed(file), this.#key];
+    if (frame === null || frame.format > formats.encrypted) return file;
+    const isEncrypted = frame.format === formats.encrypted;
+    if (key === null && !isEncrypted) return file;
+    if (key !== null && keyLine(key).equals(frame.body.subarray(0, keyLine(key).length)))
+      return bodyOf(frame.body);
+    const subject = `the spool ${this.#directory.path} belongs to an archive that`;
+    const advice = "delete the spool only if you do not need the changes that wait in it";
+    throw new WrongKey(`${keyMismatch(subject, isEncrypted, key)}; ${advice}`);
   }
 
   /** The store has the parts from `first` to `last`, so the last one becomes the anchor. */

@@ -12,6 +12,9 @@ import { isDeepStrictEqual } from "node:util";
 import { StartError } from "../../../node/process/exit.ts";
 import { must } from "../../../server/base/assert.ts";
 import { entryBytes } from "../../../server/raft/entry.ts";
+import { WrongKey } from "../key/archive-key.ts";
+import { asDamageResult, ArchiveDamaged } from "../read/archive.ts";
+import { encryptSegment } from "../read/encrypted-segments.ts";
 import {
   decodeSegment,
   encodeEntryRun,
@@ -184,7 +187,8 @@ export class Spool {
       const { head, bytes } = this.#joined(next);
       const obstacle = await troubles.retry(subject, signal, () =>
         this.#store(head, bytes).catch((error: unknown) => {
-          if (error instanceof StoreRefusal && this.#isNew) return error;
+          if (error instanceof WrongKey || (error instanceof StoreRefusal && this.#isNew))
+            return error;
           this.#isNew = false;
           throw error;
         }),
@@ -220,13 +224,14 @@ export class Spool {
   }
 
   /** Resolves to null, or to the reason why this spool cannot continue. */
-  async #store(head: SegmentHead, bytes: Uint8Array): Promise<StartError | null> {
-    const { store } = this.#options.archive;
+  async #store(head: SegmentHead, plain: Uint8Array): Promise<StartError | null> {
+    const { store, key } = this.#options.archive;
     const [name, anchor] = [nameOfSegment(head.sequence), this.#anchor];
     const outdated = new SpoolOutdated(
       `${store.location} has changed since the last archiver here`,
     );
     if (anchor !== null && !(await this.#endsAt(anchor))) return outdated;
+    const bytes = key === null ? plain : await encryptSegment(plain, key);
     if (await store.create(name, bytes)) {
       this.#isProven ||= !(await store.create(name, bytes));
       if (!this.#isProven)
@@ -250,8 +255,7 @@ export class Spool {
 
   /** Whether the store has this segment, from an earlier attempt that got no response. Each runtime compresses in its own way. */
   async #has(head: SegmentHead): Promise<boolean> {
-    const bytes = await this.#options.archive.store.read(nameOfSegment(head.sequence));
-    const found = bytes === null ? "missing" : decodeSegment(bytes);
-    return typeof found !== "string" && isDeepStrictEqual(found.head, head);
+    const found = await this.#options.archive.head(head.sequence).catch(asDamageResult);
+    return !(found instanceof ArchiveDamaged) && isDeepStrictEqual(found, head);
   }
 }

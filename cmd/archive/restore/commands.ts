@@ -9,6 +9,7 @@ import {
   type KeyspaceUpload,
 } from "../../directory/keyspace-upload.ts";
 import { requireEmptyNodes, restoreFrom, type RestoreOptions } from "../../directory/restore.ts";
+import { readArchiveKey } from "../key/key-flag.ts";
 import { Archive, ArchiveDamaged } from "../read/archive.ts";
 import { isoTime } from "../read/heads.ts";
 import { openStore } from "../store/open-store.ts";
@@ -19,8 +20,16 @@ import type { RestoreTarget } from "./target.ts";
 
 const warn = (text: string): void => printStderr(`kv: warning: ${text}`);
 
-async function planned(location: string, wish: Omit<RestoreWish, "warn">) {
-  const archive = new Archive(openStore(location, { waitsThroughOutage: true }));
+interface NamedArchive {
+  /** The location. */
+  readonly file: string;
+  /** The value of `--key-file`. */
+  readonly keyFile?: string | undefined;
+}
+
+async function planned({ file, keyFile }: NamedArchive, wish: Omit<RestoreWish, "warn">) {
+  const store = openStore(file, { waitsThroughOutage: true });
+  const archive = new Archive(store, await readArchiveKey(keyFile));
   const newest = await archive.newest(warn);
   const plans = await new RestorePlanner(archive, newest).plan({ ...wish, warn });
   const explain = async (error: unknown): Promise<never> => {
@@ -36,9 +45,8 @@ async function planned(location: string, wish: Omit<RestoreWish, "warn">) {
   return { plans, clusterId: newest.clusterId, rebuilt };
 }
 
-/** `options.file` is the location of the archive. */
 export async function restoreFromArchive(
-  options: RestoreOptions & { readonly skipsDamaged?: boolean },
+  options: RestoreOptions & NamedArchive & { readonly skipsDamaged?: boolean },
   target: RestoreTarget,
 ): Promise<Report> {
   await requireEmptyNodes(options);
@@ -47,7 +55,7 @@ export async function restoreFromArchive(
     if (losses.push(loss) === plans.length) throw loss;
     warn(`keyspace ${loss.keyspace} is left out, because ${loss.detail}`);
   };
-  const { plans, rebuilt } = await planned(options.file, {
+  const { plans, rebuilt } = await planned(options, {
     target,
     keyspace: defaultKeyspace,
     withOthers: true,
@@ -67,9 +75,8 @@ export async function restoreFromArchive(
   });
 }
 
-/** `upload.file` is the location of the archive. */
 export async function restoreKeyspaceFromArchive(
-  upload: KeyspaceUpload,
+  upload: KeyspaceUpload & NamedArchive,
   target: RestoreTarget,
 ): ReturnType<typeof restoreFromFile> {
   const { values, source: keyspace = values.name } = upload;
@@ -81,7 +88,7 @@ export async function restoreKeyspaceFromArchive(
     throw new UsageError(
       "only kv restore restores the keyspace default; to get some of its keys back, restore the archive as a cluster of one node, and copy them with kv export and kv import",
     );
-  const { plans, clusterId, rebuilt } = await planned(upload.file, {
+  const { plans, clusterId, rebuilt } = await planned(upload, {
     target,
     keyspace,
     withOthers: false,

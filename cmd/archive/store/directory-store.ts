@@ -2,8 +2,8 @@
 
 import { Buffer } from "node:buffer";
 import { randomUUID } from "node:crypto";
+import { createWriteStream } from "node:fs";
 import {
-  copyFile,
   link,
   mkdir,
   open,
@@ -15,10 +15,11 @@ import {
   writeFile,
   type FileHandle,
 } from "node:fs/promises";
+import { pipeline } from "node:stream/promises";
 import { dirname, join, resolve } from "node:path";
 import { syncDirectory } from "../../../storage/disk/directory-sync.ts";
 import { completeSync } from "../../../storage/disk/file-sync.ts";
-import { StoreError, StoreRefusal, type ObjectStore } from "./object-store.ts";
+import { StoreError, StoreRefusal, type ObjectContent, type ObjectStore } from "./object-store.ts";
 import { isNoRoom } from "../../../storage/disk/no-room.ts";
 
 const incomingFolder = ".incoming";
@@ -52,9 +53,11 @@ export class DirectoryStore implements ObjectStore {
     return readFile(join(this.location, name)).catch(nullIfMissing).catch(this.#fail);
   }
 
-  async upload(name: string, path: string): Promise<void> {
+  async upload(name: string, { parts }: ObjectContent): Promise<void> {
     await this.#removeAbandoned().catch(this.#fail);
-    await this.#add(name, (temporary) => copyFile(path, temporary)).catch(this.#fail);
+    const write = (path: string) =>
+      pipeline(parts, createWriteStream(path, { mode: 0o600, highWaterMark: 1 << 20 }));
+    await this.#add(name, write).catch(this.#fail);
   }
 
   readPart(name: string, offset: number, bytes: number): Promise<Uint8Array | null> {

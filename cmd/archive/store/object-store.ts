@@ -2,6 +2,14 @@
 
 import { StartError } from "../../../node/process/exit.ts";
 
+export type Parts = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
+export interface ObjectContent {
+  readonly bytes: number;
+  /** They can be read once. */
+  readonly parts: Parts;
+}
+
 /** All methods reject with a `StoreError`. An object appears whole or not at all, and is durable when its write has resolved. */
 export interface ObjectStore {
   /** An absolute path or an `s3://` address. It contains no secret. */
@@ -10,8 +18,8 @@ export interface ObjectStore {
   create(name: string, bytes: Uint8Array): Promise<boolean>;
   /** Null if the object does not exist. */
   read(name: string): Promise<Uint8Array | null>;
-  /** Stores a file of any size. */
-  upload(name: string, path: string): Promise<void>;
+  /** Stores an object of any size. An error of `content` is passed on. */
+  upload(name: string, content: ObjectContent): Promise<void>;
   /** Reads at most `bytes` from `offset`. Null if the object does not exist. */
   readPart(name: string, offset: number, bytes: number): Promise<Uint8Array | null>;
   /** The names of the objects and folders directly in a folder, in order. */

@@ -1,10 +1,15 @@
 /** An archive in a bucket of S3, or of a server with its interface. */
 
 import { Buffer } from "node:buffer";
-import { open, stat } from "node:fs/promises";
 import { textOf } from "../../../client/values/bytes.ts";
 import { assert } from "../../../server/base/assert.ts";
-import { ColdObject, objectPartBytes, StoreError, type ObjectStore } from "./object-store.ts";
+import {
+  ColdObject,
+  objectPartBytes,
+  StoreError,
+  type ObjectContent,
+  type ObjectStore,
+} from "./object-store.ts";
 import { errorOfForeignResponse } from "./s3-failures.ts";
 import { S3Requests, type S3Options, type S3Request } from "./s3-requests.ts";
 import type { S3Settings } from "./s3-settings.ts";
@@ -61,13 +66,12 @@ export class S3Store implements ObjectStore {
   }
 
   /** An object that exists stays as it is. The name of a base has the hash of its content. */
-  async upload(name: string, path: string): Promise<void> {
-    const { size } = await stat(path);
-    if (size > objectPartBytes) return this.#uploadParts(name, path, size);
-    for await (const body of partsOfFile(path, size)) await this.create(name, body);
+  async upload(name: string, content: ObjectContent): Promise<void> {
+    if (content.bytes > objectPartBytes) return this.#uploadParts(name, content);
+    for await (const body of evenParts(content)) await this.create(name, body);
   }
 
-  async #uploadParts(name: string, path: string, size: number): Promise<void> {
+  async #uploadParts(name: string, content: ObjectContent): Promise<void> {
     const requests = this.#requests;
     const begun = await requests.send({
       method: "POST",
@@ -81,7 +85,7 @@ export class S3Store implements ObjectStore {
     let isCompleted = false;
     try {
       const sent: string[] = [];
-      for await (const body of partsOfFile(path, size)) {
+      for await (const body of evenParts(content)) {
         const partNumber = String(sent.length + 1);
         const query = { partNumber, uploadId };
         const { headers } = await requests.send({ method: "PUT", name, query, body });
@@ -93,7 +97,8 @@ export class S3Store implements ObjectStore {
       isCompleted = await this.#complete({ method: "POST", name, query: { uploadId }, body }).catch(
         async (error: unknown) => {
           // An attempt may have succeeded without a response. The next attempt then finds no upload.
-          if (error instanceof StoreError && (await this.#hasSize(name, size))) return false;
+          if (error instanceof StoreError && (await this.#hasSize(name, content.bytes)))
+            return false;
           throw error;
         },
       );
@@ -151,21 +156,26 @@ export class S3Store implements ObjectStore {
   }
 }
 
-/** All parts use one buffer. */
-async function* partsOfFile(path: string, size: number): AsyncGenerator<Uint8Array> {
+/** Parts of the size that S3 needs. All of them use one buffer. */
+async function* evenParts({ bytes, parts }: ObjectContent): AsyncGenerator<Uint8Array> {
   const buffer = Buffer.allocUnsafe(
-    Math.min(size, Math.max(objectPartBytes, Math.ceil(size / partsMax))),
+    Math.min(bytes, Math.max(objectPartBytes, Math.ceil(bytes / partsMax))),
   );
-  const file = await open(path);
-  try {
-    for (let offset = 0; offset < size; offset += buffer.length) {
-      const { bytesRead } = await file.read(buffer, 0, buffer.length, offset);
-      assert(bytesRead === Math.min(buffer.length, size - offset), "a part is read whole");
-      yield buffer.subarray(0, bytesRead);
+  let [filled, total] = [0, 0];
+  for await (let part of parts) {
+    total += part.length;
+    assert(total <= bytes, "the content has at most its size");
+    while (filled + part.length > buffer.length) {
+      const room = buffer.length - filled;
+      buffer.set(part.subarray(0, room), filled);
+      yield buffer;
+      [filled, part] = [0, part.subarray(room)];
     }
-  } finally {
-    await file.close();
+    buffer.set(part, filled);
+    filled += part.length;
   }
+  assert(total === bytes, "the content is read whole");
+  yield buffer.subarray(0, filled);
 }
 
 const entities: Readonly<Record<string, string>> = {

@@ -33,9 +33,9 @@ spec:
           command:
             - sh
             - -c
-            # The secret may name other endpoints. The secret of an open cluster has no token.
+            # Without TLS in the chart, the secret may name other endpoints. The secret of an open cluster has no token.
             - |
-              test -s /secret/KV_ENDPOINTS || export KV_ENDPOINTS={{ join "," $endpoints }}
+              {{ if not $tls }}test -s /secret/KV_ENDPOINTS || {{ end }}export KV_ENDPOINTS={{ join "," $endpoints }}
               test -s "$KV_TOKEN_FILE" || unset KV_TOKEN_FILE
               exec kv "$@"
             - kv
@@ -47,6 +47,9 @@ spec:
             {{- if $tls }}
             - { name: KV_CA_FILE, value: /tls/ca.crt }
             {{- end }}
+            {{- if $archiver.keySecretName }}
+            - { name: KV_KEY_FILE, value: /key/key }
+            {{- end }}
           resources: {{- toYaml $archiver.resources | nindent 12 }}
           volumeMounts:
             - { name: spool, mountPath: /data }
@@ -54,10 +57,16 @@ spec:
             {{- if $tls }}
             - { name: tls, mountPath: /tls }
             {{- end }}
+            {{- if $archiver.keySecretName }}
+            - { name: key, mountPath: /key }
+            {{- end }}
       volumes:
         - { name: spool, persistentVolumeClaim: { claimName: kv-archive } }
         - { name: secret, secret: { secretName: {{ quote $archiver.secretName }}, defaultMode: 0440 } }
         {{- if $tls }}
         - { name: tls, secret: { secretName: {{ quote $tls }}, items: [{ key: ca.crt, path: ca.crt }] } }
+        {{- end }}
+        {{- with $archiver.keySecretName }}
+        - { name: key, secret: { secretName: {{ quote . }}, defaultMode: 0440 } }
         {{- end }}
 {{- end }}

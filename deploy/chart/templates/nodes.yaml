@@ -3,10 +3,7 @@ Existing installations depend on the names, the selector, serviceName, podManage
 Kubernetes cannot change them, so they do not have the name or the labels of the release.
 */ -}}
 {{- $replicas := int .Values.replicas }}
-{{- $present := dig "spec" "replicas" 0 (lookup "apps/v1" "StatefulSet" .Release.Namespace "kv") | int }}
-{{- if and $present (ne $present $replicas) }}
-{{- fail (printf "the StatefulSet kv has %d pods, but replicas is %d, and the chart does not change the members of a cluster. To keep the pods, set replicas to %d. To change the members, follow docs/operate/kubernetes.md#five-nodes" $present $replicas $present) }}
-{{- end }}
+{{- include "kv.checks" . }}
 {{- $members := list }}
 {{- range until $replicas }}
 {{- $members = append $members (printf "%d=kv-%d.kv:63001/kv-%d.kv:8001" (add1 .) . .) }}

@@ -1,6 +1,5 @@
 /** Faults that a real S3 server does not have on demand: errors, lost responses and ignored conditions. */
 
-import { writeFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Archive } from "../../../cmd/archive/read/archive.ts";
@@ -101,9 +100,8 @@ scenario("an upload whose completion fails after the status 200 is aborted", asy
     [200, ""],
     error(200, "InvalidPart"),
   );
-  const path = `${scope.temporaryDirectory()}/file`;
-  writeFileSync(path, Buffer.alloc(9e6));
-  assert.match(String(await store.upload("a", path).catch(String)), "200 InvalidPart");
+  const content = { bytes: 9e6, parts: [Buffer.alloc(9e6)] };
+  assert.match(String(await store.upload("a", content).catch(String)), "200 InvalidPart");
   assert.is(
     `${requests.at(-1)?.method} ${requests.at(-1)?.url}`,
     "DELETE /bucket/p/a?uploadId=a%2Bb",

@@ -2,7 +2,6 @@
 
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
 import { Agent, type ServerResponse } from "node:http";
 import { mock } from "node:test";
 import { setImmediate } from "node:timers/promises";
@@ -28,11 +27,7 @@ async function storeWith(scope: Scope, respond: Responder, variables = {}) {
   return { clock, requests, said, store };
 }
 
-function fileOf(scope: Scope, bytes: number): string {
-  const path = `${scope.temporaryDirectory()}/file`;
-  writeFileSync(path, Buffer.alloc(bytes, "abc"));
-  return path;
-}
+const contentOf = (bytes: number) => ({ bytes, parts: [Buffer.alloc(bytes, "abc")] });
 
 function stepOf({ method, url = "" }: Received): string {
   if (method === "POST") return url.includes("uploads") ? "begin" : "complete";
@@ -44,10 +39,10 @@ const usual = (request: Received): Reply =>
     ? [200, "<UploadId>u</UploadId>"]
     : [200, "<CompleteMultipartUploadResult></CompleteMultipartUploadResult>"];
 
-async function writeEachKind(scope: Scope, store: S3Store): Promise<void> {
+async function writeEachKind(store: S3Store): Promise<void> {
   await store.create("segment", Uint8Array.of(1));
-  await store.upload("small", fileOf(scope, 10));
-  await store.upload("large", fileOf(scope, 9e6));
+  await store.upload("small", contentOf(10));
+  await store.upload("large", contentOf(9e6));
 }
 
 const stepsWith = (requests: Received[], header: string, value: string): string =>
@@ -60,13 +55,13 @@ scenario("a bucket with Object Lock gets the MD5 of each object and part", async
       ? error(400, "InvalidRequest")
       : usual(request),
   );
-  await writeEachKind(scope, store);
+  await writeEachKind(store);
   assert.is(requests.map(stepOf).join(" "), "PUT PUT begin part part complete");
 });
 
 scenario("each request that makes an object is conditional", async (scope) => {
   const { store, requests } = await storeWith(scope, usual);
-  await writeEachKind(scope, store);
+  await writeEachKind(store);
   assert.is(stepsWith(requests, "if-none-match", "*"), "PUT PUT complete");
 });
 
@@ -74,7 +69,7 @@ scenario("a base that exists is stored, and its parts are deleted", async (scope
   const { store, requests } = await storeWith(scope, (request) =>
     request.headers["if-none-match"] ? error(412, "PreconditionFailed") : usual(request),
   );
-  await writeEachKind(scope, store);
+  await writeEachKind(store);
   assert.is(requests.map(stepOf).join(" "), "PUT PUT begin part part complete DELETE");
 });
 
@@ -82,13 +77,13 @@ scenario("a server without conditional completions still takes a large base", as
   const { store, requests } = await storeWith(scope, (request) =>
     request.headers["if-none-match"] ? error(501, "NotImplemented") : usual(request),
   );
-  await store.upload("large", fileOf(scope, 9e6));
+  await store.upload("large", contentOf(9e6));
   assert.is(requests.map(stepOf).join(" "), "begin part part complete complete");
 });
 
 scenario("encryption is asked for when an object begins, and not with parts", async (scope) => {
   const { store, requests } = await storeWith(scope, usual, { KV_S3_SSE_KMS_KEY_ID: "alias/k" });
-  await writeEachKind(scope, store);
+  await writeEachKind(store);
   const header = "x-amz-server-side-encryption";
   assert.is(stepsWith(requests, header, "aws:kms"), "PUT PUT begin");
   assert.is(stepsWith(requests, `${header}-aws-kms-key-id`, "alias/k"), "PUT PUT begin");
@@ -111,7 +106,7 @@ for (const [found, result] of [
       if (stepOf(request) !== "complete") return usual(request);
       return ++completions === 1 ? void response.destroy() : error(404, "NoSuchUpload");
     });
-    assert.match(await store.upload("a", fileOf(scope, 9e6)).then(() => "stored", String), result);
+    assert.match(await store.upload("a", contentOf(9e6)).then(() => "stored", String), result);
   });
 }
 

@@ -2,9 +2,11 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { Archive } from "../../../cmd/archive/read/archive.ts";
 import { encodeSegment } from "../../../cmd/archive/read/format.ts";
 import { SpoolFiles } from "../../../cmd/archive/record/spool-files.ts";
 import { emptyHead } from "../../../cmd/archive/record/start.ts";
+import { DirectoryStore } from "../../../cmd/archive/store/directory-store.ts";
 import { SimDisk } from "../../../lab/world/disk.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
 import { createLog } from "../../../node/process/log.ts";
@@ -14,6 +16,7 @@ function loadedWithout(damaged: number | null) {
   const [disk, lines] = [new SimDisk(new SeededRandom(1)), [] as string[]];
   const write = (line: string): void => void lines.push(line);
   const files = new SpoolFiles({
+    archive: new Archive(new DirectoryStore("/none")),
     directory: { disk, path: "/spool", make: () => disk.makeDirectory("/spool") },
     log: createLog({ level: "info", format: "text", wallMs: () => 0, write }),
   });

@@ -5,6 +5,8 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import type { ArchiveKey } from "../../../cmd/archive/key/archive-key.ts";
+import { encryptSegment } from "../../../cmd/archive/read/encrypted-segments.ts";
 import { listArchive } from "../../../cmd/archive/list.ts";
 import { Archive } from "../../../cmd/archive/read/archive.ts";
 import {
@@ -89,11 +91,15 @@ export class WrittenArchive {
   readonly #directory = mkdtempSync(join(tmpdir(), "kv-written-"));
   readonly #scenes: Scene[] = [];
   readonly store = new CoolingStore(join(this.#directory, "archive"));
-  readonly archive = new Archive(this.store);
+  archive: Archive;
   readonly main = new WrittenKeyspace("default", 0, this.emptyState());
   keyspaces = [this.main];
   deleted: SegmentHead["deleted"] = [];
   sequence = 0;
+
+  constructor(key: ArchiveKey | null = null) {
+    this.archive = new Archive(this.store, key);
+  }
 
   emptyState(): Scene {
     const scene = new Scene(join(this.#directory, `${this.#scenes.length}.sqlite`));
@@ -157,7 +163,11 @@ export class WrittenArchive {
     );
     const [sequence, first] = [++this.sequence, { sequence: 1, timeMs: 0 }];
     const head = { clusterId, sequence, timeMs, first, keyspaces, deleted: this.deleted };
-    await this.store.create(nameOfSegment(sequence), encodeSegment(head, runs));
+    const [plain, { key }] = [encodeSegment(head, runs), this.archive];
+    await this.store.create(
+      nameOfSegment(sequence),
+      key ? await encryptSegment(plain, key) : plain,
+    );
   }
 
   async #baseOf(
@@ -177,7 +187,8 @@ export class WrittenArchive {
     const sha256 = createHash("sha256").update(content).digest("hex");
     const logFrom = this.sequence + 1;
     const name = nameOfBase(logFrom, group, sha256);
-    await this.store.create(name, content);
+    const plain = { bytes: content.length, parts: [content] };
+    await this.store.upload(name, (await this.archive.key?.encrypt(plain)) ?? plain);
     return {
       name,
       bytes: content.length,
@@ -229,7 +240,9 @@ export class WrittenArchive {
   }
 }
 
-export const withWrittenArchive = (run: (written: WrittenArchive) => Promise<void>) => () => {
-  const written = new WrittenArchive();
-  return run(written).finally(() => written.end());
-};
+export const withWrittenArchive =
+  (run: (written: WrittenArchive) => Promise<void>, key: ArchiveKey | null = null) =>
+  () => {
+    const written = new WrittenArchive(key);
+    return run(written).finally(() => written.end());
+  };

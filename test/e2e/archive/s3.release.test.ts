@@ -1,7 +1,7 @@
 /** The store on a real S3 server, and the archive on each runtime. */
 
 import { randomBytes } from "node:crypto";
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -21,34 +21,24 @@ const s3 = shared(async (scope): Promise<Record<string, string>> =>
   hasS3Server ? startS3(scope) : {},
 );
 
-scenario(
-  "listings have pages, large objects have parts, and no object is replaced",
-  async (scope) => {
-    if (!hasS3Server) return lacksProgram(whyNoS3Server);
-    const store = new S3Store(s3SettingsOf("s3://bucket/a b+c&ü/<d>%41'", s3()));
-    const names = Array.from({ length: 1_010 }, (_, at) => `${10_000 + at}`);
-    for (let at = 0; at < names.length; at += 10)
-      await Promise.all(
-        names.slice(at, at + 10).map((name) => store.create(`log/${name}`, Uint8Array.of(1))),
-      );
-    assert.equal(await store.list("log"), names);
-    assert.is(await store.create("log/10000", Uint8Array.of(2)), false);
-    assert.equal(await store.read("log/10000"), Uint8Array.of(1));
-    await store.remove("log/10000");
-    assert.is(await store.read("log/10000"), null);
-    const path = join(scope.temporaryDirectory(), "large");
-    writeFileSync(
-      path,
-      Uint32Array.from({ length: 5e6 }, (_, at) => at),
+scenario("listings have pages, large objects have parts, and no object is replaced", async () => {
+  if (!hasS3Server) return lacksProgram(whyNoS3Server);
+  const store = new S3Store(s3SettingsOf("s3://bucket/a b+c&ü/<d>%41'", s3()));
+  const names = Array.from({ length: 1_010 }, (_, at) => `${10_000 + at}`);
+  for (let at = 0; at < names.length; at += 10)
+    await Promise.all(
+      names.slice(at, at + 10).map((name) => store.create(`log/${name}`, Uint8Array.of(1))),
     );
-    await store.upload("large", path);
-    assert.ok(
-      readFileSync(path)
-        .subarray(7)
-        .equals((await store.readPart("large", 7, 2e7 - 7)) ?? Buffer.of()),
-    );
-  },
-);
+  assert.equal(await store.list("log"), names);
+  assert.is(await store.create("log/10000", Uint8Array.of(2)), false);
+  assert.equal(await store.read("log/10000"), Uint8Array.of(1));
+  await store.remove("log/10000");
+  assert.is(await store.read("log/10000"), null);
+  const large = Buffer.from(Uint32Array.from({ length: 5e6 }, (_, at) => at).buffer);
+  const parts = [large.subarray(0, 5), large.subarray(5, 17e6), large.subarray(17e6)];
+  await store.upload("large", { bytes: large.length, parts });
+  assert.ok(large.subarray(7).equals((await store.readPart("large", 7, 2e7 - 7)) ?? Buffer.of()));
+});
 
 for (const form of ["executable", "node", "deno"] as const) {
   scenario(`an archive in S3 is written and restored: ${form}`, async (scope) => {

@@ -1,4 +1,4 @@
-/** An archive of format 1 stays readable. The sample has `default`, and a keyspace with two shards. */
+/** Archives of formats 1 and 2 stay readable. Each sample has `default`, and a keyspace with two shards. */
 
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -18,11 +18,11 @@ import { root } from "../executable.ts";
 import { scenario, type Scope } from "../scope.ts";
 import { ArchiveScene, clientOfCluster, contentOf } from "./scene.ts";
 
-async function unpackedSample(scope: Scope): Promise<ArchiveScene> {
+async function unpackedSample(scope: Scope, format = 1): Promise<ArchiveScene> {
   const scene = new ArchiveScene(scope, await Cluster.prepare(scope, { size: 1 }));
   execFileSync("tar", [
     "xzf",
-    join(root, "test/e2e/archive/format-1.tgz"),
+    join(root, `test/e2e/archive/format-${format}.tgz`),
     "-C",
     dirname(scene.location),
   ]);
@@ -46,6 +46,22 @@ scenario(
         d: value,
       });
     }
+  },
+);
+
+scenario(
+  "the encrypted sample is restored with its key, which was made for it alone",
+  async (scope) => {
+    const scene = await unpackedSample(scope, 2);
+    assert.match(await scene.run("archive list @"), /^1 kv: .* is encrypted; name its key/);
+    await scene.useKey(join(dirname(scene.location), "key"));
+    assert.match(await scene.run("archive verify @"), /^0 [^]*the archive is whole/);
+    const { cluster, kv } = await scene.restored();
+    assert.equal(await contentOf(kv), { old: "first", new: "second" });
+    assert.equal(await contentOf(clientOfCluster(scope, cluster, "shop")), {
+      a: "first",
+      b: "second",
+    });
   },
 );
 

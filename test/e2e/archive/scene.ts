@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { connect } from "../../../client/client.ts";
+import { readArchiveKey } from "../../../cmd/archive/key/key-flag.ts";
 import { Archive } from "../../../cmd/archive/read/archive.ts";
 import type { ArchivePoint } from "../../../cmd/archive/read/format.ts";
 import { DirectoryStore } from "../../../cmd/archive/store/directory-store.ts";
@@ -39,7 +40,7 @@ export const says = (child: KvProcess, pattern: RegExp) =>
 
 export class ArchiveScene {
   readonly location: string;
-  readonly archive: Archive;
+  archive: Archive;
   readonly environment: Record<string, string>;
   form: ProgramForm = "executable";
   readonly #scope: Scope;
@@ -56,6 +57,12 @@ export class ArchiveScene {
     this.archive = new Archive(
       s3 ? new S3Store(s3SettingsOf(this.location, s3)) : new DirectoryStore(this.location),
     );
+  }
+
+  /** Gives the key to all later commands. */
+  async useKey(path: string): Promise<void> {
+    this.environment["KV_KEY_FILE"] = path;
+    this.archive = new Archive(this.archive.store, await readArchiveKey(path));
   }
 
   /** Spaces separate the words of `line`, and `@` is the location. */

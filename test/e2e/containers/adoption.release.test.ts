@@ -13,7 +13,7 @@ import { scopedTest } from "../scope.ts";
 import { until } from "../wait.ts";
 import { kubernetesPrograms } from "./control-plane.ts";
 import { addImage, isSkipped } from "./engine.ts";
-import { repository, Site, startKubernetes, stepMs, stepsWith } from "./site.ts";
+import { repository, Site, startKubernetes, stepMs, kubernetesSteps } from "./site.ts";
 
 const release = "b7abc4ed";
 const oldPage = spawnSync("git", ["show", `${release}:docs/operate/deployment.md`], { cwd: root });
@@ -47,9 +47,16 @@ async function finishAdoption(site: Site, before: readonly string[]): Promise<vo
 async function withHelm(site: Site): Promise<void> {
   const before = await startOld(site);
   await site.shell.fails("sh deploy/chart/replace-pods.sh", /has the strategy RollingUpdate/);
+  // A mistake must leave no failed release, whose removal would delete the pods.
+  const adopt = "helm install kv deploy/chart --take-ownership";
+  const [patch] = kubernetesSteps("--take-ownership").split("\n");
+  await site.shell.fails(adopt, /First run the kubectl patch/);
+  await site.shell.fails(`${patch}; ${adopt} --set storage.size=20Gi`, /Set storage.size to 10Gi/);
+  assert.is(await site.shell.run("kubectl get secrets --output name"), "secret/kv");
+  await site.shell.run(`${adopt} --dry-run=server --set storage.size=10240Mi`);
   await site.shell.run(`
     echo 'featuresOf: 1.3.0' > kv-values.yaml
-    ${stepsWith("--take-ownership").replace(/^sh .*/m, "")}`);
+    ${kubernetesSteps("--take-ownership").replace(/^sh .*/m, "")}`);
   await finishAdoption(site, before);
   // The hold has kept the way back.
   await site.shell.run(
@@ -62,7 +69,7 @@ async function withHelm(site: Site): Promise<void> {
 
 async function withRenderedFile(site: Site): Promise<void> {
   const before = await startOld(site);
-  const [patch] = stepsWith("--take-ownership").split("\n");
+  const [patch] = kubernetesSteps("--take-ownership").split("\n");
   await site.shell.run(`${patch}; kubectl apply --validate=strict -f deploy/kubernetes.yaml`);
   await finishAdoption(site, before);
 }

@@ -60,6 +60,16 @@ async function besideDeadPods(site: Site): Promise<void> {
   }
 }
 
+/** For three seconds, the other nodes still count a node that hangs. */
+async function besideHungPod(site: Site): Promise<void> {
+  const before = await site.ids();
+  await site.shell.run("kubectl rollout restart statefulset/kv; podman pause kv-0");
+  await site.replacementStops(/kv-0 does not end|no outdated pod may stop|kv-0 has the present/);
+  assert.equal((await site.ids()).slice(1), before.slice(1));
+  await site.shell.attempt("podman unpause kv-0");
+  await site.replacePods();
+}
+
 async function repairOfTwoPods(site: Site): Promise<void> {
   for (const name of ["kv-0", "kv-1"]) await site.kubelet.fail(name, "pod");
   await site.shell.run(
@@ -96,12 +106,15 @@ async function httpsAndArchiver(site: Site, scope: Scope): Promise<void> {
   await once(relay, "listening");
   const url = `http://${inUrl(site.network.ownAddress)}:${(relay.address() as AddressInfo).port}`;
   Object.assign(site.shell.variables, s3, { AWS_REGION: "us-east-1" });
-  await site.shell.run(`echo 'AWS_ENDPOINT_URL=${url}' > archive.env`);
+  // The secret of version 1.3.0 has endpoints without HTTPS.
+  await site.shell.run(
+    `printf '%s\\n' 'AWS_ENDPOINT_URL=${url}' KV_ENDPOINTS=kv-0.kv:8001 > archive.env`,
+  );
   await site.follow("--from-env-file");
   await site.follow("kubectl patch secret");
   const { revision } = JSON.parse(await site.kv("put greeting archived -o json"));
   const members = await site.shell.run("kubectl exec kv-0 -- printenv KV_CLUSTER");
-  const command = `rm -rf new; kv restore s3://bucket/prod --data-dir new --cluster ${members}`;
+  const command = `rm -rf new; kv restore s3://bucket/prod --key-file archive.key --data-dir new --cluster ${members}`;
   await until("the archive has the write", stepMs, async () => {
     const output = await site.shell.run(command);
     return Number(/revision (\d+)/.exec(output)?.[1]) >= revision;
@@ -115,7 +128,7 @@ async function uninstall(site: Site): Promise<void> {
   site.kubelet.runningAfterStops.length = 0;
   const left = await site.shell.run("kubectl get secret,pvc,statefulset --output name");
   assert.equal(left.replaceAll("persistentvolumeclaim", "claim").split("\n"), [
-    ...["secret/kv", "secret/kv-archive", "secret/kv-tls"],
+    ...["secret/kv", "secret/kv-archive", "secret/kv-archive-key", "secret/kv-tls"],
     ...["claim/data-kv-0", "claim/data-kv-1", "claim/data-kv-2", "claim/kv-archive"],
   ]);
   await site.shell.run("helm install kv deploy/chart --values kv-values.yaml");
@@ -140,13 +153,46 @@ async function fiveNodes(site: Site): Promise<void> {
   await site.shell.fails(`${upgrade} --set replicas=3`, /has 5 pods, but replicas is 3/);
 }
 
+/** Both pods run, and are not ready. The disruption budget allows no eviction. */
+async function repairOfWrongSecret(site: Site): Promise<void> {
+  await site.shell.run(`
+    kubectl create secret generic wrong --from-literal=secret=$(kv secret)
+    ${upgrade} --set secretName=wrong
+    kubectl delete pod kv-3 kv-4`);
+  await until("both pods run", stepMs, () => site.kubelet.nodes.length === 5);
+  await site.shell.run("helm rollback kv");
+  assert.equal((await site.replacePods()).sort(), ["kv-3", "kv-4"]);
+}
+
+async function tooFewPods(site: Site): Promise<void> {
+  await site.shell.run(
+    "helm uninstall kv; kubectl wait pod --selector app --for delete --timeout 5m",
+  );
+  site.kubelet.runningAfterStops.length = 0;
+  const install = "helm install kv deploy/chart --values kv-values.yaml";
+  await site.shell.fails(
+    `${install} --set replicas=3`,
+    /data-kv-3 is left from a cluster with more/,
+  );
+  await site.shell.run(`${install}; kubectl scale statefulset/kv --replicas 3`);
+  await site.replacementStops(/kv-3 is a member, but has no pod/);
+}
+
 scopedTest("a cluster from the chart keeps its majority and its writes", async (scope) => {
   if (isSkipped(...kubernetesPrograms, "weed")) return;
   const plane = await startKubernetes(scope);
   await Site.use(scope, { plane, namespace: "shop", family: 6 }, async (site) => {
     const steps = [
-      ...[firstStart, update, brokenImage, besideDeadPods, repairOfTwoPods, replacedVolume],
-      ...[httpsAndArchiver, uninstall, restore, fiveNodes],
+      ...[
+        firstStart,
+        update,
+        brokenImage,
+        besideDeadPods,
+        besideHungPod,
+        repairOfTwoPods,
+        replacedVolume,
+      ],
+      ...[httpsAndArchiver, uninstall, restore, fiveNodes, repairOfWrongSecret, tooFewPods],
     ];
     for (const step of steps) {
       console.log(`step: ${step.name}`);

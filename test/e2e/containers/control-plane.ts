@@ -10,7 +10,7 @@ import { freePorts } from "../ports.ts";
 import { KvProcess } from "../process.ts";
 import type { Scope } from "../scope.ts";
 import { until } from "../wait.ts";
-import { Shell } from "./shell.ts";
+import { Shell } from "../bash.ts";
 
 export const kubernetesPrograms = ["etcd", "kube-apiserver", "kubectl", "helm", "openssl"];
 

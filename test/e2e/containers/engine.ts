@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { buildImage } from "../../../scripts/image.ts";
 import { lacksProgram, skipped } from "../../harness/skipped.ts";
 import type { Scope } from "../scope.ts";
-import { Shell } from "./shell.ts";
+import { Shell } from "../bash.ts";
 
 export const baseImage = "localhost/base";
 

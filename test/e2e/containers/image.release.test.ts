@@ -7,13 +7,14 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { version } from "../../../node/process/version.ts";
 import { executable, root } from "../executable.ts";
+import { stepsWith } from "../manual-steps.ts";
 import { KvProcess } from "../process.ts";
 import { scopedTest, type Scope } from "../scope.ts";
 import { until } from "../wait.ts";
 import { addImage, isSkipped, startEngine } from "./engine.ts";
 import { Network } from "./network.ts";
-import { Shell } from "./shell.ts";
-import { repository, stepMs, stepsWith } from "./site.ts";
+import { Shell } from "../bash.ts";
+import { repository, stepMs } from "./site.ts";
 
 const image = `${repository}:${version}`;
 

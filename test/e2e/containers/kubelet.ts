@@ -14,7 +14,7 @@ import type { Scope } from "../scope.ts";
 import { pauseFor } from "../wait.ts";
 import type { ApiValue, ControlPlane } from "./control-plane.ts";
 import type { Host, Network } from "./network.ts";
-import { Shell } from "./shell.ts";
+import { Shell } from "../bash.ts";
 
 const lookEveryMs = 200;
 const restartAfterMs = 2_000;
@@ -143,6 +143,8 @@ export class Kubelet {
     const others = this.nodes.filter((node) => node.name !== name);
     if (others.length < this.nodes.length) this.runningAfterStops.push(others.length);
     this.#sandboxes.delete(name);
+    // A paused container gets no signal.
+    await this.#shell.attempt(`podman unpause ${name}`);
     await this.#shell.run(
       `podman rm --force --ignore --time ${deletionGracePeriodSeconds} ${name}`,
     );

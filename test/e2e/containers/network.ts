@@ -4,7 +4,7 @@ import { randomInt } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Scope } from "../scope.ts";
-import { Shell } from "./shell.ts";
+import { Shell } from "../bash.ts";
 
 export interface Host {
   readonly address: string;

@@ -9,7 +9,7 @@ import { executable, root } from "../executable.ts";
 import { scopedTest } from "../scope.ts";
 import { builtFor } from "../settings/installs.ts";
 import { isSkipped, startEngine } from "./engine.ts";
-import { Shell } from "./shell.ts";
+import { Shell } from "../bash.ts";
 
 const image = `ghcr.io/some-owner/kv:${version}`;
 

@@ -8,13 +8,14 @@ import * as assert from "uvu/assert";
 import { version } from "../../../node/process/version.ts";
 import { must } from "../../../server/base/assert.ts";
 import { executable, root } from "../executable.ts";
+import { stepsWith } from "../manual-steps.ts";
 import type { Scope } from "../scope.ts";
 import { pauseFor, until, untilMoreWrites } from "../wait.ts";
 import { startControlPlane, type ControlPlane } from "./control-plane.ts";
 import { addImage, startEngine } from "./engine.ts";
 import { Kubelet } from "./kubelet.ts";
 import { Network } from "./network.ts";
-import { Shell } from "./shell.ts";
+import { Shell } from "../bash.ts";
 
 export const repository = "registry.example.org/kv";
 export const stepMs = 120_000;
@@ -29,14 +30,8 @@ while [ "$1" != -- ]; do shift; done
 shift
 exec podman exec $input "$pod" "$@"`;
 
-/** The first shell block of a page of the manual that has `text`. */
-export function stepsWith(text: string, page = "docs/operate/kubernetes.md"): string {
-  const blocks = readFileSync(join(root, page), "utf8").match(/(?<=```sh\n)[^`]*/g) ?? [];
-  return must(
-    blocks.find((block) => block.includes(text)),
-    `${page} has ${text}`,
-  );
-}
+export const kubernetesSteps = (text: string): string =>
+  stepsWith(text, "docs/operate/kubernetes.md");
 
 /** The image has the tag of this version, and the tag `next`. */
 export async function startKubernetes(scope: Scope): Promise<ControlPlane> {
@@ -108,7 +103,7 @@ export class Site {
   /** Runs the block of the manual that has `text`. The secret of the nodes is in the directory of the shell. */
   follow(text: string): Promise<string> {
     return this.shell.run(
-      `export WAIT_SECONDS=120\n${stepsWith(text).replace("/etc/kv-secret", "secret")}`,
+      `export WAIT_SECONDS=120\n${kubernetesSteps(text).replace("/etc/kv-secret", "secret")}`,
     );
   }
 
@@ -121,7 +116,9 @@ export class Site {
 
   /** Makes the first token as the manual says, and gives it to later commands. */
   async makeToken(): Promise<void> {
-    const output = await this.shell.run(`${stepsWith("kv token create ops")}echo "$KV_TOKEN"`);
+    const output = await this.shell.run(
+      `${kubernetesSteps("kv token create ops")}echo "$KV_TOKEN"`,
+    );
     this.shell.variables["KV_TOKEN"] = must(output.split("\n").at(-1), "a token");
   }
 

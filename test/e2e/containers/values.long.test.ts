@@ -8,7 +8,7 @@ import * as assert from "uvu/assert";
 import { chartDirectory, renderedFiles } from "../../../scripts/chart.ts";
 import { lacksProgram } from "../../harness/skipped.ts";
 import { root } from "../executable.ts";
-import { Shell } from "./shell.ts";
+import { Shell } from "../bash.ts";
 
 const shell = new Shell();
 const template = `helm template kv ${chartDirectory}`;
@@ -31,6 +31,8 @@ helmTest("an unknown or wrong value is rejected with its name", async () => {
     ["archiver.enabled=true", /enabled/],
     ["replicas=2", /replicas/],
     ["storage.size=10GB", /storage.size/],
+    ["resources.limits.memory=1m", /limits.memory/],
+    ["archiver.keep=week", /archiver.keep/],
     ["secretName=", /secretName/],
     ["featuresOf=v1.3", /featuresOf/],
     ["image.repository=example.org/kv:1.4.0", /image.repository/],
@@ -56,6 +58,7 @@ helmTest("every value reaches the objects, and the chart makes no secret", async
     "archiver.location": "s3://bucket/a: #b",
     "archiver.keep": "30d",
     "archiver.secretName": "own-variables",
+    "archiver.keySecretName": "own-key",
     "archiver.storage.size": "20Gi",
     "archiver.storage.className": "slow",
     "archiver.resources.limits.memory": "512Mi",

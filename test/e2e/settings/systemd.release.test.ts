@@ -1,31 +1,22 @@
 /** The units of `deploy` under the real systemd, with the commands of the manual. A tmpfs stands for a disk. */
 
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { must } from "../../../server/base/assert.ts";
 import { skipped } from "../../harness/skipped.ts";
 import { root } from "../executable.ts";
+import { stepsWith as stepsOfPage } from "../manual-steps.ts";
 import { scopedTest } from "../scope.ts";
 import { bootMachine, whyNoSystemd, type Machine } from "./systemd-machine.ts";
 
 const release = "27f6b16c";
 const variables = { KV_ENDPOINTS: "127.0.0.1:8001" };
-const page = readFileSync(join(root, "docs/operate/deployment.md"), "utf8");
 const asAdmin = "export KV_TOKEN_FILE=ops\n";
 const createAdmin = "kv token create ops --admin --secret-file /etc/kv-secret --out ops";
 const mountDisk = (path: string): string =>
   `mkdir ${path}; mount -t tmpfs -o mode=755 disk ${path}; mkdir -m 700 ${path}/lost+found`;
 
-function stepsWith(text: string): string {
-  const blocks = page.match(/(?<=```sh\n)[^`]*/g) ?? [];
-  return must(
-    blocks.find((block) => block.includes(text)),
-    `the manual has ${text}`,
-  );
-}
+const stepsWith = (text: string): string => stepsOfPage(text, "docs/operate/deployment.md");
 
 function machineTest(name: string, check: (machine: Machine) => Promise<void>): void {
   scopedTest(name, async (scope) => {
@@ -139,6 +130,16 @@ machineTest("the archiver fills a directory, and reloads its token", async (mach
   await machine.retry(`${asAdmin}kv get k`);
   await assertArchives(machine, location);
   assert.is(await machine.run("systemctl show --value -p NRestarts kv-archive"), "0");
+});
+
+machineTest("the unit passes the key of an encrypted archive", async (machine) => {
+  const location = "/srv/kv-archive/prod";
+  await install(machine);
+  const steps = stepsWith("cp deploy/kv-archive.service").replace(/^systemctl enable.*/m, "");
+  await machine.run(
+    `${createAdmin}; ${asAdmin}${steps}${stepsWith("--archive-key")}systemctl start kv-archive`,
+  );
+  await assertArchives(machine, `${location} --key-file /etc/kv-archive.key`);
 });
 
 machineTest(

@@ -2,11 +2,8 @@
 
 import { dirname } from "node:path";
 import { Archive } from "../../../../cmd/archive/read/archive.ts";
-import {
-  decodeSegment,
-  nameOfSegment,
-  type ArchiveSegment,
-} from "../../../../cmd/archive/read/format.ts";
+import { openSegment } from "../../../../cmd/archive/read/encrypted-segments.ts";
+import { nameOfSegment, type ArchiveSegment } from "../../../../cmd/archive/read/format.ts";
 import { recordedId } from "../../../../cmd/archive/read/heads.ts";
 import { RestorePlanner } from "../../../../cmd/archive/restore/plan.ts";
 import { withRebuiltState } from "../../../../cmd/archive/restore/rebuild.ts";
@@ -91,17 +88,28 @@ export class ArchiveChecks {
 
   #segment(name: string): ArchiveSegment | undefined {
     const bytes = this.#world.store.objects.get(name);
-    if (bytes === undefined) return undefined;
-    const segment = this.#decoded.get(bytes) ?? decodeSegment(bytes);
-    claim(typeof segment === "object", () => `${name} is damaged`);
-    this.#decoded.set(bytes, segment);
-    return segment;
+    return bytes && must(this.#decoded.get(bytes), "the segment was opened");
+  }
+
+  /** Call it before the checks of the lag. */
+  async openNewSegments(): Promise<void> {
+    const { keys, store } = this.#world;
+    for (const [name, bytes] of store.objects) {
+      if (!name.startsWith("log/") || this.#decoded.has(bytes)) continue;
+      const segment = await openSegment(bytes, keys?.reader ?? null);
+      claim(typeof segment === "object", () => `${name} cannot be opened`);
+      this.#decoded.set(bytes, segment);
+    }
   }
 
   /** Restores one keyspace with the code of `kv restore`, and returns the state. */
-  async checkRestore(keyspace: string, target: RestoreTarget): Promise<HadState> {
-    const { cluster, store } = this.#world;
-    const [archive, warn] = [new Archive(store.direct), () => {}];
+  async checkRestore(
+    keyspace: string,
+    target: RestoreTarget,
+    warn: (text: string) => void = () => {},
+  ): Promise<HadState> {
+    const { cluster, keys, store } = this.#world;
+    const archive = new Archive(store.direct, keys?.reader);
     const planner = new RestorePlanner(archive, await archive.newest(warn));
     const plans = await planner.plan({ target, keyspace, withOthers: false, warn });
     const hashes = await withRebuiltState({ archive, warn }, plans, async ({ toFile }) => {

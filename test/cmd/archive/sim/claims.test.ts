@@ -8,6 +8,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { SeededRandom } from "../../../../lab/world/random.ts";
 import { SimTime } from "../../../../lab/world/time.ts";
+import { scenario } from "../../../e2e/scope.ts";
 import { ArchiveChecks } from "./checks.ts";
 import { SimCluster } from "./cluster.ts";
 import { ArchiverMachine, type World } from "./machine.ts";
@@ -24,6 +25,8 @@ function sceneIn(directory: string) {
     keepMs: Infinity,
     baseEveryMs: 3_600_000,
     spoolBytes: 1e9,
+    keys: null,
+    hasWrongKeys: false,
     note: (text) => void lines.push(text),
     fail: (error) => void lines.push(String(error)),
   };
@@ -31,6 +34,7 @@ function sceneIn(directory: string) {
   const runUntil = async (ms: number) => {
     do await nextTurn();
     while (time.step(ms));
+    await checks.openNewSegments();
   };
   return { ...world, checks, lines, machine, runUntil };
 }
@@ -54,6 +58,19 @@ const check = (name: string, run: (scene: ReturnType<typeof sceneIn>) => Promise
 const warningOf = (keyspace: string) =>
   `a: the archive may lack the last writes of keyspace ${keyspace}; to store them, start the archiver again`;
 const warningOfDefault = warningOf("default, and of any new keyspace");
+
+scenario("no base is stored before the first segment, which decides the key", async (scope) => {
+  const { cluster, machine, runUntil, store } = sceneIn(scope.temporaryDirectory());
+  scope.onEnd(() => cluster.groups.forEach((group) => group.close()));
+  store.writeMs = 5_000;
+  machine.start();
+  // Only the first write is slow.
+  for (let ms = 100; store.objects.size === 0; ms += 100) {
+    await runUntil(ms);
+    if (ms === 900) store.writeMs = 20;
+  }
+  assert.match([...store.objects.keys()][0] ?? "", /^log\//);
+});
 
 check("a healthy stop gives no warning", async ({ checks, cluster, lines, machine, runUntil }) => {
   cluster.group(0).put("key", "value");

@@ -8,10 +8,10 @@ import { SimDisk } from "../../../../lab/world/disk.ts";
 import type { SeededRandom } from "../../../../lab/world/random.ts";
 import type { SimTime } from "../../../../lab/world/time.ts";
 import { StartError } from "../../../../node/process/exit.ts";
-import { must } from "../../../../server/base/assert.ts";
 import type { Fed } from "../../../../server/features/standby/feed.ts";
-import { readSmallFile, replaceFile } from "../../../../storage/disk/disk.ts";
+import { replaceFile } from "../../../../storage/disk/disk.ts";
 import { clusterId, type SimCluster } from "./cluster.ts";
+import type { SimKeys } from "./keys.ts";
 import type { SimStore } from "./store.ts";
 
 export interface World {
@@ -21,6 +21,10 @@ export interface World {
   readonly keepMs: number;
   readonly baseEveryMs: number;
   readonly spoolBytes: number;
+  /** Null for a plain archive. */
+  readonly keys: SimKeys | null;
+  /** Whether a supervisor sometimes starts the process with another key, or with none. */
+  readonly hasWrongKeys: boolean;
   readonly note: (text: string) => void;
   readonly fail: (error: unknown) => void;
 }
@@ -42,6 +46,7 @@ export class ArchiverMachine {
   readonly #world: World;
   readonly #random: SeededRandom;
   #life: Life | null = null;
+  #isWrong = false;
 
   constructor(name: string, world: World, random: SeededRandom) {
     this.#name = name;
@@ -79,7 +84,15 @@ export class ArchiverMachine {
       wallMs: () => cluster.wallMs + this.skewMs,
       after: (ms, run) => cluster.clock.after(ms, () => life.hasEnded || run()),
     });
-    const read = (path: string) => must(readSmallFile(disk, path, Infinity), "the file exists");
+    const { keys, hasWrongKeys } = settings;
+    // The first object decides the key of a location, so only later starts can be wrong.
+    this.#isWrong =
+      hasWrongKeys && !this.#isWrong && store.objects.size > 0 && this.#random.below(3) === 0;
+    const key = this.#isWrong ? [keys?.wrong, null][this.#random.below(2)] : keys?.right;
+    const view = store.of((ms, work) => this.#later(life, ms, work));
+    const change = async (name: string): Promise<never> => {
+      throw new Error(`an archiver with a wrong key has changed ${name}`);
+    };
     const ended = (error?: unknown): void => {
       if (error !== undefined && !(error instanceof StartError)) fail(error);
       note(error instanceof Error ? `ends: ${error.message}` : "ends");
@@ -87,7 +100,10 @@ export class ArchiverMachine {
     };
     archiveUntilStopped({
       ...settings,
-      archive: new Archive(store.of((ms, work) => this.#later(life, ms, work), read)),
+      archive: new Archive(
+        this.#isWrong ? { ...view, create: change, upload: change, remove: change } : view,
+        key,
+      ),
       clock,
       cluster: this.#sourceOf(life, 0),
       clusterId,

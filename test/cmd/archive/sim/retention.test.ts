@@ -30,6 +30,8 @@ scenario(
       keepMs,
       baseEveryMs: 8_000,
       spoolBytes: 1e9,
+      keys: null,
+      hasWrongKeys: false,
       note: () => {},
       fail: (error) => void errors.push(error),
     };

@@ -9,7 +9,7 @@ test("both rules hold under the faults of each theme", async () => {
     simulate: simulateArchive,
     describe: describeArchiveRun,
     hashOf: ({ trace }) => trace.hash,
-    states: [...Object.keys(reachedLines), "old objects were deleted"],
+    states: [...Object.keys(reachedLines), "old objects were deleted", "a forgery was named"],
     seedsMin: 18,
     seedsMax: 1_000,
   });

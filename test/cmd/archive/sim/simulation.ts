@@ -4,6 +4,9 @@
  *
  * Twice a second, the lag that the nodes would show is compared with the true lag. At the end, the newest state, and the first
  * and random times of each keyspace are restored, and compared with the states that the cluster had (`checks.ts`).
+ *
+ * Every second series of the themes has an encrypted archive. Its archivers sometimes start with a wrong key, and at the end
+ * the store forges objects that the newest state needs.
  */
 
 import { mkdtempSync, rmSync } from "node:fs";
@@ -11,14 +14,18 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Archive } from "../../../../cmd/archive/read/archive.ts";
+import { nameOfSegment } from "../../../../cmd/archive/read/format.ts";
 import { restorableTimes } from "../../../../cmd/archive/read/heads.ts";
 import { SeededRandom } from "../../../../lab/world/random.ts";
 import { SimTime } from "../../../../lab/world/time.ts";
 import { claim, Coverage, Trace } from "../../../../lab/world/trace.ts";
+import { StartError } from "../../../../node/process/exit.ts";
 import { must } from "../../../../server/base/assert.ts";
+import { forgeries, forgeryNames } from "../forgeries.ts";
 import { ArchiveChecks } from "./checks.ts";
 import { SimCluster } from "./cluster.ts";
 import { faults, themes, type Fault, type Stage, type Theme } from "./faults.ts";
+import { newKey, SimKeys } from "./keys.ts";
 import { ArchiverMachine, type World } from "./machine.ts";
 import { refusalText, SimStore } from "./store.ts";
 
@@ -39,6 +46,8 @@ export const reachedLines = {
   "an archiver gave way": /has another archiver/,
   "clocks differed": /the clock of the archiver is/,
   "lost objects were noticed": /the store has lost/,
+  "a store refused a wrong key": /\.kva is encrypted/,
+  "a spool refused a wrong key": /belongs to an archive that is encrypted/,
 };
 
 class ArchiveSimulation {
@@ -50,11 +59,15 @@ class ArchiveSimulation {
   #failure: { error: unknown } | null = null;
   #lostMs = -Infinity;
 
-  constructor(seed: number, directory: string) {
+  constructor(seed: number, directory: string, keys: SimKeys) {
     const [random, time] = [new SeededRandom(seed), new SimTime()];
     const names = Object.keys(themes) as Theme[];
     this.theme = must(names.at((seed - 1) % names.length), "a seed has a theme");
+    const isEncrypted = Math.floor((seed - 1) / names.length) % 2 === 1;
     const world: World = {
+      keys: isEncrypted ? keys : null,
+      // A location that has lost all objects takes any key.
+      hasWrongKeys: isEncrypted && this.theme !== "lost files",
       time,
       cluster: new SimCluster(time, directory),
       store: new SimStore(random.stream("store")),
@@ -122,15 +135,17 @@ class ArchiveSimulation {
     if (theme !== "slow store") store.writeMs = 20;
     await this.#runUntil(endMs);
     await this.#checkRestores();
+    await this.#checkForgeries();
   }
 
   async #runUntil(untilMs: number): Promise<void> {
-    const { cluster, time } = this.#stage;
+    const { cluster, keys, time } = this.#stage;
     while (time.nowMs < untilMs) {
       const stepEndMs = Math.min(untilMs, time.nowMs + 500);
-      do await nextTurn();
+      do await (keys?.settled() ?? nextTurn());
       while (time.step(stepEndMs));
       if (this.#failure !== null) throw this.#failure.error;
+      await this.#checks.openNewSegments();
       if (cluster.isUp && time.nowMs > this.#lostMs + noticeMs) this.#checks.checkLag();
       const lagMs = this.#checks.shown?.lagMs ?? Infinity;
       const isSteady = this.theme === "slow store" && time.nowMs > 60_000 && time.nowMs < quietMs;
@@ -144,10 +159,10 @@ class ArchiveSimulation {
   }
 
   async #checkRestores(): Promise<void> {
-    const { cluster, random, store } = this.#stage;
+    const { cluster, keys, random, store } = this.#stage;
     const { trueLagMs } = this.#checks;
     claim(trueLagMs === 0, () => `the archive stays ${trueLagMs} ms behind`);
-    const newest = await new Archive(store.direct).newest(() => {});
+    const newest = await new Archive(store.direct, keys?.reader).newest(() => {});
     if (newest.first.sequence > 1) this.coverage.add("old objects were deleted");
     for (const [group, { name, spans }] of restorableTimes(newest).entries()) {
       const mayHaveGap = ["rollbacks", "lost files", "small spool", "mixed"].includes(this.theme);
@@ -166,6 +181,41 @@ class ArchiveSimulation {
     }
   }
 
+  /** A restore names a forged object. It fails, or gives a state that the cluster had. */
+  async #checkForgeries(): Promise<void> {
+    const { keys, random, store } = this.#stage;
+    if (keys === null) return;
+    const { keyspaces, sequence } = await new Archive(store.direct, keys.reader).newest(() => {});
+    const base = must(keyspaces[0]?.point?.shards[0], "default has a point").base.name;
+    for (const name of [base, nameOfSegment(sequence)]) {
+      const [bytes, forgery] = [
+        must(store.objects.get(name), "it exists"),
+        random.pick(forgeryNames),
+      ];
+      const others = [...store.objects].filter(
+        ([each]) => each !== name && each.at(0) === name.at(0),
+      );
+      const other = others.at(-1)?.[1] ?? new Uint8Array();
+      // Two bases of an idle group may have the same content.
+      if (forgery === "swapped" && others.at(-1)?.[0].endsWith(name.slice(-23))) continue;
+      const at = Math.floor(random.float() * bytes.length);
+      store.objects.set(name, await forgeries[forgery]({ bytes, other, at, key: keys.reader }));
+      const said: string[] = [];
+      await this.#checks
+        .checkRestore("default", { kind: "newest" }, (text) => said.push(text))
+        .catch((error: unknown) => {
+          if (!(error instanceof StartError)) throw error;
+          said.push(error.message);
+        });
+      claim(
+        said.join().includes(name),
+        () => `${name} is ${forgery}, but the restore says: ${said.join()}`,
+      );
+      this.coverage.add("a forgery was named");
+      store.objects.set(name, bytes);
+    }
+  }
+
   close(): void {
     for (const group of this.#stage.cluster.groups) group.close();
   }
@@ -173,7 +223,11 @@ class ArchiveSimulation {
 
 export async function simulateArchive(seed: number) {
   const directory = mkdtempSync(join(tmpdir(), "kv-archive-sim-"));
-  const simulation = new ArchiveSimulation(seed, directory);
+  const simulation = new ArchiveSimulation(
+    seed,
+    directory,
+    new SimKeys(await newKey(), await newKey()),
+  );
   const failure = await simulation.run().then(
     () => null,
     (error: Error) => error,

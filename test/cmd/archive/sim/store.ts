@@ -6,6 +6,7 @@ import {
   type ObjectStore,
 } from "../../../../cmd/archive/store/object-store.ts";
 import type { SeededRandom } from "../../../../lab/world/random.ts";
+import { bytesOf } from "../forgeries.ts";
 
 type Kind = "read" | "write";
 
@@ -27,14 +28,11 @@ export class SimStore {
 
   /** The store without faults and delays. */
   get direct(): ObjectStore {
-    return this.#view(
-      async (_, work) => work(),
-      () => new Uint8Array(),
-    );
+    return this.#view(async (_, work) => work());
   }
 
   /** The store as one process sees it. `later` runs work after a time, and never settles if the process has ended by then. */
-  of(later: <T>(ms: number, work: () => T) => Promise<T>, read: (path: string) => Uint8Array) {
+  of(later: <T>(ms: number, work: () => T) => Promise<T>) {
     return this.#view((kind, work) => {
       const ms = (kind === "write" ? this.writeMs : 20) * (0.9 + this.#random.float() / 10);
       return later(ms, () => {
@@ -45,17 +43,14 @@ export class SimStore {
           throw new StoreError("the store does not respond");
         return result;
       });
-    }, read);
+    });
   }
 
   remove(name: string): void {
     if (this.objects.delete(name)) this.version++;
   }
 
-  #view(
-    call: <T>(kind: Kind, work: () => T) => Promise<T>,
-    readFile: (path: string) => Uint8Array,
-  ): ObjectStore {
+  #view(call: <T>(kind: Kind, work: () => T) => Promise<T>): ObjectStore {
     const { objects } = this;
     const create = (name: string, bytes: Uint8Array) =>
       call("write", () => {
@@ -72,7 +67,7 @@ export class SimStore {
     return {
       location: "s3://sim",
       create,
-      upload: async (name, path) => void (await create(name, readFile(path))),
+      upload: async (name, { parts }) => void (await create(name, await bytesOf(parts))),
       read: (name) => call("read", () => objects.get(name) ?? null),
       readPart: (name, offset, bytes) =>
         call("read", () => objects.get(name)?.subarray(offset, offset + bytes) ?? null),

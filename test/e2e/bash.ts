@@ -1,8 +1,8 @@
-/** Runs shell scripts without blocking the test, whose scripted kubelet must keep working. */
+/** Runs shell scripts without blocking the test, whose servers and loops must keep working. */
 
 import { execFile } from "node:child_process";
 import * as assert from "uvu/assert";
-import { cleanEnvironment, root } from "../executable.ts";
+import { cleanEnvironment, root } from "./executable.ts";
 
 /** Against hangs alone. */
 const scriptMs = 400_000;
