@@ -3,7 +3,7 @@
 import { isWholeToken } from "../../server/api/access/token-text.ts";
 import { UsageError } from "../process/exit.ts";
 import { printStderr } from "../process/output.ts";
-import { readPrivateFile } from "../process/private-file.ts";
+import { hasArchiveKey, readPrivateFile } from "../process/private-file.ts";
 import { ReloadedFiles, type Reload } from "../process/reloaded-files.ts";
 
 /** There is no flag for the token itself, because it would be in the list of processes and in the shell's history. */
@@ -28,6 +28,10 @@ export function readClientToken(
   const token = text?.trim() ?? "";
   if (token === "" && !isFile) return null;
   const source = isFile ? `${from}: ${path}` : "KV_TOKEN";
+  if (hasArchiveKey(token))
+    throw new UsageError(
+      `${source} has the key of an archive, and no token; use it with --key-file`,
+    );
   if (!/^[!-~]+$/.test(token)) throw new UsageError(`${source} does not contain a token`);
   // This is no error, because a cluster without tokens accepts such a text.
   if (!isWholeToken(token) && isWholeToken(token.replace(/^\w+=|["']/g, "")))

@@ -19,6 +19,7 @@ import { type LogFormat, printMessage } from "./log.ts";
 import { OutputError } from "./output.ts";
 import { whyNotWritable } from "./permission.ts";
 import { isNoRoom, lacksInodes } from "../../storage/disk/no-room.ts";
+import { withoutArchiveKeys } from "./private-file.ts";
 
 /**
  * Returns one line for an error that the user can correct. Only a bug of kv prints a stack. Control
@@ -27,7 +28,7 @@ import { isNoRoom, lacksInodes } from "../../storage/disk/no-room.ts";
 export function fatalMessage(error: unknown): { line: string; code: ExitCode } {
   if (error instanceof UsageError || error instanceof StartError) {
     const code = error instanceof UsageError ? exitCodes.usage : error.exitCode;
-    return { line: `kv: ${renderLine(withoutTokens(error.message))}`, code };
+    return { line: `kv: ${renderLine(withoutArchiveKeys(withoutTokens(error.message)))}`, code };
   }
   if (error instanceof SqliteMissing) {
     return { line: `kv: ${error.message}`, code: exitCodes.refused };

@@ -60,6 +60,12 @@ export function readGivenFile(path: string, from: string): string {
   }
 }
 
+/** Hides the keys of `age`, with which archives are encrypted. */
+export const withoutArchiveKeys = (text: string): string =>
+  text.replaceAll(/(AGE-SECRET-KEY-(?:PQ-)?1)\w+/gi, "$1…");
+
+export const hasArchiveKey = (text: string): boolean => withoutArchiveKeys(text) !== text;
+
 export const secretBytesMin = 16;
 
 /** Any long text can be a secret, also with slashes. So it counts as a path only if its first file or directory exists. */

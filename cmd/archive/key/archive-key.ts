@@ -7,6 +7,7 @@
  *
  * - A segment has a plain checksum around its encrypted part. If the checksum fits and the key does not, the key is wrong.
  * - A base is read only after the key has opened a head that names it. So a base that does not open is damaged.
+ *   But `--keep` deletes no object that is whole and does not open.
  * - An archiver stores a segment before its first base. So the first object decides the key of a location.
  *
  * The files of a spool stay plain, and have the fingerprint of their key.

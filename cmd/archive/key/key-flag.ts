@@ -2,7 +2,7 @@
 
 import { UsageError } from "../../../node/process/exit.ts";
 import { printStderr } from "../../../node/process/output.ts";
-import { readPrivateFile } from "../../../node/process/private-file.ts";
+import { hasArchiveKey, readPrivateFile } from "../../../node/process/private-file.ts";
 import type { ArchiveKey } from "./archive-key.ts";
 
 export const keyFlags = {
@@ -20,8 +20,7 @@ export async function readArchiveKey(flag: string | undefined): Promise<ArchiveK
   const [path, from] =
     flag === undefined ? [process.env["KV_KEY_FILE"], "KV_KEY_FILE"] : [flag, "--key-file"];
   if (path === undefined) return null;
-  if (/AGE-SECRET-KEY-(?:PQ-)?1/i.test(path))
-    throw new UsageError(`${from} is a key; name a file that contains it`);
+  if (hasArchiveKey(path)) throw new UsageError(`${from} is a key; name a file that contains it`);
   const text = readPrivateFile(path, { from, warn: (line) => printStderr(`kv: ${line}`) });
   const source = `${from}: ${path}`;
   const { ageKeyOf } = await import("./age-key.ts");
@@ -47,8 +46,12 @@ export function identityIn(text: string, source: string): string {
     );
   if (/^(?:age-encryption\.org|-----BEGIN AGE)/.test(first))
     throw new UsageError(`${source} is encrypted itself; open it with age --decrypt first`);
-  if (!/^AGE-SECRET-KEY-[\w-]+$/.test(first))
-    throw new UsageError(`${source} has no key; ${remedy}`);
+  if (!/^AGE-SECRET-KEY-[\w-]+$/.test(first)) {
+    const advice = hasArchiveKey(first)
+      ? "keep only the key on its line, in upper case and without quotes"
+      : remedy;
+    throw new UsageError(`${source} has no key; ${advice}`);
+  }
   if (lines.length > 1)
     throw new UsageError(`${source} has more than one key or line; an archive has one key`);
   return first;

@@ -25,7 +25,7 @@ import {
   type ArchiveKey,
 } from "../key/archive-key.ts";
 import { openSegment } from "./encrypted-segments.ts";
-import { folderOfSegment, nameOfSegment, placeOfBase } from "./format.ts";
+import { bodyOf, folderOfSegment, isPlainBase, nameOfSegment, placeOfBase } from "./format.ts";
 import type { ArchiveBase, ArchiveSegment, SegmentHead, ShardPoint } from "./format.ts";
 import { ColdObject, objectPartBytes, type ObjectStore } from "../store/object-store.ts";
 
@@ -50,6 +50,11 @@ export function asDamageResult(error: unknown): ArchiveDamaged {
 /** Makes an object in a cold storage class a result. */
 export function asColdResult(error: unknown): ColdObject {
   if (error instanceof ColdObject) return error;
+  throw error;
+}
+
+function asWrongKeyResult(error: unknown): WrongKey {
+  if (error instanceof WrongKey) return error;
   throw error;
 }
 
@@ -107,7 +112,15 @@ export class Archive {
   async end(
     warn: (text: string) => void,
   ): Promise<{ readonly last: number; readonly head: SegmentHead | null }> {
-    await this.#openOldest();
+    // Any head that opens shows that the key is right. So an error names the foreign one of both ends.
+    const isOldestForeign = (await this.#openOldest().catch(asWrongKeyResult)) instanceof WrongKey;
+    const found = await this.#lastWhole(warn);
+    if (isOldestForeign) await this.#openOldest();
+    if (found.last === 0) await this.#checkKeyOfBases();
+    return found;
+  }
+
+  async #lastWhole(warn: (text: string) => void): ReturnType<Archive["end"]> {
     let last = 0;
     for (const folder of (await this.#folders()).toReversed()) {
       for (const sequence of (await this.#sequencesIn(folder)).toReversed()) {
@@ -117,7 +130,6 @@ export class Archive {
         warn(`${head.detail}, so the archive ends before it`);
       }
     }
-    if (last === 0) await this.#checkKeyOfBases();
     return { last, head: null };
   }
 
@@ -135,11 +147,29 @@ export class Archive {
     const name = names.findLast((each) => placeOfBase(each) !== null);
     if (name === undefined) return;
     const start = await this.store.readPart(name, 0, headerBytesMax).catch(asColdResult);
-    if (start === null || (start instanceof ColdObject && this.key === null)) return;
-    if (start instanceof ColdObject) throw start;
-    const isEncrypted = hasAgeHeader(start);
-    const fits = this.key === null ? !isEncrypted : (await this.key.decrypt([start])) !== null;
-    if (!fits) throw this.#wrongKey(name, isEncrypted);
+    if (start instanceof ColdObject && this.key !== null) throw start;
+    if (start instanceof Uint8Array && !(await this.#fitsKey(start)))
+      throw this.#wrongKey(name, hasAgeHeader(start));
+  }
+
+  /** `start` has the first bytes of a base, or of the body of a segment. */
+  async #fitsKey(start: Uint8Array): Promise<boolean> {
+    return this.key === null ? !hasAgeHeader(start) : (await this.key.decrypt([start])) !== null;
+  }
+
+  /** Deletes a segment, or a base by its name. With a key, it rejects if the object is whole, but plain or of another key. */
+  async remove(object: number | string): Promise<void> {
+    const name = typeof object === "number" ? nameOfSegment(object) : object;
+    const start =
+      this.key && (await this.store.readPart(name, 0, headerBytesMax).catch(asColdResult));
+    if (start instanceof Uint8Array && typeof object === "number") {
+      // Only the checksum of the whole segment tells damage from another key.
+      if (!(await this.#fitsKey(bodyOf(start)))) await this.head(object).catch(asDamageResult);
+    } else if (start instanceof Uint8Array && !(await this.#fitsKey(start))) {
+      if (hasAgeHeader(start) || isPlainBase(start))
+        throw this.#wrongKey(name, hasAgeHeader(start));
+    }
+    await this.store.remove(name);
   }
 
   #wrongKey(name: string, isEncrypted: boolean): WrongKey {

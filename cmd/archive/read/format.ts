@@ -157,6 +157,9 @@ export const encodeEntryRun = ({ group, entries }: EntryRun): Uint8Array =>
     entries.map((each) => [each.index, each.term, each.kind, each.timeMs, each.data]),
   ]);
 
+export const isPlainBase = (start: Uint8Array): boolean =>
+  Buffer.from(start.subarray(0, 15)).toString("latin1") === "SQLite format 3";
+
 const checksumOf = (format: number, body: Uint8Array): string =>
   createHash("sha256").update(`kv-archive ${format}`).update(body).digest("hex");
 

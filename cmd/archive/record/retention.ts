@@ -9,7 +9,7 @@
  */
 
 import type { Archive } from "../read/archive.ts";
-import { nameOfSegment, placeOfBase, type SegmentHead } from "../read/format.ts";
+import { placeOfBase, type SegmentHead } from "../read/format.ts";
 import { basesOf, oldestNeededBy } from "../read/heads.ts";
 
 export async function firstToKeep(
@@ -24,21 +24,20 @@ export async function firstToKeep(
 }
 
 export async function removeBefore(archive: Archive, firstSequence: number): Promise<void> {
-  const { store } = archive;
   const first = await archive.headFrom(firstSequence, firstSequence);
   if (first === null) return;
   const oldest = oldestNeededBy(first);
   for await (const sequence of archive.sequences(0)) {
     if (sequence >= oldest) break;
-    await store.remove(nameOfSegment(sequence));
+    await archive.remove(sequence);
   }
   const needed = basesOf(first).flatMap(({ name }) => placeOfBase(name) ?? []);
-  for (const name of await store.list("base")) {
+  for (const name of await archive.store.list("base")) {
     const base = placeOfBase(`base/${name}`);
     if (base === null || base.sequence >= first.sequence) continue;
     const isNeeded = needed.some(
       ({ group, sequence }) => group === base.group && sequence <= base.sequence,
     );
-    if (!isNeeded) await store.remove(`base/${name}`);
+    if (!isNeeded) await archive.remove(`base/${name}`);
   }
 }

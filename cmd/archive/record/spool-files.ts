@@ -76,6 +76,8 @@ export class SpoolFiles {
     }
     const others = this.#names().filter((name) => !kept.has(name));
     const later = others.filter((name) => name.endsWith(".kva") && Number.parseInt(name) > first);
+    // If the anchor is damaged, only the parts show whether the key is right.
+    for (const name of later) this.read(Number.parseInt(name), "kva");
     if (later.length > 0) this.#setAside(later, { number: first + kept.size, last });
     for (const name of others) this.#remove(name);
   }

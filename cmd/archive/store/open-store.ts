@@ -1,6 +1,7 @@
 /** Opens the store that a user has named. */
 
 import { UsageError } from "../../../node/process/exit.ts";
+import { hasArchiveKey } from "../../../node/process/private-file.ts";
 import { DirectoryStore } from "./directory-store.ts";
 import type { ObjectStore } from "./object-store.ts";
 import { s3SettingsOf } from "./s3-settings.ts";
@@ -12,6 +13,10 @@ export interface StoreOptions {
 }
 
 export function openStore(location: string, options: StoreOptions = {}): ObjectStore {
+  if (hasArchiveKey(location))
+    throw new UsageError(
+      "the location is a key; name the archive there, and a file with the key in --key-file",
+    );
   if (location.startsWith("s3://"))
     return new S3Store(s3SettingsOf(location, process.env), options);
   // The message does not repeat the location, because an address may contain a password.

@@ -11,8 +11,9 @@ import { Archive } from "../../../cmd/archive/read/archive.ts";
 import { encryptSegment } from "../../../cmd/archive/read/encrypted-segments.ts";
 import { encodeSegment, nameOfSegment } from "../../../cmd/archive/read/format.ts";
 import { firstToKeep, removeBefore } from "../../../cmd/archive/record/retention.ts";
+import { must } from "../../../server/base/assert.ts";
 import { scenario } from "../../e2e/scope.ts";
-import { forgeries, forgeryNames } from "./forgeries.ts";
+import { bytesOf, forgeries, forgeryNames } from "./forgeries.ts";
 import { newKey } from "./sim/keys.ts";
 import { withWrittenArchive, type WrittenArchive } from "./written-archive.ts";
 
@@ -77,10 +78,7 @@ encryptedTest("no foreign segment is passed, skipped or deleted", async (written
       writeFileSync(path, foreign);
       written.archive = new Archive(written.store, key);
       const said = await written.restore(undefined, skipsDamaged);
-      assert.ok(
-        /^error: .*move (?:this one|the foreign ones) away$/.test(said) || /another key/.test(said),
-        said,
-      );
+      assert.match(said, /^error: .*move the foreign ones away$/);
       assert.match(said, name);
       if (sequence !== 2) continue;
       for (const work of [
@@ -94,6 +92,38 @@ encryptedTest("no foreign segment is passed, skipped or deleted", async (written
   }
   assert.match(await written.verify(), /^0 /);
 });
+
+encryptedTest(
+  "--keep deletes damaged objects, and none of another key or without one",
+  async (written) => {
+    const { archive, main, store } = written;
+    const [base = ""] = (await store.list("base")).map((name) => `base/${name}`);
+    const plainSegment = encodeSegment(await archive.head(2), []);
+    const plainBase = await bytesOf(archive.partsOf(must(main.base, "it has a base")));
+    const otherBase = await otherKey.encrypt({ bytes: plainBase.length, parts: [plainBase] });
+    for (const each of written.keyspaces) each.base = null;
+    await written.point(5_000);
+    for (const [name, foreign] of [
+      [nameOfSegment(2), [plainSegment, await encryptSegment(plainSegment, otherKey)]],
+      [base, [plainBase, await bytesOf(otherBase.parts)]],
+    ] as const) {
+      for (const bytes of foreign) {
+        writeFileSync(pathOf(written, name), bytes);
+        assert.match(
+          String(await removeBefore(archive, 5).catch(String)),
+          `WrongKey: ${store.location}: ${name} `,
+        );
+        assert.ok(await store.read(name));
+      }
+      writeFileSync(pathOf(written, name), "damaged");
+    }
+    await removeBefore(archive, 5);
+    assert.equal(
+      [await Array.fromAsync(archive.sequences(0)), await store.read(base)],
+      [[5], null],
+    );
+  },
+);
 
 encryptedTest("each changed object is named, and never restored as good", async (written) => {
   const bases = (await written.store.list("base")).map((name) => `base/${name}`);
@@ -156,7 +186,7 @@ scenario(
       assert.is(await read(content), fingerprint);
     for (const [content, message] of [
       ["", /has no key; name a file from kv secret --archive-key/],
-      [`"${identity}"`, /has no key/],
+      [`"${identity}"`, /has no key; .* without quotes/],
       ["age1qqqq", /has only a public key/],
       ["-----BEGIN AGE ENCRYPTED FILE-----", /is encrypted itself/],
       [text + text, /more than one key/],

@@ -10,6 +10,7 @@ import { DirectoryStore } from "../../../cmd/archive/store/directory-store.ts";
 import { SimDisk } from "../../../lab/world/disk.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
 import { createLog } from "../../../node/process/log.ts";
+import { newKey } from "./sim/keys.ts";
 
 /** The anchor has the number 2, and the parts 3 to 5. Each head has its number as its time. */
 function loadedWithout(damaged: number | null) {
@@ -51,6 +52,25 @@ test("a damaged anchor keeps all parts", () => {
   assert.equal(numbers, []);
   assert.match(said, "its first file is damaged");
   assert.equal(names(), ["3.kva.unused", "4.kva.unused", "5.kva.unused"]);
+});
+
+test("another key changes no file, even if the anchor is damaged", async () => {
+  const disk = new SimDisk(new SeededRandom(1));
+  const filesWith = async () =>
+    new SpoolFiles({
+      archive: new Archive(new DirectoryStore("/none"), await newKey()),
+      directory: { disk, path: "/spool", make: () => disk.makeDirectory("/spool") },
+      log: createLog({ level: "info", format: "text", wallMs: () => 0, write: () => {} }),
+    });
+  const [own, other] = [await filesWith(), await filesWith()];
+  for (const [number, kind] of [
+    [1, "stored"],
+    [2, "kva"],
+  ] as const)
+    own.write(number, kind, encodeSegment(emptyHead("c".repeat(32)), []));
+  disk.rot("/spool/1.stored", 100, 0);
+  assert.throws(() => [...other.load()], /encrypted with another key/);
+  assert.equal(disk.list("/spool"), ["1.stored", "2.kva"]);
 });
 
 test.run();

@@ -54,7 +54,18 @@ scenario(
   async (scope) => {
     const scene = await unpackedSample(scope, 2);
     assert.match(await scene.run("archive list @"), /^1 kv: .* is encrypted; name its key/);
-    await scene.useKey(join(dirname(scene.location), "key"));
+    const keyFile = join(dirname(scene.location), "key");
+    const key = readFileSync(keyFile, "utf8").trim();
+    for (const line of [
+      `archive run @ --token-file ${keyFile}`,
+      `archive run ${key}`,
+      `archive list @ ${key}`,
+      `restore ${key}`,
+    ]) {
+      const said = await scene.run(line);
+      assert.ok(/^[12] kv: /.test(said) && !said.includes(key.slice(20)), said);
+    }
+    await scene.useKey(keyFile);
     assert.match(await scene.run("archive verify @"), /^0 [^]*the archive is whole/);
     const { cluster, kv } = await scene.restored();
     assert.equal(await contentOf(kv), { old: "first", new: "second" });
