@@ -16,6 +16,7 @@
  * - `scale`: Linux. Its cold cases need the same as `disks`
  * - `shrinking`, `warm-up`, and the soak test `life`: everything that `disks` needs
  * - `deno`: `denokv`
+ * - `manual`: everything that `etcd`, `program`, `jobs`, `steps` and `disks` need
  */
 
 import { spawnSync } from "node:child_process";
@@ -31,6 +32,10 @@ export interface Program {
 }
 
 const bench: Record<string, Program> = {
+  manual: {
+    summary: "all measurements of the page on performance; needs root",
+    command: ["node", "test/bench/manual.ts"],
+  },
   etcd: {
     summary:
       "puts and gets, fresh and steady, beside etcd and --beside FILE; --arrivals RATES for latency",
