@@ -3,6 +3,8 @@
  *
  * The executable holds bytecode, because parsing the source took most of the time until a node was ready. It is
  * built in a directory of its own, because Bun writes the source maps beside it, although it also embeds them.
+ *
+ * Bun must not optimize that bytecode. Its compilers make slower code of the result: the cipher of archives lost a third of its speed.
  */
 
 import { spawnSync } from "node:child_process";
@@ -59,7 +61,7 @@ export function buildExecutable(file: string, options: BuildOptions = {}): strin
         "build",
         "cmd/kv.ts",
         "--compile",
-        ...(isForProfile ? [] : ["--bytecode"]),
+        ...(isForProfile ? [] : ["--bytecode", "--no-optimize-bytecode"]),
         "--format=esm",
         "--splitting",
         "--sourcemap=inline",
