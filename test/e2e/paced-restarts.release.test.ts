@@ -1,18 +1,25 @@
 /** All nodes are restarted, and then renewed with empty disks, paced only by `/safez` or by the readiness probe of the Kubernetes manifest. */
 
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
+import { must } from "../../server/base/assert.ts";
 import { Cluster, type ClusterNode, formationMs } from "./cluster.ts";
+import { root } from "./executable.ts";
 import { kvOutput } from "./members-scene.ts";
-import { deploymentPage } from "./http-proxies.ts";
 import { scopedTest } from "./scope.ts";
 import { pauseFor, until } from "./wait.ts";
 
 const catchUpMs = 8 * formationMs;
 const keyspaces = ["default", "mail", "wide"];
 
-const [, podPath = ""] = /readinessProbe:.*\s+httpGet: \{ path: (\S+),/.exec(deploymentPage) ?? [];
+const manifest = readFileSync(join(root, "deploy/kubernetes.yaml"), "utf8");
+const podPath = must(
+  /readinessProbe:.*\s+httpGet: \{ path: (\S+),/.exec(manifest)?.[1],
+  "the manifest has a readiness probe",
+);
 
 const probe = async (node: ClusterNode, path = "/safez"): Promise<number> =>
   (await node.ask("GET", path, { headers: { authorization: "" } })).status;
