@@ -1,4 +1,4 @@
-/** What a store can do to an object of an encrypted archive, without its key. */
+/** The changes that a store can make to an object of an encrypted archive, without its key. */
 
 import { decodeSegment, formats, framed, unframed } from "../../../cmd/archive/read/format.ts";
 import type { ArchiveKey } from "../../../cmd/archive/key/archive-key.ts";

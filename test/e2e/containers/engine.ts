@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { buildImage } from "../../../scripts/image.ts";
 import { lacksProgram, skipped } from "../../harness/skipped.ts";
 import type { Scope } from "../scope.ts";
+import { until } from "../wait.ts";
 import { Shell } from "../bash.ts";
 
 export const baseImage = "localhost/base";
@@ -41,7 +42,9 @@ export async function startEngine(scope: Scope): Promise<string> {
       [storage]
       graphroot = "${directory}/images"
       runroot = "${directory}/run"
-      driver = "${(await isOnOverlay(directory)) ? "vfs" : "overlay"}"`,
+      driver = "${(await isOnOverlay(directory)) ? "vfs" : "overlay"}"
+      [storage.options.overlay]
+      skip_mount_home = "true"`,
   };
   for (const [name, text] of Object.entries(settings)) {
     process.env[name] = join(directory, name);
@@ -49,7 +52,10 @@ export async function startEngine(scope: Scope): Promise<string> {
   }
   const shell = new Shell({}, directory);
   scope.onEnd(async () => {
-    await shell.attempt("podman rm --all --force --time 0; umount images/overlay");
+    await shell.attempt("podman rm --all --force --time 0");
+    // After the end of a container, its monitor still cleans up. The brackets keep pgrep from finding its own shell.
+    const isUsed = async () => (await shell.attempt(`pgrep --full '${directory}/[i]mages'`)).isOk;
+    await until("no process uses the storage", 120_000, async () => !(await isUsed()));
   });
   await shell.run(`
     mmdebstrap --quiet --variant=essential --include=passwd bookworm base.tar

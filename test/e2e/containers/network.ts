@@ -46,7 +46,7 @@ export class Network {
     return network;
   }
 
-  /** Of the machine that runs the test. */
+  /** The address of the machine that runs the test. */
   get ownAddress(): string {
     return `${this.#prefix}1`;
   }
