@@ -139,7 +139,9 @@ machineTest("the unit passes the key of an encrypted archive", async (machine) =
   await machine.run(
     `${createAdmin}; ${asAdmin}${steps}${stepsWith("--archive-key")}systemctl start kv-archive`,
   );
-  await assertArchives(machine, `${location} --key-file /etc/kv-archive.key`);
+  const withKey = `${location} --key-file /etc/kv-archive.key`;
+  await machine.retry(`kv restore ${withKey} --data-dir new`);
+  await assertArchives(machine, withKey);
 });
 
 machineTest(
