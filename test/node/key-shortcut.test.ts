@@ -95,20 +95,29 @@ function drawRequest(random: Random, tokens: readonly string[]): string {
   return requestOf(`${method} ${mostly(prefixes, rarePrefixes)}/v1/kv/${key}`, fields, body);
 }
 
-/** Two nodes differ in their ids, their clocks and the number of their own entries. A revision becomes its rank. */
+const revisionText = /(ETag: "|[Rr]evision"?:? ?)(\d+)/g;
+
+/**
+ * Two nodes differ in their ids, their clocks and their own entries. So a revision becomes the rank of its write. A missing key
+ * has the revision of the data, which an own entry raises at any moment. It gets the rank of the last write in its shard.
+ */
 function comparable(texts: readonly string[]): string[] {
-  const ranks = new Map<string, number>();
-  const rankOf = (_: string, name: string, revision: string) =>
-    `${name}#${ranks.set(revision, ranks.get(revision) ?? ranks.size).get(revision)}`;
+  const found = texts.filter((text) => statusOfText(text) !== 404).join("\n");
+  const writes = [...new Set([...found.matchAll(revisionText)].map((match) => Number(match[2])))];
+  const rankOf = (_: string, name: string, revision: string) => {
+    // The revisions of different shards are far apart.
+    const earlier = writes.filter((each) => each <= +revision && each > +revision - 10_000);
+    return `${name}#${writes.indexOf(Math.max(...earlier))}`;
+  };
   return texts.map((text) =>
     text
-      .replace(/(ETag: "|[Rr]evision"?:? ?)(\d+)/g, rankOf)
+      .replace(revisionText, rankOf)
       .replace(/Length: \d+(?=[^]*\r\n\r\n\{)/, "Length: N")
       .replace(/Date: .* GMT|Age: \d+|"time":"[^"]*"|\b[0-9a-f]{12,}\b/g, "_"),
   );
 }
 
-async function run(scope: Scope, seed: number, audit?: "admin" | "all") {
+async function run(scope: Scope, seed: number, entryAt: number, audit?: "admin" | "all") {
   const scene = await startScene(scope, audit);
   await recordKeyspace(scene.server, { name: "one", on: [1], startIndex: 2 ** 31 - 20 });
   await recordKeyspace(scene.server, { name: "two", on: [[1], [1]] });
@@ -122,6 +131,8 @@ async function run(scope: Scope, seed: number, audit?: "admin" | "all") {
   const [responses, firstLine] = [[] as string[], scene.lines.length];
   for (let count = 0; count < 250; count++) {
     const request = drawRequest(random, tokens);
+    // An entry that no response names, in different places for the two runs.
+    if (count % 50 === entryAt) await scene.server.store.delete("missing");
     for (let times = random.pick([1, 1, 2]); times > 0; times--)
       responses.push(await scene.ask(request, random.below(2) * random.below(request.length)));
   }
@@ -142,10 +153,10 @@ for (const [seed, audit] of ([undefined, "admin", "all"] as const).entries()) {
     `both ways agree ${audit ? `with tokens and --audit ${audit}` : "without tokens"}`,
     async (scope) => {
       const shortcut = watchShortcut(scope);
-      const short = await run(scope, seed + 1, audit);
+      const short = await run(scope, seed + 1, 3, audit);
       assert.ok(shortcut.taken > 20, `${shortcut.taken} requests took the shortcut`);
       shortcut.isOn = false;
-      const general = await run(scope, seed + 1, audit);
+      const general = await run(scope, seed + 1, 20, audit);
       for (const [at, text] of general.entries()) assert.equal(short[at], text);
       assert.is(short.length, general.length);
     },
