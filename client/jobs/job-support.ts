@@ -2,6 +2,7 @@
 
 import { BatchSupport } from "../requests/batch-support.ts";
 import type { Reply } from "../requests/call.ts";
+import { headerOf } from "../requests/reply.ts";
 import { jobsPerRequestMax } from "./batch-forms.ts";
 
 export class JobSupport extends BatchSupport {
@@ -20,7 +21,7 @@ export class JobSupport extends BatchSupport {
 
   /** Each response counts, because the next node may be older or newer. `reply` is null after an error. */
   learn(reply: Reply | null): void {
-    const named = Number(reply?.headers.get("x-kv-jobs-max"));
+    const named = Number(reply && headerOf(reply, "x-kv-jobs-max"));
     this.#named = Number.isSafeInteger(named) && named >= jobsPerRequestMax ? named : null;
   }
 }

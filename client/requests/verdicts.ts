@@ -71,7 +71,7 @@ export class Verdicts {
     const { endpoints, discovery, keyspace } = this.#options;
     const keyspaceId = keyspace?.learn(answer) ?? null;
     if (pin !== undefined) {
-      pin.id ??= answer.headers.get(clusterHeader) ?? endpoints.clusterFor(url);
+      pin.id ??= headerOf(answer, clusterHeader) ?? endpoints.clusterFor(url);
       pin.keyspaceId ??= keyspaceId;
     }
     endpoints.answered(url);
