@@ -17,7 +17,7 @@ function helmTest(name: string, run: () => void | Promise<void>): void {
   test(name, () => (spawnSync("helm", ["version"]).error ? lacksProgram("helm") : run()));
 }
 
-helmTest("the rendered files are those of the chart", () => {
+helmTest("the rendered files match the chart", () => {
   for (const [name, text] of Object.entries(renderedFiles(join(root, chartDirectory)))) {
     assert.is(readFileSync(join(root, "deploy", name), "utf8"), text, "run npm run chart");
   }
