@@ -68,6 +68,8 @@ export function prepareRequestStatements(database: SqliteDatabase, twins: TwinIn
     twins.prepare(index, select(whole, where), select("number", where));
   return {
     find: proven("request_key", "WHERE key = ? ORDER BY number DESC"),
+    /** The first key that is not before a given one. */
+    keyFrom: twins.prepare("request_key", select("key", "WHERE key >= ? ORDER BY key")),
     /** For a row that must exist, so its absence needs no proof. */
     at: database.prepare(select(whole, "WHERE number = ?")("NOT INDEXED")),
     /** The first row after a number, and the last row before a number. */

@@ -1,6 +1,7 @@
 /** Stores the keys and results of idempotent requests, so that a repeated request gets the first result. */
 
 import { must } from "../../server/base/assert.ts";
+import { compareKeys } from "../../server/state/commands/key-range.ts";
 import { resultLimits } from "../../server/state/keys/once.ts";
 import {
   dayLife,
@@ -38,6 +39,11 @@ interface Held {
   readonly filters: readonly QueueKeys[];
   /** For each key, its newest request if that is not in the table yet. */
   addedByKey: Map<string, RequestRow>;
+  /**
+   * The last search has found no key in this range of the table. So a chain needs one query even if the filters cannot answer,
+   * because the keys of its entries are neighbours. `end` is null after the last key.
+   */
+  gap: { readonly start: string; readonly end: string | null } | null;
   readonly hash: StateHash;
 }
 
@@ -79,9 +85,20 @@ export class RequestTable implements RequestStore {
 
   /** The row of the table with this key and the highest number. */
   #findStored(key: string): RequestRow | null {
-    if (this.#held.filters.every((filter) => filter.isNew(key))) return null;
+    if (this.#held.filters.every((filter) => filter.isNew(key)) || this.#isInGap(key)) return null;
+    const end = this.#statements.keyFrom.get(key)?.["key"] ?? null;
+    if (end === null || (typeof end === "string" && end !== key)) {
+      this.#held.gap = { start: key, end };
+      return null;
+    }
     const found = this.#statements.find.get(key);
     return found && checkedRequest(this.#path, found);
+  }
+
+  #isInGap(key: string): boolean {
+    const { gap } = this.#held;
+    if (gap === null || compareKeys(key, gap.start) < 0) return false;
+    return gap.end === null || compareKeys(key, gap.end) < 0;
   }
 
   at(number: number): RequestRecord | null {
@@ -155,6 +172,7 @@ export class RequestTable implements RequestStore {
     for (const row of addedByKey.values())
       if (this.#queueWith(row.number).isWaiting(row.number)) waiting.set(row.key, row);
     this.#held.addedByKey = waiting;
+    this.#held.gap = null;
   }
 
   /** The transaction of the flush was rolled back. `writeSome` starts again with the first request. */
@@ -173,7 +191,7 @@ export class RequestTable implements RequestStore {
     const filters = [dayLife, shortLife].map(
       ({ keys }) => new QueueKeys(must(queues[keys.id], "each queue is read")),
     );
-    return { queues, filters, addedByKey: new Map(), hash };
+    return { queues, filters, addedByKey: new Map(), gap: null, hash };
   }
 
   #queue(id: number): StoredQueue {

@@ -8,12 +8,14 @@ import * as assert from "uvu/assert";
 import { fingerprintBytes } from "../../server/state/commands/command.ts";
 import { requestsMax } from "../../server/state/keys/once.ts";
 import { dayLife } from "../../server/state/keys/stored-requests.ts";
+import { partKey } from "../../server/state/keys/joined-results.ts";
 import type { SqliteDatabase } from "../../storage/sqlite/port.ts";
 import { KnownKeys } from "../../storage/tables/queue-keys.ts";
 import { RequestTable } from "../../storage/tables/request-table.ts";
 import { stateTablesSql } from "../../storage/tables/schema.ts";
 import { StateHash } from "../../storage/tables/state-hash.ts";
 import { TwinIndexes } from "../../storage/tables/twin-indexes.ts";
+import { Random } from "../raft/random.ts";
 import { driver, none } from "./store-scene.ts";
 
 test("the newest keys, as many as are stored, are never taken for new", () => {
@@ -43,7 +45,7 @@ function scene(database: SqliteDatabase) {
     ...database,
     prepare: (sql) => {
       const statement = database.prepare(sql);
-      if (!sql.includes("WHERE key = ?")) return statement;
+      if (!sql.includes("WHERE key >= ?")) return statement;
       const get: typeof statement.get = (...values) => {
         searched.push(...values);
         return statement.get(...values);
@@ -102,6 +104,51 @@ test("after a start, the keys in the table are known", () => {
     searched.length = 0;
     assert.is(table.find("new"), null);
     assert.equal(searched, []);
+  });
+});
+
+/** A table with so many keys that its filter cannot answer during the test. */
+function sceneWithoutFilter(database: SqliteDatabase) {
+  const before = scene(database);
+  for (let at = 0; at < 10_000; at++) before.add(`r${at}`);
+  before.flush();
+  return scene(database);
+}
+
+test("without the filter, one search shows that all entries of a chain are new", () => {
+  withDatabase((database) => {
+    const { table, searched, add } = sceneWithoutFilter(database);
+    const parts = Array.from({ length: 63 }, (_, at) => partKey("r5x", at + 1));
+    for (const key of ["r5x", ...parts]) {
+      assert.is(table.find(key), null);
+      add(key);
+    }
+    assert.equal(searched, ["r5x"]);
+  });
+});
+
+test("without the filter, a search finds exactly the stored keys, across flushes and roll-backs", () => {
+  withDatabase((database) => {
+    const { table, add, flush } = sceneWithoutFilter(database);
+    const random = new Random(1);
+    // The last two have another order in JavaScript than in the database.
+    const letter = () => random.pick(["a", "r", "z", " ", "\uffee", "\u{1f600}"]);
+    let [known, flushed] = [new Set<string>(), new Set<string>()];
+    for (let step = 0; step < 1_000; step++) {
+      const key = letter() + letter() + random.pick(["", letter()]);
+      assert.is(table.find(key)?.key, known.has(key) ? key : undefined, `step ${step}`);
+      if (random.below(8) > 0) continue;
+      add(key);
+      known.add(key);
+      if (random.below(2) === 0) {
+        flush();
+        flushed = new Set(known);
+        assert.is(table.find(key)?.key, key, `after the flush of step ${step}`);
+      } else if (random.below(4) === 0) {
+        table.rollBack(new StateHash(0, 0));
+        known = new Set(flushed);
+      }
+    }
   });
 });
 
