@@ -6,7 +6,7 @@ import { must } from "../../../server/base/assert.ts";
 import { root } from "../executable.ts";
 
 const page = readFileSync(join(root, "docs/start/install.md"), "utf8");
-const [section = ""] = /^## Tested settings\n[^]*?\n## /m.exec(page) ?? [];
+const [section = ""] = /^## Tested settings\n[^]*?\n#/m.exec(page) ?? [];
 
 export const settings = (section.match(/^\|.*/gm) ?? []).slice(2).map((line) => {
   const [, name = "", sqlite = "", status = ""] = line
