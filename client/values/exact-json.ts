@@ -3,6 +3,8 @@
  * `JSON.parse` and `JSON.stringify` as a string that begins with a mark.
  */
 
+import { parseJsonText } from "./json-names.ts";
+
 /** It is random, so that no stored text has it. It is made at its first use, because a Worker has no randomness while it loads. */
 let mark: string | undefined;
 
@@ -25,15 +27,15 @@ export const isLargeInteger = (part: unknown): part is ExactNumber =>
 
 /** Parses valid JSON so that numbers keep all their digits when `jsonText` writes them again. */
 export function exactJson(text: string): unknown {
-  if (!/\d{16}/.test(text)) return JSON.parse(text);
+  if (!/\d{16}/.test(text)) return parseJsonText(text);
   let isInString = false;
   const marked = text.replace(/\\.|"|-?\d[\d.eE+-]*/g, (token) => {
     if (token === '"') isInString = !isInString;
     else if (!isInString && token !== String(Number(token))) return `"${markOf()}${token}"`;
     return token;
   });
-  if (marked.length === text.length) return JSON.parse(text);
-  return JSON.parse(marked, (_, part: unknown) =>
+  if (marked.length === text.length) return parseJsonText(text);
+  return parseJsonText(marked, (_, part: unknown) =>
     typeof part === "string" && part.startsWith(markOf())
       ? new ExactNumber(part.slice(markOf().length))
       : part,

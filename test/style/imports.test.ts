@@ -72,6 +72,7 @@ const table: readonly Rule[] = [
       "client/values/key-order.ts",
       // The client needs these checks too, and imports only itself.
       "client/values/realms.ts",
+      "client/values/json-names.ts",
       // Nodes and workers share the form of the records of steps.
       "client/values/step-records.ts",
     ],

@@ -11,6 +11,7 @@
  * No encoded value is the beginning of another one, and none contains NUL. So encoded fields can be joined.
  */
 
+import { parseJsonText } from "../../../client/values/json-names.ts";
 import { fieldTextLengthMax, type FieldValue } from "../commands/field-index.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;
@@ -74,7 +75,7 @@ export function objectIn(value: Uint8Array): JsonObject | null {
   if (!hasIndexedDepth(value)) return null;
   let json: unknown;
   try {
-    json = JSON.parse(utf8.decode(value));
+    json = parseJsonText(utf8.decode(value));
   } catch (error) {
     // Another error, such as a lack of memory, would not happen on every node.
     if (error instanceof SyntaxError || error instanceof TypeError) return null;
