@@ -21,6 +21,7 @@
  * The parts, each with an explanation in the file that is named here:
  *
  *   values/entry.ts            what calls take and return: entries, codecs, durations, errors
+ *   wire/shard-key.ts          rules that the nodes share with the client; the replay of logs depends on them
  *   requests/request-loop.ts   which node gets a request, and when a request is sent again
  *   sockets/sockets.ts         requests without `fetch`, on runtimes that have sockets
  *   keys/call-order.ts         calls on one key take effect in the order in which they were made
@@ -53,7 +54,7 @@ import type { DirectPort } from "./requests/direct.ts";
 import { Connections } from "./keyspaces/connections.ts";
 import { nameOfDefault } from "./keyspaces/keyspace-name.ts";
 import type { ShardMap } from "./keyspaces/shard-map.ts";
-import { shardOfKey, type ShardLayout } from "./values/shard-key.ts";
+import { shardOfKey, type ShardLayout } from "./wire/shard-key.ts";
 import { type Entry, entryOfJson } from "./values/entry.ts";
 import { errorWith, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
@@ -196,7 +197,7 @@ export type {
 } from "./series/series.ts";
 export type { Token } from "./requests/token.ts";
 export type { Selection } from "./values/selection.ts";
-export type { ShardLayout } from "./values/shard-key.ts";
+export type { ShardLayout } from "./wire/shard-key.ts";
 export type { Duration } from "./values/time.ts";
 export type { Condition, Operation, OperationResult, Transaction } from "./keys/transaction.ts";
 export type { AnyOperation, JobOperation, TouchOperation } from "./keys/transaction.ts";

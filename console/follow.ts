@@ -1,6 +1,6 @@
 /** Changes as they happen, over as many connections as it takes. */
 
-import { shardOfRevision } from "../client/values/shard-key.ts";
+import { shardOfRevision } from "../client/wire/shard-key.ts";
 import type { ChangeJson } from "../client/watch/watch-place.ts";
 import { codeOf, sleep, stream, withQuery } from "./api.ts";
 import { dataPath } from "./keyspace-choice.ts";

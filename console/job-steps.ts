@@ -1,6 +1,6 @@
 /** The steps of one job, and what it waits for. */
 
-import { summariesOf } from "../client/values/step-records.ts";
+import { summariesOf } from "../client/wire/step-records.ts";
 import { codeOf } from "./api.ts";
 import { h, type LiveRow } from "./dom.ts";
 import { keyText, momentText } from "./format.ts";

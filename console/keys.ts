@@ -1,7 +1,7 @@
 /** Folders and keys, in the order of their bytes. The server groups them, and the page reads 100 at a time. */
 
 import type { JsonEntry } from "../client/values/entry.ts";
-import { compareAsNodes } from "../client/values/key-order.ts";
+import { compareAsNodes } from "../client/wire/key-order.ts";
 import { readableBelow } from "./access.ts";
 import { change, codeOf, stream, withQuery } from "./api.ts";
 import { h, replace, searchField, setText } from "./dom.ts";

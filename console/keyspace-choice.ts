@@ -1,7 +1,7 @@
 /** The keyspace in which the views of data work. It is a part of the address: `#keys?keyspace=shop`. */
 
 import { nameOfDefault } from "../client/keyspaces/keyspace-name.ts";
-import { compareAsNodes } from "../client/values/key-order.ts";
+import { compareAsNodes } from "../client/wire/key-order.ts";
 import type { PlainRights, TokenRights } from "./access.ts";
 
 let chosen = nameOfDefault;

@@ -8,7 +8,7 @@ import {
 } from "../client/keys/transaction.ts";
 import { commitPlan, type PlanClient } from "../client/objects/call-rows.ts";
 import type { JsonEntry } from "../client/values/entry.ts";
-import { compareAsNodes } from "../client/values/key-order.ts";
+import { compareAsNodes } from "../client/wire/key-order.ts";
 import { askNode, change, withQuery, type QueryParameters } from "./api.ts";
 import { dataPath } from "./keyspace-choice.ts";
 

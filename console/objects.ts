@@ -2,7 +2,7 @@
 
 import { callsPrefix, indexPrefix, tombstone } from "../client/objects/call-rows.ts";
 import { idProblem, kindForm, kindNameProblem } from "../client/objects/object-id.ts";
-import { compareAsNodes } from "../client/values/key-order.ts";
+import { compareAsNodes } from "../client/wire/key-order.ts";
 import { readableBelow } from "./access.ts";
 import { callColumns, callsOfKind } from "./calls.ts";
 import { h, nameLink, searchField, type LiveRow } from "./dom.ts";

@@ -1,7 +1,7 @@
 /** The requests about one queue: its status, pages of its jobs and schedules, the steps of a job, and the changes that a person can make. */
 
 import type { JsonEntry } from "../client/values/entry.ts";
-import type { StepRecord } from "../client/values/step-records.ts";
+import type { StepRecord } from "../client/wire/step-records.ts";
 import { askNode, change, withQuery } from "./api.ts";
 import { dataPath } from "./keyspace-choice.ts";
 import { pageLines } from "./paged-table.ts";

@@ -14,7 +14,7 @@ import {
   jobValueKey,
 } from "../server/state/commands/job-rows.ts";
 import { callsPrefix } from "../client/objects/call-rows.ts";
-import { compareAsNodes } from "../client/values/key-order.ts";
+import { compareAsNodes } from "../client/wire/key-order.ts";
 import type { QueryParameters } from "./api.ts";
 import { pastPrefix, startAfterPage, type ListedKeys } from "./listing.ts";
 

@@ -1,6 +1,6 @@
 /** The cluster of a story with a keyspace. Requests take the way that they take in a real node: routing, relay and merges. */
 
-import { shardDepthDefault, type ShardLayout } from "../client/values/shard-key.ts";
+import { shardDepthDefault, type ShardLayout } from "../client/wire/shard-key.ts";
 import { localOrigin } from "../node/http/local-fetch.ts";
 import { must } from "../server/base/assert.ts";
 import type { NodeId } from "../server/raft/entry.ts";

@@ -3,7 +3,7 @@
 import { connect, type Client, type Duration, type Fetch } from "../client/client.ts";
 import { copyOfArguments } from "../client/objects/argument-copy.ts";
 import type { AnyKind, Kind, Stub } from "../client/objects/kind.ts";
-import { shardOfKey } from "../client/values/shard-key.ts";
+import { shardOfKey } from "../client/wire/shard-key.ts";
 import { livesMsMax, pauseMsOf } from "../client/values/time.ts";
 import { must } from "../server/base/assert.ts";
 import { KeyspaceCluster } from "./keyspace-cluster.ts";

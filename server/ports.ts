@@ -32,7 +32,7 @@
  * - `Clock.wallMs` may be wrong. Use it for texts for people, and certificates.
  */
 
-import type { ShardLayout } from "../client/values/shard-key.ts";
+import type { ShardLayout } from "../client/wire/shard-key.ts";
 import type { PeerIdentity } from "./protocol/peer-identity.ts";
 import type { PeerMessage } from "./protocol/peer-message.ts";
 import type { Configuration, Member } from "./raft/configuration.ts";

@@ -4,7 +4,7 @@ import { checkOptions } from "../requests/option-checks.ts";
 import { wellFormed } from "../requests/request-parts.ts";
 import { isDate } from "../values/date.ts";
 import { badArgument } from "../values/error.ts";
-import { textAfterPrefix } from "../values/key-order.ts";
+import { textAfterPrefix } from "../wire/key-order.ts";
 
 export interface IndexOptions {
   /** Leave out the keys with a slash after the prefix. Default: false. */

@@ -7,7 +7,7 @@ import type { RowFilter } from "../keys/listing.ts";
 import type { Rules } from "../requests/rules.ts";
 import type { JsonEntry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
-import { shardOfRevision } from "../values/shard-key.ts";
+import { shardOfRevision } from "../wire/shard-key.ts";
 import { warnOnce } from "../values/warning.ts";
 import type { IndexDefinition } from "./index-parameters.ts";
 import { KeyHashes } from "./key-hashes.ts";

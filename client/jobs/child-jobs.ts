@@ -9,7 +9,7 @@ import {
 } from "../requests/new-job.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { badArgument, KvError } from "../values/error.ts";
-import { childrenMax, stepValueBytesMax, type StepRecord } from "../values/step-records.ts";
+import { childrenMax, stepValueBytesMax, type StepRecord } from "../wire/step-records.ts";
 import type { JobCodecs } from "./job-codecs.ts";
 import { queueOfPath, type HeldJob } from "./job-port.ts";
 import type { JobSteps } from "./job-steps.ts";

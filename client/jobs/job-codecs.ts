@@ -1,6 +1,6 @@
 /** The form in which a queue shows the values and the results of its jobs. */
 
-import { isBytes } from "../values/realms.ts";
+import { isBytes } from "../wire/realms.ts";
 import { base64Of, strictTextOf, type Value } from "../values/bytes.ts";
 import {
   bytes,

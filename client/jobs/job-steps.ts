@@ -12,7 +12,7 @@
 import type { Transaction } from "../keys/transaction.ts";
 import { isOutage, KvError } from "../values/error.ts";
 import { attempt } from "../values/read-back.ts";
-import { waitNamesMax, type StepPlace, type StepRecord } from "../values/step-records.ts";
+import { waitNamesMax, type StepPlace, type StepRecord } from "../wire/step-records.ts";
 import { after } from "../values/time.ts";
 import { warnOnce } from "../values/warning.ts";
 import type { JobHold } from "./job-hold.ts";

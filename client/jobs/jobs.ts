@@ -29,7 +29,7 @@
  *   schedules.ts        jobs that the nodes add at given times
  */
 
-import { isError } from "../values/realms.ts";
+import { isError } from "../wire/realms.ts";
 import { operationOfJob, type Transaction } from "../keys/transaction.ts";
 import { jobIdText, newJobJson } from "../requests/new-job.ts";
 import type { AddOptions, GroupOptions, JobId, NewJobJson } from "../requests/new-job.ts";

@@ -10,7 +10,7 @@ import { explainOlderNodes } from "../requests/older-nodes.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { queryText } from "../requests/request-parts.ts";
 import { isOutage, KvError } from "../values/error.ts";
-import { placeText, type StepPlace, type StepRecord } from "../values/step-records.ts";
+import { placeText, type StepPlace, type StepRecord } from "../wire/step-records.ts";
 import { elapsedMs, thisMoment } from "../values/time.ts";
 import type { JobHold } from "./job-hold.ts";
 import { queueOfPath } from "./job-port.ts";

@@ -5,7 +5,7 @@ import { NoJson, storedJson, warnOfLoss } from "../values/stored-json.ts";
 import { bytesOf, textOf } from "../values/bytes.ts";
 import { isDate } from "../values/date.ts";
 import { badArgument, KvError } from "../values/error.ts";
-import { stepNameBytesMax, stepValueBytesMax } from "../values/step-records.ts";
+import { stepNameBytesMax, stepValueBytesMax } from "../wire/step-records.ts";
 import { livesMsMax, pauseMsOf, type Duration } from "../values/time.ts";
 import type { JobPort } from "./job-port.ts";
 

@@ -20,9 +20,9 @@ import type { RequestPort } from "../requests/port.ts";
 import { WaitingCalls, type WaitingCall } from "../requests/waiting-calls.ts";
 import { isPassing, KvError } from "../values/error.ts";
 import type { Integer } from "../values/integer.ts";
-import { compareAsNodes } from "../values/key-order.ts";
+import { compareAsNodes } from "../wire/key-order.ts";
 import { isSelected, type Selection } from "../values/selection.ts";
-import { shardOfKey } from "../values/shard-key.ts";
+import { shardOfKey } from "../wire/shard-key.ts";
 
 /**
  * How a call uses a key. Calls with equal uses form a group, except for `write`. `look` is a read that may take long: it

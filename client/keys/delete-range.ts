@@ -18,7 +18,7 @@ import {
 } from "../requests/split-write.ts";
 import { badArgument, errorWith, KvError } from "../values/error.ts";
 import { deletedKeysMax, type Selection } from "../values/selection.ts";
-import { shardOfKey } from "../values/shard-key.ts";
+import { shardOfKey } from "../wire/shard-key.ts";
 
 function deletionOf(selection: Selection, limit: number | undefined): RawRequest {
   const parameters = { ...selectionParameters(selection), limit: limit?.toString() };

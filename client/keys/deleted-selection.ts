@@ -8,7 +8,7 @@ import { selectingNames } from "../requests/option-names.ts";
 import { optionsAtCall, type ListOptions } from "../requests/options.ts";
 import type { Rules } from "../requests/rules.ts";
 import { badArgument } from "../values/error.ts";
-import { compareAsNodes } from "../values/key-order.ts";
+import { compareAsNodes } from "../wire/key-order.ts";
 import type { Selection } from "../values/selection.ts";
 import { newWarnOnce, warnOnce } from "../values/warning.ts";
 

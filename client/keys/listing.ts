@@ -1,7 +1,7 @@
 /** Listings. The client fetches them in pages, and remembers from which revision to watch. */
 
 import { base64Of, bytesOf } from "../values/bytes.ts";
-import { compareAsNodes } from "../values/key-order.ts";
+import { compareAsNodes } from "../wire/key-order.ts";
 import { isJsonRow, type JsonEntry } from "../values/entry.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import type { OfAnyRelease } from "../values/released-type.ts";

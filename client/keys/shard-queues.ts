@@ -7,7 +7,7 @@
 
 import { CallQueue, type Sender } from "./call-queue.ts";
 import type { RequestPort } from "../requests/port.ts";
-import type { ShardLayout } from "../values/shard-key.ts";
+import type { ShardLayout } from "../wire/shard-key.ts";
 
 export interface ShardSender<T, R> extends Omit<Sender<T, R>, "together" | "alone"> {
   readonly shardOf: (item: T, layout: ShardLayout) => number;

@@ -35,7 +35,7 @@ import { BatchSupport } from "../requests/batch-support.ts";
 import type { Call, Reply } from "../requests/call.ts";
 import type { CallOptions, GetOptions, WaitOptions } from "../requests/options.ts";
 import type { RequestPort } from "../requests/port.ts";
-import { shardOfKey, type ShardLayout } from "../values/shard-key.ts";
+import { shardOfKey, type ShardLayout } from "../wire/shard-key.ts";
 import type { Value } from "../values/bytes.ts";
 import { Entry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";

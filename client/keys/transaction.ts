@@ -20,7 +20,7 @@
  * pages. `key-calls.ts` has the calls about one key.
  */
 
-import { isBytes } from "../values/realms.ts";
+import { isBytes } from "../wire/realms.ts";
 import {
   newJobJson,
   type AddOptions,

@@ -13,7 +13,7 @@ import type { Reply } from "../requests/call.ts";
 import { headerOf, jsonOf } from "../requests/reply.ts";
 import type { EarlierTries, RequestRoute } from "../requests/route.ts";
 import { KvError, keyspaceHeader } from "../values/error.ts";
-import type { ShardLayout } from "../values/shard-key.ts";
+import type { ShardLayout } from "../wire/shard-key.ts";
 
 /** The limit of the nodes. */
 const shardsMax = 64;

@@ -21,7 +21,7 @@ import type { RequestChannel } from "../requests/port.ts";
 import { jsonOf } from "../requests/reply.ts";
 import { WaitingCalls } from "../requests/waiting-calls.ts";
 import { keyspaceHeader, KvError } from "../values/error.ts";
-import { shardOfKey, type ShardLayout } from "../values/shard-key.ts";
+import { shardOfKey, type ShardLayout } from "../wire/shard-key.ts";
 import type { KeyspaceEndpoints } from "./keyspace-endpoints.ts";
 import { KeyspaceRoute } from "./keyspace-route.ts";
 

@@ -1,6 +1,6 @@
 /** The arguments of methods as JSON, and their check by the schemas of a kind. */
 
-import { isError } from "../values/realms.ts";
+import { isError } from "../wire/realms.ts";
 import { namesInPath, promiseProblem, validatedBy, type SchemaIssue } from "../values/codec.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import { callError } from "./call-error.ts";

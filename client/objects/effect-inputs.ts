@@ -7,7 +7,7 @@ import type { AddOptions } from "../requests/new-job.ts";
 import { groupNames, namesOf } from "../requests/option-names.ts";
 import { warnOnce } from "../values/warning.ts";
 import { KvError } from "../values/error.ts";
-import { shardKeyOfPrefix, type ShardLayout } from "../values/shard-key.ts";
+import { shardKeyOfPrefix, type ShardLayout } from "../wire/shard-key.ts";
 import { livesMsMax, pauseMsOf, type Duration } from "../values/time.ts";
 import { callError } from "./call-error.ts";
 import { argumentsJson, checkedArguments } from "./checked-arguments.ts";

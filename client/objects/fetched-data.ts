@@ -12,7 +12,7 @@
 import type { Entry } from "../values/entry.ts";
 import type { ListOptions } from "../requests/options.ts";
 import type { Rules } from "../requests/rules.ts";
-import type { ShardLayout } from "../values/shard-key.ts";
+import type { ShardLayout } from "../wire/shard-key.ts";
 import type { ObjectData, RowRange, StoredRow } from "./object-data.ts";
 import type { ObjectHost } from "./object-host.ts";
 import { ObjectsInUse } from "./objects-in-use.ts";

@@ -17,7 +17,7 @@ import type { Rules } from "../requests/rules.ts";
 import { optionsAtCall, type CallOptions, type ListOptions } from "../requests/options.ts";
 import type { Entry } from "../values/entry.ts";
 import { badArgument } from "../values/error.ts";
-import { compareAsNodes } from "../values/key-order.ts";
+import { compareAsNodes } from "../wire/key-order.ts";
 import {
   commitPlan,
   indexKey,

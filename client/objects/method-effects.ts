@@ -7,7 +7,7 @@
  */
 
 import type { AnyOperation } from "../keys/transaction.ts";
-import { shardKeyOfPrefix, type ShardLayout } from "../values/shard-key.ts";
+import { shardKeyOfPrefix, type ShardLayout } from "../wire/shard-key.ts";
 import { callError } from "./call-error.ts";
 import { deletionPlace, isUnreadableCall, recordKey } from "./call-rows.ts";
 import type { CallChange, CallPlace, JobTarget, PendingCall, StoredCall } from "./call-rows.ts";

@@ -1,6 +1,6 @@
 /** The engine in `object-calls.ts` runs methods. These types describe its process, and the calls that it takes. */
 
-import type { ShardLayout } from "../values/shard-key.ts";
+import type { ShardLayout } from "../wire/shard-key.ts";
 import type { CallContext } from "../values/call-context.ts";
 import type { PendingCall } from "./call-rows.ts";
 import type { AnyKind } from "./kind.ts";

@@ -11,7 +11,7 @@
  */
 
 import type { AnyOperation } from "../keys/transaction.ts";
-import { revisionsOfShard, shardHash } from "../values/shard-key.ts";
+import { revisionsOfShard, shardHash } from "../wire/shard-key.ts";
 import type { JobTarget } from "./call-rows.ts";
 
 export const lineDigits = 8;

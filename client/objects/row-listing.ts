@@ -1,6 +1,6 @@
 /** `rows.list` of a method: the stored rows of its object, with the changes that are not in the log yet. */
 
-import { compareAsNodes } from "../values/key-order.ts";
+import { compareAsNodes } from "../wire/key-order.ts";
 import { callError } from "./call-error.ts";
 import type { RowsOptions } from "./kind.ts";
 import type { ObjectData } from "./object-data.ts";

@@ -1,6 +1,6 @@
 /** On a keyspace with shards, the state, rows, results and lock of an object must have one shard key: `KIND/ID`. */
 
-import type { ShardLayout } from "../values/shard-key.ts";
+import type { ShardLayout } from "../wire/shard-key.ts";
 
 /** Null if the object can be stored with this layout. A keyspace without shards has no layout. */
 export function shardFitProblem(id: string, layout: ShardLayout | null): string | null {

@@ -5,7 +5,7 @@
  * reject every value that is not an object, so no old code overwrites a newer state.
  */
 
-import { isError } from "../values/realms.ts";
+import { isError } from "../wire/realms.ts";
 import type { Entry } from "../values/entry.ts";
 import { KvError, errorWith } from "../values/error.ts";
 import { isAlike } from "../values/likeness.ts";

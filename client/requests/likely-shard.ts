@@ -5,7 +5,7 @@ import {
   shardOfRevision,
   shardOfSelection,
   type ShardLayout,
-} from "../values/shard-key.ts";
+} from "../wire/shard-key.ts";
 import type { Call } from "./call.ts";
 
 const namedPath = /^\/v1\/(?:(?:kv|locks|elections)\/([^?]+)|jobs\/([^/?]+)|leases\/(\d+))/;

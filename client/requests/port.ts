@@ -4,7 +4,7 @@ import type { Call, RawRequest, Reply } from "./call.ts";
 import type { RecencyOptions, RequestOptions } from "./options.ts";
 import type { RequestLoop } from "./request-loop.ts";
 import type { Rules } from "./rules.ts";
-import type { ShardLayout } from "../values/shard-key.ts";
+import type { ShardLayout } from "../wire/shard-key.ts";
 
 export type Requests = Pick<RequestLoop, "ask" | "open" | "clusterId">;
 

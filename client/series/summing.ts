@@ -14,7 +14,7 @@
 
 import { bytesOf } from "../values/bytes.ts";
 import { badArgument, errorWith, KvError } from "../values/error.ts";
-import { shardOfKey } from "../values/shard-key.ts";
+import { shardOfKey } from "../wire/shard-key.ts";
 import { afterQuietly, elapsedMs, thisMoment, type Moment } from "../values/time.ts";
 import { CallEffect } from "../values/call-effect.ts";
 import { daySendingMsMax } from "../requests/idempotency-key.ts";

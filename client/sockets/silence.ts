@@ -1,6 +1,6 @@
 /** Why a request has got no answer, and whether it may have reached the node. */
 
-import { isError } from "../values/realms.ts";
+import { isError } from "../wire/realms.ts";
 import { isSignalBeforeRequest } from "../values/framework-signal.ts";
 
 export interface Silence {

@@ -1,6 +1,6 @@
 /** Codecs between values and bytes. */
 
-import { isError } from "./realms.ts";
+import { isError } from "../wire/realms.ts";
 import { bytesOf, strictTextOf } from "./bytes.ts";
 import { badArgument, reasonIn } from "./error.ts";
 import { jsonText, type Check } from "./read-back.ts";

@@ -1,7 +1,7 @@
 /**
  * Keys with their values, as reads return them.
  *
- * The files of this folder define what calls take and return. They send nothing, and import no other folder.
+ * The files of this folder define what calls take and return. They send nothing, and import only `wire`.
  *
  *   entry       a key with its value, its revisions and its time to live
  *   value       bytes. Text is stored as UTF-8 (`bytes.ts`).

@@ -3,7 +3,7 @@
  * `JSON.parse` and `JSON.stringify` as a string that begins with a mark.
  */
 
-import { parseJsonText } from "./json-names.ts";
+import { parseJsonText } from "../wire/json-names.ts";
 
 /** It is random, so that no stored text has it. It is made at its first use, because a Worker has no randomness while it loads. */
 let mark: string | undefined;

@@ -6,7 +6,7 @@ import { exactJson, isLargeInteger } from "./exact-json.ts";
 import { kindOf } from "./likeness.ts";
 import { lossesFoundBy, type Loss, type LossReport } from "./losses.ts";
 import { hasParts, partAt, visitParts } from "./paths.ts";
-import { hasTag, isError } from "./realms.ts";
+import { hasTag, isError } from "../wire/realms.ts";
 
 /** Adds warnings to `rules`, and changes no result. */
 export function withJsonLosses(rules: CodecRules, report: LossReport): CodecRules {

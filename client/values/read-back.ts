@@ -1,7 +1,7 @@
 /** Writes JSON, and reads it through a schema, as a later read would. */
 
 import { withDigits } from "./exact-json.ts";
-import { isError } from "./realms.ts";
+import { isError } from "../wire/realms.ts";
 
 /** Returns the output for an input, or throws. */
 export type Check<T = unknown> = (value: unknown) => T;

@@ -32,7 +32,7 @@ import { lossesFoundBy, type Loss, type LossReport } from "./losses.ts";
 import { namesOf, subjectOf, type Path } from "./paths.ts";
 import { lostUnseenParts, placesIn } from "./unseen-parts.ts";
 import { attempt, jsonText, readText, type Check } from "./read-back.ts";
-import { hasTag } from "./realms.ts";
+import { hasTag } from "../wire/realms.ts";
 
 export const exactCodecs = (report: LossReport): CodecRules => ({
   checkOptions(codec) {

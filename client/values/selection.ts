@@ -1,6 +1,6 @@
 /** A range of keys, as listings, counts, deletions, transactions and watches take it. */
 
-import { compareAsNodes } from "./key-order.ts";
+import { compareAsNodes } from "../wire/key-order.ts";
 
 /**
  * Keys are ordered by their UTF-8 bytes. A key has to match all given parts. Without any part, all keys

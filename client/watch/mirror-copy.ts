@@ -3,7 +3,7 @@
 import type { ClusterPin } from "../requests/cluster-pin.ts";
 import type { Entry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
-import { compareAsNodes } from "../values/key-order.ts";
+import { compareAsNodes } from "../wire/key-order.ts";
 
 /** The form in which a mirror shows keys and entries. A typed store decodes values and leaves out its prefix. */
 export interface MirrorView<E> {

@@ -22,7 +22,7 @@ import { MirrorCopy, type MirrorChange, type MirrorView, type Step } from "./mir
 import type { CallOptions } from "../requests/options.ts";
 import type { Requests } from "../requests/port.ts";
 import type { Selection } from "../values/selection.ts";
-import { shardOfRevision } from "../values/shard-key.ts";
+import { shardOfRevision } from "../wire/shard-key.ts";
 import { afterQuietly, pause } from "../values/time.ts";
 import { watchPath } from "./watch.ts";
 import { WatchPlace, type ChangeJson } from "./watch-place.ts";

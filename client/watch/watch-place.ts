@@ -3,7 +3,7 @@
 import { ClusterPin } from "../requests/cluster-pin.ts";
 import { areRevisions } from "../keys/listing.ts";
 import type { JsonEntry } from "../values/entry.ts";
-import { shardOfRevision } from "../values/shard-key.ts";
+import { shardOfRevision } from "../wire/shard-key.ts";
 
 export interface ChangeJson extends JsonEntry {
   readonly type: "put" | "delete" | "expire";

@@ -13,7 +13,7 @@ import { offAbort, onAbort } from "../values/abort-listeners.ts";
 import type { Call } from "../requests/call.ts";
 import { likelyShardOf } from "../requests/likely-shard.ts";
 import type { RequestChannel, Requests } from "../requests/port.ts";
-import type { ShardLayout } from "../values/shard-key.ts";
+import type { ShardLayout } from "../wire/shard-key.ts";
 
 /** Returns the only shard of a client or a watch. Null if it has all shards. */
 export type OnlyShard = (layout: ShardLayout) => number | null;

@@ -1,6 +1,6 @@
 /** The children that get each kind of hidden row. A kind without a rule stops the split, because its rows might be lost. */
 
-import { revisionsOfShard, shardOfSelection } from "../../client/values/shard-key.ts";
+import { revisionsOfShard, shardOfSelection } from "../../client/wire/shard-key.ts";
 import { dueKey, groupLanes } from "../../server/state/commands/job-rows.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { IndexList, StoredIndex } from "../../server/state/indexes/index-list.ts";

@@ -1,7 +1,7 @@
 /** Writes the backups of the children of one parent, in one pass over its rows. */
 
 import { Buffer } from "node:buffer";
-import { revisionsOfShard, shardOfRevision } from "../../client/values/shard-key.ts";
+import { revisionsOfShard, shardOfRevision } from "../../client/wire/shard-key.ts";
 import { StartError } from "../../node/process/exit.ts";
 import { must } from "../../server/base/assert.ts";
 import { defaultLimits } from "../../server/limits.ts";

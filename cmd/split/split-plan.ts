@@ -1,7 +1,7 @@
 /** Checks the flags of a split against its backup, without reading any row. */
 
 import { createHash } from "node:crypto";
-import { shardDepthDefault, shardOfKey, type ShardLayout } from "../../client/values/shard-key.ts";
+import { shardDepthDefault, shardOfKey, type ShardLayout } from "../../client/wire/shard-key.ts";
 import type { DiskPlace } from "../../node/directory/group-directory.ts";
 import { StartError, UsageError } from "../../node/process/exit.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";

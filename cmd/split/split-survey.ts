@@ -1,6 +1,6 @@
 /** Collects what a split has to say about its data. A *problem* would make data unreachable, and stops the split. */
 
-import { shardKeyOf, type ShardLayout } from "../../client/values/shard-key.ts";
+import { shardKeyOf, type ShardLayout } from "../../client/wire/shard-key.ts";
 import { quotaBytesMin } from "../../server/features/keyspaces/placement/decisions.ts";
 import { shardsPhrase } from "../../server/features/keyspaces/placement/phrases.ts";
 import type { Row } from "../../server/state/commands/row.ts";

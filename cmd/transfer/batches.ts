@@ -1,7 +1,7 @@
 /** Collects keys and stores them: in transactions, or with shards or `--if-absent` in one batch of calls for each shard. */
 
 import { Buffer } from "node:buffer";
-import { shardOfKey, type ShardLayout } from "../../client/values/shard-key.ts";
+import { shardOfKey, type ShardLayout } from "../../client/wire/shard-key.ts";
 import { operationJson } from "../../server/features/keys/transaction-request.ts";
 import { sendTransaction } from "../../server/features/keys/transaction.ts";
 import { operationsMax } from "../../server/state/commands/transaction.ts";

@@ -4,7 +4,7 @@
  * instants are a consistent cut (`export-cut.ts`).
  */
 
-import { shardOfKey, shardOfSelection } from "../../client/values/shard-key.ts";
+import { shardOfKey, shardOfSelection } from "../../client/wire/shard-key.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { readSeriesNames } from "../../server/features/series/commands.ts";
 import { counted } from "../../server/store/format/counted.ts";

@@ -9,7 +9,7 @@
 
 import { createReadStream, statSync } from "node:fs";
 import { nameOfDefault } from "../../client/keyspaces/keyspace-name.ts";
-import type { ShardLayout } from "../../client/values/shard-key.ts";
+import type { ShardLayout } from "../../client/wire/shard-key.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { exitCodeOf, exitCodes, StartError, UsageError } from "../../node/process/exit.ts";

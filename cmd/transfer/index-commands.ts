@@ -4,7 +4,7 @@ import { sendOperation } from "../../server/api/operations/sending.ts";
 import { creationCommand } from "../../server/features/indexes/index-text.ts";
 import { listIndexes } from "../../server/features/indexes/operations.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
-import { shardOfSelection } from "../../client/values/shard-key.ts";
+import { shardOfSelection } from "../../client/wire/shard-key.ts";
 import type { RemoteStore } from "../remote/remote-store.ts";
 
 /** The lines about all indexes that can have keys with the prefix `exported`. */

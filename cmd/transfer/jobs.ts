@@ -5,7 +5,7 @@
  * stay unchanged.
  */
 
-import { shardKeyOfPrefix, type ShardLayout } from "../../client/values/shard-key.ts";
+import { shardKeyOfPrefix, type ShardLayout } from "../../client/wire/shard-key.ts";
 import { countJobs } from "../../server/features/jobs/operations.ts";
 import { isNewerSchedule } from "../../server/features/jobs/schedules.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";

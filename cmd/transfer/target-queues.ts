@@ -1,6 +1,6 @@
 /** The queues of the cluster into which an import stores jobs. */
 
-import type { ShardLayout } from "../../client/values/shard-key.ts";
+import type { ShardLayout } from "../../client/wire/shard-key.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { olderNodeText } from "../../server/features/jobs/job-text.ts";
 import { getSteps } from "../../server/features/jobs/step-operations.ts";

@@ -8,7 +8,7 @@ import { placeOfRecordKey, tombstone } from "../../client/objects/call-rows.ts";
 import { kindForm } from "../../client/objects/object-id.ts";
 import { shardFitProblem } from "../../client/objects/shard-fit.ts";
 import { looksLikeState } from "../../client/objects/stored-state.ts";
-import type { ShardLayout } from "../../client/values/shard-key.ts";
+import type { ShardLayout } from "../../client/wire/shard-key.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { listed } from "./entry.ts";
 

@@ -6,7 +6,7 @@
  * The queue of the failed jobs has one more segment, so it may fit. Its jobs are stored then, and a note names them.
  */
 
-import type { ShardLayout } from "../../client/values/shard-key.ts";
+import type { ShardLayout } from "../../client/wire/shard-key.ts";
 import { jobResultKey, jobValueKey, scheduleLane } from "../../server/state/commands/job-rows.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";

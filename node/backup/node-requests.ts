@@ -1,7 +1,7 @@
 /** The requests that backups and restores send to other nodes through the relay. */
 
 import { Buffer } from "node:buffer";
-import { isBytes } from "../../client/values/realms.ts";
+import { isBytes } from "../../client/wire/realms.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import type { Relay, RelayedAnswer, RelayResult } from "../../server/replica/relay/relay.ts";
 

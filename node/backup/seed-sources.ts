@@ -1,6 +1,6 @@
 /** The sources from which a node restores a shard: an uploaded backup, a replica that it has, or no data. */
 
-import type { ShardLayout } from "../../client/values/shard-key.ts";
+import type { ShardLayout } from "../../client/wire/shard-key.ts";
 import type { SourceEnd } from "../../server/features/keyspaces/health/copies.ts";
 import { layoutPhrase } from "../../server/features/keyspaces/placement/phrases.ts";
 import { restoreConflict } from "../../server/features/keyspaces/placement/restoring.ts";

@@ -1,6 +1,6 @@
 /** Exceptions in code that serves one request, stream or connection. Each is a bug, and the node continues. */
 
-import { isError } from "../../client/values/realms.ts";
+import { isError } from "../../client/wire/realms.ts";
 import { AssertionError } from "../../server/base/assert.ts";
 import { withoutTokens } from "../../server/store/failure.ts";
 import type { Log } from "../process/log.ts";

@@ -1,7 +1,7 @@
 /** The last line and the exit code of a process that cannot continue. */
 
 import { dirname } from "node:path";
-import { isError } from "../../client/values/realms.ts";
+import { isError } from "../../client/wire/realms.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
 import { CommitLost } from "../../server/replica/loop/lost-commit.ts";
 import { ExcludedFeatures } from "../../server/replica/members/features.ts";

@@ -5,7 +5,7 @@
  */
 
 import { X509Certificate } from "node:crypto";
-import { isError } from "../../client/values/realms.ts";
+import { isError } from "../../client/wire/realms.ts";
 import { UsageError } from "./exit.ts";
 
 /** Returns the content to use now, as `ReloadedFiles.reload` does. */

@@ -4,7 +4,7 @@ import { KvError, type Client } from "../../client/client.ts";
 import { keyOfObject } from "../../client/objects/object-run.ts";
 import { stateIn, type StateReader } from "../../client/objects/stored-state.ts";
 import type { OfAnyRelease } from "../../client/values/released-type.ts";
-import { shardOfRevision } from "../../client/values/shard-key.ts";
+import { shardOfRevision } from "../../client/wire/shard-key.ts";
 
 export interface ObjectChange<S> {
   readonly id: string;

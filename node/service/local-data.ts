@@ -5,7 +5,7 @@ import type { Client } from "../../client/client.ts";
 import { FetchedData } from "../../client/objects/fetched-data.ts";
 import type { ObjectData, RowRange, StoredRow } from "../../client/objects/object-data.ts";
 import type { ObjectHost } from "../../client/objects/object-host.ts";
-import { shardOfKey } from "../../client/values/shard-key.ts";
+import { shardOfKey } from "../../client/wire/shard-key.ts";
 import { layoutOf, type FoundKeyspace } from "../../server/state/catalog/catalog-table.ts";
 import type { Shard } from "../../server/state/catalog/catalog.ts";
 import { deadlinesMax } from "../../server/state/rows/deadlines.ts";

@@ -1,7 +1,7 @@
 /** The objects of this node for clients over HTTP, who must not see the errors of the methods. */
 
 import { Buffer } from "node:buffer";
-import { isError } from "../../client/values/realms.ts";
+import { isError } from "../../client/wire/realms.ts";
 import type { OnceCall } from "../../client/objects/object-host.ts";
 import { failureOf } from "../outbound/answers.ts";
 import type { Failure } from "../../server/store/failure.ts";

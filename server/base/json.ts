@@ -1,6 +1,6 @@
 /** Reads JSON that may contain anything. A value is unknown until it is checked. */
 
-import { parseJsonText } from "../../client/values/json-names.ts";
+import { parseJsonText } from "../../client/wire/json-names.ts";
 
 const decoder = new TextDecoder("utf-8", { fatal: true });
 

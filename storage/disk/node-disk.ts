@@ -17,7 +17,7 @@ import {
   type StatsFs,
 } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { isError } from "../../client/values/realms.ts";
+import { isError } from "../../client/wire/realms.ts";
 import { unknownDiskBytes } from "../../server/base/disk-size.ts";
 import { syncUrgently } from "./background-sync.ts";
 import { isUnsupported, syncDirectory } from "./directory-sync.ts";

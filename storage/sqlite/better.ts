@@ -1,7 +1,7 @@
 /** SQLite driver for Node.js, Deno and the macOS executable, with the package `better-sqlite3`. */
 
 import type Database from "better-sqlite3";
-import { isBytes } from "../../client/values/realms.ts";
+import { isBytes } from "../../client/wire/realms.ts";
 import { driverOf } from "./native.ts";
 import { errorOfAddon, ownAddonOptions } from "./own-addon.ts";
 import {

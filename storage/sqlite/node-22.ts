@@ -4,7 +4,7 @@
  */
 
 import type { DatabaseSync, StatementSync } from "node:sqlite";
-import { isBytes } from "../../client/values/realms.ts";
+import { isBytes } from "../../client/wire/realms.ts";
 import type { NativeDatabase, NativeStatement } from "./native.ts";
 import type { SqliteValue } from "./port.ts";
 

@@ -1,7 +1,7 @@
 /** SQLite driver for Node.js without the package `better-sqlite3`, with the built-in module `node:sqlite`. */
 
 import type { DatabaseSync } from "node:sqlite";
-import { isError } from "../../client/values/realms.ts";
+import { isError } from "../../client/wire/realms.ts";
 import { driverOf } from "./native.ts";
 import { hasFaults, repaired } from "./node-22.ts";
 import { asSqliteError, checkRow, SqliteError, type SqliteDriver } from "./port.ts";

@@ -13,7 +13,7 @@
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import type BetterDatabase from "better-sqlite3";
-import { isError } from "../../client/values/realms.ts";
+import { isError } from "../../client/wire/realms.ts";
 import type { SqliteDriver } from "./port.ts";
 
 /** Neither the runtime nor an installed package has an SQLite that works. The message says what to install. */

@@ -12,7 +12,7 @@
 
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { isError } from "../../client/values/realms.ts";
+import { isError } from "../../client/wire/realms.ts";
 import { noiseOf } from "../disk/filler-file.ts";
 import { isNoRoom, lacksInodes } from "../disk/no-room.ts";
 import { NodeDisk } from "../disk/node-disk.ts";

@@ -1,6 +1,6 @@
 /** A row of the table `request`: its columns, its checksum, and the statements for it. */
 
-import { isBytes } from "../../client/values/realms.ts";
+import { isBytes } from "../../client/wire/realms.ts";
 import { crc32After, sumField, sumText } from "../../server/base/checksum.ts";
 import type { RequestRecord } from "../../server/state/keys/stored-requests.ts";
 import type { SqliteDatabase, SqliteRow, SqliteValue } from "../sqlite/port.ts";

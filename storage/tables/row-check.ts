@@ -1,6 +1,6 @@
 /** Reads and verifies rows: one row, or all rows of a database. */
 
-import { isBytes } from "../../client/values/realms.ts";
+import { isBytes } from "../../client/wire/realms.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { Index } from "../../server/raft/entry.ts";
 import type { RowBatch, StateDigest } from "../../server/state/keys/port.ts";

@@ -15,7 +15,7 @@
 import { openSync, readSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { crc32 } from "node:zlib";
-import { isBytes } from "../../client/values/realms.ts";
+import { isBytes } from "../../client/wire/realms.ts";
 import { syncDirectory } from "../disk/directory-sync.ts";
 import { closeKeepingLocks } from "../disk/held-files.ts";
 import {

@@ -12,7 +12,7 @@ import {
 } from "../../client/objects/call-rows.ts";
 import { deliverOutgoing } from "../../client/objects/delivery.ts";
 import { KvError } from "../../client/values/error.ts";
-import { shardKeyOf } from "../../client/values/shard-key.ts";
+import { shardKeyOf } from "../../client/wire/shard-key.ts";
 
 const kind = { name: "account", sendsTo: ["{mail}"] };
 const place = { kind: "account", id: "ada", type: "outgoing", name: "7" } as const;

@@ -6,7 +6,7 @@ import { json, type ConnectOptions } from "../../client/client.ts";
 import { newRules } from "../../client/edition.ts";
 import { filterOfRepeats } from "../../client/indexes/repeated-keys.ts";
 import { KvError } from "../../client/values/error.ts";
-import { revisionsOfShard } from "../../client/values/shard-key.ts";
+import { revisionsOfShard } from "../../client/wire/shard-key.ts";
 import { must } from "../../server/base/assert.ts";
 import { fakeClient } from "./fake-server.ts";
 import { allOf } from "./store.ts";

@@ -9,7 +9,7 @@ import {
   shardKeyOfSelection,
   shardOfKey,
   shardOfRevision,
-} from "../../client/values/shard-key.ts";
+} from "../../client/wire/shard-key.ts";
 
 test("the shard key is the first segments that are not empty, or the text in braces", () => {
   for (const [key, ...byDepth] of [

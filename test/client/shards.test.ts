@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, text, type Client } from "../../client/client.ts";
 import { likelyShardOf } from "../../client/requests/likely-shard.ts";
-import { revisionsOfShard, shardOfKey } from "../../client/values/shard-key.ts";
+import { revisionsOfShard, shardOfKey } from "../../client/wire/shard-key.ts";
 import { simulateTime } from "../fake-time.ts";
 import { BatchStore, itemsIn } from "./batch-server.ts";
 import { kvErrorOf } from "./errors.ts";

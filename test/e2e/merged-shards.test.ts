@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { shardOfKey, shardOfRevision } from "../../client/values/shard-key.ts";
+import { shardOfKey, shardOfRevision } from "../../client/wire/shard-key.ts";
 import { must } from "../../server/base/assert.ts";
 import { Cluster, type ClusterNode } from "./cluster.ts";
 import { createKeyspaceAt, movesEnded, shardsAt } from "./keyspaces.ts";

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { shardOfKey } from "../../client/values/shard-key.ts";
+import { shardOfKey } from "../../client/wire/shard-key.ts";
 import { Cluster, formationMs } from "./cluster.ts";
 import { createKeyspaceAt, kvProcessAt, outcomeAt, shardsAt } from "./keyspaces.ts";
 import { scenario, shared, type Scope } from "./scope.ts";

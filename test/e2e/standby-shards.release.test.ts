@@ -3,7 +3,7 @@
 import { cpSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { shardOfKey, shardOfRevision } from "../../client/values/shard-key.ts";
+import { shardOfKey, shardOfRevision } from "../../client/wire/shard-key.ts";
 import { Cluster, formationMs, memberSpecOf, type ClusterNode } from "./cluster.ts";
 import { Injection, whyNoInjection } from "./injection.ts";
 import { createKeyspaceAt, movesEnded, shardsAt } from "./keyspaces.ts";

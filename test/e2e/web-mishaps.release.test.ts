@@ -4,7 +4,7 @@ import type { Page } from "playwright-core";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { callWrites, tombstone } from "../../client/objects/call-rows.ts";
-import { shardOfKey } from "../../client/values/shard-key.ts";
+import { shardOfKey } from "../../client/wire/shard-key.ts";
 import { lacksProgram } from "../harness/skipped.ts";
 import { Cluster } from "./cluster.ts";
 import { createKeyspaceAt } from "./keyspaces.ts";

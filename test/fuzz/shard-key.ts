@@ -2,11 +2,7 @@
 
 import * as assert from "uvu/assert";
 import { isSelected } from "../../client/values/selection.ts";
-import {
-  shardKeyOf,
-  shardKeyOfPrefix,
-  shardKeyOfSelection,
-} from "../../client/values/shard-key.ts";
+import { shardKeyOf, shardKeyOfPrefix, shardKeyOfSelection } from "../../client/wire/shard-key.ts";
 import { afterPrefix } from "../../server/state/commands/key-range.ts";
 import type { Tape } from "./tape.ts";
 

@@ -5,7 +5,7 @@
 
 import * as assert from "uvu/assert";
 import type { Client, Kind } from "../../client/client.ts";
-import { shardOfKey } from "../../client/values/shard-key.ts";
+import { shardOfKey } from "../../client/wire/shard-key.ts";
 import { Pace } from "../e2e/pace.ts";
 import { until } from "../e2e/wait.ts";
 import { patience } from "../faults/form.ts";

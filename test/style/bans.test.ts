@@ -61,7 +61,7 @@ const bans: readonly Ban[] = [
     except: /^storage\/disk\/(?:file|background)-sync\.ts$/,
   },
   {
-    what: "fails in Jest or with jsdom; use client/values/realms.ts",
+    what: "fails in Jest or with jsdom; use client/wire/realms.ts",
     pattern: /\binstanceof\s+(?:Uint8Array|Error)\b/g,
     where: /^(?:node|server|storage)\//,
   },

@@ -67,26 +67,20 @@ const table: readonly Rule[] = [
     may: [
       ...["server/", "hono", "@msgpack/msgpack", "@bufbuild/protobuf", "node:"],
       ...["valibot", "@valibot/to-json-schema", "string-width", "croner"],
-      // Nodes and clients must agree on the shard of each key, and on the end of a prefix.
-      "client/values/shard-key.ts",
-      "client/values/key-order.ts",
-      // The client needs these checks too, and imports only itself.
-      "client/values/realms.ts",
-      "client/values/json-names.ts",
-      // Nodes and workers share the form of the records of steps.
-      "client/values/step-records.ts",
+      // Nodes and clients must agree on these rules, and the client imports only itself.
+      "client/wire/",
     ],
   },
   {
     from: "storage/sqlite/open.ts",
     // The computed name is `better-sqlite3`, which must stay out of bundles.
-    may: ["storage/sqlite/", "client/values/realms.ts", "node:", "better-sqlite3", "(computed)"],
+    may: ["storage/sqlite/", "client/wire/realms.ts", "node:", "better-sqlite3", "(computed)"],
   },
   {
     from: "storage/",
     may: [
       "storage/",
-      "client/values/realms.ts",
+      "client/wire/realms.ts",
       "server/state/",
       "server/base/assert.ts",
       "server/base/checksum.ts",
@@ -263,6 +257,7 @@ const labRooms: Readonly<Record<string, readonly string[]>> = {
 
 /** Files beside the rooms, such as `client/client.ts`, put the rooms together. Only adapters import them. */
 const clientRooms: Readonly<Record<string, readonly string[]>> = {
+  "client/wire/": [],
   "client/values/": [],
   "client/sockets/": ["client/values/"],
   "client/requests/": ["client/values/", "client/sockets/"],
@@ -323,7 +318,8 @@ function roomViolations({ path, text }: SourceFile): string[] {
   const all = { ...storageRooms, ...shellRooms, ...clientRooms, ...labRooms };
   const room = Object.keys(all).find((start) => path.startsWith(start));
   if (room === undefined) return [];
-  const may = [room, ...(all[room] ?? [])];
+  // Every room of the client may use the rules that it shares with the nodes.
+  const may = [room, "client/wire/", ...(all[room] ?? [])];
   const top = room.slice(0, room.indexOf("/") + 1);
   return importsOf(text)
     .map(({ specifier, line }) => ({ to: target(path, specifier), line }))

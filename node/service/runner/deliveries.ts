@@ -13,7 +13,7 @@ import {
 import { deliverOutgoing } from "../../../client/objects/delivery.ts";
 import type { AnyKind } from "../../../client/objects/kind.ts";
 import { keyOfObject } from "../../../client/objects/object-run.ts";
-import { shardOfKey, type ShardLayout } from "../../../client/values/shard-key.ts";
+import { shardOfKey, type ShardLayout } from "../../../client/wire/shard-key.ts";
 import { JobLines } from "./job-lines.ts";
 
 export class Deliveries {

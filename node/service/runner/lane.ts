@@ -19,7 +19,7 @@ import {
   type CallLane,
 } from "../../../client/objects/call-rows.ts";
 import type { AnyKind } from "../../../client/objects/kind.ts";
-import { compareAsNodes } from "../../../client/values/key-order.ts";
+import { compareAsNodes } from "../../../client/wire/key-order.ts";
 import type { Clock, Timer } from "../../../server/ports.ts";
 import type { RunnerLog } from "./runner-log.ts";
 import type { CallTries, DueCall } from "./call-tries.ts";

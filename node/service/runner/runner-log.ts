@@ -1,7 +1,7 @@
 /** The lines of the log about pending calls. Their number is limited, because one mistake may make every call fail. */
 
 import { inspect } from "node:util";
-import { isError } from "../../../client/values/realms.ts";
+import { isError } from "../../../client/wire/realms.ts";
 import { KvError } from "../../../client/client.ts";
 import type { Clock } from "../../../server/ports.ts";
 

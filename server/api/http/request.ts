@@ -18,7 +18,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { isBytes } from "../../../client/values/realms.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
 import type { Admission, Lane } from "./admission.ts";
 import type { AdmissionLimit } from "./admission-limit.ts";
 import {

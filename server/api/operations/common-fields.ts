@@ -2,7 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import * as v from "valibot";
-import { isBytes } from "../../../client/values/realms.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
 import { requestKeyBytesMax, waitMsMax } from "../../state/commands/command.ts";
 import { contentTypeBytesMax, keyBytesMax } from "../../state/commands/row.ts";
 import { badRequest } from "../../store/failure.ts";

@@ -1,6 +1,6 @@
 /** Checks a request by the fields of its operation, and runs the operation. */
 
-import { isBytes } from "../../../client/values/realms.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
 import { defaultKeyspace } from "../../state/catalog/catalog.ts";
 import { badRequest, type Failure, type Result } from "../../store/failure.ts";
 import {

@@ -3,8 +3,8 @@
  * shard, because the store of that shard checks all of them (`server/app/keyspaces/shard-store.ts`).
  */
 
-import { isBytes } from "../../../client/values/realms.ts";
-import type { ShardLayout } from "../../../client/values/shard-key.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
+import type { ShardLayout } from "../../../client/wire/shard-key.ts";
 import type { Limits } from "../../limits.ts";
 import type { Clock } from "../../ports.ts";
 import type { Failure } from "../../store/failure.ts";

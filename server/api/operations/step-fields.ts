@@ -7,7 +7,7 @@ import {
   stepNameBytesMax,
   stepValueBytesMax,
   type StepRecord,
-} from "../../../client/values/step-records.ts";
+} from "../../../client/wire/step-records.ts";
 import type { AppendStepOperation } from "../../state/commands/transaction.ts";
 import { lineOf } from "../../state/jobs/step-pages.ts";
 import { badRequest, type Failure } from "../../store/failure.ts";

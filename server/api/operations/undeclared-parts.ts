@@ -7,7 +7,7 @@
  *   body         A write takes a body only if it declares one, or has `ignoresUnrelatedJson`. `input.ts` checks the fields of a declared body.
  */
 
-import { isBytes } from "../../../client/values/realms.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
 import { defaultKeyspace } from "../../state/catalog/catalog.ts";
 import { badRequest, notImplemented, shownName, type Failure } from "../../store/failure.ts";
 import { clusterIdHeader } from "../access/cluster-guard.ts";

@@ -14,8 +14,8 @@
  * is not of one instant, so it has the revision of each shard.
  */
 
-import { isBytes } from "../../../client/values/realms.ts";
-import { shardOfRevision } from "../../../client/values/shard-key.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
+import { shardOfRevision } from "../../../client/wire/shard-key.ts";
 import {
   isCutOff,
   isFailureCode,

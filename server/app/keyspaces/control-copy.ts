@@ -14,7 +14,7 @@
 
 import { Buffer } from "node:buffer";
 import * as v from "valibot";
-import { isBytes } from "../../../client/values/realms.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
 import { tokenKeyStart, type TokenTable } from "../../api/access/token-table.ts";
 import { decodeJson } from "../../base/json.ts";
 import { neverAborted } from "../../base/never-aborted.ts";

@@ -22,8 +22,8 @@
  * list of replicas only costs attempts, because a node without a serving replica rejects the request.
  */
 
-import { isBytes } from "../../../client/values/realms.ts";
-import { shardOfKey } from "../../../client/values/shard-key.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
+import { shardOfKey } from "../../../client/wire/shard-key.ts";
 import type { OwnShard } from "../key-shortcut.ts";
 import { passedGate } from "../../api/access/gate.ts";
 import { KeyspaceGate } from "../../api/access/keyspace-gate.ts";

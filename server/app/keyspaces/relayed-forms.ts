@@ -1,7 +1,7 @@
 /** Converts requests and answers between their forms in the HTTP interface and in the relay. */
 
 import { Buffer } from "node:buffer";
-import { isBytes } from "../../../client/values/realms.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
 import { HeaderFields } from "../../api/http/head.ts";
 import { BodyPieces } from "../../api/http/pieces.ts";
 import { shardHeader } from "../../api/operations/keyspace-request.ts";

@@ -5,7 +5,7 @@ import {
   shardOfRevision,
   shardOfSelection,
   type ShardLayout,
-} from "../../../client/values/shard-key.ts";
+} from "../../../client/wire/shard-key.ts";
 import { targetValues } from "../../api/operations/input.ts";
 import type { KeyspaceRequest } from "../../api/operations/keyspace-request.ts";
 import type { HttpOperation, OperationAnswer } from "../../api/operations/operation.ts";

@@ -9,7 +9,7 @@ import {
   shardOfKey,
   shardOfRevision,
   shardOfShardKey,
-} from "../../../client/values/shard-key.ts";
+} from "../../../client/wire/shard-key.ts";
 import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
 import { firstKey } from "../../state/commands/key-range.ts";
 import type { TransactionCommand } from "../../state/commands/transaction.ts";

@@ -2,7 +2,7 @@
 
 import * as v from "valibot";
 import { booleanField } from "../../api/operations/common-fields.ts";
-import { shardOfRevision } from "../../../client/values/shard-key.ts";
+import { shardOfRevision } from "../../../client/wire/shard-key.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { plainKind } from "../../api/operations/answer-kinds.ts";
 import { answerBytesTypes } from "../../api/operations/byte-types.ts";

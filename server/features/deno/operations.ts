@@ -4,7 +4,7 @@
  */
 
 import * as v from "valibot";
-import { isBytes } from "../../../client/values/realms.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
 import { otherCluster } from "../../api/access/cluster-guard.ts";
 import type { GateAnswer } from "../../api/access/gate.ts";
 import { idempotencyOf } from "../../api/headers.ts";

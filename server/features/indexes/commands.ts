@@ -1,7 +1,7 @@
 /** The command `index`. A value is JSON if it can be, and otherwise text. */
 
 import * as v from "valibot";
-import { textAfterPrefix } from "../../../client/values/key-order.ts";
+import { textAfterPrefix } from "../../../client/wire/key-order.ts";
 import { answeredWith } from "../../api/operations/answer-kinds.ts";
 import {
   ownCommand,

@@ -3,7 +3,7 @@
  * only that shard has the index. A query fails if it fails on one shard, so it never returns a part.
  */
 
-import { shardOfSelection, type ShardLayout } from "../../../client/values/shard-key.ts";
+import { shardOfSelection, type ShardLayout } from "../../../client/wire/shard-key.ts";
 import type { Arrived } from "../../api/operations/operation.ts";
 import type { RowSource } from "../../api/operations/row-listing.ts";
 import type { AllShards } from "../../api/operations/shard-concern.ts";

@@ -6,7 +6,7 @@
  * characters, which is half of the limit for the head of a request.
  */
 
-import { shardHash } from "../../../client/values/shard-key.ts";
+import { shardHash } from "../../../client/wire/shard-key.ts";
 import { entryRange } from "../../state/indexes/index-view.ts";
 import { badRequest, type Failure } from "../../store/failure.ts";
 import type { IndexQuery } from "../../store/indexes.ts";

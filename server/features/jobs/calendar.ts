@@ -1,7 +1,7 @@
 /** The times of a schedule. croner has the calendar, and the runtime the time zones. Only a node calls this, never `apply`. */
 
 import { Cron } from "croner";
-import { isError } from "../../../client/values/realms.ts";
+import { isError } from "../../../client/wire/realms.ts";
 import { invalidValue, shownValue, badRequest, type Failure } from "../../store/failure.ts";
 
 export type Timing =

@@ -1,7 +1,7 @@
 /** `/v1/jobs` and `job`: jobs that one program adds and another one does (`job-queues.ts`). */
 
 import * as v from "valibot";
-import { shardKeyOfPrefix } from "../../../client/values/shard-key.ts";
+import { shardKeyOfPrefix } from "../../../client/wire/shard-key.ts";
 import { jsonKind, readKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
 import {

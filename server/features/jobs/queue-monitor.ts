@@ -15,7 +15,7 @@ import { duePrefix, failedQueue } from "../../state/commands/job-rows.ts";
 import type { JobEndTally } from "../../state/rows/job-ends.ts";
 import type { JobReplica } from "../../store/job-surroundings.ts";
 import type { Store } from "../../store/store.ts";
-import { shardKeyOf } from "../../../client/values/shard-key.ts";
+import { shardKeyOf } from "../../../client/wire/shard-key.ts";
 import { EndedJobs, type EndedFigures } from "./ended-jobs.ts";
 import { local } from "./queue-lanes.ts";
 import { indexedQueues, isIndexed, requestedQueues } from "./queue-names.ts";

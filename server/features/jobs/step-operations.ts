@@ -6,7 +6,7 @@ import {
   stepProblems,
   summariesOf,
   type StepRecord,
-} from "../../../client/values/step-records.ts";
+} from "../../../client/wire/step-records.ts";
 import { jsonKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand } from "../../api/operations/command.ts";
 import { jobIdField } from "../../api/operations/job-fields.ts";

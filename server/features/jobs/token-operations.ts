@@ -1,7 +1,7 @@
 /** Requests and commands that name a job by its token: they finish it, renew its lease, suspend it, or give it back. */
 
 import * as v from "valibot";
-import { waitNamesMax } from "../../../client/values/step-records.ts";
+import { waitNamesMax } from "../../../client/wire/step-records.ts";
 import { writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand } from "../../api/operations/command.ts";
 import { booleanField, listField, pauseField } from "../../api/operations/common-fields.ts";

@@ -12,7 +12,7 @@
  * Only writes whose results have no values are allowed, so that the answer is small.
  */
 
-import { isBytes } from "../../../client/values/realms.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
 import type { HttpAnswer, RequestHead } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { runOperation, targetValues } from "../../api/operations/input.ts";

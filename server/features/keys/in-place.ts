@@ -4,7 +4,7 @@
  */
 
 import * as v from "valibot";
-import { isBytes } from "../../../client/values/realms.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
 import type { HttpAnswer } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { anyBytesTypes } from "../../api/operations/byte-types.ts";

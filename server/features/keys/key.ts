@@ -7,7 +7,7 @@
  */
 
 import * as v from "valibot";
-import { isBytes } from "../../../client/values/realms.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
 import {
   conditionsOf,
   failedCondition,

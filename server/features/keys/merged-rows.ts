@@ -1,7 +1,7 @@
 /** The rows of all shards of a keyspace, which listings read in place of a store. */
 
 import { Buffer } from "node:buffer";
-import { shardKeyOfSelection } from "../../../client/values/shard-key.ts";
+import { shardKeyOfSelection } from "../../../client/wire/shard-key.ts";
 import type { Arrived } from "../../api/operations/operation.ts";
 import type { AllShards } from "../../api/operations/shard-concern.ts";
 import { mergedCount } from "../../api/shards/merged-count.ts";

@@ -10,7 +10,7 @@
  *     again, which finds the replicas of that time, or names the shard that fails.
  */
 
-import { shardOfRevision } from "../../../client/values/shard-key.ts";
+import { shardOfRevision } from "../../../client/wire/shard-key.ts";
 import { isByLine, streamed } from "../../api/event-stream.ts";
 import { accepts } from "../../api/headers.ts";
 import type { Arrived } from "../../api/operations/operation.ts";

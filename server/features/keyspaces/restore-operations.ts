@@ -1,7 +1,7 @@
 /** The operations that restore one keyspace into a running cluster, and the command `keyspace restore`. */
 
 import * as v from "valibot";
-import { shardDepthDefault } from "../../../client/values/shard-key.ts";
+import { shardDepthDefault } from "../../../client/wire/shard-key.ts";
 import { plainKind } from "../../api/operations/answer-kinds.ts";
 import { anyBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";

@@ -1,11 +1,7 @@
 /** `GET /keyspaces/NAME/v1/shards`: the map by which a client sends each request to the leader of its shard. */
 
 import * as v from "valibot";
-import {
-  shardDepthDefault,
-  shardKeyOf,
-  shardOfShardKey,
-} from "../../../client/values/shard-key.ts";
+import { shardDepthDefault, shardKeyOf, shardOfShardKey } from "../../../client/wire/shard-key.ts";
 import { jsonKind } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import {

@@ -1,6 +1,6 @@
 /** Reads the fields of a decoded message, and checks the type and the range of each. */
 
-import { isBytes } from "../../../client/values/realms.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
 import { keptBytes } from "../../state/commands/msgpack.ts";
 import { index, term, type Index, type Term } from "../../raft/entry.ts";
 import { payloadBytesMax } from "./frame.ts";

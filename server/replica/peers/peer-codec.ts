@@ -8,7 +8,7 @@
  */
 
 import { Decoder, Encoder } from "@msgpack/msgpack";
-import { isError } from "../../../client/values/realms.ts";
+import { isError } from "../../../client/wire/realms.ts";
 import {
   entryDataBytesMax,
   MessageFields,

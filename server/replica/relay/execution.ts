@@ -1,6 +1,6 @@
 /** The executor's side of one exchange: it collects the request, executes it, and sends the answer. */
 
-import { isBytes } from "../../../client/values/realms.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
 import { assert } from "../../base/assert.ts";
 import type { RelayLoad } from "./load.ts";
 import type { RelayRequestHead } from "../../protocol/relay-message.ts";

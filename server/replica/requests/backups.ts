@@ -7,7 +7,7 @@
  * pages of the data may be half empty, and have indexes that a backup lacks. So the node begins a backup that seems too large.
  */
 
-import type { ShardLayout } from "../../../client/values/shard-key.ts";
+import type { ShardLayout } from "../../../client/wire/shard-key.ts";
 import type { BackupLevel, BackupBody } from "../../store/backup.ts";
 import { CutOff, staleFailure, type Failure, type Result } from "../../store/failure.ts";
 import type { Replica } from "../loop/replica.ts";

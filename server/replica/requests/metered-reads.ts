@@ -1,6 +1,6 @@
 /** Keeps a query within the allowance of its read, and counts the bytes of its result (`server/store/response-budget.ts`). */
 
-import { isBytes } from "../../../client/values/realms.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
 import { unreachable, assert } from "../../base/assert.ts";
 import type { Query, QueryResult } from "../../state/commands/command.ts";
 import { compareKeys } from "../../state/commands/key-range.ts";

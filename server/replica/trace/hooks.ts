@@ -3,7 +3,7 @@
  * function that throws is logged and not called again.
  */
 
-import { isError } from "../../../client/values/realms.ts";
+import { isError } from "../../../client/wire/realms.ts";
 import type { MemberRole, Configuration } from "../../raft/configuration.ts";
 import type { Index, LogEntry, NodeId } from "../../raft/entry.ts";
 import type { NodeObserver } from "./observer.ts";

@@ -1,6 +1,6 @@
 /** Saves the change history as rows of plain values, and restores it, so that watches can continue after a restart. */
 
-import { isBytes } from "../../../client/values/realms.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
 import { index, type Index } from "../../raft/entry.ts";
 import type { Row, RowRevisions } from "../../state/commands/row.ts";
 import type { HistoryRow, SavedHistory, SnapshotValue } from "../../state/keys/port.ts";

@@ -3,7 +3,7 @@
  * keyspace without a read.
  */
 
-import { shardDepthDefault, type ShardLayout } from "../../../client/values/shard-key.ts";
+import { shardDepthDefault, type ShardLayout } from "../../../client/wire/shard-key.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { prefixRange } from "../commands/key-range.ts";
 import type { Row } from "../commands/row.ts";

@@ -37,7 +37,7 @@
  *   (`server/features/standby/followed-shards.ts`).
  */
 
-import { revisionsOfShard } from "../../../client/values/shard-key.ts";
+import { revisionsOfShard } from "../../../client/wire/shard-key.ts";
 import type { NodeId } from "../../raft/entry.ts";
 
 /** The name of the data of group 0. It is not in the catalog. */

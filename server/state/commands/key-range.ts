@@ -4,7 +4,7 @@
  * gives another order for characters above U+FFFF.
  */
 
-import { textAfterPrefix } from "../../../client/values/key-order.ts";
+import { textAfterPrefix } from "../../../client/wire/key-order.ts";
 import { keyBytesMax } from "./row.ts";
 
 export interface KeyRange {

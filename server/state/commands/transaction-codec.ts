@@ -6,7 +6,7 @@
  * does not know, the node stops (`server/state/keys/newer-entry.ts`).
  */
 
-import { isBytes } from "../../../client/values/realms.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
 import { unreachable } from "../../base/assert.ts";
 import { ttlMsMax } from "./command.ts";
 import { dateMsMax, dateMsMin, type NewDeadline } from "./dates.ts";

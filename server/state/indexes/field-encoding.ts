@@ -11,7 +11,7 @@
  * No encoded value is the beginning of another one, and none contains NUL. So encoded fields can be joined.
  */
 
-import { parseJsonText } from "../../../client/values/json-names.ts";
+import { parseJsonText } from "../../../client/wire/json-names.ts";
 import { fieldTextLengthMax, type FieldValue } from "../commands/field-index.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;

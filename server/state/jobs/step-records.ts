@@ -6,7 +6,7 @@ import {
   stepsBytesMax,
   stepValueBytesMax,
   type StepRecord,
-} from "../../../client/values/step-records.ts";
+} from "../../../client/wire/step-records.ts";
 import type { Index } from "../../raft/entry.ts";
 import { rejected, type Failed } from "../commands/failed.ts";
 import {

@@ -3,7 +3,7 @@
 import { execFileSync } from "node:child_process";
 import * as assert from "uvu/assert";
 import { connect, type Client } from "../../../client/client.ts";
-import { shardDepthDefault, shardOfKey } from "../../../client/values/shard-key.ts";
+import { shardDepthDefault, shardOfKey } from "../../../client/wire/shard-key.ts";
 import { must } from "../../../server/base/assert.ts";
 import { nodeOrigins } from "../../e2e/client-scene.ts";
 import { Cluster, type ClusterNode } from "../../e2e/cluster.ts";

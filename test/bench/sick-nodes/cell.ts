@@ -7,7 +7,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { connect, type Client } from "../../../client/client.ts";
 import type { Job } from "../../../client/jobs/job.ts";
 import type { Lock } from "../../../client/locks/lock.ts";
-import { shardOfKey } from "../../../client/values/shard-key.ts";
+import { shardOfKey } from "../../../client/wire/shard-key.ts";
 import { must } from "../../../server/base/assert.ts";
 import type { KeyspaceHealth } from "../../../server/store/keyspaces.ts";
 import { BenchCluster, kvExecutable, type Running } from "../cluster.ts";

@@ -1,10 +1,6 @@
 /** Seeded writes of every kind of data. Each write goes to the shard that a node would choose. */
 
-import {
-  shardOfKey,
-  shardOfSelection,
-  type ShardLayout,
-} from "../../../client/values/shard-key.ts";
+import { shardOfKey, shardOfSelection, type ShardLayout } from "../../../client/wire/shard-key.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
 import { must } from "../../../server/base/assert.ts";
 import { encodeCatalogCommand } from "../../../server/state/catalog/catalog-command.ts";

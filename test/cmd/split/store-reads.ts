@@ -7,7 +7,7 @@ import {
   shardOfRevision,
   shardOfSelection,
   type ShardLayout,
-} from "../../../client/values/shard-key.ts";
+} from "../../../client/wire/shard-key.ts";
 import { must } from "../../../server/base/assert.ts";
 import { planOf } from "../../../server/features/series/plan.ts";
 import type { ExpiredResult, ListResult } from "../../../server/state/commands/command.ts";

@@ -5,7 +5,7 @@
 
 import { KvError, type Client } from "../../../client/client.ts";
 import { textOf } from "../../../client/values/bytes.ts";
-import { shardOfKey } from "../../../client/values/shard-key.ts";
+import { shardOfKey } from "../../../client/wire/shard-key.ts";
 import { claim } from "../../../lab/world/trace.ts";
 import { checkHistory } from "../../linearizability/checker.ts";
 import { HistoryRecorder } from "../../linearizability/history.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { Change, Client } from "../../../client/client.ts";
-import { shardOfRevision } from "../../../client/values/shard-key.ts";
+import { shardOfRevision } from "../../../client/wire/shard-key.ts";
 import { claim } from "../../../lab/world/trace.ts";
 import { must } from "../../../server/base/assert.ts";
 import { WatchModel } from "../client/programs/watches.ts";

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError } from "../../../client/client.ts";
-import { shardOfRevision } from "../../../client/values/shard-key.ts";
+import { shardOfRevision } from "../../../client/wire/shard-key.ts";
 import { simulate, type Lab } from "../../../lab/simulate.ts";
 import { changesOf, type ObjectChange } from "../../../node/service/changes.ts";
 import { object } from "../../../client/objects/object.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Client } from "../../../client/client.ts";
-import { shardOfKey } from "../../../client/values/shard-key.ts";
+import { shardOfKey } from "../../../client/wire/shard-key.ts";
 import { backup } from "../../../cmd/directory/backup.ts";
 import { check } from "../../../cmd/directory/check.ts";
 import { recover } from "../../../cmd/directory/recover.ts";

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { revisionsOfShard } from "../../../client/values/shard-key.ts";
+import { revisionsOfShard } from "../../../client/wire/shard-key.ts";
 import { must } from "../../../server/base/assert.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { shardOfKey } from "../../../client/values/shard-key.ts";
+import { shardOfKey } from "../../../client/wire/shard-key.ts";
 import type { JsonRow } from "../../../server/store/format/json-row.ts";
 import type { IndexStatus } from "../../../server/store/indexes.ts";
 import { shared } from "../../e2e/scope.ts";

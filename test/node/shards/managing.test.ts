@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { nodeId } from "../../../server/raft/entry.ts";
-import { shardOfRevision } from "../../../client/values/shard-key.ts";
+import { shardOfRevision } from "../../../client/wire/shard-key.ts";
 import type { KeyspaceDetails, KeyspaceOverview } from "../../../server/store/keyspaces.ts";
 import { withEachShard } from "../../../server/state/catalog/catalog.ts";
 import { scenario } from "../../e2e/scope.ts";

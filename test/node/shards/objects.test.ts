@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError } from "../../../client/client.ts";
-import { shardOfKey } from "../../../client/values/shard-key.ts";
+import { shardOfKey } from "../../../client/wire/shard-key.ts";
 import { setupOf } from "../../../node/flags.ts";
 import { prepareNode } from "../../../node/prepare-node.ts";
 import { object, serve } from "../../../node/service/service.ts";

@@ -4,7 +4,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { shardOfKey, shardOfRevision } from "../../../client/values/shard-key.ts";
+import { shardOfKey, shardOfRevision } from "../../../client/wire/shard-key.ts";
 import { backup } from "../../../cmd/directory/backup.ts";
 import { saveKeptCopy } from "../../../cmd/directory/kept-copy.ts";
 import { recover } from "../../../cmd/directory/recover.ts";

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { shardOfKey, shardOfRevision } from "../../../client/values/shard-key.ts";
+import { shardOfKey, shardOfRevision } from "../../../client/wire/shard-key.ts";
 import { servedOperations } from "../../../server/app/openapi.ts";
 import { must } from "../../../server/base/assert.ts";
 import type { Rights } from "../../../server/store/tokens.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Client } from "../../../client/client.ts";
-import { shardOfKey, shardOfRevision } from "../../../client/values/shard-key.ts";
+import { shardOfKey, shardOfRevision } from "../../../client/wire/shard-key.ts";
 import { backup } from "../../../cmd/directory/backup.ts";
 import { restoreFromFile, type KeyspaceUpload } from "../../../cmd/directory/keyspace-upload.ts";
 import { recover } from "../../../cmd/directory/recover.ts";

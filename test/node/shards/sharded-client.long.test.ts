@@ -13,7 +13,7 @@ import { sessionStore } from "../../../client/adapters/express-session.ts";
 import { keyvStore } from "../../../client/adapters/keyv.ts";
 import { rateLimiter } from "../../../client/adapters/rate-limiter-flexible.ts";
 import { connect, KvError, type Client, type ConnectOptions } from "../../../client/client.ts";
-import { shardOfKey, shardOfRevision } from "../../../client/values/shard-key.ts";
+import { shardOfKey, shardOfRevision } from "../../../client/wire/shard-key.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { kvErrorOf } from "../../client/errors.ts";
 import { limits, session } from "../../client/libraries.ts";

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, text, type Client, type Fetch } from "../../../client/client.ts";
-import { shardOfKey } from "../../../client/values/shard-key.ts";
+import { shardOfKey } from "../../../client/wire/shard-key.ts";
 import { kvErrorOf } from "../../client/errors.ts";
 import { problem } from "../../client/fake-server.ts";
 import { scenario, shared, type Scope } from "../../e2e/scope.ts";

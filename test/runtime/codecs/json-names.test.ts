@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { exactJson } from "../../../client/values/exact-json.ts";
-import { parseJsonText } from "../../../client/values/json-names.ts";
+import { parseJsonText } from "../../../client/wire/json-names.ts";
 import { jsonText } from "../../../client/values/read-back.ts";
 import { decodeJson } from "../../../server/base/json.ts";
 import { objectIn } from "../../../server/state/indexes/field-encoding.ts";

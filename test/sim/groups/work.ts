@@ -4,7 +4,7 @@
  * through the HTTP routes of the leaders. It fails unless 48 nodes need at most a twelfth of each kind of work.
  */
 
-import { shardOfKey } from "../../../client/values/shard-key.ts";
+import { shardOfKey } from "../../../client/wire/shard-key.ts";
 import type { Work } from "../../../lab/groups/group-cluster.ts";
 import { KeyspaceCluster } from "../../../lab/keyspace-cluster.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";

@@ -4,7 +4,7 @@
  */
 
 import * as v from "valibot";
-import { shardKeyOf } from "../../../../client/values/shard-key.ts";
+import { shardKeyOf } from "../../../../client/wire/shard-key.ts";
 import { groupedBy } from "../../../state/commands/grouped.ts";
 import type { CommandStore } from "../../../store/command-store.ts";
 import { parseJson } from "../../../store/format/json-fields.ts";

@@ -3,7 +3,7 @@
  * changed nothing. They set only which nodes are wanted; the nodes then move the replicas by themselves.
  */
 
-import { shardDepthDefault } from "../../../../client/values/shard-key.ts";
+import { shardDepthDefault } from "../../../../client/wire/shard-key.ts";
 import { unknownKeyspace } from "../../../api/operations/keyspace-request.ts";
 import type { NodeId } from "../../../raft/entry.ts";
 import type { CatalogAnswer } from "../../../replica/shards/catalog-access.ts";

@@ -1,7 +1,7 @@
 /** Lists of nodes, shards and keyspaces within a sentence. */
 
 import { groupedBy } from "../../../state/commands/grouped.ts";
-import type { ShardLayout } from "../../../../client/values/shard-key.ts";
+import type { ShardLayout } from "../../../../client/wire/shard-key.ts";
 
 /** Further items of a list are only counted. */
 const namedMax = 5;

@@ -4,7 +4,7 @@ import {
   revisionsOfShard,
   shardOfKey,
   shardOfSelection,
-} from "../../../../client/values/shard-key.ts";
+} from "../../../../client/wire/shard-key.ts";
 import { responseOf } from "../../../../server/api/http/answer.ts";
 import { problemAnswer } from "../../../../server/api/http/problem.ts";
 import { HttpDispatcher } from "../../../../server/api/operations/dispatcher.ts";

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { revisionsOfShard } from "../../../../client/values/shard-key.ts";
+import { revisionsOfShard } from "../../../../client/wire/shard-key.ts";
 import { SeededRandom } from "../../../../lab/world/random.ts";
 import { jsonAnswer } from "../../../../server/api/operations/answer-kinds.ts";
 import { withHeaders } from "../../../../server/api/operations/with-headers.ts";

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { shardOfKey } from "../../../../client/values/shard-key.ts";
+import { shardOfKey } from "../../../../client/wire/shard-key.ts";
 import { firstFoundPage } from "../../../../repl/execute/listing.ts";
 import { lastOfCursor } from "../../../../server/api/operations/listing-fields.ts";
 import { compareKeys } from "../../../../server/state/commands/key-range.ts";

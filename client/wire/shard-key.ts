@@ -11,7 +11,9 @@
  */
 
 import { compareAsNodes } from "./key-order.ts";
-import type { Selection } from "./selection.ts";
+
+/** A key has to match all given parts. `end` is the first key after the range. */
+type KeyRange = { readonly [Part in "prefix" | "start" | "end"]?: string | undefined };
 
 export interface ShardLayout {
   /** The number of shards. */
@@ -54,7 +56,7 @@ export function shardKeyOfPrefix(prefix: string, depth: number): string | null {
 }
 
 /** The shard key of all selected keys. Null unless the prefix, or both ends of the range, fix it. */
-export function shardKeyOfSelection(selection: Selection, depth: number): string | null {
+export function shardKeyOfSelection(selection: KeyRange, depth: number): string | null {
   const { prefix = "", start, end } = selection;
   const ofPrefix = shardKeyOfPrefix(prefix, depth);
   if (ofPrefix !== null || typeof start !== "string" || typeof end !== "string") return ofPrefix;
@@ -99,7 +101,7 @@ export const shardOfKey = (key: string, { shards, depth }: ShardLayout): number 
   shardOfShardKey(shardKeyOf(key, depth), shards);
 
 /** Null if every shard can have selected keys. */
-export function shardOfSelection(selection: Selection, layout: ShardLayout): number | null {
+export function shardOfSelection(selection: KeyRange, layout: ShardLayout): number | null {
   const shardKey = shardKeyOfSelection(selection, layout.depth);
   return shardKey === null ? null : shardOfShardKey(shardKey, layout.shards);
 }
