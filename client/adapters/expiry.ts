@@ -2,14 +2,13 @@
 
 import type { PutOptions } from "../client.ts";
 import { rulesIn } from "../requests/rules.ts";
-import { fallbackTtl, type DateFallback } from "../values/date.ts";
 import { badArgument } from "../values/error.ts";
 import { millisecondsOf, ttlWithin } from "../values/time.ts";
 
 export interface ExpiryOptions {
   /**
    * `ttl`: a value never expires early, but its time pauses while the cluster is stopped, and in a backup. `date`: a value expires
-   * at a date, which the clock of this program computes. Until all nodes have version 1.2.0, `date` acts as `ttl`.
+   * at a date, which the clock of this program computes.
    * Default: `date` if the client has an edition, otherwise `ttl`.
    */
   readonly expiry?: "ttl" | "date";
@@ -26,10 +25,10 @@ export function usesDates(kv: object, expiry: unknown): boolean {
 export function lifetimesOf(
   kv: object,
   expiry: ExpiryOptions["expiry"],
-): (lifeMs: number) => PutOptions & DateFallback {
+): (lifeMs: number) => PutOptions {
   if (!usesDates(kv, expiry)) return (lifeMs) => ({ ttl: ttlWithin(lifeMs) });
   return (lifeMs) => {
     const ttlMs = millisecondsOf(ttlWithin(lifeMs), "ttl", "not_applied");
-    return { expiresAt: Date.now() + ttlMs, [fallbackTtl]: ttlMs };
+    return { expiresAt: Date.now() + ttlMs };
   };
 }

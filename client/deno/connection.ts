@@ -2,9 +2,6 @@
 
 import type { Jobs } from "../jobs/jobs.ts";
 import { CallOrder, type Claim, type Use } from "../keys/call-order.ts";
-import { CallsSupport } from "../keys/calls-support.ts";
-import { fallbackMs } from "../requests/deadline-support.ts";
-import { KvError } from "../values/error.ts";
 import type { RawRequest, Reply } from "../requests/call.ts";
 import { joined, textOf } from "../values/bytes.ts";
 import { checkLimit } from "./limits.ts";
@@ -56,8 +53,6 @@ function claimOf({ start, end }: DenoRange): Claim {
 /** If no node answers, a call that has waited this long for earlier calls is rejected with them. */
 const waitMsMax = 10_000;
 
-const datesQuery = "?expiry=date";
-
 const headers = { "Content-Type": "application/x-protobuf", "X-Denokv-Version": "3" };
 
 export class DenoConnection {
@@ -69,8 +64,8 @@ export class DenoConnection {
   /** Calls that wait for earlier ones are still sent after `close`. */
   readonly #order = new CallOrder(waitMsMax, new AbortController().signal);
   readonly #lanes: WriteLanes;
-  /** Whether the cluster stores `expireIn` as a date. Null if the program has not asked for that. */
-  readonly #dates: CallsSupport | null;
+  /** The query of a write, which says how the nodes store `expireIn`. */
+  readonly #writeQuery: string;
 
   /** An empty `name` is the database at `/`. */
   constructor(
@@ -88,15 +83,11 @@ export class DenoConnection {
     this.#client = client;
     this.#name = name;
     this.#path = name === "" ? "" : `/deno/${name}`;
-    const path = `${this.#path}/v2/atomic_writes`;
-    this.#dates = usesDates
-      ? new CallsSupport(path + datesQuery, new Uint8Array(), fallbackMs)
-      : null;
+    this.#writeQuery = usesDates ? "?expiry=date" : "";
     this.#lanes = new WriteLanes({
-      path,
+      path: `${this.#path}/v2/atomic_writes${this.#writeQuery}`,
       timeoutMs: waitMsMax,
-      request: (request) =>
-        this.#withExpiry({ ...request, headers }, (dated) => client.request(dated)),
+      request: (request) => client.request({ ...request, headers }),
       alone: (write) => this.#writeAlone(write),
     });
   }
@@ -163,24 +154,8 @@ export class DenoConnection {
   }
 
   #writeAlone(body: Uint8Array): Promise<Uint8Array> {
-    const path = `${this.#path}/v2/atomic_write`;
-    return this.#withExpiry({ method: "POST", path, headers, body }, (dated) => this.#ask(dated));
-  }
-
-  /** Asks whether the cluster takes dates before it sends the write, so no write is sent in two forms. */
-  async #withExpiry<T>(request: RawRequest, send: (request: RawRequest) => Promise<T>): Promise<T> {
-    const dates = this.#dates;
-    if (dates === null || dates.isRefused) return send(request);
-    if (!dates.isConfirmed) {
-      await dates
-        .confirm(({ path, body = "" }) =>
-          this.#client.request({ method: "POST", path, headers, body, readsOnly: true }),
-        )
-        .catch((error: unknown) => {
-          throw KvError.is(error) ? error.withOutcome("not_applied") : error;
-        });
-    }
-    return send(dates.isConfirmed ? { ...request, path: request.path + datesQuery } : request);
+    const path = `${this.#path}/v2/atomic_write${this.#writeQuery}`;
+    return this.#ask({ method: "POST", path, headers, body });
   }
 
   /** Opens one connection of a watch. The first one keeps its place among the calls, as a read does. */

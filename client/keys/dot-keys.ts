@@ -5,8 +5,8 @@
 
 import type { Matches } from "../requests/request-parts.ts";
 import type { Condition, Operation, Transaction, TransactionResult } from "./transaction.ts";
-import { unmatched } from "./update.ts";
 import type { DeleteOptions } from "../requests/options.ts";
+import { KvError } from "../values/error.ts";
 
 export const isDotKey = (key: string): boolean => key === "." || key === "..";
 
@@ -25,7 +25,8 @@ export async function writeDotKey(
   if (answer.succeeded) return answer;
   const [found] = answer.results;
   const revision = found?.op === "get" ? (found.entry?.revision ?? 0) : 0;
-  throw unmatched(revision);
+  const detail = "the key is not as `ifMatch` or `ifNoneMatch` requires";
+  throw new KvError("condition_failed", detail, { outcome: "not_applied", revision });
 }
 
 function conditionsOf(key: string, { ifMatch, ifNoneMatch }: Matches): Condition[] {

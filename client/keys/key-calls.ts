@@ -12,7 +12,6 @@ import { contentTypeAsHeader, type Written } from "./batch.ts";
 import { deleteSelected } from "./delete-range.ts";
 import { isDotKey } from "./dot-keys.ts";
 import { KeyedWrites } from "./keyed-writes.ts";
-import { withoutDate } from "./lifetime.ts";
 import { pagesOf, type ListSource, type Page, type PageOptions } from "./listing.ts";
 import { partsOfKey, partsOfTxn, type PartNames } from "./part-names.ts";
 import { readKey, type WaitStart } from "./read-key.ts";
@@ -58,13 +57,12 @@ import { withoutUndefinedBounds } from "./deleted-selection.ts";
 import { checkedOperation } from "./checked-operation.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
-import { DeadlineSupport } from "../requests/deadline-support.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
 import { queryText, readParameters, selectionParameters } from "../requests/request-parts.ts";
 import { bytesOf, type Value } from "../values/bytes.ts";
 import { checkNoDate, isDate } from "../values/date.ts";
 import { entryOfJson, isJsonRow, type Entry, type JsonEntry } from "../values/entry.ts";
-import { badArgument, KvError } from "../values/error.ts";
+import { badArgument } from "../values/error.ts";
 import type { Integer } from "../values/integer.ts";
 import type { Selection } from "../values/selection.ts";
 import type { Duration } from "../values/time.ts";
@@ -86,7 +84,6 @@ export class KeyCalls {
   readonly #port: KeyCallsPort;
   readonly #order: CallOrder;
   readonly #together: Together;
-  readonly #deadlines = new DeadlineSupport();
   readonly #transactions: TransactionPort;
   /** Sends the requests of a call whose turn has come. */
   readonly #writes: WritePort;
@@ -102,7 +99,7 @@ export class KeyCalls {
       read: async (key, options) => (await readKey(read, key, options)) ?? undefined,
     });
     const keyed = new KeyedWrites(port);
-    this.#transactions = { request, together: this.#together, keyed, deadlines: this.#deadlines };
+    this.#transactions = { request, together: this.#together, keyed };
     const send = transactionSender(this.#transactions, partsOfKey);
     this.#writes = {
       request,
@@ -110,23 +107,15 @@ export class KeyCalls {
       updates: {
         row: (key, options) => this.#sharedRow(key, options),
         txn: () => new Transaction(send, plainView),
-        deadlines: this.#deadlines,
         closing,
       },
     };
   }
 
   put(key: string, value: Value, options: PutOptions): Promise<Written> {
-    const deadlines = this.#deadlines;
-    const undated = withoutDate(options);
-    if (undated !== null && !deadlines.isWorthTrying) return this.put(key, value, undated);
-    const hasFallback = undated !== null || options.ttl === "keep";
-    const needsDate = !hasFallback && options.expiresAt !== undefined;
-    const isAlone = hasFallback ? !deadlines.isConfirmed : needsDate && deadlines.isLacking;
-    const written = this.#write(key, isAlone ? null : sharedPut(key, value, options), options, () =>
+    return this.#write(key, sharedPut(key, value, options), options, () =>
       putKey(this.#writes, { key, value: bytesOf(value) }, options),
     );
-    return needsDate ? deadlines.observe(written) : written;
   }
 
   delete(key: string, options: DeleteOptions): Promise<Written> {
@@ -369,26 +358,16 @@ async function fetchCount(
   const whole = { ...source.parameters, ...readParameters(selection), count: "true" };
   // The parts of one count must come from one cluster.
   const pin = ClusterPin.ofRevision();
-  const ask = async (part: Readonly<Record<string, string | undefined>>) => {
-    const path = source.path + queryText({ ...whole, ...part });
-    const { count, cursor } = jsonOf(await read({ path, pin }, selection));
-    if (typeof count !== "number") throw notOfNode();
-    return { count, cursor: typeof cursor === "string" ? cursor : undefined };
-  };
-  try {
-    let total = 0;
-    let cursor: string | undefined;
-    do {
-      const part = await ask({ partial: "true", cursor });
-      total += part.count;
-      cursor = part.cursor;
-    } while (cursor !== undefined);
-    return total;
-  } catch (error) {
-    // A node of an older version counts only the whole range.
-    if (KvError.is(error, "bad_request") && error.field === "partial") return (await ask({})).count;
-    throw error;
-  }
+  let total = 0;
+  let cursor: string | undefined;
+  do {
+    const path = source.path + queryText({ ...whole, partial: "true", cursor });
+    const part = jsonOf(await read({ path, pin }, selection));
+    if (typeof part["count"] !== "number") throw notOfNode();
+    total += part["count"];
+    cursor = typeof part["cursor"] === "string" ? part["cursor"] : undefined;
+  } while (cursor !== undefined);
+  return total;
 }
 
 const isDeletion = (operation: object): boolean =>

@@ -3,22 +3,12 @@
 import { optionsAtCall, type PutOptions } from "../requests/options.ts";
 import { ttlText } from "../requests/request-parts.ts";
 import type { Rules } from "../requests/rules.ts";
-import { dateMsOf, fallbackTtl, type DateFallback, type ExpiryDate } from "../values/date.ts";
+import { dateMsOf, type ExpiryDate } from "../values/date.ts";
 import { badArgument } from "../values/error.ts";
 import type { Duration } from "../values/time.ts";
 import { warnOnce } from "../values/warning.ts";
 
 export type Lifetime = Pick<PutOptions, "ttl" | "expiresAt" | "lease">;
-
-/** The options of a put for a cluster without dates. Null if the put has no fallback. */
-export function withoutDate(
-  options: PutOptions & DateFallback,
-): (PutOptions & DateFallback) | null {
-  const ttl = options[fallbackTtl];
-  return ttl === undefined
-    ? null
-    : { ...options, ttl, expiresAt: undefined, [fallbackTtl]: undefined };
-}
 
 /** Programs without types pass null for an option that they do not set. */
 const isSet = <T>(option: T | null | undefined): option is T =>
@@ -74,7 +64,3 @@ export function lifetimeJson(operation: {
   if (op === "touch") return { ttl: ttl === null ? "none" : ttlText(ttl) };
   return { ttl: putTtlText(ttl as Duration | undefined) };
 }
-
-/** Whether the options of a put, or the JSON of a put or a touch, need the feature `deadlines`. */
-export const needsDeadlines = ({ ttl, expiresAt }: Lifetime): boolean =>
-  ttl === "keep" || ttl === "none" || isSet(expiresAt);

@@ -1,9 +1,6 @@
 /** Sends a transaction and returns its answer as JSON. Tells which keys it uses. */
 
 import type { IncrementOptions, RequestOptions } from "../requests/options.ts";
-import type { DeadlineSupport } from "../requests/deadline-support.ts";
-import { needsDeadlines, type Lifetime } from "./lifetime.ts";
-import { withOlderNodes } from "../requests/older-nodes.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonHeaders } from "../requests/request-parts.ts";
 import { withPartNames, type PartNames } from "./part-names.ts";
@@ -20,7 +17,6 @@ import type { RequestPort } from "../requests/port.ts";
 export interface TransactionPort extends Pick<RequestPort, "request"> {
   readonly together: Together;
   readonly keyed: KeyedWrites;
-  readonly deadlines: DeadlineSupport;
 }
 
 /** `names` are the parts of a transaction that the caller knows. Only a transaction that `fitsInLane` may have a `place`. */
@@ -28,15 +24,11 @@ export const transactionSender =
   (port: TransactionPort, names: PartNames) =>
   async (json: TransactionJson, options: RequestOptions, place?: LanePlace): Promise<unknown> => {
     try {
-      const sent = send(port, json, { options, place });
-      return await (usesDeadlines(json) ? port.deadlines.observe(sent) : sent);
+      return await send(port, json, { options, place });
     } catch (error) {
       // The errors of a shared read have no outcome, but those of `commit` always have one.
       const lacksOutcome = KvError.is(error) && error.outcome === undefined && hasOnlyReads(json);
-      const named = withPartNames(lacksOutcome ? error.withOutcome("not_applied") : error, names);
-      if (!KvError.is(named, "bad_request")) throw named;
-      const isOfCommit = named.field?.endsWith(".op") === true;
-      throw withOlderNodes(named, isOfCommit ? "job.commit" : `\`${named.field}\``);
+      throw withPartNames(lacksOutcome ? error.withOutcome("not_applied") : error, names);
     }
   };
 
@@ -63,11 +55,7 @@ function send(
   if (options.idempotencyKey !== undefined)
     return returnsValues(json) ? alone() : through(port.keyed);
   const { together } = port;
-  let write = sharedTransaction(body, place?.key ?? shardHint, returnsValues(json));
-  if (usesDeadlines(json)) {
-    if (place === undefined && port.deadlines.isLacking) return alone();
-    write = { ...write, needsDeadlines: true };
-  }
+  const write = sharedTransaction(body, place?.key ?? shardHint, returnsValues(json));
   if (!readsOnly) {
     return place
       ? together.queue({ write, alone }, options, place)
@@ -92,12 +80,6 @@ const withValues: ReadonlySet<unknown> = new Set<Operation["op"]>(["get", "touch
 
 const returnsValues = ({ then, else: otherwise }: TransactionJson): boolean =>
   [...then, ...otherwise].some((operation) => "op" in operation && withValues.has(operation.op));
-
-const usesDeadlines = ({ then, else: otherwise }: TransactionJson): boolean =>
-  then.some(isDeadlineWrite) || otherwise.some(isDeadlineWrite);
-
-const isDeadlineWrite = (part: Part & Lifetime): boolean =>
-  (part.op === "put" || part.op === "touch") && needsDeadlines(part);
 
 const isRead = ({ op }: Part): boolean => op === "get" || op === "range";
 

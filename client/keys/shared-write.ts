@@ -31,11 +31,9 @@ export interface SharedWrite {
   readonly sharesRevision?: boolean;
   /** Whether the result has values. If they are too large for a batch, the call is not executed, and is retried alone. */
   readonly returnsValues?: boolean;
-  /** Whether the write needs the feature `deadlines`. A cluster without it rejects the whole batch. */
-  readonly needsDeadlines?: boolean;
 }
 
-/** Whether `/v1/batch` takes the write, so that older nodes do. */
+/** Whether `/v1/batch` takes the write. */
 export const isPlainWrite = ({ op, json }: SharedWrite): boolean => json === "" && op !== "incr";
 
 export const isPlainKey = (key: unknown): key is string =>
@@ -54,17 +52,6 @@ const isAbsentOrCount = (given: unknown, min: number): boolean =>
 
 const isAbsentOrInteger = (given: unknown): boolean =>
   typeof given === "bigint" || isAbsentOrCount(given, Number.MIN_SAFE_INTEGER);
-
-/** Whether a put with `ttl: "keep"` can be one request. Other such puts are updates, whose errors released programs rely on. */
-export const isPlainKeep = ({
-  ifMatch,
-  ifNoneMatch,
-  lease,
-  idempotencyKey,
-  contentType,
-}: PutOptions): boolean =>
-  [ifMatch, ifNoneMatch, lease, idempotencyKey].every((option) => option === undefined) &&
-  isAbsentOrHeader(contentType);
 
 const isAbsentOrHeader = (given: unknown): boolean =>
   given === undefined || (typeof given === "string" && plainHeaderForm.test(given));
@@ -88,18 +75,11 @@ export function sharedPut(
     (ifMatch === "*" || isAbsentOrCount(ifMatch, 0)) &&
     (ifNoneMatch === "*" || isAbsentOrCount(ifNoneMatch, 0)) &&
     (lease === undefined || (ttl === undefined && isAbsentOrCount(lease, 1))) &&
-    isAbsentOrHeader(contentType) &&
-    (ttl !== "keep" || isPlainKeep(options));
+    isAbsentOrHeader(contentType);
   const lives = isUsual ? ttlOf(ttl, putTtlText) : null;
   if (lives === null) return null;
   const json = JSON.stringify({ ifMatch, ifNoneMatch, ttl: lives, expiresAt, lease, contentType });
-  return {
-    op,
-    key,
-    value: value ?? "",
-    json,
-    needsDeadlines: ttl === "keep" || expiresAt !== undefined,
-  };
+  return { op, key, value: value ?? "", json };
 }
 
 /** Whether the write has no option but `signal`. Programs rely on the revisions of all other writes. */

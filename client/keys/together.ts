@@ -258,9 +258,6 @@ export class Together {
         shardHint,
       });
     } catch (error) {
-      const lacksFeature = KvError.is(error, "not_implemented") && error.outcome !== "unknown";
-      // The cluster still takes batches of other writes.
-      if (lacksFeature && writes.some((write) => write.needsDeadlines === true)) return null;
       // An older node knows no parameter here.
       if (KvError.is(error, "bad_request") && error.field === "revisions") support.refused();
       if (!support.isForSome(error)) throw error;

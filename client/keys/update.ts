@@ -6,15 +6,13 @@
 
 import { bytesOf, type Value } from "../values/bytes.ts";
 import { Entry, entryOfJson, type JsonEntry } from "../values/entry.ts";
-import { badArgument, KvError } from "../values/error.ts";
+import { KvError } from "../values/error.ts";
 import type { OfAnyRelease } from "../values/released-type.ts";
-import type { CallOptions, PutOptions } from "../requests/options.ts";
-import type { Matches } from "../requests/request-parts.ts";
+import type { CallOptions } from "../requests/options.ts";
 import { millisecondsOf, pause, type Duration } from "../values/time.ts";
-import type { DeadlineSupport } from "../requests/deadline-support.ts";
 import { dateMsOf } from "../values/date.ts";
 import type { Lifetime } from "./lifetime.ts";
-import type { Transaction, TransactionResult } from "./transaction.ts";
+import type { Transaction } from "./transaction.ts";
 
 /** Maximum tries. Each one fails because another client has written first. */
 const triesMax = 100;
@@ -36,7 +34,6 @@ export interface UpdatePort {
   /** Reads a key with its lifetime. */
   readonly row: (key: string, options: CallOptions) => Promise<JsonEntry | undefined>;
   readonly txn: () => Transaction;
-  readonly deadlines: DeadlineSupport;
   readonly closing: AbortSignal;
 }
 
@@ -69,15 +66,11 @@ export async function update(
     if (changed === undefined) return old;
     const { value, contentType } = changed;
     const described = contentType === undefined ? {} : { contentType };
-    const write: ConditionalWrite = (lifetime) =>
-      port
-        .txn()
-        .when({ key, revision: row?.revision ?? 0 })
-        .do({ op: "put", key, value, ...described, ...lifetime })
-        .commit(call);
-    const { succeeded, revision } = await (given === null
-      ? writeKeeping(write, row, port.deadlines)
-      : write(given));
+    const { succeeded, revision } = await port
+      .txn()
+      .when({ key, revision: row?.revision ?? 0 })
+      .do({ op: "put", key, value, ...described, ...(given ?? { ttl: "keep" }) })
+      .commit(call);
     if (succeeded) {
       const createRevision = old?.createRevision ?? revision;
       return new Entry({
@@ -99,40 +92,6 @@ export async function update(
   }
 }
 
-/** Writes the new value if the key still has the revision that was read. */
-type ConditionalWrite = (lifetime: Lifetime) => Promise<Verdict>;
-type Verdict = Pick<TransactionResult, "succeeded" | "revision">;
-
-/** Without the feature `deadlines`, it writes the lifetime that `row` had. */
-async function writeKeeping(
-  write: ConditionalWrite,
-  row: JsonEntry | undefined,
-  deadlines: DeadlineSupport,
-): Promise<Verdict> {
-  if (row === undefined) return write({});
-  // A date shows that the cluster has the feature, and it must not become a time to live.
-  if (row.expiresAtMs !== undefined) return write({ ttl: "keep" });
-  if (!deadlines.isWorthTrying) return write(lifetimeOf(row));
-  try {
-    return await write({ ttl: "keep" });
-  } catch (error) {
-    if (!KvError.is(error, "not_implemented")) throw error;
-    if (error.outcome === "not_applied") return write(lifetimeOf(row));
-    // A response was lost before the rejection. Both writes require the same revision, so at most one succeeds.
-    const verdict = await write(lifetimeOf(row)).catch((later: unknown) => {
-      throw KvError.is(later) ? later.withOutcome("unknown") : later;
-    });
-    if (verdict.succeeded) return verdict;
-    throw error;
-  }
-}
-
-function lifetimeOf(row: JsonEntry): Lifetime {
-  if (row.lease !== undefined) return { lease: row.lease };
-  const ttl = restMsOf(row);
-  return ttl === undefined ? {} : { ttl };
-}
-
 /** At least 1, also for a key that is due but not deleted yet. */
 const restMsOf = (row: JsonEntry | undefined): number | undefined =>
   row?.ttlMs === undefined || row.lease !== undefined ? undefined : Math.max(1, row.ttlMs);
@@ -142,37 +101,3 @@ function deadlineOf({ ttl = 0, expiresAt }: Lifetime): Pick<Entry, "ttlMs" | "ex
   const expiresAtMs = dateMsOf(expiresAt);
   return { ttlMs: Math.max(0, expiresAtMs - Date.now()), expiresAtMs };
 }
-
-/** `put` with `ttl: "keep"`, as an update. */
-export async function putKeepingTtl(
-  port: UpdatePort,
-  { key, value }: { readonly key: string; readonly value: Uint8Array },
-  options: PutOptions,
-): Promise<{ readonly revision: number }> {
-  const { contentType, lease, idempotencyKey, signal } = options;
-  const odd =
-    lease !== undefined ? "lease" : idempotencyKey !== undefined ? "idempotencyKey" : null;
-  if (odd !== null) {
-    const detail = `\`${odd}\` cannot be combined with the \`ttl\` "keep"`;
-    throw badArgument(detail, odd, { outcome: "not_applied" });
-  }
-  const call = signal === undefined ? {} : { signal };
-  const entry = await update(port, { key, ...call }, (old) => {
-    checkMatches(old?.revision ?? 0, options);
-    return { value, contentType };
-  });
-  return { revision: entry?.revision ?? 0 };
-}
-
-function checkMatches(revision: number, { ifMatch, ifNoneMatch }: Matches): void {
-  const isLike = (match: number | "*"): boolean =>
-    match === "*" ? revision !== 0 : revision === match && revision !== 0;
-  if (ifMatch !== undefined && !isLike(ifMatch)) throw unmatched(revision);
-  if (ifNoneMatch !== undefined && isLike(ifNoneMatch)) throw unmatched(revision);
-}
-
-/** The error for a write whose condition is not met. `revision` is that of the key. */
-export const unmatched = (revision: number): KvError => {
-  const detail = "the key is not as `ifMatch` or `ifNoneMatch` requires";
-  return new KvError("condition_failed", detail, { outcome: "not_applied", revision });
-};

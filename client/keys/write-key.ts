@@ -16,9 +16,8 @@ import {
   queryText,
   ttlText,
 } from "../requests/request-parts.ts";
-import { putTtlText, withoutDate } from "./lifetime.ts";
-import { isPlainKeep, isPlainKey } from "./shared-write.ts";
-import { putKeepingTtl, type UpdatePort } from "./update.ts";
+import { putTtlText } from "./lifetime.ts";
+import type { UpdatePort } from "./update.ts";
 import { integerOf, type Integer } from "../values/integer.ts";
 import type { Entry } from "../values/entry.ts";
 import { entryOf } from "./read-key.ts";
@@ -36,27 +35,7 @@ interface KeyValue {
   readonly value: Uint8Array;
 }
 
-export function putKey(port: WritePort, row: KeyValue, options: PutOptions): Promise<Written> {
-  const { updates } = port;
-  const undated = withoutDate(options);
-  if (undated !== null) {
-    return updates.deadlines.either(
-      () => sendPut(port, row, options),
-      () => sendPut(port, row, undated),
-    );
-  }
-  if (options.ttl !== "keep") return sendPut(port, row, options);
-  const asUpdate = async (): Promise<Written> => ({
-    ...(await putKeepingTtl(updates, row, options)),
-    deleted: false,
-  });
-  const isUsual = isPlainKey(row.key) && isPlainKeep(options);
-  // If the cluster may lack the feature, only an update can fall back after a lost response.
-  if (!isUsual || !updates.deadlines.isConfirmed) return asUpdate();
-  return updates.deadlines.either(() => sendPut(port, row, options), asUpdate);
-}
-
-async function sendPut(
+export async function putKey(
   { keyed, updates }: WritePort,
   { key, value: body }: KeyValue,
   options: PutOptions,

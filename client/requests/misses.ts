@@ -12,7 +12,6 @@ import {
 } from "../values/error.ts";
 import { isFrameworkSignal } from "../values/framework-signal.ts";
 import { hidesReason, type Silence } from "../sockets/silence.ts";
-import { isUnknownDeadline } from "./deadline-support.ts";
 import type { Limit } from "./limit.ts";
 import { mayHaveEndedNode } from "./lost-calls.ts";
 
@@ -180,9 +179,8 @@ export class Misses {
     const { needsMethod, isBatch, headers = {} } = this.#call;
     // An object remembers only results and refusals, so an earlier try may still succeed after another error.
     if (needsMethod === true) return error.code === "refused";
-    // One wrong call must not fail the other calls of its batch. Versions differ only in the parameter `revisions`, and in deadlines.
-    if (isBatch === true && error.code === "bad_request")
-      return error.field !== "revisions" && !isUnknownDeadline(error);
+    // One wrong call must not fail the other calls of its batch.
+    if (isBatch === true && error.code === "bad_request") return true;
     return isOfRequest(error) || ("Idempotency-Key" in headers && isOfState(error));
   }
 

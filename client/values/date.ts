@@ -5,14 +5,6 @@ import { badArgument } from "./error.ts";
 /** A `Date`, milliseconds since 1970, or ISO 8601 with a time zone, such as `2030-01-31T12:00:00Z`. */
 export type ExpiryDate = Date | number | string;
 
-/** Names an option that adapters pass to `put`. It is the same in all copies of this library that a program has. */
-export const fallbackTtl: unique symbol = Symbol.for("kv.fallbackTtl");
-
-export interface DateFallback {
-  /** Replaces `expiresAt` if the cluster rejects dates. A second call could not do that, because it may come after a later deletion. */
-  readonly [fallbackTtl]?: number | undefined;
-}
-
 /** The nodes accept the years 2000 to 9999. A smaller number is most likely seconds, or a duration. */
 const dateMsMin = Date.UTC(2_000, 0);
 const dateMsMax = Date.UTC(10_000, 0) - 1;

@@ -127,15 +127,6 @@ test("a count adds up its parts", async () => {
   );
 });
 
-test("a count begins again as a whole if it meets an older node", async () => {
-  const older = problem(400, "bad_request", { field: "partial" });
-  const parts = [counted(3, "YQ"), older, counted(7), problem(400, "bad_request")];
-  const { kv, asked } = fakeClient(() => parts.shift() ?? never);
-  assert.is(await kv.count(), 7);
-  assert.is(asked.at(-1)?.path, "/v1/kv?count=true");
-  assert.is((await kvErrorOf(kv.count())).code, "bad_request");
-});
-
 test("a listing goes on after empty pages", async () => {
   const pages = [
     { rows: [], cursor: "YQ" },

@@ -75,17 +75,20 @@ test('`ttl: "keep"` keeps the rest of the time, and the conditions still count',
       const { code, outcome } = await kvErrorOf(kv.put("a", "3", { ...keep, ...condition }));
       assert.equal([code, outcome], ["condition_failed", "not_applied"]);
     }
-    assert.is((await kvErrorOf(kv.put("b", "", { ...keep, ifMatch: "*" }))).revision, 0);
+    assert.is(
+      (await kvErrorOf(kv.put("b", "", { ...keep, ifMatch: "*" }))).code,
+      "condition_failed",
+    );
     await kv.put("b", "1", { ...keep, ifNoneMatch: "*" });
     assert.is((await kv.get("b"))?.ttlMs, undefined);
     assert.is((await kvErrorOf(kv.put("b", "", { ...keep, lease: 1 }))).field, "lease");
+    const once = () => kv.put("a", "4", { ...keep, idempotencyKey: "once" });
+    assert.equal(await once(), await once());
   }));
 
 test("an update that could not read the key has changed nothing, and says so", async () => {
   const { kv } = fakeClient(() => problem(400, "bad_request"));
-  for (const call of [kv.update("a", () => "1"), kv.put("a", "1", { ttl: "keep" })]) {
-    assert.is((await kvErrorOf(call)).outcome, "not_applied");
-  }
+  assert.is((await kvErrorOf(kv.update("a", () => "1"))).outcome, "not_applied");
 });
 
 test("many keys are read in the order in which they were named", () =>

@@ -67,14 +67,14 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "a touch is lost, because an update writes the date that it has read",
     file: "client/keys/update.ts",
-    find: 'if (row.expiresAtMs !== undefined) return write({ ttl: "keep" });',
-    replace: "if (row.expiresAtMs !== undefined) return write({ expiresAt: row.expiresAtMs });",
+    find: 'given ?? { ttl: "keep" }',
+    replace: 'given ?? (row?.expiresAtMs ? { expiresAt: row.expiresAtMs } : { ttl: "keep" })',
   },
   {
     name: "an update moves the deadline, because it writes the ttl that it has read",
     file: "client/keys/update.ts",
-    find: "if (!deadlines.isWorthTrying) return",
-    replace: "if (row.ttlMs !== undefined) return",
+    find: 'given ?? { ttl: "keep" }',
+    replace: 'given ?? { ttl: (row?.expiresAtMs === undefined && restMsOf(row)) || "keep" }',
   },
   {
     name: "a read shows the ttl as of the last entry",
