@@ -4,7 +4,6 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { ConnectOptions } from "../../client/client.ts";
 import { simulateTime } from "../fake-time.ts";
-import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem, type Handler } from "./fake-server.ts";
 import { allOf } from "./store.ts";
 
