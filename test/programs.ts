@@ -295,10 +295,6 @@ const soak: Record<string, Program> = {
     summary: "400 clients send every kind of large read, and read or stall; fails above 600 MB",
     command: ["node", "test/soak/readers/readers.ts"],
   },
-  releases: {
-    summary: "generated programs on two versions: --older RELEASE, --newer RELEASE, --seeds A-B",
-    command: ["node", "test/soak/releases.ts"],
-  },
   overload: {
     summary: "more requests than three nodes can answer: what is done, and what is rejected",
     command: ["bun", "test/bench/overload.ts"],

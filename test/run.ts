@@ -8,8 +8,6 @@
  *   test:deep P   the builds, and the files of the deep part P, or of `all` parts
  *   test:rest     the builds, types, lint, format, and every file that `test` leaves out
  *
- * `test:medium` is an older name for `test:gate`. `test:long` and `test:release` are older names for `test:rest`.
- *
  * The builds come first. `harness/schedule.ts` says what runs at the same time after them.
  * `--part K/N` runs one of N parts of the files and checks. A file without a result is a failure.
  * With `KV_CHECK_SKIPS=1`, a skip is a failure unless `harness/allowed-skips.ts` has it.

@@ -87,7 +87,6 @@ jobs:
           - sim -- all --minutes 90
           - soak -- faults --minutes 20
           - soak -- keyspaces --minutes 20
-          - soak -- releases
     container:
       image: node:24-bookworm
       options: --privileged --init --volume /dev:/dev

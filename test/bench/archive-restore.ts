@@ -1,13 +1,11 @@
-/** Restores one archive with 1.0.0 and with this build, and compares what the kernel has counted for both. */
+/** Restores one archive with 1.4.0 and with this build, and compares what the kernel has counted for both. */
 
 import { spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { releasedExecutable } from "../e2e/executable.ts";
+import { lastRelease, releasedExecutable } from "../e2e/executable.ts";
 import { diskBytes, kvExecutable, memoryMb } from "./cluster.ts";
-
-export const comparedRelease = "4ab1c1f5";
 
 export interface RestoreCost {
   readonly seconds: number;
@@ -64,7 +62,7 @@ export async function measureRestore(
 }
 
 export const compareRestores = async (location: string, nodes: number) => ({
-  released: await measureRestore(releasedExecutable(comparedRelease), location, nodes),
+  released: await measureRestore(releasedExecutable(lastRelease), location, nodes),
   own: await measureRestore(kvExecutable, location, nodes),
 });
 

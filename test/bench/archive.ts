@@ -1,11 +1,11 @@
 /**
  * `npm run bench -- archive`: one node, its archiver and an S3 server. The data grows in steps while the archiver runs, and
- * 1.0.0 and this build restore each step. Fails above the goals. The archiver: a lag of 2 s, an object a minute while idle, and
- * 200 MB. A restore: a third of the time of 1.0.0, 300 MB, one copy of the data for each node and one more, and linear growth
+ * 1.4.0 and this build restore each step. Fails above the goals. The archiver: a lag of 2 s, an object a minute while idle, and
+ * 200 MB. A restore: 1.2 times the time of 1.4.0, 300 MB, one copy of the data for each node and one more, and linear growth
  * with a margin of a half.
  *
- * The lag and the idle archiver are measured beside a node of this build. The steps are written to a node of 1.0.0, because that
- * version restores no archive of a later one.
+ * The lag and the idle archiver are measured beside a node of this build. The steps are written to a node of 1.4.0, because that
+ * version may not restore an archive of a later one.
  *
  *   --megabytes 100,300   the steps
  *   --nodes N             the nodes that a restore makes
@@ -22,10 +22,10 @@ import { Archive } from "../../cmd/archive/read/archive.ts";
 import { openStore } from "../../cmd/archive/store/open-store.ts";
 import { must } from "../../server/base/assert.ts";
 import { startS3 } from "../e2e/archive/s3-server.ts";
-import { releasedExecutable } from "../e2e/executable.ts";
+import { lastRelease, releasedExecutable } from "../e2e/executable.ts";
 import { Scope } from "../e2e/scope.ts";
 import { buildReleased } from "../released/history.ts";
-import { comparedRelease, compareRestores, costText, type RestoreCost } from "./archive-restore.ts";
+import { compareRestores, costText, type RestoreCost } from "./archive-restore.ts";
 import { bulkFill } from "./bulk-fill.ts";
 import { BenchCluster, kvExecutable } from "./cluster.ts";
 
@@ -95,13 +95,13 @@ async function measureRestore(): Promise<RestoreCost> {
   const point = await newestPoint(new Archive(openStore(location)));
   const baseMb = Number(point.shards[0]?.base.bytes) / 1e6;
   console.log(`restore from a base of ${baseMb.toFixed(0)} MB and the log after it`);
-  console.log(`  1.0.0: ${costText(released)}`);
+  console.log(`  1.4.0: ${costText(released)}`);
   show(
     `  this build: ${costText(own)}`,
     own.memoryMb <= 300 && own.writtenMb <= copiesMax * own.nodeMb,
   );
   const ratio = own.seconds / released.seconds;
-  show(`  ${ratio.toFixed(2)} of the time of 1.0.0`, ratio <= 1 / 3);
+  show(`  ${ratio.toFixed(2)} of the time of 1.4.0`, ratio <= 1.2);
   return own;
 }
 
@@ -153,7 +153,7 @@ async function measureSteps(cluster: BenchCluster): Promise<void> {
 }
 
 try {
-  buildReleased(scope, comparedRelease);
+  buildReleased(scope, lastRelease);
   if (flags.directory !== undefined && existsSync(flags.directory)) {
     await measureRestore();
   } else {
@@ -161,7 +161,7 @@ try {
       const own = await BenchCluster.start(1);
       await measureArchiver(own).finally(() => own.end());
     }
-    const released = await BenchCluster.start(1, [], releasedExecutable(comparedRelease));
+    const released = await BenchCluster.start(1, [], releasedExecutable(lastRelease));
     await measureSteps(released).finally(() => released.end());
   }
 } finally {

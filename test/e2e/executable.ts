@@ -7,19 +7,9 @@ import { withoutAws } from "../harness/aws-environment.ts";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 
-/** The commits that are released, oldest first. */
-export const releases = [
-  "5eab9d2",
-  "2b670db5",
-  "1cac0c90",
-  "4ab1c1f5",
-  "6755b4cf",
-  "27f6b16c",
-  "b7abc4ed",
-] as const;
-export type Release = (typeof releases)[number];
-export const releasesWithoutKeyspaces = releases.slice(0, releases.indexOf("1cac0c90"));
-export const releasesWithEdition = releases.slice(releases.indexOf("b7abc4ed"));
+/** The commit of 1.4.0. This version works with its nodes, clients and programs. Of earlier releases, only stored data counts. */
+export const lastRelease = "4fffa1e9";
+export type Release = typeof lastRelease;
 
 /** A release stands for its executable, which `test/released/history.ts` builds. */
 export type ProgramForm = "executable" | "bun" | "deno" | "node" | "deno executable" | Release;

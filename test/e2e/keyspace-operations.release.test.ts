@@ -4,8 +4,6 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { skipped } from "../harness/skipped.ts";
-import { replaceNode, startReleased } from "../released/upgrade.ts";
 import { Cluster, memberSpecOf, type ClusterNode } from "./cluster.ts";
 import { commandLineOf } from "./executable.ts";
 import { joinMs, kvOutput, kvTo } from "./members-scene.ts";
@@ -159,22 +157,5 @@ scenario(
     await healthy(cluster.node(1));
   },
 );
-
-scenario("a node of a released version prevents a keyspace, and nothing changes", async (scope) => {
-  const { cluster } = (await startReleased(scope, "2b670db5")) ?? {};
-  if (cluster === undefined) return skipped("the history here lacks the released version");
-  for (const id of [1, 2]) await replaceNode(cluster, id, "executable");
-  const first = cluster.node(1);
-  const refused = await kvTo(scope, [first], "keyspace", "create", "mail");
-  assert.is(refused.code, 1);
-  assert.match(refused.error, /^kv: .*does not know keyspaces: 3; start or update them first.*\n$/);
-  const { features } = (await first.ask("GET", "/v1/status")).json();
-  assert.not.ok((features as string[]).includes("keyspaces"));
-  await kvOutput(scope, cluster.nodes, "health");
-  const old = await kvTo(scope, [cluster.node(3)], "keyspace", "create", "mail");
-  assert.match(old.error, /^kv: .*version without keyspaces.*\n$/);
-  await replaceNode(cluster, 3, "executable");
-  await kvOutput(scope, [first], "keyspace", "create", "mail");
-});
 
 test.run();

@@ -1,14 +1,11 @@
-/** Objects in the installed package: their definitions bundle without the server, and released services keep working. */
+/** Objects in the installed package: their definitions bundle without the server. */
 
-import { cpSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { connect, Refusal, type Client, type Kind } from "../../client/client.ts";
-import { tombstone } from "../../client/objects/call-rows.ts";
-import { kvErrorOf } from "../client/errors.ts";
-import { lacksProgram, skipped } from "../harness/skipped.ts";
-import { checkOutReleased, whyNoHistory } from "../released/history.ts";
+import { connect, type Kind } from "../../client/client.ts";
+import { lacksProgram } from "../harness/skipped.ts";
 import { Browser, findBrowser } from "./browser.ts";
 import { Cluster, formationMs } from "./cluster.ts";
 import { root } from "./executable.ts";
@@ -18,9 +15,11 @@ import { KvProcess } from "./process.ts";
 import { scenario, shared, type Scope } from "./scope.ts";
 import { until } from "./wait.ts";
 
+type Cart = Kind<object, { add(self: never, article: string, cents: number): number }>;
+
 const tools = ["esbuild@0.28.2", "vite@8.3.8", "valibot@1.6.0", "zod@4.6.7", "@types/node@24.19.2"];
 
-/** The cart of `examples/shop.ts` in 2b670db5, as its next version. */
+/** The cart of `examples/shop.ts`, with more methods. */
 const definition = `
 import { object, Refusal } from "kv/object";
 import * as v from "valibot";
@@ -229,91 +228,6 @@ scenario("the programs of the manual's page about calls do what it says", async 
     (await finish(scope, project(), [...call, "-o", "json"])).output,
     `"refusal":${refusal}`,
   );
-});
-
-const release = "2b670db5";
-
-/** The released source. Its examples are copied into the project, to the folder `released`. */
-function releasedSource(scope: Scope): string {
-  const source = checkOutReleased(scope, release);
-  cpSync(join(source, "examples"), join(project(), "released"), { recursive: true });
-  return source;
-}
-
-scenario(`the services of ${release} and of its manual compile and run`, async (scope) => {
-  const reason = whyNoHistory(release);
-  if (reason !== null) return skipped(reason);
-  const page = readFileSync(join(releasedSource(scope), "docs/services.md"), "utf8");
-  const examples = readdirSync(join(project(), "released")).map((name) => `released/${name}`);
-  const [counter = "", calls = "", script = "", ...loops] = Array.from(
-    page.matchAll(/```typescript\n([^]*?)```/g),
-    ([, code = ""]) => code,
-  );
-  const withoutServe = counter.replace(/^if \(import.*\n/m, "");
-  writeFileSync(join(project(), "released/manual.ts"), withoutServe + calls + loops.join(""));
-  const manual = await startService(scope, [{ file: "released/manual.ts" }]);
-  const printed = (text: RegExp, { processes }: typeof manual) =>
-    until(`it prints ${text}`, formationMs, () => text.test(String(processes[0]?.stdout)));
-  await printed(/^5$/m, manual);
-  const scriptFile = "released/script.ts";
-  writeFileSync(
-    join(project(), scriptFile),
-    script.replace("localhost:8001", String(manual.addresses[0])),
-  );
-  assert.is(await mustRun(scope, project(), ["node", scriptFile]), "6\n");
-  await compile(scope, [...examples, "released/manual.ts", scriptFile]);
-  assert.is(examples.length, 6);
-  for (const file of examples) {
-    const started = await startService(scope, [{ file }]);
-    if (file.endsWith("chat.ts")) await printed(/ada: is the room open\?/, started);
-  }
-});
-
-type Cart = Kind<
-  object,
-  {
-    add(self: never, article: string, cents: number): number;
-    payLater(self: never): void;
-  }
->;
-
-scenario(`a node of a service of ${release} works beside new ones`, async (scope) => {
-  const reason = whyNoHistory(release);
-  if (reason !== null) return skipped(reason);
-  const { addresses } = await startService(scope, [
-    { file: "examples/shop.ts", directory: releasedSource(scope) },
-    { file: "released/shop.ts" },
-    { file: "service.ts" },
-  ]);
-  const clientOf = (at: number, discover = false): Client => {
-    const kv = connect(String(addresses[at]), { discover });
-    scope.onEnd(() => kv.close());
-    return kv;
-  };
-  const [old, upgraded, next] = [clientOf(0), clientOf(1), clientOf(2)];
-  const added = [old, upgraded, next].flatMap((kv) =>
-    Array.from({ length: 10 }, () => kv.remote<Cart>("cart", "ada").add("plum", 1)),
-  );
-  assert.is(new Set(await Promise.all(added)).size, 30);
-
-  // Only the last node has this method.
-  await clientOf(0, true).remote<Cart>("cart", "ada").payLater();
-  await until("the alarm has run", formationMs, async () => {
-    return (await old.get("cart/ada"))?.text() === '{"cents":30,"isPaid":true}';
-  });
-
-  const codes: unknown[] = [];
-  for (const kv of [next, old, upgraded]) {
-    const once = kv.remote<Cart>("cart", "ada", { idempotencyKey: "once" });
-    const error = await once.add("fig", 1).catch((thrown: unknown) => thrown);
-    assert.ok(error instanceof Refusal && error.message === "this cart is paid", String(error));
-    codes.push(error.code);
-  }
-  assert.equal(codes, ["paid", undefined, "paid"]);
-
-  await next.put("cart/deleted", tombstone);
-  const { outcome } = await kvErrorOf(old.remote<Cart>("cart", "deleted").add("fig", 1));
-  assert.equal([outcome, (await old.get("cart/deleted"))?.text()], ["not_applied", tombstone]);
 });
 
 test.run();

@@ -1,7 +1,7 @@
 /** Builds what several long tests need, once for a run: `package DIRECTORY`, or `releases DIRECTORY`. A test that runs by itself builds its own. */
 
 import { join } from "node:path";
-import { releases } from "../e2e/executable.ts";
+import { lastRelease } from "../e2e/executable.ts";
 import { packInto } from "../e2e/package.ts";
 import { Scope } from "../e2e/scope.ts";
 import { buildReleased, checkOutInto, whyNoHistory } from "../released/history.ts";
@@ -10,11 +10,9 @@ const [what, directory = ""] = process.argv.slice(2);
 const scope = new Scope();
 try {
   if (what === "package") await packInto(scope, directory);
-  else {
-    for (const release of releases.filter((each) => whyNoHistory(each) === null)) {
-      checkOutInto(join(directory, release), release);
-      buildReleased(scope, release);
-    }
+  else if (whyNoHistory(lastRelease) === null) {
+    checkOutInto(join(directory, lastRelease), lastRelease);
+    buildReleased(scope, lastRelease);
   }
 } finally {
   await scope.end();

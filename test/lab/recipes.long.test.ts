@@ -1,18 +1,13 @@
-/** The recipes of `docs/use/redis.md` under races and faults. The tests run the code of the page, and that of 1.3.0 for a parent. */
+/** The recipes of `docs/use/redis.md` under races and faults. The tests run the code of the page. */
 
 import { EventEmitter } from "node:events";
-import { readFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { json, KvError, type Client, type Job, type Jobs } from "../../client/client.ts";
-import type { AddedJob, AddOptions } from "../../client/client.ts";
+import { json, KvError, type Client } from "../../client/client.ts";
 import { simulate, type FullLab } from "../../lab/simulate.ts";
-import { kvErrorOf } from "../client/errors.ts";
 import { scopedTest } from "../e2e/scope.ts";
 import { codeBlocks, pageAt } from "../style/manual.ts";
-import { startWorker, until } from "./job-scene.ts";
 import { loadRecipes } from "./recipe-code.ts";
-import { relayedClient } from "./relayed-client.ts";
 
 interface Recipes {
   readonly logIn: (user: string) => Promise<string>;
@@ -23,19 +18,9 @@ interface Recipes {
   readonly useCode: (user: string, guess: string) => Promise<boolean>;
   readonly publish: (channel: string, text: string) => Promise<unknown>;
   readonly subscribe: (channel: string) => Promise<AsyncIterable<{ text(): string }>>;
-  readonly parents: Jobs<unknown, number, unknown>;
-  readonly children: Jobs<number, number, number>;
-  readonly runParent: (job: Job<unknown, number>) => Promise<number>;
-  readonly addParent: (values: number[], options?: AddOptions) => Promise<AddedJob<number>>;
-  readonly work: (runChild: (job: Job<number, number>) => Promise<number>) => Promise<void>;
-  /** Stands in for the process of the program. */
-  readonly process: EventEmitter;
 }
 
-const programs = [
-  ...codeBlocks(pageAt("docs/use/redis.md").text, "ts"),
-  readFileSync(new URL("../released/parent-recipe.txt", import.meta.url), "utf8"),
-];
+const programs = codeBlocks(pageAt("docs/use/redis.md").text, "ts");
 
 type RecipeStory = (lab: FullLab, on: (kv: Client) => Recipes) => Promise<void>;
 
@@ -105,127 +90,6 @@ recipe(
     }
     assert.equal(received, ["a", "a", "b", "c"]);
   },
-);
-
-recipe(
-  "a parent of 500 children runs twice, each child once, and no key remains",
-  async (lab, on) => {
-    const { parents, children, addParent, runParent } = on(lab.kv);
-    const parent = await addParent(numbers(500));
-    const first = await parents.take();
-    assert.ok(first);
-    // The first attempt continues beside the second one, as after a lost lease.
-    const stale = runParent(first).catch(() => 0);
-    let runs = 0;
-    const ofChildren = startWorker(
-      children,
-      async ({ value }) => {
-        runs++;
-        await lab.sleep("200ms");
-        return value;
-      },
-      { concurrency: 50 },
-    );
-    await until(lab, () => runs > 100);
-    await first.giveBack();
-    const ofParents = startWorker(parents, runParent);
-    assert.is(await parent.result(), (499 * 500) / 2);
-    await Promise.all([stale, ofChildren.stop(), ofParents.stop()]);
-    assert.equal([runs, ofParents.errors], [500, []]);
-    await lab.skip("25h");
-    assert.is(await lab.kv.count(), 0);
-  },
-  1,
-);
-
-recipe(
-  "a child that fails for good ends its parent and the other children",
-  async (lab, on) => {
-    const { parents, children, addParent, runParent } = on(lab.kv);
-    const parent = await addParent(numbers(500));
-    const ofParents = startWorker(parents, runParent);
-    let isBroken = true;
-    const finished: number[] = [];
-    const ofChildren = startWorker(
-      children,
-      async (job) => {
-        if (isBroken && job.value === 3) await job.fail("no such file");
-        else if (isBroken && job.value > 3) {
-          await until(lab, () => !isBroken);
-          throw new Error("too late");
-        } else finished.push(job.value);
-        return 1;
-      },
-      { concurrency: 50 },
-    );
-    assert.match((await kvErrorOf(parent.result())).message, "no such file");
-    const { due, delayed, taken, failed } = await children.status();
-    assert.equal([due, delayed, taken, failed], [0, 0, 0, 0]);
-    isBroken = false;
-    await parents.retryFailed();
-    assert.equal([await parent.result(), finished.length, ofParents.errors], [500, 500, []]);
-    await Promise.all([ofChildren.stop(), ofParents.stop()]);
-  },
-  1,
-);
-
-const slowSquare = (lab: FullLab) => (job: Job<number, number>) =>
-  lab.sleep("5s").then(() => job.value ** 2);
-
-recipe(
-  "a parent gets its result in its last attempt, after killed workers",
-  async (lab, on) => {
-    const parent = await on(lab.kv).addParent([1, 2, 3]);
-    for (let kills = 0; kills < 3; kills++) {
-      let isDead = false;
-      const { kv } = relayedClient(lab, (_request, send) =>
-        isDead ? new Promise(() => {}) : send(),
-      );
-      void on(kv).work(slowSquare(lab));
-      await lab.sleep("2s");
-      isDead = true;
-      await lab.sleep("31s");
-    }
-    const { kv, warnings } = relayedClient(lab, async ({ path }, send) => {
-      // The parent has to begin before its children.
-      if (path.includes("squares/next")) await lab.sleep("100ms");
-      return send();
-    });
-    void on(kv).work(slowSquare(lab));
-    assert.is(await parent.result({ wait: "20s" }), 14);
-    assert.match(warnings.join(), "is isolated");
-  },
-  1,
-);
-
-recipe(
-  "a parent that reuses an id gets its own children",
-  async (lab, on) => {
-    const { parents, addParent, work } = on(lab.kv);
-    void work(slowSquare(lab));
-    for (const options of [{ id: "a", idUntil: "ended" }, { id: "b" }] as const) {
-      assert.is(await (await addParent([1, 2, 3], options)).result(), 14);
-      await parents.cancel("b", { finished: true });
-      assert.is(await (await addParent([10, 20, 30], options)).result(), 1_400);
-    }
-  },
-  1,
-);
-
-recipe(
-  "SIGTERM stops the workers while children wait, and the parent keeps its attempt",
-  async (lab, on) => {
-    const { parents, addParent, work, process } = on(lab.kv);
-    const parent = await addParent(Array<number>(50).fill(2));
-    const working = work(slowSquare(lab)).then(() => "stopped");
-    await lab.sleep("1s");
-    process.emit("SIGTERM");
-    assert.is(await Promise.race([working, lab.sleep("5s")]), "stopped");
-    assert.is((await parents.get(parent.id))?.attempts, 0);
-    void on(lab.kv).work(slowSquare(lab));
-    assert.is(await parent.result(), 200);
-  },
-  1,
 );
 
 test.run();

@@ -8,7 +8,7 @@ import { connect } from "../../client/client.ts";
 import { must } from "../../server/base/assert.ts";
 import { ArchiveScene, contentOf, patienceMs } from "../e2e/archive/scene.ts";
 import { Cluster, type ClusterNode } from "../e2e/cluster.ts";
-import type { ProgramForm, Release } from "../e2e/executable.ts";
+import { lastRelease, type ProgramForm, type Release } from "../e2e/executable.ts";
 import { createKeyspaceAt, keyspacesAt, shardStatusAt } from "../e2e/keyspaces.ts";
 import type { KvProcess } from "../e2e/process.ts";
 import { type Scope, scopedTest } from "../e2e/scope.ts";
@@ -21,7 +21,7 @@ import {
 import { until } from "../e2e/wait.ts";
 import { loadTimeoutMs } from "../faults/form.ts";
 import { skipped } from "../harness/skipped.ts";
-import { releasedHolds } from "./held-releases.ts";
+import { releasedFeatures } from "./held-releases.ts";
 import { whyNoHistory } from "./history.ts";
 import { forceSnapshot, replaceNode, startReleased, underLoad } from "./upgrade.ts";
 
@@ -149,83 +149,65 @@ async function untilArchived({ cluster, commands }: Site): Promise<void> {
 /** The load never changes or deletes these keys. */
 const isLasting = (name: string): boolean => / (?:held-|large-|.*ledger)/.test(name);
 
-for (const { version, release, features } of releasedHolds) {
-  scopedTest(
-    `all nodes are upgraded with a hold under load, and go back to ${version}`,
-    async (scope) => {
-      const released = await startReleased(scope, release);
-      if (released === null) return skipped(whyNoHistory(release) ?? "");
-      const { cluster } = released;
-      const site = await startSite(scope, cluster, release);
-      const { commands, standby } = site;
-      const backup = join(scope.temporaryDirectory(), "backup.tar");
-      // The variable stays when the nodes go back.
-      for (const node of [...cluster.nodes, standby]) node.environment["KV_FEATURES_OF"] = version;
-      const replaceNodes = (form: ProgramForm) =>
-        cluster.nodes.map(
-          ({ id }) =>
-            () =>
-              replaceNode(cluster, id, form),
-        );
-      let beforeBackup: [string, string][] = [];
-      let pastRevision = 0;
-      await underLoad(scope, released, { name: "load", seed: 1, keyspaces: ["early"] }, [
-        () => replaceArchiver(site, "executable"),
-        () => replaceStandby(site, "executable"),
-        ...replaceNodes("executable"),
-        () => createKeyspaceAt(cluster.node(1), { name: "late", shards: 2 }),
-        () => writeKeys(cluster),
-        () => forceSnapshot(cluster, cluster.node(1), cluster.node(2)),
-        async () => {
-          pastRevision = await cluster.node(1).mustPut("past", "first");
-          await cluster.node(1).mustPut("past", "second");
-          beforeBackup = Object.entries(await contentsOf(cluster)).filter(([name]) =>
-            isLasting(name),
-          );
-          await mustRun(commands, `backup ${backup}`);
-          await untilArchived(site);
-          await until("the held cluster is healthy", patienceMs, () => mustRun(commands, "health"));
-          for (const node of [...cluster.nodes, standby]) {
-            const status = await until("a status", patienceMs, () =>
-              shardStatusAt(node, "late", 1),
-            );
-            assert.equal([status.featuresOf, status.features], [version, features]);
-          }
-        },
-        ...replaceNodes(release),
-        () => replaceStandby(site, release),
-        () => replaceArchiver(site, release),
-      ]);
-      await assertShardsCaughtUp(standby, cluster);
-      for (const node of cluster.nodes)
-        assert.is((await node.ask("GET", `/v1/kv/past?revision=${pastRevision}`)).text, "first");
-      await untilArchived(site);
-      await commands.stop(site.archiver);
-      const contents = await contentsOf(cluster);
-      await Promise.all([cluster.killAll(), standby.kill()]);
-      assert.match(await mustRun(commands, "archive verify @ -o json"), /"gaps": ?\[\]/);
-      assert.equal(await restoredContents(site, "@"), contents);
-      assert.ok(beforeBackup.length > 16 * keyspaces.length);
-      for (const found of [contents, await restoredContents(site, backup)])
-        for (const [name, value] of beforeBackup) assert.is(found[name], value, name);
-    },
-  );
-}
+const version = "1.4.0";
 
-scopedTest("without a hold, a node cannot go back to 1.1.0", async (scope) => {
-  const [{ release }] = releasedHolds;
-  const released = await startReleased(scope, release);
-  if (released === null) return skipped(whyNoHistory(release) ?? "");
-  const { cluster } = released;
-  for (const { id } of cluster.nodes) await replaceNode(cluster, id, "executable");
-  const node = cluster.node(1);
-  await until("newer features are in force", patienceMs, async () =>
-    (await node.status()).features?.includes("deadlines"),
-  );
-  await node.stop();
-  node.form = release;
-  assert.is((await node.start().endsWithin(patienceMs)).code, 5);
-  assert.match(node.process.stderr, "needs a newer kv");
-});
+scopedTest(
+  `all nodes are upgraded with a hold under load, and go back to ${version}`,
+  async (scope) => {
+    const released = await startReleased(scope, lastRelease);
+    if (released === null) return skipped(whyNoHistory(lastRelease) ?? "");
+    const { cluster } = released;
+    const site = await startSite(scope, cluster, lastRelease);
+    const { commands, standby } = site;
+    const backup = join(scope.temporaryDirectory(), "backup.tar");
+    // The variable stays when the nodes go back.
+    for (const node of [...cluster.nodes, standby]) node.environment["KV_FEATURES_OF"] = version;
+    const replaceNodes = (form: ProgramForm) =>
+      cluster.nodes.map(
+        ({ id }) =>
+          () =>
+            replaceNode(cluster, id, form),
+      );
+    let beforeBackup: [string, string][] = [];
+    let pastRevision = 0;
+    await underLoad(scope, released, { name: "load", seed: 1, keyspaces: ["early"] }, [
+      () => replaceArchiver(site, "executable"),
+      () => replaceStandby(site, "executable"),
+      ...replaceNodes("executable"),
+      () => createKeyspaceAt(cluster.node(1), { name: "late", shards: 2 }),
+      () => writeKeys(cluster),
+      () => forceSnapshot(cluster, cluster.node(1), cluster.node(2)),
+      async () => {
+        pastRevision = await cluster.node(1).mustPut("past", "first");
+        await cluster.node(1).mustPut("past", "second");
+        beforeBackup = Object.entries(await contentsOf(cluster)).filter(([name]) =>
+          isLasting(name),
+        );
+        await mustRun(commands, `backup ${backup}`);
+        await untilArchived(site);
+        await until("the held cluster is healthy", patienceMs, () => mustRun(commands, "health"));
+        for (const node of [...cluster.nodes, standby]) {
+          const status = await until("a status", patienceMs, () => shardStatusAt(node, "late", 1));
+          assert.equal([status.featuresOf, status.features], [version, releasedFeatures]);
+        }
+      },
+      ...replaceNodes(lastRelease),
+      () => replaceStandby(site, lastRelease),
+      () => replaceArchiver(site, lastRelease),
+    ]);
+    await assertShardsCaughtUp(standby, cluster);
+    for (const node of cluster.nodes)
+      assert.is((await node.ask("GET", `/v1/kv/past?revision=${pastRevision}`)).text, "first");
+    await untilArchived(site);
+    await commands.stop(site.archiver);
+    const contents = await contentsOf(cluster);
+    await Promise.all([cluster.killAll(), standby.kill()]);
+    assert.match(await mustRun(commands, "archive verify @ -o json"), /"gaps": ?\[\]/);
+    assert.equal(await restoredContents(site, "@"), contents);
+    assert.ok(beforeBackup.length > 16 * keyspaces.length);
+    for (const found of [contents, await restoredContents(site, backup)])
+      for (const [name, value] of beforeBackup) assert.is(found[name], value, name);
+  },
+);
 
 test.run();

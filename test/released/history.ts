@@ -20,7 +20,7 @@ function run(program: string, args: readonly string[], directory = root): void {
 }
 
 /** Why the released version is not to be had here; null if it is. */
-export function whyNoHistory(release: Release): string | null {
+export function whyNoHistory(release: string): string | null {
   const { status } = spawnSync("git", ["cat-file", "-e", `${release}^{commit}`], { cwd: root });
   return status === 0 ? null : `the history here does not go back to ${release}`;
 }
@@ -36,7 +36,7 @@ export function checkOutReleased(scope: Scope, release: Release): string {
 }
 
 /** Returns `directory`, which then has the released source, and the packages of this checkout. */
-export function checkOutInto(directory: string, release: Release): string {
+export function checkOutInto(directory: string, release: string): string {
   mkdirSync(directory, { recursive: true });
   const archive = join(directory, "released.tar");
   run("git", ["archive", "--output", archive, release]);

@@ -1,23 +1,21 @@
-/** Backups whose parts come from nodes of this version and of 1.2.0, which knows no limit for their room. */
+/** Backups whose parts come from nodes of this version and of 1.4.0. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster, formationMs } from "../e2e/cluster.ts";
-import { commandLineOf } from "../e2e/executable.ts";
+import { commandLineOf, lastRelease } from "../e2e/executable.ts";
 import { kvOutput, kvTo } from "../e2e/members-scene.ts";
 import { scenario } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
 import { buildReleased, whyNoHistory } from "./history.ts";
 
-const release = "27f6b16c";
-
 scenario("both versions make a backup with and without --displace-history", async (scope) => {
-  const obstacle = whyNoHistory(release);
+  const obstacle = whyNoHistory(lastRelease);
   if (obstacle !== null) return skipped(obstacle);
-  buildReleased(scope, release);
+  buildReleased(scope, lastRelease);
   const cluster = await Cluster.prepare(scope);
-  cluster.node(2).program = commandLineOf(release);
+  cluster.node(2).program = commandLineOf(lastRelease);
   cluster.startAll();
   await cluster.whole();
   const create = "keyspace create mail --shards 3 --replicas 1".split(" ");

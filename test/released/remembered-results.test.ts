@@ -1,4 +1,4 @@
-/** This version remembers results as 5eab9d2 does, as long as a cluster may have members of both. */
+/** Entries from before the feature `result-codes` store the results that 5eab9d2 stored for them. */
 
 import { join } from "node:path";
 import { test } from "uvu";
@@ -22,7 +22,7 @@ import { scenario } from "../e2e/scope.ts";
 import { skipped } from "../harness/skipped.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";
 import { MapRows } from "../../lab/state/map-rows.ts";
-import { checkOutReleased, whyNoHistory } from "./history.ts";
+import { checkOutInto, whyNoHistory } from "./history.ts";
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 const none = new Uint8Array(0);
@@ -129,11 +129,11 @@ function remembered(modules: typeof present, remembersCodes: boolean): Uint8Arra
 }
 
 scenario(
-  "a rejection is remembered as the released version does while it may have members",
+  "before the feature, a rejection is remembered as 5eab9d2 remembered it",
   async (scope) => {
     const reason = whyNoHistory("5eab9d2");
     if (reason !== null) return skipped(reason);
-    const source = checkOutReleased(scope, "5eab9d2");
+    const source = checkOutInto(scope.temporaryDirectory(), "5eab9d2");
     const load = async (path: string): Promise<typeof present> =>
       (await import(join(source, path))) as typeof present;
     const released = {

@@ -1,4 +1,4 @@
-/** Workers of this version, of released versions and of Python share a queue on real nodes. */
+/** Workers of this version, of 1.4.0 and of Python share a queue on real nodes. */
 
 import { join } from "node:path";
 import { test } from "uvu";
@@ -6,14 +6,13 @@ import * as assert from "uvu/assert";
 import * as current from "../../client/client.ts";
 import { must } from "../../server/base/assert.ts";
 import { Cluster } from "../e2e/cluster.ts";
-import { root } from "../e2e/executable.ts";
+import { lastRelease, root } from "../e2e/executable.ts";
 import { KvProcess } from "../e2e/process.ts";
 import { scopedTest } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
 import { checkOutReleased, whyNoHistory } from "./history.ts";
 
-const commits = ["27f6b16c", "b7abc4ed"] as const;
 const waitMs = 120_000;
 
 const pythonWorker = (endpoints: readonly string[]): string => `
@@ -21,13 +20,12 @@ from worker import Client
 Client(${JSON.stringify(endpoints)}).work("mail", lambda job: print(job.value.decode(), job.attempt))`;
 
 scopedTest("each worker gets jobs, and each job runs once", async (scope) => {
-  const reason = whyNoHistory(commits[0]) ?? whyNoHistory(commits[1]);
+  const reason = whyNoHistory(lastRelease);
   if (reason !== null) return skipped(reason);
   const cluster = await Cluster.start(scope);
   const endpoints = cluster.nodes.map(({ httpPort }) => `http://127.0.0.1:${httpPort}`);
-  const libraries = [current];
-  for (const commit of commits)
-    libraries.push(await import(join(checkOutReleased(scope, commit), "client/client.ts")));
+  const released = join(checkOutReleased(scope, lastRelease), "client/client.ts");
+  const libraries = [current, (await import(released)) as typeof current];
   const stop = new AbortController();
   const workers = libraries.map(({ connect }) => {
     const [kv, runs] = [connect(endpoints, { timeout: waitMs }), [] as string[]];

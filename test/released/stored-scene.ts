@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { builtInPorts, Cluster, type ClusterNode } from "../e2e/cluster.ts";
-import { type Release, root } from "../e2e/executable.ts";
+import { root } from "../e2e/executable.ts";
 import { claimPort, isFree } from "../e2e/ports.ts";
 import type { Scope } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
@@ -17,7 +17,7 @@ export const commandMs = 20_000;
 const otherFileMs = 120_000;
 
 /** Returns a directory with the files that the release has stored. */
-export function unpackStored(scope: Scope, release: Release): string {
+export function unpackStored(scope: Scope, release: string): string {
   const directory = scope.temporaryDirectory();
   const archive = join(root, `test/released/${release}.tgz`);
   const { status, stderr } = spawnSync("tar", ["-xzf", archive, "-C", directory], {

@@ -22,8 +22,6 @@ export interface UpgradeClientOptions {
   /** Default: the client names none. */
   readonly keyspace?: string | undefined;
   readonly token?: string | null;
-  /** Whether all clients and nodes know them. */
-  readonly hasJobsAndSeries: boolean;
 }
 
 /** For one call, all tries together. */
@@ -47,14 +45,7 @@ export class UpgradeClient {
   readonly #over = new AbortController();
   readonly #running: Promise<unknown>;
 
-  constructor({
-    module,
-    endpoints,
-    name,
-    keyspace,
-    token,
-    hasJobsAndSeries,
-  }: UpgradeClientOptions) {
+  constructor({ module, endpoints, name, keyspace, token }: UpgradeClientOptions) {
     this.#module = module;
     this.#name = name;
     this.#kv = module.connect(endpoints, {
@@ -62,7 +53,7 @@ export class UpgradeClient {
       ...(keyspace && { keyspace }),
       ...(token && { token }),
     });
-    this.#running = this.#run(hasJobsAndSeries);
+    this.#running = this.#run();
     this.#running.catch((reason: unknown) => {
       this.failure = reason instanceof Error ? reason : new Error(String(reason));
     });
@@ -79,14 +70,14 @@ export class UpgradeClient {
     }
   }
 
-  async #run(hasJobsAndSeries: boolean): Promise<void> {
+  async #run(): Promise<void> {
     const { revision } = await this.#kv.put(`${this.#name}/begin`, "");
     const watching = this.#watch(revision);
     watching.catch(() => {});
     while (!this.#over.signal.aborted) {
       await this.#turn(this.turns);
       if (this.turns % sessionEvery === 0) await this.#sessions(this.turns);
-      if (hasJobsAndSeries) await this.#jobAndSeries(this.turns);
+      await this.#jobAndSeries(this.turns);
       this.turns++;
       await this.pace.pause();
     }

@@ -1,7 +1,7 @@
 /** Checks deadlines during and after an upgrade: at each node, in `default` and in a keyspace with shards. */
 
 import * as assert from "uvu/assert";
-import { type Client, connect, KvError } from "../../client/client.ts";
+import { type Client, connect } from "../../client/client.ts";
 import { formationMs } from "../e2e/cluster.ts";
 import { urlOfNode } from "../e2e/standby-scene.ts";
 import { until } from "../e2e/wait.ts";
@@ -82,30 +82,7 @@ const datingWrites: readonly ((kv: Client, key: string, expiresAt: Date) => Prom
   (kv, key, expiresAt) => kv.txn().do({ op: "touch", key, expiresAt }).commit(),
 ];
 
-/** Old and new nodes reject each date and each removal of a deadline. The error asks for an upgrade, and the key is unchanged. */
-export function assertDatesRejected(released: Released): Promise<void> {
-  const date = new Date(Date.now() + 2 * dayMs);
-  const writes = [...datingWrites, (kv: Client, key: string) => kv.touch(key, null)];
-  return atEachNode(released, async ({ newer, place }) => {
-    const keys = ["undated/a/1", "undated/a/2", "undated/a/3"];
-    for (const key of keys) await newer.put(key, "new", { ttl: dayMs });
-    for (const write of writes) {
-      // Concurrent calls share a request, which takes another route than a single call.
-      for (const group of [keys.slice(0, 1), keys]) {
-        const calls = group.map((key) => write(newer, key, date).catch((error: unknown) => error));
-        for (const error of await Promise.all(calls)) {
-          const what = `${place}: ${String(write)}: ${String(error)}`;
-          assert.ok(KvError.is(error), what);
-          assert.equal([error.code, error.outcome], ["not_implemented", "not_applied"], what);
-          assert.match(error.message, /upgrade|update them/, what);
-        }
-      }
-    }
-    for (const key of keys) await assertDayLeft(newer, key, place);
-  });
-}
-
-/** Dates are stored, kept, removed and obeyed. The released library must not make a dated key immortal, even if it knows no dates. */
+/** Dates are stored, kept, removed and obeyed. */
 export function assertDatesWork(released: Released): Promise<void> {
   const date = new Date(Date.now() + dayMs);
   return atEachNode(released, async ({ older, newer, place }) => {

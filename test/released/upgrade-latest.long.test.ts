@@ -1,10 +1,62 @@
-/** A service of the latest release is upgraded node by node. `upgrade-earlier.long.test.ts` upgrades earlier releases. */
+/** A service of 1.4.0 is upgraded node by node. */
 
 import { test } from "uvu";
-import { must } from "../../server/base/assert.ts";
-import { releases } from "../e2e/executable.ts";
-import { testRollingUpgrade } from "./rolling-upgrade.ts";
+import * as assert from "uvu/assert";
+import { connect, json } from "../../client/client.ts";
+import type { Cluster } from "../e2e/cluster.ts";
+import { lastRelease } from "../e2e/executable.ts";
+import { scopedTest } from "../e2e/scope.ts";
+import { assertShardsCaughtUp, urlOfNode } from "../e2e/standby-scene.ts";
+import { loadTimeoutMs } from "../faults/form.ts";
+import { skipped } from "../harness/skipped.ts";
+import { whyNoHistory } from "./history.ts";
+import { assertDatesWork, assertDeadlinesKept } from "./upgrade-deadlines.ts";
+import {
+  assertFollows,
+  mixVersions,
+  startScene,
+  upgradeLastNode,
+  whileServing,
+} from "./upgrade-scene.ts";
+import { forceSnapshot, lead } from "./upgrade.ts";
 
-testRollingUpgrade(must(releases.at(-1), "a release"));
+/** Adds a key to an index, which round 1 creates. Each node must find the keys of all rounds so far. */
+async function assertIndexFollows({ nodes }: Cluster, round: number): Promise<void> {
+  for (const node of nodes) {
+    using kv = connect(urlOfNode(node), { discover: false, timeout: loadTimeoutMs });
+    const rounds = kv.typed(json<{ round: number }>(), "round/");
+    const byRound = rounds.index(["round"]);
+    if (round === 1) await byRound.create();
+    await rounds.put(String(round), { round });
+    assert.is(await byRound.count({ start: 1 }), round, `node ${node.id}`);
+  }
+}
+
+scopedTest(
+  "a service of 1.4.0 is upgraded under load, and a node can go back meanwhile",
+  async (scope) => {
+    const scene = await startScene(scope, lastRelease);
+    if (scene === null) return skipped(whyNoHistory(lastRelease) ?? "");
+    const { cluster, standby, oldStandby } = scene;
+    // The first start of the standbys is no part of the upgrade.
+    for (const each of [standby, oldStandby]) await assertFollows(each, cluster);
+    await whileServing(scope, scene, 8, mixVersions(scope, scene));
+    for (const leader of [1, 2]) {
+      await lead(cluster, cluster.node(leader));
+      await assertDeadlinesKept(scene);
+      await assertDatesWork(scene);
+      await assertIndexFollows(cluster, leader);
+    }
+    for (const each of [standby, oldStandby]) await assertShardsCaughtUp(each, cluster);
+    await oldStandby.stop();
+    await forceSnapshot(cluster, cluster.node(2), cluster.node(3));
+    await forceSnapshot(cluster, cluster.node(1), cluster.node(2));
+    await whileServing(scope, scene, 9, [() => upgradeLastNode(scope, scene, 2)]);
+    await assertDatesWork(scene);
+    await assertIndexFollows(cluster, 3);
+    await cluster.assertSameState();
+    await assertShardsCaughtUp(standby, cluster);
+  },
+);
 
 test.run();

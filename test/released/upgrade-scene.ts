@@ -9,14 +9,13 @@ import { createKeyspaceAt, shardStatusAt } from "../e2e/keyspaces.ts";
 import type { Scope } from "../e2e/scope.ts";
 import { farNode, followFlags, kvAt, standbyCatchUpMs, urlOfNode } from "../e2e/standby-scene.ts";
 import { until } from "../e2e/wait.ts";
-import withKeyspaces from "./1cac0c90.json" with { type: "json" };
+import { releasedFeatures } from "./held-releases.ts";
 import { serviceProgram } from "./service-program.ts";
 import { UpgradeClient } from "./upgrade-client.ts";
 import { objectsKeyspace, objectsLayout, TallyCaller, tallyService } from "./upgrade-service.ts";
 import { lead, prepareReleased, type Released, replaceNode, underLoad } from "./upgrade.ts";
 
-const releasedFeatures = withKeyspaces.features;
-/** The features that 1cac0c90 lacks. */
+/** The features that 1.4.0 lacks. */
 export const newFeatures = knownFeatures
   .filter((name) => !releasedFeatures.includes(name))
   .toSorted();
@@ -79,7 +78,7 @@ export async function assertFollows(standby: ClusterNode, cluster: Cluster): Pro
   }
 }
 
-/** Each replica has exactly these of the features that 1cac0c90 lacks. */
+/** Each replica has exactly these of the features that 1.4.0 lacks. */
 export async function assertNewFeatures(
   { nodes }: Cluster,
   expected: readonly string[],
@@ -131,7 +130,7 @@ export function whileServing(
   );
   scene.callers.push(...callers);
   const inMail = scene.modules.slice(0, 1).map((module) => {
-    return new UpgradeClient({ module, endpoints, name, keyspace: "mail", hasJobsAndSeries: true });
+    return new UpgradeClient({ module, endpoints, name, keyspace: "mail" });
   });
   const programs = [...callers, ...inMail];
   const { isFull } = scene;

@@ -105,15 +105,14 @@ export async function lead(cluster: Cluster, node: ClusterNode): Promise<void> {
  */
 export async function underLoad(
   scope: Scope,
-  { release, cluster, modules }: Released,
+  { cluster, modules }: Released,
   { name, seed, keyspaces = [], programs: more = [], isFull = false }: LoadOptions,
   steps: readonly (() => Promise<void>)[],
 ): Promise<void> {
   const endpoints = cluster.nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`);
-  const hasJobsAndSeries = release !== "5eab9d2";
   const { token } = cluster;
   const inDefault = modules.map((module, at) => {
-    return new UpgradeClient({ module, endpoints, name: `${name}-${at}`, token, hasJobsAndSeries });
+    return new UpgradeClient({ module, endpoints, name: `${name}-${at}`, token });
   });
   const programs = [...inDefault, ...more];
   if (isFull) for (const program of programs) program.pace.stayFast();

@@ -1,4 +1,4 @@
-/** Encrypted archives with the real program `age`, a real S3 server, version 1.3.0, and the commands of the manual. */
+/** Encrypted archives with the real program `age`, a real S3 server, and the commands of the manual. */
 
 import { execFileSync, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -9,8 +9,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { bodyOf, nameOfSegment } from "../../../cmd/archive/read/format.ts";
 import { must } from "../../../server/base/assert.ts";
-import { lacksProgram, skipped } from "../../harness/skipped.ts";
-import { buildReleased, whyNoHistory } from "../../released/history.ts";
+import { lacksProgram } from "../../harness/skipped.ts";
 import { Cluster } from "../cluster.ts";
 import { Shell } from "../bash.ts";
 import { executable } from "../executable.ts";
@@ -18,8 +17,6 @@ import { stepsWith } from "../manual-steps.ts";
 import { scopedTest, type Scope } from "../scope.ts";
 import { hasS3Server, startS3, whyNoS3Server } from "./s3-server.ts";
 import { ArchiveScene, clientOfCluster, contentOf, says } from "./scene.ts";
-
-const release = "b7abc4ed";
 
 function ageTest(name: string, run: (scope: Scope, cluster: Cluster) => Promise<void>): void {
   scopedTest(name, async (scope) => {
@@ -98,10 +95,7 @@ ageTest(
   },
 );
 
-ageTest("no other key, and not 1.3.0, changes the archive or its spool", async (scope, cluster) => {
-  const lacking = whyNoHistory(release);
-  if (lacking !== null) return skipped(lacking);
-  buildReleased(scope, release);
+ageTest("no other key changes the archive or its spool", async (scope, cluster) => {
   const [{ directory }, kv] = [await shellWithKeys(scope), clientOfCluster(scope, cluster)];
   const scene = new ArchiveScene(scope, cluster);
   const [{ location }, spools] = [scene, must(scene.environment["TMPDIR"], "the spools")];
@@ -109,7 +103,7 @@ ageTest("no other key, and not 1.3.0, changes the archive or its spool", async (
   await scene.useKey(own);
   delete scene.environment["KV_KEY_FILE"];
   const run = `archive run @ --keep 1s --new-base`;
-  const assertRefused = async (lines: readonly string[], ofRelease = true): Promise<void> => {
+  const assertRefused = async (lines: readonly string[]): Promise<void> => {
     const before = [location, spools].map(checksumsIn);
     for (const line of lines) {
       assert.match(await scene.run(line), /^1 kv: .* is encrypted; name its key with --key-file/);
@@ -117,13 +111,6 @@ ageTest("no other key, and not 1.3.0, changes the archive or its spool", async (
         await scene.run(`${line} --key-file ${other}`),
         /^1 kv: .* is encrypted with another key/,
       );
-      if (!ofRelease) continue;
-      scene.form = release;
-      assert.match(
-        await scene.run(line),
-        /^1 kv: .* was written by a later version; upgrade kv\n$/,
-      );
-      scene.form = "executable";
     }
     assert.equal([location, spools].map(checksumsIn), before);
   };
@@ -163,7 +150,7 @@ ageTest("no other key, and not 1.3.0, changes the archive or its spool", async (
     ...readdirSync(spools).map((name) => join(spools, name)),
   ])
     rmSync(path, { recursive: true });
-  await assertRefused([run], false);
+  await assertRefused([run]);
 });
 
 ageTest(

@@ -1,4 +1,4 @@
-/** The chart and its rendered file take over a cluster of 1.3.0, from the manifest in its manual, while one pod is down. */
+/** The chart and its rendered file take over a cluster of 1.4.0 that has the manifest in the manual of 1.3.0, while one pod is down. */
 
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -8,15 +8,14 @@ import * as assert from "uvu/assert";
 import { version } from "../../../node/process/version.ts";
 import { skipped } from "../../harness/skipped.ts";
 import { buildReleased, whyNoHistory } from "../../released/history.ts";
-import { releasedExecutable, root } from "../executable.ts";
+import { lastRelease, releasedExecutable, root } from "../executable.ts";
 import { scopedTest } from "../scope.ts";
 import { until } from "../wait.ts";
 import { kubernetesPrograms } from "./control-plane.ts";
 import { addImage, isSkipped } from "./engine.ts";
 import { repository, Site, startKubernetes, stepMs, kubernetesSteps } from "./site.ts";
 
-const release = "b7abc4ed";
-const oldPage = spawnSync("git", ["show", `${release}:docs/operate/deployment.md`], { cwd: root });
+const oldPage = spawnSync("git", ["show", "b7abc4ed:docs/operate/deployment.md"], { cwd: root });
 const [, oldManifest = ""] = /```yaml\n([^`]*)/.exec(String(oldPage.stdout)) ?? [];
 
 /** Returns the ids of the pods. */
@@ -55,15 +54,15 @@ async function withHelm(site: Site): Promise<void> {
   assert.is(await site.shell.run("kubectl get secrets --output name"), "secret/kv");
   await site.shell.run(`${adopt} --dry-run=server --set storage.size=10240Mi`);
   await site.shell.run(`
-    echo 'featuresOf: 1.3.0' > kv-values.yaml
+    echo 'featuresOf: 1.4.0' > kv-values.yaml
     ${kubernetesSteps("--take-ownership").replace(/^sh .*/m, "")}`);
   await finishAdoption(site, before);
   // The hold has kept the way back.
   await site.shell.run(
-    "helm upgrade kv deploy/chart --values kv-values.yaml --set image.tag=1.3.0",
+    "helm upgrade kv deploy/chart --values kv-values.yaml --set image.tag=1.4.0",
   );
   await site.replacePods();
-  assert.match(await site.kv("--version"), "kv/1.3.0");
+  assert.match(await site.kv("--version"), "kv/1.4.0");
   await site.assertSound();
 }
 
@@ -83,14 +82,14 @@ async function withOldManifest(site: Site): Promise<void> {
   );
 }
 
-scopedTest("an installation of 1.3.0 is adopted beside a dead pod", async (scope) => {
+scopedTest("an installation without the chart is adopted beside a dead pod", async (scope) => {
   if (isSkipped(...kubernetesPrograms)) return;
-  const lacking = whyNoHistory(release);
+  const lacking = whyNoHistory(lastRelease);
   if (lacking !== null) return skipped(lacking);
-  buildReleased(scope, release);
+  buildReleased(scope, lastRelease);
   const plane = await startKubernetes(scope);
-  for (const tag of ["latest", "1.3.0"])
-    addImage(`${repository}:${tag}`, releasedExecutable(release));
+  for (const tag of ["latest", "1.4.0"])
+    addImage(`${repository}:${tag}`, releasedExecutable(lastRelease));
   for (const story of [withHelm, withRenderedFile, withOldManifest]) {
     console.log(`story: ${story.name}`);
     await Site.use(scope, { plane, namespace: story.name.toLowerCase(), family: 4 }, story);

@@ -1,23 +1,21 @@
-/** The commands for backups with keyspaces, as a shell runs them. Versions without keyspaces reject an archive as a whole. */
+/** The commands for backups with keyspaces, as a shell runs them. */
 
 import { readdirSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Cluster } from "../e2e/cluster.ts";
-import { commandLineOf, releasesWithoutKeyspaces, type ProgramForm } from "../e2e/executable.ts";
-import { KvProcess } from "../e2e/process.ts";
-import { scenario } from "../e2e/scope.ts";
-import { buildReleased, whyNoHistory } from "./history.ts";
+import { Cluster } from "./cluster.ts";
+import { commandLineOf } from "./executable.ts";
+import { KvProcess } from "./process.ts";
+import { scenario } from "./scope.ts";
 
 scenario(
-  "this version restores an archive, and no version without keyspaces restores a part",
+  "a keyspace is restored from a backup, and wrong commands say what to do",
   async (scope) => {
     const cluster = await Cluster.start(scope);
     const directory = scope.temporaryDirectory();
     const at = `--endpoints 127.0.0.1:${(await cluster.whole()).httpPort}`;
-    const kv = async (line: string, code: number, form: ProgramForm = "executable") => {
-      const command = [...commandLineOf(form), ...line.split(" ")];
+    const kv = async (line: string, code: number) => {
+      const command = [...commandLineOf("executable"), ...line.split(" ")];
       const child = new KvProcess(scope, { name: line, command, directory });
       assert.is((await child.endsWithin(30_000)).code, code, `${line}: ${child.stderr}`);
       return child.stdout + child.stderr;
@@ -32,11 +30,6 @@ scenario(
     assert.match(await kv(`keyspace restore mail --file all ${at}`, 1), /delete it first/);
     await kv(`keyspace restore copy --file all --from-keyspace mail ${at}`, 0);
     assert.is((await kv(`get k --keyspace copy ${at}`, 0)).trim(), "v");
-    for (const release of releasesWithoutKeyspaces.filter((each) => whyNoHistory(each) === null)) {
-      buildReleased(scope, release);
-      await kv(`backup old ${at}`, 1, release);
-      await kv(`restore all --data-dir ${join(directory, "old")}`, 1, release);
-    }
     assert.equal(readdirSync(directory), ["all"]);
   },
 );
