@@ -25,7 +25,7 @@ tls:
   # For HTTPS: an existing secret with tls.crt, tls.key and ca.crt.
   secretName: ""
 
-# Holds back the features of later releases, so that an upgrade can be undone. Example: 1.3.0
+# Holds back the features of later releases, so that an upgrade can be undone. Example: 1.4.0
 featuresOf: ""
 
 archiver:

@@ -3,10 +3,10 @@
 import type { Configuration } from "../../raft/configuration.ts";
 
 /**
- * The values of `--features-of`, oldest first. `test/released/held-upgrade.long.test.ts` goes back to each earlier release.
+ * The values of `--features-of`, oldest first. `test/released/held-upgrade.long.test.ts` goes back to the last release.
  * The last value is this version, because the setting is still there when a node comes back from a later version.
  */
-export const heldReleases = ["1.1.0", "1.2.0", "1.3.0", "1.4.0"] as const;
+export const heldReleases = ["1.1.0", "1.2.0", "1.3.0", "1.4.0", "2.0.0"] as const;
 
 export type HeldRelease = (typeof heldReleases)[number];
 
