@@ -19,7 +19,9 @@ import { assertShardsCaughtUp, standbyInfoAt, urlOfNode } from "../e2e/standby-s
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
 import withDates from "./27f6b16c.json" with { type: "json" };
+import withFlows from "./4fffa1e9.json" with { type: "json" };
 import { allKinds, assertChanges, assertReads } from "./stored-2b670db5.ts";
+import { assertFlowChanges, assertFlowReads, flowKeyspaces } from "./stored-4fffa1e9.ts";
 import { backupRevision, type ListedRow } from "./stored-5eab9d2.ts";
 import { assertSplitChanges, assertSplitReads } from "./stored-b7abc4ed.ts";
 import {
@@ -317,6 +319,36 @@ scenario("a backup of b7abc4ed is restored", async (scope) => {
   const node = await restored(scope, join(unpackStored(scope, "b7abc4ed"), "backup.tar"));
   await assertSplitReads(node, { hasLater: false });
   await assertSplitChanges(node);
+});
+
+scenario("a backup of 4fffa1e9 is restored, and its jobs continue", async (scope) => {
+  const node = await restored(scope, join(unpackStored(scope, "4fffa1e9"), "backup.tar"));
+  await assertFlowReads(node, { hasLater: false });
+  await assertFlowChanges(node);
+});
+
+scenario("the encrypted archive of 4fffa1e9 is whole, and its jobs continue", async (scope) => {
+  const directory = unpackStored(scope, "4fffa1e9");
+  const archive = join(directory, "archive");
+  const flags = ["--key-file", join(directory, "archive.key")];
+  await kv(scope, "archive", "verify", archive, ...flags);
+  const node = await restored(scope, archive, { flags });
+  await assertFlowReads(node, { hasLater: false });
+  await assertFlowChanges(node);
+});
+
+scenario("the exports of 4fffa1e9 are imported, and their jobs continue", async (scope) => {
+  const node = (await Cluster.start(scope, { size: 1 })).node(1);
+  const directory = unpackStored(scope, "4fffa1e9");
+  await createKeyspaceAt(node, { name: "shop", replicas: 1, shards: 3 });
+  const { prefix, fields } = withFlows.index;
+  for (const { name } of flowKeyspaces) {
+    const target = ["--endpoints", urlOfNode(node), "--keyspace", name];
+    await kv(scope, "import", join(directory, `${name}.ndjson`), ...target);
+    await kv(scope, "index", "create", prefix, fields.join(), ...target);
+  }
+  await assertFlowReads(node, { hasLater: false });
+  await assertFlowChanges(node);
 });
 
 test.run();

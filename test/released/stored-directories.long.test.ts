@@ -12,6 +12,7 @@ import { skipped } from "../harness/skipped.ts";
 import withDates from "./27f6b16c.json" with { type: "json" };
 import { serviceProgram } from "./service-program.ts";
 import { allKinds, assertChanges, assertReads } from "./stored-2b670db5.ts";
+import { assertFlowChanges, assertFlowReads } from "./stored-4fffa1e9.ts";
 import { stored, storedRows } from "./stored-5eab9d2.ts";
 import { assertSplitChanges, assertSplitReads } from "./stored-b7abc4ed.ts";
 import {
@@ -137,6 +138,18 @@ scopedTest("the data directories of b7abc4ed open with everything in them", asyn
     await assertSplitReads(node, { hasLater: true });
   }
   await assertSplitChanges(cluster.node(2));
+  await assertReplicasAgree(cluster);
+});
+
+scopedTest("the data directories of 4fffa1e9 open with everything in them", async (scope) => {
+  const cluster = await openStored(scope, unpackStored(scope, "4fffa1e9"));
+  if (cluster === null) return skipped(portsInUse);
+  await assertReplicasAgree(cluster);
+  for (const node of cluster.nodes) {
+    assert.is((await node.status()).mending, null, `node ${node.id}`);
+    await assertFlowReads(node, { hasLater: true });
+  }
+  await assertFlowChanges(cluster.node(2));
   await assertReplicasAgree(cluster);
 });
 

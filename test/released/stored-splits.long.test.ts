@@ -9,6 +9,7 @@ import { NodeSettings } from "../../node/config/node-settings.ts";
 import { scopedTest } from "../e2e/scope.ts";
 import { freeMember } from "../node/shards/managed-nodes.ts";
 import { splitScene } from "../node/shards/split-scene.ts";
+import { flowReads } from "./stored-4fffa1e9.ts";
 import { splitReads } from "./stored-b7abc4ed.ts";
 import { keyspaceSamples } from "./stored-keyspaces.ts";
 import { unpackStored } from "./stored-scene.ts";
@@ -28,6 +29,12 @@ const samples = [
     name: "backup.tar",
     counts: { default: 1, shop: 6 },
     reads: splitReads({ hasLater: false }),
+  } as const,
+  {
+    release: "4fffa1e9",
+    name: "backup.tar",
+    counts: { default: 1, shop: 6 },
+    reads: flowReads({ hasLater: false }),
   } as const,
 ];
 
