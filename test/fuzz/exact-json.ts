@@ -1,8 +1,7 @@
 /** JSON with large numbers is written again with the same digits, whatever its strings contain. */
 
 import * as assert from "uvu/assert";
-import { exactJson } from "../../client/values/exact-json.ts";
-import { jsonText } from "../../client/values/read-back.ts";
+import { parseExactJson, parseJson, stringifyJson } from "../../client/wire/users-json.ts";
 import type { Tape } from "./tape.ts";
 
 const large = "1234567890123456789";
@@ -22,5 +21,6 @@ function jsonOf(tape: Tape, depth: number): string {
 
 export function checkExactJson(tape: Tape): void {
   const text = `[${jsonOf(tape, 3)},${large}]`;
-  assert.is(jsonText(exactJson(text)), text);
+  assert.is(stringifyJson(parseExactJson(text)), text);
+  assert.is((parseJson(text) as unknown[])[1], BigInt(large));
 }

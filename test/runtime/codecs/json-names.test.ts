@@ -2,9 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { exactJson } from "../../../client/values/exact-json.ts";
 import { parseJsonText } from "../../../client/wire/json-names.ts";
-import { jsonText } from "../../../client/values/read-back.ts";
+import { parseExactJson, parseJson, stringifyJson } from "../../../client/wire/users-json.ts";
 import { decodeJson } from "../../../server/base/json.ts";
 import { objectIn } from "../../../server/state/indexes/field-encoding.ts";
 
@@ -20,10 +19,27 @@ test("the state machine reads an escaped name after a name that equals its begin
 
 test("a value with a large number keeps its escaped names", () => {
   const texts = ["\\\\", '\\"', "\\n"].map((end) => `{"large":12345678901234567891,"f${end}":1}`);
-  assert.equal(
-    texts.map(exactJson).map((each) => jsonText(each)),
-    texts,
-  );
+  for (const parse of [parseJson, parseExactJson])
+    assert.equal(
+      texts.map((text) => stringifyJson(parse(text))),
+      texts,
+    );
+});
+
+test("only an integer whose digits would change becomes a bigint", () => {
+  const numbers = [2 ** 53, 2 ** 60, 1e21, 0.1 + 0.2];
+  assert.equal(parseJson(JSON.stringify(numbers)), numbers);
+  assert.equal(parseJson('[-9007199254740993,"9007199254740993",1.0]'), [
+    -9007199254740993n,
+    "9007199254740993",
+    1,
+  ]);
+  assert.is(parseJson("9007199254740993"), 9007199254740993n);
+});
+
+test("a large number does not make invalid JSON valid", () => {
+  for (const text of ["{ 9007199254740993:1}", "[09007199254740993]", "[9007199254740993,1e]"])
+    for (const parse of [parseJson, parseExactJson]) assert.throws(() => parse(text));
 });
 
 test("a text with a backslash in a name gives the usual result", () => {
