@@ -36,7 +36,6 @@
  *   objects/remote-stub.ts     methods of replicated objects, which run on the nodes
  *   keyspaces/connections.ts   what the clients of several keyspaces share
  *   keyspaces/shard-map.ts     which node gets the requests of each shard
- *   edition.ts                 the exact rules of an edition, or the guesses of `lenient/`
  *   cluster.ts                 status, members and backups, for operators
  *   json.ts                    the codec for JSON, with or without a schema
  *   typed-store.ts             the keys under one prefix, with values of one type
@@ -45,7 +44,7 @@
  */
 
 import { storeName } from "./values/losses.ts";
-import type { OfAnyRelease } from "./values/released-type.ts";
+import { codecRulesOf } from "./json.ts";
 import type { Value } from "./values/bytes.ts";
 import type { RawRequest, Reply } from "./requests/call.ts";
 import { ClusterAdmin, type ClusterStatus } from "./cluster.ts";
@@ -69,8 +68,6 @@ import type { Leader, LockOptions, LockPort } from "./locks/lock.ts";
 import { newLease } from "./locks/new-lease.ts";
 import { Mirror, type MirrorOptions, type MirrorPort } from "./watch/mirror.ts";
 import type { MirrorView } from "./watch/mirror-copy.ts";
-import { newRules } from "./edition.ts";
-import { codecsOf, rulesKey, type IndexFilter, type Rules } from "./requests/rules.ts";
 import { RequestSender } from "./requests/sender.ts";
 import { optionsAtCall } from "./requests/options.ts";
 import { checkOptions } from "./requests/option-checks.ts";
@@ -96,9 +93,9 @@ import {
   codecsOfQueue,
 } from "./known-options.ts";
 import { follow, type LineReader } from "./watch/line-stream.ts";
-import { gatheredSelection, hasBound, withoutUndefinedBounds } from "./keys/deleted-selection.ts";
+import { hasBound, withoutUndefinedBounds } from "./keys/deleted-selection.ts";
 import { datedOptionsAtCall } from "./keys/lifetime.ts";
-import { listingOf, type FullListing } from "./keys/listing.ts";
+import { listingOf, type Listing } from "./keys/listing.ts";
 import { jsonOf } from "./requests/reply.ts";
 import { requestAtCall, wellFormed } from "./requests/request-parts.ts";
 import type { Selection } from "./values/selection.ts";
@@ -120,7 +117,7 @@ import { isCloudflareWorker } from "./sockets/runtime.ts";
 import { TypedStore } from "./typed-store.ts";
 import type { ChangeOf, UpdateOptions } from "./keys/update.ts";
 import type { EntryVersions } from "./keys/versions.ts";
-import type { FullChange } from "./watch/change.ts";
+import type { Change } from "./watch/change.ts";
 import { startOfWait, watch, type WatchPort, type WatchSelection } from "./watch/watch.ts";
 import { WatchStarts, type OnlyShard } from "./watch/watch-start.ts";
 import type { RequestChannel, RequestPort, Requests } from "./requests/port.ts";
@@ -267,8 +264,6 @@ export class Client {
   readonly #eachNodeOnce: boolean;
   readonly #timeoutMs: number;
   readonly #warn: (message: string) => void;
-  readonly #rules: Rules;
-  readonly #withoutIndex: IndexFilter;
   readonly #keys: KeyCalls;
   readonly #objects: ObjectsInUse;
   readonly #jobPort: JobBatchPort;
@@ -287,10 +282,9 @@ export class Client {
     const way = isLater ? null : local;
     const from = way !== null && "whole" in way ? way.whole.#connections : way;
     const isShared = from instanceof Connections;
-    const rules = (isShared ? from : earlier)?.rules ?? newRules(options);
     const connections = isShared
       ? from
-      : new Connections<Client>(endpoints, options, { local: from, rules, closing, earlier });
+      : new Connections<Client>(endpoints, options, { local: from, closing, earlier });
     const { warn, timeoutMs, sharesRequests } = connections;
     this.#connections = connections;
     this.#keyspace = options.keyspace ?? nameOfDefault;
@@ -298,9 +292,6 @@ export class Client {
     if (part !== null) this.#signal = part.whole.#signal;
     else this.#signal = isShared ? AbortSignal.any([closing, from.signal]) : connections.signal;
     this.#warn = warn;
-    this.#rules = rules;
-    this.#withoutIndex = rules.options.newIndexFilter();
-    Object.defineProperty(this, rulesKey, { value: rules, configurable: true });
     this.#timeoutMs = timeoutMs;
     this.#eachNodeOnce = connections.eachNodeOnce;
     const { channel, map } =
@@ -322,7 +313,6 @@ export class Client {
       layout: part === null && map !== null ? () => map.layout : () => null,
       shards: () => this.#shards().map((shard) => shard.#port),
       warn,
-      rules,
       closing: this.#signal,
     };
     this.#port = port;
@@ -330,6 +320,7 @@ export class Client {
     const keysPort: KeyCallsPort = {
       ...port,
       keyspace: this.#keyspace,
+      origin: connections.origin,
       hasIdempotencyKeys: connections.idempotencyKeys,
       timeoutMs,
       sharesRequests,
@@ -341,9 +332,9 @@ export class Client {
     this.#keys = new KeyCalls(keysPort, part === null ? undefined : part.whole.#keys);
     indexPorts.set(this, { ...port, keys: this.#keys, timeoutMs });
     this.series = part?.whole.series ?? new Series(port);
-    this.#objects = fetchedObjects(this, rules);
+    this.#objects = fetchedObjects(this, warn);
     const isDefault = this.#keyspace === nameOfDefault;
-    this.cluster = new ClusterAdmin(() => (isDefault ? this : this.keyspace(nameOfDefault)), rules);
+    this.cluster = new ClusterAdmin(() => (isDefault ? this : this.keyspace(nameOfDefault)));
   }
 
   get #watchPort(): WatchPort {
@@ -390,7 +381,7 @@ export class Client {
 
   /** Asks how many shards the keyspace has, and resolves to a client of each. These clients fail after it was deleted. */
   async shards(options: CallOptions = {}): Promise<Client[]> {
-    checkOptions("shards", options, this.#rules);
+    checkOptions("shards", options);
     await this.#map?.load({ signal: options.signal, write: false });
     return this.#shards();
   }
@@ -424,8 +415,8 @@ export class Client {
     value: Value,
     options: PutOptions = {},
   ): Promise<{ readonly revision: number }> {
-    checkOptions("put", options, this.#rules);
-    options = datedOptionsAtCall("put", options, this.#rules);
+    checkOptions("put", options);
+    options = datedOptionsAtCall("put", options);
     const { revision } = await this.#keys.put(key, valueAtCall(value), options);
     return { revision };
   }
@@ -438,7 +429,7 @@ export class Client {
     key: string,
     options: GetOptions & Partial<WaitOptions> = {},
   ): Promise<Entry | undefined | null> {
-    options = checkOptions("get", options, this.#rules);
+    options = checkOptions("get", options);
     return this.#keys.get(key, optionsAtCall(options));
   }
 
@@ -447,7 +438,7 @@ export class Client {
    * transaction, or `revision`, reads keys at one moment.
    */
   async getMany(keys: readonly string[], options: GetOptions = {}): Promise<(Entry | undefined)[]> {
-    options = checkOptions("getMany", options, this.#rules);
+    options = checkOptions("getMany", options);
     checkKeys(keys);
     return this.#keys.getMany([...keys], optionsAtCall(options));
   }
@@ -462,16 +453,16 @@ export class Client {
     change: ChangeOf<Entry | undefined, Value>,
     options: UpdateOptions = {},
   ): Promise<Entry | undefined> {
-    options = checkOptions("update", options, this.#rules);
+    options = checkOptions("update", options);
     checkChange(change);
-    return this.#keys.update(key, change, datedOptionsAtCall("update", options, this.#rules));
+    return this.#keys.update(key, change, datedOptionsAtCall("update", options));
   }
 
   async delete(
     key: string,
     options: DeleteOptions = {},
   ): Promise<{ readonly deleted: boolean; readonly revision: number }> {
-    options = checkOptions("delete", this.#withoutIndex(options, arguments), this.#rules);
+    options = checkOptions("delete", options);
     return this.#keys.delete(key, optionsAtCall(options));
   }
 
@@ -480,14 +471,14 @@ export class Client {
    * the listing may be missing from it, unless it has `oneInstant` or `revision`. `revision` of the listing is the
    * place from which to watch.
    */
-  list(options: ListOptions = {}): FullListing<Entry> {
-    checkOptions("list", options, this.#rules);
+  list(options: ListOptions = {}): Listing<Entry> {
+    checkOptions("list", options);
     return listingOf(this.#keys.list(optionsAtCall(options)), entryOfJson);
   }
 
   /** Does what `list` does, without the values. */
-  keys(options: ListOptions = {}): FullListing<string> {
-    checkOptions("keys", options, this.#rules);
+  keys(options: ListOptions = {}): Listing<string> {
+    checkOptions("keys", options);
     return listingOf(
       this.#keys.list({ ...optionsAtCall(options), keysOnly: true }),
       ({ key }) => key,
@@ -495,13 +486,13 @@ export class Client {
   }
 
   async count(selection: Selection & GetOptions = {}): Promise<number> {
-    checkOptions("count", selection, this.#rules);
+    checkOptions("count", selection);
     return this.#keys.count(optionsAtCall(selection));
   }
 
   /** Lists the versions of a key, the newest first, as far back as the history of any node that answers reaches. */
   history(key: string, options: HistoryOptions = {}): EntryVersions {
-    checkOptions("history", options, this.#rules);
+    checkOptions("history", options);
     return this.#keys.history(key, optionsAtCall(options));
   }
 
@@ -515,17 +506,13 @@ export class Client {
     options: DeleteRangeOptions = {},
   ): Promise<{ readonly deleted: number; readonly revision: number }> {
     checkSelection(selection, "not_applied");
-    checkOptions("the selection of deleteRange", selection, this.#rules);
-    const [keys, rest] = gatheredSelection(
-      selection,
-      this.#withoutIndex(options, arguments),
-      this.#rules,
-    );
-    options = checkOptions("deleteRange", rest, this.#rules);
-    // The second argument only narrows a selection. The nodes reject a selection without a bound.
+    checkOptions("the selection of deleteRange", selection);
+    checkOptions("deleteRange", options);
+    const keys = optionsAtCall(selection);
+    // The nodes reject a selection without a bound.
     return this.#keys.deleteRange(
-      hasBound(selection) ? withoutUndefinedBounds(keys, this.#rules) : {},
-      options,
+      hasBound(keys) ? withoutUndefinedBounds(keys, this.#warn) : {},
+      optionsAtCall(options),
     );
   }
 
@@ -538,7 +525,7 @@ export class Client {
     by: Integer = 1,
     options: IncrementOptions = {},
   ): Promise<{ readonly value: Integer; readonly revision: number }> {
-    options = checkOptions("incr", options, this.#rules);
+    options = checkOptions("incr", options);
     return this.#keys.incr(key, by, optionsAtCall(options));
   }
 
@@ -546,26 +533,18 @@ export class Client {
    * Gives a key a time to live or a date, and keeps its value. Null removes its deadline. A number is always a duration.
    * Resolves to undefined if the key does not exist.
    */
-  touch(
-    key: string,
-    end: Duration | Date | null,
-    options?: WriteCallOptions,
-  ): Promise<Entry | undefined>;
-  // No call matches this. It lets a stand-in use `end` with the type of any release.
-  touch(key: never, end: OfAnyRelease, options?: WriteCallOptions): Promise<Entry | undefined>;
-  touch(key: string, ttl: Duration, options?: WriteCallOptions): Promise<Entry | undefined>;
   async touch(
     key: string,
     end: Duration | Date | null,
     options: WriteCallOptions = {},
   ): Promise<Entry | undefined> {
-    options = checkOptions("touch", options, this.#rules);
+    options = checkOptions("touch", options);
     return this.#keys.touch(key, end, optionsAtCall(options));
   }
 
   /** Deletes a key and resolves to its last entry, atomically. Undefined if the key did not exist. */
   async getAndDelete(key: string, options: WriteCallOptions = {}): Promise<Entry | undefined> {
-    options = checkOptions("getAndDelete", this.#withoutIndex(options, arguments), this.#rules);
+    options = checkOptions("getAndDelete", options);
     return this.#keys.getAndDelete(key, optionsAtCall(options));
   }
 
@@ -581,11 +560,10 @@ export class Client {
    * begins before the later writes of this client, and at the latest with the first `next()`. It ends only with an error,
    * or when a reload replaces its single node.
    */
-  watch(selection: WatchSelection, options: CallOptions = {}): AsyncGenerator<FullChange, void> {
+  watch(selection: WatchSelection, options: CallOptions = {}): AsyncGenerator<Change, void> {
     checkSelection(selection);
-    // A node refuses every name that it does not know.
-    this.#rules.options.precheck("the selection of watch", selection);
-    options = checkOptions("watch", options, this.#rules);
+    checkOptions("the selection of watch", selection);
+    options = checkOptions("watch", options);
     const { signal } = options;
     return watch(
       this.#watchPort,
@@ -601,7 +579,7 @@ export class Client {
   mirror(options?: MirrorOptions): Promise<Mirror>;
   mirror<E>(options: MirrorOptions, view: MirrorView<E>): Promise<Mirror<E>>;
   async mirror<E>(options: MirrorOptions = {}, view?: MirrorView<E>): Promise<unknown> {
-    checkOptions("mirror", options, this.#rules);
+    checkOptions("mirror", options);
     const port: MirrorPort = {
       pages: (asked) => this.#keys.list(asked),
       requests: this.#requests,
@@ -614,7 +592,7 @@ export class Client {
 
   /** Creates a lease, which the client keeps alive until `end`. The keys that are put with it end with it. */
   async lease(ttl: Duration, options: CallOptions = {}): Promise<Lease> {
-    options = checkOptions("lease", options, this.#rules);
+    options = checkOptions("lease", options);
     return newLease(this.#locks, ttl, options).catch((error: unknown) => {
       if (!KvError.is(error, "cross_shard")) throw error;
       const message = `a lease belongs to one shard of the keyspace ${this.#keyspace}; use \`shardOf(key).lease(ttl)\``;
@@ -627,14 +605,14 @@ export class Client {
    * block. Rejects with `conflict` if other clients hold the lock for all of `wait`.
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    options = checkOptions("lock", options, this.#rules);
+    options = checkOptions("lock", options);
     const [lock] = await acquire(this.#locks, { kind: "lock", name }, options);
     return new Lock(...lock);
   }
 
   /** Waits in a queue until this client leads. All clients can read the `value` of the leader. */
   async campaign(name: string, value: Value, options: LockOptions = {}): Promise<Leadership> {
-    options = checkOptions("campaign", options, this.#rules);
+    options = checkOptions("campaign", options);
     const own = ArrayBuffer.isView(value) ? valueCopyOf(value) : value;
     const won = await acquire(this.#locks, { kind: "election", name, value: own }, options);
     return new Leadership(...won, this.#locks);
@@ -642,7 +620,7 @@ export class Client {
 
   /** Resolves to undefined if the election has no leader. */
   async leader(name: string, options: CallOptions = {}): Promise<Leader | undefined> {
-    options = checkOptions("leader", options, this.#rules);
+    options = checkOptions("leader", options);
     const path = lockPath("election", name);
     return leaderIn(jsonOf(await this.#sender.read({ path }, options)));
   }
@@ -667,8 +645,8 @@ export class Client {
   /** A queue of jobs. Its jobs are keys that begin with `name` and a slash. */
   jobs(name: string): Jobs;
   jobs(name: string, codec?: Codec<unknown>, results?: Codec<unknown>): unknown {
-    const rules = codecsOf(this.#rules, storeName("queue", name));
-    const codecs = new JobCodecs(codecsOfQueue(codec, results, this.#rules), rules);
+    const rules = codecRulesOf(this.#warn, storeName("queue", name));
+    const codecs = new JobCodecs(codecsOfQueue(codec, results), rules);
     return new Jobs(name, { port: this.#jobPort, batches: this.#jobBatches, codecs });
   }
 
@@ -703,7 +681,6 @@ export class Client {
         return this.#sender.read(read, { signal });
       },
       warn: this.#warn,
-      rules: this.#rules,
       closing: this.#signal,
     };
   }
@@ -731,7 +708,7 @@ export class Client {
 
   /** Lists and deletes the objects of a kind, and shows their rows and pending calls. The name of the kind is enough. */
   objects<S = Readonly<Record<string, unknown>>>(kind: Kind<S> | string): KindObjects<S> {
-    return new KindObjects(this, kind, { rules: this.#rules });
+    return new KindObjects(this, kind, { warn: this.#warn });
   }
 
   /** The keys under `prefix`, with values of one type. */
@@ -745,7 +722,7 @@ export class Client {
    * method of their own. A `fetch` that parses URLs removes the path segments `.` and `..`.
    */
   async request(request: RawRequest, options: RequestOptions = {}): Promise<Reply> {
-    options = checkOptions("request", options, this.#rules);
+    options = checkOptions("request", options);
     return this.#sender.request(requestAtCall(request), options);
   }
 
@@ -754,7 +731,7 @@ export class Client {
    * not change anything.
    */
   async open(request: RawRequest, options: CallOptions = {}): Promise<Response> {
-    options = checkOptions("open", options, this.#rules);
+    options = checkOptions("open", options);
     const call = { ...requestAtCall(request), ...options, write: false, repeatable: true };
     return (await this.#requests.open(call)).response;
   }
@@ -764,7 +741,7 @@ export class Client {
    * for streams without a method of their own.
    */
   follow<T>(reader: LineReader<T>, options: CallOptions = {}): AsyncGenerator<readonly T[], never> {
-    options = checkOptions("follow", options, this.#rules);
+    options = checkOptions("follow", options);
     const { signal } = options;
     return follow(this.#requests, reader, signal ? [this.#signal, signal] : [this.#signal]);
   }

@@ -5,7 +5,6 @@ import { checkKeyspaceName } from "./keyspaces/keyspace-name.ts";
 import { badArgument } from "./values/error.ts";
 import { withoutIdempotencyKey, type CallOptions } from "./requests/options.ts";
 import { checkOptions } from "./requests/option-checks.ts";
-import type { Rules } from "./requests/rules.ts";
 import { jsonOf, notOfNode } from "./requests/reply.ts";
 import { jsonHeaders, jsonPost } from "./requests/request-parts.ts";
 import type { RequestPort } from "./requests/port.ts";
@@ -85,12 +84,10 @@ const backupMsMax = 600_000;
  */
 export class ClusterAdmin {
   readonly #port: () => AdminPort;
-  readonly #rules: Rules;
 
   /** `port` returns a client of the keyspace `default`, whose paths have no prefix. */
-  constructor(port: () => AdminPort, rules: Rules) {
+  constructor(port: () => AdminPort) {
     this.#port = port;
-    this.#rules = rules;
   }
 
   /** Returns the status of one node, with its view of the cluster. */
@@ -144,7 +141,7 @@ export class ClusterAdmin {
 
   /** Resolves when the node with this id leads. */
   async transferLeadership(to: number, options: CallOptions = {}): Promise<void> {
-    options = checkOptions("cluster.transferLeadership", options, this.#rules);
+    options = checkOptions("cluster.transferLeadership", options);
     const call = jsonPost("/v1/transfer", { to });
     await this.#port().request(
       { ...call, isExclusive: true },
@@ -157,7 +154,7 @@ export class ClusterAdmin {
    * history of its own. To reach a certain node, connect to its address alone with `discover: false`.
    */
   async compact(revision?: number, options: CallOptions = {}): Promise<CompactionResult> {
-    options = checkOptions("cluster.compact", options, this.#rules);
+    options = checkOptions("cluster.compact", options);
     const call = jsonPost("/v1/compact", { revision });
     const json = jsonOf(await this.#port().request(call, withoutIdempotencyKey(options.signal)));
     if (typeof json["nodeId"] !== "number") throw notOfNode("unknown");
@@ -181,7 +178,7 @@ export class ClusterAdmin {
       level,
       displaceHistory,
       signal,
-    } = checkOptions("cluster.backup", given, this.#rules);
+    } = checkOptions("cluster.backup", given);
     if (!Array.isArray(keyspaces))
       throw badArgument('`keyspaces` is a list, such as ["mail"]', "keyspaces");
     for (const name of keyspaces) checkKeyspaceName(name);
@@ -202,7 +199,7 @@ export class ClusterAdmin {
     { json, ...call }: Pick<RawRequest, "method" | "path"> & { readonly json?: object },
     options: MemberChangeOptions,
   ): Promise<ClusterMembers> {
-    options = checkOptions("a change of the members", options, this.#rules);
+    options = checkOptions("a change of the members", options);
     const { revision } = options;
     const match = { "If-Match": revision === undefined ? "*" : `"${revision}"` };
     const request = {

@@ -1,19 +1,29 @@
-/** The codec for JSON. It records its arguments, and the rules of each client decide what a write stores. */
+/** The codec for JSON. */
 
-import { encodeWithoutClient } from "./edition.ts";
 import {
   checkOf,
   jsonCodec,
   type Codec,
+  type CodecRules,
   type JsonOptions,
   type StandardSchema,
 } from "./values/codec.ts";
 import { badArgument } from "./values/error.ts";
+import { withJsonLosses } from "./values/json-losses.ts";
+import { lossReport } from "./values/losses.ts";
 import type { Check } from "./values/read-back.ts";
+import { exactCodecs } from "./values/schema-output.ts";
+import { warnOnConsole, type Warn } from "./values/warning.ts";
+
+/** The rules for codecs whose warnings name `store`, which is a phrase such as `the queue "mail"`. */
+export function codecRulesOf(warn: Warn, store: string): CodecRules {
+  const report = lossReport(warn, store);
+  return withJsonLosses(exactCodecs(report), report);
+}
 
 /**
- * Values as JSON. A schema, or a function that may throw, verifies the values that are read and written. A client with an edition
- * stores the output of the schema, and rejects a write unless that output reads back equal. Other clients store the value as it is.
+ * Values as JSON. A schema, or a function that may throw, verifies the values that are read and written. A write
+ * stores the output of the schema, and is rejected unless that output reads back equal.
  */
 export function json<T>(schema: StandardSchema<T>, options?: JsonOptions): Codec<T>;
 export function json<T>(check?: Check<T>, options?: JsonOptions): Codec<T>;
@@ -28,10 +38,10 @@ export function json<T>(given?: StandardSchema<T> | Check<T>, options?: JsonOpti
   if (given === undefined) return jsonCodec({ unknownOption });
   // Some schemas are functions too.
   const check = "~standard" in given ? checkOf(given) : given;
-  return jsonCodec<T>(
-    { check, unknownFields, unknownOption },
-    encodeWithoutClient({ check, unknownFields }),
+  const codec: Codec<T> = jsonCodec<T>({ check, unknownFields, unknownOption }, (value) =>
+    codecRulesOf(warnOnConsole, "a store").ofPut(codec).encode(value),
   );
+  return codec;
 }
 
 function unknownOptionIn(options: unknown): string | undefined {

@@ -2,7 +2,6 @@
 
 import { badArgument, type Outcome } from "./values/error.ts";
 import type { Codec } from "./values/codec.ts";
-import type { Rules } from "./requests/rules.ts";
 
 const isObject = (value: unknown): boolean => typeof value === "object" && value !== null;
 
@@ -33,23 +32,17 @@ const isCodec = (codec: MaybeCodec): codec is Codec<unknown> =>
 
 const codecAdvice = "is not a codec; use `json()`, `json(schema)`, `text` or `bytes`";
 
-export function checkCodec(codec: MaybeCodec, field = "codec"): void {
+export function checkCodec(codec: MaybeCodec, field = "codec"): asserts codec is Codec<unknown> {
   if (!isCodec(codec)) throw badArgument(`\`${field}\` ${codecAdvice}`, field);
 }
 
-/** Released versions ignore all arguments of `jobs` but the name, and programs pass others, such as the index of `map`. */
+/** A queue without a codec for its values has no codec for its results either. */
 export function codecsOfQueue(
-  values: MaybeCodec,
+  values: Codec<unknown> | null | undefined,
   results: Codec<unknown> | undefined,
-  rules: Rules,
 ): { readonly values?: Codec<unknown>; readonly results?: Codec<unknown> | undefined } {
-  if (isCodec(values)) {
-    if (results !== undefined) checkCodec(results, "results");
-    return { values, results };
-  }
-  const isIndex = typeof values === "number" && rules.edition === undefined;
-  const isIgnored = !isIndex && (values ?? results) !== undefined;
-  if (isIgnored)
-    rules.options.ignore({ method: "jobs", field: "codec" }, `\`codec\` ${codecAdvice}`);
-  return {};
+  if ((values ?? results) === undefined) return {};
+  checkCodec(values);
+  if (results !== undefined) checkCodec(results, "results");
+  return { values, results };
 }

@@ -8,17 +8,16 @@ import {
   type UpdateEncoder,
 } from "./values/codec.ts";
 import type { Entry } from "./values/entry.ts";
-import { badArgument, decoded, KvError } from "./values/error.ts";
+import { decoded, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
 import { decoderOf, FieldCheck } from "./indexes/field-check.ts";
 import { FieldIndex } from "./indexes/field-index.ts";
 import type { FieldValues, IndexFields } from "./indexes/field-types.ts";
 import { indexDefinition, type IndexOptions } from "./indexes/index-parameters.ts";
-import { gatheredSelection, withoutUndefinedBounds } from "./keys/deleted-selection.ts";
-import { listingWith, type FullListing, type Listing } from "./keys/listing.ts";
+import { withoutUndefinedBounds } from "./keys/deleted-selection.ts";
+import { listingWith, type Listing } from "./keys/listing.ts";
 import { checkChange, checkKeys, checkSelection } from "./known-options.ts";
 import type { Mirror, MirrorOptions } from "./watch/mirror.ts";
-import type { MirrorView } from "./watch/mirror-copy.ts";
 import type {
   CallOptions,
   DeleteOptions,
@@ -33,13 +32,12 @@ import type {
 } from "./requests/options.ts";
 import { checkOptions } from "./requests/option-checks.ts";
 import { optionsAtCall } from "./requests/options.ts";
-import { codecsOf, type Rules } from "./requests/rules.ts";
-import { rulesOf } from "./edition.ts";
+import { codecRulesOf } from "./json.ts";
+import { warnOnConsole, type Warn } from "./values/warning.ts";
 import { storeName } from "./values/losses.ts";
-import type { OfAnyRelease } from "./values/released-type.ts";
 import type { Selection } from "./values/selection.ts";
 import type { Duration } from "./values/time.ts";
-import type { Transaction, TransactionView } from "./keys/transaction.ts";
+import type { Transaction } from "./keys/transaction.ts";
 import { stoppable } from "./watch/stoppable.ts";
 import { isPromised, type ChangeOf, type UpdateOptions } from "./keys/update.ts";
 import { versionsWith, type EntryVersions } from "./keys/versions.ts";
@@ -70,19 +68,16 @@ export interface TypedChange<T> {
   readonly revision: number;
   /** Whether the watch has no more changes of this revision. Only then can a watch begin after it without a gap. */
   readonly last: boolean;
-  /** See `FullTypedChange`. A change that a program makes itself need not have it. */
-  readonly revisions?: OfAnyRelease;
+  /** The `since` with which another watch continues after this change. It is not enumerable. */
+  readonly revisions: readonly number[];
   /** The previous entry, if the watch was started with `prev` and there was one. */
   readonly prev?: TypedEntry<T>;
   /** The error, if `value` cannot be decoded. */
   readonly error?: KvError;
 }
 
-/** What `watch` yields. Released programs build values of the type `TypedChange`, so new members go here. */
-export interface FullTypedChange<T> extends TypedChange<T> {
-  /** The `since` with which another watch continues after this change. It is not enumerable. */
-  readonly revisions: readonly number[];
-}
+/** @deprecated Use `TypedChange`. */
+export type FullTypedChange<T> = TypedChange<T>;
 
 /** `type` tells the compiler whether there is a value. */
 type ValueOfType<T> =
@@ -92,53 +87,33 @@ type ValueOfType<T> =
 type Written = Promise<{ readonly revision: number }>;
 type Deleted = Promise<{ readonly deleted: number; readonly revision: number }>;
 
-type Reading = "getMany" | "count";
-type Writing = "put" | "update" | "delete" | "getAndDelete" | "incr" | "deleteRange";
-
-/** The methods of the client that a typed store needs. Released programs pass objects of their own, so new members are optional. */
-interface UntypedStore extends Pick<Client, Reading | Writing>, Partial<Pick<Client, "history">> {
-  list(options?: ListOptions): Listing<Entry>;
-  keys(options?: ListOptions): Listing<string>;
-  watch(selection: WatchSelection, options?: CallOptions): AsyncGenerator<Change, void>;
-  // The client has overloads of these, of which a typed store uses one.
-  get(key: string, options: GetOptions | WaitOptions): Promise<Entry | undefined | null>;
-  touch(key: string, ttl: Duration, options?: WriteCallOptions): Promise<Entry | undefined>;
-  mirror<E>(options: MirrorOptions, view: MirrorView<E>): Promise<Mirror<E>>;
-  txn<V, E>(view: TransactionView<V, E>): Transaction<[], [], false, V, E>;
-}
-
 /** At most this many indexes can cover a key. */
 const fieldChecksMax = 8;
 
 /** Every method does what that of the client does, with keys relative to the prefix, and decoded values. */
 export class TypedStore<T> {
-  readonly #client: UntypedStore;
+  readonly #client: Client;
   readonly #codec: Codec<T>;
   readonly #prefix: string;
   /** The subject of warnings. */
   readonly #name: string;
-  readonly #rules: Rules;
+  readonly #warn: Warn;
   readonly #codecs: CodecRules;
   /** The checks of writes, by the JSON of the definition of their index. */
   readonly #fieldChecks = new Map<string, FieldCheck>();
 
-  constructor(
-    client: UntypedStore,
-    codec: Codec<T>,
-    prefix: string,
-    warn?: (message: string) => void,
-  ) {
+  constructor(client: Client, codec: Codec<T>, prefix: string, warn: Warn = warnOnConsole) {
     this.#client = client;
-    this.#rules = rulesOf(client, warn);
+    this.#warn = warn;
     this.#name = storeName("store", prefix);
-    this.#codecs = codecsOf(this.#rules, this.#name);
+    this.#codecs = codecRulesOf(warn, this.#name);
     this.#codecs.checkOptions(codec);
     this.#codec = codec;
     this.#prefix = prefix;
   }
 
   async put(key: string, value: T, options: PutOptions = {}): Written {
-    this.#rules.options.precheck("put", options);
+    checkOptions("put", options);
     const { contentType } = this.#codec;
     const encoded = this.#encoded(this.#prefix + key, value);
     return this.#client.put(this.#prefix + key, encoded, { contentType, ...options });
@@ -171,7 +146,7 @@ export class TypedStore<T> {
     options: UpdateOptions = {},
   ): Promise<TypedEntry<T> | undefined> {
     checkChange(change);
-    options = checkOptions("update", options, this.#rules);
+    options = checkOptions("update", options);
     const { contentType } = this.#codec;
     /** Only the last try can have been stored. */
     let last: UpdateEncoder<T> | undefined;
@@ -196,42 +171,20 @@ export class TypedStore<T> {
     }
   }
 
-  delete(key: string, options?: DeleteOptions): ReturnType<UntypedStore["delete"]> {
-    return this.#client.delete(
-      this.#prefix + key,
-      this.#rules.options.withoutIndex(options, arguments),
-    );
+  delete(key: string, options?: DeleteOptions): ReturnType<Client["delete"]> {
+    return this.#client.delete(this.#prefix + key, options);
   }
 
   async getAndDelete(key: string, options?: WriteCallOptions): Promise<TypedEntry<T> | undefined> {
-    return this.#typedIfFound(
-      await this.#client.getAndDelete(
-        this.#prefix + key,
-        this.#rules.options.withoutIndex(options, arguments),
-      ),
-    );
+    return this.#typedIfFound(await this.#client.getAndDelete(this.#prefix + key, options));
   }
 
-  touch(
-    key: string,
-    end: Duration | Date | null,
-    options?: WriteCallOptions,
-  ): Promise<TypedEntry<T> | undefined>;
-  // No call matches this. It lets a stand-in use `end` with the type of any release.
-  touch(
-    key: never,
-    end: OfAnyRelease,
-    options?: WriteCallOptions,
-  ): Promise<TypedEntry<T> | undefined>;
-  touch(key: string, ttl: Duration, options?: WriteCallOptions): Promise<TypedEntry<T> | undefined>;
   async touch(
     key: string,
     end: Duration | Date | null,
     options?: WriteCallOptions,
   ): Promise<TypedEntry<T> | undefined> {
-    return this.#typedIfFound(
-      await this.#client.touch(this.#prefix + key, end as Duration, options),
-    );
+    return this.#typedIfFound(await this.#client.touch(this.#prefix + key, end, options));
   }
 
   /** For stores of numbers. */
@@ -240,18 +193,18 @@ export class TypedStore<T> {
     key: string,
     by?: Integer,
     options?: IncrementOptions,
-  ): ReturnType<UntypedStore["incr"]> {
+  ): ReturnType<Client["incr"]> {
     return this.#client.incr(this.#prefix + key, by, options);
   }
 
-  list(options: ListOptions = {}): FullListing<TypedEntry<T>> {
-    const listing = this.#client.list(this.#listed(this.#rules.options.precheck("list", options)));
+  list(options: ListOptions = {}): Listing<TypedEntry<T>> {
+    const listing = this.#client.list(this.#listed(checkOptions("list", options)));
     return listingWith(listing, (entry) => this.#typed(entry), this.#prefix.length);
   }
 
-  keys(options: ListOptions = {}): FullListing<string> {
+  keys(options: ListOptions = {}): Listing<string> {
     const cut = this.#prefix.length;
-    const listing = this.#client.keys(this.#listed(this.#rules.options.precheck("keys", options)));
+    const listing = this.#client.keys(this.#listed(checkOptions("keys", options)));
     return listingWith(listing, (key) => key.slice(cut), cut);
   }
 
@@ -267,7 +220,7 @@ export class TypedStore<T> {
     options: IndexOptions = {},
   ): FieldIndex<TypedEntry<V>, FieldValues<V, Fields>> {
     const definition = indexDefinition(this.#prefix, fields, options);
-    const check = new FieldCheck(definition, decoderOf(this.#codec), this.#rules.warn);
+    const check = new FieldCheck(definition, decoderOf(this.#codec), this.#warn);
     if (this.#fieldChecks.size < fieldChecksMax)
       this.#fieldChecks.set(JSON.stringify(definition), check);
     const view = (entry: Entry): TypedEntry<V> => {
@@ -279,31 +232,20 @@ export class TypedStore<T> {
   }
 
   history(key: string, options?: HistoryOptions): EntryVersions<TypedEntry<T>> {
-    if (this.#client.history === undefined) {
-      throw badArgument(
-        "the client of this store has no `history`; use a client of `connect`",
-        "client",
-      );
-    }
     const versions = this.#client.history(this.#prefix + key, options);
     return versionsWith(versions, (entry) => this.#typed(entry));
   }
 
   async deleteRange(selection: Selection = {}, options?: DeleteRangeOptions): Deleted {
-    this.#rules.options.precheck("the selection of deleteRange", selection);
-    const [keys, rest] = gatheredSelection(
-      selection,
-      this.#rules.options.withoutIndex(options, arguments),
-      this.#rules,
-    );
-    const defined = withoutUndefinedBounds(keys, this.#rules, this.#name);
-    return this.#client.deleteRange(this.#listed(defined), rest);
+    checkOptions("the selection of deleteRange", selection);
+    const defined = withoutUndefinedBounds(optionsAtCall(selection), this.#warn, this.#name);
+    return this.#client.deleteRange(this.#listed(defined), options);
   }
 
   watch(
     selection: WatchSelection = {},
     options: CallOptions = {},
-  ): AsyncGenerator<FullTypedChange<T> & ValueOfType<T>, void> {
+  ): AsyncGenerator<TypedChange<T> & ValueOfType<T>, void> {
     return stoppable((stop) => {
       try {
         const changes = this.#watch(selection, options);
@@ -321,7 +263,7 @@ export class TypedStore<T> {
   #watch(given: WatchSelection, options: CallOptions): AsyncGenerator<Change, void> {
     const selection = optionsAtCall(given);
     checkSelection(selection);
-    checkOptions("the selection of a typed watch", selection, this.#rules);
+    checkOptions("the selection of a typed watch", selection);
     const { since, prev, signal } = selection;
     const where =
       "key" in selection ? { key: this.#prefix + selection.key } : this.#within(selection);
@@ -332,7 +274,7 @@ export class TypedStore<T> {
 
   async *#changes(
     changes: () => AsyncGenerator<Change, void>,
-  ): AsyncGenerator<FullTypedChange<T> & ValueOfType<T>, void> {
+  ): AsyncGenerator<TypedChange<T> & ValueOfType<T>, void> {
     for await (const change of changes()) {
       const { type, key, value, revision, last, prev: before } = change;
       const fields = { type, key: key.slice(this.#prefix.length), revision, last };
@@ -341,7 +283,7 @@ export class TypedStore<T> {
         value === undefined ? undefined : this.#codec.decode(value);
       const typed = withValue({ ...fields, ...old }, key, read);
       Object.defineProperty(typed, "revisions", { value: change.revisions });
-      yield typed as unknown as FullTypedChange<T> & ValueOfType<T>;
+      yield typed as unknown as TypedChange<T> & ValueOfType<T>;
     }
   }
 
@@ -374,7 +316,7 @@ export class TypedStore<T> {
       operation: (operation) => {
         if (!("key" in operation)) {
           if (operation.op === "deleteRange")
-            operation = withoutUndefinedBounds(operation, this.#rules, this.#name);
+            operation = withoutUndefinedBounds(operation, this.#warn, this.#name);
           return { ...operation, ...this.#within(operation) };
         }
         const key = this.#prefix + operation.key;
@@ -407,7 +349,7 @@ export class TypedStore<T> {
 
   /** Checks the options of a caller for misspelled names, and puts the prefix before the keys. */
   #selected(method: Parameters<typeof checkOptions>[0], options: Selection): Selection {
-    this.#rules.options.precheck(method, options);
+    checkOptions(method, options);
     return this.#within(options);
   }
 

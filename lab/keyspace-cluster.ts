@@ -24,8 +24,7 @@ import type { StoryCluster } from "./story-cluster.ts";
 import { StoryWaits } from "./story-waits.ts";
 import type { RandomStreams } from "./world/random.ts";
 
-export interface KeyspaceClusterOptions
-  extends GroupClusterOptions, Pick<ServerSetting, "kinds" | "edition"> {
+export interface KeyspaceClusterOptions extends GroupClusterOptions, Pick<ServerSetting, "kinds"> {
   readonly keyspace: LabKeyspace;
 }
 
@@ -59,8 +58,8 @@ export class KeyspaceCluster extends GroupCluster implements StoryCluster {
   serve(process: GroupProcess): Relay {
     const { clusterId, random, waits } = this;
     const { id, clock, cluster, life } = process;
-    const { kinds, edition } = this.#options;
-    const setting = { kinds, edition, random, waits, onBug: life.fatal };
+    const { kinds } = this.#options;
+    const setting = { kinds, random, waits, onBug: life.fatal };
     const shards = { process, keyspace: this.name };
     const server = new LabServer(setting, { ...cluster, ...life, id, clock, clusterId, shards });
     this.#servers.push(server);

@@ -1,7 +1,6 @@
 /** Runs the HTTP interface and the objects of the product in one simulated process. They end with the process. */
 
 import { connect, type Client, type Fetch } from "../client/client.ts";
-import { newRules } from "../client/edition.ts";
 import type { AnyKind } from "../client/objects/kind.ts";
 import { localFetch, localOrigin } from "../node/http/local-fetch.ts";
 import { guardSettings } from "../node/service/guard/guard-settings.ts";
@@ -40,7 +39,6 @@ import type { RandomStreams } from "./world/random.ts";
 
 /** The parts that all servers of a cluster share. */
 export interface ServerSetting {
-  readonly edition?: number | undefined;
   readonly kinds: readonly AnyKind[];
   readonly random: RandomStreams;
   readonly waits: StoryWaits;
@@ -117,7 +115,6 @@ export class LabServer {
     this.#setting = setting;
     this.process = process;
     this.#kv = connect(localOrigin, {
-      edition: setting.edition,
       discover: false,
       fetch: this.fetch,
     });
@@ -125,8 +122,7 @@ export class LabServer {
     const stored = this.#objectHost(timeOfDay.nowMs);
     const guard = setting.guardOf?.(this, stored.kv) ?? instantMethods(process);
     const { logError, trials } = guard;
-    const { edition } = newRules({ edition: setting.edition });
-    const host = { ...stored, clock: guard.clock, randomBytes: this.#randomBytes, edition };
+    const host = { ...stored, clock: guard.clock, randomBytes: this.#randomBytes };
     this.registry = new ObjectRegistry({ ...setting, host, guard, warn: () => {} });
     this.runner = new Runner({
       ...host,

@@ -12,11 +12,9 @@
  * elected, and what a power failure leaves of unsynced data. A story fails if it throws.
  */
 
-import { newRules } from "../client/edition.ts";
 import { keyspaceNameProblem } from "../client/keyspaces/keyspace-name.ts";
 import type { AnyKind, Kind } from "../client/objects/kind.ts";
 import { checkOptions } from "../client/requests/option-checks.ts";
-import type { OfAnyRelease } from "../client/values/released-type.ts";
 import { membersMax } from "../server/raft/configuration.ts";
 import type { LabKeyspace, FullStory } from "./lab.ts";
 import { isSignal, withStopSignal } from "./stop-signal.ts";
@@ -29,8 +27,8 @@ export type { MakeNetworks, Network, NetworkPair, PeerMessage } from "./ports/ch
 export type { FullLab, FullStory, Lab, LabKeyspace, LabNode, LabShard, Story } from "./lab.ts";
 
 export interface SimulateOptions {
-  /** The edition of all clients of the story, as in `connect`. Use the number 2027 in new programs. */
-  readonly edition?: OfAnyRelease;
+  /** @deprecated Has no effect. Only 2027 is accepted. */
+  readonly edition?: number | undefined;
   /** The story runs with the seeds from 1 to this number. Default: 10. `KV_SEED` selects one seed. */
   readonly seeds?: number;
   /** Number of nodes: 1 to 7, or to 64 with `keyspace`. Default: 3. */
@@ -63,8 +61,7 @@ const [seedMax, nodesMax] = [2 ** 31, 7];
 /** Rejects with a `StoryFailure` at the first seed that fails. Only one simulation can run at a time: a later one stops it. */
 export async function simulate(options: SimulateOptions, story: FullStory): Promise<void> {
   const { seeds = seedsDefault, nodes = nodesDefault, objects = [], keyspace, signal } = options;
-  const { edition } = newRules({ edition: options.edition });
-  if (edition !== undefined) checkOptions("simulate", options);
+  checkOptions("simulate", options);
   const nodeCount = wholeNumber(nodes, "nodes", keyspace === undefined ? nodesMax : membersMax);
   if (keyspace !== undefined) checkKeyspace(keyspace);
   if (signal !== undefined && !isSignal(signal)) {
@@ -77,7 +74,7 @@ export async function simulate(options: SimulateOptions, story: FullStory): Prom
   const last = wholeNumber(only === undefined ? seeds : Number(only), "seeds", seedMax);
   await withStopSignal(signal, async (stop) => {
     for (let seed = only === undefined ? 1 : last; seed <= last; seed++) {
-      const run = { seed, nodeCount, kinds, keyspace, edition, signal: stop };
+      const run = { seed, nodeCount, kinds, keyspace, signal: stop };
       const { failure, storyMs } = await runStory(run, (lab) => story(lab));
       if (failure !== null) throw new StoryFailure(seed, storyMs, failure.error);
     }

@@ -18,7 +18,6 @@ import { nodeId } from "../server/raft/entry.ts";
 import type { Shard } from "../server/state/catalog/catalog.ts";
 
 export interface StoryLabOptions {
-  readonly edition?: number | undefined;
   readonly seed: number;
   readonly cluster: StoryCluster;
   readonly fetch: Fetch;
@@ -183,11 +182,10 @@ class StoryNode implements LabNode {
   }
 }
 
-function clientOf({ cluster, fetch, edition }: StoryLabOptions, ids: readonly number[]): Client {
+function clientOf({ cluster, fetch }: StoryLabOptions, ids: readonly number[]): Client {
   const keyspace = cluster instanceof KeyspaceCluster && { keyspace: cluster.name };
   return connect(ids.map(originOf), {
     ...keyspace,
-    edition,
     discover: false,
     fetch,
     warn: () => {},

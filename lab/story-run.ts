@@ -16,7 +16,6 @@ import { StoryLab } from "./story-lab.ts";
 import { SeededRandom, type RandomStreams } from "./world/random.ts";
 
 export interface StoryOptions {
-  readonly edition?: number | undefined;
   readonly seed: number;
   readonly nodeCount: number;
   readonly kinds: readonly AnyKind[];
@@ -79,10 +78,10 @@ export async function runStory(options: StoryOptions, story: InnerStory): Promis
 }
 
 function clusterFor(options: StoryOptions, random: RandomStreams): StoryCluster {
-  const { nodeCount, kinds, keyspace, edition } = options;
+  const { nodeCount, kinds, keyspace } = options;
   if (keyspace === undefined) return new PlainCluster({ ...options, random });
   const world = { ...labOptions, syncMs: 0.5, latencyMs: 0.5, hasHistory: true };
-  return new KeyspaceCluster(random, { ...world, nodeCount, kinds, keyspace, edition });
+  return new KeyspaceCluster(random, { ...world, nodeCount, kinds, keyspace });
 }
 
 class StoryRun {
@@ -139,13 +138,12 @@ class StoryRun {
   }
 
   async #tell(story: InnerStory): Promise<void> {
-    const { seed, kinds, signal, edition } = this.#options;
+    const { seed, kinds, signal } = this.#options;
     signal?.throwIfAborted();
     const [cluster, random, { waits }] = [this.#cluster, this.#random, this.#cluster];
     const lab = new StoryLab({
       seed,
       kinds,
-      edition,
       cluster,
       random: random.stream("story"),
       fetch: simulatedFetch(cluster, random.stream("connections")),

@@ -165,7 +165,7 @@ export function setupOfService(options: EmbeddedNodeOptions, own: readonly strin
     checkNames(options, [...new Set([...optionNames, ...own])]);
     if (options.id !== undefined || options.single) return setup.config();
     const advice =
-      "add `id` or `single: true`, or use only the options `edition`, `keyspace` and `programFlags`, and the options for methods";
+      "add `id` or `single: true`, or use only the options `keyspace` and `programFlags`, and the options for methods";
     throw new UsageError(`id is missing; ${cause}; ${advice}`);
   };
   return { ...setup, config };

@@ -1,7 +1,6 @@
 /** A node in another program, and its options. Each flag of `kv --nodeid` has an option. */
 
 import type { Client } from "../client/client.ts";
-import type { OfAnyRelease } from "../client/values/released-type.ts";
 import type { Clock, LogStore, Network } from "../server/ports.ts";
 import type { NodeObserver } from "../server/replica/trace/observer.ts";
 
@@ -46,8 +45,8 @@ export type ProgramFlags = Readonly<
 /** The options of a node that is a cluster by itself. Options that concern other nodes, such as `cluster`, are rejected. */
 export interface SingleNodeOptions extends Partial<EmbeddedNodeOptions> {
   readonly single: true;
-  /** A number. Default: 1. */
-  readonly id?: OfAnyRelease;
+  /** Default: 1. */
+  readonly id?: number;
   /**
    * The node replaces a single node of this process that has the same directory. Default: a temporary directory, which is removed
    * when the node stops or the process exits.
@@ -60,7 +59,7 @@ export interface SingleNodeOptions extends Partial<EmbeddedNodeOptions> {
 export type NodeOptions = EmbeddedNodeOptions | SingleNodeOptions;
 
 export interface EmbeddedNodeOptions {
-  /** The edition of the client `kv`, as in `connect`. Use 2027 in new programs. */
+  /** @deprecated Has no effect. Only 2027 is accepted. */
   readonly edition?: number | undefined;
   /** Run a cluster of one node, for tests and development. It needs no other option: see `SingleNodeOptions`. */
   readonly single?: boolean;

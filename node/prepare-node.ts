@@ -2,7 +2,6 @@
 
 import { resolve } from "node:path";
 import { Client } from "../client/client.ts";
-import { newestEdition } from "../client/edition.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { DirectoryInUse, UsageError } from "./process/exit.ts";
 import { fatalMessage } from "./process/fatal-error.ts";
@@ -82,7 +81,7 @@ export function prepareNode(
   const local = new LocalRequests(() => server.http.own.direct, guard);
   const kv = new Client(
     localOrigin,
-    { edition: setup.edition, discover: false, fetch: (url, init) => withTurns(ask(url, init)) },
+    { discover: false, fetch: (url, init) => withTurns(ask(url, init)) },
     local,
   );
   const { ownClock, temporary } = setup;
@@ -195,8 +194,7 @@ function created(
 ): NodeServer {
   try {
     requireRuntime();
-    if (setup.edition !== undefined && setup.edition !== newestEdition)
-      throw new UsageError(`\`edition\` is invalid; use the number ${newestEdition}`);
+    if ((setup.edition ?? 2027) !== 2027) throw new UsageError("`edition` is invalid; remove it");
     supplyWebStreams();
     return new NodeServer({
       ...setup,

@@ -4,7 +4,7 @@ import type { Client } from "../client.ts";
 import { millisecondsOf, ttlWithin } from "../values/time.ts";
 import { addToCounter } from "./counter.ts";
 import { lifetimesOf, type ExpiryOptions } from "./expiry.ts";
-import { adapterOptions } from "./options.ts";
+import { checkOptions } from "../requests/option-checks.ts";
 import { takeUnexpired, unexpired } from "./unexpired.ts";
 
 /** `expiry` concerns `set`. The counters of rate limits always have a time to live. */
@@ -29,8 +29,8 @@ export function secondaryStorage(
   kv: Client,
   options: SecondaryStorageOptions = {},
 ): SecondaryStorage {
-  const { prefix = "better-auth/", expiry } = adapterOptions("secondaryStorage", kv, options);
-  const lifetimeOf = lifetimesOf(kv, expiry);
+  const { prefix = "better-auth/", expiry } = checkOptions("secondaryStorage", options);
+  const lifetimeOf = lifetimesOf(expiry);
   return {
     get: async (key) => unexpired(await kv.get(prefix + key))?.text() ?? null,
     getAndDelete: async (key) => (await takeUnexpired(kv, prefix + key))?.text() ?? null,

@@ -19,7 +19,7 @@ import { DenoDatabase } from "../deno/database.ts";
 import type { EnqueueOptions } from "../deno/enqueued.ts";
 import { DenoValues, type U64Class } from "../deno/stored-value.ts";
 import { usesDates, type ExpiryOptions } from "./expiry.ts";
-import { adapterOptions } from "./options.ts";
+import { checkOptions } from "../requests/option-checks.ts";
 
 export type { EnqueueOptions } from "../deno/enqueued.ts";
 export { fetcherOf } from "../deno/library-fetcher.ts";
@@ -47,14 +47,14 @@ export async function openKv<Kv>(
   kv: Client,
   options: DenoKvOptions = {},
 ): Promise<Kv & Queue> {
-  const { database = "", expiry } = adapterOptions("openKv", kv, options);
+  const { database = "", expiry } = checkOptions("openKv", options);
   const ofLibrary = library.KvU64 ?? (await u64ClassOf(library));
   // Deno has the class only if it runs with `--unstable-kv`.
   const ofDeno = (globalThis as { Deno?: { KvU64?: U64Class } }).Deno?.KvU64;
   const values = new DenoValues(ofDeno === undefined ? [ofLibrary] : [ofDeno, ofLibrary]);
   const connection = new DenoConnection(
     kv,
-    { name: database, usesDates: usesDates(kv, expiry) },
+    { name: database, usesDates: usesDates(expiry) },
     values,
   );
   await connection.greet();

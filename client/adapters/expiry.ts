@@ -1,32 +1,27 @@
 /** The option `expiry` of the adapters, which says how a library's duration is stored. */
 
 import type { PutOptions } from "../client.ts";
-import { rulesIn } from "../requests/rules.ts";
 import { badArgument } from "../values/error.ts";
 import { millisecondsOf, ttlWithin } from "../values/time.ts";
 
 export interface ExpiryOptions {
   /**
    * `ttl`: a value never expires early, but its time pauses while the cluster is stopped, and in a backup. `date`: a value expires
-   * at a date, which the clock of this program computes.
-   * Default: `date` if the client has an edition, otherwise `ttl`.
+   * at a date, which the clock of this program computes. Default: `date`.
    */
   readonly expiry?: "ttl" | "date";
 }
 
 /** Throws `bad_request` if the option is invalid. */
-export function usesDates(kv: object, expiry: unknown): boolean {
-  if (expiry === undefined) return rulesIn(kv)?.edition !== undefined;
+export function usesDates(expiry: unknown): boolean {
+  if (expiry === undefined) return true;
   if (expiry === "ttl" || expiry === "date") return expiry === "date";
   throw badArgument('`expiry` is invalid; use "ttl" or "date"', "expiry");
 }
 
 /** Returns the function that makes the options of a put whose value lives for `lifeMs`. */
-export function lifetimesOf(
-  kv: object,
-  expiry: ExpiryOptions["expiry"],
-): (lifeMs: number) => PutOptions {
-  if (!usesDates(kv, expiry)) return (lifeMs) => ({ ttl: ttlWithin(lifeMs) });
+export function lifetimesOf(expiry: ExpiryOptions["expiry"]): (lifeMs: number) => PutOptions {
+  if (!usesDates(expiry)) return (lifeMs) => ({ ttl: ttlWithin(lifeMs) });
   return (lifeMs) => {
     const ttlMs = millisecondsOf(ttlWithin(lifeMs), "ttl", "not_applied");
     return { expiresAt: Date.now() + ttlMs };

@@ -7,7 +7,7 @@ import { KvError } from "../values/error.ts";
 import { millisecondsOf, type Duration } from "../values/time.ts";
 import { clearPrefix } from "./clear.ts";
 import { lifetimesOf, type ExpiryOptions } from "./expiry.ts";
-import { adapterOptions } from "./options.ts";
+import { checkOptions } from "../requests/option-checks.ts";
 import { unexpired } from "./unexpired.ts";
 
 /** The part of `express-session` that the store uses. The caller passes it, so this library has no dependency. */
@@ -39,9 +39,9 @@ export function sessionStore<Store>(
   kv: Client,
   given: SessionStoreOptions = {},
 ): Store {
-  const { prefix = "session/", ttl = "1d", expiry } = adapterOptions("sessionStore", kv, given);
+  const { prefix = "session/", ttl = "1d", expiry } = checkOptions("sessionStore", given);
   const codec = jsonCodec<SessionData>();
-  // An edition does not check a codec with its own `encode`. The library expects its stores to accept an invalid `Date`.
+  // A typed store does not check the values of a codec with its own `encode`. The library expects its stores to accept an invalid `Date`.
   const sessions = kv.typed<SessionData>(
     { ...codec, encode: (session) => codec.encode(session) },
     prefix,
@@ -56,7 +56,7 @@ export function sessionStore<Store>(
     entry: TypedEntry<SessionData | null> | undefined,
   ): entry is TypedEntry<SessionData> =>
     unexpired(entry) !== undefined && lifeMs(entry?.value?.cookie) > 0;
-  const lifetimeOf = lifetimesOf(kv, expiry);
+  const lifetimeOf = lifetimesOf(expiry);
 
   class SessionStore extends (library.Store as abstract new () => object) {
     get(id: string, done: Done<SessionData>): void {

@@ -34,7 +34,7 @@ import type { Entry } from "../values/entry.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import { ttlWithin } from "../values/time.ts";
 import { clearPrefix } from "./clear.ts";
-import { adapterOptions } from "./options.ts";
+import { checkOptions } from "../requests/option-checks.ts";
 import { unexpired } from "./unexpired.ts";
 
 const anyJson = jsonCodec<unknown>();
@@ -46,7 +46,7 @@ export interface KeyvStoreOptions {
 }
 
 export function keyvStore(kv: Client, options: KeyvStoreOptions = {}): KeyvStore {
-  const { prefix = "keyv/" } = adapterOptions("keyvStore", kv, options);
+  const { prefix = "keyv/" } = checkOptions("keyvStore", options);
   return new KeyvStore(kv, prefix);
 }
 

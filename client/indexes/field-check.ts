@@ -21,7 +21,7 @@ import { definitionParameters, type IndexDefinition } from "./index-parameters.t
 
 const remedies = {
   schema:
-    "old values, and writers without `edition: 2027`, cause this; see docs/use/indexes.md#repair-old-values",
+    "old values, and writers without this schema, cause this; see docs/use/indexes.md#repair-old-values",
   codec:
     "query by the stored form, or use a codec that stores a JSON object with this field as it is, such as `json`",
   kind: "when all processes have the new code, call `objects(kind).migrateAll()`",

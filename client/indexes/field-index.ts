@@ -71,7 +71,7 @@ export interface IndexListOptions extends RecencyOptions {
   /** The `cursor` of an earlier listing with the same selection and order. Null is the beginning. */
   readonly cursor?: string | null | undefined;
   /**
-   * Yield each key at most once, even if a write moves it. It is the default with an edition. After 1.5 million keys, which take
+   * Yield each key at most once, even if a write moves it. Default: true. After 1.5 million keys, which take
    * 32 MiB, a changed key can end the listing with `conflict`. With false, the listing remembers nothing.
    */
   readonly once?: boolean | undefined;
@@ -253,7 +253,8 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
   }
 
   #pages(query: GivenQuery, { keysOnly = false, once = query.once } = {}) {
-    const filter = filterOfRepeats(this.#definition, checkedFlag(once, "once"), this.#port.rules);
+    const filter =
+      checkedFlag(once, "once") === false ? undefined : filterOfRepeats(this.#definition);
     const options = { ...this.#pageOptions(query), keysOnly };
     return this.#port.keys.list(options, { ...this.#source(query), filter });
   }

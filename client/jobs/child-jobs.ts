@@ -49,9 +49,7 @@ export function newChildren(
     throw badArgument(detail, own, { outcome: "not_applied" });
   }
   checkOptions("job.children", options);
-  const jobs = Array.from(values, (value) =>
-    newJobJson(...queue.codecs.encoded(value, options), options),
-  );
+  const jobs = Array.from(values, (value) => newJobJson(...queue.codecs.encoded(value, options)));
   const group = jobs[0]?.["group"];
   if (group === undefined || group !== parent.group || queue.name !== queueOfPath(parent.path))
     return jobs;

@@ -13,7 +13,7 @@
  */
 
 import { Lease } from "../locks/lease.ts";
-import type { CommitCheck } from "../requests/job-rules.ts";
+import { LastCommit } from "./last-commit.ts";
 import { jsonPost } from "../requests/request-parts.ts";
 import { CallEffect } from "../values/call-effect.ts";
 import { isOutage, KvError, type KvErrorFields } from "../values/error.ts";
@@ -87,7 +87,7 @@ export function givingBack(hold: JobHold, terms: object, reasons?: object): JobS
 export class JobHold {
   readonly port: JobPort;
   readonly held: HeldJob;
-  readonly commits: CommitCheck;
+  readonly commits: LastCommit = new LastCommit();
   /** Set if the program has finished the job without a result. `response` is the value that its call resolves to. */
   finishWithoutResult: { readonly response: unknown } | null = null;
   readonly attempts: AttemptCount;
@@ -108,7 +108,6 @@ export class JobHold {
   constructor(port: JobPort, held: HeldJob, timeout?: AbortSignal) {
     this.port = port;
     this.held = held;
-    this.commits = port.rules.jobs.newCommitCheck();
     this.#from = held.from;
     this.#timeout = timeout;
     this.#token = new JobToken(port, held);

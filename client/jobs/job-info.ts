@@ -9,7 +9,6 @@ import { badArgument, KvError } from "../values/error.ts";
 import { pauseMsOf, type Duration } from "../values/time.ts";
 import { setDecoded, type JobCodecs, type StoredJson } from "./job-codecs.ts";
 import { occurrenceOf, type JobOccurrence } from "./job-port.ts";
-import { withNewerMembers } from "../values/newer-members.ts";
 import type { JsonFields, QueueRequests } from "./queue-requests.ts";
 
 const listedStates = ["due", "delayed", "taken", "failed"] as const;
@@ -91,6 +90,7 @@ function infoOf(json: JobInfoJson, codecs: JobCodecs): JobInfo<unknown> {
     ...(json.uniqueId !== undefined && { uniqueId: json.uniqueId }),
     ...(dueInMs !== undefined && { dueInMs }),
     ...(error !== undefined && { error }),
+    ...(json.errorDetail !== undefined && { errorDetail: json.errorDetail }),
     ...(endedAtMs !== undefined && { endedAt: new Date(endedAtMs) }),
     ...(schedule !== undefined && { schedule }),
     ...(json.group !== undefined && { group: json.group }),
@@ -104,8 +104,7 @@ function infoOf(json: JobInfoJson, codecs: JobCodecs): JobInfo<unknown> {
   if ((json.value ?? json.valueBase64) !== undefined)
     codecs.setValue(info, bytesOfJson(json), () => id);
   if (result !== undefined) setDecoded(info, "result", () => codecs.resultOf(result, id));
-  const { errorDetail } = json;
-  return errorDetail === undefined ? info : withNewerMembers(info, { errorDetail });
+  return info;
 }
 
 export async function fetchJob(

@@ -6,7 +6,6 @@ import type { JobIsolation } from "../requests/job-isolation.ts";
 import type { LocalWorkers } from "../requests/local-workers.ts";
 import type { WaitPart } from "../requests/long-wait.ts";
 import type { RequestPort } from "../requests/port.ts";
-import type { Rules } from "../requests/rules.ts";
 import type { Moment } from "../values/time.ts";
 import type { JobSupport } from "./job-support.ts";
 
@@ -45,7 +44,6 @@ export interface JobPort {
   readonly workers?: LocalWorkers | undefined;
   readonly support: JobSupport;
   readonly isolation: JobIsolation;
-  readonly rules: Rules;
   readonly warn: (message: string) => void;
   readonly closing: AbortSignal;
 }

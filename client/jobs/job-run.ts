@@ -46,9 +46,6 @@ export interface JobRunOptions {
 
 const timedOut = Symbol("timed out");
 
-/** The workers that have warned of an unmet commit. */
-const warned = new WeakSet<JobRunOptions>();
-
 export class JobRun {
   readonly #options: JobRunOptions;
   readonly #patience: Patience;
@@ -225,15 +222,8 @@ export class JobRun {
     if (this.#steps?.interruption) return undefined;
     // If the handler has not awaited a `commit` that fails, the job must not count as done.
     if (this.#hold.trying !== null) await this.#hold.trying;
-    if (!this.#hold.isOver) this.#hold.commits.onReturn((text) => this.#warnOnce(text));
+    if (!this.#hold.isOver) this.#hold.commits.onReturn();
     return result;
-  }
-
-  #warnOnce(text: string): void {
-    if (warned.has(this.#options)) return;
-    warned.add(this.#options);
-    const { port, queue } = this.#options;
-    port.warn(`kv: the job ${this.#job.id} of ${queue} ${text}`);
   }
 
   /** The race also handles a rejection of the handler that comes after the timeout. */

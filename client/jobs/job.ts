@@ -18,7 +18,6 @@ import type { JobCodecs } from "./job-codecs.ts";
 import { explainLoss, givingBack, type JobHold } from "./job-hold.ts";
 import { idInToken, queueOfPath, type JobOccurrence } from "./job-port.ts";
 import type { JobStep } from "./job-token.ts";
-import { assignOwn } from "../values/newer-members.ts";
 
 export interface FinishOptions<R = unknown> {
   /** The result of the job. It is ignored unless the job was added with `keepResult`. */
@@ -76,16 +75,10 @@ export class Job<T = Uint8Array, R = unknown> {
     codecs.setValue(this, value, () => this.id);
   }
 
-  // Newer members are accessors: see `values/newer-members.ts`.
-
   /** The `id` with which the job was added, or the id that the nodes have made. It is the same in all attempts. */
   get id(): string {
     const { id, token } = this.#hold.held;
     return id ?? idInToken(token);
-  }
-
-  set id(own: string) {
-    assignOwn(this, "id", own);
   }
 
   /** The number of attempts after this one: 0 in the last attempt. Undefined if there is no limit, and with nodes before 1.1.0. */
@@ -93,33 +86,14 @@ export class Job<T = Uint8Array, R = unknown> {
     return this.#hold.attempts.left;
   }
 
-  set attemptsLeft(own: number | undefined) {
-    assignOwn(this, "attemptsLeft", own);
-  }
-
   /** Undefined unless a schedule has added the job. */
   get schedule(): JobOccurrence | undefined {
     return this.#hold.held.schedule;
   }
 
-  set schedule(own: JobOccurrence | undefined) {
-    assignOwn(this, "schedule", own);
-  }
-
   /** Undefined unless the job was added with a `group`. */
-  declare group?: string | undefined;
-
-  // An accessor of a class cannot be optional, and a program that imitates a job lacks this member.
-  static {
-    Object.defineProperty(this.prototype, "group", {
-      configurable: true,
-      get(this: Job) {
-        return this.#hold.held.group;
-      },
-      set(this: Job, own: unknown) {
-        assignOwn(this, "group", own);
-      },
-    });
+  get group(): string | undefined {
+    return this.#hold.held.group;
   }
 
   /** Why the job has failed. Undefined unless it was taken from a queue of failed jobs. */
@@ -127,17 +101,9 @@ export class Job<T = Uint8Array, R = unknown> {
     return this.#hold.held.error;
   }
 
-  set error(own: string | undefined) {
-    assignOwn(this, "error", own);
-  }
-
   /** The code, the causes and the first stack frames of `error`. */
   get errorDetail(): string | undefined {
     return this.#hold.held.errorDetail;
-  }
-
-  set errorDetail(own: string | undefined) {
-    assignOwn(this, "errorDetail", own);
   }
 
   /**
@@ -150,7 +116,6 @@ export class Job<T = Uint8Array, R = unknown> {
 
   /** `finish` or `giveBack` was called, or another call has ended the job or may have. */
   get isOver(): boolean {
-    this.#hold.commits.onAsked?.();
     return this.#hold.isOver;
   }
 
@@ -169,7 +134,7 @@ export class Job<T = Uint8Array, R = unknown> {
    */
   async finish(options: FinishOptions<R> = {}): Promise<void> {
     const { port, held } = this.#hold;
-    const { result } = checkOptions("job.finish", options, port.rules);
+    const { result } = checkOptions("job.finish", options);
     if (result === undefined && !this.#hold.isOver)
       this.#hold.finishWithoutResult = { response: undefined };
     if (result === undefined || held.wantsResult !== true) return this.#hold.end(this.#finish);
@@ -180,7 +145,7 @@ export class Job<T = Uint8Array, R = unknown> {
   /**
    * Commits a transaction of `txn()`, and finishes the job together with the operations of `do`. So these count once, however
    * often the job runs. If a condition is not met, the operations of `otherwise` are executed, and this client still has the job.
-   * With the edition, the attempt fails if a handler returns after a commit that has executed nothing. Otherwise, `work` finishes the job.
+   * The attempt fails if a handler returns after a commit that has executed nothing. Otherwise, `work` finishes the job.
    *
    * Rejects with `conflict` and writes nothing if the job is lost. After the outcome `unknown`, this client no longer has the
    * job: the job is finished and the transaction is executed, or the job returns to its queue.
@@ -189,9 +154,9 @@ export class Job<T = Uint8Array, R = unknown> {
     transaction: PreparableCommit<Done>,
     options: FinishOptions<R> & CallOptions = {},
   ): Promise<Done> {
-    const { port, commits } = this.#hold;
-    commits.onCall?.();
-    const { result, signal } = checkOptions("job.commit", options, port.rules);
+    const { commits } = this.#hold;
+    commits.onCall();
+    const { result, signal } = checkOptions("job.commit", options);
     if (
       typeof (transaction as Partial<typeof transaction> | null)?.[prepareCommit] !== "function"
     ) {
@@ -211,7 +176,7 @@ export class Job<T = Uint8Array, R = unknown> {
 
   /** Gives the job to another taker after `delay`. After its last attempt, the job fails. */
   async giveBack(options: GiveBackOptions = {}): Promise<void> {
-    const { delay, tried, error } = checkOptions("job.giveBack", options, this.#hold.port.rules);
+    const { delay, tried, error } = checkOptions("job.giveBack", options);
     if (typeof (tried ?? true) !== "boolean")
       throw badArgument("`tried` is true or false", "tried", { outcome: "not_applied" });
     const body = {

@@ -62,15 +62,11 @@ import { checkName, jsonOfValue, valueOfJson } from "./step-values.ts";
 import { takeJob } from "./taking.ts";
 import { JobWorker } from "./worker.ts";
 
-/** The enumerable members of `AddedJob`. Released programs compare and serialize them, and build such values in their tests. */
-interface PlainAddedJob {
+/** The result of `add`. */
+export interface AddedJob<R = unknown> {
   readonly revision: number;
   /** Deletes the job. Rejects with `conflict` if a client has taken the job, or if this call has not added it. */
   readonly cancel: () => Promise<void>;
-}
-
-/** The result of `add`. Without the edition, only `revision` and `cancel` are enumerable. */
-export interface AddedJob<R = unknown> extends PlainAddedJob {
   readonly id: string;
   /** False if the id was taken. The call has then changed nothing, and `result` concerns the job that has the id. */
   readonly added: boolean;
@@ -146,21 +142,10 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
   }
 
   /** Resolves when the job is on the disks of a majority of the nodes. */
-  add<IsCall extends true = true>(
-    value: Given,
-    options?: AddOptions,
-  ): Promise<IsCall extends true ? AddedJob<R> : PlainAddedJob>;
-  /** Only a client with the edition obeys `signal`, `group` and `groupMax`. */
-  add<IsCall extends true = true>(
-    value: Given,
-    options?: AddOptions & CallOptions & GroupOptions,
-  ): Promise<IsCall extends true ? AddedJob<R> : PlainAddedJob>;
-  // This is the released signature. With it and `IsCall`, a function of a test that returns only these members is still an `add`.
-  add(value: Given, options?: AddOptions): Promise<PlainAddedJob>;
   async add(
     value: Given,
     options: AddOptions & CallOptions & GroupOptions = {},
-  ): Promise<PlainAddedJob> {
+  ): Promise<AddedJob<R>> {
     const { job, signal } = this.#newJob(value, options);
     const { token, revision, uniqueId } = await this.#add(job, signal);
     const id = job.id ?? idInToken(token ?? "");
@@ -172,10 +157,7 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
     const hasNoResult = token !== null && job["keepResult"] === undefined;
     const result = (asked?: JobResultOptions): Promise<R> =>
       hasNoResult ? Promise.reject(keepsNoResult(id)) : this.result(uniqueId ?? id, asked);
-    return this.#port.rules.jobs.addedJob(
-      { revision, cancel },
-      { id, added: token !== null, result },
-    );
+    return { revision, cancel, id, added: token !== null, result };
   }
 
   /** A transaction that adds the job as `add` would, for `and` or `job.commit`. It sends nothing before its `commit`. */
@@ -196,20 +178,9 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
     value: Given,
     given: AddOptions & CallOptions & GroupOptions,
   ): { readonly job: NewJobJson; readonly signal: AbortSignal | undefined } {
-    const options = checkOptions("jobs.add", given, this.#port.rules);
-    const signal = this.#signalOfAdd(options);
-    const grouping = this.#port.rules.edition === undefined ? undefined : options;
-    return { job: newJobJson(...this.#codecs.encoded(value, options), grouping), signal };
-  }
-
-  /** Released programs without the edition add their job even if the signal has aborted. */
-  #signalOfAdd(options: CallOptions): AbortSignal | undefined {
-    const { rules } = this.#port;
-    if (!Object.hasOwn(options, "signal") || options.signal === undefined) return undefined;
-    if (rules.edition !== undefined) return options.signal ?? undefined;
-    const argument = { method: "jobs.add", field: "signal", outcome: "not_applied" } as const;
-    rules.options.ignore(argument, "`signal` of jobs.add needs a client with `edition: 2027`");
-    return undefined;
+    const options = checkOptions("jobs.add", given);
+    const job = newJobJson(...this.#codecs.encoded(value, options));
+    return { job, signal: options.signal ?? undefined };
   }
 
   async #add(job: NewJobJson, signal?: AbortSignal): ReturnType<JobBatches["add"]> {
@@ -230,7 +201,7 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
 
   /** Takes the job that is due first. Resolves to undefined if no job is due in time. */
   async take(options: TakeOptions = {}): Promise<Job<T, R> | undefined> {
-    options = checkOptions("jobs.take", options, this.#port.rules);
+    options = checkOptions("jobs.take", options);
     const { ttl = ttlMsDefault, wait = 0, signal } = options;
     const { closing } = this.#port;
     const held = await takeJob(this.#port, {
@@ -252,20 +223,11 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
    * was taken was then passed to `handler`, or given back without using up a try, or has failed because its value is undecodable.
    * Rejects with an error of `onError` or `onLost`, or with one that another request would get too, such as `forbidden`.
    */
-  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters
-  work<IsCall extends true = true>(
-    handler: (
-      job: IsCall extends true ? ResumableJob<T, R> : Job<T, R>,
-    ) => R | void | Promise<R | void>,
-    options?: WorkOptions<T, R>,
-  ): Promise<void>;
-  // This is the released signature. With it and `IsCall`, a function of a test that passes a plain `Job` is still a `work`.
-  work(
-    handler: (job: Job<T, R>) => R | void | Promise<R | void>,
-    options?: WorkOptions<T, R>,
-  ): Promise<void>;
-  async work(handler: (job: never) => unknown, options: WorkOptions<T, R> = {}): Promise<void> {
-    options = checkOptions("jobs.work", options, this.#port.rules);
+  async work(
+    handler: (job: ResumableJob<T, R>) => R | void | Promise<R | void>,
+    options: WorkOptions<T, R> = {},
+  ): Promise<void> {
+    options = checkOptions("jobs.work", options);
     const { concurrency = 1, ttl = ttlMsDefault, timeout, signal } = options;
     if (!Number.isSafeInteger(concurrency) || concurrency < 1) {
       throw badArgument("`concurrency` is a whole number from 1 on", "concurrency");

@@ -29,7 +29,7 @@ export class QueueRequests<O extends CallOptions = CallOptions> {
   readonly #name: CheckedMethod;
 
   constructor(queue: { port: JobPort; path: string }, name: CheckedMethod, options: O) {
-    this.options = { ...checkOptions(name, options, queue.port.rules) };
+    this.options = { ...checkOptions(name, options) };
     this.#port = queue.port;
     this.#path = queue.path;
     this.#name = name;

@@ -1,18 +1,7 @@
-/**
- * Which keys `deleteRange` deletes. Programs pass the options of a listing to it, in either argument. A deletion that ignored
- * one of the `selectingNames` would delete keys that the listing has not shown.
- */
+/** The bounds of the keys that `deleteRange` deletes. */
 
-import { isSet } from "../requests/option-checks.ts";
-import { selectingNames } from "../requests/option-names.ts";
-import { optionsAtCall, type ListOptions } from "../requests/options.ts";
-import type { Rules } from "../requests/rules.ts";
-import { badArgument } from "../values/error.ts";
-import { compareAsNodes } from "../wire/key-order.ts";
 import type { Selection } from "../values/selection.ts";
-import { newWarnOnce, warnOnce } from "../values/warning.ts";
-
-type Fields = Record<string, unknown>;
+import { newWarnOnce, type Warn } from "../values/warning.ts";
 
 export const hasBound = ({ prefix, start, end }: Selection): boolean =>
   (prefix ?? start ?? end) !== undefined;
@@ -26,7 +15,7 @@ const warnOfBound = newWarnOnce();
  */
 export function withoutUndefinedBounds<T extends Selection>(
   selection: T,
-  { warn }: Rules,
+  warn: Warn,
   store?: string,
 ): T {
   const defined = { ...selection };
@@ -42,52 +31,4 @@ export function withoutUndefinedBounds<T extends Selection>(
     );
   }
   return defined;
-}
-
-/** Copies both arguments, and moves the selecting options into the selection. `limit` stays, because both arguments have it. */
-export function gatheredSelection<T>(
-  selection: Selection,
-  options: T,
-  rules: Rules,
-): [ListOptions, T] {
-  const gathered = copyOf(selection);
-  if (typeof options !== "object" || options === null || Array.isArray(options))
-    return [gathered, options];
-  // This rejects a lone `revision`, which may be meant as a condition. With an edition, it rejects every selecting option.
-  const rest = copyOf(rules.options.precheck("deleteRange", options));
-  for (const name of selectingNames) {
-    const [own, other] = [gathered[name], rest[name]];
-    if (name === "limit" || !isSet(other)) continue;
-    if (isSet(own) && !isWithin(name, own, other)) {
-      const detail = `the arguments of deleteRange differ in \`${name}\`; give it only in the selection`;
-      throw badArgument(detail, name, { outcome: "not_applied" });
-    }
-    if (!isSet(own)) {
-      gathered[name] = other;
-      const advice = "give it in the selection, or remove it";
-      warnOnce(
-        rules.warn,
-        `kv: deleteRange obeys \`${name}\` in its second argument, which 1.1.0 ignored; ${advice}`,
-      );
-    }
-    // The name stays, because `checkOptions` recognizes a shared object by its names.
-    rest[name] = undefined;
-  }
-  return [gathered, rest as T];
-}
-
-function copyOf(options: object): Fields {
-  const copy = optionsAtCall(options) as Fields;
-  if (!isSet(copy["after"]) || typeof copy["after"] === "string") return copy;
-  // In the options of a `get` that waits, `after` is a revision.
-  if (isSet(copy["wait"])) return { ...copy, after: undefined };
-  throw badArgument("`after` is a key; use a string", "after", { outcome: "not_applied" });
-}
-
-/** Whether the value `other` of an option selects all keys that the value `own` selects. */
-function isWithin(name: string, own: unknown, other: unknown): boolean {
-  if (typeof own !== "string" || typeof other !== "string") return own === other;
-  if (name === "prefix") return own.startsWith(other);
-  if (name === "start") return compareAsNodes(own, other) >= 0;
-  return name === "end" ? compareAsNodes(own, other) <= 0 : own === other;
 }

@@ -75,6 +75,8 @@ const keysAtOnceMax = 128;
 export type KeyCallsPort = RequestPort &
   Omit<TogetherPort, "read"> & {
     readonly keyspace: string;
+    /** See `Connections.origin`. */
+    readonly origin: object;
     readonly startWait: (key: string) => WaitStart;
   };
 
@@ -255,20 +257,17 @@ export class KeyCalls {
   }
 
   txn<V, E>(view: TransactionView<V, E>): Transaction<[], [], false, V, E> {
-    const { rules } = this.#port;
+    const { warn, keyspace, origin } = this.#port;
     const operation: typeof view.operation = (given) => {
-      const viewed = view.operation(checkedOperation(given, rules));
-      return viewed.op === "deleteRange" ? withoutUndefinedBounds(viewed, rules) : viewed;
+      const viewed = view.operation(checkedOperation(given));
+      return viewed.op === "deleteRange" ? withoutUndefinedBounds(viewed, warn) : viewed;
     };
     return new Transaction(
       (json, given) => {
-        const deletes = json.then.some(isDeletion) || json.else.some(isDeletion);
-        const method = deletes ? "the commit of a deletion" : "commit";
-        const options = optionsAtCall(checkOptions(method, given, rules));
+        const options = optionsAtCall(checkOptions("commit", given));
         return this.#commit(json, options, partsOfTxn);
       },
-      // Each `connect` makes its own rules. Its keyspaces, its shards and the requests of a Worker share them.
-      { ...view, operation, keyspace: this.#port.keyspace, origin: rules },
+      { ...view, operation, keyspace, origin },
     );
   }
 
@@ -287,12 +286,6 @@ export class KeyCalls {
 
   /** The first page waits for the earlier writes in the range. */
   async *list(options: PageOptions, source?: ListSource): AsyncGenerator<Page, void> {
-    // Released programs may share the options of a `get` that waits, in which `after` is a revision.
-    if (typeof (options.after ?? "") !== "string")
-      this.#port.rules.options.ignore(
-        { method: "list", field: "after" },
-        "`after` is a key; use a string",
-      );
     await this.#onRange(options, "look", options, async () => {});
     yield* pagesOf(this.#port.read, options, source);
   }
@@ -369,6 +362,3 @@ async function fetchCount(
   } while (cursor !== undefined);
   return total;
 }
-
-const isDeletion = (operation: object): boolean =>
-  "op" in operation && (operation.op === "delete" || operation.op === "deleteRange");

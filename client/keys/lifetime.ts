@@ -2,11 +2,9 @@
 
 import { optionsAtCall, type PutOptions } from "../requests/options.ts";
 import { ttlText } from "../requests/request-parts.ts";
-import type { Rules } from "../requests/rules.ts";
 import { dateMsOf, type ExpiryDate } from "../values/date.ts";
 import { badArgument } from "../values/error.ts";
 import type { Duration } from "../values/time.ts";
-import { warnOnce } from "../values/warning.ts";
 
 export type Lifetime = Pick<PutOptions, "ttl" | "expiresAt" | "lease">;
 
@@ -14,34 +12,16 @@ export type Lifetime = Pick<PutOptions, "ttl" | "expiresAt" | "lease">;
 const isSet = <T>(option: T | null | undefined): option is T =>
   option !== undefined && option !== null;
 
-/** A date of this age is more likely a field of a record than a deadline that has just passed. */
-const longPastMs = 60_000;
-
-const pastDate = (method: string): string =>
-  `kv: ${method} deletes its key, because \`expiresAt\` is in the past; 1.1.0 ignored that option; remove it to keep the key`;
-
 /** Does what `optionsAtCall` does, and converts `expiresAt` to milliseconds. */
-export function datedOptionsAtCall<T extends Lifetime>(
-  method: "put" | "update",
-  options: T,
-  rules: Rules,
-): T {
+export function datedOptionsAtCall<T extends Lifetime>(method: "put" | "update", options: T): T {
   const copy = optionsAtCall(options);
   const { ttl, expiresAt, lease } = options;
   if (expiresAt === undefined) return copy;
-  if (isSet(expiresAt)) {
-    const other = isSet(ttl) ? "ttl" : method === "put" && isSet(lease) ? "lease" : null;
-    if (other === null) {
-      const dateMs = dateMsOf(expiresAt);
-      if (rules.edition === undefined && dateMs < Date.now() - longPastMs)
-        warnOnce(rules.warn, pastDate(method));
-      return { ...copy, expiresAt: dateMs };
-    }
-    // Released versions ignore `expiresAt`, so their programs rely on the other option.
-    const detail = `\`expiresAt\` has no effect beside \`${other}\`; give one of them`;
-    rules.options.ignore({ method, field: "expiresAt", outcome: "not_applied" }, detail);
-  }
-  return { ...copy, expiresAt: undefined };
+  if (expiresAt === null) return { ...copy, expiresAt: undefined };
+  const other = isSet(ttl) ? "ttl" : method === "put" && isSet(lease) ? "lease" : null;
+  if (other === null) return { ...copy, expiresAt: dateMsOf(expiresAt) };
+  const detail = `\`expiresAt\` has no effect beside \`${other}\`; give one of them`;
+  throw badArgument(detail, "expiresAt", { outcome: "not_applied" });
 }
 
 /** The `ttl` of a put, for a query or JSON. */
@@ -52,7 +32,7 @@ export const putTtlText = (ttl: Duration | undefined): string | undefined =>
 export function lifetimeJson(operation: {
   readonly op: "put" | "touch";
   readonly ttl?: Duration | null;
-  readonly expiresAt?: ExpiryDate | undefined;
+  readonly expiresAt?: ExpiryDate | null | undefined;
   readonly lease?: number;
 }): object {
   const { op, ttl, expiresAt, lease } = operation;

@@ -4,7 +4,6 @@ import { base64Of, bytesOf } from "../values/bytes.ts";
 import { compareAsNodes } from "../wire/key-order.ts";
 import { isJsonRow, type JsonEntry } from "../values/entry.ts";
 import { badArgument, KvError } from "../values/error.ts";
-import type { OfAnyRelease } from "../values/released-type.ts";
 import type { ListOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
@@ -26,17 +25,14 @@ export interface Listing<T> extends AsyncGenerator<T, void> {
    * Throws `cross_shard` if the listing spans shards.
    */
   readonly revision: number;
-  /** See `FullListing`. A listing that a program makes itself need not have it. */
-  readonly revisions?: OfAnyRelease;
+  /** Does what `revision` does, for every listing. It has one revision for each shard that was read. */
+  readonly revisions: readonly number[];
   /** With a `delimiter`: the groups that were found so far. */
   readonly prefixes: readonly string[];
 }
 
-/** The result of `list` and `keys`. Released programs build values of the type `Listing`, so new members go here. */
-export interface FullListing<T> extends Listing<T> {
-  /** Does what `revision` does, for every listing. It has one revision for each shard that was read. */
-  readonly revisions: readonly number[];
-}
+/** @deprecated Use `Listing`. */
+export type FullListing<T> = Listing<T>;
 
 export interface Page {
   readonly rows: readonly JsonEntry[];
@@ -167,7 +163,7 @@ export const revisionProperties = (revisions: () => readonly number[]): Property
 export function listingOf<T>(
   pages: AsyncGenerator<Page, void>,
   itemOf: (row: JsonEntry) => T,
-): FullListing<T> {
+): Listing<T> {
   const oldest = new OldestRevisions();
   const prefixes: string[] = [];
   async function* items(): AsyncGenerator<T, void> {
@@ -188,7 +184,7 @@ export function listingWith<T, U>(
   source: Listing<T>,
   itemOf: (item: T) => U,
   cut: number,
-): FullListing<U> {
+): Listing<U> {
   async function* items(): AsyncGenerator<U, void> {
     for await (const item of source) yield itemOf(item);
   }
@@ -204,9 +200,9 @@ function listing<T>(
     readonly revisions: () => readonly number[];
     readonly prefixes: () => readonly string[];
   },
-): FullListing<T> {
+): Listing<T> {
   return Object.defineProperties(items, {
     ...revisionProperties(place.revisions),
     prefixes: { get: place.prefixes },
-  }) as FullListing<T>;
+  }) as Listing<T>;
 }

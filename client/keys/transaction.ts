@@ -60,7 +60,7 @@ export type Operation<V = Value> =
       readonly contentType?: string;
       /** `keep`: the key keeps its deadline or its lease. */
       readonly ttl?: Duration;
-      readonly expiresAt?: ExpiryDate | undefined;
+      readonly expiresAt?: ExpiryDate | null | undefined;
       readonly lease?: number;
     }
   | { readonly op: "get" | "delete"; readonly key: string }
@@ -424,7 +424,7 @@ function operationJson(operation: AnyOperation): object {
       return {
         ...operation,
         value: undefined,
-        ...newJobJson(operation.value, operation, operation),
+        ...newJobJson(operation.value, operation),
       };
     }
     default:

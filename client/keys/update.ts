@@ -7,10 +7,9 @@
 import { bytesOf, type Value } from "../values/bytes.ts";
 import { Entry, entryOfJson, type JsonEntry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
-import type { OfAnyRelease } from "../values/released-type.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { millisecondsOf, pause, type Duration } from "../values/time.ts";
-import { dateMsOf } from "../values/date.ts";
+import { dateMsOf, type ExpiryDate } from "../values/date.ts";
 import type { Lifetime } from "./lifetime.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -23,8 +22,8 @@ const pauseMsMax = 100;
 export interface UpdateOptions extends CallOptions {
   /** The key expires after this time. Default: `keep`, which keeps its deadline or its lease. */
   readonly ttl?: Duration;
-  /** The key expires at this `Date` or these milliseconds since 1970. Beside `ttl`, it is ignored with a warning. Null means unset. */
-  readonly expiresAt?: OfAnyRelease;
+  /** The key expires at this `Date` or these milliseconds since 1970. Not together with `ttl`. Null means unset. */
+  readonly expiresAt?: ExpiryDate | null | undefined;
   /** Default: that of the old value. */
   readonly contentType?: string;
 }
@@ -97,7 +96,7 @@ const restMsOf = (row: JsonEntry | undefined): number | undefined =>
   row?.ttlMs === undefined || row.lease !== undefined ? undefined : Math.max(1, row.ttlMs);
 
 function deadlineOf({ ttl = 0, expiresAt }: Lifetime): Pick<Entry, "ttlMs" | "expiresAtMs"> {
-  if (expiresAt === undefined) return { ttlMs: millisecondsOf(ttl, "ttl") };
+  if (expiresAt === undefined || expiresAt === null) return { ttlMs: millisecondsOf(ttl, "ttl") };
   const expiresAtMs = dateMsOf(expiresAt);
   return { ttlMs: Math.max(0, expiresAtMs - Date.now()), expiresAtMs };
 }

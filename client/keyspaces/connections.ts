@@ -28,7 +28,6 @@ import type { ConnectOptions } from "../requests/options.ts";
 import type { RequestChannel } from "../requests/port.ts";
 import { RequestLoop, type RequestLoopOptions } from "../requests/request-loop.ts";
 import type { Fetch, FetchInit } from "../requests/request-parts.ts";
-import type { Rules } from "../requests/rules.ts";
 import { TokenSource } from "../requests/token.ts";
 import { Turns } from "../requests/turns.ts";
 import { fetchOfRuntime, isFetchReplaced } from "../sockets/runtime.ts";
@@ -50,7 +49,6 @@ export interface LocalPort extends DirectPort {
 
 export interface ConnectionsOptions {
   readonly local: LocalPort | null;
-  readonly rules: Rules;
   /** Aborts when the client that `connect` has returned is closed. */
   readonly closing: AbortSignal;
   /** Connections with the same addresses and options. The new ones share their knowledge of the nodes, and nothing that waits. */
@@ -60,7 +58,8 @@ export interface ConnectionsOptions {
 export class Connections<C> {
   /** Aborts the calls of all keyspaces. */
   readonly signal: AbortSignal;
-  readonly rules: Rules;
+  /** Identifies a call of `connect`. Its keyspaces, its shards and the requests of a Worker share this object. */
+  readonly origin: object;
   readonly warn: (message: string) => void;
   readonly timeoutMs: number;
   readonly idempotencyKeys: boolean;
@@ -89,10 +88,11 @@ export class Connections<C> {
   constructor(
     addresses: string | readonly string[],
     options: ConnectOptions,
-    { local, rules, closing, earlier }: ConnectionsOptions,
+    { local, closing, earlier }: ConnectionsOptions,
   ) {
-    const { warn } = rules;
-    options = checkOptions("connect", options, rules);
+    options = checkOptions("connect", options);
+    // Each client needs its own function, because `warnOnce` remembers the warnings by it.
+    const warn = options.warn ?? ((message: string) => console.warn(message));
     if (options.keyspace !== undefined) checkKeyspaceName(options.keyspace);
     const { onRequest, fetch: given = fetchOfRuntime } = options;
     const own = rejectingRedirects(given);
@@ -113,7 +113,7 @@ export class Connections<C> {
       signal,
     };
     this.signal = signal;
-    this.rules = rules;
+    this.origin = earlier?.origin ?? {};
     this.warn = warn;
     this.timeoutMs = millisecondsOf(options.timeout ?? timeoutMsDefault, "timeout");
     this.idempotencyKeys = options.idempotencyKeys ?? true;

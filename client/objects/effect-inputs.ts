@@ -4,7 +4,7 @@
  */
 
 import type { AddOptions } from "../requests/new-job.ts";
-import { groupNames, namesOf } from "../requests/option-names.ts";
+import { namesOf } from "../requests/option-names.ts";
 import { warnOnce } from "../values/warning.ts";
 import { KvError } from "../values/error.ts";
 import { shardKeyOfPrefix, type ShardLayout } from "../wire/shard-key.ts";
@@ -154,15 +154,8 @@ export class EffectInputs {
   jobOptions(
     { queue, value }: { readonly queue: string; readonly value: string },
     options: unknown,
-    edition: number | undefined,
   ): { delayMs: number; retryMs: number[] | undefined; others: AddOptions } {
     const { delay, retry, ...given } = this.options(options, namesOf("jobs.add"));
-    const needsEdition =
-      edition === undefined && groupNames.find((name) => Object.hasOwn(given, name));
-    if (needsEdition)
-      throw this.#bad(
-        `the option \`${needsEdition}\` needs a client or a service with \`edition: 2027\``,
-      );
     const others = this.#labeled(() => checkedJobOptions(queue, value, given));
     if (delay !== undefined && others.at !== undefined)
       throw this.#bad("`at` and `delay` are both given; give one of them");

@@ -11,7 +11,6 @@
 
 import type { Entry } from "../values/entry.ts";
 import type { ListOptions } from "../requests/options.ts";
-import type { Rules } from "../requests/rules.ts";
 import type { ShardLayout } from "../wire/shard-key.ts";
 import type { ObjectData, RowRange, StoredRow } from "./object-data.ts";
 import type { ObjectHost } from "./object-host.ts";
@@ -25,13 +24,11 @@ interface RowSource {
 /** The objects of a client. */
 export const fetchedObjects = (
   kv: RowSource & ObjectHost["kv"] & { readonly layout: ShardLayout | null },
-  { warn, strictOptions, edition }: Rules,
+  warn: ObjectHost["warn"],
 ): ObjectsInUse =>
   new ObjectsInUse({
     kv,
     warn,
-    strictOptions,
-    edition,
     data: () => new FetchedData(kv),
     layout: () => kv.layout,
     clock: { monotonicMs: () => performance.now() },

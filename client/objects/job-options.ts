@@ -20,7 +20,7 @@ type JobOptions = AddOptions & GroupOptions;
 
 /** Returns a copy that JSON can hold, without the options that are not set. Throws `bad_request`. */
 export function checkedJobOptions(queue: string, value: string, given: JobOptions): JobOptions {
-  const fields = Object.entries({ ...newJobJson("", given, given), value: undefined });
+  const fields = Object.entries({ ...newJobJson("", given), value: undefined });
   const options: JobOptions = Object.fromEntries(
     fields.filter(([, each]) => (each ?? null) !== null),
   );

@@ -13,8 +13,8 @@ import type { FieldValues, IndexFields } from "../indexes/field-types.ts";
 import { indexDefinition } from "../indexes/index-parameters.ts";
 import { checkListLimit, type Listing } from "../keys/listing.ts";
 import { checkOptions } from "../requests/option-checks.ts";
-import type { Rules } from "../requests/rules.ts";
 import { optionsAtCall, type CallOptions, type ListOptions } from "../requests/options.ts";
+import type { Warn } from "../values/warning.ts";
 import type { Entry } from "../values/entry.ts";
 import { badArgument } from "../values/error.ts";
 import { compareAsNodes } from "../wire/key-order.ts";
@@ -60,7 +60,7 @@ interface ObjectsClient extends PlanClient {
 }
 
 interface ObjectsHost<S> extends Pick<StateReader<S>, "guard"> {
-  readonly rules: Rules;
+  readonly warn: Warn;
 }
 
 /** Maximum number of states and of groups of rows in one request. */
@@ -72,11 +72,11 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
   readonly #kv: ObjectsClient;
   readonly #name: string;
   readonly #reader: StateReader<S>;
-  readonly #rules: Rules;
+  readonly #warn: Warn;
   /** False for a kind that was given by its name. */
   readonly #hasCode: boolean;
 
-  constructor(kv: ObjectsClient, kind: Kind<S> | string, { rules, guard }: ObjectsHost<S>) {
+  constructor(kv: ObjectsClient, kind: Kind<S> | string, { warn, guard }: ObjectsHost<S>) {
     // A program without types may pass anything.
     const name: unknown = typeof kind === "string" ? kind : (kind as Kind | undefined)?.name;
     const problem = kindNameProblem(name);
@@ -87,13 +87,13 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
       kind: typeof kind === "string" ? { name: kind, initial: {} as S } : kind,
       guard,
     };
-    this.#rules = rules;
+    this.#warn = warn;
     this.#hasCode = typeof kind !== "string";
   }
 
   /** Yields the objects that a method has changed, in the order of their ids. The pages are not of one instant. */
   list(options: ObjectListOptions = {}): AsyncGenerator<ListedObject<S>, void> {
-    checkOptions("objects.list", options, this.#rules);
+    checkOptions("objects.list", options);
     return this.#list(optionsAtCall(options));
   }
 
@@ -158,7 +158,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     const prefix = `${this.#name}/`;
     // The keys of rows, results and alarms have a further slash.
     const definition = { ...indexDefinition(prefix, fields, { flat: true }), isOfObjects: true };
-    const check = new FieldCheck(definition, "kind", this.#rules.warn);
+    const check = new FieldCheck(definition, "kind", this.#warn);
     return new FieldIndex(this.#kv, definition, async (entry, options) => {
       const get = (key: string) => this.#kv.get(key, options);
       const state = await stateIn(this.#reader, { key: entry.key, json: entry.text() }, get);
@@ -173,7 +173,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     id: string,
     options: RowsOptions & CallOptions = {},
   ): AsyncGenerator<[key: string, value: T], void> {
-    checkOptions("objects.rows", options, this.#rules);
+    checkOptions("objects.rows", options);
     return this.#rows(id, optionsAtCall(options));
   }
 
@@ -209,14 +209,14 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
    * removed. If the call ends earlier, a service or the next call of the object removes the rest.
    */
   async delete(id: string, options: CallOptions = {}): Promise<void> {
-    checkOptions("objects.delete", options, this.#rules);
+    checkOptions("objects.delete", options);
     this.#checkId(id);
     await deleteObject(this.#kv, { kind: this.#name, id, nowMs: Date.now() }, signalOf(options));
   }
 
   /** Yields the alarms, the messages and the expiry of an object that have not run yet, including the failed ones. */
   pending(id: string, options: CallOptions = {}): AsyncGenerator<PendingCall, void> {
-    checkOptions("objects.pending", options, this.#rules);
+    checkOptions("objects.pending", options);
     return this.#pending(id, signalOf(options));
   }
 
@@ -230,7 +230,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
 
   /** Yields the calls of all objects that have failed for good, in the order of their failures. */
   failed(options: CallOptions = {}): AsyncGenerator<PendingCall, void> {
-    checkOptions("objects.failed", options, this.#rules);
+    checkOptions("objects.failed", options);
     return this.#failed(signalOf(options));
   }
 
@@ -254,7 +254,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
 
   /** Gives a call all its tries again. One that has thrown is due at once. Resolves to false if the call has changed since it was read. */
   async retry(call: PendingCall, options: CallOptions = {}): Promise<boolean> {
-    checkOptions("objects.retry", options, this.#rules);
+    checkOptions("objects.retry", options);
     this.#checkCall(call);
     const plan = retryingCall(call, Date.now());
     return (await commitPlan(this.#kv, plan, signalOf(options))) !== null;
@@ -262,7 +262,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
 
   /** Removes a call, so that it never runs. Resolves to false if the call has changed since it was read, or has reached its receiver. */
   async discard(call: PendingCall, options: CallOptions = {}): Promise<boolean> {
-    checkOptions("objects.discard", options, this.#rules);
+    checkOptions("objects.discard", options);
     this.#checkCall(call);
     return discardCall(this.#kv, call, signalOf(options));
   }

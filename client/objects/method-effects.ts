@@ -47,10 +47,6 @@ export interface EffectScope {
   readonly randomBytes: (count: number) => Uint8Array;
   readonly kindNamed: ObjectHost["kindNamed"] | undefined;
   readonly warn: (text: string) => void;
-  /** Whether `rows.list` rejects an unknown option. */
-  readonly strictOptions?: boolean | undefined;
-  /** With it, `addJob` takes a group. */
-  readonly edition?: number | undefined;
 }
 
 type Members = Pick<FullSelf<object>, "alarms" | "send" | "addJob" | "delete" | "expire">;
@@ -225,10 +221,10 @@ export class MethodEffects {
 
   addJob(name: unknown, given: unknown, options: unknown): void {
     const inputs = this.#inputs("addJob");
-    const { kind, id, layout, edition } = this.#scope;
+    const { kind, id, layout } = this.#scope;
     const queue = inputs.queue(name, kind, layout);
     const value = inputs.jobValue(given);
-    const { delayMs, retryMs, others } = inputs.jobOptions({ queue, value }, options, edition);
+    const { delayMs, retryMs, others } = inputs.jobOptions({ queue, value }, options);
     const timing = { ...(delayMs > 0 && { delay: delayMs }), ...(retryMs && { retry: retryMs }) };
     const to: JobTarget =
       Object.keys(others).length === 0

@@ -1,6 +1,6 @@
 /** One run of one method: its `self`, and the changes that it makes through it. Nothing outside of this run is changed. */
 
-import { checkOptions, warnOfUnknown } from "../requests/option-checks.ts";
+import { checkOptions } from "../requests/option-checks.ts";
 import { warnOnce } from "../values/warning.ts";
 import { dropIfPromise, isAsyncFunction } from "./async-code.ts";
 import { callError } from "./call-error.ts";
@@ -134,7 +134,7 @@ export class MethodRun {
   }
 
   #objectRows(): ObjectRows {
-    const { key: stateKey, reads, written, warn, strictOptions } = this.#scope;
+    const { key: stateKey, reads, written } = this.#scope;
     const prefix = `${stateKey}/`;
     return {
       get: (key) => {
@@ -149,10 +149,7 @@ export class MethodRun {
       },
       list: <T>(options: RowsOptions = {}): [string, T][] => {
         this.#warnIfLate("rows");
-        // The edition has no effect here, because a method must give the same state in every process.
-        options = strictOptions
-          ? checkOptions("rows.list", options)
-          : warnOfUnknown("rows.list", options, warn);
+        checkOptions("rows.list", options);
         const rows = { base: prefix, data: reads, changes: [...written, ...this.#rows] };
         return listRows(rows, options).map(([key, json]) => [
           key.slice(prefix.length),

@@ -26,10 +26,6 @@ export interface ObjectHost extends Pick<TurnOptions, "clock"> {
   /** Called after each method, with the time that it took. */
   readonly ran?: (kind: string, method: string, ms: number) => void;
   readonly warn: (text: string) => void;
-  /** Whether `rows.list` rejects an unknown option. */
-  readonly strictOptions?: boolean | undefined;
-  /** With it, `self.addJob` takes a group. */
-  readonly edition?: number | undefined;
 }
 
 /** Keeps methods that do not return from blocking the cluster. */

@@ -80,8 +80,6 @@ export class ObjectRun {
       randomBytes: host.randomBytes ?? cryptoBytes,
       kindNamed: host.kindNamed,
       warn: host.warn,
-      strictOptions: host.strictOptions,
-      edition: host.edition,
     };
     this.#stored = row?.json ?? null;
     this.#before = this.hasTombstone ? tombstone : null;

@@ -43,7 +43,7 @@ interface RemoteObject {
 }
 
 export function remoteStub(port: RequestPort, { kind, id, options }: RemoteObject): object {
-  checkOptions("remote", options, port.rules);
+  checkOptions("remote", options);
   const name = typeof kind === "object" ? kind?.name : kind;
   const { signal, idempotencyKey } = options;
   const asked = { signal, idempotencyKey } as RequestOptions;

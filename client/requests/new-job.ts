@@ -33,7 +33,6 @@ export interface AddOptions {
   readonly keepResult?: Duration;
 }
 
-/** `add`, `adding` and `self.addJob` obey these options only with `edition: 2027`. */
 export interface GroupOptions {
   /**
    * The groups of a queue take turns, and the jobs of a group are taken in the order of adding. A group has the form of an `id`. Not
@@ -87,12 +86,7 @@ export interface NewJobJson {
   readonly [field: string]: unknown;
 }
 
-/** Only `grouping` names a group, because released programs may have such a member in `options`. */
-export function newJobJson(
-  value: Value,
-  options: AddOptions,
-  grouping: GroupOptions = {},
-): NewJobJson {
+export function newJobJson(value: Value, options: AddOptions & GroupOptions): NewJobJson {
   const { delay, retry, keysIfFailed, contentType, id, priority, at, keepId, keepResult } = options;
   if (!Array.isArray(retry ?? [])) {
     const detail = '`retry` is a list of pauses, such as ["1s", "1m"], or [] for a single try';
@@ -113,7 +107,7 @@ export function newJobJson(
       keepResult,
       (time) => `${millisecondsOf(time, "keepResult", "not_applied")}ms`,
     ),
-    group: ifSet(grouping.group, (name) => jobIdText(name, "not_applied", "group")),
-    groupMax: ifSet(grouping.groupMax, (max) => finite(max, "groupMax", "1 to 10000")),
+    group: ifSet(options.group, (name) => jobIdText(name, "not_applied", "group")),
+    groupMax: ifSet(options.groupMax, (max) => finite(max, "groupMax", "1 to 10000")),
   };
 }

@@ -21,8 +21,7 @@ const list = [
 const watched = [...range, ...call, "key", "since", "prev"] as const;
 const waiting = [...call, "ttl", "wait"] as const;
 const ofJob = ["retry", "keysIfFailed", "contentType", "priority", "keepResult"] as const;
-/** Without the edition, `add` treats these names as unknown, because released programs may pass them for other purposes. */
-export const groupNames = ["group", "groupMax"] as const;
+const groupNames = ["group", "groupMax"] as const;
 const indexQuery = [...read, "equals", "start", "end", "startsWith"] as const;
 const indexList = [...indexQuery, "reverse", "limit", "cursor", "once"] as const;
 const rows = [...range, "after", "limit", "reverse"] as const;
@@ -38,7 +37,7 @@ interface Declaration<Name extends string = string> {
   readonly names: readonly Name[];
   /** The outcome of a rejected call. */
   readonly outcome: "not_applied" | undefined;
-  /** The unknown options that no edition may ignore. */
+  /** The unknown options that are rejected even if they are inherited. */
   readonly rejected: readonly string[];
 }
 
@@ -74,38 +73,18 @@ const namesIn = (table: Readonly<Record<string, Declaration>>): string[] => [
 ];
 
 /** The options that narrow a listing or a count, of keys or of an index. */
-export const narrowingNames = without(namesIn(listings), [
-  ...read,
-  "oneInstant",
-  "reverse",
-  "once",
-]);
-
-/** Released deletions of series and of one object ignore `startsWith`. */
-export const narrowingNamesOfOthers = without(narrowingNames, ["startsWith"]);
+const narrowingNames = without(namesIn(listings), [...read, "oneInstant", "reverse", "once"]);
 
 /** `test/client/option-names.test.ts` compares the options with the types. */
 export const checkedMethods = {
   ...listings,
 
   "the selection of deleteRange": deletesRange(selectingNames),
-  // `gatheredSelection` moves the selecting options into the selection.
-  deleteRange: deletesRange([...write, "limit"], without(narrowingNames, selectingNames)),
+  deleteRange: deletesRange([...write, "limit"]),
   "the operation deleteRange": deletesRange(["op", ...range, "limit"]),
-  "the selection of series.delete": deletesRange(
-    ["prefix"],
-    [...timesOfSeries, ...narrowingNamesOfOthers],
-  ),
-  // With a prefix in place of a name, the method rejects the `narrowingNamesOfOthers` too.
-  "series.delete": deletesRange(write, timesOfSeries),
-  // A loop may pass the query that has found an object to the deletion of that object.
-  "objects.delete": deletesRange(
-    call,
-    without(
-      [...rows, ...narrowingNamesOfOthers],
-      ["after", "limit", "reverse", "equals", "cursor", "revision"],
-    ),
-  ),
+  "the selection of series.delete": deletesRange(["prefix"], [...timesOfSeries, ...narrowingNames]),
+  "series.delete": deletesRange(write, [...timesOfSeries, ...narrowingNames]),
+  "objects.delete": deletesRange(call),
 
   put: writes([...conditional, "contentType", "ttl", "lease", "expiresAt"]),
   delete: writes(conditional),
@@ -114,7 +93,6 @@ export const checkedMethods = {
   touch: writes(write),
   getAndDelete: writes(write),
   commit: writes(write),
-  "the commit of a deletion": writes(write),
   "the operation incr": writes(["op", "key", "by", "min", "max", "ttl"]),
   "the operation max": writes(["op", "key", "value"]),
   "the operation min": writes(["op", "key", "value"]),
@@ -204,11 +182,6 @@ export const checkedMethods = {
 export type CheckedMethod = keyof typeof checkedMethods;
 
 export const namesOf = (method: CheckedMethod): readonly string[] => checkedMethods[method].names;
-
-const plainAddNames = without(namesOf("jobs.add"), groupNames);
-
-export const namesWithoutEdition = (method: CheckedMethod): readonly string[] =>
-  method === "jobs.add" ? plainAddNames : namesOf(method);
 
 /** The options that a copy takes over from a prototype. Classes of released programs may use the excluded names for other purposes. */
 export const inheritedNames = without(namesIn(checkedMethods), [

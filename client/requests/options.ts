@@ -1,17 +1,17 @@
 /** The options of the client and of its methods. */
 
+import type { ExpiryDate } from "../values/date.ts";
 import type { Integer } from "../values/integer.ts";
 import type { RequestEvent } from "./observer.ts";
 import { inheritedNames } from "./option-names.ts";
-import type { OfAnyRelease } from "../values/released-type.ts";
 import type { Token } from "./token.ts";
 import type { Fetch } from "./request-parts.ts";
 import type { Selection } from "../values/selection.ts";
 import type { Duration } from "../values/time.ts";
 
 export interface ConnectOptions {
-  /** Use the number 2027 in new programs: calls then follow exact rules, and reject unknown options. Default: the lenient rules of 1.2.0. */
-  readonly edition?: OfAnyRelease;
+  /** @deprecated Has no effect. Only 2027 is accepted. */
+  readonly edition?: number | undefined;
   /** The keyspace whose data the client reads and writes. Default: `default`. */
   readonly keyspace?: string | undefined;
   /** The maximum time of one call, including all retries. Default: 10 s. */
@@ -54,9 +54,9 @@ export interface ConnectOptions {
    * wait for a silent node for long before it asks the next one.
    */
   readonly eachNodeOnce?: boolean;
-  /** Whether `connect` and all calls reject an unknown option with `bad_request`. Default: false, which means a warning. */
+  /** @deprecated Has no effect. */
   readonly strictOptions?: boolean;
-  /** Called with each warning, such as for an ignored option or an address of another cluster. Default: `console.warn`. */
+  /** Called with each warning, such as for an address of another cluster. Default: `console.warn`. */
   readonly warn?: (message: string) => void;
   /** Called after each request to a node, for logs and metrics. */
   readonly onRequest?: (event: RequestEvent) => void;
@@ -98,8 +98,8 @@ export interface PutOptions extends DeleteOptions {
    * deadline or its lease.
    */
   readonly ttl?: Duration;
-  /** The key expires at this `Date` or these milliseconds since 1970, also after an outage or a restore. Beside `ttl` or `lease`, it is ignored with a warning. Null means unset. */
-  readonly expiresAt?: OfAnyRelease;
+  /** The key expires at this `Date` or these milliseconds since 1970, also after an outage or a restore. Not together with `ttl` or `lease`. Null means unset. */
+  readonly expiresAt?: ExpiryDate | null | undefined;
   /** The id of a lease. The key is deleted when the lease ends. `not_found` if the lease has ended already. */
   readonly lease?: number;
 }
@@ -143,8 +143,8 @@ export interface WaitOptions extends RecencyOptions {
 }
 
 export interface ListOptions extends Selection, GetOptions {
-  /** The last key or group of the page before. The list continues after it, or with `reverse` before it. A string, or null for the first page. */
-  readonly after?: OfAnyRelease;
+  /** The last key or group of the page before. The list continues after it, or with `reverse` before it. Null stands for the first page. */
+  readonly after?: string | null | undefined;
   /** List in descending order, starting with the last key. */
   readonly reverse?: boolean;
   /** The maximum number of entries. Default: no limit. */

@@ -3,7 +3,6 @@
 import type { Call, RawRequest, Reply } from "./call.ts";
 import type { RecencyOptions, RequestOptions } from "./options.ts";
 import type { RequestLoop } from "./request-loop.ts";
-import type { Rules } from "./rules.ts";
 import type { ShardLayout } from "../wire/shard-key.ts";
 
 export type Requests = Pick<RequestLoop, "ask" | "open" | "clusterId">;
@@ -36,7 +35,6 @@ export interface RequestPort {
   readonly layout: () => ShardLayout | null;
   /** One port for each shard of that layout. */
   readonly shards: () => readonly RequestPort[];
-  readonly rules: Rules;
   readonly warn: (message: string) => void;
   /** Aborts when the client is closed. */
   readonly closing: AbortSignal;

@@ -3,8 +3,7 @@
  * sums the values up and sends one request in a second (`summing.ts`). `get` returns them in buckets.
  */
 
-import { checkOptions, rejectNarrowing } from "../requests/option-checks.ts";
-import { narrowingNamesOfOthers } from "../requests/option-names.ts";
+import { checkOptions } from "../requests/option-checks.ts";
 import { optionsAtCall, type RecencyOptions, type RequestOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { queryText, recencyParameters, jsonPost } from "../requests/request-parts.ts";
@@ -92,7 +91,7 @@ export class Series {
   }
 
   async get(choice: SeriesChoice, options: SeriesOptions = {}): Promise<SeriesData> {
-    options = checkOptions("series.get", options, this.#port.rules);
+    options = checkOptions("series.get", options);
     const given = typeof choice === "string" ? [choice] : choice;
     const [names, asked] = ["prefix" in given ? { ...given } : [...given], optionsAtCall(options)];
     return readSeries(this.#port, names, asked).catch(async (error: unknown) => {
@@ -110,7 +109,7 @@ export class Series {
 
   /** The names of all series that begin with `prefix`, in order. */
   list(prefix = "", options: RecencyOptions = {}): AsyncGenerator<string, void> {
-    const own = optionsAtCall(checkOptions("series.list", options, this.#port.rules));
+    const own = optionsAtCall(checkOptions("series.list", options));
     return this.#names(prefix, own);
   }
 
@@ -131,20 +130,8 @@ export class Series {
     choice: string | { readonly prefix: string },
     options: RequestOptions = {},
   ): Promise<{ readonly deleted: number; readonly revision: number }> {
-    options = checkOptions("series.delete", options, this.#port.rules);
-    if (typeof choice !== "string") {
-      checkOptions("the selection of series.delete", choice, this.#port.rules);
-      // A shared object may repeat the prefix, or a beginning of it.
-      const [own = "", other = ""] = [choice, options].map((each) =>
-        String(Reflect.get(each, "prefix")),
-      );
-      const isRepeated = own.startsWith(other);
-      rejectNarrowing(
-        "series.delete",
-        options,
-        narrowingNamesOfOthers.filter((name) => name !== "prefix" || !isRepeated),
-      );
-    }
+    options = checkOptions("series.delete", options);
+    if (typeof choice !== "string") checkOptions("the selection of series.delete", choice);
     const parameters = typeof choice === "string" ? { name: choice } : { prefix: choice.prefix };
     const call = { method: "DELETE", path: path + queryText(parameters, "not_applied") } as const;
     return writeOnShards(this.#port, call, optionsAtCall(options));
@@ -152,7 +139,7 @@ export class Series {
 
   /** How long all series keep the buckets of each level. */
   async levels(options: RecencyOptions = {}): Promise<SeriesLevels> {
-    options = checkOptions("series.levels", options, this.#port.rules);
+    options = checkOptions("series.levels", options);
     const query = queryText(recencyParameters(options));
     const read = (port: RequestPort) => port.read({ path: levelsPath + query }, options);
     // `lengthen` gives all shards the same levels.
@@ -170,7 +157,7 @@ export class Series {
     levels: Readonly<Record<string, Duration>>,
     options: RequestOptions = {},
   ): Promise<{ readonly revision: number }> {
-    options = checkOptions("series.lengthen", options, this.#port.rules);
+    options = checkOptions("series.lengthen", options);
     if (typeof levels !== "object" || levels === null) {
       const detail = '`levels` is not an object such as { "10s": "7d" }';
       throw badArgument(detail, "levels", { outcome: "not_applied" });

@@ -1,7 +1,6 @@
 /** The types of the changes that a watch yields. */
 
 import type { Entry } from "../values/entry.ts";
-import type { OfAnyRelease } from "../values/released-type.ts";
 
 export interface Change {
   readonly type: "put" | "delete" | "expire";
@@ -17,8 +16,11 @@ export interface Change {
   readonly contentType: string | undefined;
   /** The previous entry, if the watch was started with `prev` and there was one. */
   readonly prev: Entry | undefined;
-  /** See `FullChange`. A change that a program makes itself need not have it. */
-  readonly revisions?: OfAnyRelease;
+  /**
+   * A watch of the same keys with this `since` misses no later change. It repeats only the changes of a revision whose `last`
+   * change has not come. There is one revision for each shard that is watched.
+   */
+  readonly revisions: readonly number[];
   /** The value as text. Empty if there is no value. */
   text(): string;
   /** The value as JSON. Throws `undecodable` if there is no value, or if it is not JSON. */
@@ -27,11 +29,5 @@ export interface Change {
   toJSON(): object;
 }
 
-/** What `watch` yields. Released programs build values of the type `Change`, so new members go here. */
-export interface FullChange extends Change {
-  /**
-   * A watch of the same keys with this `since` misses no later change. It repeats only the changes of a revision whose `last`
-   * change has not come. There is one revision for each shard that is watched.
-   */
-  readonly revisions: readonly number[];
-}
+/** @deprecated Use `Change`. */
+export type FullChange = Change;

@@ -22,7 +22,7 @@ import { strictTextOf, textOf } from "../values/bytes.ts";
 import { entryOfJson, isJsonRow, bytesOfJson, type Entry } from "../values/entry.ts";
 import { badArgument, decoded, isOutage, KvError } from "../values/error.ts";
 import { areRevisions } from "../keys/listing.ts";
-import type { FullChange } from "./change.ts";
+import type { Change } from "./change.ts";
 import { follow } from "./line-stream.ts";
 import { inspectMethod, printed, valueFields } from "../values/print.ts";
 import type { Requests } from "../requests/port.ts";
@@ -38,7 +38,6 @@ import type {
   WatchStart,
   WatchStarts,
 } from "./watch-start.ts";
-import type { OfAnyRelease } from "../values/released-type.ts";
 import type { Selection } from "../values/selection.ts";
 
 export type WatchSelection = (
@@ -46,17 +45,17 @@ export type WatchSelection = (
   | { readonly prefix?: string; readonly start?: string; readonly end?: string }
 ) & {
   /**
-   * A number or a list of numbers: begin after this revision, or after the `revisions` of a listing or a change. Default:
+   * Begin after this revision, or after the `revisions` of a listing or a change. Default:
    * before the later writes of this client.
    */
-  readonly since?: OfAnyRelease;
+  readonly since?: number | readonly number[] | undefined;
   /** Whether each change has the previous entry of the key. */
   readonly prev?: boolean;
   /** Ends the watch, as the signal in the options does. */
   readonly signal?: AbortSignal;
 };
 
-class Change implements FullChange {
+class WatchedChange implements Change {
   readonly type: "put" | "delete" | "expire";
   readonly key: string;
   readonly value: Uint8Array | undefined;
@@ -104,7 +103,7 @@ class Change implements FullChange {
   }
 
   [inspectMethod](_depth: unknown, options: unknown, inspect: unknown): string {
-    return printed("Change", this.toJSON(), inspect, options);
+    return printed("WatchedChange", this.toJSON(), inspect, options);
   }
 }
 
@@ -125,7 +124,7 @@ export function watch(
   port: WatchPort,
   selection: WatchSelection,
   outer: readonly AbortSignal[],
-): AsyncGenerator<FullChange, void> {
+): AsyncGenerator<Change, void> {
   const since: unknown = selection.since;
   if (Array.isArray(since) && !areRevisions(since)) {
     throw badArgument(
@@ -158,7 +157,7 @@ async function* changesOf(
   { requests, isNodeReplaced }: WatchPort,
   { selection, place, signals }: Watch,
   start: WatchStart | null,
-): AsyncGenerator<FullChange, void> {
+): AsyncGenerator<Change, void> {
   let started: StartResult | undefined;
   let isLate = false;
   // A later watch must throw, or a loop that starts it again would block the process.
@@ -183,7 +182,7 @@ async function* changesOf(
         if (started?.failure) throw started.failure.error;
         if (isLate) break;
         for (const change of changes) {
-          if (change !== tooLate) yield new Change(change);
+          if (change !== tooLate) yield new WatchedChange(change);
           // `follow` throws the error.
           if (signals.some(({ aborted }) => aborted)) break;
         }

@@ -3,7 +3,6 @@
 import { KvError, type Client } from "../../client/client.ts";
 import { keyOfObject } from "../../client/objects/object-run.ts";
 import { stateIn, type StateReader } from "../../client/objects/stored-state.ts";
-import type { OfAnyRelease } from "../../client/values/released-type.ts";
 import { shardOfRevision } from "../../client/wire/shard-key.ts";
 
 export interface ObjectChange<S> {
@@ -18,8 +17,8 @@ export interface ObjectChange<S> {
 export interface ChangesOptions {
   /** Only the changes of this object. */
   readonly id?: string;
-  /** A number or a list of numbers: begin after this revision, or after the `revisions` of a change. Default: with the changes from now on. */
-  readonly since?: OfAnyRelease;
+  /** Begin after this revision, or after the `revisions` of a change. Default: with the changes from now on. */
+  readonly since?: number | readonly number[] | undefined;
   readonly signal?: AbortSignal;
 }
 

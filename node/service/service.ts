@@ -20,21 +20,14 @@
  * Both files are in `client/objects/`, because a client can call objects without a node, too.
  */
 
-import { newRules } from "../../client/edition.ts";
 import { checkOptions } from "../../client/requests/option-checks.ts";
-import type { OfAnyRelease } from "../../client/values/released-type.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import { setupOfCommandLine, setupOfService } from "../flags.ts";
 import { prepareNode } from "../prepare-node.ts";
 import { exitCodes } from "../process/exit.ts";
 import { report } from "../process/output.ts";
 import { keepingAlive } from "../process/real-time.ts";
-import type {
-  EmbeddedNode,
-  EmbeddedNodeOptions,
-  ProgramFlags,
-  SingleNodeOptions,
-} from "../options.ts";
+import type { EmbeddedNode, EmbeddedNodeOptions, ProgramFlags, NodeOptions } from "../options.ts";
 import { changesOf, type ChangesOptions, type ObjectChange } from "./changes.ts";
 import { guardSettings, methodVariables, type MethodOptions } from "./guard/guard-settings.ts";
 import { noCaller } from "./guard/method-guard.ts";
@@ -79,33 +72,16 @@ export interface ServiceKeyspace {
   readonly keyspace?: string;
 }
 
-/** Options that name only a keyspace. They have the members of the other form too, because released programs read these. */
-interface OnlyKeyspace
-  extends Partial<EmbeddedNodeOptions>, Required<ServiceKeyspace>, MethodOptions {
-  readonly id?: OfAnyRelease;
-}
-
-/** Options of a program that has flags of its own. */
-interface WithProgramFlags extends Partial<EmbeddedNodeOptions>, ServiceKeyspace, MethodOptions {
+/** The options with which the program takes the flags of the node from its command line. */
+interface OfCommandLine
+  extends
+    Pick<EmbeddedNodeOptions, "edition">,
+    Partial<Record<Exclude<keyof EmbeddedNodeOptions, "edition">, never>> {
   /** The flags that the node leaves to the program, such as `{ port: { type: "string" } }`. Other unknown flags are errors, and positional arguments are allowed. */
-  readonly programFlags: ProgramFlags;
-  readonly id?: OfAnyRelease;
+  readonly programFlags?: ProgramFlags;
 }
 
-/** Options that concern only methods. */
-type OnlyForMethods = Partial<OnlyKeyspace> &
-  { [Name in keyof MethodOptions]-?: Required<Pick<MethodOptions, Name>> }[keyof MethodOptions];
-
-type OnlyEdition = Partial<OnlyKeyspace> & { readonly edition: number };
-
-type OfMember =
-  | (EmbeddedNodeOptions & ServiceKeyspace & MethodOptions)
-  | OnlyKeyspace
-  | WithProgramFlags
-  | OnlyForMethods
-  | OnlyEdition;
-
-type OfSingle = SingleNodeOptions & ServiceKeyspace & MethodOptions;
+type ServeOptions = (NodeOptions | OfCommandLine) & ServiceKeyspace & MethodOptions;
 
 /** A node that is ready, with the objects that it serves. */
 export interface Service extends Omit<EmbeddedNode, "ready"> {
@@ -119,26 +95,19 @@ export interface Service extends Omit<EmbeddedNode, "ready"> {
     kind: Kind<S, M>,
     options?: ChangesOptions,
   ): AsyncGenerator<ObjectChange<S>, void>;
-}
-
-/** The result of `serve`. Released programs build values of the type `Service`, so new members go here. */
-export interface FullService extends Service {
   /** Lists and deletes the objects of a kind, and shows their rows and pending calls. */
   objects<S extends object, M>(kind: Kind<S, M>): KindObjects<S>;
 }
 
+/** @deprecated Use `Service`. */
+export type FullService = Service;
+
 /**
  * Starts a node that serves these objects. Resolves when it is ready, which needs a majority of the nodes. Without
- * `options`, or with only `edition`, `keyspace`, `programFlags` and `MethodOptions`, the program takes the flags and environment variables of
+ * `options`, or with only `keyspace`, `programFlags` and `MethodOptions`, the program takes the flags and environment variables of
  * `kv --nodeid`, and ends if the node fails and nothing handles `failed`.
  */
-export function serve(kinds: readonly Kind[], options?: OfMember | OfSingle): Promise<FullService>;
-// Released programs read the last signature with `Parameters<>`.
-export function serve(kinds: readonly Kind[], options?: OfMember): Promise<FullService>;
-export async function serve(
-  kinds: readonly Kind[],
-  options?: OfMember | OfSingle,
-): Promise<FullService> {
+export async function serve(kinds: readonly Kind[], options?: ServeOptions): Promise<Service> {
   if (options && asksForFreePort(options)) options = await withFreePort(options);
   const { keyspace = defaultKeyspace, programFlags, ofNode } = separated(options);
   const help = ofNode === undefined ? askedHelp(programFlags) : null;
@@ -163,8 +132,7 @@ export async function serve(
     ? { data: localData(kv, () => server.reader(), nowMs) }
     : keyspaceData(kv, { find, nowMs }, (shard) => replicas.preferred(shard)?.reader() ?? null);
   const warn = (text: string): void => server.log.warn(text);
-  const rules = newRules({ edition, warn });
-  const host = { kv, ...stored, clock: server.clock, edition: rules.edition };
+  const host = { kv, ...stored, clock: server.clock };
   const logError = (text: string): void => server.log.error(text);
   let note: MethodNote | null = null;
   const trials = new Trials({ kv, nodeId: () => server.id, note: () => note });
@@ -229,9 +197,9 @@ export async function serve(
   return {
     ...served,
     get: (kind, objectId) => registry.objects.stub(kind as unknown as AnyKind, objectId) as never,
-    objects: (kind) => new KindObjects(kv, kind, { rules, guard: registry.guard }),
+    objects: (kind) => new KindObjects(kv, kind, { warn, guard: registry.guard }),
     changes: (kind, asked = {}) =>
-      changesOf(kv, { kind, guard: registry.guard }, checkOptions("changes", asked, rules)),
+      changesOf(kv, { kind, guard: registry.guard }, checkOptions("changes", asked)),
   };
 }
 
@@ -245,12 +213,12 @@ const awaitedKeyspace = (name: string): string =>
 const serviceOptions = ["edition", "keyspace", "programFlags", ...Object.keys(methodVariables)];
 
 /** `ofNode` is undefined if the command line has the options of the node. */
-function separated(options: Partial<WithProgramFlags> | undefined) {
+function separated(options: ServeOptions | undefined) {
   if (!serviceOptions.some((name) => Object.hasOwn(options ?? {}, name))) {
     return { ofNode: options as EmbeddedNodeOptions | undefined };
   }
   const { keyspace } = options ?? {};
-  const others: Partial<WithProgramFlags> = Object.fromEntries(
+  const others: OfCommandLine = Object.fromEntries(
     Object.entries(options ?? {}).filter(
       ([name]) => name === "programFlags" || !serviceOptions.includes(name),
     ),

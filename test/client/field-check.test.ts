@@ -7,7 +7,6 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { z } from "zod";
 import { json, type Client, type Codec, type TypedStore } from "../../client/client.ts";
-import { rulesOf } from "../../client/edition.ts";
 import { object } from "../../client/objects/object.ts";
 import { simulate } from "../../lab/simulate.ts";
 import { pageAt } from "../style/manual.ts";
@@ -20,12 +19,13 @@ const ada = { email: "Ada@Example.org" };
 
 type Story = (kv: Client, warnings: readonly string[]) => Promise<void>;
 
-const story = (name: string, run: Story, options: { edition?: 2027 } = { edition: 2027 }): void =>
+const story = (name: string, run: Story): void =>
   test(name, () =>
-    simulate({ nodes: 1, seeds: 1, ...options }, ({ kv }) => {
+    simulate({ nodes: 1, seeds: 1 }, async ({ kv }) => {
       const warnings: string[] = [];
-      Object.assign(rulesOf(kv), { warn: (text: string) => warnings.push(text) });
-      return run(kv, warnings);
+      const { warn } = console;
+      console.warn = (text: string) => void warnings.push(text);
+      await run(kv, warnings).finally(() => (console.warn = warn));
     }),
   );
 
@@ -42,25 +42,13 @@ const writes = {
 };
 
 for (const [name, write] of Object.entries(writes)) {
-  for (const options of [{}, { edition: 2027 }] as const) {
-    const isExact = "edition" in options;
-    const run: Story = async (kv, warnings) => {
-      const users = kv.typed(json(User), "user/");
-      await users.index(["email"]).create();
-      await write(users);
-      assert.is(
-        await users.index(["email"]).count({ equals: ["ada@example.org"] }),
-        Number(isExact),
-      );
-      if (isExact) assert.equal(warnings, []);
-      else assertOne(warnings, /"user\/" by email.*`email`.*edition.*repair-old-values/);
-    };
-    story(
-      `a ${name} through a schema ${isExact ? "cannot differ with" : "warns without"} the edition`,
-      run,
-      options,
-    );
-  }
+  story(`a ${name} through a schema stores what the index needs`, async (kv, warnings) => {
+    const users = kv.typed(json(User), "user/");
+    await users.index(["email"]).create();
+    await write(users);
+    assert.is(await users.index(["email"]).count({ equals: ["ada@example.org"] }), 1);
+    assert.equal(warnings, []);
+  });
 }
 
 const sightings = {
@@ -145,7 +133,6 @@ const healthy: Story = async (kv, warnings) => {
   assert.equal(warnings, []);
 };
 story("empty stores, dates, optional fields and foreign keys give no warning", healthy);
-story("healthy programs without the edition get no warning either", healthy, {});
 
 test("`create` succeeds silently if its sample is forbidden", async () => {
   const warnings: string[] = [];

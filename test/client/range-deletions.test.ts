@@ -8,7 +8,7 @@ import { simulate } from "../../lab/simulate.ts";
 import { LineExecutor } from "../../repl/line-executor.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem } from "./fake-server.ts";
-import { allOf, withStore } from "./store.ts";
+import { allOf } from "./store.ts";
 
 const one = { nodes: 1, seeds: 1 };
 const prefix = "log/";
@@ -170,18 +170,6 @@ test("a listing continues after a key or a group", () =>
       assert.equal(await keys({ after: "log/2/", delimiter: "/", limit: 1 }), ["log/3"]);
     }
   }));
-
-test("a listing warns of an `after` that is a revision, and a deletion gives no warning for obeyed options", async () => {
-  const warnings: string[] = [];
-  const run = async (kv: Client): Promise<void> => {
-    await fill(kv);
-    assert.equal(await allOf(kv.keys({ after: 7 })), stored);
-    const newest = { prefix, reverse: true, limit: 1 };
-    await kv.deleteRange(newest, newest);
-  };
-  await withStore(run, { warn: (message) => warnings.push(message) });
-  assert.match(warnings.join("\n"), /^kv: list ignores an argument; `after` is a key.*$/);
-});
 
 test("a deletion in steps tells whether it has deleted keys before its error", async () => {
   for (const [length, expected] of [

@@ -2,12 +2,10 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { json, type ConnectOptions } from "../../client/client.ts";
-import { newRules } from "../../client/edition.ts";
+import { json } from "../../client/client.ts";
 import { filterOfRepeats } from "../../client/indexes/repeated-keys.ts";
 import { KvError } from "../../client/values/error.ts";
 import { revisionsOfShard } from "../../client/wire/shard-key.ts";
-import { must } from "../../server/base/assert.ts";
 import { fakeClient } from "./fake-server.ts";
 import { allOf } from "./store.ts";
 
@@ -16,16 +14,12 @@ const page = (revisions: number[], keys: Record<string, number>) => ({
   rows: Object.entries(keys).map(([key, revision]) => ({ key: `p/${key}`, revision })),
 });
 
-function indexWith(pages: readonly object[], options: ConnectOptions = { edition: 2027 }) {
-  const warnings: string[] = [];
-  const { kv } = fakeClient(
-    ({ path }) => {
-      const at = Number(/cursor=(\d+)/.exec(path)?.[1] ?? 0);
-      return Response.json({ ...pages[at], cursor: pages[at + 1] && `${at + 1}` });
-    },
-    { ...options, warn: (message) => warnings.push(message) },
-  );
-  return { index: kv.typed(json(), "p/").index(["price"]), warnings };
+function indexWith(pages: readonly object[]) {
+  const { kv } = fakeClient(({ path }) => {
+    const at = Number(/cursor=(\d+)/.exec(path)?.[1] ?? 0);
+    return Response.json({ ...pages[at], cursor: pages[at + 1] && `${at + 1}` });
+  });
+  return kv.typed(json(), "p/").index(["price"]);
 }
 
 /** Sums the sizes of all tables that are allocated, including the tables that are replaced. */
@@ -49,23 +43,15 @@ const moved = [
   page([5], { b: 4 }),
 ];
 
-test("`once` and the edition skip repeats; other programs get them, with one warning", async () => {
-  for (const [edition, once, keys, warningCount] of [
-    [2027, undefined, "abc", 0],
-    [2027, false, "abacb", 0],
-    [undefined, true, "abc", 0],
-    [undefined, false, "abacb", 0],
-    [undefined, undefined, "abacb", 1],
-  ] as const) {
-    const { index, warnings } = indexWith(moved, { edition });
-    assert.is((await allOf(index.keys({ once }))).join(""), keys);
-    assert.is(warnings.length, warningCount);
-    for (const warning of warnings) assert.match(warning, /p\/ price.*`once: true`/);
-  }
+test("a listing skips repeats, unless it has `once: false`", async () => {
+  const index = indexWith(moved);
+  assert.is((await allOf(index.keys())).join(""), "abc");
+  assert.is((await allOf(index.keys({ once: true }))).join(""), "abc");
+  assert.is((await allOf(index.keys({ once: false }))).join(""), "abacb");
 });
 
 test("repeats do not count for `limit`, and a cursor begins a new listing", async () => {
-  const { index } = indexWith(moved);
+  const index = indexWith(moved);
   const listing = index.keys({ limit: 3 });
   assert.throws(() => listing.revision, /known after/);
   assert.equal([await allOf(listing), listing.revision], [["a", "b", "c"], 2]);
@@ -75,20 +61,20 @@ test("repeats do not count for `limit`, and a cursor begins a new listing", asyn
 test("revisions are compared within a shard", async () => {
   const high = revisionsOfShard;
   const pages = [page([1, high], { a: 1, b: high }), page([2, high + 1], { a: 2, b: high + 1 })];
-  const listing = indexWith(pages).index.keys();
+  const listing = indexWith(pages).keys();
   assert.equal(await allOf(listing), ["a", "b"]);
   assert.equal(listing.revisions, [1, high]);
   assert.throws(() => listing.revision, /one shard/);
 });
 
 test("a page from a replica that lags repeats no key", async () => {
-  const { index } = indexWith([page([9], { a: 9 }), page([5], { a: 1, b: 2 })]);
+  const index = indexWith([page([9], { a: 9 }), page([5], { a: 1, b: 2 })]);
   const listing = index.keys({ level: "local" });
   assert.equal([await allOf(listing), listing.revision], [["a", "b"], 5]);
 });
 
 test("a listing of one page, or with `once: false`, allocates nothing", async () => {
-  const { index } = indexWith(moved);
+  const index = indexWith(moved);
   using allocated = countAllocations();
   for (const query of [{ limit: 2 }, { cursor: "3" }, { once: false }])
     await allOf(index.keys(query));
@@ -96,10 +82,8 @@ test("a listing of one page, or with `once: false`, allocates nothing", async ()
 });
 
 /** Returns a function that passes a page of 1,000 keys through a filter, and counts the rows that remain. */
-function scanWith(once: boolean | undefined, warnings: string[] = []) {
-  const rules = newRules({ warn: (message) => warnings.push(message) });
-  const definition = { prefix: "", fields: ["a"], flat: false };
-  const filter = must(filterOfRepeats(definition, once, rules), "the listing has a filter");
+function newScan() {
+  const filter = filterOfRepeats({ prefix: "", fields: ["a"], flat: false });
   filter.select([], [1]);
   return (pageNumber: number, revision: number): number => {
     const rows = Array.from({ length: 1_000 }, (_, at) => ({
@@ -114,7 +98,7 @@ function scanWith(once: boolean | undefined, warnings: string[] = []) {
 
 test("`once` tells 1.5 million keys apart within 32 MiB, and then fails only for a newer row", () => {
   using allocated = countAllocations();
-  const scan = scanWith(true);
+  const scan = newScan();
   for (let at = 0; at < 1_500; at++) assert.is(scan(at, 2), 1_000);
   for (let at = 1_500; at < 1_600; at++) assert.is(scan(at, 1), 1_000);
   for (let at = 0; at <= 1_500; at += 50) assert.is(scan(at, 2), 0);
@@ -123,16 +107,6 @@ test("`once` tells 1.5 million keys apart within 32 MiB, and then fails only for
     (error: unknown) => KvError.is(error, "conflict"),
   );
   assert.ok(allocated.bytes > 0 && allocated.bytes <= 32 * 2 ** 20, `${allocated.bytes}`);
-});
-
-test("other programs use at most 256 KiB, and a full memory neither fails nor warns", () => {
-  using allocated = countAllocations();
-  const warnings: string[] = [];
-  const scan = scanWith(undefined, warnings);
-  for (let at = 0; at < 50; at++) assert.is(scan(at, 2), 1_000);
-  assert.equal(warnings, []);
-  assert.equal([scan(0, 2), warnings.length], [1_000, 1]);
-  assert.ok(allocated.bytes > 0 && allocated.bytes <= 256 * 2 ** 10, `${allocated.bytes}`);
 });
 
 test.run();

@@ -166,7 +166,7 @@ test("`since` counts as it was at the call, and has to be revisions", async () =
   await changes.return();
   assert.match(asked[0]?.path ?? "", /since=7$/);
   for (const wrong of [[], ["7"]]) {
-    assert.throws(() => kv.watch({ since: wrong }), /`since` is a revision, or/);
+    assert.throws(() => kv.watch({ since: wrong as never }), /`since` is a revision, or/);
   }
 });
 

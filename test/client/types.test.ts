@@ -221,7 +221,7 @@ test("mirrors and errors have types", () =>
   }));
 
 /** Only the compiler checks this function. */
-export async function typesOfJobs(kv: Client): Promise<Pick<Jobs, "add">> {
+export async function typesOfJobs(kv: Client): Promise<void> {
   const sums = kv.jobs("sum", json<number[]>(), json<number>());
   typed<number>().is(await (await sums.add([1])).result(), true);
   await sums.work((job) => typed<number[]>().is(job.value, true));
@@ -229,9 +229,7 @@ export async function typesOfJobs(kv: Client): Promise<Pick<Jobs, "add">> {
   await sums.work(() => "1");
   // @ts-expect-error -- the value has another type
   await sums.add("1");
-  typed<Jobs[]>().is(["a"].map(kv.jobs.bind(kv)), true);
-  // A released program may replace `add` in its tests.
-  return { add: async () => ({ revision: 1, cancel: async () => {} }) };
+  typed<Jobs>().is(kv.jobs("a"), true);
 }
 
 test.run();

@@ -4,7 +4,6 @@ import { runInNewContext } from "node:vm";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { copyOf } from "../../../client/objects/argument-copy.ts";
-import { newRules } from "../../../client/edition.ts";
 import { fetchedObjects } from "../../../client/objects/fetched-data.ts";
 import type { AnyKind } from "../../../client/objects/kind.ts";
 import { ObjectsInUse } from "../../../client/objects/objects-in-use.ts";
@@ -77,7 +76,7 @@ test("an argument that JSON would change arrives whole, and there is one warning
   simulate({ nodes: 1, seeds: 1 }, async (lab) => {
     const warnings: string[] = [];
     const clock = object("clock", {}, { ms: (_self, [date]: [Date]) => date.getTime() });
-    const objects = fetchedObjects(lab.kv, newRules({ warn: (text) => warnings.push(text) }));
+    const objects = fetchedObjects(lab.kv, (text) => warnings.push(text));
     const { ms } = objects.stub(clock, "one");
     assert.equal([await ms?.([new Date(5)]), await ms?.([new Date(6)], {})], [5, 6]);
     assert.is(warnings.length, 1);

@@ -3,7 +3,6 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError, type Client } from "../../../client/client.ts";
-import { rulesOf } from "../../../client/edition.ts";
 import { tombstone } from "../../../client/objects/call-rows.ts";
 import { KindObjects } from "../../../client/objects/kind-objects.ts";
 import type { ObjectGuard } from "../../../client/objects/object-host.ts";
@@ -106,7 +105,7 @@ story("`migrate` runs under the guard of a service", async (kv) => {
       return work();
     },
   };
-  await new KindObjects(kv, cents, { rules: rulesOf(kv), guard }).migrateAll();
+  await new KindObjects(kv, cents, { warn: console.warn, guard }).migrateAll();
   assert.equal(guarded, ["purse/a", "migrate"]);
 });
 

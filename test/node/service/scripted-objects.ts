@@ -2,7 +2,6 @@
 
 import { KvError, type Client } from "../../../client/client.ts";
 import { placeOfRecordKey, type CallPlace } from "../../../client/objects/call-rows.ts";
-import { newRules } from "../../../client/edition.ts";
 import { fetchedObjects } from "../../../client/objects/fetched-data.ts";
 import type { Kind, FullSelf, AnyKind } from "../../../client/objects/kind.ts";
 import { object, Refusal } from "../../../client/objects/object.ts";
@@ -37,7 +36,7 @@ type Source = Parameters<typeof fetchedObjects>[0];
 
 export function scriptOn(kv: Source, kind: Kind = desk) {
   const warnings: string[] = [];
-  const objects = fetchedObjects(kv, newRules({ warn: (text) => warnings.push(text) }));
+  const objects = fetchedObjects(kv, (text) => warnings.push(text));
   const call = async (method: string, args: unknown[], id: string): Promise<unknown> =>
     objects.stub(kind as AnyKind, id)[method]?.(...args);
   return {
