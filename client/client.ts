@@ -108,7 +108,7 @@ import type { TransactionView } from "./keys/transaction.ts";
 import { acquire } from "./locks/turn.ts";
 import { Series } from "./series/series.ts";
 import { fetchedObjects } from "./objects/fetched-data.ts";
-import type { GivenKind, Kind, Stub, AnyKind } from "./objects/kind.ts";
+import type { Kind, Stub, AnyKind } from "./objects/kind.ts";
 import { KindObjects } from "./objects/kind-objects.ts";
 import type { ObjectsInUse } from "./objects/objects-in-use.ts";
 import { remoteStub, type RemoteStub } from "./objects/remote-stub.ts";
@@ -690,7 +690,7 @@ export class Client {
    * code. A call takes two or three requests, so a node that serves the object is faster. `kind` comes from `object()`
    * of `kv/object`.
    */
-  object<S extends object, M>(kind: GivenKind<S, M>, id: string): Stub<M> {
+  object<S extends object, M>(kind: Kind<S, M>, id: string): Stub<M> {
     return this.#objects.stub(kind as unknown as AnyKind, id) as never;
   }
 

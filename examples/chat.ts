@@ -22,7 +22,7 @@ const room = object(
   },
 );
 
-const node = await serve([room], { edition: 2027 });
+const node = await serve([room]);
 if (node.id === 1) {
   const lobby = node.get(room, "lobby");
   await lobby.say("ada", "is the room open?");

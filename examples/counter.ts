@@ -11,4 +11,4 @@ export const counter = object(
   },
 );
 
-if (import.meta.main) await serve([counter], { edition: 2027 });
+if (import.meta.main) await serve([counter]);

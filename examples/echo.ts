@@ -10,7 +10,7 @@ const echo = object(
   },
 );
 
-const node = await serve([echo], { edition: 2027 });
+const node = await serve([echo]);
 for await (const { id, state } of node.changes(echo)) {
   console.log(`node ${node.id} heard ${id} say: ${state.said}`);
 }

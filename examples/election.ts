@@ -2,7 +2,7 @@
 
 import { serve } from "kv/service";
 
-const node = await serve([], { edition: 2027 });
+const node = await serve([]);
 for (;;) {
   const mastership = await node.kv.campaign("master", `node ${node.id}`, { ttl: "3s" });
   console.log(`node ${node.id} is master, version ${mastership.token}`);

@@ -15,7 +15,7 @@ const order = object(
   { sendsTo: ["mail"] },
 );
 
-const service = await serve([order], { edition: 2027 });
+const service = await serve([order]);
 await service.kv.jobs("mail").work((job) => {
   // Here is a `fetch` to the mail provider. A job may be done twice, so the order is its idempotency key.
   console.log(`node ${service.id} sends ${job.text()}`);

@@ -33,4 +33,4 @@ export const show = object(
   { args: { hold: [name, name, z.int().min(1).optional()], buy: [name, name], release: [name] } },
 );
 
-if (import.meta.main) await serve([show], { edition: 2027 });
+if (import.meta.main) await serve([show]);

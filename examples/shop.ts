@@ -35,4 +35,4 @@ export const cart = object(
   },
 );
 
-if (import.meta.main) await serve([cart], { edition: 2027 });
+if (import.meta.main) await serve([cart]);

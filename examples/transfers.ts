@@ -22,4 +22,4 @@ export const account = object(
   { args: { deposit: [amount], transfer: [z.string(), amount] } },
 );
 
-if (import.meta.main) await serve([account], { edition: 2027 });
+if (import.meta.main) await serve([account]);

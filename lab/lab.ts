@@ -1,13 +1,13 @@
 /** The interface of a simulation: a test uses the cluster, lets time pass and injects faults. */
 
 import type { Client, Duration } from "../client/client.ts";
-import type { GivenKind, Stub } from "../client/objects/kind.ts";
+import type { Kind, Stub } from "../client/objects/kind.ts";
 
 /** A function that uses a simulated cluster. It fails if it throws. */
 export type Story = (lab: Lab) => Promise<void>;
 
-/** A story as `simulate` takes it. It may use all members of `lab`. */
-export type FullStory = (lab: FullLab) => Promise<void>;
+/** @deprecated Use `Story`. */
+export type FullStory = Story;
 
 /** One node of the simulated cluster. */
 export interface LabNode {
@@ -16,7 +16,7 @@ export interface LabNode {
   /** Asks only this node. */
   readonly kv: Client;
   /** An object on this node. The call is rejected if the node dies. */
-  get<S extends object, M>(kind: GivenKind<S, M>, id: string): Stub<M>;
+  get<S extends object, M>(kind: Kind<S, M>, id: string): Stub<M>;
   /** Ends the process and the machine, as a power failure does: what was not synced to the disk is lost. */
   kill(): void;
   /** Starts the node again, on the files that are left. */
@@ -58,7 +58,7 @@ export interface LabShard {
   move(nodes: readonly number[]): Promise<void>;
 }
 
-/** Released programs build values of this type, so new members go into `FullLab`. */
+/** The argument of a story. */
 export interface Lab {
   /** The seed of this run. */
   readonly seed: number;
@@ -74,7 +74,7 @@ export interface Lab {
   /** The shard that has this key. The key of an object is `KIND/ID`. Throws without the option `keyspace`. */
   shardOf(key: string): LabShard;
   /** An object, called on a node that runs. The call is rejected if that node dies. */
-  get<S extends object, M>(kind: GivenKind<S, M>, id: string): Stub<M>;
+  get<S extends object, M>(kind: Kind<S, M>, id: string): Stub<M>;
   /** A number from 0 to less than 1, which the seed determines. */
   random(): number;
   /** Lets simulated time pass: at least a millisecond, as with a timer. */
@@ -85,13 +85,12 @@ export interface Lab {
   partition(...groups: readonly (readonly number[])[]): void;
   /** Ends partitions and pauses, and repairs all disks. Nodes that are down stay down. */
   heal(): void;
-}
-
-/** The argument of a story. */
-export interface FullLab extends Lab {
   /**
    * Does what `sleep` does, but leaves out the time in which nothing happens, so days take a moment. Alarms, expiry, jobs and
    * the timers of the story fall due in order. From 0 to 3650 days.
    */
   skip(time: Duration): Promise<void>;
 }
+
+/** @deprecated Use `Lab`. */
+export type FullLab = Lab;

@@ -16,7 +16,7 @@ import { keyspaceNameProblem } from "../client/keyspaces/keyspace-name.ts";
 import type { AnyKind, Kind } from "../client/objects/kind.ts";
 import { checkOptions } from "../client/requests/option-checks.ts";
 import { membersMax } from "../server/raft/configuration.ts";
-import type { LabKeyspace, FullStory } from "./lab.ts";
+import type { LabKeyspace, Story } from "./lab.ts";
 import { isSignal, withStopSignal } from "./stop-signal.ts";
 import { runStory } from "./story-run.ts";
 
@@ -59,7 +59,7 @@ const [seedsDefault, nodesDefault] = [10, 3];
 const [seedMax, nodesMax] = [2 ** 31, 7];
 
 /** Rejects with a `StoryFailure` at the first seed that fails. Only one simulation can run at a time: a later one stops it. */
-export async function simulate(options: SimulateOptions, story: FullStory): Promise<void> {
+export async function simulate(options: SimulateOptions, story: Story): Promise<void> {
   const { seeds = seedsDefault, nodes = nodesDefault, objects = [], keyspace, signal } = options;
   checkOptions("simulate", options);
   const nodeCount = wholeNumber(nodes, "nodes", keyspace === undefined ? nodesMax : membersMax);

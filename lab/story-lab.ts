@@ -7,7 +7,7 @@ import { shardOfKey } from "../client/wire/shard-key.ts";
 import { livesMsMax, pauseMsOf } from "../client/values/time.ts";
 import { must } from "../server/base/assert.ts";
 import { KeyspaceCluster } from "./keyspace-cluster.ts";
-import type { FullLab, LabNode, LabShard } from "./lab.ts";
+import type { Lab, LabNode, LabShard } from "./lab.ts";
 import type { SimProcess } from "./process/process.ts";
 import { originOf } from "./simulated-fetch.ts";
 import type { Skipping } from "./skipping.ts";
@@ -26,7 +26,7 @@ export interface StoryLabOptions {
   readonly kinds: readonly AnyKind[];
 }
 
-export class StoryLab implements FullLab {
+export class StoryLab implements Lab {
   readonly seed: number;
   readonly nodes: readonly StoryNode[];
   readonly kv: Client;

@@ -2,7 +2,7 @@
 
 import type { AnyKind } from "../client/objects/kind.ts";
 import { KeyspaceCluster } from "./keyspace-cluster.ts";
-import type { FullLab, LabKeyspace } from "./lab.ts";
+import type { Lab, LabKeyspace } from "./lab.ts";
 import type { ServerSetting } from "./lab-server.ts";
 import { PlainCluster } from "./plain-cluster.ts";
 import { labOptions } from "./process/options.ts";
@@ -30,7 +30,7 @@ export interface StoryOptions {
 }
 
 /** A story that may also reach into the simulated machines. */
-export type InnerStory = (lab: FullLab, cluster: StoryCluster) => Promise<void>;
+export type InnerStory = (lab: Lab, cluster: StoryCluster) => Promise<void>;
 
 export interface StoryResult {
   /** Null if the story has returned. */

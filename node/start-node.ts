@@ -11,33 +11,23 @@
 import type { Duration } from "../client/values/time.ts";
 import { setupOf } from "./flags.ts";
 import { prepareNode } from "./prepare-node.ts";
-import type { EmbeddedNode, EmbeddedNodeOptions, SingleNodeOptions } from "./options.ts";
+import type { EmbeddedNode, NodeOptions } from "./options.ts";
 import { asksForFreePort, withFreePort } from "./single/free-port.ts";
 import { skipOn } from "./single/time-skips.ts";
 
 export type { Clock, EmbeddedNode, EmbeddedNodeOptions, SingleNodeOptions } from "./options.ts";
 export type { NodeObserver, ObservedEntry, Timer } from "./options.ts";
 
-/** A method, unlike a function, accepts a stand-in that takes only the options of an earlier release. */
-interface NodeStarter {
-  /**
-   * Starts a node. Resolves when its ports are open. The cluster may need other nodes before it is `ready`. Rejects with
-   * an `Error` if the options are wrong, or if a port or the directory cannot be used.
-   */
-  startNode(options: EmbeddedNodeOptions | SingleNodeOptions): Promise<EmbeddedNode>;
-  // Released programs read the last signature with `Parameters<>`, and expect an `id`.
-  startNode(options: EmbeddedNodeOptions): Promise<EmbeddedNode>;
-}
-
-/** Starts a node. Resolves when its ports are open. */
-export const startNode: NodeStarter["startNode"] = async (
-  options: EmbeddedNodeOptions | SingleNodeOptions,
-): Promise<EmbeddedNode> => {
+/**
+ * Starts a node. Resolves when its ports are open. The cluster may need other nodes before it is `ready`. Rejects with
+ * an `Error` if the options are wrong, or if a port or the directory cannot be used.
+ */
+export async function startNode(options: NodeOptions): Promise<EmbeddedNode> {
   if (asksForFreePort(options)) options = await withFreePort(options);
   const { node, start } = prepareNode(setupOf(options));
   await start();
   return node;
-};
+}
 
 /**
  * Moves the clocks of a node or a service ahead in one leap, so that keys expire, and jobs and alarms become due. It does not

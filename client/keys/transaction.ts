@@ -74,7 +74,7 @@ export type Operation<V = Value> =
       /** The time to live of a counter that this operation creates. */
       readonly ttl?: Duration;
     }
-  | { readonly op: "touch"; readonly key: string; readonly ttl: Duration }
+  | TouchOperation
   | { readonly op: "max" | "min"; readonly key: string; readonly value: Integer }
   | { readonly op: "append"; readonly key: string; readonly value: Value };
 
@@ -96,10 +96,10 @@ export function operationOfJob(queue: string, job: NewJobJson): EncodedJobOperat
   return { op: "addJob", queue, value: "", [encodedJob]: copy };
 }
 
-/** `Operation` and `OperationResult` do not include jobs, because released programs handle each of their members. */
+/** An operation on keys, or a new job. */
 export type AnyOperation<V = Value> = Operation<V> | JobOperation;
 
-/** Gives a key a date. `ttl: null` removes its deadline. `Operation` lacks these forms, because released programs read its `ttl`. */
+/** Gives a key a date or a time to live. `ttl: null` removes its deadline. */
 export type TouchOperation =
   | { readonly op: "touch"; readonly key: string; readonly expiresAt: ExpiryDate }
   | { readonly op: "touch"; readonly key: string; readonly ttl: Duration | null };
@@ -176,10 +176,6 @@ type OperationsOf<N extends Names, V> = {
   readonly [At in keyof N]: AnyOperation<V> & { readonly op: N[At] };
 };
 
-type FullOperationsOf<N extends Names, V> = {
-  readonly [At in keyof N]: (AnyOperation<V> | TouchOperation) & { readonly op: N[At] };
-};
-
 export interface TransactionJson {
   readonly if: readonly object[];
   readonly then: readonly object[];
@@ -235,12 +231,9 @@ export class Transaction<
 
   /** Adds operations that are executed if all conditions are met. */
   do<const N extends Names>(
-    ...operations: FullOperationsOf<N, V>
-  ): Transaction<[...Then, ...N], Else, Conditional, V, E>;
-  do<const N extends Names>(
     ...operations: OperationsOf<N, V>
   ): Transaction<[...Then, ...N], Else, Conditional, V, E>;
-  do(...operations: readonly (AnyOperation<V> | TouchOperation)[]): unknown {
+  do(...operations: readonly AnyOperation<V>[]): unknown {
     operations.forEach(checkPart, "do");
     for (const operation of operations) this.#then.push(this.#stored(operation));
     return this;
@@ -248,12 +241,9 @@ export class Transaction<
 
   /** Adds operations that are executed if a condition is not met. */
   otherwise<const N extends Names>(
-    ...operations: FullOperationsOf<N, V>
-  ): Transaction<Then, [...Else, ...N], Conditional, V, E>;
-  otherwise<const N extends Names>(
     ...operations: OperationsOf<N, V>
   ): Transaction<Then, [...Else, ...N], Conditional, V, E>;
-  otherwise(...operations: readonly (AnyOperation<V> | TouchOperation)[]): unknown {
+  otherwise(...operations: readonly AnyOperation<V>[]): unknown {
     operations.forEach(checkPart, "otherwise");
     for (const operation of operations) this.#otherwise.push(this.#stored(operation));
     return this;

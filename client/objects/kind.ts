@@ -13,28 +13,6 @@ export type ObjectMethod<S> = (self: Self<S>, ...args: never[]) => unknown;
 
 export type ObjectMethods<S> = Readonly<Record<string, ObjectMethod<S>>>;
 
-/** A method as a node calls it. It may use all members of `self`. */
-export type FullMethod<S> = (self: FullSelf<S>, ...args: never[]) => unknown;
-
-export type FullMethods<S> = Readonly<Record<string, FullMethod<S>>>;
-
-/** The methods as they are written inside `object()`. */
-export type KindMethods<S> = Readonly<
-  Record<string, (self: KindSelf<S>, ...args: never[]) => unknown>
->;
-
-/** The result of `object()`. A test of a released program may call one of its methods with a `Self` of its own. */
-export interface DefinedKind<S, M> extends Kind<S, M> {
-  readonly methods: M & {
-    readonly [N in keyof M]: M[N] extends (self: never, ...args: infer A) => infer R
-      ? (self: Self<S>, ...args: A) => R
-      : never;
-  };
-}
-
-/** With this union as a parameter, the compiler finds the `M` of a defined kind even if that is a type parameter. */
-export type GivenKind<S, M> = Kind<S, M> | DefinedKind<S, M>;
-
 /** Methods that return promises are type errors, because such a call always fails. */
 export type AtOnce<M> = {
   readonly [N in keyof M]: M[N] extends (...args: never[]) => infer R
@@ -67,7 +45,7 @@ export interface Kind<S = unknown, M = unknown> extends CodeOptions<unknown> {
 }
 
 /** The kinds of a service. Their methods are called with what a client sends. */
-export type AnyKind = Kind<object, FullMethods<object>>;
+export type AnyKind = Kind<object, ObjectMethods<object>>;
 
 interface CodeOptions<Migrated> {
   /**
@@ -134,7 +112,7 @@ type InputOf<Schema, Parameter> = Schema extends {
     : Input
   : JsonOf<Parameter>;
 
-/** The data of an object, as its method gets it. Released programs build values of this type, so new members go into `FullSelf`. */
+/** The first argument of a method. */
 export interface Self<S> {
   readonly id: string;
   /** JSON. What is changed in it, or put in its place, is kept when the method returns. */
@@ -145,10 +123,6 @@ export interface Self<S> {
   readonly now: number;
   /** Writes an ordinary key together with the object. The value is stored as JSON. */
   also(key: string, value: unknown): void;
-}
-
-/** The first argument of a method. */
-export interface FullSelf<S> extends Self<S> {
   /** Later calls of this object. They are stored together with the changes of the method. */
   readonly alarms: ObjectAlarms;
   /**
@@ -168,15 +142,21 @@ export interface FullSelf<S> extends Self<S> {
   readonly expire: (delay: Duration | null) => void;
 }
 
-/** The first argument of a method that is written inside `object()`. */
-export interface KindSelf<S> extends FullSelf<S> {
-  readonly alarms: KindAlarms;
-}
+/** @deprecated Use `Self`. */
+export type FullSelf<S> = Self<S>;
+/** @deprecated Use `Self`. */
+export type KindSelf<S> = Self<S>;
 
 /** A `delay` never ends early, whatever the clocks say. `at` is on the clock of `self.now`. Both reach at most 3650d ahead. */
 export type AlarmTime = { readonly delay: Duration } | { readonly at: number };
 
 export interface ObjectAlarms {
+  /**
+   * With a kind, as in `set<typeof door>(…)`, the compiler checks the method and its arguments. If the calling method
+   * returns the result, that method needs a return type. The check needs the type argument, because a kind may have
+   * methods that its type lacks, for example after a spread of `ObjectMethods`.
+   */
+  set<K extends Kind = never>(name: string, time: AlarmTime, ...call: CallOf<K>): number;
   /**
    * Calls `method` of this object at `time`, and returns that time. Replaces the alarm with this name, also a failed one. The
    * method is checked now, with the arguments, which are JSON.
@@ -187,20 +167,8 @@ export interface ObjectAlarms {
   delete(name: string): void;
 }
 
-/**
- * Alarms that the compiler can check. The check needs a type argument, because a kind may have methods that its type lacks,
- * for example after a spread of `ObjectMethods`. Released programs build `ObjectAlarms`, and an overload there would leave
- * the parameters of their `set` without types.
- */
-export interface KindAlarms extends ObjectAlarms {
-  /**
-   * With a kind, as in `set<typeof door>(…)`, the compiler checks the method and its arguments. If the calling method
-   * returns the result, that method needs a return type.
-   */
-  set<K extends Kind = never>(name: string, time: AlarmTime, ...call: CallOf<K>): number;
-  /** Calls `method` of this object at `time`, and returns that time. Replaces the alarm with this name, also a failed one. */
-  set(name: string, time: AlarmTime, method: string, ...args: unknown[]): number;
-}
+/** @deprecated Use `ObjectAlarms`. */
+export type KindAlarms = ObjectAlarms;
 
 /** The name of a method of `K`, followed by its arguments. */
 type CallOf<K extends Kind> =

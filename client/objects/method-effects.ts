@@ -13,7 +13,7 @@ import { deletionPlace, isUnreadableCall, recordKey } from "./call-rows.ts";
 import type { CallChange, CallPlace, JobTarget, PendingCall, StoredCall } from "./call-rows.ts";
 import { accepts } from "./checked-arguments.ts";
 import { dueAfter, EffectInputs } from "./effect-inputs.ts";
-import type { PendingAlarm, FullSelf, AnyKind } from "./kind.ts";
+import type { AlarmTime, PendingAlarm, Self, AnyKind } from "./kind.ts";
 import type { NotedReads } from "./noted-reads.ts";
 import type { OnLoss } from "../values/stored-json.ts";
 import type { ObjectHost } from "./object-host.ts";
@@ -49,12 +49,12 @@ export interface EffectScope {
   readonly warn: (text: string) => void;
 }
 
-type Members = Pick<FullSelf<object>, "alarms" | "send" | "addJob" | "delete" | "expire">;
+type Members = Pick<Self<object>, "alarms" | "send" | "addJob" | "delete" | "expire">;
 
 /** The members of `self` that have effects. `effects` is asked at each use, so a method that uses none costs little. */
 export const effectMembers = (effects: (member: string) => MethodEffects): Members => ({
   alarms: {
-    set: (name, time, method, ...args) =>
+    set: (name: string, time: AlarmTime, method: string, ...args: unknown[]) =>
       effects("alarms.set").setAlarm(name, time, { method, args }),
     get: (name) => effects("alarms.get").alarm(name),
     delete: (name) => effects("alarms.delete").deleteAlarm(name),

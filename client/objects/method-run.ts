@@ -5,7 +5,7 @@ import { warnOnce } from "../values/warning.ts";
 import { dropIfPromise, isAsyncFunction } from "./async-code.ts";
 import { callError } from "./call-error.ts";
 import { tombstone, type PendingCall } from "./call-rows.ts";
-import type { FullMethod, ObjectRows, RowsOptions, FullSelf } from "./kind.ts";
+import type { ObjectMethod, ObjectRows, RowsOptions, Self } from "./kind.ts";
 import { effectMembers, MethodEffects, type EffectScope } from "./method-effects.ts";
 import { checkedJson, checkedState, checkedValue, parsedValue } from "./object-values.ts";
 import { listRows } from "./row-listing.ts";
@@ -57,7 +57,7 @@ export class MethodRun {
   }
 
   /** `before` is the JSON of the state. */
-  call(method: FullMethod<object>, args: readonly unknown[], before: string): Called {
+  call(method: ObjectMethod<object>, args: readonly unknown[], before: string): Called {
     const label = this.#label;
     // The code after an `await` would run without a time limit.
     if (isAsyncFunction(method)) throw asyncError(label);
@@ -110,7 +110,7 @@ export class MethodRun {
 
   // ------------------------------------------------------------------ self
 
-  #self(state: string): FullSelf<object> {
+  #self(state: string): Self<object> {
     const members = effectMembers((member) => {
       if (this.#hasEnded) throw new Error(this.#lateUse(member));
       return this.#ownEffects();

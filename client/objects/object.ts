@@ -19,11 +19,10 @@ import { copyOf, isRecord } from "./argument-copy.ts";
 import type {
   AtOnce,
   CheckedMethods,
-  DefinedKind,
   Kind,
-  KindMethods,
   KindOptions,
   MethodSchemas,
+  ObjectMethods,
 } from "./kind.ts";
 import { isMethodName, kindNameProblem } from "./object-id.ts";
 import { NoJson, storedJson } from "../values/stored-json.ts";
@@ -33,12 +32,12 @@ import { isAsyncFunction } from "./async-code.ts";
  * Defines a kind of objects. An object that does not exist yet has the state `initial`. Throws a `TypeError` if the
  * definition cannot work.
  */
-function defineObject<S extends object, M extends KindMethods<S>, const Schemas = unknown>(
+function defineObject<S extends object, M extends ObjectMethods<S>, const Schemas = unknown>(
   name: string,
   initial: S,
   methods: M & AtOnce<M>,
   options: KindOptions<Schemas & MethodSchemas<M, keyof Schemas>, NotInferred<S>> = {},
-): DefinedKind<S, CheckedMethods<M, Schemas>> {
+): Kind<S, CheckedMethods<M, Schemas>> {
   const nameProblem = kindNameProblem(name);
   if (nameProblem !== null) throw new TypeError(nameProblem);
   if (typeof initial !== "object" || initial === null || Array.isArray(initial)) {
@@ -187,5 +186,5 @@ export type {
   ObjectRows,
   PendingAlarm,
 } from "./kind.ts";
-export type { DefinedKind, FullSelf, KindAlarms, KindSelf } from "./kind.ts";
+export type { FullSelf, KindAlarms, KindSelf } from "./kind.ts";
 export type { AlarmTime, ObjectAlarms, RowsOptions, Self, Sending, Stub } from "./kind.ts";

@@ -183,7 +183,7 @@ export type CheckedMethod = keyof typeof checkedMethods;
 
 export const namesOf = (method: CheckedMethod): readonly string[] => checkedMethods[method].names;
 
-/** The options that a copy takes over from a prototype. Classes of released programs may use the excluded names for other purposes. */
+/** The options that a copy takes over from a prototype. A class may use the excluded names for its own members. */
 export const inheritedNames = without(namesIn(checkedMethods), [
   ...["expiresAt", "keyspace", "flat", "equals", "cursor", "displaceHistory", "sharedRequests"],
   ...["value", "expiry", "database", "seeds", "nodes", "objects", "once", "startsWith"],

@@ -35,7 +35,7 @@ import { MethodNote } from "./guard/method-note.ts";
 import { Trials } from "./guard/trials.ts";
 import { objectPort } from "./object-port.ts";
 import { ObjectRegistry } from "./object-registry.ts";
-import type { GivenKind, Kind, Stub, AnyKind } from "../../client/objects/kind.ts";
+import type { Kind, Stub, AnyKind } from "../../client/objects/kind.ts";
 import { KindObjects } from "../../client/objects/kind-objects.ts";
 import { keyspaceData, localData } from "./local-data.ts";
 import { Runner } from "./runner/runner.ts";
@@ -57,7 +57,7 @@ export type {
 import { asksForFreePort, withFreePort } from "../single/free-port.ts";
 import { areCallsHeld } from "../single/time-skips.ts";
 export type { AlarmTime, JsonOf, KindOptions, ObjectAlarms } from "../../client/objects/object.ts";
-export type { DefinedKind, FullSelf, PendingAlarm } from "../../client/objects/object.ts";
+export type { FullSelf, PendingAlarm } from "../../client/objects/object.ts";
 export type { KindAlarms, KindSelf } from "../../client/objects/object.ts";
 export type { RefusalFields, RefusalOptions, Sending } from "../../client/objects/object.ts";
 export type { ChangesOptions, ObjectChange } from "./changes.ts";
@@ -89,7 +89,7 @@ export interface Service extends Omit<EmbeddedNode, "ready"> {
    * An object. Its methods reject with a `Refusal` or another error that the method has thrown, and otherwise with a
    * `KvError`.
    */
-  get<S extends object, M>(kind: GivenKind<S, M>, id: string): Stub<M>;
+  get<S extends object, M>(kind: Kind<S, M>, id: string): Stub<M>;
   /** Yields the state of each object of a kind whenever it changes, on any node. */
   changes<S extends object, M>(
     kind: Kind<S, M>,

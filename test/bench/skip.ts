@@ -3,19 +3,19 @@
  * simulated cluster and all threads of the runtime. The first story also pays for the compilation of the code.
  */
 
-import { simulate, type FullStory } from "../../lab/simulate.ts";
+import { simulate, type Story } from "../../lab/simulate.ts";
 import { dailyAlarm, diary } from "../lab/skip-stories.ts";
 
 const oneAlarmSecondsMax = 5;
 
-const oneAlarm: FullStory = async (lab) => {
+const oneAlarm: Story = async (lab) => {
   await lab.get(diary, "auction").once(30 * 86_400_000);
   await lab.skip("31d");
   const { length } = await lab.get(diary, "auction").times();
   if (length !== 1) throw new Error(`the alarm has run ${length} times`);
 };
 
-async function measure(name: string, story: FullStory): Promise<number> {
+async function measure(name: string, story: Story): Promise<number> {
   const before = process.cpuUsage();
   await simulate({ objects: [diary], keyspace: { shards: 4 }, seeds: 1 }, story);
   const { user, system } = process.cpuUsage(before);

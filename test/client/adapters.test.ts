@@ -10,10 +10,10 @@ import { rateLimiter } from "../../client/adapters/rate-limiter-flexible.ts";
 import { kvErrorOf } from "./errors.ts";
 import { Keyv6, limits, session } from "./libraries.ts";
 import { livesMsIn, withSteppedTime } from "./originals/stepped-time.ts";
-import { withEachEdition } from "./store.ts";
+import { withStore } from "./store.ts";
 
 test("Better Auth: a value without time left is gone at once, and so is the one before it", () =>
-  withEachEdition(async (kv) => {
+  withStore(async (kv) => {
     const storage = secondaryStorage(kv);
     // Better Auth rounds the rest of a session's life down to whole seconds.
     for (const ttl of [0, -0, -3, -0.5]) {
@@ -36,14 +36,14 @@ test("Better Auth: a time in seconds may have a fraction, and without one a valu
   }));
 
 test("Better Auth: a time that is no number is refused, because the value would stay for ever", () =>
-  withEachEdition(async (kv, store) => {
+  withStore(async (kv, store) => {
     const { code, field } = await kvErrorOf(secondaryStorage(kv).set("a", "1", Number.NaN));
     assert.equal([code, field], ["bad_request", "ttl"]);
     assert.is(store.rows.size, 0);
   }));
 
 test("Better Auth: a counter that begins without time is 1, and one that is there goes on", () =>
-  withEachEdition(async (kv) => {
+  withStore(async (kv) => {
     const storage = secondaryStorage(kv);
     assert.equal([await storage.increment("a", 0), await storage.increment("a", -1)], [1, 1]);
     assert.is(await storage.get("a"), null);
@@ -61,7 +61,7 @@ test("Better Auth: a code or a counter whose time is over is gone before the clu
   }));
 
 test("Keyv: a value that is too large gives one warning, because Keyv drops the error", () =>
-  withEachEdition(async (kv) => {
+  withStore(async (kv) => {
     const [warn, warnings] = [console.warn.bind(console), [] as string[]];
     console.warn = (text: string) => void warnings.push(text);
     try {
@@ -78,7 +78,7 @@ test("Keyv: a value that is too large gives one warning, because Keyv drops the 
   }));
 
 test("Keyv 5: `clear` is refused if the store cannot know the keys of its caller", () =>
-  withEachEdition(async (kv, node) => {
+  withStore(async (kv, node) => {
     const [store, options] = [keyvStore(kv), { throwOnErrors: true }];
     const sharing = ["a", "b"].map((namespace) => new Keyv({ store, namespace, ...options }));
     const bare = new Keyv({ store: keyvStore(kv), useKeyPrefix: false, ...options });
@@ -92,7 +92,7 @@ test("Keyv 5: `clear` is refused if the store cannot know the keys of its caller
   }));
 
 test("Keyv 5: on a shared store, `iterator` fails instead of yielding another namespace", () =>
-  withEachEdition(async (kv) => {
+  withStore(async (kv) => {
     const store = keyvStore(kv);
     const [older, newest] = [
       new Keyv({ store, namespace: "a" }),
@@ -109,7 +109,7 @@ test("Keyv 5: on a shared store, `iterator` fails instead of yielding another na
   }));
 
 test("Keyv 5: direct calls of the store do not disable `clear` and `iterator`", () =>
-  withEachEdition(async (kv, node) => {
+  withStore(async (kv, node) => {
     const options = { namespace: "d", throwOnErrors: true };
     for (const isFirstCall of [true, false]) {
       await new Keyv({ store: keyvStore(kv), ...options }).set("key", 1);
@@ -125,7 +125,7 @@ test("Keyv 5: direct calls of the store do not disable `clear` and `iterator`", 
   }));
 
 test("Keyv 5: `clear` works for two users of one namespace, after a new name, and without a namespace", () =>
-  withEachEdition(async (kv, node) => {
+  withStore(async (kv, node) => {
     await kv.put("keyv/other:key", "");
     const store = keyvStore(kv);
     const [one, renamed] = [new Keyv({ store }), new Keyv({ store: keyvStore(kv) })];
@@ -142,7 +142,7 @@ test("Keyv 5: `clear` works for two users of one namespace, after a new name, an
   }));
 
 test("Keyv: `deleteMany` deletes the keys of its call, and tells Keyv 6 which ones existed", () =>
-  withEachEdition(async (kv, node) => {
+  withStore(async (kv, node) => {
     const keyv = new Keyv6({ store: keyvStore(kv) });
     await keyv.set("there", 1);
     assert.equal(await keyv.deleteMany(["there", "missing"]), [true, false]);
@@ -155,7 +155,7 @@ test("Keyv: `deleteMany` deletes the keys of its call, and tells Keyv 6 which on
   }));
 
 test("Keyv: 0 is no time, a negative one is over", () =>
-  withEachEdition(async (kv, store) => {
+  withStore(async (kv, store) => {
     const adapter = keyvStore(kv);
     const keyv = new Keyv({ store: adapter });
     for (const set of [
@@ -178,7 +178,7 @@ for (const [version, Library] of [
   [6, Keyv6],
 ] as const) {
   test(`Keyv ${version}: values, times, and namespaces that are cleared alone`, () =>
-    withEachEdition(async (kv, store) => {
+    withStore(async (kv, store) => {
       const [pages, users] = ["pages", "users"].map(
         (namespace) => new Library({ store: keyvStore(kv), namespace }),
       );

@@ -108,18 +108,21 @@ scenario("in a Worker, a request can join a part that the module has made", asyn
   assert.equal(results, [{ op: "incr", value: 1 }]);
 });
 
-scenario("in a Worker, the edition holds for each request, and for adapters", async (scope) => {
-  const address = endpoint();
-  imitateWorker(scope);
-  const kv = connect(address, { edition: 2027 });
-  const storage = secondaryStorage(kv);
-  await request.run("first", () => storage.set("a", "1", 600));
-  assert.ok((await request.run("second", () => kv.get("better-auth/a")))?.expiresAtMs);
-  assert.is(
-    (await kvErrorOf(request.run("third", () => kv.get("a", 1 as never)))).field,
-    "options",
-  );
-});
+scenario(
+  "in a Worker, each request checks its options, and adapters store dates",
+  async (scope) => {
+    const address = endpoint();
+    imitateWorker(scope);
+    const kv = connect(address);
+    const storage = secondaryStorage(kv);
+    await request.run("first", () => storage.set("a", "1", 600));
+    assert.ok((await request.run("second", () => kv.get("better-auth/a")))?.expiresAtMs);
+    assert.is(
+      (await kvErrorOf(request.run("third", () => kv.get("a", 1 as never)))).field,
+      "options",
+    );
+  },
+);
 
 test("a redirect is an error, and is not followed", async () => {
   const lines: string[] = [];

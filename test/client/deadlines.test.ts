@@ -101,7 +101,7 @@ test("beside `ttl` or `lease`, `expiresAt` is ignored with a warning, or rejecte
     { warn: (text) => warnings.push(text) },
   );
   assert.match(warnings.join(), /no effect beside `ttl`.*no effect beside `lease`/);
-  const { kv } = fakeClient(() => problem(403, "forbidden"), { strictOptions: true });
+  const { kv } = fakeClient(() => problem(403, "forbidden"));
   const { field, outcome } = await kvErrorOf(kv.put("a", "", both));
   assert.equal([field, outcome], ["expiresAt", "not_applied"]);
 });

@@ -9,12 +9,12 @@ import { enqueuedIn } from "../../client/deno/enqueued.ts";
 import { decodeV8 } from "../../client/v8/reader.ts";
 import { encodeV8 } from "../../client/v8/writer.ts";
 import type { TestStore } from "../server/test-store.ts";
-import { withEachEdition } from "./store.ts";
+import { withStore } from "./store.ts";
 
 type Database = Awaited<ReturnType<typeof openKv<library.Kv>>>;
 
 const withDatabase = (run: (db: Database, store: TestStore) => Promise<void>): Promise<void> =>
-  withEachEdition(async (kv, store) => run(await openKv(library, kv), store));
+  withStore(async (kv, store) => run(await openKv(library, kv), store));
 
 async function errorOf(run: () => Promise<unknown>): Promise<unknown> {
   try {
@@ -135,7 +135,7 @@ test("a database, an operation and a listing work through a `Proxy`, an heir and
   }));
 
 test("a listing continues at a cursor of the library, which reads the same keys and values", () =>
-  withEachEdition(async (kv, _store, address) => {
+  withStore(async (kv, _store, address) => {
     const db = await openKv(library, kv);
     for (const name of ["a", "b", "c"]) await db.set(["k", name], new library.KvU64(1n));
     const options = { implementation: "remote", accessToken: "any", encodeV8, decodeV8 } as const;
@@ -185,7 +185,7 @@ test("keys and values count as they were at the call", () =>
   }));
 
 test("calls on one key take effect in the order in which they were made", () =>
-  withEachEdition(async (_kv, _store, address) => {
+  withStore(async (_kv, _store, address) => {
     let isFirst = true;
     using kv = connect(address, {
       // The first write has to be sent again, so later requests could overtake it.
@@ -220,7 +220,7 @@ test("an undelivered value is stored as it was queued, whatever the handler has 
   }));
 
 test("integers of the library are integers, also if only its `openKv` is passed", () =>
-  withEachEdition(async (kv) => {
+  withStore(async (kv) => {
     const db = await openKv({ openKv: library.openKv }, kv);
     await db.set(["n"], new library.KvU64(5n));
     await db.atomic().sum(["n"], 1n).commit();
@@ -228,7 +228,7 @@ test("integers of the library are integers, also if only its `openKv` is passed"
   }));
 
 test("a name that is no name of a database is rejected", () =>
-  withEachEdition(async (kv) => {
+  withStore(async (kv) => {
     for (const database of [".", "..", "a/b", "x".repeat(65)]) {
       assert.match(
         String(await errorOf(() => openKv(library, kv, { database }))),

@@ -9,6 +9,7 @@ import { z } from "zod";
 import { json, type Client, type Codec, type TypedStore } from "../../client/client.ts";
 import { object } from "../../client/objects/object.ts";
 import { simulate } from "../../lab/simulate.ts";
+import { relayedClient } from "../lab/relayed-client.ts";
 import { pageAt } from "../style/manual.ts";
 import { fakeClient, problem } from "./fake-server.ts";
 import { allOf } from "./store.ts";
@@ -21,11 +22,9 @@ type Story = (kv: Client, warnings: readonly string[]) => Promise<void>;
 
 const story = (name: string, run: Story): void =>
   test(name, () =>
-    simulate({ nodes: 1, seeds: 1 }, async ({ kv }) => {
-      const warnings: string[] = [];
-      const { warn } = console;
-      console.warn = (text: string) => void warnings.push(text);
-      await run(kv, warnings).finally(() => (console.warn = warn));
+    simulate({ nodes: 1, seeds: 1 }, (lab) => {
+      const { kv, warnings } = relayedClient(lab);
+      return run(kv, warnings);
     }),
   );
 

@@ -223,7 +223,7 @@ test("`deleteMatches` rejects unset parts, a query of all keys, and objects", as
 
 test("`deleteRange` names `deleteMatches`, and other calls still ignore the options of an index", async () => {
   const { kv } = fakeClient(() => problem(403, "forbidden"), { warn: () => {} });
-  const exact = fakeClient(() => problem(403, "forbidden"), { edition: 2027 }).kv;
+  const exact = fakeClient(() => problem(403, "forbidden")).kv;
   const range = { prefix: "a" };
   for (const query of [{ equals: ["a"] }, { startsWith: "a" }]) {
     for (const call of [

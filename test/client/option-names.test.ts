@@ -89,106 +89,36 @@ const calls: Readonly<Record<string, (kv: Client, options: never) => unknown>> =
   "a typed watch": (kv, options) => kv.typed(json()).watch(options).next(),
 };
 
-/** These calls have rejected unknown options since they exist, or since 2b670db5. */
-const strict = /^(?:put|history|count|remote|objects\..*|the selection of .*|a typed deletion)$/;
-
 /** Makes calls against a node that rejects every request. */
-function caller(call: (kv: Client, options: never) => unknown, rules: object = {}) {
-  const warnings: string[] = [];
-  const { kv, asked } = fakeClient(() => problem(403, "forbidden"), {
-    warn: (text) => warnings.push(text),
-    ...rules,
-  });
+function caller(call: (kv: Client, options: never) => unknown) {
+  const { kv, asked } = fakeClient(() => problem(403, "forbidden"));
   const errorWith = (options: unknown) => kvErrorOf((async () => call(kv, options as never))());
-  return { warnings, asked, errorWith };
+  return { asked, errorWith };
 }
 
 for (const [name, call] of Object.entries(calls)) {
-  const assertOneWarning = async (options: unknown, warning: string): Promise<void> => {
-    const { warnings, asked, errorWith } = caller(call);
-    for (let times = 0; times < 2; times++) assert.is((await errorWith(options)).code, "forbidden");
-    assert.not.match(JSON.stringify(asked), "dealy");
-    assert.is(warnings.length, 1, warnings.join("\n"));
-    assert.match(String(warnings[0]), warning);
-  };
-  const ignored = "ignores the option `dealy`; its options are ";
-  // An undefined bound of a typed deletion has a warning of its own.
-  const prefix = name === "a typed deletion" ? "a" : undefined;
-
-  test(`${name}: an unknown option beside a known one gets one warning`, () =>
-    assertOneWarning({ dealy: "1h", signal: undefined, prefix }, ignored));
-
-  for (const rules of [{ strictOptions: true }, { edition: 2027 }]) {
-    test(`${name}: with ${JSON.stringify(rules)}, an unknown option beside a known one is rejected`, async () => {
-      const { asked, errorWith } = caller(call, rules);
-      const { code, field } = await errorWith({ dealy: "1h", signal: undefined });
-      assert.equal([code, field, asked.length], ["bad_request", "dealy", 0]);
-      assert.is((await errorWith({ dealy: undefined, signal: undefined })).code, "forbidden");
-    });
-  }
-
-  if (strict.test(name)) {
-    test(`${name}: options without a known name are rejected`, async () => {
-      const { asked, errorWith } = caller(call);
-      const { code, field, message } = await errorWith({ dealy: "1h" });
+  test(`${name}: an unknown option is rejected, unless it is undefined`, async () => {
+    const { asked, errorWith } = caller(call);
+    for (const options of [{ dealy: "1h" }, { dealy: "1h", signal: undefined }]) {
+      const { code, field, message } = await errorWith(options);
       assert.equal([code, field, asked.length], ["bad_request", "dealy", 0]);
       assert.match(message, "there is no option `dealy`");
-    });
-    continue;
-  }
-
-  test(`${name}: options without a known name get one warning, and the call continues`, async () => {
-    for (const dealy of ["1h", undefined]) await assertOneWarning({ dealy }, ignored);
+    }
+    assert.is((await errorWith({ dealy: undefined, signal: undefined })).code, "forbidden");
   });
 
-  if (name === "a typed watch") continue;
-  test(`${name}: an argument in place of the options gets one warning, and the call continues`, async () => {
-    for (const other of [0, "dealy", true, null, ["a", "b"], () => {}]) {
-      await assertOneWarning(other, "ignores an argument; options are an object");
-    }
+  test(`${name}: another argument in place of the options is rejected`, async () => {
+    const { asked, errorWith } = caller(call);
+    for (const other of [0, "dealy", true, null, ["a", "b"], () => {}, new Date()])
+      assert.is((await errorWith(other)).code, "bad_request", String(other));
+    assert.is(asked.length, 0);
   });
 }
 
-test("`map` can call `get`, although it passes an index in place of the options", () =>
-  withStore(async (kv) => {
-    await Promise.all([kv.put("a", "1"), kv.put("b", "2")]);
-    const get: (key: string) => Promise<Entry | undefined> = kv.get.bind(kv);
-    const entries = await Promise.all(["a", "b"].map(get));
-    assert.equal(
-      entries.map((entry) => entry?.text()),
-      ["1", "2"],
-    );
-  }));
-
-test("an option of another call gets a warning, and so does an unknown one of `connect`", async () => {
-  const warnings: string[] = [];
-  const options = { warn: (text: string) => warnings.push(text), timeot: "1s" };
-  const { kv } = fakeClient(() => problem(403, "forbidden"), options);
-  await kvErrorOf(kv.update("k", () => "v", { ifMatch: 7 } as never));
-  await kvErrorOf(
-    kv
-      .txn()
-      .do({ op: "incr", key: "k", bye: 5 } as never)
-      .commit(),
-  );
-  assert.equal(
-    warnings.map((text) => text.split(";")[0]),
-    [
-      "kv: connect ignores the option `timeot`",
-      "kv: update ignores the option `ifMatch`",
-      "kv: the operation incr ignores the option `bye`",
-    ],
-  );
-});
-
-test("`strictOptions` holds for `connect` and for keyspaces, but not for another client with the same `warn`", async () => {
-  const warn = (): void => {};
-  const clientWith = (options: object) =>
-    fakeClient(() => problem(403, "forbidden"), { warn, ...options }).kv;
-  assert.throws(() => clientWith({ strictOptions: true, timeot: "1s" }), /no option `timeot`/);
-  const shop = clientWith({ strictOptions: true }).keyspace("shop");
-  assert.is((await kvErrorOf(shop.get("k", 1 as never))).code, "bad_request");
-  assert.is((await kvErrorOf(clientWith({}).get("k", 1 as never))).code, "forbidden");
+test("an option of another call is rejected, and so is an unknown field of an operation", async () => {
+  const { kv } = fakeClient(() => problem(403, "forbidden"));
+  assert.is((await kvErrorOf(kv.update("k", () => "v", { ifMatch: 7 } as never))).field, "ifMatch");
+  assert.throws(() => kv.txn().do({ op: "incr", key: "k", bye: 5 } as never), /no option `bye`/);
 });
 
 test("a deletion rejects a guard that it would ignore", () =>
@@ -224,41 +154,7 @@ test("a deletion rejects a guard that it would ignore", () =>
     assert.is((await kv.get("r/a"))?.revision, revision);
   }));
 
-test("a deletion continues with a guard that is off, with the index of `map`, and with the options of another call", async () => {
-  const harmless: ((kv: Client) => unknown)[] = [
-    (kv) => kv.delete("k", { dryRun: false, revision: undefined, iframe: 1 } as never),
-    (kv) => kv.deleteRange({ prefix: "k", revision: 5 } as never),
-    (kv) => kv.delete("k", { level: "local", revision: 5 } as never),
-    (kv) => kv.delete("k", { signal: new AbortController().signal, revision: 5 } as never),
-    (kv) => ["k"].map(kv.delete.bind(kv) as never)[0],
-    (kv) => ["k"].map(kv.getAndDelete.bind(kv) as never)[0],
-    (kv) => {
-      const typed = kv.typed(json());
-      return ["k"].map(typed.delete.bind(typed) as never)[0];
-    },
-  ];
-  for (const call of harmless) assert.is((await caller(call).errorWith({})).code, "forbidden");
-});
-
-test("a deletion takes numbers that count up from 0 for indexes, and rejects other numbers", async () => {
-  for (const method of ["delete", "getAndDelete", "deleteRange"] as const) {
-    for (const isTyped of [false, true]) {
-      const target = method === "deleteRange" ? { prefix: "k" } : "k";
-      const call = (kv: Client, index: never) =>
-        (isTyped ? kv.typed(json()) : kv)[method](target as never, index);
-      const { errorWith, warnings } = caller(call);
-      assert.match((await errorWith(1)).message, `(each) => kv.${method}(each)`);
-      // Two loops run at the same time.
-      for (const index of [0, 1, 0, 2, 1, 3]) assert.is((await errorWith(index)).code, "forbidden");
-      for (const other of [5, 6, -1, 0.5, NaN])
-        assert.is((await errorWith(other)).code, "bad_request");
-      assert.is(warnings.length, 1);
-      assert.is((await caller(call, { strictOptions: true }).errorWith(0)).code, "bad_request");
-    }
-  }
-});
-
-test("the warning about an option of Redis or BullMQ names the right option", async () => {
+test("the error about an option of Redis or BullMQ names the right option", async () => {
   for (const [method, options, advice] of [
     ["put", { ttl: "1m", nx: true }, 'use `ifNoneMatch: "*"`'],
     ["put", { ttl: "1m", XX: true }, 'use `ifMatch: "*"`'],
@@ -272,19 +168,14 @@ test("the warning about an option of Redis or BullMQ names the right option", as
     ["jobs.add", { to: "ada", id: 7 }, "the data of a job belongs in the first argument"],
     ["get", { EX: 60 }, "`EX`; its options"],
   ] as const) {
-    const { warnings, errorWith } = caller(calls[method] ?? ((kv, given) => kv.keys(given).next()));
-    await errorWith(options);
-    assert.match(warnings.join(), advice);
+    const { errorWith } = caller(calls[method] ?? ((kv, given) => kv.keys(given).next()));
+    assert.match((await errorWith(options)).message, advice);
   }
 });
 
 test("`incr` says how to give its key a date", async () => {
-  const warnings: string[] = [];
-  const run = async (kv: Client) =>
-    void (await kv.incr("k", 1, { expiresAt: new Date() } as never));
-  await withStore(run, { warn: (text) => void warnings.push(text) });
-  assert.match(warnings.join(), /ignores.*`expiresAt`.*no date.*`touch`/);
-  assert.is((await kvErrorOf(withStore(run, { edition: 2027 }))).field, "expiresAt");
+  const { errorWith } = caller((kv, options) => kv.incr("k", 1, options));
+  assert.match((await errorWith({ expiresAt: new Date() })).message, /no date.*`touch`/);
 });
 
 test.run();

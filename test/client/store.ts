@@ -28,13 +28,8 @@ export async function allOf<T>(listing: AsyncIterable<T>): Promise<T[]> {
   return items;
 }
 
-/** Runs a test on two new stores: without an edition, and with the edition. */
-export async function withEachEdition(run: StoreTest, options?: ConnectOptions): Promise<void> {
-  for (const edition of [undefined, 2027]) await withStore(run, { ...options, edition });
-}
-
-/** Like `withEachEdition`, and also on a node without the feature `deadlines`, which returns overdue keys until it sweeps them. */
+/** Like `withStore`, and also on a node without the feature `deadlines`, which returns overdue keys until it sweeps them. */
 export async function withEachExpiry(run: StoreTest): Promise<void> {
-  await withEachEdition(run);
+  await withStore(run);
   await withStore(run, {}, new TestStore({ lacks: ["deadlines"] }));
 }

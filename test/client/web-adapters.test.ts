@@ -8,7 +8,7 @@ import { sessionStore } from "../../client/adapters/express-session.ts";
 import { rateLimiter } from "../../client/adapters/rate-limiter-flexible.ts";
 import { limits, session, type Consumption, type Session } from "./libraries.ts";
 import { livesMsIn, withSteppedTime } from "./originals/stepped-time.ts";
-import { withEachEdition, withEachExpiry } from "./store.ts";
+import { withStore, withEachExpiry } from "./store.ts";
 
 /** Counts the visits of a browser in its session. `/out` ends the session. */
 async function withShop(
@@ -89,7 +89,7 @@ test("a session ends with its cookie, even if an outage has paused the time of i
   }));
 
 test("a touch stores the cookie of its call, and undoes no other request's write or logout", () =>
-  withEachEdition(async (kv) => {
+  withStore(async (kv) => {
     const sessions = sessionStore(session, kv);
     const stored = async (): Promise<unknown> => (await kv.get("session/a"))?.json();
     const cookie = { path: "/first" };
@@ -161,7 +161,7 @@ test("rate-limiter-flexible shares its limits, and a new duration begins on time
   }));
 
 test("rate-limiter-flexible blocks, rewards and penalises", () =>
-  withEachEdition(async (kv, store) => {
+  withStore(async (kv, store) => {
     const limiter = rateLimiter(limits, kv, { points: 2, duration: 10, blockDuration: 60 });
     assert.is((await limiter.penalty("a", 2)).consumedPoints, 2);
     assert.is((await limiter.reward("a", 1)).consumedPoints, 1);
@@ -173,7 +173,7 @@ test("rate-limiter-flexible blocks, rewards and penalises", () =>
   }));
 
 test("with `sharedRevisions`, a limiter counts each concurrent call once", () =>
-  withEachEdition(
+  withStore(
     async (kv) => {
       const limiter = rateLimiter(limits, kv, { points: 3, duration: 60 });
       const results = await Promise.all(

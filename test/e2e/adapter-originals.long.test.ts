@@ -151,21 +151,17 @@ function drawForSite(random: SeededRandom): DrawnCall {
 }
 
 test("Better Auth", () =>
-  withStore(
-    async (kv) => {
-      const random = new SeededRandom(1);
-      const calls = Array.from({ length: 150 }, () => drawForSite(random));
-      const [adapter, original] = [
-        new Site({ secondaryStorage: secondaryStorage(kv) }),
-        new Site({}),
-      ];
-      const make = (site: Site, [path, browser, body]: DrawnCall): Promise<unknown> =>
-        site.visit(path, browser as number, body as object | null);
-      await assertSameCalls(calls, { adapter, original, make });
-      for (const status of [200, 400, 401, 429])
-        assert.ok(adapter.statuses.has(status), `${status}`);
-    },
-    { edition: 2027 },
-  ));
+  withStore(async (kv) => {
+    const random = new SeededRandom(1);
+    const calls = Array.from({ length: 150 }, () => drawForSite(random));
+    const [adapter, original] = [
+      new Site({ secondaryStorage: secondaryStorage(kv) }),
+      new Site({}),
+    ];
+    const make = (site: Site, [path, browser, body]: DrawnCall): Promise<unknown> =>
+      site.visit(path, browser as number, body as object | null);
+    await assertSameCalls(calls, { adapter, original, make });
+    for (const status of [200, 400, 401, 429]) assert.ok(adapter.statuses.has(status), `${status}`);
+  }));
 
 test.run();

@@ -202,7 +202,7 @@ for (const options of [
       const large = "1".padEnd(200_000);
       const relay: ClientRelay = ({ body }, send) =>
         typeof body === "string" && body.includes(large) ? send() : lab.sleep("1s").then(send);
-      const { kv } = relayedClient(lab, relay, { ...options, edition: 2027 });
+      const { kv } = relayedClient(lab, relay, { ...options });
       const jobs = kv.jobs("q");
       const aborted = async (signal: AbortSignal) => {
         const beganMs = lab.now;
@@ -223,11 +223,5 @@ for (const options of [
     },
   );
 }
-
-story("without the edition, `add` ignores `signal` with a warning", async (lab) => {
-  const { kv, warnings } = relayedClient(lab);
-  assert.ok((await kv.jobs("q").add("0", { signal: AbortSignal.abort() })).added);
-  assert.match(warnings.join(), /jobs.add ignores .*`signal`/);
-});
 
 test.run();

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { delayKey } from "../../client/objects/call-rows.ts";
-import type { FullLab, LabNode } from "../../lab/lab.ts";
+import type { Lab, LabNode } from "../../lab/lab.ts";
 import { simulate } from "../../lab/simulate.ts";
 import { must } from "../../server/base/assert.ts";
 import { bell } from "../node/service/bell.ts";
@@ -18,20 +18,20 @@ import {
 
 const hourMs = 3_600_000;
 
-async function setAlarm(lab: FullLab, nowMs = Date.now()): Promise<number> {
+async function setAlarm(lab: Lab, nowMs = Date.now()): Promise<number> {
   const at = nowMs + hourMs / 2;
   await lab.get(bell, "a").setAt("x", at);
   return at;
 }
 
-async function assertRingsAt(lab: FullLab, at: number, nowMs = Date.now()): Promise<void> {
+async function assertRingsAt(lab: Lab, at: number, nowMs = Date.now()): Promise<void> {
   await lab.skip(at - 1_000 - nowMs);
   assert.is(await lab.get(bell, "a").rings(), 0, "it is not early");
   await lab.sleep("2s");
   assert.ok((await lateMsOf(lab, "a", "x", at)) < 1_000);
 }
 
-function restartAloneAndAhead(lab: FullLab, node: LabNode): void {
+function restartAloneAndAhead(lab: Lab, node: LabNode): void {
   node.kill();
   node.shiftClock(hourMs);
   lab.partition(
@@ -111,7 +111,7 @@ const trueMs = (): number => Date.now() - hourMs;
 /** The log begins while all clocks are an hour ahead. `correct` restarts the nodes with the right time. */
 function afterFastStart(
   name: string,
-  story: (lab: FullLab, correct: () => Promise<void>) => Promise<void>,
+  story: (lab: Lab, correct: () => Promise<void>) => Promise<void>,
 ): void {
   test(`after a first start with fast clocks, ${name}`, () =>
     simulate({ objects: [bell], seeds: 1 }, async (lab) => {
@@ -123,7 +123,7 @@ function afterFastStart(
     }));
 }
 
-async function outage(lab: FullLab, ms: number): Promise<void> {
+async function outage(lab: Lab, ms: number): Promise<void> {
   for (const node of lab.nodes) node.kill();
   await lab.skip(ms);
   for (const node of lab.nodes) node.start();

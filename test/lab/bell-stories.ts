@@ -9,7 +9,7 @@ import {
   storedCallIn,
 } from "../../client/objects/call-rows.ts";
 import type { CallPlace, StoredCall } from "../../client/objects/call-rows.ts";
-import { simulate, type FullStory, type Lab, type Story } from "../../lab/simulate.ts";
+import { simulate, type Story, type Lab } from "../../lab/simulate.ts";
 import { must } from "../../server/base/assert.ts";
 import { bell } from "../node/service/bell.ts";
 
@@ -59,7 +59,7 @@ export async function bellLog(story: Story): Promise<string[]> {
   return lines;
 }
 
-export function withAndWithoutShards(name: string, story: FullStory): void {
+export function withAndWithoutShards(name: string, story: Story): void {
   test(name, () => simulate({ objects, seeds: 1 }, story));
   test(`${name}, on shards`, () =>
     simulate({ objects, seeds: 1, nodes: 4, keyspace: { shards: 2 } }, story));

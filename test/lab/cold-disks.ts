@@ -4,7 +4,7 @@
  * Rows and files then cost time at their first read, unless they were prefetched.
  */
 
-import type { FullLab } from "../../lab/lab.ts";
+import type { Lab } from "../../lab/lab.ts";
 import type { StoryCluster } from "../../lab/story-cluster.ts";
 import { runStory } from "../../lab/story-run.ts";
 
@@ -12,7 +12,7 @@ export const coldReadMs = 1;
 
 /** Runs `story` on three nodes. */
 export async function withCluster(
-  story: (lab: FullLab, cluster: StoryCluster) => Promise<void>,
+  story: (lab: Lab, cluster: StoryCluster) => Promise<void>,
 ): Promise<void> {
   const { failure } = await runStory({ seed: 1, nodeCount: 3, kinds: [] }, story);
   if (failure !== null) throw failure.error;
@@ -23,7 +23,7 @@ export function dropCaches({ machines }: StoryCluster): void {
 }
 
 /** Puts one key again and again until `work` has ended. Returns the time of the slowest put. */
-export async function longestPutMs(lab: FullLab, work: () => Promise<unknown>): Promise<number> {
+export async function longestPutMs(lab: Lab, work: () => Promise<unknown>): Promise<number> {
   const state = { isWorking: true, longestMs: 0 };
   const write = async (): Promise<void> => {
     while (state.isWorking) {

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { LabServer } from "../../lab/lab-server.ts";
-import type { FullLab } from "../../lab/lab.ts";
+import type { Lab } from "../../lab/lab.ts";
 import type { StoryCluster } from "../../lab/story-cluster.ts";
 import { localOrigin } from "../../node/http/local-fetch.ts";
 import { declared } from "../../server/app/operations.ts";
@@ -95,7 +95,7 @@ test("each declared read of a keyspace is tried on a cold disk, or reads few row
   assert.equal(untried.sort(), withoutScan.toSorted());
 });
 
-const leaderOf = (lab: FullLab, cluster: StoryCluster): LabServer =>
+const leaderOf = (lab: Lab, cluster: StoryCluster): LabServer =>
   must(cluster.serverOf(lab.leader.id), "the leader runs");
 
 /** Returns the revision of the last put. */

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { FullLab } from "../../lab/lab.ts";
+import type { Lab } from "../../lab/lab.ts";
 import type { StoryCluster } from "../../lab/story-cluster.ts";
 import { must } from "../../server/base/assert.ts";
 import { Quota } from "../../server/replica/loop/space/quota.ts";
@@ -13,11 +13,11 @@ const keys = Array.from({ length: count }, (_, at) => `k/${at}`);
 /** A third of the time that the reads take one after the other. */
 const parallelMs = (count * coldReadMs) / 3;
 
-const putAll = (lab: FullLab, options = {}) =>
+const putAll = (lab: Lab, options = {}) =>
   Promise.all(keys.map((key) => lab.kv.put(key, "old", options)));
 
 async function assertParallel(
-  lab: FullLab,
+  lab: Lab,
   cluster: StoryCluster,
   work: () => Promise<unknown>,
 ): Promise<void> {
@@ -28,7 +28,7 @@ async function assertParallel(
   assert.is(lab.leader.id, leader);
 }
 
-const cases: Readonly<Record<string, (lab: FullLab) => Promise<unknown>>> = {
+const cases: Readonly<Record<string, (lab: Lab) => Promise<unknown>>> = {
   "single gets": (lab) =>
     Promise.all(keys.map((key) => lab.leader.kv.get(key, { level: "local" }))),
   "a batch of gets": (lab) => lab.leader.kv.getMany(keys),

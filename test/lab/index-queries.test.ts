@@ -168,7 +168,7 @@ for (const [shards, seed, layout] of [
   ["without", 0, {}],
   ["with", 1, { keyspace: { shards: 3 } }],
 ] as const) {
-  const options = { edition: 2027, nodes: 1, seeds: 1, ...layout };
+  const options = { nodes: 1, seeds: 1, ...layout };
   test(`normalized values equal SQLite, ${shards} shards, seed ${seed}`, () =>
     simulate(options, ({ kv }) => compareValues(kv, new Random(seed))));
   test(`migrated objects equal SQLite, ${shards} shards, seed ${seed}`, () =>

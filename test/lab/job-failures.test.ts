@@ -140,21 +140,9 @@ story("a typed queue fails a job that it cannot decode, and goes on", async (lab
   assert.is(job.text(), '{"to":7}');
 });
 
-story(
-  "`jobs` ignores the index of `map`, and warns of another argument that is no codec",
-  async (lab) => {
-    const { kv, warnings } = relayedClient(lab);
-    for (const jobs of ["a", "b"].map(kv.jobs.bind(kv))) {
-      await jobs.add("a");
-      assert.equal((await taken(jobs)).value, Uint8Array.of(97));
-    }
-    assert.equal(warnings, []);
-    await kv.jobs("a", json as never).add("a");
-    assert.match(String(warnings), "jobs ignores an argument; `codec` is not a codec");
-    assert.throws(() => kv.jobs("a", text, json as never), /`results` is not a codec/);
-    const strict = relayedClient(lab, undefined, { strictOptions: true }).kv;
-    assert.throws(() => strict.jobs("a", json as never), /`codec` is not a codec/);
-  },
-);
+story("`jobs` rejects an argument that is no codec", async ({ kv }) => {
+  assert.throws(() => kv.jobs("a", json as never), /`codec` is not a codec/);
+  assert.throws(() => kv.jobs("a", text, json as never), /`results` is not a codec/);
+});
 
 test.run();

@@ -5,45 +5,37 @@ import * as assert from "uvu/assert";
 import { json, type Client } from "../../client/client.ts";
 import { object } from "../../client/objects/object.ts";
 import { RemoteStore } from "../../cmd/remote/remote-store.ts";
-import { simulate, type Story } from "../../lab/simulate.ts";
+import { simulate } from "../../lab/simulate.ts";
 import { LineExecutor } from "../../repl/line-executor.ts";
 import { startWorker, story, taken, until } from "./job-scene.ts";
 import { refusal, rejection, relayedClient, type ClientRelay } from "./relayed-client.ts";
-
-const withEdition = (name: string, run: Story, nodes = 1): void =>
-  test(name, () => simulate({ nodes, seeds: 1, edition: 2027 }, run));
 
 const inOrder = { group: "customer/7", groupMax: 1 };
 
 const groupsIn = async (kv: Client, queue = "q") =>
   Array.fromAsync(kv.jobs(queue).list("due"), ({ group }) => group);
 
-withEdition(
-  "a lone group uses all workers, and a new group gets the next free one",
-  async (lab) => {
-    const jobs = relayedClient(lab, undefined, { sharesRequests: true, edition: 2027 }).kv.jobs(
-      "q",
-    );
-    await Promise.all(Array.from({ length: 200 }, () => jobs.add("large", { group: 7 })));
-    const started: (string | undefined)[] = [];
-    const worker = startWorker(
-      jobs,
-      async ({ group }) => {
-        started.push(group);
-        await lab.sleep("10s");
-      },
-      { concurrency: 20 },
-    );
-    await lab.sleep("5s");
-    assert.equal(started, Array(20).fill("7"));
-    await jobs.add("small", { group: "new" });
-    await until(lab, () => started.includes("new"));
-    assert.is(started.indexOf("new"), 21);
-    await worker.stop();
-  },
-);
+story("a lone group uses all workers, and a new group gets the next free one", async (lab) => {
+  const jobs = relayedClient(lab, undefined, { sharesRequests: true }).kv.jobs("q");
+  await Promise.all(Array.from({ length: 200 }, () => jobs.add("large", { group: 7 })));
+  const started: (string | undefined)[] = [];
+  const worker = startWorker(
+    jobs,
+    async ({ group }) => {
+      started.push(group);
+      await lab.sleep("10s");
+    },
+    { concurrency: 20 },
+  );
+  await lab.sleep("5s");
+  assert.equal(started, Array(20).fill("7"));
+  await jobs.add("small", { group: "new" });
+  await until(lab, () => started.includes("new"));
+  assert.is(started.indexOf("new"), 21);
+  await worker.stop();
+});
 
-withEdition(
+story(
   "commits keep their order through errors, timeouts and a killed leader",
   async (lab) => {
     const { kv } = lab;
@@ -71,7 +63,7 @@ withEdition(
   3,
 );
 
-withEdition("`cancel` and `result` of an add know a job in its group", async ({ kv }) => {
+story("`cancel` and `result` of an add know a job in its group", async ({ kv }) => {
   const jobs = kv.jobs("q");
   const add = () => jobs.add("v", { ...inOrder, keepResult: "1m" });
   const [first, second, third] = [await add(), await add(), await add()];
@@ -89,18 +81,23 @@ withEdition("`cancel` and `result` of an add know a job in its group", async ({ 
   assert.not.ok("waitingInGroups" in (await jobs.status()));
 });
 
-for (const edition of [2027, undefined]) {
-  story(`\`adding\` obeys a group only with the edition: ${edition}`, async (lab) => {
-    const { kv, warnings } = relayedClient(lab, undefined, { ...(edition && { edition }) });
-    await kv
-      .txn()
-      .and(kv.jobs("q").adding("v", { group: 7 }))
-      .commit();
-    assert.equal([await groupsIn(kv), warnings.length], edition ? [["7"], 0] : [[undefined], 1]);
-  });
-}
+story("`add`, `adding` and a transaction obey a group", async ({ kv }) => {
+  await kv.jobs("q").add("v", { group: 6 });
+  await kv
+    .txn()
+    .and(kv.jobs("q").adding("v", { group: 7 }))
+    .commit();
+  await kv.txn().do({ op: "addJob", queue: "q", value: "v", group: 8 }).commit();
+  assert.equal(await groupsIn(kv), ["6", "7", "8"]);
+});
 
-withEdition("a wrong group is rejected by name, and a schedule has none", async ({ kv }) => {
+story("`add` with a signal that has aborted adds no job", async ({ kv }) => {
+  const error = await rejection(kv.jobs("q").add("v", { signal: AbortSignal.abort() }));
+  assert.equal([error.code, error.outcome], ["aborted", "not_applied"]);
+  assert.equal(await kv.jobs("q").count(), { due: 0, later: 0 });
+});
+
+story("a wrong group is rejected by name, and a schedule has none", async ({ kv }) => {
   const jobs = kv.jobs("q");
   for (const [field, options] of [
     ["group", { group: {} }],
@@ -116,23 +113,6 @@ withEdition("a wrong group is rejected by name, and a schedule has none", async 
   assert.equal(await jobs.count(), { due: 0, later: 0 });
 });
 
-story(
-  "without the edition, `add` ignores a group and names the edition, but a transaction obeys it",
-  async (lab) => {
-    const { kv, warnings } = relayedClient(lab);
-    await kv.jobs("q").add("v", { ...inOrder, priority: 3 });
-    await kv.jobs("q").add("v", Object.create({ group: {} }) as object);
-    assert.equal(warnings, [
-      "kv: jobs.add ignores the option `group`; it needs a client with `edition: 2027`",
-      "kv: jobs.add ignores the option `groupMax`; it needs a client with `edition: 2027`",
-    ]);
-    const strict = relayedClient(lab, undefined, { strictOptions: true }).kv.jobs("q");
-    assert.match((await rejection(strict.add("v", inOrder))).message, "edition: 2027");
-    await kv.txn().do({ op: "addJob", queue: "q", value: "v", group: 7 }).commit();
-    assert.equal(await groupsIn(kv), [undefined, undefined, "7"]);
-  },
-);
-
 for (const sharedRevisions of [false, true]) {
   story(
     `a rejected group fails no other add of its request, with sharedRevisions: ${sharedRevisions}`,
@@ -141,7 +121,7 @@ for (const sharedRevisions of [false, true]) {
         path.startsWith("/v1/jobs/") && String(body).includes('"group"')
           ? refusal(409, "conflict", "group")
           : send();
-      const options = { sharesRequests: true, edition: 2027, sharedRevisions };
+      const options = { sharesRequests: true, sharedRevisions };
       const jobs = relayedClient(lab, held, options).kv.jobs("q");
       const adds = Array.from({ length: 20 }, (_, at) => jobs.add("v", at === 9 ? inOrder : {}));
       const ends = await Promise.allSettled(adds);
@@ -167,7 +147,7 @@ const customer = object(
 for (const queue of ["{hooks}", "{customer/7}hooks"]) {
   test(`an object adds jobs with a group to the queue ${queue}`, () =>
     simulate(
-      { objects: [customer], keyspace: { shards: 2, replicas: 1 }, seeds: 1, edition: 2027 },
+      { objects: [customer], keyspace: { shards: 2, replicas: 1 }, seeds: 1 },
       async (lab) => {
         const seven = lab.get(customer, "7");
         for (const wrong of [
@@ -195,11 +175,11 @@ for (const [when, status, code, field] of [
   ["while the feature is unknown", 503, "no_leader", undefined],
 ] as const)
   test(`${when}, an object stores no job with a group for another shard key`, () =>
-    simulate({ keyspace: { shards: 2, replicas: 1 }, seeds: 1, edition: 2027 }, async (lab) => {
+    simulate({ keyspace: { shards: 2, replicas: 1 }, seeds: 1 }, async (lab) => {
       let isHeld = true;
       const held: ClientRelay = ({ body }, send) =>
         isHeld && String(body).includes('"group":"any"') ? refusal(status, code, field) : send();
-      const { kv } = relayedClient(lab, held, { edition: 2027, keyspace: "test" });
+      const { kv } = relayedClient(lab, held, { keyspace: "test" });
       const seven = kv.object(customer, "7");
       const error = await rejection(seven.add("{hooks}", [inOrder]));
       assert.equal([error.code, error.outcome], [code, "not_applied"]);
@@ -208,12 +188,6 @@ for (const [when, status, code, field] of [
       await seven.add("{hooks}", [inOrder]);
       assert.ok(await kv.get("customer/7"));
     }));
-
-test("without the edition, an object cannot add a job with a group", () =>
-  simulate({ objects: [customer], seeds: 1 }, async (lab) => {
-    const error = await rejection(lab.get(customer, "7").add("{hooks}", [inOrder]));
-    assert.match(error.message, "`group` needs a client or a service with `edition: 2027`");
-  }));
 
 story("the commands add to a group, and show which job holds it up", async (lab) => {
   const executor = new LineExecutor(new RemoteStore([], { client: relayedClient(lab).kv }));

@@ -60,29 +60,8 @@ story("a result without space is the stored reason", async (lab) => {
   assert.is(worker.lost.length, 1);
 });
 
-story("only a worker that ignores an unmet commit gets a warning, once", async (lab) => {
+story("an attempt fails if its last commit has executed nothing", async (lab) => {
   const { kv, warnings } = relayedClient(lab);
-  const unmet = () => kv.txn().when({ key: "a", exists: true });
-  const handlers: Record<string, (job: Job) => Promise<unknown>> = {
-    reads: async (job) => (await job.commit(unmet())).succeeded,
-    otherwise: (job) => job.commit(unmet().otherwise({ op: "incr", key: "n" })),
-    asks: (job) => job.commit(unmet()).then(() => job.isOver),
-    finishes: (job) => job.commit(unmet()).then(() => job.finish()),
-    ignores: (job) => job.commit(unmet()),
-  };
-  for (const [name, handler] of Object.entries(handlers)) {
-    const jobs = kv.jobs(name);
-    for (const id of ["a", "b"]) await jobs.add("", { id });
-    const worker = startWorker(jobs, handler);
-    await until(lab, () => hasState(jobs, "b", "finished"));
-    await worker.stop();
-    assert.is(warnings.length, name === "ignores" ? 1 : 0, name);
-  }
-  assert.match(warnings.join(), "check `succeeded`");
-});
-
-story("with the edition, an attempt fails if its last commit has executed nothing", async (lab) => {
-  const { kv, warnings } = relayedClient(lab, undefined, { edition: 2027 });
   const unmet = () => kv.txn().when({ key: "a", exists: true });
   const handlers: readonly (readonly [string, (job: Job) => Promise<unknown>])[] = [
     ["failed", (job) => job.commit(unmet())],
@@ -103,10 +82,9 @@ story("with the edition, an attempt fails if its last commit has executed nothin
   assert.equal(warnings, []);
 });
 
-story("only with the edition, all members of an added job are enumerable", async (lab) => {
-  const { kv } = relayedClient(lab, undefined, { edition: 2027 });
+story("all members of an added job are enumerable", async (lab) => {
+  const { kv } = relayedClient(lab);
   assert.is(Object.keys(await kv.jobs("q").add("")).join(), "revision,cancel,id,added,result");
-  assert.is(Object.keys(await lab.kv.jobs("q").add("")).join(), "revision,cancel");
 });
 
 for (const workMs of [500, 10_000]) {

@@ -124,7 +124,7 @@ story("a missing result is `undefined` only if its schema allows that", async ({
 });
 
 story("a result that is returned after the job has finished gets one warning", async (lab) => {
-  const { kv, warnings } = relayedClient(lab, undefined, { edition: 2027 });
+  const { kv, warnings } = relayedClient(lab);
   const txn = () => kv.txn().do({ op: "put", key: "k", value: "v" });
   const handlers: Record<string, (job: Job) => Promise<unknown>> = {
     afterCommit: (job) => job.commit(txn()).then(() => 7),

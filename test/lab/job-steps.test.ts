@@ -398,7 +398,7 @@ story(
 story(
   "a suspended job has begun, so it frees an id with idUntil, and keeps its place in a group",
   async (lab) => {
-    const { kv } = relayedClient(lab, undefined, { edition: 2027 });
+    const { kv } = relayedClient(lab);
     const jobs = kv.jobs("q");
     const options = { id: "j", idUntil: "taken", group: "g", groupMax: 1 } as const;
     await jobs.add("first", options);
@@ -469,7 +469,7 @@ story("an orphan reaches no later job with the id of its parent", async (lab) =>
 });
 
 story("wrong children are rejected, and none is added", async (lab) => {
-  const { kv } = relayedClient(lab, undefined, { edition: 2027 });
+  const { kv } = relayedClient(lab);
   const [jobs, parts] = [kv.jobs("q"), kv.jobs("parts")];
   const messages: string[] = [];
   await jobs.add("v", { ...kept, group: "g" });

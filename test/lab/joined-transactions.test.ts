@@ -1,11 +1,11 @@
-/** `txn.and(part)` and `queue.adding(value)`, with and without the edition, and with shards. */
+/** `txn.and(part)` and `queue.adding(value)`, with and without shards. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { z } from "zod";
 import { json, KvError, text } from "../../client/client.ts";
 import type { AddOptions, Client, Jobs } from "../../client/client.ts";
-import { simulate, type FullLab } from "../../lab/simulate.ts";
+import { simulate, type Lab } from "../../lab/simulate.ts";
 import { kvErrorOf } from "../client/errors.ts";
 import { allOf } from "../client/store.ts";
 import { taken } from "./job-scene.ts";
@@ -20,27 +20,22 @@ const storesOf = (kv: Client) => ({
 });
 
 const settings = {
-  "without the edition": {},
-  "with the edition": { edition: 2027 },
-  "with shards": { edition: 2027, keyspace: { shards: 3 } },
+  "without shards": {},
+  "with shards": { keyspace: { shards: 3 } },
 } as const;
 
-function story(name: string, run: (lab: FullLab) => Promise<void>, nodes = 1): void {
+function story(name: string, run: (lab: Lab) => Promise<void>, nodes = 1): void {
   for (const [setting, options] of Object.entries(settings))
     test(`${name}, ${setting}`, () => simulate({ ...options, nodes, seeds: 1 }, run));
 }
 
 /** A client that records the bodies of its requests. */
-function recordedClient(lab: FullLab, edition: 2027 | undefined) {
+function recordedClient(lab: Lab) {
   const bodies: unknown[] = [];
-  const client = relayedClient(
-    lab,
-    ({ body }, send) => {
-      bodies.push(typeof body === "string" ? JSON.parse(body) : body);
-      return send();
-    },
-    { edition },
-  );
+  const client = relayedClient(lab, ({ body }, send) => {
+    bodies.push(typeof body === "string" ? JSON.parse(body) : body);
+    return send();
+  });
   return { ...client, bodies };
 }
 
@@ -204,89 +199,86 @@ test("with shards, all parts need one shard key, and the client of that shard ca
     assert.is((await storesOf(kv).mails.count()).due, 1);
   }));
 
-for (const edition of [undefined, 2027] as const) {
-  const recorded = (name: string, run: (lab: FullLab) => Promise<void>): void =>
-    test(`${name}, edition ${edition}`, () => simulate({ nodes: 1, seeds: 1 }, run));
+const recorded = (name: string, run: (lab: Lab) => Promise<void>): void =>
+  test(name, () => simulate({ nodes: 1, seeds: 1 }, run));
 
-  recorded("a wrong part is rejected, changes nothing and sends nothing", async (lab) => {
-    const { kv, bodies } = recordedClient(lab, edition);
-    const other = recordedClient(lab, edition);
-    const put = { op: "put", key: "a", value: "1" } as const;
-    const txn = kv.txn().do({ op: "incr", key: "n" });
-    const cases: readonly (readonly [readonly unknown[], RegExp])[] = [
-      [[kv.keyspace("mail").txn().do(put)], /keyspace mail, but .* keyspace default/],
-      [[kv.keyspace("mail").jobs("a").adding("a")], /keyspace mail/],
-      [[other.kv.typed(text).txn().do(put)], /another `connect`/],
-      [[txn], /the transaction itself/],
-      [[kv.txn().do(put), kv.txn()], /takes one part/],
-      ...[put, undefined, null, "a", Promise.resolve(), [kv.txn()]].map(
-        (part) => [[part], /is not a transaction; use/] as const,
-      ),
-    ];
-    for (const [parts, advice] of cases) {
-      const { code, field, outcome, message } = thrownBy(() => txn.and(...(parts as [never])));
-      assert.equal([code, field, outcome], ["bad_request", "part", "not_applied"]);
-      assert.match(message, advice);
+recorded("a wrong part is rejected, changes nothing and sends nothing", async (lab) => {
+  const { kv, bodies } = recordedClient(lab);
+  const other = recordedClient(lab);
+  const put = { op: "put", key: "a", value: "1" } as const;
+  const txn = kv.txn().do({ op: "incr", key: "n" });
+  const cases: readonly (readonly [readonly unknown[], RegExp])[] = [
+    [[kv.keyspace("mail").txn().do(put)], /keyspace mail, but .* keyspace default/],
+    [[kv.keyspace("mail").jobs("a").adding("a")], /keyspace mail/],
+    [[other.kv.typed(text).txn().do(put)], /another `connect`/],
+    [[txn], /the transaction itself/],
+    [[kv.txn().do(put), kv.txn()], /takes one part/],
+    ...[put, undefined, null, "a", Promise.resolve(), [kv.txn()]].map(
+      (part) => [[part], /is not a transaction; use/] as const,
+    ),
+  ];
+  for (const [parts, advice] of cases) {
+    const { code, field, outcome, message } = thrownBy(() => txn.and(...(parts as [never])));
+    assert.equal([code, field, outcome], ["bad_request", "part", "not_applied"]);
+    assert.match(message, advice);
+  }
+  await lab.sleep("1s");
+  assert.equal([bodies, other.bodies], [[], []]);
+  const { results } = await txn.and(kv.keyspace("default").txn()).commit();
+  assert.equal(results, [{ op: "incr", value: 1 }]);
+});
+
+recorded("`adding` sends nothing, and its commit sends the job that `add` sends", async (lab) => {
+  const { kv, bodies } = recordedClient(lab);
+  const cases: readonly AddOptions[] = [
+    {},
+    { id: 7, idUntil: "ended", delay: 1_500, priority: 3, contentType: "text/x" },
+    { id: "b", keepId: "1h", keepResult: 60_000, at: new Date(Date.now() + 5_000) },
+    { retry: ["1s", 0], keysIfFailed: ["mail/lost"] },
+  ];
+  const queues: readonly (readonly [Jobs<unknown, unknown, never>, unknown])[] = [
+    [kv.jobs("mail"), "text"],
+    [kv.jobs("mail"), Uint8Array.of(0xff)],
+    [kv.jobs("mail", json(User)), { email: "Ada@example.org" }],
+  ];
+  for (const [queue, value] of queues) {
+    for (const options of cases) {
+      const adding = queue.adding(value as never, options);
+      await lab.sleep("10ms");
+      assert.equal(bodies, []);
+      await queue.add(value as never, options);
+      await adding.commit();
+      const [job, sent] = bodies.splice(0) as [object, { then: unknown }];
+      assert.equal(sent.then, [{ op: "addJob", queue: "mail", ...job }]);
     }
-    await lab.sleep("1s");
-    assert.equal([bodies, other.bodies], [[], []]);
-    const { results } = await txn.and(kv.keyspace("default").txn()).commit();
-    assert.equal(results, [{ op: "incr", value: 1 }]);
-  });
+  }
+});
 
-  recorded("`adding` sends nothing, and its commit sends the job that `add` sends", async (lab) => {
-    const { kv, bodies } = recordedClient(lab, edition);
-    const cases: readonly AddOptions[] = [
-      {},
-      { id: 7, idUntil: "ended", delay: 1_500, priority: 3, contentType: "text/x" },
-      { id: "b", keepId: "1h", keepResult: 60_000, at: new Date(Date.now() + 5_000) },
-      { retry: ["1s", 0], keysIfFailed: ["mail/lost"] },
-    ];
-    const queues: readonly (readonly [Jobs<unknown, unknown, never>, unknown])[] = [
-      [kv.jobs("mail"), "text"],
-      [kv.jobs("mail"), Uint8Array.of(0xff)],
-      [kv.jobs("mail", json(User)), { email: "Ada@example.org" }],
-    ];
-    for (const [queue, value] of queues) {
-      for (const options of cases) {
-        const adding = queue.adding(value as never, options);
-        await lab.sleep("10ms");
-        assert.equal(bodies, []);
-        await queue.add(value as never, options);
-        await adding.commit();
-        const [job, sent] = bodies.splice(0) as [object, { then: unknown }];
-        assert.equal(sent.then, [{ op: "addJob", queue: "mail", ...job }]);
-      }
+recorded("`adding` rejects what `add` rejects", async (lab) => {
+  const outcomeOf = async (options: unknown, method: "add" | "adding") => {
+    const { kv, bodies, warnings } = recordedClient(lab);
+    try {
+      if (method === "add") await kv.jobs("mail").add("a", options as never);
+      else
+        await kv
+          .jobs("mail")
+          .adding("a", options as never)
+          .commit();
+      return { warnings };
+    } catch (error) {
+      assert.ok(KvError.is(error));
+      return { warnings, field: error.field, message: error.message, bodies };
     }
-  });
-
-  recorded("`adding` rejects, ignores and warns as `add` does", async (lab) => {
-    const outcomeOf = async (options: unknown, method: "add" | "adding") => {
-      const { kv, bodies, warnings } = recordedClient(lab, edition);
-      try {
-        if (method === "add") await kv.jobs("mail").add("a", options as never);
-        else
-          await kv
-            .jobs("mail")
-            .adding("a", options as never)
-            .commit();
-        return { warnings };
-      } catch (error) {
-        assert.ok(KvError.is(error));
-        return { warnings, field: error.field, message: error.message, bodies };
-      }
-    };
-    const misspelled = { dealy: "1s" };
-    const wrong = [{ delay: "soon" }, { retry: "1s" }, { priority: NaN }, { queue: "other" }];
-    for (const options of [misspelled, ...wrong, null, "1s"])
-      assert.equal(await outcomeOf(options, "adding"), await outcomeOf(options, "add"));
-    const { field, warnings } = await outcomeOf(misspelled, "adding");
-    assert.equal([field, warnings.length], edition ? ["dealy", 0] : [undefined, 1]);
-    const signalled = await outcomeOf({ signal: AbortSignal.abort() }, "adding");
-    if (edition) assert.match(signalled.message ?? "", "give it to `commit`");
-    else assert.match(signalled.warnings.join(), "`signal`");
-  });
-}
+  };
+  const misspelled = { dealy: "1s" };
+  const wrong = [{ delay: "soon" }, { retry: "1s" }, { priority: NaN }, { queue: "other" }];
+  for (const options of [misspelled, ...wrong, null, "1s"])
+    assert.equal(await outcomeOf(options, "adding"), await outcomeOf(options, "add"));
+  const { field, warnings } = await outcomeOf(misspelled, "adding");
+  assert.equal([field, warnings.length], ["dealy", 0]);
+  const signalled = await outcomeOf({ signal: AbortSignal.abort() }, "adding");
+  assert.match(signalled.message ?? "", "give it to `commit`");
+});
 
 story("`adding` keeps the value and the options that it had at the call", async ({ kv }) => {
   const queue = kv.jobs("{app}mail");

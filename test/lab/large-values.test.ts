@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { json, type Client } from "../../client/client.ts";
-import { simulate, type FullLab } from "../../lab/simulate.ts";
+import { simulate, type Lab } from "../../lab/simulate.ts";
 import { scopedTest } from "../e2e/scope.ts";
 import { codeBlocks, pageAt } from "../style/manual.ts";
 import { until } from "./job-scene.ts";
@@ -30,13 +30,13 @@ interface RecipeOptions {
 
 function recipe(
   name: string,
-  run: (lab: FullLab, on: On) => Promise<void>,
+  run: (lab: Lab, on: On) => Promise<void>,
   { partBytes = 4, ...options }: RecipeOptions = {},
 ): void {
   scopedTest(name, async (scope) => {
     assert.match(program, "partBytes = 1 << 20;");
     const make = await loadRecipes<Recipe>(scope, [program.replace("1 << 20", String(partBytes))]);
-    await simulate({ edition: 2027, nodes: 1, seeds: 1, ...options }, (lab) =>
+    await simulate({ nodes: 1, seeds: 1, ...options }, (lab) =>
       run(lab, (kv) => make({ kv, json })),
     );
   });
@@ -50,7 +50,7 @@ const valueOf = (upload: number): Buffer =>
 const keysOfValue = 4;
 
 /** Runs the worker until all cleanups have been due. */
-async function cleanUpAll(lab: FullLab, on: On): Promise<void> {
+async function cleanUpAll(lab: Lab, on: On): Promise<void> {
   await lab.skip("61m");
   const stop = new AbortController();
   const cleaning = on(lab.kv).cleanUp(stop.signal);
@@ -63,7 +63,7 @@ async function cleanUpAll(lab: FullLab, on: On): Promise<void> {
 }
 
 /** A client that stops before its request with the number `stopAt`, from 0, until `resume` is called. */
-function stoppingClient(lab: FullLab, stopAt: number) {
+function stoppingClient(lab: Lab, stopAt: number) {
   let requests = 0;
   let resume = (): void => {};
   const resumed = new Promise<void>((resolve) => (resume = resolve));
@@ -73,7 +73,7 @@ function stoppingClient(lab: FullLab, stopAt: number) {
       if (requests++ === stopAt) await resumed;
       return send();
     },
-    { edition: 2027, timeout: "10h" },
+    { timeout: "10h" },
   );
   return { kv, resume, hasStopped: () => requests > stopAt };
 }
@@ -100,7 +100,7 @@ recipe(
   { partBytes: 1 << 20 },
 );
 
-async function race(lab: FullLab, on: On): Promise<void> {
+async function race(lab: Lab, on: On): Promise<void> {
   const at = (number: number) => on(lab.nodes[number % 3]?.kv ?? lab.kv);
   await at(0).store("a", valueOf(99));
   const uploaded = new AbortController();

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { FullLab } from "../../lab/lab.ts";
+import type { Lab } from "../../lab/lab.ts";
 import type { StoryCluster } from "../../lab/story-cluster.ts";
 import { must } from "../../server/base/assert.ts";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
@@ -21,7 +21,7 @@ const withCluster: typeof withStory = (story) =>
 const storeOf = (cluster: StoryCluster, id: number) =>
   must(cluster.serverOf(id), "the node runs").process.store;
 
-const followerOf = (lab: FullLab) =>
+const followerOf = (lab: Lab) =>
   must(
     lab.nodes.find(({ id }) => id !== lab.leader.id),
     "there is a follower",
@@ -29,8 +29,8 @@ const followerOf = (lab: FullLab) =>
 
 /** Runs `look` when the keys of `prepare` are overdue, behind keys whose sweep takes several seconds. */
 const behindBacklog = (
-  prepare: (lab: FullLab, ttlMs: () => number, cluster: StoryCluster) => Promise<unknown>,
-  look: (lab: FullLab, cluster: StoryCluster) => Promise<void>,
+  prepare: (lab: Lab, ttlMs: () => number, cluster: StoryCluster) => Promise<unknown>,
+  look: (lab: Lab, cluster: StoryCluster) => Promise<void>,
 ) =>
   withCluster(async (lab, cluster) => {
     await lab.kv.put("first", "");
@@ -61,11 +61,11 @@ const behindBacklog = (
     assert.ok((await lab.kv.count({ prefix: "many/" })) > 0, "the sweep is still late");
   });
 
-const putEach = (names: string) => (lab: FullLab, ttlMs: () => number) =>
+const putEach = (names: string) => (lab: Lab, ttlMs: () => number) =>
   Promise.all(names.split(" ").map((key) => lab.kv.put(key, "7", { ttl: ttlMs() })));
 
 for (const role of ["leader", "follower"]) {
-  const clientOf = (lab: FullLab) => (role === "leader" ? lab.leader : followerOf(lab)).kv;
+  const clientOf = (lab: Lab) => (role === "leader" ? lab.leader : followerOf(lab)).kv;
 
   test(`reads at a ${role} find an overdue key missing`, () =>
     behindBacklog(putEach("get lease batch condition"), async (lab) => {

@@ -4,7 +4,7 @@ import { EventEmitter } from "node:events";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { json, KvError, type Client } from "../../client/client.ts";
-import { simulate, type FullLab } from "../../lab/simulate.ts";
+import { simulate, type Lab } from "../../lab/simulate.ts";
 import { scopedTest } from "../e2e/scope.ts";
 import { codeBlocks, pageAt } from "../style/manual.ts";
 import { loadRecipes } from "./recipe-code.ts";
@@ -22,12 +22,12 @@ interface Recipes {
 
 const programs = codeBlocks(pageAt("docs/use/redis.md").text, "ts");
 
-type RecipeStory = (lab: FullLab, on: (kv: Client) => Recipes) => Promise<void>;
+type RecipeStory = (lab: Lab, on: (kv: Client) => Recipes) => Promise<void>;
 
 function recipe(name: string, run: RecipeStory, nodes = 3): void {
   scopedTest(name, async (scope) => {
     const make = await loadRecipes<Recipes>(scope, programs);
-    await simulate({ nodes, seeds: 1, edition: 2027 }, (lab) =>
+    await simulate({ nodes, seeds: 1 }, (lab) =>
       run(lab, (kv) => make({ kv, json, KvError, process: new EventEmitter() })),
     );
   });
@@ -36,7 +36,7 @@ function recipe(name: string, run: RecipeStory, nodes = 3): void {
 const numbers = (length: number): number[] => Array.from({ length }, (_, at) => at);
 
 /** The number of calls that resolve to true, if each node gets `count` calls at once. */
-async function winners(lab: FullLab, count: number, call: (kv: Client) => Promise<boolean>) {
+async function winners(lab: Lab, count: number, call: (kv: Client) => Promise<boolean>) {
   const calls = lab.nodes.flatMap(({ kv }) => numbers(count).map(() => call(kv)));
   return (await Promise.all(calls)).filter(Boolean).length;
 }

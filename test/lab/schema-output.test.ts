@@ -1,4 +1,4 @@
-/** With an edition, indexes and queues get the output of a schema. The nodes are simulated. */
+/** Indexes and queues get the output of a schema. The nodes are simulated. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -13,7 +13,7 @@ const [ada, normalized] = [{ email: "Ada@Example.org" }, { email: "ada@example.o
 story(
   "an index finds the value that a read returns, and `drop` repairs an old value",
   async (lab) => {
-    const { kv } = relayedClient(lab, undefined, { edition: 2027 });
+    const { kv } = relayedClient(lab);
     const users = kv.typed(json(user, { unknownFields: "drop" }), "user/");
     const byEmail = users.index(["email"]);
     await byEmail.create();
@@ -27,7 +27,7 @@ story(
 );
 
 story("jobs, results and schedules store the output", async (lab) => {
-  const { kv } = relayedClient(lab, undefined, { edition: 2027 });
+  const { kv } = relayedClient(lab);
   const [jobs, untyped] = [kv.jobs("mail", json(user), json(user)), kv.jobs("mail")];
   const { id } = await jobs.add(ada, { keepResult: "1m" });
   const job = await taken(jobs);

@@ -3,7 +3,7 @@
 import * as assert from "uvu/assert";
 import { object } from "../../client/objects/object.ts";
 import { jsonOf } from "../../client/requests/reply.ts";
-import type { FullLab, FullStory } from "../../lab/simulate.ts";
+import type { Lab, Story } from "../../lab/simulate.ts";
 
 const [hourMs, dayMs] = [3_600_000, 86_400_000];
 
@@ -39,11 +39,11 @@ function assertDays(times: readonly number[], startMs: number, days: number[], l
 }
 
 const upTo = (last: number): number[] => Array.from({ length: last }, (_, at) => at + 1);
-const timesOf = (lab: FullLab, id: string) => lab.kv.object(diary, id).times();
-const leaderOf = (lab: FullLab, id: string) =>
+const timesOf = (lab: Lab, id: string) => lab.kv.object(diary, id).times();
+const leaderOf = (lab: Lab, id: string) =>
   lab.shards.length === 0 ? lab.leader : lab.shardOf(`diary/${id}`).leader;
 
-export const dailyAlarm: FullStory = async (lab) => {
+export const dailyAlarm: Story = async (lab) => {
   const startMs = Date.now();
   const leaders = () => [lab.leader, ...lab.shards.map(({ leader }) => leader)].map(({ id }) => id);
   const before = leaders();
@@ -54,7 +54,7 @@ export const dailyAlarm: FullStory = async (lab) => {
   assert.equal(leaders(), before);
 };
 
-export const skipStories: Readonly<Record<string, FullStory>> = {
+export const skipStories: Readonly<Record<string, Story>> = {
   "a daily alarm runs 30 times, and each of its messages arrives on its day": dailyAlarm,
 
   async "all clocks and timers of the story move by the skipped time"(lab) {

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { z } from "zod";
 import { json, text, type TypedStore } from "../../client/client.ts";
-import { simulate, type FullLab } from "../../lab/simulate.ts";
+import { simulate, type Lab } from "../../lab/simulate.ts";
 import { allOf } from "../client/store.ts";
 import { scopedTest } from "../e2e/scope.ts";
 import { codeBlocks, pageAt } from "../style/manual.ts";
@@ -23,7 +23,7 @@ const [, section = ""] = pageAt("docs/use/indexes.md").text.split("## Unique val
 const [program = ""] = codeBlocks(section, "ts");
 
 /** `on` returns the recipe with the client of one of the nodes. */
-type RecipeStory = (lab: FullLab, on: (caller: number) => Recipe) => Promise<void>;
+type RecipeStory = (lab: Lab, on: (caller: number) => Recipe) => Promise<void>;
 
 function recipe(name: string, run: RecipeStory): void {
   for (const hasShards of [false, true]) {
@@ -32,7 +32,7 @@ function recipe(name: string, run: RecipeStory): void {
       const code = hasShards ? program.replaceAll(/"(\w+\/")\);$/gm, '"{shop}$1);') : program;
       const make = await loadRecipes<Recipe>(scope, [code]);
       const keyspace = hasShards ? { keyspace: { shards: 2 } } : {};
-      await simulate({ edition: 2027, seeds: hasShards ? 1 : 2, ...keyspace }, (lab) =>
+      await simulate({ seeds: hasShards ? 1 : 2, ...keyspace }, (lab) =>
         run(lab, (caller) => make({ kv: lab.nodes[caller % 3]?.kv, json, text, z })),
       );
     });

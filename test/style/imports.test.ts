@@ -275,7 +275,6 @@ const clientRooms: Readonly<Record<string, readonly string[]>> = {
     "client/indexes/",
     "client/locks/",
   ],
-  "client/lenient/": ["client/values/", "client/requests/", "client/keys/"],
   "client/v8/": ["client/values/"],
   "client/deno/": [
     "client/values/",
@@ -390,19 +389,6 @@ test("the rooms of the client import each other in one direction", () => {
   assertInOrder(clientRooms, /^client\/./);
   const upwards = { path: "client/keys/update.ts", text: `import "../client.ts";` };
   assert.is(roomViolations(upwards).length, 1);
-});
-
-test("only one file imports the guesses for programs without an edition", () => {
-  const folder = "client/lenient/";
-  const importers = codeFiles()
-    .filter(({ path }) => !path.startsWith(folder) && !path.startsWith("test/"))
-    .filter(({ path, text }) =>
-      importsOf(text).some(({ specifier }) => target(path, specifier).startsWith(folder)),
-    );
-  assert.equal(
-    importers.map(({ path }) => path),
-    ["client/edition.ts"],
-  );
 });
 
 test("the rooms of the simulator import each other in one direction", () => {

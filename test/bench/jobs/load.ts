@@ -80,7 +80,6 @@ async function kvQueue(): Promise<MeasuredQueue> {
   const { groups } = given;
   const jobs = connect(hosts, {
     ...options,
-    ...(groups && { edition: 2027 }),
     ...kvLogin(access),
   }).jobs(name);
   let count = 0;

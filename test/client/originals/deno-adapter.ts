@@ -7,14 +7,14 @@ import type { DenoDatabase } from "../../../client/deno/database.ts";
 import type { U64Class } from "../../../client/deno/stored-value.ts";
 import { denoLines, denoSeeds } from "./deno-calls.ts";
 
-/** The lines of all seeds, of which the odd ones use the edition. Integers are made with `U64`. */
+/** The lines of all seeds. Integers are made with `U64`. */
 export async function adapterLines(
   address: string,
   U64: U64Class = library.KvU64,
 ): Promise<string[]> {
   const lines: string[] = [];
   for (const seed of denoSeeds) {
-    using kv = connect(address, { edition: seed % 2 === 0 ? undefined : 2027 });
+    using kv = connect(address);
     const db = await openKv(library, kv, { database: `seed-${seed}` });
     lines.push(...(await denoLines(db as unknown as DenoDatabase, U64, seed)));
   }

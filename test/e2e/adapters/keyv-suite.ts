@@ -6,7 +6,7 @@ import * as vitest from "vitest";
 import { connect } from "../../../client/client.ts";
 import { keyvStore } from "../../../client/adapters/keyv.ts";
 
-const kv = connect(process.env["KV_ENDPOINT"] ?? "", { edition: 2027 });
+const kv = connect(process.env["KV_ENDPOINT"] ?? "");
 const store = () => keyvStore(kv);
 
 keyvTestSuite(vitest, Keyv, store);

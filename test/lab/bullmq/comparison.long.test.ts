@@ -43,7 +43,7 @@ test("each row of the table has a scenario, and names a difference exactly if th
 for (const { row, play, log } of scenarios) {
   test(`kv: ${row}`, async () => {
     let played = "";
-    await simulate({ nodes: 3, seeds: 1, edition: 2027 }, async (lab) => {
+    await simulate({ nodes: 3, seeds: 1 }, async (lab) => {
       const side = kvSide(lab);
       await play(side);
       played = side.log.join(", ");

@@ -20,7 +20,7 @@ export function kvSide(lab: Lab): Side & { stop(): Promise<unknown> } {
       return async () => job?.finish();
     },
     async takeAndDie() {
-      const { kv } = relayedClient(lab, undefined, { edition: 2027 });
+      const { kv } = relayedClient(lab);
       log.push((await kv.jobs(queueName).take({ ttl: "1s" }))?.text() ?? "nothing");
       kv.close();
     },

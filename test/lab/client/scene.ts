@@ -24,7 +24,6 @@ export interface CallTerms {
 }
 
 interface ClientTerms {
-  readonly edition?: number;
   readonly sharedRevisions?: boolean;
   readonly fetch?: (url: string, init: RequestInit) => Promise<Response>;
 }

@@ -61,7 +61,7 @@ export class Callers {
     const keyspace = lab.shards.length > 0 ? "test" : undefined;
     const origins = lab.nodes.map(({ id }) => originOf(id));
     this.#clients = [...origins, origins].map((nodes) =>
-      connect(nodes, { fetch, keyspace, timeout, discover: false, strictOptions: true }),
+      connect(nodes, { fetch, keyspace, timeout, discover: false }),
     );
   }
 

@@ -100,9 +100,7 @@ scopedTest("random calls with deadlines have the same results as in Redis", asyn
   const record = async (lab: Lab): Promise<void> => {
     if (!runs.has(lab.seed)) runs.set(lab.seed, await recordCalls(lab));
   };
-  // The first seed runs without the edition.
-  await simulate({ seeds: 1 }, async (lab) => (lab.seed === 1 ? record(lab) : undefined));
-  await simulate({ seeds, edition: 2027 }, record);
+  await simulate({ seeds }, record);
   const redis = await startRedis(scope);
   const untried = new Set(
     pairedCalls(drawArguments(new SeededRandom(1), 0)).map(({ form }) => form),
@@ -132,7 +130,7 @@ scopedTest(
   "the results that the manual calls different from Redis are different",
   async (scope) => {
     if (lack !== null) return lacksProgram(lack);
-    await simulate({ seeds: 1, edition: 2027 }, async ({ kv }) => {
+    await simulate({ seeds: 1 }, async ({ kv }) => {
       for (const [call, expected] of differences) {
         await kv.put("k", "007");
         assert.is(await call(kv).catch(replyOfError), expected, String(call));

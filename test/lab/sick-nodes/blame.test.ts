@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { KeyspaceCluster } from "../../../lab/keyspace-cluster.ts";
-import type { FullLab } from "../../../lab/lab.ts";
+import type { Lab } from "../../../lab/lab.ts";
 import { must } from "../../../server/base/assert.ts";
 import { detailsReply } from "../../../server/features/keyspaces/keyspace-text.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
@@ -76,7 +76,7 @@ test("the overview has no finding if the leader of a shard reports late", () =>
   }));
 
 /** Blocks the process most of the time. */
-async function blockFor(lab: FullLab, cluster: KeyspaceCluster, ms: number, check = () => {}) {
+async function blockFor(lab: Lab, cluster: KeyspaceCluster, ms: number, check = () => {}) {
   for (const endMs = lab.now + ms; lab.now < endMs; check()) {
     cluster.machine(2).pause(380);
     await lab.sleep(400);

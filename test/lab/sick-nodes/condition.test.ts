@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../../client/client.ts";
-import type { FullLab } from "../../../lab/lab.ts";
+import type { Lab } from "../../../lab/lab.ts";
 import { originOf, simulatedFetch } from "../../../lab/simulated-fetch.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
 import type { KeyspaceCluster } from "../../../lab/keyspace-cluster.ts";
@@ -90,7 +90,7 @@ test("a node with a stalled disk is not ready, no node may stop, and both end wi
   }));
 
 /** Opens a watch of the client library at the leader. It ends after all `keys`. */
-async function watchAtLeader(lab: FullLab, cluster: KeyspaceCluster, knowsOthers = true) {
+async function watchAtLeader(lab: Lab, cluster: KeyspaceCluster, knowsOthers = true) {
   const { id } = lab.leader;
   const others = lab.nodes.map((node) => node.id).filter((each) => knowsOthers && each !== id);
   const fetch = simulatedFetch(cluster, new SeededRandom(1).stream("watcher"));

@@ -2,7 +2,7 @@
 
 import * as assert from "uvu/assert";
 import type { KeyspaceCluster } from "../../../lab/keyspace-cluster.ts";
-import type { FullLab } from "../../../lab/lab.ts";
+import type { Lab } from "../../../lab/lab.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { checkOn, processOf, serverOf, tell } from "./scene.ts";
 
@@ -24,7 +24,7 @@ export function cut(cluster: KeyspaceCluster, cuts: readonly Direction[]): void 
   }
 }
 
-export async function restart(lab: FullLab, restarted: readonly number[]): Promise<void> {
+export async function restart(lab: Lab, restarted: readonly number[]): Promise<void> {
   const nodes = lab.nodes.filter(({ id }) => restarted.includes(id));
   for (const node of nodes) node.kill();
   await lab.sleep(100);
@@ -37,7 +37,7 @@ function keeperOf(cluster: KeyspaceCluster, id: number, group: number) {
 }
 
 /** Writes to each group through each node. Returns the replicas that then lack a committed entry. */
-async function replicasBehind(lab: FullLab, cluster: KeyspaceCluster) {
+async function replicasBehind(lab: Lab, cluster: KeyspaceCluster) {
   const all = [0, 1].flatMap((group) =>
     ids.map((id) => ({ id, group, keeper: keeperOf(cluster, id, group) })),
   );

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { KeyspaceCluster } from "../../../lab/keyspace-cluster.ts";
-import type { FullLab } from "../../../lab/lab.ts";
+import type { Lab } from "../../../lab/lab.ts";
 import type { StoryCluster } from "../../../lab/story-cluster.ts";
 import { localOrigin } from "../../../node/http/local-fetch.ts";
 import { must } from "../../../server/base/assert.ts";
@@ -11,7 +11,7 @@ import { leadersIn, putAt, tell, write } from "./scene.ts";
 import { deafFor, sicknesses } from "./sicknesses.ts";
 
 /** Simulated seconds until the condition holds. */
-async function secondsUntil(lab: FullLab, holds: () => boolean): Promise<number> {
+async function secondsUntil(lab: Lab, holds: () => boolean): Promise<number> {
   const startMs = lab.now;
   for (; !holds(); await lab.sleep(50))
     assert.ok(lab.now - startMs < 60_000, `not within a minute: ${String(holds)}`);
@@ -173,7 +173,7 @@ for (const name of ["syncs take 200 ms", "syncs take 700 ms", "runs 20 ms of eve
 }
 
 /** Makes all disks slow, and writes through the leader until `endMs`. */
-async function loadSlowDisks(lab: FullLab, cluster: KeyspaceCluster, endMs: number) {
+async function loadSlowDisks(lab: Lab, cluster: KeyspaceCluster, endMs: number) {
   for (const machine of cluster.machines) machine.slowSyncMs = 300;
   await write(lab, cluster, { puts: [putAt(cluster, lab.leader.id)], everyMs: 0, endMs });
 }

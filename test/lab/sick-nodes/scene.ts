@@ -2,7 +2,7 @@
 
 import { connect } from "../../../client/client.ts";
 import { KeyspaceCluster } from "../../../lab/keyspace-cluster.ts";
-import type { FullLab } from "../../../lab/lab.ts";
+import type { Lab } from "../../../lab/lab.ts";
 import type { BackgroundSyncs } from "../../../lab/process/surroundings.ts";
 import { originOf, simulatedFetch } from "../../../lab/simulated-fetch.ts";
 import type { StoryCluster } from "../../../lab/story-cluster.ts";
@@ -31,7 +31,7 @@ export function runScene(
 /** Runs a story with seed 1 on a cluster with a keyspace, and throws its failure. */
 export async function tell(
   options: { shards: number; nodeCount?: number },
-  story: (lab: FullLab, cluster: KeyspaceCluster) => Promise<void>,
+  story: (lab: Lab, cluster: KeyspaceCluster) => Promise<void>,
 ): Promise<void> {
   const { failure } = await runScene({ seed: 1, ...options }, (lab, cluster) => {
     assert(cluster instanceof KeyspaceCluster, "the scene has a keyspace");
@@ -48,7 +48,7 @@ export const checkOn = (cluster: KeyspaceCluster, id: number) =>
   serverOf(cluster, id).run(() => processOf(cluster, id).keyspaces.checks.check());
 
 /** Keeps the disks in use. A put may fail. */
-export async function writeUntil(lab: FullLab, endMs: number): Promise<void> {
+export async function writeUntil(lab: Lab, endMs: number): Promise<void> {
   for (; lab.now < endMs; await lab.sleep(250)) await lab.kv.put("key", "").catch(() => {});
 }
 
@@ -85,7 +85,7 @@ export function putAt(cluster: StoryCluster, id: number): Put {
 }
 
 /** Writes with the client library, which has all endpoints, and begins with that node. */
-export function putByClient(lab: FullLab, cluster: StoryCluster, id: number): Put {
+export function putByClient(lab: Lab, cluster: StoryCluster, id: number): Put {
   const endpoints = [...new Set([id, ...lab.nodes.map((node) => node.id)])].map(originOf);
   const fetch = simulatedFetch(cluster, new SeededRandom(lab.seed).stream(`client ${id}`));
   const keyspace = lab.shards.length > 0 && { keyspace: keyspaceName };
@@ -102,7 +102,7 @@ export function putByClient(lab: FullLab, cluster: StoryCluster, id: number): Pu
  * Returns the times of the acknowledgements of each writer. Fails if an acknowledged put is lost.
  */
 export function write(
-  lab: FullLab,
+  lab: Lab,
   cluster: StoryCluster,
   { puts, everyMs, endMs }: { puts: readonly Put[]; everyMs: number; endMs: number },
 ): Promise<number[][]> {

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { KeyspaceCluster } from "../../../lab/keyspace-cluster.ts";
-import type { FullLab } from "../../../lab/lab.ts";
+import type { Lab } from "../../../lab/lab.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { isPulse } from "../../../server/replica/condition/pulse.ts";
 import { silenceText } from "../../../server/replica/condition/silent-members.ts";
@@ -34,7 +34,7 @@ test("a node that cannot dial after a restart is down in health and status, unti
   }));
 
 /** It asks for no health check, because the reports of a check would end a silence. */
-async function assertNoSilence(lab: FullLab, cluster: KeyspaceCluster, ms: number): Promise<void> {
+async function assertNoSilence(lab: Lab, cluster: KeyspaceCluster, ms: number): Promise<void> {
   for (const endMs = lab.now + ms; lab.now < endMs; await lab.sleep(50)) {
     for (const [from, to] of directions) {
       const silent = cluster.machine(from).process?.cluster.replica.silentMembers;

@@ -5,12 +5,11 @@ import * as assert from "uvu/assert";
 import { z } from "zod";
 import { object } from "../../../client/objects/object.ts";
 import type {
-  FullSelf,
+  Self,
   Kind,
   KindSelf,
   ObjectAlarms,
   ObjectMethods,
-  Self,
 } from "../../../client/objects/object.ts";
 
 const soon = { delay: 1 };
@@ -46,7 +45,7 @@ const door = object(
 
 type Count = { count: number };
 const read = (self: Self<Count>): number => self.state.count;
-const ring = (self: FullSelf<Count>): number => self.alarms.set("x", soon, "read");
+const ring = (self: Self<Count>): number => self.alarms.set("x", soon, "read");
 const ringWith = (alarms: ObjectAlarms): number => alarms.set("x", soon, "read");
 const shared: ObjectMethods<Count> = { hidden: read };
 

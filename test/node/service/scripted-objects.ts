@@ -3,10 +3,10 @@
 import { KvError, type Client } from "../../../client/client.ts";
 import { placeOfRecordKey, type CallPlace } from "../../../client/objects/call-rows.ts";
 import { fetchedObjects } from "../../../client/objects/fetched-data.ts";
-import type { Kind, FullSelf, AnyKind } from "../../../client/objects/kind.ts";
+import type { Kind, Self, AnyKind } from "../../../client/objects/kind.ts";
 import { object, Refusal } from "../../../client/objects/object.ts";
 
-export type Desk = FullSelf<{ count: number }>;
+export type Desk = Self<{ count: number }>;
 
 /** Arguments are JSON, so `does` gets the number of its function. */
 const actions: ((self: Desk) => unknown)[] = [];

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, KvError } from "../../../client/client.ts";
 import { runCall } from "../../../cmd/requests/call.ts";
-import { object, Refusal, serve, type FullService } from "../../../node/service/service.ts";
+import { object, Refusal, serve, type Service } from "../../../node/service/service.ts";
 import { scenario, shared } from "../../e2e/scope.ts";
 import { startMembers } from "../embedded-nodes.ts";
 
@@ -82,7 +82,7 @@ const odd = object(
 const started = shared((scope) =>
   startMembers(scope, (options) => serve([counter, cart, odd], options)),
 );
-const service = (at: 0 | 1 | 2 = 0): FullService => started().nodes[at];
+const service = (at: 0 | 1 | 2 = 0): Service => started().nodes[at];
 
 async function errorOf(promise: Promise<unknown>): Promise<unknown> {
   try {

@@ -87,7 +87,7 @@ async function start(scope: Scope): Promise<LifeScene> {
   if (flags.logs !== undefined) keepLogs(cluster, flags.logs);
   cluster.startAll();
   await cluster.whole();
-  const kv = connect(endpointsOf(cluster), { strictOptions: true, timeout: "2m" });
+  const kv = connect(endpointsOf(cluster), { timeout: "2m" });
   const light = new LightClient(connect(endpointsOf(cluster)), Number(flags["rest-ms"]));
   return { scope, cluster, disks, kv, light, phases: new Phases(cluster, light) };
 }

@@ -51,7 +51,7 @@ class Groups {
       isAdding = false;
     };
     const workers = new CommittingWorkers(scene, model, { failingShare: 0.1, isDone });
-    await Promise.all([adding(scene.connect({ edition: 2027 })), workers.run()]);
+    await Promise.all([adding(scene.connect()), workers.run()]);
   }
 
   async #change(kv: Client): Promise<void> {
