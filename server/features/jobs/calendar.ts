@@ -26,15 +26,16 @@ export function withRanges(cron: string): string {
   return ranged.every((field, at) => field === fields[at]) ? cron : ranged.join(" ");
 }
 
-/** AWS has six fields with the year last, so its `?` for the day of the week is the month here. */
-export function cronWarning(cron: string): string | undefined {
+/** AWS has six fields with the year last, so its `?` for a day is the hour or the month here. */
+function checkQuestionMarks(cron: string): Failure | null {
   const fields = fieldsOf(cron);
-  if (fields.at(-2) !== "?") return undefined;
+  if (![...fields.slice(0, -3), fields.at(-2)].includes("?")) return null;
   const advice =
     fields.length === 6
       ? "six fields begin with the seconds, so leave out the last field if it is a year, as at AWS"
-      : "check the order of the fields, and write * for each month";
-  return `\`cron\` is ${shownValue(cron)}, which has ? as its month; ${advice}`;
+      : "check the order of the fields, and write * for each value";
+  const problem = `\`cron\` is ${shownValue(cron)}, which has ? in a field that is no day`;
+  return badRequest(`${problem}; ${advice}`, "cron");
 }
 
 /** As in Vixie cron, a list of hours is a list of fixed times, of which a change of summer time skips and repeats none. */
@@ -65,6 +66,8 @@ export function checkCron(cron: string, timeZone: string, nowMs: number): Failur
   }
   // croner reads a text with a colon as one date.
   if (cron.includes(":")) return invalidValue("cron", cron, cronForm);
+  const misplaced = checkQuestionMarks(cron);
+  if (misplaced !== null) return misplaced;
   try {
     if (occurrenceAfter({ cron, timeZone }, nowMs) !== null) return null;
     return badRequest(

@@ -20,7 +20,7 @@ import {
 import { counted } from "../../store/format/counted.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { renderKey, renderLine } from "../../store/format/terminal-text.ts";
-import { checkCron, cronWarning, type Timing } from "./calendar.ts";
+import { checkCron, type Timing } from "./calendar.ts";
 import { contentFlags, cursorField, nextCursor, ofQueue } from "./fields.ts";
 import { contentJson, contentProperties } from "./job-info.ts";
 import {
@@ -83,9 +83,6 @@ const nextAtMs = documented(
   "The wall time of the next occurrence. It has passed if no worker has asked since, or if the schedule waits for its last job.",
 );
 
-const droppedWarning =
-  "the times have changed, so the missed occurrences of the old times get no jobs";
-
 const aheadWarning = (nextMs: number): string =>
   `the occurrences before ${dateText(nextMs)} get no jobs, because the clocks have gone back; if they are right now, unschedule it and declare it again`;
 
@@ -120,7 +117,10 @@ export const putSchedule = operation({
       warning: v.optional(v.string()),
     }),
   ),
-  errors: { 413: "The value is too large." },
+  errors: {
+    409: "The times are new, and with `catchUp` the missed occurrences of the old times cannot get their jobs at once.",
+    413: "The value is too large.",
+  },
   async run(_, { queue, name, catchUp = false, overlap = true, ...fields }, call) {
     const timing = timingOf(fields, call.node.wallMs());
     if ("ok" in timing) return timing;
@@ -129,12 +129,7 @@ export const putSchedule = operation({
     const wanted = { name, timing, catchUp, overlap, job };
     const done = await changeSchedule(accessTo(queue, call), { name, wanted }, call.once);
     if (!done.ok) return done;
-    const warnings = [
-      cronWarning(fields.cron ?? ""),
-      catchUp && done.dropsDue && droppedWarning,
-      done.isAhead && aheadWarning(done.nextMs),
-    ];
-    const warning = warnings.filter(Boolean).join("; ") || undefined;
+    const warning = done.isAhead ? aheadWarning(done.nextMs) : undefined;
     return { ...done, nextAtMs: done.nextMs, warning };
   },
   command: {

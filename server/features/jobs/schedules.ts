@@ -98,6 +98,8 @@ const noSpaceMs = 10_000;
 const aheadMsMin = 2 * unreadableMs;
 /** Maximum number of tries of a change while other requests change the schedule too. */
 const roundsMax = 20;
+/** Maximum number of missed occurrences for which a declaration with new times adds jobs. */
+const owedMax = 100;
 const pageRowsMax = 100;
 
 function stateBytesOf(schedule: StoredSchedule, heldMs: number | undefined): Uint8Array {
@@ -234,8 +236,6 @@ function followingOf({ timing }: Schedule, afterMs: number): number | null {
 
 type Changed = Result<{
   readonly existed: boolean;
-  /** Whether other times have replaced occurrences that `catchUp` had yet to add. */
-  readonly dropsDue: boolean;
   /** Whether the schedule skips future occurrences, because it has moved while the clocks showed a later time. */
   readonly isAhead: boolean;
   readonly nextMs: number;
@@ -244,7 +244,8 @@ type Changed = Result<{
 
 /**
  * Stores a schedule, or deletes it if `wanted` is null. A declaration with the timing that is stored keeps the next occurrence,
- * so every process of a program may declare its schedules at its start.
+ * so every process of a program may declare its schedules at its start. With `catchUp`, new times take effect only after the
+ * missed occurrences of the old times have their jobs.
  */
 export async function changeSchedule(
   access: QueueAccess,
@@ -257,14 +258,14 @@ export async function changeSchedule(
     : node.replica.jobOptionsObstacle());
   if (obstacle !== null) return obstacle;
   const id = scheduleIdOf(name);
+  const paid = wanted?.catchUp === true ? await addOwedOccurrences(access, wanted) : null;
+  if (paid?.ok === false) return notApplied(paid);
   for (let round = 0; round < roundsMax; round++) {
-    const found = await findJob(access, id);
+    const found = await findSchedule(access, name);
     if (!found.ok) return notApplied(found);
-    const rows = found.job?.place === "queue" ? found.job : null;
-    const stored = rows && scheduleIn(rows.token, rows.state, rows.value);
+    const { rows, stored } = found;
     const { wallMs } = clocksOf(node);
     const nextMs = wanted === null ? 0 : nextMsOf(wanted, stored, wallMs);
-    const dropsDue = stored?.catchUp === true && stored.nextMs <= wallMs && nextMs > wallMs;
     const isAhead =
       wanted !== null && nextMs > (followingOf(wanted, wallMs + aheadMsMin) ?? nextMs);
     const key = jobValueKey(queue, id);
@@ -290,11 +291,55 @@ export async function changeSchedule(
     const done = await store.transact(change, scopedTo(`round ${round}`, once));
     if (!done.ok) return done;
     const existed = done.results.some((each) => each.op === "delete" && each.deleted === 1);
-    if (done.succeeded)
-      return { ok: true, existed, dropsDue, isAhead, nextMs, revision: done.revision };
+    if (done.succeeded) return { ok: true, existed, isAhead, nextMs, revision: done.revision };
   }
   return contended;
 }
+
+/** `rows` and `stored` are null if the schedule does not exist. */
+async function findSchedule(access: QueueAccess, name: string) {
+  const found = await findJob(access, scheduleIdOf(name));
+  if (!found.ok) return found;
+  const rows = found.job?.place === "queue" ? found.job : null;
+  return { ...found, rows, stored: rows && scheduleIn(rows.token, rows.state, rows.value) };
+}
+
+/**
+ * Adds the jobs that a schedule with `catchUp` owes, if the times of `wanted` would skip them. A program declares its schedules
+ * before it starts its workers, so it cannot wait for a worker to add them.
+ */
+async function addOwedOccurrences(access: QueueAccess, wanted: Schedule): Promise<Result<object>> {
+  const { wallMs } = clocksOf(access.node);
+  for (let triedMs: number | undefined; ;) {
+    const found = await findSchedule(access, wanted.name);
+    if (!found.ok) return found;
+    const { rows, stored } = found;
+    if (rows === null || stored?.catchUp !== true || stored.nextMs > wallMs) return { ok: true };
+    if (nextMsOf(wanted, stored, wallMs) === stored.nextMs) return { ok: true };
+    const isStuck = stored.nextMs === triedMs;
+    if (isStuck || (triedMs === undefined && owesTooMany(stored, wallMs))) return owing;
+    triedMs = stored.nextMs;
+    const added = await addOccurrence(access, rows.token);
+    if (!added.ok) return added;
+  }
+}
+
+function owesTooMany(stored: StoredSchedule, wallMs: number): boolean {
+  let dueMs: number | null = stored.nextMs;
+  for (let left = stored.overlap ? owedMax : 1; left > 0; left--) {
+    dueMs = followingOf(stored, dueMs);
+    if (dueMs === null || dueMs > wallMs) return false;
+  }
+  return true;
+}
+
+const owing: Failure = {
+  ok: false,
+  code: "conflict",
+  detail:
+    "the times are new, but missed occurrences of the old times still wait for their jobs; let a worker take them first, or drop them with `unschedule`",
+  outcome: "not_applied",
+};
 
 /** Whether nodes of version 1.1.0 would misread the schedule. */
 const needsTurns = ({ overlap, timing }: Pick<Schedule, "overlap" | "timing">): boolean =>

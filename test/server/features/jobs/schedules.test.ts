@@ -173,26 +173,56 @@ test("a schedule that wrong clocks have moved ahead gets a warning, whose advice
   }
 });
 
-test("a question mark as the month gets a warning", async () => {
+test("a question mark is only accepted as a day", async () => {
   const scene = sceneAt("2027-01-01T00:00Z");
-  assert.match(String(await warningOf(scene, { cron: "0 12 * * ? *" })), "? as its month");
-  for (const cron of ["0 12 * * ?", "0 0 12 ? * *"])
-    assert.is(await warningOf(scene, { cron }), undefined);
+  for (const cron of ["0 12 * * ? *", "0 12 ? * 2 *", "0 12 * ? *"]) {
+    const { status, json } = await scene.ask("PUT", "q/schedule?name=n", { value: "v", cron });
+    assert.equal([status, json["field"], scene.store.rows.size], [400, "cron", 0], cron);
+  }
+  for (const cron of ["0 12 * * ?", "0 12 ? * *", "0 0 12 ? * *", "0 0 12 * * ?"])
+    assert.is(await declare(scene, { cron }), "2027-01-01T12:00");
 });
 
-test("due occurrences stay if the times are only written in another way, and are otherwise dropped with a warning", async () => {
+test("new times keep the missed occurrences of a schedule with catchUp", async () => {
   const cron = "0 * * * *";
-  for (const [timing, count] of [
-    [{ cron, timeZone: "Etc/UTC" }, 3],
-    [{ every: "1h" }, 3],
-    [{ every: "1m" }, 0],
+  const missed = ["01", "02", "03"].map((hour) => `2027-01-01T${hour}:00`);
+  for (const [timing, next] of [
+    [{ cron, timeZone: "Etc/UTC" }, "01:00"],
+    [{ every: "1h" }, "01:00"],
+    [{ every: "1m" }, "03:21"],
   ] as const) {
     const scene = sceneAt("2027-01-01T00:20Z");
     await declare(scene, { cron, catchUp: true });
     scene.setWall("2027-01-01T03:20Z");
-    const warning = await warningOf(scene, { ...timing, catchUp: true });
-    assert.equal([(await occurrences(scene)).length, warning === undefined], [count, count > 0]);
+    assert.is(await declare(scene, { ...timing, catchUp: true }), `2027-01-01T${next}`);
+    assert.equal((await occurrences(scene)).sort(), missed);
   }
+});
+
+test("new times are rejected while missed occurrences cannot become jobs at once", async () => {
+  for (const [stored, count] of [
+    [{ every: "1m" }, 180],
+    [{ every: "1h", overlap: false }, 3],
+  ] as const) {
+    const scene = sceneAt("2027-01-01T00:20Z");
+    await declare(scene, { ...stored, catchUp: true });
+    scene.setWall("2027-01-01T03:20Z");
+    const before = [...scene.store.rows.values()];
+    const wanted = { value: "v", every: "1d", catchUp: true };
+    const { status, json } = await scene.ask("PUT", "q/schedule?name=n", wanted);
+    assert.equal([status, json["code"], json["outcome"]], [409, "conflict", "not_applied"]);
+    assert.equal([...scene.store.rows.values()], before);
+    assert.is((await occurrences(scene)).length, count);
+    assert.is(await declare(scene, wanted), "2027-01-02T00:00");
+  }
+});
+
+test("new times without catchUp drop the missed occurrences", async () => {
+  const scene = sceneAt("2027-01-01T00:20Z");
+  await declare(scene, { every: "1m", catchUp: true });
+  scene.setWall("2027-01-01T03:20Z");
+  assert.is(await declare(scene, { every: "1d" }), "2027-01-02T00:00");
+  assert.equal(await occurrences(scene), []);
 });
 
 test("wrong times are rejected by name", async () => {
