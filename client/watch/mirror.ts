@@ -13,7 +13,7 @@
  */
 
 import { bytesOfJson, Entry, type JsonEntry } from "../values/entry.ts";
-import { isPassing, KvError } from "../values/error.ts";
+import { isOutage, isPassing, KvError } from "../values/error.ts";
 import { inspectMethod, printed } from "../values/print.ts";
 import { follow } from "./line-stream.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
@@ -32,7 +32,8 @@ export interface MirrorOptions extends Selection, CallOptions {
   readonly bytesMax?: number;
   /**
    * Called with the reason if the mirror cannot follow the store at the moment. The mirror keeps trying, and
-   * readers see the last copy meanwhile. Default: the reason is not reported.
+   * readers see the last copy meanwhile. Without it, readers see the last copy only during an outage. After another
+   * error, such as `too_large`, reads throw that error until the mirror follows the store again.
    */
   readonly onError?: (error: KvError) => void;
 }
@@ -80,6 +81,8 @@ export class Mirror<E = Entry> {
   /** The watch cannot continue after the revision of the copy. */
   #isOutdated = true;
   #heardMs = performance.now();
+  /** The error that reads throw. It is no outage, so the copy could otherwise stay outdated for ever, unnoticed. */
+  #failure: KvError | null = null;
 
   private constructor(port: MirrorPort, options: MirrorOptions, view: MirrorView<E>) {
     const { signal } = options;
@@ -119,11 +122,11 @@ export class Mirror<E = Entry> {
 
   /** The number of keys. */
   get size(): number {
-    return this.#copy.size;
+    return this.#readable.size;
   }
 
   get(key: string): E | undefined {
-    return this.#copy.get(key);
+    return this.#readable.get(key);
   }
 
   has(key: string): boolean {
@@ -132,12 +135,12 @@ export class Mirror<E = Entry> {
 
   /** The keys in the order of a listing. Later changes do not affect the array. */
   keys(): readonly string[] {
-    return this.#copy.keys;
+    return this.#readable.keys;
   }
 
   /** Iterates over the entries of this moment, in the order of a listing. */
   *[Symbol.iterator](): IterableIterator<E> {
-    const copy = this.#copy;
+    const copy = this.#readable;
     const items = copy.keys.map((key) => copy.get(key) as E);
     yield* items;
   }
@@ -188,7 +191,8 @@ export class Mirror<E = Entry> {
   }
 
   [inspectMethod](_depth: unknown, options: unknown, inspect: unknown): string {
-    const { revision, size, ageMs } = this;
+    const { revision, ageMs } = this;
+    const { size } = this.#copy;
     return printed("Mirror", { revision, size, ageMs }, inspect, options);
   }
 
@@ -213,12 +217,19 @@ export class Mirror<E = Entry> {
           return;
         }
         if (isPassing(reason)) mostMs = outagePauseMsMax;
-        if (!isGap) callOwn(() => this.#options.onError?.(reason));
+        if (!isGap) this.#report(reason);
       }
       const pauseMs = Math.min(mostMs, pauseMsFirst * 2 ** Math.min(failures, 10));
       await pause(pauseMs * (0.5 + Math.random() / 2), this.#ended);
     }
     for (const { done } of this.#waiting) done(endedBy(this.#ended));
+  }
+
+  #report(error: KvError): void {
+    const { onError } = this.#options;
+    const isBusy = error.status === 429;
+    if (onError !== undefined) callOwn(() => onError(error));
+    else if (!isOutage(error) && !isBusy) this.#failure = error;
   }
 
   /** Ends only with an error. */
@@ -240,6 +251,7 @@ export class Mirror<E = Entry> {
       publish();
     };
     for await (const lines of this.#lines(place)) {
+      if (copy === this.#copy) this.#failure = null;
       for (const { change, reached = 0 } of lines) {
         const [first] = changes;
         // The rest of a revision was not sent, because the keys are not watched.
@@ -303,6 +315,11 @@ export class Mirror<E = Entry> {
 
   // ------------------------------------------------------------------ what readers see
 
+  get #readable(): MirrorCopy<E> {
+    if (this.#failure !== null) throw this.#failure;
+    return this.#copy;
+  }
+
   #newCopy(revision: number, pin: ClusterPin): MirrorCopy<E> {
     return new MirrorCopy(this.#view, this.#options.bytesMax ?? bytesMaxDefault, { revision, pin });
   }
@@ -318,6 +335,7 @@ export class Mirror<E = Entry> {
     this.#copy = copy;
     this.#isComplete = true;
     this.#isOutdated = false;
+    this.#failure = null;
     this.#tell(isFirst ? [] : copy.changesSince(older));
   }
 

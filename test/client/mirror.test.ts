@@ -1,9 +1,12 @@
 /** A mirror equals the store at its revision, whatever happens to the connection and the history. */
 
+import { inspect } from "node:util";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, type Client, type Entry, type KvError } from "../../client/client.ts";
 import type { Mirror, MirrorChange } from "../../client/client.ts";
+import { attempt } from "../../client/values/read-back.ts";
+import { until } from "../e2e/wait.ts";
 import { simulateTime } from "../fake-time.ts";
 import { Random } from "../raft/random.ts";
 import type { TestStore } from "../server/test-store.ts";
@@ -182,6 +185,49 @@ test("a mirror that would be too large is refused, and a full one keeps its last
     await waiting;
     assert.equal(mirror.keys(), ["b"], "it goes on as soon as there is room");
   }));
+
+test("without `onError`, the reads of a full mirror throw until there is room", () =>
+  withStore(async (kv) => {
+    await kv.put("a", "x".repeat(50));
+    const mirror = await kv.mirror({ bytesMax: 60 });
+    await kv.put("b", "y".repeat(50));
+    await until("a read throws", 5_000, () => attempt(() => mirror.size) === null);
+    const reads = [() => mirror.get("a"), () => mirror.has("a"), () => mirror.keys()];
+    for (const read of [...reads, () => mirror.size, () => [...mirror]])
+      assert.throws(read, /raise `bytesMax`/);
+    assert.match(inspect(mirror), "size: 1");
+    const changed = new Promise((resolve) => mirror.subscribe(() => resolve(mirror.keys())));
+    await kv.delete("a");
+    assert.equal(await changed, ["b"]);
+  }));
+
+test("reads throw after a rejected token until a node confirms the copy, but not in an outage", async () => {
+  using _time = simulateTime();
+  const answers = [
+    problem(503, "no_leader"),
+    problem(429, "too_many_watchers"),
+    problem(401, "unauthorized"),
+    problem(503, "no_leader"),
+    lines(progress(5)),
+  ];
+  const seen: unknown[] = [];
+  const { promise: done, resolve } = Promise.withResolvers<void>();
+  const { kv } = fakeClient(async ({ path }) => {
+    if (!path.startsWith("/v1/watch")) return new Response('{"rows":[],"revision":5}');
+    const mirror = await opening;
+    try {
+      seen.push(mirror.size);
+    } catch (error) {
+      seen.push((error as KvError).code);
+    }
+    if (answers.length === 0) resolve();
+    return answers.shift() ?? lines(progress(5));
+  });
+  const opening: Promise<Mirror> = kv.mirror();
+  await done;
+  kv.close();
+  assert.equal(seen, [0, 0, 0, "unauthorized", "unauthorized", 0]);
+});
 
 test("a first copy rejects like a listing, and close ends the waits", async () => {
   const { kv } = fakeClient(() => problem(400, "bad_request"));
