@@ -1,7 +1,6 @@
 /** One run of one method: its `self`, and the changes that it makes through it. Nothing outside of this run is changed. */
 
 import { checkOptions } from "../requests/option-checks.ts";
-import { warnOnce } from "../values/warning.ts";
 import { dropIfPromise, isAsyncFunction } from "./async-code.ts";
 import { callError } from "./call-error.ts";
 import { tombstone, type PendingCall } from "./call-rows.ts";
@@ -112,7 +111,7 @@ export class MethodRun {
 
   #self(state: string): Self<object> {
     const members = effectMembers((member) => {
-      if (this.#hasEnded) throw new Error(this.#lateUse(member));
+      this.#checkRunning(member);
       return this.#ownEffects();
     });
     return {
@@ -138,7 +137,7 @@ export class MethodRun {
     const prefix = `${stateKey}/`;
     return {
       get: (key) => {
-        this.#warnIfLate("rows");
+        this.#checkRunning("rows");
         const json = this.#valueOf(prefix + key);
         return json === null ? undefined : (parsedValue(prefix + key, json) as never);
       },
@@ -148,7 +147,7 @@ export class MethodRun {
         this.#rows.set(prefix + key, null);
       },
       list: <T>(options: RowsOptions = {}): [string, T][] => {
-        this.#warnIfLate("rows");
+        this.#checkRunning("rows");
         checkOptions("rows.list", options);
         const rows = { base: prefix, data: reads, changes: [...written, ...this.#rows] };
         return listRows(rows, options).map(([key, json]) => [
@@ -170,7 +169,7 @@ export class MethodRun {
   }
 
   #checkWrite(member: string, key: string): void {
-    this.#warnIfLate(member);
+    this.#checkRunning(member);
     if (key === this.#scope.key) {
       throw new Error("the state of an object is changed with `self.state`");
     }
@@ -179,14 +178,10 @@ export class MethodRun {
     throw callError("key_too_long", `${this.#label} writes an invalid key; ${form}`);
   }
 
-  /** A late use of `rows` or `also` does not throw. A released program may have one in a timer, where an error ends the node. */
-  #warnIfLate(member: string): void {
-    if (this.#hasEnded) warnOnce(this.#scope.warn, this.#lateUse(member));
-  }
-
-  #lateUse(member: string): string {
+  #checkRunning(member: string): void {
+    if (!this.#hasEnded) return;
     const detail = `\`self.${member}\` was used after ${this.#label} had returned`;
-    return `${detail}, so nothing is stored; use \`self\` only while its method runs`;
+    throw new Error(`${detail}, so nothing is stored; use \`self\` only while its method runs`);
   }
 }
 

@@ -260,9 +260,8 @@ test("a Buffer keeps its JSON form, and gives one warning wherever a method uses
 
 test("a member of `self` that is used after its method says so", () =>
   simulate(alone, async (lab) => {
-    const { run, warnings } = scriptOn(lab.kv);
+    const { run } = scriptOn(lab.kv);
     const late: (() => unknown)[] = [];
-    const lateRows: (() => unknown)[] = [];
     await run((self) => {
       const two = self.send(desk, "two");
       late.push(
@@ -275,15 +274,15 @@ test("a member of `self` that is used after its method says so", () =>
         () => self.expire(1),
         () => self.alarms.get("a"),
       );
-      lateRows.push(
+      late.push(
+        () => self.rows.get("a"),
+        () => self.rows.list(),
+        () => self.rows.delete("a"),
         () => self.rows.set("a", 1),
         () => self.also("a", 1),
       );
     });
     for (const use of late) assert.throws(use, /was used after desk.does had returned/);
-    for (const use of lateRows) use();
-    assert.is(warnings.length, 2);
-    assert.match(String(warnings[0]), "`self.rows` was used after desk.does had returned");
     assert.equal(await keysOn(lab.kv, ""), []);
   }));
 
