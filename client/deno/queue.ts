@@ -54,6 +54,7 @@ async function deliver(
   handler: (value: unknown) => unknown,
 ): Promise<void> {
   const { payload, keysIfUndelivered, pausesMs } = enqueuedIn(job.value);
+  let reason: unknown = "the listener has not ended its last try";
   // After the last try, its taker may have died.
   if (job.attempt <= pausesMs.length + 1) {
     try {
@@ -61,10 +62,12 @@ async function deliver(
       return;
     } catch (error) {
       console.error("Exception in queue handler", error);
+      reason = error;
     }
     const delay = pausesMs[job.attempt - 1];
     if (delay !== undefined) return job.giveBack({ delay });
   }
+  if (keysIfUndelivered.length === 0) return job.fail(reason);
   const stored = { value: payload, encoding: valueEncodings.v8 };
   // One write for each key, because all of them together may exceed the size of a write.
   for (const key of keysIfUndelivered) {

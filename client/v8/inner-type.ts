@@ -39,9 +39,10 @@ export function innerTypeOf(value: object): InnerType {
   if (isBuiltIn(name) || value instanceof Date || value instanceof RegExp) {
     throw new TypeError("a proxy of a built-in object cannot be stored; store the object itself");
   }
-  if (unwritable.test(name)) throw new TypeError(`a ${name} cannot be stored; store plain data`);
+  if (unwritable.test(name)) throw unstorable(name);
   if (value instanceof Error && (isNamed || Object.keys(value).length === 0)) return "Error";
-  if (isNamed && Object.keys(value).length === 0) warnOnce(name);
+  // Deno stores a `URL` or `Headers` as `{}`, which loses its content.
+  if (isNamed && Object.keys(value).length === 0) throw unstorable(name);
   return "Object";
 }
 
@@ -54,14 +55,8 @@ function hasType(value: object, type: BuiltIn): boolean {
   }
 }
 
-const warned = new Set<string>();
-
-/** Deno stores a `URL` or `Headers` as `{}` too, so an error would stop programs that run there. */
-function warnOnce(name: string): void {
-  if (warned.has(name)) return;
-  warned.add(name);
-  console.warn(`kv: a ${name} is stored as {}, because it has no properties; store plain data`);
-}
+const unstorable = (name: string): TypeError =>
+  new TypeError(`a ${name} cannot be stored; store plain data`);
 
 /** The name of the built-in class of a view, such as `Uint8Array` for a `Buffer`. */
 export const viewNameOf = (view: ArrayBufferView): string =>

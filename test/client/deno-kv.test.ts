@@ -8,6 +8,7 @@ import { connect } from "../../client/client.ts";
 import { enqueuedIn } from "../../client/deno/enqueued.ts";
 import { decodeV8 } from "../../client/v8/reader.ts";
 import { encodeV8 } from "../../client/v8/writer.ts";
+import { until } from "../e2e/wait.ts";
 import type { TestStore } from "../server/test-store.ts";
 import { withStore } from "./store.ts";
 
@@ -215,6 +216,26 @@ test("an undelivered value is stored as it was queued, whatever the handler has 
       throw new Error("this handler fails on purpose");
     });
     assert.equal((await events.read()).value?.[0].value, { tries: 0 });
+    db.close();
+    await listening;
+  }));
+
+test("an undelivered value without keys stays as a failed job, which can be retried", () =>
+  withEachEdition(async (kv) => {
+    const db = await openKv(library, kv);
+    const queue = kv.jobs("deno/");
+    await db.enqueue("a", { backoffSchedule: [0] });
+    const { promise: delivered, resolve } = Promise.withResolvers<unknown>();
+    let tries = 0;
+    const listening = db.listenQueue((value) => {
+      if (++tries <= 2) throw new Error("this handler fails on purpose");
+      resolve(value);
+    });
+    await until("the job has failed", 5_000, async () => (await queue.status()).failed === 1);
+    const [failed] = await Array.fromAsync(queue.list("failed"));
+    assert.match(String(failed?.error), "on purpose");
+    await queue.retryFailed();
+    assert.is(await delivered, "a");
     db.close();
     await listening;
   }));

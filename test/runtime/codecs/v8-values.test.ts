@@ -175,17 +175,14 @@ test("an object whose content V8 cannot reach is rejected", () => {
   for (const value of objects) assert.throws(() => encodeV8({ value }), /cannot be stored/);
 });
 
-test("a URL is written as V8 writes it, with one warning", () => {
-  const { warn } = console;
-  const warnings: unknown[] = [];
-  console.warn = (text) => void warnings.push(text);
-  try {
-    assertSame(copyOf([new URL("http://a/"), new URL("http://b/")]), [{}, {}]);
-  } finally {
-    console.warn = warn;
+test("an object that would be stored as {} is rejected, and a named object with properties is not", () => {
+  const hidden = [new URL("http://a/"), new Headers({ a: "b" }), new URLSearchParams("a=b")];
+  for (const value of hidden) assert.throws(() => encodeV8({ value }), /cannot be stored/);
+  class Point {
+    readonly x = 1;
+    readonly [Symbol.toStringTag] = "Point";
   }
-  assert.is(warnings.length, 1);
-  assert.match(String(warnings[0]), "a URL is stored as {}");
+  assertSame(copyOf([new Point(), {}]), [{ x: 1 }, {}]);
 });
 
 test("resizable buffers and views of 16-bit floats can be read and written", () => {
