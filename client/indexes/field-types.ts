@@ -60,7 +60,12 @@ type Equals<Fixed extends readonly unknown[]> = Fixed extends readonly []
   ? { readonly equals?: readonly [] | undefined }
   : { readonly equals: Readonly<Fixed> };
 
-/** `equals` has the values of the first fields, and `start` and `end` bound the next field. */
+/** The tuples of the first 0, 1, 2, … of the `Values`. */
+type Prefixes<Values extends readonly unknown[]> = Values extends readonly [...infer First, unknown]
+  ? Readonly<Values> | Prefixes<First>
+  : readonly [];
+
+/** `equals` has the values of the first fields, and `start` and `end` bound the next field. Without a bound, the number of values may vary. */
 export type IndexSelection<
   Values extends readonly unknown[],
   Fixed extends readonly unknown[] = [],
@@ -68,4 +73,4 @@ export type IndexSelection<
   ? { readonly equals?: readonly FieldValue[] | undefined } & Bounds<FieldValue>
   : Values extends readonly [infer Next, ...infer Rest]
     ? (Equals<Fixed> & Bounds<Next>) | IndexSelection<Rest, [...Fixed, Next]>
-    : Equals<Fixed> & Bounds<never>;
+    : { readonly equals?: Prefixes<Fixed> | undefined } & Bounds<never>;

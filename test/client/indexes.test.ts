@@ -298,6 +298,13 @@ export function checkTypes(kv: Client, objects: KindObjects<Player>): unknown {
   kv.objects("order")
     .index(["status"])
     .list({ equals: ["open"] });
+  const score = Date.now() > 0 ? 1 : undefined;
+  ranking.list({ equals: score === undefined ? ["red"] : ["red", score], limit: 1 });
+  void ranking.count({ equals: score === undefined ? undefined : ["red"] });
+  // @ts-expect-error a bound needs a fixed number of values
+  ranking.list({ equals: score === undefined ? ["red"] : ["red", score], start: 1 });
+  // @ts-expect-error a value is never undefined
+  ranking.list({ equals: ["red", score] });
   // @ts-expect-error no such field
   players.index(["address.town"]);
   // @ts-expect-error an array always counts as null
