@@ -129,6 +129,8 @@ export type {
   ClusterMembers,
   ClusterStatus,
   CompactionResult,
+  CreatedKeyspace,
+  KeyspaceOptions,
   MemberAddresses,
   MemberChangeOptions,
 } from "./cluster.ts";

@@ -1,4 +1,4 @@
-/** Status, members, leadership, history and backups of a cluster: what its operators need. */
+/** Status, members, keyspaces, leadership, history and backups of a cluster: what its operators need. */
 
 import type { RawRequest, Reply } from "./requests/call.ts";
 import { checkKeyspaceName } from "./keyspaces/keyspace-name.ts";
@@ -70,6 +70,28 @@ export interface MemberChangeOptions extends CallOptions {
   readonly revision?: number;
 }
 
+export interface KeyspaceOptions extends CallOptions {
+  /** The number of copies. Default: 3. */
+  readonly replicas?: 1 | 3 | 5;
+  /** The quota, as bytes or as a size such as `10GB`. Default: none. */
+  readonly maxBytes?: number | string;
+  /** The zones that may have replicas. Default: all. */
+  readonly zones?: readonly string[];
+  /** The number of shards. Default: 1. */
+  readonly shards?: number;
+  /** With several shards: the number of segments in a shard key. Default: 2. */
+  readonly shardDepth?: number;
+}
+
+/** The main fields of the response to `POST /v1/keyspaces`. The object has all fields that the node sends. */
+export interface CreatedKeyspace {
+  readonly name: string;
+  /** A keyspace that is deleted and created again has another id. */
+  readonly id: number;
+  /** `forming` if a shard has no leader yet. Calls to that shard wait for one. */
+  readonly state: string;
+}
+
 /** The methods of the client that this file uses. */
 interface AdminPort extends Pick<RequestPort, "request"> {
   readonly open: (request: RawRequest, options: CallOptions) => Promise<Response>;
@@ -137,6 +159,20 @@ export class ClusterAdmin {
     options: MemberChangeOptions = {},
   ): Promise<ClusterMembers> {
     return this.#change({ method: "PATCH", path: pathOf(id), json: { raft, http } }, options);
+  }
+
+  /** Creates a keyspace, for `kv.keyspace(name)`. Rejects with `conflict` if the name is in use. */
+  async createKeyspace(name: string, options: KeyspaceOptions = {}): Promise<CreatedKeyspace> {
+    const { replicas, maxBytes, zones, shards, shardDepth, signal } = checkOptions(
+      "cluster.createKeyspace",
+      options,
+    );
+    const call = jsonPost("/v1/keyspaces", { name, replicas, maxBytes, zones, shards, shardDepth });
+    const json = jsonOf(
+      await this.#port().request({ ...call, isExclusive: true }, withoutIdempotencyKey(signal)),
+    );
+    if (typeof json["id"] !== "number") throw notOfNode("unknown");
+    return json as unknown as CreatedKeyspace;
   }
 
   /** Resolves when the node with this id leads. */

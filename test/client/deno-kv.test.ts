@@ -221,7 +221,7 @@ test("an undelivered value is stored as it was queued, whatever the handler has 
   }));
 
 test("an undelivered value without keys stays as a failed job, which can be retried", () =>
-  withEachEdition(async (kv) => {
+  withStore(async (kv) => {
     const db = await openKv(library, kv);
     const queue = kv.jobs("deno/");
     await db.enqueue("a", { backoffSchedule: [0] });

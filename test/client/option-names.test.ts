@@ -65,6 +65,7 @@ const calls: Readonly<Record<string, (kv: Client, options: never) => unknown>> =
   "cluster.members": (kv, options) => kv.cluster.members(options),
   "cluster.remove": (kv, options) => kv.cluster.remove(3, options),
   "cluster.compact": (kv, options) => kv.cluster.compact(3, options),
+  "cluster.createKeyspace": (kv, options) => kv.cluster.createKeyspace("a", options),
   "cluster.backup": (kv, options) => kv.cluster.backup(options),
   "cluster.transferLeadership": (kv, options) => kv.cluster.transferLeadership(3, options),
   "jobs.add": (kv, options) => kv.jobs("q").add("v", options),

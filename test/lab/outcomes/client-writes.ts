@@ -260,7 +260,7 @@ const operating =
     let revision = 0;
     return {
       call: () => call(kv.cluster),
-      relay: async () => Response.json({ nodeId: 1, members: [], revision: ++revision }),
+      relay: async () => Response.json({ id: 1, nodeId: 1, members: [], revision: ++revision }),
       state: async () => revision,
     };
   };
@@ -274,6 +274,7 @@ const clusterWrites: WriteCases = {
   "cluster.replace": operating((cluster) => cluster.replace(2, addresses)),
   "cluster.setAddresses": operating((cluster) => cluster.setAddresses(2, addresses)),
   "cluster.transferLeadership": operating((cluster) => cluster.transferLeadership(2)),
+  "cluster.createKeyspace": operating((cluster) => cluster.createKeyspace("mail")),
   "cluster.compact": operating((cluster) => cluster.compact()),
 };
 

@@ -215,4 +215,17 @@ scenario(
   },
 );
 
+scenario(
+  "`createKeyspace` creates a keyspace with its settings, unless the name is in use",
+  async (scope) => {
+    const kv = connected(scope);
+    const settings = { replicas: 1, shards: 2, maxBytes: "10MB" } as const;
+    const { state } = await kv.cluster.createKeyspace("made", settings);
+    assert.equal([state, (await kv.keyspace("made").shards()).length], ["ready", 2]);
+    const other = await kvErrorOf(kv.cluster.createKeyspace("made", settings));
+    assert.equal([other.code, other.outcome], ["conflict", "not_applied"]);
+    assert.is((await kvErrorOf(kv.cluster.createKeyspace("no/name"))).field, "name");
+  },
+);
+
 test.run();
