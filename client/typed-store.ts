@@ -261,9 +261,8 @@ export class TypedStore<T> {
   }
 
   #watch(given: WatchSelection, options: CallOptions): AsyncGenerator<Change, void> {
-    const selection = optionsAtCall(given);
-    checkSelection(selection);
-    checkOptions("the selection of a typed watch", selection);
+    checkSelection(given);
+    const selection = optionsAtCall(checkOptions("the selection of a typed watch", given));
     const { since, prev, signal } = selection;
     const where =
       "key" in selection ? { key: this.#prefix + selection.key } : this.#within(selection);

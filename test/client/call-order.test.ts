@@ -242,9 +242,10 @@ test("reads use the keys and the selection of their call", () =>
     const keys = Array.from({ length: 130 }, (_, n) => `a/${n}`);
     const [{ revision } = { revision: 0 }] = await Promise.all(keys.map((key) => kv.put(key, "1")));
     const selection = { prefix: "a/", since: revision - 1 };
-    const [many, listing, changes] = [kv.getMany(keys), kv.keys(selection), kv.watch(selection)];
+    const range = { prefix: "a/" };
+    const [many, listing, changes] = [kv.getMany(keys), kv.keys(range), kv.watch(selection)];
     keys.fill("b");
-    selection.prefix = "b/";
+    range.prefix = selection.prefix = "b/";
     await kv.put("b/0", "1");
     assert.is((await many).at(-1)?.key, "a/129");
     assert.is((await listing.next()).value, "a/0");

@@ -82,29 +82,19 @@ test("an invalid date is rejected before anything is sent", async () => {
   assert.is(asked.length, 0);
 });
 
-test("beside `ttl` or `lease`, `expiresAt` is ignored with a warning, or rejected", async () => {
-  const warnings: string[] = [];
-  const both = { ttl: 5_000, expiresAt: "tomorrow" };
-  await withStore(
-    async (kv, store) => {
-      await kv.put("a", "", both);
-      assert.is((await kv.get("a"))?.ttlMs, 5_000);
-      const { id } = await kv.lease("1h");
-      await kv.put("b", "", { lease: id, expiresAt: dateMs });
-      assert.is(store.rows.get("b")?.lease, id);
-      const committed = kv
-        .txn()
-        .do({ op: "put", key: "a", value: "", ...both })
-        .commit();
-      assert.match((await kvErrorOf(committed)).message, "are both given");
-    },
-    { warn: (text) => warnings.push(text) },
-  );
-  assert.match(warnings.join(), /no effect beside `ttl`.*no effect beside `lease`/);
-  const { kv } = fakeClient(() => problem(403, "forbidden"));
-  const { field, outcome } = await kvErrorOf(kv.put("a", "", both));
-  assert.equal([field, outcome], ["expiresAt", "not_applied"]);
-});
+test("beside `ttl` or `lease`, `expiresAt` is rejected", () =>
+  withStore(async (kv, store) => {
+    for (const other of [{ ttl: 5_000 }, { lease: 7 }]) {
+      const both = { ...other, expiresAt: dateMs };
+      const txn = kv.txn().do({ op: "put", key: "a", value: "", ...both });
+      for (const write of [() => kv.put("a", "", both), () => txn.commit()]) {
+        const { field, outcome } = await kvErrorOf(write());
+        assert.match(field ?? "", "expiresAt");
+        assert.is(outcome, "not_applied");
+      }
+    }
+    assert.is(store.rows.size, 0);
+  }));
 
 test("a write of Deno KV with an invalid `expiry` is rejected", () =>
   withStore(async (kv) => {

@@ -221,9 +221,8 @@ test("`deleteMatches` rejects unset parts, a query of all keys, and objects", as
   assert.equal(asked, []);
 });
 
-test("`deleteRange` names `deleteMatches`, and other calls still ignore the options of an index", async () => {
-  const { kv } = fakeClient(() => problem(403, "forbidden"), { warn: () => {} });
-  const exact = fakeClient(() => problem(403, "forbidden")).kv;
+test("`deleteRange` names `deleteMatches` if it gets the query of an index", async () => {
+  const { kv } = fakeClient(() => problem(403, "forbidden"));
   const range = { prefix: "a" };
   for (const query of [{ equals: ["a"] }, { startsWith: "a" }]) {
     for (const call of [
@@ -231,21 +230,13 @@ test("`deleteRange` names `deleteMatches`, and other calls still ignore the opti
       () => kv.deleteRange(range, query as never),
       () => playersOf(kv).deleteRange({ ...range, ...query }),
       async () =>
-        exact
+        kv
           .txn()
           .do({ op: "deleteRange", ...range, ...query })
           .commit(),
     ])
       assert.match((await kvErrorOf(call())).message, "deleteMatches");
   }
-  const shared = { signal: new AbortController().signal, once: true, startsWith: "a" };
-  for (const call of [
-    () => kv.deleteRange({ ...range, once: true } as never),
-    () => kv.count({ ...range, ...shared }),
-    () => kv.objects("order").delete("1", shared),
-    () => kv.series.delete({ ...range, ...shared }, shared),
-  ])
-    assert.is((await kvErrorOf(call())).code, "forbidden");
 });
 
 /** Each query finds another row. A `get` finds its key at the revision `found`. */

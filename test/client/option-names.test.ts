@@ -167,7 +167,7 @@ test("the error about an option of Redis or BullMQ names the right option", asyn
     ["keys", { limit: 2, offset: 2 }, "use `after` with the last key"],
     ["jobs.add", { jobId: 7 }, "use `id`"],
     ["jobs.add", { to: "ada", id: 7 }, "the data of a job belongs in the first argument"],
-    ["get", { EX: 60 }, "`EX`; its options"],
+    ["get", { EX: 60 }, "`EX` in get; its options"],
   ] as const) {
     const { errorWith } = caller(calls[method] ?? ((kv, given) => kv.keys(given).next()));
     assert.match((await errorWith(options)).message, advice);

@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { text, type Client, type ListOptions } from "../../client/client.ts";
+import { selectingNames } from "../../client/requests/option-names.ts";
 import { RemoteStore } from "../../cmd/remote/remote-store.ts";
 import { simulate } from "../../lab/simulate.ts";
 import { LineExecutor } from "../../repl/line-executor.ts";
@@ -49,14 +50,16 @@ async function assertDeletesListed(
 }
 
 for (const layout of [{}, { keyspace: { shards: 2 } }]) {
-  test(`deleteRange obeys the options of list in both arguments: ${JSON.stringify(layout)}`, () =>
+  test(`deleteRange obeys or rejects each option of list in its selection: ${JSON.stringify(layout)}`, () =>
     simulate({ ...one, ...layout }, async ({ kv }) => {
       for (const store of [kv, kv.typed(text, "t")]) {
         for (const sample of Object.values(samples).flat()) {
           const options = { prefix, ...sample };
-          await assertDeletesListed(store, options, [options]);
-          await assertDeletesListed(store, options, [{ prefix }, sample]);
-          await assertDeletesListed(store, options, [options, options]);
+          const unused = Object.keys(sample).find(
+            (name) => !selectingNames.includes(name as never),
+          );
+          if (unused === undefined) await assertDeletesListed(store, options, [options]);
+          else assert.is((await kvErrorOf(store.deleteRange(options))).field, unused);
           await assertDeletesListed(store, options, [Object.create(options) as ListOptions]);
         }
         for (const limit of [0, 2, 20_000, Infinity]) {
@@ -107,13 +110,10 @@ test("a deletion that cannot obey an option deletes nothing", () =>
     assert.equal(await allOf(kv.keys()), stored);
   }));
 
-test("options that a program shares with other calls hold no deletion back", () =>
+test("options that are not set hold no deletion back", () =>
   simulate(one, async ({ kv }) => {
-    const wider = { prefix: "l", wait: "1s", after: 7, limit: 100 };
-    await assertDeletesListed(kv, { prefix }, [{ prefix }, wider]);
     const unset = { prefix, limit: null, delimiter: undefined, reverse: true };
     await assertDeletesListed(kv, { prefix }, [unset, { idempotencyKey: "a" }]);
-    await kv.objects("log").delete("2", { limit: 5, after: "1" } as never);
   }));
 
 test("transactions, HTTP and commands obey `limit`, and reject the other options of list", () =>
@@ -194,7 +194,7 @@ test("a deletion of a range rejects the query of an index, in each argument", ()
     const deletions = [kv, kv.typed(text) as unknown as Client].flatMap((store) => [
       (query: object) => store.deleteRange(Object.assign(query, { end: "zz" })),
       (query: object) => store.deleteRange({ prefix }, Object.assign(query, { signal })),
-      (query: object) =>
+      async (query: object) =>
         store
           .txn()
           .do(Object.assign(query, { op: "deleteRange", prefix } as const))
@@ -220,19 +220,10 @@ test("a deletion of a range rejects the query of an index, in each argument", ()
 
 test("a deletion continues if a name of an index does not narrow it", () =>
   simulate(one, async ({ kv }) => {
-    const { signal } = new AbortController();
-    for (const more of [
-      { equals: undefined, cursor: null, flat: false },
-      { equals() {} },
-      { onError() {} },
-    ])
-      await kv.deleteRange({ prefix, ...more });
-    const query = { signal, equals: ["closed"], limit: 5 };
-    await kv.delete("a", query);
-    await kv.objects("log").delete("2", query);
-    await kv.series.delete("a", query);
-    const shared = { signal, prefix };
-    await kv.series.delete(shared, shared);
+    for (const inherited of [{ cursor: null, flat: false }, { cursor: "" }, { equals() {} }]) {
+      const selection = { prefix, startsWith: undefined };
+      await assertDeletesListed(kv, { prefix }, [Object.setPrototypeOf(selection, inherited)]);
+    }
   }));
 
 test.run();

@@ -69,14 +69,6 @@ for (const [what, field, write] of writes) {
   });
 }
 
-test("options of other methods are ignored, so that one object can serve several calls", async () => {
-  const { kv, asked } = fakeClient(() => written(1));
-  const options = { ttl: "1s", limit: 5, mine: true };
-  await kv.put("k", "x", options);
-  await kv.delete("k", wrong(options));
-  assert.is(asked.length, 2);
-});
-
 test("an update that returns no value changes nothing", async () => {
   const { kv, asked } = fakeClient(() => new Response('{"rows":[],"revision":1}'));
   const failed = await kvErrorOf(kv.update("k", () => wrong(5)));

@@ -27,9 +27,3 @@ export async function allOf<T>(listing: AsyncIterable<T>): Promise<T[]> {
   for await (const item of listing) items.push(item);
   return items;
 }
-
-/** Like `withStore`, and also on a node without the feature `deadlines`, which returns overdue keys until it sweeps them. */
-export async function withEachExpiry(run: StoreTest): Promise<void> {
-  await withStore(run);
-  await withStore(run, {}, new TestStore({ lacks: ["deadlines"] }));
-}

@@ -8,7 +8,7 @@ import { sessionStore } from "../../client/adapters/express-session.ts";
 import { rateLimiter } from "../../client/adapters/rate-limiter-flexible.ts";
 import { limits, session, type Consumption, type Session } from "./libraries.ts";
 import { livesMsIn, withSteppedTime } from "./originals/stepped-time.ts";
-import { withStore, withEachExpiry } from "./store.ts";
+import { withStore } from "./store.ts";
 
 /** Counts the visits of a browser in its session. `/out` ends the session. */
 async function withShop(
@@ -139,7 +139,7 @@ const outcomeOf = (promise: Promise<Consumption>): Promise<Consumption> =>
   promise.catch((reason: unknown) => reason as Consumption);
 
 test("rate-limiter-flexible shares its limits, and a new duration begins on time", () =>
-  withEachExpiry(async (kv, store) => {
+  withStore(async (kv, store) => {
     const make = () => rateLimiter(limits, kv, { points: 2, duration: 10 });
     const [one, other] = [make(), make()];
     const first = await one.consume("ada");

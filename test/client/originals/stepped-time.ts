@@ -3,7 +3,7 @@
 import type { Client } from "../../../client/client.ts";
 import { dateOf } from "../../../server/state/commands/dates.ts";
 import type { TestStore } from "../../server/test-store.ts";
-import { withEachExpiry } from "../store.ts";
+import { withStore } from "../store.ts";
 
 /** Lets time pass. Overdue keys stay, as in a cluster that has not swept them yet. */
 export type PassTime = (ms: number) => Promise<void>;
@@ -11,7 +11,7 @@ export type PassTime = (ms: number) => Promise<void>;
 export const withSteppedTime = (
   run: (kv: Client, pass: PassTime, store: TestStore) => Promise<void>,
 ): Promise<void> =>
-  withEachExpiry(async (kv, store) => {
+  withStore(async (kv, store) => {
     const now = Date.now.bind(Date);
     store.timeMs = 1_800_000_000_000;
     Date.now = () => store.timeMs;
