@@ -60,7 +60,7 @@ import type { Integer } from "./values/integer.ts";
 import { indexPorts } from "./indexes/field-index.ts";
 import { JobBatches, type JobBatchPort } from "./jobs/job-batches.ts";
 import { JobCodecs } from "./jobs/job-codecs.ts";
-import { JobSupport } from "./jobs/job-support.ts";
+import { BatchSupport } from "./requests/batch-support.ts";
 import { Jobs, type TypedJobs } from "./jobs/jobs.ts";
 import type { Lease } from "./locks/lease.ts";
 import { leaderIn, Leadership, Lock, lockPath } from "./locks/lock.ts";
@@ -657,7 +657,7 @@ export class Client {
       timeoutMs: this.#timeoutMs,
       isInProcess: this.#connections.isInProcess,
       workers: this.#connections.workers,
-      support: new JobSupport(),
+      support: new BatchSupport(),
       isolation: this.#connections.isolation,
       sharesRequests,
       batch: (call) => this.#locks.enter({ ...call, isBatch: true }),

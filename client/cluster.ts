@@ -38,7 +38,7 @@ export interface ClusterStatus {
   readonly appliedIndex: number;
   readonly members: readonly ClusterMember[];
   readonly version: string;
-  /** The commit that the node was built from. Null if it is unknown. Versions before 1.0.0 do not send it. */
+  /** The commit that the node was built from. Null if it is unknown. */
   readonly gitCommit?: string | null;
   /** The release to whose features and formats `--features-of` holds the node. Absent without a hold. */
   readonly featuresOf?: string;

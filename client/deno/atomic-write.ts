@@ -89,7 +89,6 @@ export function failedChecksIn(answer: Uint8Array): readonly number[] | null {
   if (status === 1) return null;
   if (status === 2) return failed;
   if (status !== 5) throw new TypeError(`the status of the write is ${status}`);
-  // An older node sends no reason.
   const [detail] = bytesIn(answer, 1000).map((bytes) => textOf(bytes));
   throw new TypeError(detail ?? "the disk is full, or the data is above its quota");
 }

@@ -2,8 +2,8 @@
 
 import { roomForItems } from "../keys/batch.ts";
 import { CallQueue } from "../keys/call-queue.ts";
-import { CallsSupport } from "../keys/calls-support.ts";
 import { sharedBytesMax } from "../keys/shared-write.ts";
+import { BatchSupport } from "../requests/batch-support.ts";
 import type { RawRequest, Reply } from "../requests/call.ts";
 import { notOfNode } from "../requests/reply.ts";
 import { KvError } from "../values/error.ts";
@@ -23,13 +23,14 @@ export interface WriteLanesPort {
 
 export class WriteLanes {
   readonly #request: WriteLanesPort["request"];
-  readonly #support: CallsSupport;
+  readonly #path: string;
+  readonly #support = new BatchSupport();
   readonly #queue: CallQueue<Uint8Array, Uint8Array>;
 
   constructor({ path, timeoutMs, request, alone }: WriteLanesPort) {
-    const support = new CallsSupport(path, new Uint8Array());
+    const support = this.#support;
     this.#request = request;
-    this.#support = support;
+    this.#path = path;
     this.#queue = new CallQueue({
       isWrite: true,
       timeoutMs,
@@ -38,12 +39,6 @@ export class WriteLanes {
         return (write, isBehind) =>
           !(isBehind && support.isRefused) && fits(fieldHeadBytes + write.length);
       },
-      prepare: () =>
-        support.isConfirmed || support.isRefused
-          ? null
-          : support.confirm(({ body = "" }) =>
-              request({ method: "POST", path, body, readsOnly: true }),
-            ),
       together: (writes) => this.#send(writes),
       alone,
     });
@@ -60,11 +55,11 @@ export class WriteLanes {
 
   async #send(writes: readonly Uint8Array[]): Promise<Uint8Array[] | null> {
     const support = this.#support;
-    if (!support.isConfirmed) return null;
+    if (support.isRefused) return null;
     const body = messageOf(writes.map((write) => field(1, write)));
     let reply: Reply;
     try {
-      reply = await this.#request({ method: "POST", path: support.path, body });
+      reply = await this.#request({ method: "POST", path: this.#path, body });
     } catch (error) {
       // This client makes no idempotency keys.
       if (KvError.is(error, "bad_request") && error.field === "idempotency-key") support.refused();

@@ -24,7 +24,6 @@ import {
 } from "../keys/listing.ts";
 import { plainView } from "../keys/transaction.ts";
 import { abortedBy } from "../requests/limit.ts";
-import { explainMissingIndexes } from "../requests/older-nodes.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { optionsAtCall, type CallOptions, type RecencyOptions } from "../requests/options.ts";
 import type { RequestPort } from "../requests/port.ts";
@@ -177,7 +176,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     const path = `/v1/indexes${queryText(definitionParameters(this.#definition), "not_applied")}`;
     // It gets an idempotency key. Otherwise a late duplicate of a drop could delete an index that was created again.
     const sent = this.#port.request({ method, path }, signal === undefined ? {} : { signal });
-    return jsonOf(await sent.catch(explainMissingIndexes));
+    return jsonOf(await sent);
   }
 
   /** Resolves to undefined if the index does not exist, or if the token may not read its whole prefix. */
@@ -185,7 +184,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     checkOptions("index.status", options);
     const { prefix, fields, flat } = this.#definition;
     const path = `/v1/indexes${queryText({ prefix })}`;
-    const reply = await this.#port.read({ path }, options).catch(explainMissingIndexes);
+    const reply = await this.#port.read({ path }, options);
     const { indexes } = jsonOf(reply);
     if (!Array.isArray(indexes)) throw notOfNode();
     const same = (indexes as IndexStatus[]).filter(
@@ -218,7 +217,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     const page = { ...this.#pageOptions(given), limit: 1 };
     const ask = (read: RecencyOptions) =>
       this.#port.keys.list({ ...page, ...callOf(read) }, source);
-    const row = await firstLiveRow(this.#port, ask, recencyOf(given)).catch(explainMissingIndexes);
+    const row = await firstLiveRow(this.#port, ask, recencyOf(given));
     return row && ((await this.#view(entryOfJson(row), call)) ?? undefined);
   }
 
@@ -226,7 +225,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
   async count(query?: IndexSelection<Values> & RecencyOptions): Promise<number> {
     const given: GivenQuery = checkOptions("index.count", query ?? {});
     const counted = this.#port.keys.count(this.#keyRead(given), this.#source(given));
-    return counted.catch(explainMissingIndexes);
+    return counted;
   }
 
   /**
@@ -248,7 +247,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
       checkDeletedQuery(given);
       const pages = this.#pages(given, { keysOnly: true, once: false });
       const txn = () => this.#port.keys.txn(plainView);
-      return deletePages(pages, { txn, effect, call: callOf(given) }).catch(explainMissingIndexes);
+      return deletePages(pages, { txn, effect, call: callOf(given) });
     });
   }
 
@@ -293,7 +292,7 @@ function indexListing<Item>(
   const oldest = new OldestRevisions();
   async function* items(): AsyncGenerator<Item, void> {
     for (;;) {
-      const page = await pages.next().catch(explainMissingIndexes);
+      const page = await pages.next();
       if (page.done === true) break;
       cursor = page.value.cursor;
       oldest.add(page.value);

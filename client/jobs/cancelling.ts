@@ -12,7 +12,6 @@ export interface JobCancelOptions extends CallOptions {
 }
 
 export function cancelJob(requests: QueueRequests<JobCancelOptions>, id: string): Promise<boolean> {
-  // Nodes before 1.2.0 reject these parameters even if they are false.
   const flag = (name: "running" | "finished"): string | undefined => {
     const given: unknown = requests.options[name] ?? false;
     if (typeof given === "boolean") return given ? "true" : undefined;

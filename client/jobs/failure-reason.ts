@@ -1,8 +1,6 @@
 /** The texts that the nodes keep as the reason why an attempt has failed. */
 
 import { bytesOf, textOf } from "../values/bytes.ts";
-import { CallEffect } from "../values/call-effect.ts";
-import { KvError } from "../values/error.ts";
 import { attempt } from "../values/read-back.ts";
 
 /** The nodes keep at most 1 KiB, and each UTF-16 code unit needs at least one byte. */
@@ -74,17 +72,4 @@ function causesOf(thrown: unknown): unknown[] {
       if (inner !== undefined && inner !== null && found.size <= causesMax) found.add(inner);
   }
   return [...found].slice(1);
-}
-
-/** Sends a body with a reason. Nodes before 1.2.0 reject `errorDetail`, so they get the body without that field. */
-export async function sendReason<T>(send: (body: object) => Promise<T>, body: object): Promise<T> {
-  const effect = new CallEffect();
-  try {
-    return await effect.of(send(body));
-  } catch (error) {
-    if (!KvError.is(error, "bad_request") || error.field !== "errorDetail") throw error;
-  }
-  return send({ ...body, errorDetail: undefined }).catch((error: unknown) => {
-    throw effect.errorFor(error);
-  });
 }

@@ -119,9 +119,6 @@ export async function returnedToken(
     );
     return typeof token === "string" ? token : null;
   } catch (error) {
-    // Nodes of older versions know no suspects.
-    if (job.isSuspect === true && KvError.is(error, "bad_request"))
-      return returnedToken(port, { ...job, isSuspect: false }, terms);
     if (!KvError.is(error, "conflict")) return undefined;
     if (job.attemptsLeft === 0 && !body.tried && hasAged(job))
       await restoreFailed(port, job, job.id ?? idInToken(job.token));

@@ -6,8 +6,8 @@
  *   finish      `POST QUEUE/next`, which also takes the next job for each free place of a worker
  *   give back   `POST QUEUE/back`, for jobs that a stopped worker has not begun
  *
- * Every batch has an idempotency key, so it counts once however often it is sent. If the nodes are older, or reject a batch
- * because of one of its jobs, each call gets the request for a single job.
+ * Every batch has an idempotency key, so it counts once however often it is sent. If a proxy rejects batches, or the nodes reject a
+ * batch because of one of its jobs, each call gets the request for a single job.
  */
 
 import { CallQueue, type QueueLoad, type Sender, type SharedResult } from "../keys/call-queue.ts";
@@ -20,6 +20,7 @@ import {
   addCall,
   addedJobIn,
   addedJobsIn,
+  exchangedJobsMax,
   jobsBody,
   jobsPerRequestMax,
   oneEach,
@@ -153,7 +154,7 @@ export class JobBatches {
     const together = (calls: readonly Finishing[]) =>
       this.#unlessRejected(this.#finishAll({ path, ttlMs }, calls));
     const senderOf = (): JobSender<Finishing, boolean> => ({
-      newRequest: () => roomForFinishes(this.#port.support.exchangeMax),
+      newRequest: roomForFinishes,
       isWorthMore,
       together,
       alone: async (call) => {
@@ -255,10 +256,11 @@ function roomOf<T>(jobsOf: (call: T) => number): (call: T) => boolean {
 }
 
 /** The body has the tokens, and a header may ask for further jobs (`next-request.ts`). */
-function roomForFinishes(exchangeMax: number): (call: Finishing) => boolean {
+function roomForFinishes(): (call: Finishing) => boolean {
   const fitsBody = roomOf<Finishing>(() => 1);
   let count = 0;
-  return (call) => fitsBody(call) && (count += call.place === undefined ? 1 : 2) <= exchangeMax;
+  return (call) =>
+    fitsBody(call) && (count += call.place === undefined ? 1 : 2) <= exchangedJobsMax;
 }
 
 /**

@@ -19,7 +19,7 @@ import { CallEffect } from "../values/call-effect.ts";
 import { isOutage, KvError, type KvErrorFields } from "../values/error.ts";
 import { elapsedMs, thisMoment, type Moment } from "../values/time.ts";
 import { AttemptCount } from "./attempt-count.ts";
-import { reasonOf, sendReason } from "./failure-reason.ts";
+import { reasonOf } from "./failure-reason.ts";
 import type { HeldJob, JobPort } from "./job-port.ts";
 import { JobToken, type JobStep } from "./job-token.ts";
 import { outlastOutages, type Patience } from "./outages.ts";
@@ -65,24 +65,9 @@ export function explainLoss(error: unknown, keyspace: string, ofCommit = keyspac
   throw new KvError("conflict", detail, fields);
 }
 
-/** The step that gives a job back. `reasons` has the fields that nodes before 1.1.0 reject, so these nodes get only `terms`. */
-export function givingBack(hold: JobHold, terms: object, reasons?: object): JobStep {
-  const { port, held } = hold;
-  return hold.counting(async (token) => {
-    const effect = new CallEffect();
-    const send = (body: object) =>
-      effect.of(port.write(jsonPost(`${held.path}/${token}/back`, body)));
-    try {
-      return await sendReason(send, { ...terms, ...reasons });
-    } catch (error) {
-      if (reasons === undefined || !KvError.is(error, "bad_request")) throw error;
-    }
-    // A newer node may have executed the first request before an older node rejected its retry.
-    return send(terms).catch((error: unknown) => {
-      throw effect.errorFor(error);
-    });
-  });
-}
+/** The step that gives a job back. */
+export const givingBack = (hold: JobHold, terms: object): JobStep =>
+  hold.counting((token) => hold.port.write(jsonPost(`${hold.held.path}/${token}/back`, terms)));
 
 export class JobHold {
   readonly port: JobPort;
@@ -264,7 +249,7 @@ export class JobHold {
   /** The step that gives the job back after an ending without a response. A last attempt keeps its lease, because that ending may still arrive. */
   get returning(): JobStep {
     if (this.attempts.left === 0) return () => settled;
-    return givingBack(this, {}, reasonOf(unknownEndText));
+    return givingBack(this, reasonOf(unknownEndText));
   }
 
   /** Stops the renewals, and sends nothing. */

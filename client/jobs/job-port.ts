@@ -7,7 +7,7 @@ import type { LocalWorkers } from "../requests/local-workers.ts";
 import type { WaitPart } from "../requests/long-wait.ts";
 import type { RequestPort } from "../requests/port.ts";
 import type { Moment } from "../values/time.ts";
-import type { JobSupport } from "./job-support.ts";
+import type { BatchSupport } from "../requests/batch-support.ts";
 
 export type JobWriteCall = Pick<Call, "method" | "path" | "headers" | "body">;
 
@@ -42,7 +42,7 @@ export interface JobPort {
   readonly isInProcess?: boolean;
   /** Set if the node runs in this process. */
   readonly workers?: LocalWorkers | undefined;
-  readonly support: JobSupport;
+  readonly support: BatchSupport;
   readonly isolation: JobIsolation;
   readonly warn: (message: string) => void;
   readonly closing: AbortSignal;

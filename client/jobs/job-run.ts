@@ -267,7 +267,7 @@ export class JobRun {
     const hold = this.#hold;
     const reason = reasonOf(`${what}: ${message}`);
     // If this fails too, the job returns after its lease, which `onLost` has reported.
-    await this.#end(givingBack(hold, { delay: `${hold.held.ttlMs}ms` }, reason)).catch(() => {});
+    await this.#end(givingBack(hold, { delay: `${hold.held.ttlMs}ms`, ...reason })).catch(() => {});
   }
 
   /** Whether the handler has only obeyed `job.signal` of a cancelled job. */
@@ -285,7 +285,7 @@ export class JobRun {
   }
 
   async #giveBack(reason: unknown, terms: { readonly retry?: false } = {}): Promise<void> {
-    const send = givingBack(this.#hold, {}, { ...reasonOf(reason), ...terms });
+    const send = givingBack(this.#hold, { ...reasonOf(reason), ...terms });
     try {
       this.#hold.checkPatience(this.#patience);
       // A call of the handler may still be in flight, so the step is chosen in its turn.

@@ -6,14 +6,13 @@ import {
   type CommitVerdict,
   type PreparableCommit,
 } from "../keys/transaction.ts";
-import { explainOlderNodes } from "../requests/older-nodes.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import type { CallOptions } from "../requests/options.ts";
-import { jsonPost, pauseJson } from "../requests/request-parts.ts";
+import { pauseJson } from "../requests/request-parts.ts";
 import { strictTextOf, textOf } from "../values/bytes.ts";
 import { badArgument, decoded } from "../values/error.ts";
 import type { Duration } from "../values/time.ts";
-import { reasonOf, sendReason } from "./failure-reason.ts";
+import { reasonOf } from "./failure-reason.ts";
 import type { JobCodecs } from "./job-codecs.ts";
 import { explainLoss, givingBack, type JobHold } from "./job-hold.ts";
 import { idInToken, queueOfPath, type JobOccurrence } from "./job-port.ts";
@@ -81,7 +80,7 @@ export class Job<T = Uint8Array, R = unknown> {
     return id ?? idInToken(token);
   }
 
-  /** The number of attempts after this one: 0 in the last attempt. Undefined if there is no limit, and with nodes before 1.1.0. */
+  /** The number of attempts after this one: 0 in the last attempt. Undefined if there is no limit. */
   get attemptsLeft(): number | undefined {
     return this.#hold.attempts.left;
   }
@@ -182,19 +181,13 @@ export class Job<T = Uint8Array, R = unknown> {
     const body = {
       ...(delay !== undefined && { delay: pauseJson(delay, "delay") }),
       ...(tried === false && { tried }),
+      ...(error !== undefined && reasonOf(error)),
     };
-    const reasons = error === undefined ? undefined : reasonOf(error);
-    return this.#hold.end(givingBack(this.#hold, body, reasons));
+    return this.#hold.end(givingBack(this.#hold, body));
   }
 
   /** Makes the job fail now, without its other attempts. `reason` is a text or an error. The nodes keep its first 1 KiB. */
   async fail(reason: unknown = "the worker has called `fail`"): Promise<void> {
-    const { port, held } = this.#hold;
-    const body = { ...reasonOf(reason), retry: false };
-    const send: JobStep = (token) =>
-      sendReason((sent) => port.write(jsonPost(`${held.path}/${token}/back`, sent)), body).catch(
-        explainOlderNodes("job.fail"),
-      );
-    await this.#hold.tryToEnd(this.#hold.counting(send));
+    await this.#hold.tryToEnd(givingBack(this.#hold, { ...reasonOf(reason), retry: false }));
   }
 }

@@ -33,7 +33,6 @@ import { isError } from "../wire/realms.ts";
 import { operationOfJob, type Transaction } from "../keys/transaction.ts";
 import { jobIdText, newJobJson } from "../requests/new-job.ts";
 import type { AddOptions, GroupOptions, JobId, NewJobJson } from "../requests/new-job.ts";
-import { withOlderNodes } from "../requests/older-nodes.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import type { CheckedMethod } from "../requests/option-names.ts";
 import type { CallOptions } from "../requests/options.ts";
@@ -183,20 +182,8 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
     return { job, signal: options.signal ?? undefined };
   }
 
-  async #add(job: NewJobJson, signal?: AbortSignal): ReturnType<JobBatches["add"]> {
-    const body = JSON.stringify(job);
-    try {
-      return await this.#batches.add(this.#path, body, signal);
-    } catch (error) {
-      const isRefused = KvError.is(error, "bad_request") && error.field === "retry";
-      if (!isRefused || error.outcome === "unknown" || job.retry?.includes(0) !== true)
-        throw KvError.is(error, "bad_request")
-          ? withOlderNodes(error, `the option \`${error.field}\``)
-          : error;
-      // Nodes of older versions refuse a pause of zero.
-      const retry = job.retry.map((each) => each || "1ms");
-      return this.#add({ ...(JSON.parse(body) as NewJobJson), retry }, signal);
-    }
+  #add(job: NewJobJson, signal?: AbortSignal): ReturnType<JobBatches["add"]> {
+    return this.#batches.add(this.#path, JSON.stringify(job), signal);
   }
 
   /** Takes the job that is due first. Resolves to undefined if no job is due in time. */

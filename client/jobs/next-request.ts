@@ -6,7 +6,7 @@
  *   2. If the caller cannot wait any longer, the retries continue without the caller, and the client gives the jobs back.
  *   3. If the lease of a last attempt has ended meanwhile, so that the job has failed, the client moves it back to its queue.
  *
- * The body is one that nodes of all versions accept, and headers ask for more. So any node can respond to a retry.
+ * Headers ask for a wait, and for more jobs than the body may name. They are no part of the fingerprint, so a retry omits them.
  */
 
 import type { Call, Reply } from "../requests/call.ts";
@@ -66,7 +66,6 @@ export async function requestNext(port: TakingPort, request: NextRequest): Promi
   };
   const ask = async (until: AbortSignal, call = plain): Promise<NextResponse> => {
     const reply = await effect.of(send(call, until));
-    port.support.learn(reply);
     const { finished, jobs, failed, waited } = jsonOf(reply);
     if (!Array.isArray(jobs) || jobs.length > take) throw notOfNode("unknown");
     if (Array.isArray(failed))
@@ -76,14 +75,13 @@ export async function requestNext(port: TakingPort, request: NextRequest): Promi
   };
   for (let isFirst = true; ; isFirst = false) {
     try {
-      if (!isFirst || !port.support.knowsHeaders) return await ask(signal);
+      if (!isFirst) return await ask(signal);
       const first = { ...plain, headers: { ...plain.headers, ...more }, waitMs };
       const response = await ask(signal, first);
       // A wait without a job stores no result, so an earlier try that is still on its way could take a job.
       const isFinal = waitMs === 0 || !hasDoubt || response.jobs.length > 0;
       return isFinal ? response : await ask(signal);
     } catch (error) {
-      port.support.learn(null);
       const mayHaveJobs = take > 0 && effect.isPossible && (isOutage(error) || signal.aborted);
       if (!mayHaveJobs) throw effect.errorFor(error);
       if (performance.now() < endMs) await pause(againMs, signal);

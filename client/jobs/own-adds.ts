@@ -3,12 +3,11 @@
  *
  * Many jobs of one queue go to `POST QUEUE/add?revisions=own`. They become a chain of log entries with one idempotency key, so the
  * nodes store few results. The other jobs share a request in which each has its own key (`keys/keyed-writes.ts`). So do the jobs of
- * a rejected chain, which then get their own errors, and all jobs until the cluster has confirmed that every node knows chains of jobs.
+ * a rejected chain, which then get their own errors.
  */
 
 import { roomForItems } from "../keys/batch.ts";
 import { apart, type SharedResult } from "../keys/call-queue.ts";
-import { CallsSupport } from "../keys/calls-support.ts";
 import {
   KeyedWrites,
   sendAlone,
@@ -16,9 +15,8 @@ import {
   type KeyedWritesPort,
 } from "../keys/keyed-writes.ts";
 import { ShardQueues } from "../keys/shard-queues.ts";
+import { BatchSupport } from "../requests/batch-support.ts";
 import { likelyShardOf } from "../requests/likely-shard.ts";
-import { jsonHeaders } from "../requests/request-parts.ts";
-import { bytesOf } from "../values/bytes.ts";
 import { isPassing, KvError } from "../values/error.ts";
 import type { AddTerms } from "./add-order.ts";
 import {
@@ -52,15 +50,12 @@ type Results = SharedResult<AddedJob>[];
 
 export class OwnAdds {
   readonly #port: AddPort;
-  readonly #ask: KeyedWritesPort["ask"];
   readonly #keyed: KeyedWrites;
   readonly #queues: ShardQueues<Adding, AddedJob>;
-  /** Its path follows that of a queue. */
-  readonly #support = new CallsSupport("/add?revisions=own", bytesOf(jobsBody([])));
+  readonly #support = new BatchSupport();
 
   constructor(port: AddPort, keys: KeyedWritesPort) {
     this.#port = port;
-    this.#ask = keys.ask;
     this.#keyed = new KeyedWrites(keys);
     this.#queues = new ShardQueues(keys.layout, {
       shardOf: (add, layout) => likelyShardOf(add, layout) ?? 0,
@@ -68,7 +63,6 @@ export class OwnAdds {
       timeoutMs: keys.timeoutMs,
       restShareMax,
       newRequest: roomForAdds,
-      prepare: (adds) => this.#confirm(adds),
       together: (adds, shard) => this.#send(adds, shard),
       alone: ({ path, body, signal, keyed }) =>
         (keyed === null ? port.add(addCall(path, body), signal) : sendAlone(keyed)).then(
@@ -86,17 +80,8 @@ export class OwnAdds {
     return this.#queues.current.call({ path, body, signal, keyed: null }, signal, lane);
   }
 
-  #confirm(adds: readonly Adding[]): Promise<void> | null {
-    if (this.#support.isConfirmed || this.#support.isRefused) return null;
-    const [path] = chainsOf(adds).keys();
-    if (path === undefined) return null;
-    return this.#support.confirm((call) =>
-      this.#ask({ ...call, path: path + call.path, headers: jsonHeaders }),
-    );
-  }
-
   async #send(adds: readonly Adding[], shard: number | undefined): Promise<Results> {
-    const chains = chainsOf(this.#support.isConfirmed ? adds : []);
+    const chains = chainsOf(this.#support.isRefused ? [] : adds);
     const others = adds.filter(({ path }) => !chains.has(path));
     const requests = new Map<string | null, Promise<Results>>();
     for (const [path, chain] of chains) requests.set(path, this.#sendChain(path, chain, shard));
@@ -117,11 +102,10 @@ export class OwnAdds {
     adds: readonly Adding[],
     shard: number | undefined,
   ): Promise<Results> {
-    const call = addCall(path + this.#support.path, jobsBody(adds.map(({ body }) => body)));
+    const call = addCall(`${path}/add?revisions=own`, jobsBody(adds.map(({ body }) => body)));
     try {
       return addedJobsIn(await this.#port.addBatch(call), adds);
     } catch (error) {
-      if (KvError.is(error, "bad_request") && error.field === "revisions") this.#support.refused();
       if (!this.#support.isForSome(error)) throw error;
       return this.#sendKeyed(adds, shard);
     }

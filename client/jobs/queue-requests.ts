@@ -1,8 +1,7 @@
-/** The requests about one queue that neither add, take nor end a job. Nodes before 1.1.0 have none of them. */
+/** The requests about one queue that neither add, take nor end a job. */
 
 import type { RawRequest } from "../requests/call.ts";
 import type { WaitPart } from "../requests/long-wait.ts";
-import { explainOlderNodes } from "../requests/older-nodes.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import type { CheckedMethod } from "../requests/option-names.ts";
 import type { CallOptions } from "../requests/options.ts";
@@ -26,13 +25,11 @@ export class QueueRequests<O extends CallOptions = CallOptions> {
   readonly options: O;
   readonly #port: JobPort;
   readonly #path: string;
-  readonly #name: CheckedMethod;
 
   constructor(queue: { port: JobPort; path: string }, name: CheckedMethod, options: O) {
     this.options = { ...checkOptions(name, options) };
     this.#port = queue.port;
     this.#path = queue.path;
-    this.#name = name;
   }
 
   async send({ method, action, query = {}, body }: QueueRequest): Promise<JsonFields> {
@@ -41,7 +38,7 @@ export class QueueRequests<O extends CallOptions = CallOptions> {
     const path = `${this.#path}/${action}${queryText(query, outcome)}`;
     const content = body && { headers: jsonHeaders, body: JSON.stringify(body) };
     const sending = this.#port.request({ method, path, ...content }, signal ? { signal } : {});
-    return jsonOf(await sending.catch(explainOlderNodes(this.#name)));
+    return jsonOf(await sending);
   }
 
   warn(message: string): void {
@@ -69,7 +66,7 @@ export class QueueRequests<O extends CallOptions = CallOptions> {
   ): Promise<JsonFields> {
     const path = `${this.#path}/${action}${queryText(query)}`;
     const waiting = this.#port.wait({ path, ...part }, this.options.signal ?? this.#port.closing);
-    return jsonOf(await waiting.catch(explainOlderNodes(this.#name)));
+    return jsonOf(await waiting);
   }
 
   /** Yields the elements of the list `field` of all pages. */

@@ -61,8 +61,7 @@ export async function putSchedule(
     timeZone,
     ...(every !== undefined && { every: `${millisecondsOf(every, "every", "not_applied")}ms` }),
     catchUp: requests.options.catchUp,
-    // Older nodes reject the field.
-    overlap: overlap === true ? undefined : overlap,
+    overlap,
   };
   const request = { method: "PUT", action: "schedule", query: { name }, body } as const;
   const { nextAtMs, revision, warning } = await requests.send(request);

@@ -6,7 +6,6 @@
  */
 
 import { prepareCommit, type CommitVerdict, type PreparableCommit } from "../keys/transaction.ts";
-import { explainOlderNodes } from "../requests/older-nodes.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { queryText } from "../requests/request-parts.ts";
 import { isOutage, KvError } from "../values/error.ts";
@@ -74,7 +73,7 @@ export class StepStore {
     return this.#send(async (token) => {
       const asked = thisMoment();
       const path = `${held.path}/steps${queryText({ token, after: String(this.#readCount) })}`;
-      const reply = await port.read(path).catch(explainOlderNodes("job.step"));
+      const reply = await port.read(path);
       const { records, count, wallMs, restoresAttempts } = jsonOf(reply);
       if (!Array.isArray(records) || typeof count !== "number" || typeof wallMs !== "number")
         throw notOfNode();

@@ -7,9 +7,6 @@
  *   3. If the caller has aborted during a claim, the job is given back, and the try does not count.
  *
  * A worker that has just had a job begins with a *held* claim, which waits briefly at the node. So its next job needs no further round trip.
- *
- * The oldest nodes know none of these requests. With them, the client sends `take` twice a second, a lost response uses up an
- * attempt, and a job that the client has taken goes to the caller even after an abort.
  */
 
 import { CallEffect } from "../values/call-effect.ts";
@@ -17,7 +14,7 @@ import { abortedBy } from "../requests/limit.ts";
 import { waitInParts, waitPartOf, type WaitPart } from "../requests/long-wait.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonPost } from "../requests/request-parts.ts";
-import { isOutage, KvError } from "../values/error.ts";
+import { isOutage } from "../values/error.ts";
 import { pause, thisMoment } from "../values/time.ts";
 import { gaveBack, heldJobOf, withFreshLease } from "./handover.ts";
 import type { HeldJob, TakingPort } from "./job-port.ts";
@@ -32,7 +29,7 @@ interface Taking {
   readonly signal: AbortSignal;
   /** A job is probably due, so the first claim needs no read. */
   readonly expectsJob?: boolean;
-  /** The first claim is held, if the nodes can do that. */
+  /** The first claim is held. */
   readonly isHeld?: boolean;
   /** Is called whenever the queue has no job to take. */
   readonly onNone?: () => void;
@@ -40,7 +37,7 @@ interface Taking {
   readonly effect?: CallEffect;
 }
 
-/** The time between two claims, if the first has failed or the node cannot wait for a job without taking it. */
+/** The time between two claims, if the first has failed. */
 const pollMs = 500;
 /** After this number of claims in a row that get no job although one is due, the client pauses. */
 const emptyClaimsMax = 8;
@@ -78,12 +75,12 @@ const markingLosses = (port: TakingPort, effect: CallEffect): TakingPort => ({
     }),
 });
 
-/** The reason for a claim. `unknown` if the node is too old to tell whether a job is due. */
-type DueSign = "due" | "held" | "unknown" | undefined;
+/** The reason for a claim. */
+type DueSign = "due" | "held" | undefined;
 
 function firstSign({ support }: TakingPort, { expectsJob, isHeld }: Taking): DueSign {
   if (expectsJob === true) return "due";
-  return isHeld === true && support.knowsHeaders && !support.isRefused ? "held" : undefined;
+  return isHeld === true && !support.isRefused ? "held" : undefined;
 }
 
 async function takeInTime(port: TakingPort, taking: Taking): Promise<HeldJob | undefined> {
@@ -116,15 +113,9 @@ async function awaitDue(
   { path, signal }: Taking,
   part: WaitPart,
 ): Promise<DueSign> {
-  try {
-    const { isDue } = jsonOf(await port.wait({ path: `${path}/due`, ...part }, signal));
-    if (typeof isDue !== "boolean") throw notOfNode();
-    return isDue ? "due" : undefined;
-  } catch (error) {
-    if (!KvError.is(error, "method_not_allowed")) throw error;
-    await pause(Math.min(pollMs, part.holdMs), signal);
-    return "unknown";
-  }
+  const { isDue } = jsonOf(await port.wait({ path: `${path}/due`, ...part }, signal));
+  if (typeof isDue !== "boolean") throw notOfNode();
+  return isDue ? "due" : undefined;
 }
 
 interface JobClaim {
@@ -140,13 +131,13 @@ async function requestJob(
   try {
     const request = { path, ttlMs, finish: [], take: 1, send: port.claim, signal, endMs };
     const waitMs = sign === "held" ? Math.min(heldMsMax, Math.floor(heldLeasePart * ttlMs)) : 0;
-    if (sign !== "unknown" && !port.support.isRefused) {
+    if (!port.support.isRefused) {
       const { jobs, waited } = await requestNext(port, { ...request, waitMs });
       if (waited) onNone?.();
       return jobs[0];
     }
   } catch (error) {
-    // The node may be older, or a proxy may admit only the paths that it knows.
+    // A proxy may admit only the paths that it knows.
     if (isOutage(error) || !port.support.isForSome(error)) throw error;
   }
   const from = thisMoment();

@@ -12,6 +12,7 @@
  *      of a node, a job that blocks another node does not run (`JobGuard`).
  */
 
+import { exchangedJobsMax } from "./batch-forms.ts";
 import { CallEffect } from "../values/call-effect.ts";
 import { outageMsMax } from "../requests/long-wait.ts";
 import { isOutage, KvError } from "../values/error.ts";
@@ -165,9 +166,9 @@ export class JobWorker implements LocalWorker {
   }
 
   async #takeBatches(): Promise<void> {
-    const { batches, port } = this.#options;
+    const { batches } = this.#options;
     while (this.#free > 1 && this.#mayTake && batches.isOn) {
-      const count = Math.min(this.#free, port.support.exchangeMax);
+      const count = Math.min(this.#free, exchangedJobsMax);
       const jobs = await this.#takeFor(count, () =>
         batches.take(this.#options, count, this.#until),
       );

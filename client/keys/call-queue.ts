@@ -61,8 +61,6 @@ export interface Sender<T, R> {
   readonly sendsAtOnce?: (item: T) => boolean;
   /** Whether the call only reads, although it is in a lane of writes. */
   readonly isLaneRead?: (item: T) => boolean;
-  /** Finds out whether the nodes take these calls in one request. Null if that is known. */
-  readonly prepare?: (items: readonly T[]) => Promise<void> | null;
   /** Resolves to the results in the order of the calls, or to null if each call needs a request of its own. */
   readonly together: (items: readonly T[]) => Promise<readonly SharedResult<R>[] | null>;
   /** Sends a call with a request of its own, which ends with the signal of the call. */
@@ -268,10 +266,8 @@ export class CallQueue<T, R> {
     const items = calls.map(({ item }) => item);
     let results: readonly SharedResult<R>[] = [];
     try {
-      const preparing = this.#sender.prepare?.(items) ?? null;
-      if (preparing !== null) await preparing;
       // A signal may have aborted since the calls were taken.
-      if (preparing !== null || calls.some(({ state }) => state === "over")) {
+      if (calls.some(({ state }) => state === "over")) {
         this.#ready.unshift(...calls.filter((_, at) => !isBehind(calls, at)));
         return;
       }

@@ -2,7 +2,7 @@
  * Small writes with an idempotency key of the caller share a request to `/v1/batch/requests`. Each item is the request that the
  * call would send alone. So its key means the same alone, in this batch and in any later one.
  *
- * The batch can be sent again, and so can each write alone, for example to an older node. But once a try may have been
+ * The batch can be sent again, and so can each write alone, for example if a proxy rejects the batch. But once a try may have been
  * executed, a later error that concerns only one try leaves the outcome `unknown`.
  */
 
@@ -118,8 +118,6 @@ export class KeyedWrites {
     } catch (error) {
       // A node that has rejected the batch may take its writes alone, whatever an earlier try has done.
       const isRejected = KvError.is(error) && (error.status ?? 500) < 500;
-      // An older node does not take jobs here.
-      if (KvError.is(error, "bad_request") && error.field === "[0]") this.#support.refused();
       if (isRejected && this.#support.isForSome(error.withOutcome("not_applied"))) return null;
       throw errorFor(writes[0], error);
     }

@@ -10,12 +10,10 @@
  *
  * Transactions that only read share a request of their own, which needs no log entry.
  *
- * Plain puts and deletes of different keys go to `/v1/batch`, which older nodes know too. Other writes need
- * `/v1/batch/calls` (`calls-support.ts`).
+ * Plain puts and deletes of different keys go to `/v1/batch`. Other writes need `/v1/batch/calls`.
  *
  * Programs use revisions as tickets and fences. So only puts and deletes without options may share a revision, unless the
- * client has `sharedRevisions`. A request with other writes asks for `revisions=own`. If the cluster has older nodes, each of
- * these writes is sent alone.
+ * client has `sharedRevisions`. A request with other writes asks for `revisions=own`.
  */
 
 import {
@@ -29,7 +27,6 @@ import {
 } from "./batch.ts";
 import type { again, SharedResult } from "./call-queue.ts";
 import { ShardQueues, type LayoutQueues } from "./shard-queues.ts";
-import { CallsSupport } from "./calls-support.ts";
 import { isPlainKey, isPlainWrite, type SharedWrite } from "./shared-write.ts";
 import { BatchSupport } from "../requests/batch-support.ts";
 import type { Call, Reply } from "../requests/call.ts";
@@ -95,9 +92,7 @@ export class Together {
   readonly #queries: ShardQueues<QueuedWrite, unknown>;
   /** Whether the nodes take `/v1/batch` and `/v1/batch/read`. */
   readonly #plainSupport = new BatchSupport();
-  readonly #callsSupport = new CallsSupport("/v1/batch/calls", writesBody([]));
-  readonly #ownSupport = new CallsSupport("/v1/batch/calls?revisions=own", writesBody([]));
-  readonly #localSupport = new BatchSupport();
+  readonly #callsSupport = new BatchSupport();
   readonly #queriesSupport = new BatchSupport();
 
   constructor(port: TogetherPort) {
@@ -109,7 +104,6 @@ export class Together {
       sendsAtOnce: ({ write }) => !isPlainWrite(write),
       isLaneRead: ({ isRead }) => isRead === true,
       newRequest: () => this.#roomForWrites(),
-      prepare: (queued) => this.#prepare(queued),
       together: (queued, shard) =>
         this.#write(
           queued.map(({ write }) => write),
@@ -117,8 +111,8 @@ export class Together {
         ),
       alone: ({ alone }) => alone(),
     });
-    this.#reads = this.#readQueue("", this.#plainSupport);
-    this.#localReads = this.#readQueue("?level=local", this.#localSupport);
+    this.#reads = this.#readQueue("");
+    this.#localReads = this.#readQueue("?level=local");
     this.#queries = new ShardQueues(port.layout, {
       shardOf: shardOfWrite,
       isWrite: false,
@@ -137,13 +131,13 @@ export class Together {
   /** Whether the write can share a request at this moment. */
   takes(write: SharedWrite | null): write is SharedWrite {
     if (write === null) return false;
-    if (this.#needsOwnRevision(write)) return this.takesReads;
-    return isPlainWrite(write) ? this.#shares(this.#plainSupport) : this.#sharesCalls();
+    const isPlain = isPlainWrite(write) && !this.#needsOwnRevision(write);
+    return isPlain ? this.#shares(this.#plainSupport) : this.takesReads;
   }
 
   /** Whether a read can be in one request with the writes before and after it. */
   get takesReads(): boolean {
-    return !this.#ownSupport.isRefused && this.#sharesCalls();
+    return !this.#callsSupport.isRefused && this.#shares(this.#plainSupport);
   }
 
   /** Sends a write with others if it can. `alone` sends it with a request of its own, and ends with the signal. */
@@ -179,8 +173,7 @@ export class Together {
     // A linearizable answer is right for the level `lease` too.
     if (level === "linearizable" || level === "lease")
       return this.#reads.current.call({ key, options }, signal);
-    const isLocal = level === "local" && !this.#localSupport.isRefused;
-    return isLocal ? this.#localReads.current.call({ key, options }, signal) : null;
+    return level === "local" ? this.#localReads.current.call({ key, options }, signal) : null;
   }
 
   /** Sends a small transaction that only reads, with others if it can. `alone` ends with the signal. */
@@ -193,10 +186,6 @@ export class Together {
     return !support.isRefused && this.#port.sharesRequests();
   }
 
-  #sharesCalls(): boolean {
-    return !this.#callsSupport.isRefused && this.#shares(this.#plainSupport);
-  }
-
   #needsOwnRevision({ sharesRevision }: SharedWrite): boolean {
     return sharesRevision !== true && !this.#port.sharedRevisions;
   }
@@ -204,34 +193,20 @@ export class Together {
   /** Begins a request. A call follows an earlier one of its lane only if the cluster can keep their order. */
   #roomForWrites(): (queued: QueuedWrite, isBehind: boolean) => boolean {
     const fits = roomForWrites();
-    const [takesAll, takesCalls] = [this.takesReads, this.#sharesCalls()];
-    let before: SharedWrite | null = null;
-    return (queued, isBehind) => {
-      const mayFollow =
-        takesAll ||
-        (takesCalls && before?.returnsValues !== true && !this.#needsOwnRevision(queued.write));
-      before = queued.write;
-      return (mayFollow || !isBehind) && fits(queued);
-    };
+    const keepsOrder = this.takesReads;
+    return (queued, isBehind) => (keepsOrder || !isBehind) && fits(queued);
   }
 
   /** The form of `/v1/batch/calls` that these writes need. Null if `/v1/batch` takes them. */
-  #supportFor(writes: readonly SharedWrite[]): CallsSupport | null {
+  #callsPathFor(writes: readonly SharedWrite[]): string | null {
     const needsOwn = writes.some(
       (write, at) =>
         this.#needsOwnRevision(write) ||
         // Only this form keeps the order after a result that is too large.
         (write.returnsValues === true && write.key === writes[at + 1]?.key),
     );
-    if (needsOwn) return this.#ownSupport;
-    return arePlain(writes) ? null : this.#callsSupport;
-  }
-
-  /** Asks whether the cluster takes `/v1/batch/calls`, if these writes need it. */
-  #prepare(queued: readonly QueuedWrite[]): Promise<void> | null {
-    const support = this.#supportFor(queued.map(({ write }) => write));
-    if (support === null || support.isConfirmed || support.isRefused) return null;
-    return this.#shares(this.#plainSupport) ? support.confirm(this.#port.ask) : null;
+    if (needsOwn) return "/v1/batch/calls?revisions=own";
+    return arePlain(writes) ? null : "/v1/batch/calls";
   }
 
   async #write(
@@ -239,10 +214,10 @@ export class Together {
     shardHint: number | undefined,
   ): Promise<SharedResult<unknown>[] | null> {
     const { hasIdempotencyKeys: repeatable, timeoutMs, ask } = this.#port;
-    const calls = this.#supportFor(writes);
-    const support = calls ?? this.#plainSupport;
-    if (support.isRefused || calls?.isConfirmed === false) return null;
-    const path = calls?.path ?? "/v1/batch";
+    const callsPath = this.#callsPathFor(writes);
+    const support = callsPath === null ? this.#plainSupport : this.#callsSupport;
+    if (support.isRefused) return null;
+    const path = callsPath ?? "/v1/batch";
     const headers = repeatable ? { "Idempotency-Key": this.#port.newKey(timeoutMs) } : {};
     const body = writesBody(writes);
     let reply: Reply;
@@ -258,12 +233,10 @@ export class Together {
         shardHint,
       });
     } catch (error) {
-      // An older node knows no parameter here.
-      if (KvError.is(error, "bad_request") && error.field === "revisions") support.refused();
       if (!support.isForSome(error)) throw error;
       return null;
     }
-    return calls === null ? writtenIn(reply, writes.length) : calledIn(reply, writes);
+    return callsPath === null ? writtenIn(reply, writes.length) : calledIn(reply, writes);
   }
 
   async #query(
@@ -282,7 +255,7 @@ export class Together {
     return calledIn(reply, queries);
   }
 
-  #readQueue(query: string, support: BatchSupport): ReadQueue {
+  #readQueue(query: string): ReadQueue {
     const { timeoutMs, ask, read } = this.#port;
     const path = `/v1/batch/read${query}`;
     return new ShardQueues(this.#port.layout, {
@@ -298,9 +271,7 @@ export class Together {
         try {
           reply = await ask({ ...readingPost, path, body, shardHint });
         } catch (error) {
-          // An older node knows no parameter here.
-          if (KvError.is(error, "bad_request") && error.field === "level") support.refused();
-          if (support.isForSome(error)) return null;
+          if (this.#plainSupport.isForSome(error)) return null;
           throw error;
         }
         const entries = entriesIn(reply, different);

@@ -12,7 +12,7 @@
  *   keyspace-endpoints.ts    the order in which the nodes get the requests of a keyspace
  *   shard-map.ts             the shards of a keyspace, each with its own order of nodes and its own turns
  *
- * Requests for the keyspace `default` have no prefix, so nodes of all versions understand them.
+ * Requests for the keyspace `default` have no prefix.
  */
 
 import { JobIsolation } from "../requests/job-isolation.ts";

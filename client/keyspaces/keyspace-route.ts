@@ -12,7 +12,7 @@
 import type { Reply } from "../requests/call.ts";
 import { headerOf, jsonOf } from "../requests/reply.ts";
 import type { EarlierTries, RequestRoute } from "../requests/route.ts";
-import { KvError, keyspaceHeader } from "../values/error.ts";
+import { keyspaceHeader } from "../values/error.ts";
 import type { ShardLayout } from "../wire/shard-key.ts";
 
 /** The limit of the nodes. */
@@ -23,7 +23,6 @@ interface Leaders {
 }
 
 export class KeyspaceRoute implements RequestRoute {
-  readonly #name: string;
   readonly #prefix: string;
   readonly #leaders: Leaders;
   /** The id in the last answer. Null until an answer has one. */
@@ -33,7 +32,6 @@ export class KeyspaceRoute implements RequestRoute {
   #layout: ShardLayout | null = null;
 
   constructor(name: string, leaders: Leaders) {
-    this.#name = name;
     this.#prefix = `/keyspaces/${name}`;
     this.#leaders = leaders;
   }
@@ -84,14 +82,6 @@ export class KeyspaceRoute implements RequestRoute {
 
   isMissingIn(reply: Reply): boolean {
     return headerOf(reply, keyspaceHeader) === null || jsonOf(reply)["code"] === "no_keyspace";
-  }
-
-  /** A node of an older version knows no path of a keyspace. */
-  errorFor(error: KvError, id: string | null): KvError {
-    if (error.code !== "not_found" || id !== null) return error;
-    const why = "the node that answered has an older version of kv, without keyspaces";
-    const detail = `there is no keyspace ${this.#name}: ${why}; upgrade all nodes`;
-    return new KvError("no_keyspace", detail, { status: error.status, outcome: error.outcome });
   }
 }
 

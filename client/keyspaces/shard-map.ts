@@ -134,8 +134,7 @@ export class ShardMap {
 
   async #ask(): Promise<void> {
     const read = { method: "GET", write: false, repeatable: true } as const;
-    // A node of an older version has no map, and no keyspace with shards.
-    const reply = await this.#any.requests.ask({ ...read, path: "/v1/shards", also: [404] });
+    const reply = await this.#any.requests.ask({ ...read, path: "/v1/shards" });
     this.#loadedId = this.#route.id;
     const { shards } = jsonOf(reply);
     if (!Array.isArray(shards)) return;

@@ -2,8 +2,7 @@
  * Waits in the queue of a lock or an election until this client is the first.
  *
  * One request waits for a few seconds (`long-wait.ts`). If other clients are still in front when the request ends, the
- * node keeps the place together with a lease, and the next request continues with that lease. Nodes of older versions
- * cannot keep a place. With them, each request waits for minutes, and begins at the end of the queue.
+ * node keeps the place together with a lease, and the next request continues with that lease.
  */
 
 import type { Call, Reply } from "../requests/call.ts";
@@ -14,7 +13,7 @@ import { Lease } from "./lease.ts";
 import { lockPath, type Lock, type LockOptions, type LockPort } from "./lock.ts";
 import type { LockKind } from "./lock.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
-import { outageMsMax, waitPartOf } from "../requests/long-wait.ts";
+import { waitPartOf } from "../requests/long-wait.ts";
 import { jsonHeaders, jsonPost, jsonOfValue } from "../requests/request-parts.ts";
 import { elapsedMs, millisecondsOf, pause, thisMoment } from "../values/time.ts";
 import type { Duration, Moment } from "../values/time.ts";
@@ -95,7 +94,6 @@ class Places {
   #lease: number | null = null;
   /** A request that may have got a place, and has no answer. */
   #unanswered: Pick<Call, "method" | "path" | "headers" | "body" | "pin"> | null = null;
-  #canKeep = true;
 
   constructor(
     port: LockPort,
@@ -111,9 +109,9 @@ class Places {
   async enter(leftMs: number): Promise<Reply | null> {
     const { kind, name, value } = this.#queue;
     const { ttlMs, signal } = this.#options;
-    const part = waitPartOf(leftMs, this.#canKeep ? undefined : outageMsMax);
+    const part = waitPartOf(leftMs);
     const { holdMs } = part;
-    const keepsPlace = this.#canKeep && leftMs > holdMs;
+    const keepsPlace = leftMs > holdMs;
     const lease = this.#lease;
     const json = {
       ...(lease === null ? { ttl: `${ttlMs}ms` } : { lease }),
@@ -132,13 +130,7 @@ class Places {
     } catch (error) {
       this.#unanswered = KvError.is(error, "aborted") && error.outcome === "unknown" ? call : null;
       if (isPlaceLost(error)) this.forget();
-      if (!keepsPlace || !KvError.is(error, "bad_request") || error.field !== "keepPlace")
-        throw error;
-      // The node is of an older version.
-      if (error.outcome === "unknown") this.effect.mark();
-      this.#canKeep = false;
-      this.abandon();
-      return null;
+      throw error;
     }
   }
 

@@ -175,9 +175,6 @@ export function placeOfIndexKey(key: string): (CallPlace & { readonly at: number
   return parts?.time === undefined ? null : { ...parts.place, at: Number(parts.time) };
 }
 
-/** A deliverer of 1.1.0 would ignore the `options` of a job. So their record has this `delayMs`, which that deliverer rejects. */
-const delayForOlderNodes = "this job needs nodes of a version after 1.1.0";
-
 const hasOptions = (to: unknown): to is JobTarget =>
   typeof to === "object" && to !== null && "options" in to;
 
@@ -222,7 +219,7 @@ function recordJson(call: StoredCall): string {
     attempt,
     error,
     isFailed,
-    to: hasOptions(to) ? { ...to, delayMs: delayForOlderNodes } : to,
+    to,
     isDelivered,
     isUnchecked,
   });

@@ -80,7 +80,6 @@ export async function deliverOutgoing(
     return { is: isRemoved ? "done" : "gone" };
   } catch (error) {
     if (!KvError.is(error, ...rejections)) throw error;
-    // A node of an older version rejects `addJob`, so another try may succeed.
     return { is: "thrown", call, error, isFinal: error.code !== "bad_request" };
   }
 }

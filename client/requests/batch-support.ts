@@ -1,11 +1,9 @@
-/**
- * Knows whether the nodes take a kind of batch. Older nodes do not, and a proxy may admit only the paths that it knows.
- */
+/** Knows whether a kind of batch reaches the nodes. A proxy may admit only the paths that it knows. */
 
 import { KvError, type KvErrorCode } from "../values/error.ts";
 
-/** After this time, older nodes may have been upgraded. */
-const olderNodesMs = 60_000;
+/** After this time, the proxy or the features of the cluster may have changed. */
+const pauseMs = 60_000;
 
 const unknownCodes: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
   ...(["not_found", "method_not_allowed", "not_implemented", "protocol"] as const),
@@ -19,12 +17,6 @@ const codesOfSome: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
 
 export class BatchSupport {
   #resumesAtMs: number | null = null;
-  readonly #pauseMs: number;
-
-  /** A rejection counts for `pauseMs`. */
-  constructor(pauseMs = olderNodesMs) {
-    this.#pauseMs = pauseMs;
-  }
 
   /** Whether the nodes have rejected this kind of batch lately. */
   get isRefused(): boolean {
@@ -34,7 +26,7 @@ export class BatchSupport {
   }
 
   refused(): void {
-    this.#resumesAtMs = performance.now() + this.#pauseMs;
+    this.#resumesAtMs = performance.now() + pauseMs;
   }
 
   /** Whether some calls may succeed alone after this error of a batch. */

@@ -17,7 +17,7 @@ export interface Call {
    * another request.
    */
   readonly isExclusive?: boolean;
-  /** The request has several calls, whose own errors are in its answer. So `not_found` says that a node is older. */
+  /** The request has several calls, whose own errors are in its answer. So `not_found` concerns its path. */
   readonly isBatch?: boolean;
   /** The request calls a method of an object. So `not_found` says only that one node lacks the code. */
   readonly needsMethod?: boolean;

@@ -2,19 +2,14 @@
  * Each node has a history of its own. A node that started later, or has less space, has less of it. So a read of the past goes
  * on to the next node, and fails only if no node can answer it. A node that is busy or does not answer may have that past,
  * so it is asked again until the time limit of the call.
- *
- * A node of an older version rejects the parameter `revision`. It never answers with the current data.
  */
 
-import { errorWith, isPassing, KvError } from "../values/error.ts";
+import { errorWith, isPassing, type KvError } from "../values/error.ts";
 import type { Call } from "./call.ts";
 import type { NodeChoice } from "./endpoints.ts";
 import type { Miss } from "./misses.ts";
 
 const pastPath = /^\/v1\/(?:history\?|kv\b[^?]*\?(?:.*&)?revision=)/;
-
-const olderNode =
-  "the nodes that answered have an older version of kv, which keeps no history; upgrade them";
 
 /** The cause of `compacted` if a node that has not responded may still have the revision. */
 export class SilentNodes extends Error {}
@@ -63,7 +58,7 @@ export class HistoryGaps {
     const gap = this.#gap;
     if (gap === null) return null;
     if (this.#endpoints.candidates().some((url) => this.#nodes.get(url) === "busy")) return null;
-    if (gap.code !== "compacted" || this.isFinal) return gap;
+    if (this.isFinal) return gap;
     const lack = `no node that answered has the revision in its history, which begins at revision ${gap.oldestRevision}`;
     const advice = "check that all nodes are running, or use a later revision";
     const cause = new SilentNodes("some nodes have not responded");
@@ -72,19 +67,12 @@ export class HistoryGaps {
 }
 
 /** The error of a node whose history lacks what the call reads. Null if another node would have the same error. */
-function historyGapIn(error: KvError, { path, write }: Call): KvError | null {
-  if (write || !pastPath.test(path)) return null;
-  const { code, field, message, status } = error;
-  if (code === "compacted") return error;
-  const isOlder =
-    (field === "revision" && message.startsWith("there is no parameter")) ||
-    (code === "not_found" && path.startsWith("/v1/history"));
-  return isOlder ? new KvError("not_implemented", olderNode, { status, field: "revision" }) : null;
-}
+const historyGapIn = (error: KvError, { path, write }: Call): KvError | null =>
+  !write && error.code === "compacted" && pastPath.test(path) ? error : null;
 
 /** The error of the node whose history reaches further back. */
 export function withMoreHistory(error: KvError, other: KvError | null): KvError {
-  if (other === null || other.code === "not_implemented") return error;
+  if (other === null) return error;
   const from = ({ oldestRevision = Infinity }: KvError): number => oldestRevision;
   return from(error) < from(other) ? error : other;
 }

@@ -8,8 +8,8 @@
  *   3. The slow request follows only if its own node is also *sick*: it says so, is not ready, is in an older term, or stays silent
  *      for about a second.
  *
- * So a request never leaves a leader that is merely slow, or a healthy follower. If no node says that it leads, as in
- * version 1.0.0, the request keeps its share of the time (`request-loop.ts`).
+ * So a request never leaves a leader that is merely slow, or a healthy follower. If no node says that it leads,
+ * the request keeps its share of the time (`request-loop.ts`).
  *
  * Silence is counted in rounds, so a program that blocks its event loop does not blame the node.
  */
@@ -40,7 +40,7 @@ interface SlowRequest {
   readonly mayMove: boolean;
 }
 
-/** The state of the last probe of a node. `unclear`: an older node or a proxy has responded. */
+/** The state of the last probe of a node. `unclear`: a proxy has responded. */
 type Probe =
   | { readonly kind: "pending"; readonly exchange: Exchange; readonly round: number }
   | { readonly kind: "ready"; readonly term: number; readonly leaderId: number | null }

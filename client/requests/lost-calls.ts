@@ -14,7 +14,7 @@ import type { Miss } from "./misses.ts";
 import type { NodeProbes } from "./node-probes.ts";
 import { requestInit, type Fetch } from "./request-parts.ts";
 
-/** Older nodes reject unknown headers that begin with `X-KV-`, and ignore this one. */
+/** Marks a call that an earlier node has lost. */
 export const resentHeaders = { "KV-Resent": "1" } as const;
 
 /** The wait takes at most this share of the time that the call has left, because the node may never return. */
@@ -29,7 +29,7 @@ export function mayHaveEndedNode({ needsMethod }: Call, { error, silence }: Miss
 }
 
 /**
- * A `fetch` for the node at `origin` that marks its request, if a page may send the mark there. Nodes before 1.0.0 and some proxies
+ * A `fetch` for the node at `origin` that marks its request, if a page may send the mark there. Some proxies
  * do not allow the header, and the browser would block the whole call. So a request without an effect tries the header first.
  */
 export const markingIfAllowed =

@@ -37,7 +37,7 @@ const isOfRequest = (error: unknown): boolean =>
 
 /**
  * Whether the replicated state has decided the error. With an idempotency key, the nodes then give the result of the first
- * try. Any other error may come from one node, an older version or a proxy, and says nothing about earlier tries.
+ * try. Any other error may come from one node or a proxy, and says nothing about earlier tries.
  */
 function isOfState({ code, field, retryAfterSeconds }: KvError): boolean {
   if (code === "conflict") return retryAfterSeconds === undefined;

@@ -4,7 +4,7 @@ export interface NodeStatus {
   readonly nodeId: number;
   /** Null until the cluster of the node has formed. */
   readonly clusterId: string | null;
-  /** The node rejects requests that name another cluster in `X-KV-Cluster`. Older nodes do not. */
+  /** The node rejects requests that name another cluster in `X-KV-Cluster`. */
   readonly checksCluster: boolean;
   /** The addresses of the members are for HTTPS, also if the node has answered on its plain port. */
   readonly usesHttps: boolean;

@@ -189,7 +189,7 @@ export function checkRequest({ path, headers = {} }: RawRequest, outcome?: Outco
   }
 }
 
-/** A delay or a pause for a request. Nodes of older versions accept zero only without a unit. */
+/** A delay or a pause for a request. */
 export function pauseJson(pause: Duration, field: string): string | 0 {
   const ms = pauseMsOf(pause, field, "not_applied");
   return ms === 0 ? 0 : `${ms}ms`;

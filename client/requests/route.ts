@@ -1,6 +1,5 @@
 /** What the requests of a keyspace other than `default` need. `client/keyspaces/keyspace-route.ts` implements it. */
 
-import type { KvError } from "../values/error.ts";
 import type { Reply } from "./call.ts";
 
 /** What is known of the earlier tries of a write. */
@@ -22,6 +21,4 @@ export interface RequestRoute {
   idsOfWrite(): (earlier: EarlierTries) => string | null;
   /** Whether the status 404 of an answer concerns the whole keyspace, and not a key. */
   isMissingIn(reply: Reply): boolean;
-  /** Returns the error that the caller gets for the error of a node. `id` is the one in its answer. */
-  errorFor(error: KvError, id: string | null): KvError;
 }

@@ -83,8 +83,7 @@ export class Verdicts {
     // If the address has proved a cluster, the endpoints decide whether the client follows to another one.
     if (endpoints.clusterFor(url) === null) call.pin?.check(answer.headers.get(clusterHeader));
     const keyspaceId = keyspace?.learn(answer) ?? null;
-    const said = errorOf(answer, call.write);
-    const error = keyspace?.errorFor(said, keyspaceId) ?? said;
+    const error = errorOf(answer, call.write);
     const leader = objectIn(answer.body)["leader"];
     if (typeof leader === "number") endpoints.hint(leader);
     const perhapsDone = call.write && error.outcome === "unknown";

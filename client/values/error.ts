@@ -236,12 +236,13 @@ export function errorOf({ status, headers, body }: ErrorAnswer, write: boolean):
   const retryAfterSeconds = Number(headers.get("retry-after"));
   // A proxy that answers with 5xx may have passed the request on. With 4xx it has rejected the request.
   const refused = status >= 400 && status < 500;
-  const outcome = fields["outcome"] ?? outcomeOfText({ status, headers, body });
+  const outcome = fields["outcome"] ?? headers.get(outcomeHeader);
   const said = outcome === "not_applied" || outcome === "unknown" ? outcome : undefined;
   // For the clients of Deno KV, the nodes answer with text.
   const asksForToken = status === 401 && /^bearer/i.test(headers.get("www-authenticate") ?? "");
   const isOtherCluster = status === 421 && /^this node belongs to (?:no )?cluster /.test(body);
   const lacksKeyspace = status === 404 && body.startsWith("there is no keyspace ");
+  // A write of Deno KV with an unknown outcome gets status 409, because Deno would repeat it after a 5xx.
   const isUndecided = status === 409 && said === "unknown";
   const ofOther = lacksKeyspace ? "no_keyspace" : isUndecided ? "timeout" : "protocol";
   const codeOfText = asksForToken ? "unauthorized" : isOtherCluster ? "wrong_host" : ofOther;
@@ -258,7 +259,8 @@ export function errorOf({ status, headers, body }: ErrorAnswer, write: boolean):
       field: typeof field === "string" ? field : isOtherCluster ? clusterHeader : undefined,
       keys: areTwoKeys(keys) ? keys : undefined,
       shard: typeof shard === "number" ? shard : undefined,
-      revision: typeof revision === "number" ? revision : undefined,
+      revision:
+        typeof revision === "number" ? revision : code === "condition_failed" ? 0 : undefined,
       succeeded: typeof succeeded === "boolean" ? succeeded : undefined,
       oldestRevision: typeof oldestRevision === "number" ? oldestRevision : undefined,
       leader: typeof leader === "number" ? leader : undefined,
@@ -266,16 +268,6 @@ export function errorOf({ status, headers, body }: ErrorAnswer, write: boolean):
       refusal: typeof refusal === "object" && refusal !== null ? refusal : undefined,
     },
   );
-}
-
-/**
- * A write of Deno KV with an unknown outcome gets status 409, because Deno would repeat it after a 5xx. Nodes before 1.1.0
- * send no header with it. Their only other 409 says that the feature is not enabled yet.
- */
-function outcomeOfText({ status, headers, body }: ErrorAnswer): string | null {
-  const isDisabled = /^(?:the cluster has just formed|these nodes do not run)/.test(body);
-  const isUnknown = status === 409 && isPlainText(headers) && !isDisabled;
-  return headers.get(outcomeHeader) ?? (isUnknown ? "unknown" : null);
 }
 
 const isPlainText = (headers: Headers): boolean =>

@@ -17,7 +17,7 @@ import type { Fetch, KvError, RawRequest, Reply } from "../../client/client.ts";
 import type { LocalPort } from "../../client/keyspaces/connections.ts";
 import type { TakingPort } from "../../client/jobs/job-port.ts";
 import { takeJob } from "../../client/jobs/taking.ts";
-import { JobSupport } from "../../client/jobs/job-support.ts";
+import { BatchSupport } from "../../client/requests/batch-support.ts";
 import { newIdempotencyKey } from "../../client/requests/idempotency-key.ts";
 import { errorOf } from "../../client/values/error.ts";
 import { headerOf, jsonOf, notOfNode } from "../../client/requests/reply.ts";
@@ -310,7 +310,7 @@ function takeRemoteJob(kv: Client, queue: string, { leaseMs, waitMs, gone }: Tak
       ),
     // Long enough for an election.
     doubtMs: 10_000,
-    support: new JobSupport(),
+    support: new BatchSupport(),
     newKey: () => newIdempotencyKey(waitMs),
     // A command that has ended sends no further request.
     closing: AbortSignal.abort(),

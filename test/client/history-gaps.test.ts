@@ -17,16 +17,6 @@ const down = () => "refused" as const;
 const frozen = () => new Promise<never>(() => {});
 const statusOf = (host: string) => Response.json({ nodeId: Number(host.at(-1)), clusterId: "c" });
 
-/** The answers of the versions without a history. */
-const older: Handler = ({ path }) =>
-  path.startsWith("/v1/history")
-    ? problem(404, "not_found", { detail: "no such path; keys are under /v1/kv/" })
-    : problem(400, "bad_request", {
-        detail: "there is no parameter `revision` here; use level",
-        field: "revision",
-      });
-
-/** Has the key `k` with the value `old`. */
 const knowing: Handler = ({ path }) => {
   if (path.startsWith("/v1/kv/")) return new Response("old", { headers: { "X-KV-Revision": "5" } });
   const rows = [{ type: "put", key: "k", value: "old", revision: 5 }];
@@ -47,23 +37,19 @@ const reads: Record<string, (kv: Client) => Promise<unknown>> = {
 };
 
 for (const [name, read] of Object.entries(reads)) {
-  test(`${name} passes by a node with too little history, and by an older one`, async () => {
-    for (const first of [compacted(9), older]) {
-      const { kv, asked } = clientOf(first, knowing);
-      assert.is(await read(kv), "old");
-      assert.equal(
-        asked.map(({ path }) => /[?&]revision=7\b/.test(path)),
-        [true, true],
-      );
-    }
+  test(`${name} passes by a node with too little history`, async () => {
+    const { kv, asked } = clientOf(compacted(9), knowing);
+    assert.is(await read(kv), "old");
+    assert.equal(
+      asked.map(({ path }) => /[?&]revision=7\b/.test(path)),
+      [true, true],
+    );
   });
 
   test(`${name} reports the oldest revision of all nodes, and asks each one once`, async () => {
     for (const [one, two] of [
       [compacted(9), compacted(20)],
       [compacted(20), compacted(9)],
-      [older, compacted(9)],
-      [compacted(9), older],
     ] as const) {
       const { kv, asked } = clientOf(one, two);
       const { code, oldestRevision } = await kvErrorOf(read(kv));
@@ -79,12 +65,6 @@ for (const [name, read] of Object.entries(reads)) {
     assert.equal(failureOf(error)[failureReason], { kind: "silentNodes" });
     assert.match(message, "no node that answered");
   });
-
-  test(`${name} says so if all nodes are older`, async () => {
-    const { code, message } = await kvErrorOf(read(clientOf(older, older).kv));
-    assert.is(code, "not_implemented");
-    assert.match(message, "older version of kv");
-  });
 }
 
 test("a node that is busy is asked again, because it may have the history", async () => {
@@ -95,10 +75,10 @@ test("a node that is busy is asked again, because it may have the history", asyn
 });
 
 test("a node that is down is asked again, because it may have the history", async () => {
-  for (const first of [compacted(9), older]) {
-    const { kv } = clientOf(first, (asked, turn) => (turn < 3 ? down() : knowing(asked, turn)));
-    assert.is((await kv.get("k", at))?.text(), "old");
-  }
+  const { kv } = clientOf(compacted(9), (asked, turn) =>
+    turn < 3 ? down() : knowing(asked, turn),
+  );
+  assert.is((await kv.get("k", at))?.text(), "old");
 });
 
 test("a node that was down before the read is waited for", async () => {
@@ -179,7 +159,7 @@ test("`kv history` gets the longer history with its one request", async () => {
 });
 
 test("a short history is the result if the other node fails, or lacks the newest version", async () => {
-  for (const second of [down, busy, older, () => problem(403, "forbidden"), keeping(0, 9)]) {
+  for (const second of [down, busy, () => problem(403, "forbidden"), keeping(0, 9)]) {
     const { kv, asked } = clientOf(keeping(11), second);
     assert.equal([await historyOf(kv), asked.length], [[[10], 11], 2]);
   }

@@ -9,7 +9,7 @@ const problem = (status: number, code: string, outcome: string) => ({ status, co
 const full = problem(507, "no_space", "not_applied");
 const fullAlone = rawAnswer(507, JSON.stringify(full));
 const lost = rawAnswer(504, JSON.stringify(problem(504, "timeout", "unknown")));
-const older = rawProblem(404, "not_found");
+const unknownPath = rawProblem(404, "not_found");
 const written = rawAnswer(200, "{}", "X-KV-Revision: 7\r\n");
 
 /** Puts `a` and `b`. `batches` answer the shared requests in turn. Alone, `a` succeeds, and `b` finds the disk full. */
@@ -35,12 +35,15 @@ async function endingsAfter(...batches: RawAnswer[]) {
   }
 }
 
-test("an older node gets each write alone, with its key", async () => {
-  assert.equal(await endingsAfter(older), { ended: [7, "no_space not_applied"], keys: ["a", "b"] });
+test("a proxy that rejects the batch gets each write alone, with its key", async () => {
+  assert.equal(await endingsAfter(unknownPath), {
+    ended: [7, "no_space not_applied"],
+    keys: ["a", "b"],
+  });
 });
 
 test("after a try that may have been executed, a write that is rejected alone is unknown", async () => {
-  assert.equal((await endingsAfter(lost, older)).ended, [7, "no_space unknown"]);
+  assert.equal((await endingsAfter(lost, unknownPath)).ended, [7, "no_space unknown"]);
 });
 
 test("after a try that may have been executed, only a stored failure of an item is certain", async () => {

@@ -103,17 +103,13 @@ const calls: Readonly<Record<string, (kv: Client) => Promise<unknown>>> = {
 };
 
 for (const [name, call] of Object.entries(calls)) {
-  test(`${name} rejects without the keyspace, also at a node of an older version`, async () => {
+  test(`${name} rejects without the keyspace`, async () => {
     for (const answer of [gone, () => of(2, gone())]) {
       assert.is(
         (await kvErrorOf(call(fakeClient(answer).kv.keyspace("mail")))).code,
         "no_keyspace",
       );
     }
-    const older = fakeClient(() => problem(404, "not_found")).kv;
-    const { code, message } = await kvErrorOf(call(older.keyspace("mail")));
-    assert.is(code, "no_keyspace");
-    assert.match(message, /no keyspace mail: .* older version/);
   });
 }
 

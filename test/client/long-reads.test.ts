@@ -1,4 +1,4 @@
-/** Lists and counts on nodes that are slow, frozen or older, in simulated time. */
+/** Lists and counts on nodes that are slow or frozen, in simulated time. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -311,9 +311,11 @@ test("the wait for the map counts towards the time limit of a call", async () =>
   }
 });
 
-test("without shards, the client of a shard covers the whole keyspace, also at an older node", async () => {
+test("without shards, the client of a shard covers the whole keyspace", async () => {
   const { kv, asked } = fakeClient(({ path }) => {
-    const answer = path.endsWith("/shards") ? problem(404, "not_found") : written(7);
+    const answer = path.endsWith("/shards")
+      ? Response.json({ shards: [{ nodes: [1] }] })
+      : written(7);
     answer.headers.set("X-KV-Keyspace", "1");
     return answer;
   });

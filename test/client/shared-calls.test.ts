@@ -145,7 +145,7 @@ test("a call in a batch has the result, the error and the effect that it has alo
   }
 });
 
-test("calls with options share one request, after the client has asked once for that", () =>
+test("calls with options share one request", () =>
   withPaths(async ({ kv, paths }) => {
     const { signal } = new AbortController();
     for (const round of [1, 2]) {
@@ -157,7 +157,7 @@ test("calls with options share one request, after the client has asked once for 
       ]);
       assert.equal([count.value, failed.code], [round, "condition_failed"]);
     }
-    assert.equal(paths, Array(3).fill("/v1/batch/calls"));
+    assert.equal(paths, Array(2).fill("/v1/batch/calls"));
   }));
 
 test("many puts of one key share requests, and each has the next revision", () =>
@@ -181,7 +181,7 @@ test("a watcher sees each increment of a counter that shares a request", () =>
     const { revision: since } = await kv.delete("n");
     await Promise.all(times(64, () => kv.incr("n")));
     // The first increment follows a lone call, so it is sent at once.
-    assert.is(paths.length, 4);
+    assert.is(paths.length, 3);
     const seen: unknown[] = [];
     for await (const change of kv.watch({ key: "n", since })) {
       if (seen.push(change.type === "put" && change.text()) === 64) break;
@@ -258,7 +258,7 @@ test("a call without the right to one of its keys fails alone", () =>
       assert.equal(endings, ["ok", "forbidden not_applied", "ok"]);
     }
     assert.equal(textsOf(store, "mine/n", "mine/changed", "other"), ["8", undefined, undefined]);
-    assert.is(paths.filter((path) => path === "/v1/batch/calls").length, 1 + forbidden.length);
+    assert.is(paths.filter((path) => path === "/v1/batch/calls").length, forbidden.length);
   }, tokenForMine));
 
 test("a put with the lease of another token fails alone, and later calls share requests", () =>
@@ -321,7 +321,7 @@ test("while a disk is full, the deletes of a batch are executed, each in its tur
     const full = "no_space not_applied";
     assert.equal(await endingsOf([...deletes, kv.incr("n")]), [full, "ok", "ok", full]);
     assert.is((await deletes[1]).deleted, true);
-    assert.equal([store.rows.size, paths[2]], [0, "/v1/batch/calls"]);
+    assert.equal([store.rows.size, paths[1]], [0, "/v1/batch/calls"]);
   }));
 
 test("while a disk is full, no part of a chain is executed, so each call has a certain outcome", () =>
@@ -421,7 +421,7 @@ test("calls of getAndDelete share a request, unless a value is large", () =>
       taken.map((entry) => entry && [entry.text(), entry.revision]),
       [["1", 3], ["2", 4], [large, 7], undefined],
     );
-    assert.equal(paths, ["/v1/batch/calls", "/v1/batch/calls", "/v1/kv/c?op=getdel"]);
+    assert.equal(paths, ["/v1/batch/calls", "/v1/kv/c?op=getdel"]);
     assert.is(store.rows.size, 0);
   }));
 

@@ -75,10 +75,7 @@ test('`ttl: "keep"` keeps the rest of the time, and the conditions still count',
       const { code, outcome } = await kvErrorOf(kv.put("a", "3", { ...keep, ...condition }));
       assert.equal([code, outcome], ["condition_failed", "not_applied"]);
     }
-    assert.is(
-      (await kvErrorOf(kv.put("b", "", { ...keep, ifMatch: "*" }))).code,
-      "condition_failed",
-    );
+    assert.is((await kvErrorOf(kv.put("b", "", { ...keep, ifMatch: "*" }))).revision, 0);
     await kv.put("b", "1", { ...keep, ifNoneMatch: "*" });
     assert.is((await kv.get("b"))?.ttlMs, undefined);
     assert.is((await kvErrorOf(kv.put("b", "", { ...keep, lease: 1 }))).field, "lease");

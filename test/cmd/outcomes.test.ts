@@ -59,17 +59,4 @@ test("job take says that the command has run if the job cannot be finished", asy
   }
 });
 
-test("job take gives a job back without its error if an older node rejects that field", async () => {
-  const answers = [...handover, rawProblem(400, "bad_request"), rawAnswer(200, "{}")];
-  let count = 0;
-  const server = new RawServer(() => answers[count++] ?? rawProblem(403, "forbidden"));
-  const target = { endpoints: [`http://${await server.listen()}`], keyspace: "default" };
-  try {
-    assert.is(await runJob({ queue: "mail", ttl: 600_000, wait: 0 }, ["false"], target), 1);
-    assert.is(count, answers.length);
-  } finally {
-    await server.close();
-  }
-});
-
 test.run();

@@ -59,13 +59,11 @@ story(
 );
 
 story(
-  "with nodes that would give them one revision, adds and other writes go alone",
+  "behind a proxy that admits only batches with one revision, adds and other writes go alone",
   async (lab) => {
-    const older: ClientRelay = ({ path }, send) => {
-      if (path.includes("revisions=")) return refusal(400, "bad_request", "revisions");
-      return path === "/v1/batch/requests" ? refusal(400, "bad_request", "[0]") : send();
-    };
-    const { kv, requests } = sharing(lab, older, false);
+    const proxy: ClientRelay = ({ path }, send) =>
+      /revisions=|batch\/requests/.test(path) ? refusal(404, "not_found") : send();
+    const { kv, requests } = sharing(lab, proxy, false);
     for (const round of numbers(2)) {
       const tickets = numbers(4).map((at) => kv.put(`${round}/${at}`, "", { ifNoneMatch: "*" }));
       const all = [...(await Promise.all(tickets)), ...(await addAll(kv, numbers(4)))];
@@ -253,7 +251,7 @@ story("a late call of `finish` by a handler takes no job", async (lab) => {
   assert.equal(await kv.jobs("mail").count(), { due: 1, later: 0 });
 });
 
-story("older nodes are asked for a batch once, and then get single jobs", async (lab) => {
+story("a proxy that rejects batches gets one, and then single jobs", async (lab) => {
   const { kv, requests } = sharing(lab, ({ path }, send) =>
     /mail\/(add|next|back)$/.test(path) ? refusal(405, "method_not_allowed") : send(),
   );

@@ -121,9 +121,9 @@ story(
   async (lab) => {
     let count = 0;
     const kv = clientOf(lab, async (_request, send) => {
-      if (++count === 3) return refusal(400, "bad_request", "revisions");
+      if (++count === 2) return refusal(404, "not_found");
       const response = await send();
-      if (count === 2) throw new Error("the response is lost");
+      if (count === 1) throw new Error("the response is lost");
       return response;
     });
     assert.is((await rejection(addAll(kv, 12))).outcome, "unknown");

@@ -90,44 +90,42 @@ story(
   "a worker that waits with reads gets jobs beside one that holds its requests",
   async (lab) => {
     const { seen, stop } = await holdingWorker(lab);
-    const older = olderNode(lab);
-    older.isOld = true;
+    const proxy = strictProxy(lab);
+    proxy.dropsHeaders = true;
     let count = 0;
-    const other = startWorker(older.kv.jobs("mail"), () => void count++);
+    const other = startWorker(proxy.kv.jobs("mail"), () => void count++);
     for (let at = 0; at < 100; at++) await Promise.all([add(lab, "a"), lab.sleep(100)]);
     assert.ok(count > 0 && seen.length > 0, `${count} and ${seen.length}`);
     await Promise.all([stop(), other.stop()]);
   },
 );
 
-/** While `isOld`, it acts as a node of 1.3.0 does, or a proxy that drops unknown headers. */
-function olderNode(lab: Lab) {
-  const node = { isOld: false, losesWide: false, widths: [] as number[] };
+/** A proxy that drops unknown headers while `dropsHeaders`. */
+function strictProxy(lab: Lab) {
+  const node = { dropsHeaders: false, losesWide: false, widths: [] as number[] };
   const relay: ClientRelay = async (request, send) => {
     if (!request.path.endsWith("/next")) return send();
     const { finish, take } = JSON.parse(String(request.body));
-    assert.ok(finish.length + take <= 60, "older nodes accept the body");
+    assert.ok(finish.length + take <= 60, "the body needs no feature");
     const headers = { ...request.headers };
-    if (node.isOld) for (const name of ["KV-Take", "KV-Wait"]) delete headers[name];
+    if (node.dropsHeaders) for (const name of ["KV-Take", "KV-Wait"]) delete headers[name];
     Object.assign(request, { headers });
     const response = await send();
     const text = await response.text();
     if (node.losesWide && has(request, "kv-take")) {
-      Object.assign(node, { isOld: true, losesWide: false });
+      Object.assign(node, { dropsHeaders: true, losesWide: false });
       return cutOff();
     }
     node.widths.push(finish.length + JSON.parse(text).jobs.length);
-    const passed = new Response(text, response);
-    if (node.isOld) passed.headers.delete("x-kv-jobs-max");
-    return passed;
+    return new Response(text, response);
   };
   return Object.assign(node, relayedClient(lab, relay, { sharesRequests: true }));
 }
 
 story(
-  "a worker learns the limit, and loses no attempt in a rollback that cuts off a wide request",
+  "a worker loses no attempt if a wide request is cut off, and its retry lacks the headers",
   async (lab) => {
-    const node = olderNode(lab);
+    const node = strictProxy(lab);
     const attempts: number[] = [];
     const worker = startWorker(node.kv.jobs("mail"), (job) => void attempts.push(job.attempt), {
       concurrency: 64,
@@ -143,9 +141,9 @@ story(
     };
     assert.ok((await widest()) > 60);
     node.losesWide = true;
-    assert.ok((await widest()) > 60 && node.isOld, "the retry gets the stored result");
+    assert.ok((await widest()) > 60 && node.dropsHeaders, "the retry gets the stored result");
     assert.ok((await widest()) <= 60);
-    node.isOld = false;
+    node.dropsHeaders = false;
     assert.ok((await widest()) > 60);
     await worker.stop();
   },

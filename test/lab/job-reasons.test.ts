@@ -31,23 +31,6 @@ test("an error with a cycle or a throwing getter has a reason", () => {
   for (const error of [cyclic, throwing]) assert.is(reasonOf(error).error, "Error: a");
 });
 
-story("a node that knows no detail still gets the error", async (lab) => {
-  const { kv } = relayedClient(lab, ({ body }, send) =>
-    typeof body === "string" && body.includes("errorDetail")
-      ? refusal(400, "bad_request", "errorDetail")
-      : send(),
-  );
-  const jobs = kv.jobs("q");
-  const error = new Error("no");
-  for (const id of ["back", "fail"]) {
-    await jobs.add("", { id, retry: [] });
-    const job = await taken(jobs);
-    await (id === "back" ? job.giveBack({ error }) : job.fail(error));
-    const info = await jobs.get(id);
-    assert.equal([info?.error, info?.errorDetail], ["Error: no", undefined]);
-  }
-});
-
 story("a result without space is the stored reason", async (lab) => {
   const { kv } = relayedClient(lab, ({ path }, send) =>
     path === "/v1/txn" ? refusal(507, "no_space") : send(),

@@ -2,11 +2,11 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { KvError, type RawRequest } from "../../client/client.ts";
+import { type RawRequest } from "../../client/client.ts";
 import { RemoteStore } from "../../cmd/remote/remote-store.ts";
 import type { Lab } from "../../lab/simulate.ts";
 import { hasState, startWorker, story, taken, until } from "./job-scene.ts";
-import { refusal, rejection, relayedClient, type ClientRelay } from "./relayed-client.ts";
+import { rejection, relayedClient, type ClientRelay } from "./relayed-client.ts";
 
 const cutOff = (): Promise<never> => Promise.reject(new Error("the connection was reset"));
 const takes = ({ path }: RawRequest): boolean => /\/(take|next)$/.test(path);
@@ -132,27 +132,6 @@ story("`take` finds a job behind many jobs that have no attempt left", async (la
   await mail.add("one");
   assert.is((await mail.take())?.text(), "one");
 });
-
-story(
-  "the outcome is unknown if an older node rejects the retry of a job's return",
-  async (lab) => {
-    let tries = 0;
-    const { kv } = relayedClient(lab, ({ path }, send) => {
-      if (!path.endsWith("/back") || ++tries > 2) return send();
-      return tries === 1 ? send().then(cutOff) : refusal(400, "bad_request", "error");
-    });
-    await kv.jobs("mail").add("one", { retry: ["1h"] });
-    const { lost, stop } = startWorker(kv.jobs("mail"), () =>
-      Promise.reject(new Error("on purpose")),
-    );
-    await until(lab, () => tries > 2);
-    await stop();
-    assert.equal(
-      lost.map((error) => KvError.is(error) && error.outcome),
-      ["unknown"],
-    );
-  },
-);
 
 story("an idle worker has one wait and writes nothing, also after a backlog", async (lab) => {
   let [open, writes] = [0, 0];

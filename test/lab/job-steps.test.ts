@@ -352,26 +352,18 @@ story("a cancelled job stores no step, and its handler does not continue", async
   assert.match(String(lost), "was cancelled");
 });
 
-story("without space or without the feature, the job returns with the reason", async (lab) => {
+story("without space, the job returns with the reason", async (lab) => {
   const jobs = lab.kv.jobs("q");
-  for (const [id, part, status, code, runs] of [
-    ["full", "putStep", 507, "no_space", 1],
-    ["old", "/steps?", 405, "method_not_allowed", 0],
-  ] as const) {
-    const { kv } = relayedClient(lab, ({ path, body }, send) =>
-      (path + String(body)).includes(part) ? refusal(status, code) : send(),
-    );
-    await jobs.add("v", { id, retry: ["1h"] });
-    let ran = 0;
-    const worker = startWorker(kv.jobs("q"), (job) =>
-      job.step("a", () => ++ran).catch(() => ran--),
-    );
-    await until(lab, () => hasState(jobs, id, "delayed"));
-    await worker.stop();
-    assert.match((await jobs.get(id))?.error ?? "", runs ? "a step was rejected" : "version 1.4.0");
-    assert.is(ran, runs);
-    await jobs.cancel(id);
-  }
+  const { kv } = relayedClient(lab, ({ body }, send) =>
+    String(body).includes("putStep") ? refusal(507, "no_space") : send(),
+  );
+  await jobs.add("v", { id: "full", retry: ["1h"] });
+  let ran = 0;
+  const worker = startWorker(kv.jobs("q"), (job) => job.step("a", () => ++ran).catch(() => ran--));
+  await until(lab, () => hasState(jobs, "full", "delayed"));
+  await worker.stop();
+  assert.match((await jobs.get("full"))?.error ?? "", "a step was rejected");
+  assert.is(ran, 1);
 });
 
 story(

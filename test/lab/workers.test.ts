@@ -76,22 +76,6 @@ story("a worker stops at once while it waits, and while no node runs", async (la
   }
 });
 
-story("nodes of an older version get the same jobs done", async (lab) => {
-  const stop = new AbortController();
-  const stopping = handingOver(() => stop.abort());
-  const { kv } = relayedClient(lab, ({ path, body = "", ...rest }, send) => {
-    if (path.includes("/due")) return refusal(405, "method_not_allowed");
-    if (String(body).includes("tried")) return refusal(400, "bad_request", "tried");
-    if (String(body).includes("[0]")) return refusal(400, "bad_request", "retry");
-    return stopping({ path, ...rest }, send);
-  });
-  await kv.jobs("mail").add("one", { delay: "3s", retry: [0] });
-  assert.is(await kv.jobs("mail").take({ wait: "1s" }), undefined);
-  const seen: string[] = [];
-  await kv.jobs("mail").work((job) => seen.push(job.text()), { signal: stop.signal });
-  assert.equal([seen, await kv.jobs("mail").count()], [["one"], { due: 0, later: 0 }]);
-});
-
 story("`retry: null` of a program without types means the default pauses", async (lab) => {
   await lab.kv.jobs("mail").add("one", { retry: null as never });
   await (await lab.kv.jobs("mail").take())?.giveBack();

@@ -151,19 +151,6 @@ test("a place that was kept is given up with the wait, and taken anew where its 
   await until("it is given up", 1_000, async () => asked.at(-1)?.path === "/v1/leases/4");
 });
 
-test("nodes that cannot keep a place are asked as before", async () => {
-  const { kv, asked } = fakeClient((question) => {
-    if (!isEntering(question)) return json({});
-    const isNew = question.body.includes("keepPlace");
-    return isNew ? problem(400, "bad_request", { field: "keepPlace" }) : entered();
-  });
-  await (await kv.lock("a")).release();
-  assert.equal(asked.filter(isEntering).map(bodyOf), [
-    { ttl: "10000ms", wait: "10000ms", keepPlace: true },
-    { ttl: "10000ms", wait: "240000ms" },
-  ]);
-});
-
 test("who does not want to wait, or no longer, hears that it is taken", async () => {
   for (const wait of [0, "0s", 250]) {
     const { kv, asked } = fakeClient(() => problem(409, "conflict", { outcome: "not_applied" }));
