@@ -58,8 +58,11 @@ for (const layout of [{}, { keyspace: { shards: 2 } }]) {
           const unused = Object.keys(sample).find(
             (name) => !selectingNames.includes(name as never),
           );
-          if (unused === undefined) await assertDeletesListed(store, options, [options]);
-          else assert.is((await kvErrorOf(store.deleteRange(options))).field, unused);
+          if (unused !== undefined) {
+            assert.is((await kvErrorOf(store.deleteRange(options))).field, unused);
+            continue;
+          }
+          await assertDeletesListed(store, options, [options]);
           await assertDeletesListed(store, options, [Object.create(options) as ListOptions]);
         }
         for (const limit of [0, 2, 20_000, Infinity]) {
