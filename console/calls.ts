@@ -13,6 +13,7 @@ import {
   type CallType,
   type PendingCall,
 } from "../client/objects/call-rows.ts";
+import { stringifyJson } from "../client/wire/users-json.ts";
 import { discardCall } from "../client/objects/discard.ts";
 import { entryOfJson, type JsonEntry } from "../client/values/entry.ts";
 import { tabMayRead, tabMayWrite } from "./access.ts";
@@ -30,7 +31,7 @@ const pendingCallIn = (row: JsonEntry): PendingCall | null => pendingCallOf(entr
 /** A call as a line of code, such as `release("A1")`. A program may have written anything into the record. */
 export function callText({ type, method, args, to }: PendingCall): string {
   if (type === "deletion") return "delete the object";
-  const call = `${method}(${JSON.stringify(args).slice(1, -1)})`;
+  const call = `${method}(${stringifyJson(args).slice(1, -1)})`;
   if (typeof to !== "object" || to === null) return call;
   return "queue" in to ? `job for ${to.queue}: ${to.value}` : `${to.kind}/${to.id}.${call}`;
 }

@@ -1,5 +1,6 @@
 /** `kv call KIND/ID METHOD [ARGUMENT …]`: calls a method of a replicated object. */
 
+import { parseExactJson } from "../../client/wire/users-json.ts";
 import { renderLine, shorten } from "../../server/store/format/terminal-text.ts";
 import { jsonContent, sentRequestOf } from "../../server/api/operations/sending.ts";
 import { callObject } from "../../server/features/objects/operations.ts";
@@ -53,18 +54,11 @@ export async function runCall(
 
 /** A word that is JSON stands for its value, and any other word for itself. */
 function argumentOf(word: string): unknown {
-  const warn = (text: string): void => printStderr(`kv: ${renderLine(shorten(word))} ${text}`);
   try {
-    return JSON.parse(word, (_name, value: unknown) => {
-      if (typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER) {
-        warn(
-          `has a number that is sent as ${JSON.stringify(value)}; a string in double quotes keeps its digits`,
-        );
-      }
-      return value;
-    }) as unknown;
+    return parseExactJson(word);
   } catch {
-    if (/^\s*[[{]/.test(word)) warn("is not valid JSON, and is sent as text");
+    if (/^\s*[[{]/.test(word))
+      printStderr(`kv: ${renderLine(shorten(word))} is not valid JSON, and is sent as text`);
     return word;
   }
 }

@@ -14,7 +14,7 @@ import {
   type DumpForm,
 } from "./dumps.ts";
 import { InputProblem, type EntryNames } from "./entry.ts";
-import type { RecordFields } from "./exact-json.ts";
+import type { RecordFields } from "./record-fields.ts";
 import type { InputRecord } from "./json-records.ts";
 
 /** Maximum characters of the lines that are held back. */

@@ -12,7 +12,7 @@
 import { Buffer, isUtf8 } from "node:buffer";
 import { ttlMsMax } from "../../server/state/commands/command.ts";
 import { InputProblem, keyNameOf, type EntryNames } from "./entry.ts";
-import { isNumber, isObject, plainText, type RecordFields } from "./exact-json.ts";
+import { isNumber, isObject, plainText, type RecordFields } from "./record-fields.ts";
 
 export const plainAdvice = "--format plain-json takes the file as it is written";
 export const dumpAdvice = "--format dump decodes it";

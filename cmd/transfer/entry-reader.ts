@@ -1,5 +1,6 @@
 /** Turns the records of an import into keys, and remembers what the user has to know about that. */
 
+import { stringifyJson } from "../../client/wire/users-json.ts";
 import { isoDateMs } from "../../client/values/date.ts";
 import { contentTypeOf } from "../../server/store/format/content-type.ts";
 import { counted } from "../../server/store/format/counted.ts";
@@ -18,7 +19,7 @@ import {
   type Exported,
   type Put,
 } from "./entry.ts";
-import { isNumber, isRounded, plainText, type RecordFields } from "./exact-json.ts";
+import { isNumber, plainText, type RecordFields } from "./record-fields.ts";
 import { jobIn } from "./jobs.ts";
 import type { InputRecord } from "./json-records.ts";
 
@@ -68,7 +69,7 @@ export class EntryReader {
       return this.#read(fields, isPlain);
     } catch (error) {
       if (!(error instanceof InputProblem)) throw error;
-      const record = `; see record ${number}: ${shortened(JSON.stringify(fields))}`;
+      const record = `; see record ${number}: ${shortened(stringifyJson(fields))}`;
       throw new InputProblem(line, error.message + (number === undefined ? "" : record));
     }
   }
@@ -188,7 +189,7 @@ export class EntryReader {
     const content =
       typeof value === "string"
         ? { value }
-        : { value: jsonOf(value), contentType: type ?? jsonType };
+        : { value: stringifyJson(value), contentType: type ?? jsonType };
     return { ...this.#entry(key, { ...rest, ...content }), ...due };
   }
 
@@ -213,12 +214,12 @@ export class EntryReader {
       throw new InputProblem(null, `has a key and no value; ${advice}`);
     }
     for (const name in others) this.#joined.add(name);
-    return { value: jsonOf(others), contentType: jsonType };
+    return { value: stringifyJson(others), contentType: jsonType };
   }
 
   /** Checks the key and the fields of a `put` as a node does. */
   #entry(key: unknown, { contentType, ...rest }: RecordFields): Put {
-    const text = isNumber(key) ? jsonOf(key) : key;
+    const text = isNumber(key) ? stringifyJson(key) : key;
     // An empty key stays empty, so that the prefix alone does not become a key.
     const named =
       typeof text === "string" && text !== "" ? this.#options.names.prefix + text : text;
@@ -295,12 +296,6 @@ function dateIn(value: unknown): number {
 function heldTtlMs(ttlMs: unknown): number {
   if (isGiven(ttlMs)) return Math.min(ttlMsMax, millisecondsIn("ttlMs", ttlMs) || 1);
   throw new InputProblem(null, 'has a date, but no "ttlMs"; add it, or leave out --hold-dates');
-}
-
-function jsonOf(value: unknown): string {
-  if (!isRounded(value)) return JSON.stringify(value);
-  const advice = "write it as a string, or use Node.js 22 or newer";
-  throw new InputProblem(null, `has a number that this runtime would round; ${advice}`);
 }
 
 /** A column that seems to have different keys often has repeated ones. */

@@ -1,5 +1,6 @@
 /** Finds the records in one JSON document. */
 
+import { stringifyJson } from "../../client/wire/users-json.ts";
 import { renderKey, shorten } from "../../server/store/format/terminal-text.ts";
 import {
   etcdRecords,
@@ -10,7 +11,7 @@ import {
   type DocumentOptions,
 } from "./dumps.ts";
 import { InputProblem, keyNameOf, listed, shortened, type EntryNames } from "./entry.ts";
-import { isObject, memberNames, parseExactly, type RecordFields } from "./exact-json.ts";
+import { isObject, memberNames, parseExactly, type RecordFields } from "./record-fields.ts";
 
 export interface JsonOptions extends DocumentOptions {
   readonly names: EntryNames;
@@ -55,7 +56,7 @@ function whyInvalid(text: string): string {
 function objectsIn(list: readonly unknown[]): readonly RecordFields[] {
   if (list.every(isObject)) return list;
   const at = list.findIndex((each) => !isObject(each));
-  const other = shortened(JSON.stringify(list[at]));
+  const other = shortened(stringifyJson(list[at]));
   throw new InputProblem(null, `has an element that is no object: ${other} (record ${at + 1})`);
 }
 

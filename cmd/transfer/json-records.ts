@@ -7,7 +7,7 @@
 
 import { wranglerEnd } from "./dumps.ts";
 import { atLine, InputProblem, keyNameOf, shortened } from "./entry.ts";
-import { isObject, parseExactly, type RecordFields } from "./exact-json.ts";
+import { isObject, parseExactly, type RecordFields } from "./record-fields.ts";
 import { answerRecords, documentRecords, type JsonOptions } from "./json-document.ts";
 
 /** A record of the input, with the lines that it takes. */

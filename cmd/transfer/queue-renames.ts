@@ -11,7 +11,7 @@ import { shownValue } from "../../server/store/failure.ts";
 import { shellWord } from "../../server/store/format/shell-word.ts";
 import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
 import { listed } from "./entry.ts";
-import { isObject, type RecordFields } from "./exact-json.ts";
+import { isObject, type RecordFields } from "./record-fields.ts";
 import { jobIn, queueOfGate } from "./jobs.ts";
 
 const failedEnd = failedQueue("");

@@ -3,6 +3,7 @@
  * `Failure`. Programs decide by `code`, and people read `detail`.
  */
 
+import { stringifyJson } from "../../client/wire/users-json.ts";
 import type { NodeId } from "../raft/entry.ts";
 
 /** Each code has one HTTP status. Clients rely on both, so no code is ever removed. */
@@ -179,7 +180,7 @@ const shownValueMax = 60;
  */
 function jsonOf(value: unknown): string {
   let count = 0;
-  return JSON.stringify(value, (_name, each: unknown) => (count++ > shownValueMax ? null : each));
+  return stringifyJson(value, (_name, each) => (count++ > shownValueMax ? null : each));
 }
 
 /** An invalid value as messages repeat it: as JSON, and shortened. */

@@ -382,4 +382,11 @@ test("a wrong record is named by its number, and its field as the input names it
   }
 });
 
+test("values keep their names and digits, and so do messages", async () => {
+  const values = [String.raw`{"a":1,"\\":7}`, String.raw`{"a":1,"\n":3}`, "[9007199254740993,1.0]"];
+  const input = values.map((value, at) => `{"key":"k${at}","value":${value}}\n`).join("");
+  assert.is(await importedPairs(input), values.map((value, at) => `k${at}=${value}`).join(" "));
+  assert.match(await importProblem('{"key":"a","value":"b","contentType":1.0}'), / is 1\.0[;,]/);
+});
+
 test.run();

@@ -605,6 +605,27 @@ for (const [kind, nameOf, deathsMax] of [
 
 // ------------------------------------------------------------------ commands
 
+story("a signal of a command keeps its names and digits", async (lab) => {
+  const executor = new LineExecutor(new RemoteStore([], { client: relayedClient(lab).kv }));
+  const run = async (line: string) => (await executor.execute(line, { columns: null })).text ?? "";
+  await lab.kv.jobs("q").add("v", kept);
+  const values = [
+    String.raw`{"a":1,"\\":7}`,
+    String.raw`{"a":1,"\n":3}`,
+    '{"payment":9007199254740993,"rate":0.12345678901234567890}',
+  ];
+  for (const [at, value] of values.entries())
+    assert.match(await run(`job signal q j s${at} '${value}'`), /^signalled/);
+  assert.match(await run("job signal q j far 1e999"), /above 1e308/);
+  const { bytes } = await lab.kv.request({ method: "GET", path: "/v1/jobs/q/steps?id=j" });
+  const { records } = JSON.parse(Buffer.from(bytes).toString()) as { records: { value: string }[] };
+  assert.equal(
+    records.map(({ value }) => value),
+    values,
+  );
+  assert.match(await run("job steps q j"), "9007199254740993");
+});
+
 story(
   "the commands show where a job stands, keep names as text, and send a signal",
   async (lab) => {

@@ -215,8 +215,11 @@ const notJson: Failure = {
 export const declaresJson = ({ headers }: RequestHead): boolean =>
   /^application\/json\s*(;|$)/i.test(headers.get("content-type") ?? "");
 
-export const jsonOfBody = (head: RequestHead, body: Uint8Array) =>
-  declaresJson(head) ? parseJson(body) : notJson;
+export const jsonOfBody = (
+  head: RequestHead,
+  body: Uint8Array,
+  parse?: (text: string) => unknown,
+) => (declaresJson(head) ? parseJson(body, parse) : notJson);
 
 function jsonOf(declared: JsonBody<FieldSet> | undefined, { head, body }: CheckedCall) {
   const isLeftOut = declared === undefined || (declared.isOptional === true && body.length === 0);

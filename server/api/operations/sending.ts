@@ -1,6 +1,7 @@
 /** Sends an operation as a request, and reads its answer. The fields of the operation say how. */
 
 import * as v from "valibot";
+import { stringifyJson } from "../../../client/wire/users-json.ts";
 import type { CommandStore, SendOptions, SentRequest } from "../../store/command-store.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import { traitsOf, type Field, type FieldSet, type ValuesOf } from "../../store/field.ts";
@@ -42,7 +43,7 @@ export function sentRequestOf(operation: HttpOperation, values: Values): SentReq
 /** The part of a request that has `json` as its body. */
 export const jsonContent = (json: object) => ({
   headers: { "Content-Type": "application/json" },
-  body: JSON.stringify(json),
+  body: stringifyJson(json),
 });
 
 export const foreignAnswer: Failure = {

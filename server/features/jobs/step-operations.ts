@@ -7,6 +7,7 @@ import {
   summariesOf,
   type StepRecord,
 } from "../../../client/wire/step-records.ts";
+import { ExactNumber, parseExactJson, stringifyJson } from "../../../client/wire/users-json.ts";
 import { jsonKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand } from "../../api/operations/command.ts";
 import { jobIdField } from "../../api/operations/job-fields.ts";
@@ -160,11 +161,17 @@ const signalled = namedObject("SignalledJob", {
   revision: natural,
 });
 
-/** Null if the value is nested too deeply for the runtime, or has a number such as 1e999. */
-function jsonText(value: unknown): string | undefined | null {
+/**
+ * The JSON of the field `value` in the valid body of a signal, with its digits. Null if it is nested too deeply for the runtime,
+ * or has a number such as 1e999, which a handler would read as infinite.
+ */
+function valueJsonIn(body: Uint8Array): string | undefined | null {
   try {
-    return JSON.stringify(value, (_, part: unknown) => {
-      if (typeof part === "number" && !Number.isFinite(part)) throw new RangeError();
+    const { value } = parseExactJson(new TextDecoder().decode(body)) as { value?: unknown };
+    if (value === undefined) return undefined;
+    return stringifyJson(value, function (name, part) {
+      const given = this[name];
+      if (given instanceof ExactNumber && !Number.isFinite(+given.digits)) throw new RangeError();
       return part;
     });
   } catch {
@@ -192,8 +199,8 @@ export const signalJob = operation({
   },
   answer: writtenKind("Whether the signal counts.", signalled),
   errors: { ...noJob, 409: noFeature, 413: "The value, or all records of the job, are too large." },
-  async run(_, { queue, id, name, value: given }, call) {
-    const value = jsonText(given);
+  async run(_, { queue, id, name }, call) {
+    const value = valueJsonIn(call.body);
     if (value === null) return unfitValue;
     const access = accessTo(queue, call);
     const own = valueProblem(value, "value") ?? (await unfinishedId(access, id));
@@ -225,12 +232,14 @@ export const signalCommand = ownCommand({
   async run(store, { json, ...named }, signal) {
     let value: unknown;
     try {
-      value = json === undefined ? undefined : JSON.parse(json);
-    } catch {
+      value = json === undefined ? undefined : parseExactJson(json);
+      // The request could not be written if the value is nested too deeply.
+      stringifyJson([value]);
+    } catch (error) {
+      if (error instanceof RangeError) return notApplied(unfitValue);
       const detail = `the value of a signal is JSON; write a text in double quotes, such as '"yes"'`;
       return notApplied(badRequest(detail, "value"));
     }
-    if (jsonText(value) === null) return notApplied(unfitValue);
     const done = await sendOperation(store, signalJob, { ...named, value }, { signal });
     if (!done.ok) return withNodesWithoutSteps(done);
     return done.answer.first

@@ -1,6 +1,7 @@
 /** `/v1/objects`: calls of replicated objects (`node/service/`). `cmd/requests/call.ts` has the command. */
 
 import * as v from "valibot";
+import { parseJson } from "../../../client/wire/users-json.ts";
 import { jsonAnswer, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, type Declaration } from "../../api/operations/command.ts";
 import { jsonOfBody } from "../../api/operations/input.ts";
@@ -61,7 +62,8 @@ export const callObject = operation({
     if (!completePath.test(pathOf(target))) return incompletePath;
     const decoded = decodedPath(id);
     if (!decoded.ok) return decoded;
-    const json = body.length === 0 ? ({ ok: true, value: [] } as const) : jsonOfBody(head, body);
+    const json =
+      body.length === 0 ? ({ ok: true, value: [] } as const) : jsonOfBody(head, body, parseJson);
     if (!json.ok) return json;
     if (!Array.isArray(json.value)) return notAnArray;
     const called = await objects.call({

@@ -50,10 +50,15 @@ const base64 = /^[A-Za-z0-9+/]*={0,2}$/;
 /** Drops a byte order mark, which some editors put before the JSON (RFC 8259 §8.1). */
 const bodyDecoder = new TextDecoder("utf-8", { fatal: true });
 
-export function parseJson(body: Uint8Array): Result<{ readonly value: unknown }> {
+/** A body with JSON of users needs a `parse` of `client/wire/users-json.ts`. */
+export function parseJson(
+  body: Uint8Array,
+  parse: (text: string) => unknown = JSON.parse,
+): Result<{ readonly value: unknown }> {
   try {
-    return { ok: true, value: JSON.parse(bodyDecoder.decode(body)) };
+    return { ok: true, value: parse(bodyDecoder.decode(body)) };
   } catch (error) {
+    if (error instanceof RangeError) return badRequest("the body is nested too deeply", "body");
     const why = error instanceof SyntaxError ? error.message : "it is not UTF-8";
     return badRequest(`the body is not valid JSON: ${why}`, "body");
   }

@@ -27,6 +27,8 @@ const post = object(
     read: ({ rows }, list: string[]) => [list.pop(), rows.get("a") ?? 0, rows.get("b") ?? 0],
     cents: (_self, price: Price) => price.cents,
     tags: ({ state }) => state.tags,
+    show: (_self, fields: object) =>
+      Object.entries(fields).map(([name, each]) => `${name} ${typeof each} ${each}`),
   },
 );
 
@@ -37,6 +39,20 @@ test("a method that runs again, because another node was faster, gets its argume
     const call = { method: "POST", path, headers, body: '[["a","b","c"]]' } as const;
     await Promise.all(lab.nodes.map(({ kv }) => kv.request(call)));
     assert.equal(await lab.get(post, "one").tags(), ["c", "c", "c"]);
+  }));
+
+test("the arguments of a request keep their names and the digits of their integers", () =>
+  simulate({ objects: [post], nodes: 1, seeds: 1 }, async ({ kv }) => {
+    const headers = { "content-type": "application/json" };
+    for (const [body, shown] of [
+      [String.raw`[{"a":1,"\\":7}]`, ["a number 1", "\\ number 7"]],
+      [String.raw`[{"a":1,"\n":3}]`, ["a number 1", "\n number 3"]],
+      ['[{"id":9007199254740993,"b":1.50}]', ["id bigint 9007199254740993", "b number 1.5"]],
+    ] as const) {
+      const path = "/v1/objects/post/one/show";
+      const { bytes } = await kv.request({ method: "POST", path, headers, body });
+      assert.is(Buffer.from(bytes).toString(), JSON.stringify(shown));
+    }
   }));
 
 test("a method that runs again for each row that it fetches changes neither its arguments nor those of the caller", () =>

@@ -1,44 +1,26 @@
-/** JSON whose numbers keep their digits. As doubles, large numbers would change. */
+/** The JSON of records, whose numbers keep their digits. */
+
+import { ExactNumber, parseExactJson, stringifyJson } from "../../client/wire/users-json.ts";
 
 export type RecordFields = Readonly<Record<string, unknown>>;
 
-interface RawJson {
-  /** Missing in Node.js before version 21. */
-  readonly rawJSON?: (text: string) => unknown;
-  readonly isRawJSON?: (value: unknown) => boolean;
-}
-
-const { rawJSON, isRawJSON } = JSON as unknown as RawJson;
-
 export const isNumber = (value: unknown): boolean =>
-  typeof value === "number" || isRawJSON?.(value) === true;
+  typeof value === "number" || value instanceof ExactNumber;
 
 export const isObject = (value: unknown): value is RecordFields =>
   typeof value === "object" && value !== null && !Array.isArray(value) && !isNumber(value);
 
 /** A string without its quotes, and other JSON as it is written. */
 export const plainText = (value: unknown): string =>
-  typeof value === "string" ? value : JSON.stringify(value);
-
-const exact = (_name: string, value: unknown, context?: { readonly source?: string }): unknown => {
-  const source = context?.source;
-  return typeof value === "number" && source !== undefined && rawJSON ? rawJSON(source) : value;
-};
+  typeof value === "string" ? value : stringifyJson(value);
 
 /** Returns undefined if `text` is not JSON. */
 export function parseExactly(text: string): unknown {
   try {
-    return JSON.parse(text, exact);
+    return parseExactJson(text);
   } catch {
     return undefined;
   }
-}
-
-/** Whether a number in `value` may have lost digits, because the runtime has no `JSON.rawJSON`. */
-export function isRounded(value: unknown): boolean {
-  if (rawJSON) return false;
-  if (typeof value === "number") return Math.abs(value) > Number.MAX_SAFE_INTEGER;
-  return typeof value === "object" && value !== null && Object.values(value).some(isRounded);
 }
 
 /** The names in the JSON object `text`, in their order. `JSON.parse` keeps only the last one of equal names. */
