@@ -26,8 +26,10 @@ export function checkOptions<T extends object>(method: CheckedMethod, options: T
   }
   for (const name of checkedMethods[method].rejected)
     if (isNarrowing(name, given[name])) throw unknownOption(method, name);
-  // In other calls, these names are revisions, or values of an index.
-  if (names.includes("prefix") || method === "objects.list") checkBounds(method, options);
+  // In other calls, these names are revisions, or values of an index. The bounds of `rows.list` are often arguments of a
+  // method, and JSON turns a missing argument into null.
+  const hasBounds = names.includes("prefix") ? method !== "rows.list" : method === "objects.list";
+  if (hasBounds) checkBounds(method, options);
   return options;
 }
 

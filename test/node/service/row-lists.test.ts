@@ -53,6 +53,7 @@ const lists: readonly [RowsOptions, string][] = [
   [{ start: "e", end: "a" }, ""],
   [{ limit: 0 }, ""],
   [{ after: null as never, limit: 1 }, "a"],
+  [{ prefix: null as never, start: "d", end: null as never }, "d e"],
 ];
 
 test("a node and a client list the same ranges", () =>
@@ -66,8 +67,10 @@ test("a node and a client list the same ranges", () =>
     }
     const one = lab.get(book, "one");
     assert.match((await kvErrorOf(one.count({ limit: -1 }))).message, "`limit` of rows.list is -1");
-    await one.write(["a", "b"]);
-    assert.is(await one.count({ offset: 1 } as never), 2, "2b670db5 ignored an unknown option");
+    assert.match(
+      (await kvErrorOf(one.count({ offset: 1 } as never))).message,
+      "no option `offset`",
+    );
   }));
 
 test.run();
