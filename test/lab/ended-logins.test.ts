@@ -21,9 +21,9 @@ async function outage(lab: Lab): Promise<void> {
   for (const node of lab.nodes) node.start();
 }
 
-for (const options of [{}, { expiry: "date" }] as const) {
-  const isDated = "expiry" in options;
-  const result = isDated ? "with dates, an outage counts for" : "by default, an outage pauses";
+for (const options of [{}, { expiry: "ttl" }] as const) {
+  const isDated = !("expiry" in options);
+  const result = isDated ? "by default, an outage counts for" : "with `ttl`, an outage pauses";
 
   story(`${result} a session whose cookie has no date`, async (lab) => {
     const store = sessionStore(session, lab.kv, { ...options, ttl: lifeMs });

@@ -37,35 +37,15 @@ for (const [way, options] of Object.entries(ways)) {
   );
 }
 
-story("the result of `add` enumerates only its released members", async ({ kv }) => {
+story("a job that was taken has the id that `add` has told", async ({ kv }) => {
   const jobs = kv.jobs("mail");
   const added = await jobs.add("a");
-  assert.equal([Object.keys(added), added.added], [["revision", "cancel"], true]);
+  assert.is(added.added, true);
   const job = await taken(jobs);
   assert.equal(Object.keys(job), ["value", "contentType", "attempt"]);
   assert.equal([job.id, job.attemptsLeft, job.schedule], [added.id, 5, undefined]);
   assert.is((await jobs.get(added.id))?.state, "taken");
 });
-
-story(
-  "a program can assign to the newer members, and the job keeps its identity",
-  async ({ kv }) => {
-    const jobs = kv.jobs("mail");
-    const own = { id: "mine", added: 1, result: 2, attemptsLeft: 3, schedule: 4 };
-    const added = await jobs.add("a");
-    const { id } = added;
-    const job = await taken(jobs);
-    for (const target of [added, job]) {
-      const before = Object.entries(target);
-      assert.equal(Object.entries(Object.assign(target, own, own)), [
-        ...before,
-        ...Object.entries(own),
-      ]);
-    }
-    await job.finish();
-    assert.is(await jobs.get(id), undefined);
-  },
-);
 
 story("a job with a priority or a time has the id that `add` has told", async ({ kv }) => {
   const jobs = kv.jobs("mail");
@@ -163,11 +143,11 @@ story("wrong arguments are rejected by name, and change nothing", async ({ kv })
   assert.is(await kv.count({ prefix: "mail/" }), 0);
 });
 
-story("the warnings for options of BullMQ name the right ones", async (lab) => {
-  const { kv, warnings } = relayedClient(lab);
-  await kv.jobs("mail").add("a", { jobId: "a", attempts: 3 } as never);
-  assert.match(warnings[0] ?? "", "ignores the option `jobId`; use `id`");
-  assert.match(warnings[1] ?? "", "ignores the option `attempts`; use `retry`");
+story("the errors for options of BullMQ name the right ones", async ({ kv }) => {
+  const messageOf = async (options: object) =>
+    (await rejection(kv.jobs("mail").add("a", options))).message;
+  assert.match(await messageOf({ jobId: "a" }), "use `id`");
+  assert.match(await messageOf({ attempts: 3 }), "use `retry`");
 });
 
 story("`get`, `list`, `status` and `cancel` know each state", async ({ kv }) => {

@@ -310,8 +310,7 @@ scenario("every node sees the changes of all objects of a kind, without their ro
     ["cy", 5],
     ["cy", 0],
   ]);
-  service().changes(cart, { snice: 1 } as never);
-  assert.match(started().lines.join("\n"), /changes ignores the option `snice`/);
+  assert.throws(() => service().changes(cart, { snice: 1 } as never), /no option `snice`/);
 });
 
 scenario("a deleted object is not listed, and its change is the first state, once", async () => {
