@@ -93,7 +93,6 @@ import {
   codecsOfQueue,
 } from "./known-options.ts";
 import { follow, type LineReader } from "./watch/line-stream.ts";
-import { hasBound, withoutUndefinedBounds } from "./keys/deleted-selection.ts";
 import { datedOptionsAtCall } from "./keys/lifetime.ts";
 import { listingOf, type Listing } from "./keys/listing.ts";
 import { jsonOf } from "./requests/reply.ts";
@@ -168,6 +167,7 @@ export { Refusal, type RefusalFields } from "./objects/refusal.ts";
 export type { RemoteStub } from "./objects/remote-stub.ts";
 export type { LineReader } from "./watch/line-stream.ts";
 export type { FullListing, Listing } from "./keys/listing.ts";
+export type { ItemListing } from "./requests/item-listing.ts";
 export type { Mirror, MirrorOptions } from "./watch/mirror.ts";
 export type { MirrorChange } from "./watch/mirror-copy.ts";
 export type { RequestEvent } from "./requests/observer.ts";
@@ -510,12 +510,7 @@ export class Client {
     checkSelection(selection, "not_applied");
     checkOptions("the selection of deleteRange", selection);
     checkOptions("deleteRange", options);
-    const keys = optionsAtCall(selection);
-    // The nodes reject a selection without a bound.
-    return this.#keys.deleteRange(
-      hasBound(keys) ? withoutUndefinedBounds(keys, this.#warn) : {},
-      optionsAtCall(options),
-    );
+    return this.#keys.deleteRange(optionsAtCall(selection), optionsAtCall(options));
   }
 
   /**

@@ -14,7 +14,6 @@ import { decoderOf, FieldCheck } from "./indexes/field-check.ts";
 import { FieldIndex } from "./indexes/field-index.ts";
 import type { FieldValues, IndexFields } from "./indexes/field-types.ts";
 import { indexDefinition, type IndexOptions } from "./indexes/index-parameters.ts";
-import { withoutUndefinedBounds } from "./keys/deleted-selection.ts";
 import { listingWith, type Listing } from "./keys/listing.ts";
 import { checkChange, checkKeys, checkSelection } from "./known-options.ts";
 import type { Mirror, MirrorOptions } from "./watch/mirror.ts";
@@ -238,8 +237,7 @@ export class TypedStore<T> {
 
   async deleteRange(selection: Selection = {}, options?: DeleteRangeOptions): Deleted {
     checkOptions("the selection of deleteRange", selection);
-    const defined = withoutUndefinedBounds(optionsAtCall(selection), this.#warn, this.#name);
-    return this.#client.deleteRange(this.#listed(defined), options);
+    return this.#client.deleteRange(this.#listed(selection), options);
   }
 
   watch(
@@ -314,8 +312,6 @@ export class TypedStore<T> {
       },
       operation: (operation) => {
         if (!("key" in operation)) {
-          if (operation.op === "deleteRange")
-            operation = withoutUndefinedBounds(operation, this.#warn, this.#name);
           return { ...operation, ...this.#within(operation) };
         }
         const key = this.#prefix + operation.key;

@@ -5,6 +5,7 @@ import { millisecondsOf, ttlWithin } from "../values/time.ts";
 import { addToCounter } from "./counter.ts";
 import { lifetimesOf, type ExpiryOptions } from "./expiry.ts";
 import { checkOptions } from "../requests/option-checks.ts";
+import { wellFormed } from "../requests/request-parts.ts";
 import { takeUnexpired, unexpired } from "./unexpired.ts";
 
 /** `expiry` concerns `set`. The counters of rate limits always have a time to live. */
@@ -30,23 +31,23 @@ export function secondaryStorage(
   options: SecondaryStorageOptions = {},
 ): SecondaryStorage {
   const { prefix = "better-auth/", expiry } = checkOptions("secondaryStorage", options);
+  const keyOf = (key: string): string => prefix + wellFormed(key, "key", "not_applied");
   const lifetimeOf = lifetimesOf(expiry);
   return {
-    get: async (key) => unexpired(await kv.get(prefix + key))?.text() ?? null,
-    getAndDelete: async (key) => (await takeUnexpired(kv, prefix + key))?.text() ?? null,
+    get: async (key) => unexpired(await kv.get(keyOf(key)))?.text() ?? null,
+    getAndDelete: async (key) => (await takeUnexpired(kv, keyOf(key)))?.text() ?? null,
     async increment(key, ttl) {
-      if (ttl <= 0) return incrementExpired(kv, prefix + key);
+      if (ttl <= 0) return incrementExpired(kv, keyOf(key));
       const durationMs = millisecondsOf(ttlWithin(ttl * 1_000), "ttl", "not_applied");
-      return (await addToCounter(kv, { key: prefix + key, by: 1, durationMs })).count;
+      return (await addToCounter(kv, { key: keyOf(key), by: 1, durationMs })).count;
     },
     async set(key, value, ttl) {
       // Better Auth rounds the rest of a session's life down, so that a session in its last second has 0.
-      if (typeof ttl === "number" && ttl <= 0) await kv.delete(prefix + key);
-      else
-        await kv.put(prefix + key, value, typeof ttl === "number" ? lifetimeOf(ttl * 1_000) : {});
+      if (typeof ttl === "number" && ttl <= 0) await kv.delete(keyOf(key));
+      else await kv.put(keyOf(key), value, typeof ttl === "number" ? lifetimeOf(ttl * 1_000) : {});
     },
     async delete(key) {
-      await kv.delete(prefix + key);
+      await kv.delete(keyOf(key));
     },
   };
 }

@@ -35,6 +35,7 @@ import { badArgument, KvError } from "../values/error.ts";
 import { ttlWithin } from "../values/time.ts";
 import { clearPrefix } from "./clear.ts";
 import { checkOptions } from "../requests/option-checks.ts";
+import { wellFormed } from "../requests/request-parts.ts";
 import { unexpired } from "./unexpired.ts";
 
 const anyJson = jsonCodec<unknown>();
@@ -189,7 +190,7 @@ export class KeyvStore {
 
   #keyOf(key: string): string {
     if (this.namespace && this.#isInNamespace(key)) this.#hasPrefixedKeys = true;
-    return this.#prefix + key;
+    return this.#prefix + wellFormed(key, "key", "not_applied");
   }
 
   #isInNamespace(key: string): boolean {

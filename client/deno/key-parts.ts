@@ -24,6 +24,11 @@ export function denoKeyOf(key: DenoKey): Uint8Array {
 }
 
 function bytesOfPart(part: unknown): number[] {
+  // UTF-8 would replace the half, so different keys would become one.
+  if (typeof part === "string" && !part.isWellFormed())
+    throw new TypeError(
+      "the part of a key contains half of a surrogate pair; use `toWellFormed()`",
+    );
   if (typeof part === "string") return [types.text, ...escaped(bytesOf(part))];
   if (ArrayBuffer.isView(part)) return [types.bytes, ...escaped(bytesInView(part))];
   if (typeof part === "bigint") return bytesOfInteger(part);

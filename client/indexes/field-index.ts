@@ -14,6 +14,7 @@
  *   5. A *view* turns each entry into an item: a typed entry, or the state of an object.
  */
 
+import { itemListing, type ItemListing } from "../requests/item-listing.ts";
 import { deletePages, type DeletedMatches } from "../keys/delete-listed.ts";
 import type { KeyCalls } from "../keys/key-calls.ts";
 import {
@@ -76,7 +77,7 @@ export interface IndexListOptions extends RecencyOptions {
   readonly once?: boolean | undefined;
 }
 
-export interface IndexListing<Item> extends AsyncGenerator<Item, void> {
+export interface IndexListing<Item> extends ItemListing<Item> {
   /**
    * Continues a listing that its `limit` has ended. Undefined if no items are left. Throws `bad_request` unless the loop has run
    * to its end.
@@ -224,8 +225,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
   /** The nodes scan the selected entries, so the time grows with the result. It is exact only if no indexed field changes meanwhile. */
   async count(query?: IndexSelection<Values> & RecencyOptions): Promise<number> {
     const given: GivenQuery = checkOptions("index.count", query ?? {});
-    const counted = this.#port.keys.count(this.#keyRead(given), this.#source(given));
-    return counted;
+    return this.#port.keys.count(this.#keyRead(given), this.#source(given));
   }
 
   /**
@@ -310,5 +310,5 @@ function indexListing<Item>(
     throw badArgument(`\`cursor\` is known only at the end of a listing; ${advice}`, "cursor");
   };
   const properties = { cursor: { get }, ...revisionProperties(oldest.get) };
-  return Object.defineProperties(items(), properties) as IndexListing<Item>;
+  return Object.defineProperties(itemListing(items()), properties) as IndexListing<Item>;
 }

@@ -29,6 +29,7 @@
  *   schedules.ts        jobs that the nodes add at given times
  */
 
+import { itemListing, type ItemListing } from "../requests/item-listing.ts";
 import { isError } from "../wire/realms.ts";
 import { operationOfJob, type Transaction } from "../keys/transaction.ts";
 import { jobIdText, newJobJson } from "../requests/new-job.ts";
@@ -289,8 +290,10 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
   }
 
   /** Lists the jobs in one state. The client fetches them in pages, so a job that moves meanwhile may be missing or repeated. */
-  list(state: ListedJobState, options: JobListOptions = {}): AsyncGenerator<JobInfo<T, R>, void> {
-    return listJobs(this.#requests("jobs.list", options), this.#codecs, state) as never;
+  list(state: ListedJobState, options: JobListOptions = {}): ItemListing<JobInfo<T, R>> {
+    return itemListing(
+      listJobs(this.#requests("jobs.list", options), this.#codecs, state),
+    ) as never;
   }
 
   /**
@@ -374,8 +377,10 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
   }
 
   /** Lists the schedules of the queue. */
-  schedules(options: CallOptions = {}): AsyncGenerator<JobSchedule<T>, void> {
-    return listSchedules(this.#requests("jobs.schedules", options), this.#codecs) as never;
+  schedules(options: CallOptions = {}): ItemListing<JobSchedule<T>> {
+    return itemListing(
+      listSchedules(this.#requests("jobs.schedules", options), this.#codecs),
+    ) as never;
   }
 
   #requests<O extends CallOptions>(method: CheckedMethod, options: O): QueueRequests<O> {

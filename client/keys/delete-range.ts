@@ -1,7 +1,6 @@
 /** Deletes a range of keys, also if it spans shards. */
 
 import { deleteListed, type DeletionPort } from "./delete-listed.ts";
-import { hasBound } from "./deleted-selection.ts";
 import { isSet } from "../requests/option-checks.ts";
 import { selectingNames } from "../requests/option-names.ts";
 import { pagesOf } from "./listing.ts";
@@ -19,6 +18,9 @@ import {
 import { badArgument, errorWith, KvError } from "../values/error.ts";
 import { deletedKeysMax, type Selection } from "../values/selection.ts";
 import { shardOfKey } from "../wire/shard-key.ts";
+
+const hasBound = ({ prefix, start, end }: Selection): boolean =>
+  (prefix ?? start ?? end) !== undefined;
 
 function deletionOf(selection: Selection, limit: number | undefined): RawRequest {
   const parameters = { ...selectionParameters(selection), limit: limit?.toString() };

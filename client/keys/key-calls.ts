@@ -53,12 +53,16 @@ import {
   type WaitOptions,
   type WriteCallOptions,
 } from "../requests/options.ts";
-import { withoutUndefinedBounds } from "./deleted-selection.ts";
 import { checkedOperation } from "./checked-operation.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
-import { queryText, readParameters, selectionParameters } from "../requests/request-parts.ts";
+import {
+  queryText,
+  readParameters,
+  selectionParameters,
+  wellFormed,
+} from "../requests/request-parts.ts";
 import { bytesOf, type Value } from "../values/bytes.ts";
 import { checkNoDate, isDate } from "../values/date.ts";
 import { entryOfJson, isJsonRow, type Entry, type JsonEntry } from "../values/entry.ts";
@@ -216,7 +220,8 @@ export class KeyCalls {
     change: ChangeOf<Entry | undefined, Value>,
     options: UpdateOptions,
   ): Promise<Entry | undefined> {
-    const claim = { keys: textOfKey(key), use: "write" } as const;
+    key = wellFormed(key, "key", "not_applied");
+    const claim = { keys: key, use: "write" } as const;
     return this.#order.run([claim], { signal: options.signal, write: true }, (leave) =>
       update(this.#writes.updates, { ...options, key }, async (entry) => {
         const changed = change(entry);
@@ -244,6 +249,7 @@ export class KeyCalls {
     end: Duration | Date | null,
     options: WriteCallOptions,
   ): Promise<Entry | undefined> {
+    key = wellFormed(key, "key", "not_applied");
     checkNoDate(end);
     const touching = new Transaction((json) => this.#commit(json, options, partsOfKey), plainView);
     const lifetime = isDate(end) ? { expiresAt: end } : { ttl: end };
@@ -257,11 +263,8 @@ export class KeyCalls {
   }
 
   txn<V, E>(view: TransactionView<V, E>): Transaction<[], [], false, V, E> {
-    const { warn, keyspace, origin } = this.#port;
-    const operation: typeof view.operation = (given) => {
-      const viewed = view.operation(checkedOperation(given));
-      return viewed.op === "deleteRange" ? withoutUndefinedBounds(viewed, warn) : viewed;
-    };
+    const { keyspace, origin } = this.#port;
+    const operation: typeof view.operation = (given) => view.operation(checkedOperation(given));
     return new Transaction(
       (json, given) => {
         const options = optionsAtCall(checkOptions("commit", given));

@@ -1,5 +1,6 @@
 /** Listings. The client fetches them in pages, and remembers from which revision to watch. */
 
+import { itemListing, type ItemListing } from "../requests/item-listing.ts";
 import { base64Of, bytesOf } from "../values/bytes.ts";
 import { compareAsNodes } from "../wire/key-order.ts";
 import { isJsonRow, type JsonEntry } from "../values/entry.ts";
@@ -18,7 +19,7 @@ import type { RequestPort } from "../requests/port.ts";
 const pageRowsDefault = 1_000;
 const pageRowsMax = 10_000;
 
-export interface Listing<T> extends AsyncGenerator<T, void> {
+export interface Listing<T> extends ItemListing<T> {
   /**
    * A watch with this `since` misses no change after the listing. It may repeat changes that the listing
    * includes already, unless that is of one instant. Known as soon as the loop has begun, and throws `bad_request` before that.
@@ -201,7 +202,7 @@ function listing<T>(
     readonly prefixes: () => readonly string[];
   },
 ): Listing<T> {
-  return Object.defineProperties(items, {
+  return Object.defineProperties(itemListing(items), {
     ...revisionProperties(place.revisions),
     prefixes: { get: place.prefixes },
   }) as Listing<T>;

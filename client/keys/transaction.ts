@@ -212,6 +212,8 @@ export class Transaction<
   readonly #otherwise: StoredOperation[] = [];
   readonly #send: (json: TransactionJson, options: WriteCallOptions) => Promise<unknown>;
   readonly #view: TransactionView<V, E>;
+  /** Set if a method has thrown. The transaction then lacks a part, so it must not commit the rest. */
+  #broken: { readonly cause: unknown } | null = null;
 
   constructor(
     send: (json: TransactionJson, options: WriteCallOptions) => Promise<unknown>,
@@ -223,10 +225,11 @@ export class Transaction<
 
   /** Adds conditions. All of them have to be met. */
   when(...conditions: readonly Condition<V>[]): Transaction<Then, Else, true, V, E> {
-    conditions.forEach(checkPart, "when");
-    for (const condition of conditions)
-      this.#conditions.push(copyOf(this.#view.condition(condition)));
-    return this as never;
+    return this.#build(() => {
+      conditions.forEach(checkPart, "when");
+      for (const condition of conditions)
+        this.#conditions.push(copyOf(this.#view.condition(condition)));
+    }) as never;
   }
 
   /** Adds operations that are executed if all conditions are met. */
@@ -234,9 +237,10 @@ export class Transaction<
     ...operations: OperationsOf<N, V>
   ): Transaction<[...Then, ...N], Else, Conditional, V, E>;
   do(...operations: readonly AnyOperation<V>[]): unknown {
-    operations.forEach(checkPart, "do");
-    for (const operation of operations) this.#then.push(this.#stored(operation));
-    return this;
+    return this.#build(() => {
+      operations.forEach(checkPart, "do");
+      for (const operation of operations) this.#then.push(this.#stored(operation));
+    });
   }
 
   /** Adds operations that are executed if a condition is not met. */
@@ -244,9 +248,10 @@ export class Transaction<
     ...operations: OperationsOf<N, V>
   ): Transaction<Then, [...Else, ...N], Conditional, V, E>;
   otherwise(...operations: readonly AnyOperation<V>[]): unknown {
-    operations.forEach(checkPart, "otherwise");
-    for (const operation of operations) this.#otherwise.push(this.#stored(operation));
-    return this;
+    return this.#build(() => {
+      operations.forEach(checkPart, "otherwise");
+      for (const operation of operations) this.#otherwise.push(this.#stored(operation));
+    });
   }
 
   /**
@@ -269,20 +274,32 @@ export class Transaction<
     Conditional | C
   >;
   and(part: unknown, ...further: readonly unknown[]): unknown {
-    if (further.length > 0) throw badPart("`and` takes one part; use `and(first).and(second)`");
-    if (typeof part !== "object" || part === null || !(#view in part)) throw noPart(part);
-    if (part === this)
-      throw badPart("`part` is the transaction itself; start each part with its own `txn()`");
-    checkSameClient(this.#view, part.#view);
-    for (const condition of part.#conditions) this.#conditions.push(condition);
-    for (const operation of part.#then) this.#then.push(operation);
-    for (const operation of part.#otherwise) this.#otherwise.push(operation);
-    return this;
+    return this.#build(() => {
+      if (further.length > 0) throw badPart("`and` takes one part; use `and(first).and(second)`");
+      if (typeof part !== "object" || part === null || !(#view in part)) throw noPart(part);
+      if (part === this)
+        throw badPart("`part` is the transaction itself; start each part with its own `txn()`");
+      checkSameClient(this.#view, part.#view);
+      if (part.#broken !== null) throw lacksPart(part.#broken);
+      for (const condition of part.#conditions) this.#conditions.push(condition);
+      for (const operation of part.#then) this.#then.push(operation);
+      for (const operation of part.#otherwise) this.#otherwise.push(operation);
+    });
+  }
+
+  #build(addParts: () => void): this {
+    try {
+      addParts();
+      return this;
+    } catch (cause) {
+      this.#broken ??= { cause };
+      throw cause;
+    }
   }
 
   /**
    * Sends the transaction. Rejects with `conflict` if an operation is not possible, such as `incr` on text. Nothing
-   * was changed then.
+   * was changed then. Rejects with `bad_request` if `when`, `do`, `otherwise` or `and` has thrown.
    */
   async commit(options: WriteCallOptions = {}): Promise<Committed<Then, Else, Conditional, E>> {
     return this[prepareCommit]()(options);
@@ -303,7 +320,9 @@ export class Transaction<
     };
     // The program may add operations while the request is under way.
     const [ifMet, otherwise] = [[...this.#then], [...this.#otherwise]];
+    const broken = this.#broken;
     return async (options, last) => {
+      if (broken !== null) throw lacksPart(broken);
       const whole = last === undefined ? json : { ...json, then: [...json.then, last] };
       const answer = (await this.#send(whole, options)) as {
         readonly succeeded: boolean;
@@ -344,6 +363,12 @@ function viewed(result: AnyResult, entry: StoredOperation["entry"]): AnyResult<u
 
 const badPart = (detail: string): KvError =>
   badArgument(detail, "part", { outcome: "not_applied" });
+
+function lacksPart({ cause }: { readonly cause: unknown }): KvError {
+  const reason = cause instanceof Error ? ` (${cause.message})` : "";
+  const detail = `the transaction lacks a part, because one of its methods has thrown${reason}; start again with a new \`txn()\``;
+  return badArgument(detail, "part", { outcome: "not_applied", cause });
+}
 
 /** The error for an argument of `and` that lacks the private fields of this class. */
 function noPart(given: unknown): KvError {

@@ -1,5 +1,6 @@
 /** The versions of a key. The client fetches them in pages. */
 
+import { itemListing, type ItemListing } from "../requests/item-listing.ts";
 import { checkListLimit, pageLength } from "./listing.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
 import type { HistoryOptions } from "../requests/options.ts";
@@ -15,7 +16,7 @@ export type EntryVersion<E = Entry> = { readonly revision: number } & (
   | { readonly type: "delete" | "expire"; readonly entry: undefined }
 );
 
-export interface EntryVersions<E = Entry> extends AsyncGenerator<EntryVersion<E>, void> {
+export interface EntryVersions<E = Entry> extends ItemListing<EntryVersion<E>> {
   /**
    * The node with the longest history has every change after this revision. Known as soon as the loop has begun, and throws
    * `bad_request` before that.
@@ -86,4 +87,5 @@ export function versionsWith<E>(
 const withOldest = <E>(
   items: AsyncGenerator<EntryVersion<E>, void>,
   get: () => number,
-): EntryVersions<E> => Object.defineProperty(items, "oldestRevision", { get }) as EntryVersions<E>;
+): EntryVersions<E> =>
+  Object.defineProperty(itemListing(items), "oldestRevision", { get }) as EntryVersions<E>;

@@ -7,6 +7,7 @@
  * It uses only keys, indexes and transactions, so the nodes need no code of the kind. No method runs.
  */
 
+import { itemListing, type ItemListing } from "../requests/item-listing.ts";
 import { FieldCheck } from "../indexes/field-check.ts";
 import { FieldIndex } from "../indexes/field-index.ts";
 import type { FieldValues, IndexFields } from "../indexes/field-types.ts";
@@ -92,9 +93,9 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
   }
 
   /** Yields the objects that a method has changed, in the order of their ids. The pages are not of one instant. */
-  list(options: ObjectListOptions = {}): AsyncGenerator<ListedObject<S>, void> {
+  list(options: ObjectListOptions = {}): ItemListing<ListedObject<S>> {
     checkOptions("objects.list", options);
-    return this.#list(optionsAtCall(options));
+    return itemListing(this.#list(optionsAtCall(options)));
   }
 
   async *#list(options: ObjectListOptions): AsyncGenerator<ListedObject<S>, void> {
@@ -172,9 +173,9 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
   rows<T>(
     id: string,
     options: RowsOptions & CallOptions = {},
-  ): AsyncGenerator<[key: string, value: T], void> {
+  ): ItemListing<[key: string, value: T]> {
     checkOptions("objects.rows", options);
-    return this.#rows(id, optionsAtCall(options));
+    return itemListing(this.#rows(id, optionsAtCall(options)));
   }
 
   async *#rows<T>(
@@ -215,9 +216,9 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
   }
 
   /** Yields the alarms, the messages and the expiry of an object that have not run yet, including the failed ones. */
-  pending(id: string, options: CallOptions = {}): AsyncGenerator<PendingCall, void> {
+  pending(id: string, options: CallOptions = {}): ItemListing<PendingCall> {
     checkOptions("objects.pending", options);
-    return this.#pending(id, signalOf(options));
+    return itemListing(this.#pending(id, signalOf(options)));
   }
 
   async *#pending(id: string, options: CallOptions): AsyncGenerator<PendingCall, void> {
@@ -229,9 +230,9 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
   }
 
   /** Yields the calls of all objects that have failed for good, in the order of their failures. */
-  failed(options: CallOptions = {}): AsyncGenerator<PendingCall, void> {
+  failed(options: CallOptions = {}): ItemListing<PendingCall> {
     checkOptions("objects.failed", options);
-    return this.#failed(signalOf(options));
+    return itemListing(this.#failed(signalOf(options)));
   }
 
   async *#failed(options: CallOptions): AsyncGenerator<PendingCall, void> {

@@ -1,6 +1,7 @@
 /** One run of one method: its `self`, and the changes that it makes through it. Nothing outside of this run is changed. */
 
 import { checkOptions } from "../requests/option-checks.ts";
+import { wellFormed } from "../requests/request-parts.ts";
 import { dropIfPromise, isAsyncFunction } from "./async-code.ts";
 import { callError } from "./call-error.ts";
 import { tombstone, type PendingCall } from "./call-rows.ts";
@@ -135,16 +136,17 @@ export class MethodRun {
   #objectRows(): ObjectRows {
     const { key: stateKey, reads, written } = this.#scope;
     const prefix = `${stateKey}/`;
+    const keyOf = (key: string): string => prefix + wellFormed(key, "key", "not_applied");
     return {
       get: (key) => {
         this.#checkRunning("rows");
-        const json = this.#valueOf(prefix + key);
-        return json === null ? undefined : (parsedValue(prefix + key, json) as never);
+        const json = this.#valueOf(keyOf(key));
+        return json === null ? undefined : (parsedValue(keyOf(key), json) as never);
       },
-      set: (key, value) => this.#write("rows", prefix + key, value),
+      set: (key, value) => this.#write("rows", keyOf(key), value),
       delete: (key) => {
-        this.#checkWrite("rows", prefix + key);
-        this.#rows.set(prefix + key, null);
+        this.#checkWrite("rows", keyOf(key));
+        this.#rows.set(keyOf(key), null);
       },
       list: <T>(options: RowsOptions = {}): [string, T][] => {
         this.#checkRunning("rows");

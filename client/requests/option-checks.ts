@@ -5,7 +5,7 @@
 
 import { badArgument, type KvError } from "../values/error.ts";
 import { ownOptionFor } from "./foreign-options.ts";
-import { checkedMethods, namesOf, type CheckedMethod } from "./option-names.ts";
+import { checkedMethods, namesOf, type CheckedMethod, type Declaration } from "./option-names.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -26,6 +26,7 @@ export function checkOptions<T extends object>(method: CheckedMethod, options: T
   }
   for (const name of checkedMethods[method].rejected)
     if (isNarrowing(name, given[name])) throw unknownOption(method, name);
+  checkGuards(method, given);
   // In other calls, these names are revisions, or values of an index. The bounds of `rows.list` are often arguments of a
   // method, and JSON turns a missing argument into null.
   const hasBounds = names.includes("prefix") ? method !== "rows.list" : method === "objects.list";
@@ -36,6 +37,18 @@ export function checkOptions<T extends object>(method: CheckedMethod, options: T
 /** A method of a class, such as `equals`, is no option. An empty cursor stands for the first page, so it narrows nothing. */
 const isNarrowing = (name: string, value: unknown): boolean =>
   isSet(value) && typeof value !== "function" && !(name === "cursor" && value === "");
+
+function checkGuards(method: CheckedMethod, options: Fields): void {
+  const { guards, names } = checkedMethods[method] as Declaration;
+  const isGiven = (name: string): boolean => options[name] !== undefined && options[name] !== null;
+  for (const name in guards) {
+    if (!(name in options) || isGiven(name) || !names.includes(name) || guards[name]?.some(isGiven))
+      continue;
+    const advice = name === "ifMatch" ? "use 0 for a key that does not exist" : "set it";
+    const detail = `\`${name}\` in ${method} is ${String(options[name])}; ${advice}, or leave it out`;
+    throw rejection(method, detail, name);
+  }
+}
 
 function checkBounds(method: CheckedMethod, options: object): void {
   for (const name of ["prefix", "start", "end", "after"]) {

@@ -33,13 +33,28 @@ const without = <Name extends string>(names: readonly Name[], others: readonly s
 /** The options of `list` that decide which keys it shows. A new option of `list` is one of them, unless it is excluded here. */
 export const selectingNames = without(list, [...read, "oneInstant"]);
 
-interface Declaration<Name extends string = string> {
+export interface Declaration<Name extends string = string> {
   readonly names: readonly Name[];
   /** The outcome of a rejected call. */
   readonly outcome: "not_applied" | undefined;
   /** The unknown options that are rejected even if they are inherited. */
   readonly rejected: readonly string[];
+  readonly guards?: Guards;
 }
+
+/**
+ * The options without which a call does more. A call rejects one that is present but not set, because a variable is probably unset
+ * by mistake. Each name has the options that can stand in for it.
+ */
+type Guards = Readonly<Record<string, readonly string[]>>;
+
+const guarded = <Name extends string>(
+  declaration: Declaration<Name>,
+  guards: Guards,
+): Declaration<Name> => ({ ...declaration, guards });
+
+const conditionGuards = { ifMatch: ["ifNoneMatch"], ifNoneMatch: ["ifMatch"] };
+const boundGuards = { prefix: [], start: [], end: [], after: [], revision: [] };
 
 function reads<const Name extends string>(names: readonly Name[]): Declaration<Name> {
   return { names, outcome: undefined, rejected: [] };
@@ -54,7 +69,12 @@ function deletesRange<const Name extends string>(
   names: readonly Name[],
   narrowing: readonly string[] = narrowingNames,
 ): Declaration<Name> {
-  return { names, outcome: "not_applied", rejected: without(narrowing, names) };
+  return {
+    names,
+    outcome: "not_applied",
+    rejected: without(narrowing, names),
+    guards: boundGuards,
+  };
 }
 
 const listings = {
@@ -86,8 +106,11 @@ export const checkedMethods = {
   "series.delete": deletesRange(write, [...timesOfSeries, ...narrowingNames]),
   "objects.delete": deletesRange(call),
 
-  put: writes([...conditional, "contentType", "ttl", "lease", "expiresAt"]),
-  delete: writes(conditional),
+  put: guarded(
+    writes([...conditional, "contentType", "ttl", "lease", "expiresAt"]),
+    conditionGuards,
+  ),
+  delete: guarded(writes(conditional), conditionGuards),
   update: writes([...call, "ttl", "contentType", "expiresAt"]),
   incr: writes([...write, "min", "max", "ttl"]),
   touch: writes(write),
@@ -100,7 +123,7 @@ export const checkedMethods = {
   lease: writes(call),
   lock: writes(waiting),
   campaign: writes(waiting),
-  "a change of the members": writes([...call, "revision"]),
+  "a change of the members": guarded(writes([...call, "revision"]), { revision: [] }),
   "cluster.transferLeadership": writes(call),
   "cluster.createKeyspace": writes([
     ...call,
@@ -114,7 +137,7 @@ export const checkedMethods = {
   "jobs.add": writes(["delay", ...ofJob, "id", "at", "keepId", "idUntil", ...groupNames, ...call]),
   "jobs.take": writes(waiting),
   "jobs.cancel": writes([...call, "running", "finished"]),
-  "jobs.retryFailed": writes([...call, "id"]),
+  "jobs.retryFailed": guarded(writes([...call, "id"]), { id: [] }),
   "jobs.pause": writes(call),
   "jobs.resume": writes(call),
   "jobs.limit": writes(call),
@@ -157,8 +180,8 @@ export const checkedMethods = {
     "sharedRequests",
     "edition",
   ]),
-  "the selection of watch": reads(watched),
-  "the selection of a typed watch": reads(watched),
+  "the selection of watch": guarded(reads(watched), { key: range }),
+  "the selection of a typed watch": guarded(reads(watched), { key: range }),
   "cluster.backup": reads([...call, "keyspaces", "level", "displaceHistory"]),
   leader: reads(call),
   shards: reads(call),

@@ -4,6 +4,7 @@ import type { RawRequest, Timing } from "./call.ts";
 import { badArgument, clusterHeader, type Outcome } from "../values/error.ts";
 import { millisecondsOf, pauseMsOf, type Duration } from "../values/time.ts";
 import { base64Of, type Value } from "../values/bytes.ts";
+import { checkedText } from "../values/checked-text.ts";
 import { valueBytesOf, valueCopyOf } from "../values/value-bytes.ts";
 import type { Selection } from "../values/selection.ts";
 import type { DeleteOptions, GetOptions, RecencyOptions } from "./options.ts";
@@ -68,26 +69,21 @@ export const jsonPost = (
   body: JSON.stringify(json),
 });
 
-/** Escapes text for a URL. Rejects what is missing or an object, and half of a surrogate pair, which has no UTF-8 form. */
-export function escaped(text: string, field: string, outcome?: Outcome): string {
-  const given: unknown = text;
-  if (given === undefined || given === null || typeof given === "object") {
-    const kind = given === undefined || given === null ? String(given) : "an object";
-    throw badArgument(`\`${field}\` is ${kind}; use a string`, field, { outcome });
-  }
-  try {
-    return encodeURIComponent(text);
-  } catch (cause) {
-    const detail = `\`${field}\` contains half of a surrogate pair, which has no UTF-8 form`;
-    throw badArgument(detail, field, { outcome, cause });
-  }
+/**
+ * The text of a key, a name or a parameter. A number stands for its digits. Rejects other types, because different callers
+ * would share a text such as `undefined` or `[object Object]`. Also rejects half of a surrogate pair.
+ */
+export function wellFormed(given: unknown, field: string, outcome?: Outcome): string {
+  if (typeof given === "string") return checkedText(given, field, outcome);
+  if (typeof given === "bigint" || Number.isFinite(given)) return String(given);
+  const isObject = Object(given) === given;
+  const kind = isObject ? "an object" : String(given);
+  throw badArgument(`\`${field}\` is ${kind}; use a string`, field, { outcome });
 }
 
-/** Returns the text unchanged, or rejects it as `escaped` does. */
-export function wellFormed(text: string, field: string, outcome?: Outcome): string {
-  escaped(text, field, outcome);
-  return text;
-}
+/** Escapes text for a URL, or rejects it as `wellFormed` does. */
+export const escaped = (text: string, field: string, outcome?: Outcome): string =>
+  encodeURIComponent(wellFormed(text, field, outcome));
 
 export const keyPath = (key: string, outcome?: "not_applied"): string =>
   `/v1/kv/${escaped(key, "key", outcome)}`;
@@ -168,6 +164,7 @@ export function headerText(text: string, field: string): string {
 /** A request as it is now. The program may change or reuse its headers and its bytes as soon as a call returns. */
 export function requestAtCall(request: RawRequest): RawRequest {
   const { headers, body } = request;
+  if (typeof body === "string") checkedText(body, "body", "not_applied");
   return {
     ...request,
     ...(headers === undefined ? {} : { headers: { ...headers } }),
@@ -196,4 +193,6 @@ export function pauseJson(pause: Duration, field: string): string | 0 {
 }
 
 export const jsonOfValue = (value: Value): object =>
-  typeof value === "string" ? { value } : { valueBase64: base64Of(valueBytesOf(value)) };
+  typeof value === "string"
+    ? { value: checkedText(value, "value", "not_applied") }
+    : { valueBase64: base64Of(valueBytesOf(value)) };

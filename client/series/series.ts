@@ -3,6 +3,7 @@
  * sums the values up and sends one request in a second (`summing.ts`). `get` returns them in buckets.
  */
 
+import { itemListing, type ItemListing } from "../requests/item-listing.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { optionsAtCall, type RecencyOptions, type RequestOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
@@ -108,9 +109,9 @@ export class Series {
   }
 
   /** The names of all series that begin with `prefix`, in order. */
-  list(prefix = "", options: RecencyOptions = {}): AsyncGenerator<string, void> {
+  list(prefix = "", options: RecencyOptions = {}): ItemListing<string> {
     const own = optionsAtCall(checkOptions("series.list", options));
-    return this.#names(prefix, own);
+    return itemListing(this.#names(prefix, own));
   }
 
   async *#names(prefix: string, options: RecencyOptions): AsyncGenerator<string, void> {

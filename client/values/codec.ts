@@ -1,5 +1,6 @@
 /** Codecs between values and bytes. */
 
+import { valueBytesOf } from "./value-bytes.ts";
 import { isError } from "../wire/realms.ts";
 import { bytesOf, strictTextOf } from "./bytes.ts";
 import { badArgument, reasonIn } from "./error.ts";
@@ -23,7 +24,7 @@ export const bytes: Codec<Uint8Array> = {
 
 export const text: Codec<string> = {
   contentType: "text/plain; charset=utf-8",
-  encode: bytesOf,
+  encode: valueBytesOf,
   decode: strictTextOf,
 };
 

@@ -114,17 +114,6 @@ for (const [what, field, read] of reads) {
   });
 }
 
-test("half of a surrogate pair in a value becomes U+FFFD", async () => {
-  const sent: unknown[] = [];
-  const answer = (): Response => new Response("{}", { headers: { "X-KV-Revision": "7" } });
-  const fetch = async (_: string, { body }: { readonly body?: unknown }): Promise<Response> => {
-    sent.push(body);
-    return answer();
-  };
-  await connect("one:1", { discover: false, fetch }).put("k", `a${half}`);
-  assert.equal(sent, [new TextEncoder().encode("a\ufffd")]);
-});
-
 test("errors about a part of a transaction use the words of the caller", async () => {
   const detail = "`then[0].ttl` is too long";
   const refused = problem(400, "bad_request", { detail, field: "then[0].ttl" });
