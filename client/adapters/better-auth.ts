@@ -1,6 +1,7 @@
 /** A secondary storage for Better Auth in this store: `betterAuth({ secondaryStorage: secondaryStorage(kv) })`. */
 
 import type { Client } from "../client.ts";
+import { anyRevision } from "../requests/options.ts";
 import { millisecondsOf, ttlWithin } from "../values/time.ts";
 import { addToCounter } from "./counter.ts";
 import { lifetimesOf, type ExpiryOptions } from "./expiry.ts";
@@ -54,6 +55,10 @@ export function secondaryStorage(
 
 /** A new counter would expire at once, so none is stored. An existing counter keeps its own time. */
 async function incrementExpired(kv: Client, key: string): Promise<number> {
-  const { results } = await kv.txn().when({ key, exists: true }).do({ op: "incr", key }).commit();
+  const { results } = await kv
+    .txn()
+    .when({ key, exists: true })
+    .do({ op: "incr", key })
+    .commit(anyRevision);
   return results[0]?.op === "incr" ? Number(results[0].value) : 1;
 }

@@ -1,6 +1,7 @@
 /** Counters that begin again when their time to live is over, for rate limits. */
 
 import type { Client } from "../client.ts";
+import { anyRevision } from "../requests/options.ts";
 import { asOneWrite, type CallEffect } from "../values/call-effect.ts";
 import { ttlWithin } from "../values/time.ts";
 import { unexpired } from "./unexpired.ts";
@@ -37,7 +38,7 @@ async function addOrRestart(
     const { results } = await kv
       .txn()
       .do({ op: "get", key }, { op: "incr", key, by, ...lives }, { op: "get", key })
-      .commit();
+      .commit(anyRevision);
     effect.mark();
     const [{ entry: before }, , { entry }] = results;
     if (entry === undefined) continue;
@@ -50,7 +51,7 @@ async function addOrRestart(
       .txn()
       .when({ key, revision })
       .do({ op: "put", key, value, ...lives })
-      .commit();
+      .commit(anyRevision);
     if (succeeded) return { count: Number(value), ttlMs: lives.ttl, isNew: true };
   }
 }

@@ -1,6 +1,7 @@
 /** The option `expiry` of the adapters, which says how a library's duration is stored. */
 
 import type { PutOptions } from "../client.ts";
+import { anyRevision } from "../requests/options.ts";
 import { badArgument } from "../values/error.ts";
 import { millisecondsOf, ttlWithin } from "../values/time.ts";
 
@@ -21,9 +22,9 @@ export function usesDates(expiry: unknown): boolean {
 
 /** Returns the function that makes the options of a put whose value lives for `lifeMs`. */
 export function lifetimesOf(expiry: ExpiryOptions["expiry"]): (lifeMs: number) => PutOptions {
-  if (!usesDates(expiry)) return (lifeMs) => ({ ttl: ttlWithin(lifeMs) });
+  if (!usesDates(expiry)) return (lifeMs) => ({ ...anyRevision, ttl: ttlWithin(lifeMs) });
   return (lifeMs) => {
     const ttlMs = millisecondsOf(ttlWithin(lifeMs), "ttl", "not_applied");
-    return { expiresAt: Date.now() + ttlMs };
+    return { ...anyRevision, expiresAt: Date.now() + ttlMs };
   };
 }

@@ -35,6 +35,7 @@ import { badArgument, KvError } from "../values/error.ts";
 import { ttlWithin } from "../values/time.ts";
 import { clearPrefix } from "./clear.ts";
 import { checkOptions } from "../requests/option-checks.ts";
+import { anyRevision } from "../requests/options.ts";
 import { wellFormed } from "../requests/request-parts.ts";
 import { unexpired } from "./unexpired.ts";
 
@@ -132,7 +133,8 @@ export class KeyvStore {
       return true;
     }
     if (!this.#isInNamespace(key) && isValueOfKeyv(value)) this.#hasBareKeys = true;
-    const lives = ttl === undefined || ttl === 0 ? {} : { ttl: ttlWithin(ttl) };
+    const lives =
+      ttl === undefined || ttl === 0 ? anyRevision : { ...anyRevision, ttl: ttlWithin(ttl) };
     try {
       await (typeof value === "string"
         ? this.#kv.put(this.#keyOf(key), value, lives)

@@ -1,6 +1,7 @@
 /** Rate limits that all processes share: `rateLimiter(library, kv, { points: 5, duration: 1 })`. */
 
 import type { Client } from "../client.ts";
+import { anyRevision } from "../requests/options.ts";
 import { KvError } from "../values/error.ts";
 import { addToCounter, lifetimeOf, type Counter } from "./counter.ts";
 import { takeUnexpired, unexpired } from "./unexpired.ts";
@@ -50,7 +51,7 @@ export function rateLimiter<Options, Limiter>(
       if (!replaces) return consumedOf(await addToCounter(kv, { key, by, durationMs }));
       // The nodes add only to integers. The library's limiter in memory drops the fraction too.
       const [count, lives] = [Math.trunc(by), lifetimeOf(durationMs)];
-      await kv.put(key, String(count), lives);
+      await kv.put(key, String(count), { ...anyRevision, ...lives });
       return consumedOf({ count, ttlMs: lives.ttl, isNew: true });
     }
 

@@ -13,7 +13,7 @@
  * Plain puts and deletes of different keys go to `/v1/batch`. Other writes need `/v1/batch/calls`.
  *
  * Programs use revisions as tickets and fences. So only puts and deletes without options may share a revision, unless the
- * client has `sharedRevisions`. A request with other writes asks for `revisions=own`.
+ * client has `sharedRevisions` or the write has `anyRevision`. A request with other writes asks for `revisions=own`.
  */
 
 import {
@@ -30,7 +30,12 @@ import { ShardQueues, type LayoutQueues } from "./shard-queues.ts";
 import { isPlainKey, isPlainWrite, type SharedWrite } from "./shared-write.ts";
 import { BatchSupport } from "../requests/batch-support.ts";
 import type { Call, Reply } from "../requests/call.ts";
-import type { CallOptions, GetOptions, WaitOptions } from "../requests/options.ts";
+import {
+  sharesRevision,
+  type CallOptions,
+  type GetOptions,
+  type WaitOptions,
+} from "../requests/options.ts";
 import type { RequestPort } from "../requests/port.ts";
 import { shardOfKey, type ShardLayout } from "../wire/shard-key.ts";
 import type { Value } from "../values/bytes.ts";
@@ -151,9 +156,11 @@ export class Together {
   }
 
   /** Puts a write into its queue. Without a `place`, it may overtake other calls. */
-  queue<R>(queued: QueuedWrite, { signal }: CallOptions, place: LanePlace | null): Promise<R> {
+  queue<R>(queued: QueuedWrite, options: CallOptions, place: LanePlace | null): Promise<R> {
     const { queues = this.writeQueues, lane = null } = place ?? {};
-    return queues.call(queued, signal, lane) as Promise<R>;
+    if (sharesRevision in options)
+      queued = { ...queued, write: { ...queued.write, sharesRevision: true } };
+    return queues.call(queued, options.signal, lane) as Promise<R>;
   }
 
   /** Puts a read into a lane of writes. Its errors have no outcome. */
@@ -186,8 +193,8 @@ export class Together {
     return !support.isRefused && this.#port.sharesRequests();
   }
 
-  #needsOwnRevision({ sharesRevision }: SharedWrite): boolean {
-    return sharesRevision !== true && !this.#port.sharedRevisions;
+  #needsOwnRevision(write: SharedWrite): boolean {
+    return write.sharesRevision !== true && !this.#port.sharedRevisions;
   }
 
   /** Begins a request. A call follows an earlier one of its lane only if the cluster can keep their order. */

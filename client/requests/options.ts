@@ -175,6 +175,10 @@ export interface IncrementOptions extends WriteCallOptions {
   readonly ttl?: Duration;
 }
 
+export const sharesRevision: unique symbol = Symbol.for("kv.sharesRevision");
+/** The options of a write whose revision the program never sees. It shares a revision as with `sharedRevisions`, which is faster. */
+export const anyRevision: CallOptions = Object.freeze({ [sharesRevision]: true }) as CallOptions;
+
 export const withoutIdempotencyKey = (signal: AbortSignal | undefined): RequestOptions => ({
   ...(signal === undefined ? {} : { signal }),
   idempotencyKey: false,

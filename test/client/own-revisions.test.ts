@@ -1,12 +1,18 @@
 /** Calls that share a request have revisions of their own, and keep their order on each key. */
 
 import * as library from "@deno/kv";
+import { promisify } from "node:util";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { secondaryStorage } from "../../client/adapters/better-auth.ts";
 import { openKv } from "../../client/adapters/deno-kv.ts";
+import { sessionStore } from "../../client/adapters/express-session.ts";
+import { keyvStore } from "../../client/adapters/keyv.ts";
+import { rateLimiter } from "../../client/adapters/rate-limiter-flexible.ts";
 import { connect, type Client, type ConnectOptions, type Entry } from "../../client/client.ts";
 import { SeededRandom } from "../../lab/world/random.ts";
 import type { TestStore } from "../server/test-store.ts";
+import { limits, session } from "./libraries.ts";
 import { withStore } from "./store.ts";
 
 interface Scene {
@@ -66,6 +72,42 @@ for (const sharedRevisions of [false, true]) {
         assert.is(revision - (first?.revision ?? 0) - 1, sharedRevisions ? 1 : keys.length);
       }));
   }
+}
+
+const limiterOf = (kv: Client) => rateLimiter(limits, kv, { points: 3, duration: 60 });
+
+const adapterWrites: typeof writes = {
+  "a set of Keyv": (kv, key) => keyvStore(kv).set(key, "1", 60_000),
+  "a set of Keyv with JSON": (kv, key) => keyvStore(kv).set(key, {}),
+  "a set of Better Auth": (kv, key) => secondaryStorage(kv).set(key, "1", 60),
+  "a set of Better Auth with a ttl": (kv, key) =>
+    secondaryStorage(kv, { expiry: "ttl" }).set(key, "1", 60),
+  "an increment of Better Auth": (kv, key) => secondaryStorage(kv).increment(key, 60),
+  "a getAndDelete of Better Auth": (kv, key) =>
+    secondaryStorage(kv, { prefix: "" }).getAndDelete(key),
+  "a set of a session"(kv, key) {
+    const store = sessionStore(session, kv);
+    return promisify(store.set.bind(store))(key, {});
+  },
+  "a consume of a limiter": (kv, key) => limiterOf(kv).consume(key),
+  "a set of a limiter": (kv, key) => limiterOf(kv).set(key, 1, 60),
+};
+
+for (const [kind, write] of Object.entries(adapterWrites)) {
+  test(`${kind} shares a revision by default, but the program's writes beside it keep their own`, () =>
+    withClient({}, async ({ kv }) => {
+      const keys = times(8, (at) => `k${at}`);
+      const [first] = await Promise.all(keys.map((key) => kv.put(key, "1")));
+      await Promise.all(keys.map((key) => write(kv, key)));
+      assert.is((await kv.put("last", "")).revision - (first?.revision ?? 0) - 1, 1);
+      const own = await Promise.all(
+        keys.map(async (key) => {
+          const both = [write(kv, key), kv.put(`own/${key}`, "", { ttl: "1h" })] as const;
+          return (await Promise.all(both))[1].revision;
+        }),
+      );
+      assert.is(new Set(own).size, keys.length);
+    }));
 }
 
 test("the candidate with the least revision is the only winner, also among plain puts", () =>

@@ -172,19 +172,14 @@ test("rate-limiter-flexible blocks, rewards and penalises", () =>
     assert.equal([(await limiter.get("b"))?.msBeforeNext, await limiter.get("c")], [-1, null]);
   }));
 
-test("with `sharedRevisions`, a limiter counts each concurrent call once", () =>
-  withStore(
-    async (kv) => {
-      const limiter = rateLimiter(limits, kv, { points: 3, duration: 60 });
-      const results = await Promise.all(
-        ["a", "b", "a", "b", "a"].map((key) => limiter.consume(key)),
-      );
-      assert.equal(
-        results.map(({ remainingPoints }) => remainingPoints).sort((a, b) => a - b),
-        [0, 1, 1, 2, 2],
-      );
-    },
-    { sharedRevisions: true },
-  ));
+test("a limiter counts each concurrent call once", () =>
+  withStore(async (kv) => {
+    const limiter = rateLimiter(limits, kv, { points: 3, duration: 60 });
+    const results = await Promise.all(["a", "b", "a", "b", "a"].map((key) => limiter.consume(key)));
+    assert.equal(
+      results.map(({ remainingPoints }) => remainingPoints).sort((a, b) => a - b),
+      [0, 1, 1, 2, 2],
+    );
+  }));
 
 test.run();
