@@ -5,8 +5,8 @@
  * (`keys/call-queue.ts`). A call with a request of its own waits for the earlier calls, and the later calls wait for it.
  * Bursts do not wait for each other, so the independent calls of a server stay concurrent.
  *
- * If the client cannot share requests at all, the order costs a round trip for each job. A program of 1.1.0 may not have that
- * time. So after `roundTripsMax` calls, the rest of such a burst is concurrent.
+ * If the client cannot share requests at all, the order costs a round trip for each job. A large burst would take
+ * minutes. So after `roundTripsMax` calls, the rest of such a burst is concurrent.
  */
 
 import { notSent } from "../requests/last-answer.ts";

@@ -62,7 +62,7 @@ export interface StoredCall {
   readonly args: readonly unknown[];
   /** Whether a delay key was written with the record. */
   readonly hasDelay?: true;
-  /** Whether `at` is a date. Versions up to 1.2.0 ignore this field, so a date has a delay key for them while the log leads. */
+  /** Whether `at` is a date. A stored date may have a delay key, which does not count. */
   readonly isDate?: true;
   /** The number of tries that have failed. */
   readonly attempt?: number;

@@ -70,7 +70,7 @@ export class EffectInputs {
     const leftMs = at - (nowMs - leadMs);
     if (leftMs > livesMsMax) throw this.#bad("`at` is too late; use at most 3650d from now");
     if (leftMs <= 0) return dueAfter(0, nowMs);
-    return { at: Math.ceil(at), delayMs: leadMs > 0 ? Math.ceil(leftMs) : 0, isDate: true };
+    return { at: Math.ceil(at), delayMs: 0, isDate: true };
   }
 
   delayMs(delay: unknown, field = "delay"): number {

@@ -18,8 +18,8 @@ import { Rests } from "./rests.ts";
 
 /** A longer member list does not come from a node. */
 const membersMax = 64;
-/** The status of a node that does not look at the header `X-KV-Cluster` proves its cluster for this time. */
-const proofMs = 10_000;
+/** An address is asked for its status this long before its proof ends. */
+const renewalMs = 5_000;
 /** After this time, an address of another cluster is asked for its status again. */
 const strangeMs = 30_000;
 /** The time for which the order of the addresses is kept. Some of it depends on the time. */
@@ -152,7 +152,7 @@ export class Endpoints {
 
   /** The addresses whose status is missing or old. `isUrgent`: including those that have just failed. */
   doubtful(isUrgent: boolean): string[] {
-    const soonMs = this.#options.nowMs() + proofMs / 2;
+    const soonMs = this.#options.nowMs() + renewalMs;
     return this.#all().filter(
       (url) =>
         (this.#proofs.get(url)?.untilMs ?? 0) < soonMs && (isUrgent || !this.#rests.isResting(url)),
@@ -188,10 +188,9 @@ export class Endpoints {
     return this.#hasTimedKeys;
   }
 
-  /** The value of the header `X-KV-Cluster` for this address. Null if the node does not check it. */
+  /** The value of the header `X-KV-Cluster` for this address. Null unless the address has sent the status of a node. */
   clusterFor(url: string): string | null {
-    // A browser does not let a page send the header to a node that does not know it.
-    return this.#proofs.get(url)?.node?.checksCluster === true ? this.#clusterId : null;
+    return this.#proofs.get(url)?.node ? this.#clusterId : null;
   }
 
   /** Called when the node at `url` has given a result. */
@@ -206,7 +205,7 @@ export class Endpoints {
     if (this.#rests.isLost(url) && this.#rests.end(url)) this.#kept = null;
     const node = this.#proofs.get(url)?.node;
     // The node has compared the cluster ids, so the answer proves the cluster again.
-    if (node?.checksCluster === true && node.clusterId === this.#clusterId) this.#prove(url, node);
+    if (node && node.clusterId === this.#clusterId) this.#prove(url, node);
   }
 
   /**
@@ -282,7 +281,8 @@ export class Endpoints {
 
   #prove(url: string, node: NodeStatus | null): void {
     const isHome = node !== null && node.clusterId === this.#clusterId;
-    const lastsMs = !isHome ? strangeMs : node.checksCluster ? Infinity : proofMs;
+    // A node rejects requests that name another cluster, so its proof needs no renewal.
+    const lastsMs = isHome ? Infinity : strangeMs;
     this.#proofs.set(url, { node, untilMs: this.#options.nowMs() + lastsMs });
   }
 

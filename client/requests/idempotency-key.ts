@@ -16,8 +16,8 @@ const shortSendingMsMax = 6 * 60_000;
 export const daySendingMsMax: number = 23 * 60 * 60_000;
 
 /**
- * The nodes keep a key with this end in time order under a token too (`server/api/access/key-scope.ts`). Nodes before 1.2.0
- * store it under another name, so a retry through them would be executed again. It needs the feature `timed-keys`.
+ * The nodes keep a key with this end in time order under a token too (`server/api/access/key-scope.ts`). It needs the
+ * feature `timed-keys`, which a hold may exclude.
  */
 const timedSuffix = "~kvt";
 
@@ -59,7 +59,7 @@ const hasTimedKey = ({ headers }: Call): boolean =>
 
 /**
  * Tells a client without discovery whether it may make timed keys. A node offers them with the id of its cluster, in its response to
- * each write with a token and a key. The address may lead to an older cluster later, so a request with a timed key names the
+ * each write with a token and a key. The address may lead to a held cluster later, so a request with a timed key names the
  * cluster of the last offer, and every other cluster rejects it.
  */
 export class TimedKeyOffer {

@@ -4,8 +4,6 @@ export interface NodeStatus {
   readonly nodeId: number;
   /** Null until the cluster of the node has formed. */
   readonly clusterId: string | null;
-  /** The node rejects requests that name another cluster in `X-KV-Cluster`. */
-  readonly checksCluster: boolean;
   /** The addresses of the members are for HTTPS, also if the node has answered on its plain port. */
   readonly usesHttps: boolean;
   /** Whether the feature `timed-keys` is in force. Undefined if the node does not name its features. */
@@ -24,12 +22,11 @@ export interface ClusterView {
 
 /** Null if `json` is not the status of a node. */
 export function statusIn(json: Readonly<Record<string, unknown>>): NodeStatus | null {
-  const { nodeId, clusterId, checksCluster, https, features } = json;
+  const { nodeId, clusterId, https, features } = json;
   if (typeof nodeId !== "number") return null;
   if (typeof clusterId !== "string" && clusterId !== null) return null;
-  const flags = { checksCluster: checksCluster === true, usesHttps: https === true };
   const hasTimedKeys = Array.isArray(features) ? features.includes("timed-keys") : undefined;
-  return { nodeId, clusterId, ...flags, hasTimedKeys, view: viewIn(json) };
+  return { nodeId, clusterId, usesHttps: https === true, hasTimedKeys, view: viewIn(json) };
 }
 
 function viewIn(json: Readonly<Record<string, unknown>>): ClusterView | null {

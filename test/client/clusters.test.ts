@@ -29,66 +29,53 @@ async function use(kv: Client): Promise<void> {
   }
 }
 
-for (const isOld of [false, true]) {
-  const what = isOld ? "older nodes" : "nodes";
+scene("behind a tunnel, another cluster on the learned addresses gets nothing", async (network) => {
+  network.at.set("tunnel:9", nodeOf("ours", 2));
+  for (const [at, address] of members.entries()) {
+    network.at.set(address, nodeOf("theirs", at + 1));
+  }
+  const kv = network.connect(["tunnel:9"], { token: "secret" });
+  await use(kv);
+  assert.equal(new Set(network.served), new Set(["tunnel:9"]));
+  const strangers = network.requests.filter(({ cluster }) => cluster === "theirs");
+  assert.is(strangers.length, 3);
+  assert.ok(strangers.every(({ headers }) => !headers.has("authorization")));
+  assert.is(network.warnings.length, 3);
+  // Our node is gone for a while: theirs are no substitute.
+  network.at.delete("tunnel:9");
+  const failed = kvErrorOf(kv.put("k", "v", { signal: AbortSignal.timeout(200) }));
+  assert.is((await failed).outcome, "not_applied");
+  network.at.set("tunnel:9", nodeOf("ours", 2));
+  await kv.put("k", "v");
+  assert.equal(new Set(network.served), new Set(["tunnel:9"]));
+  assert.is(network.warnings.length, 3, "each is told once");
+});
 
-  scene(
-    `behind a tunnel, another cluster of ${what} on the learned addresses gets nothing`,
-    async (network) => {
-      network.at.set("tunnel:9", nodeOf("ours", 2, { isOld }));
-      for (const [at, address] of members.entries()) {
-        network.at.set(address, nodeOf("theirs", at + 1, { isOld }));
-      }
-      const kv = network.connect(["tunnel:9"], { token: "secret" });
-      await use(kv);
-      assert.equal(new Set(network.served), new Set(["tunnel:9"]));
-      const strangers = network.requests.filter(({ cluster }) => cluster === "theirs");
-      assert.is(strangers.length, 3);
-      assert.ok(strangers.every(({ headers }) => !headers.has("authorization")));
-      assert.is(network.warnings.length, 3);
-      // Our node is gone for a while: theirs are no substitute.
-      network.at.delete("tunnel:9");
-      const failed = kvErrorOf(kv.put("k", "v", { signal: AbortSignal.timeout(200) }));
-      assert.is((await failed).outcome, "not_applied");
-      network.at.set("tunnel:9", nodeOf("ours", 2, { isOld }));
-      await kv.put("k", "v");
-      assert.equal(new Set(network.served), new Set(["tunnel:9"]));
-      assert.is(network.warnings.length, 3, "each is told once");
-    },
-  );
+scene("the leader is asked itself when its address has proved the cluster", async (network) => {
+  for (const [at, address] of members.entries()) {
+    network.at.set(address, nodeOf("ours", at + 1));
+  }
+  const kv = network.connect(["a:2"]);
+  await use(kv);
+  assert.equal([network.served[0], network.served.at(-1)], ["a:2", "a:1"]);
+  const before = network.requests.findIndex(({ to }) => to.startsWith("a:1"));
+  assert.is(network.requests[before]?.isStatus, true);
+});
 
-  scene(
-    `the leader is asked itself when its address has proved the cluster of ${what}`,
-    async (network) => {
-      for (const [at, address] of members.entries()) {
-        network.at.set(address, nodeOf("ours", at + 1, { isOld }));
-      }
-      const kv = network.connect(["a:2"]);
-      await use(kv);
-      assert.equal([network.served[0], network.served.at(-1)], ["a:2", "a:1"]);
-      const before = network.requests.findIndex(({ to }) => to.startsWith("a:1"));
-      assert.is(network.requests[before]?.isStatus, true);
-    },
-  );
-
-  scene(
-    `another cluster of ${what} that takes over a learned address gets nothing`,
-    async (network) => {
-      for (const [at, address] of members.entries()) {
-        network.at.set(address, nodeOf("ours", at + 1, { isOld }));
-      }
-      const kv = network.connect(["a:2"]);
-      await use(kv);
-      // Its connection breaks, and then somebody else listens there.
-      network.at.delete("a:1");
-      await kv.put("k", "v");
-      network.at.set("a:1", nodeOf("theirs", 1, { isOld }));
-      await use(kv);
-      const wrong = network.requests.filter((each) => !each.isStatus && each.cluster === "theirs");
-      assert.equal(wrong, []);
-    },
-  );
-}
+scene("another cluster that takes over a learned address gets nothing", async (network) => {
+  for (const [at, address] of members.entries()) {
+    network.at.set(address, nodeOf("ours", at + 1));
+  }
+  const kv = network.connect(["a:2"]);
+  await use(kv);
+  // Its connection breaks, and then somebody else listens there.
+  network.at.delete("a:1");
+  await kv.put("k", "v");
+  network.at.set("a:1", nodeOf("theirs", 1));
+  await use(kv);
+  const wrong = network.requests.filter((each) => !each.isStatus && each.cluster === "theirs");
+  assert.equal(wrong, []);
+});
 
 scene(
   "a node refuses a write that is meant for another cluster, and the next one does it",
@@ -131,25 +118,23 @@ scene(
 );
 
 scene("a cluster that was started anew without its data is followed", async (network) => {
-  for (const isOld of [false, true]) {
-    for (const [at, address] of members.entries()) {
-      network.at.set(address, nodeOf("before", at + 1, { isOld }));
-    }
-    const kv = network.connect(["a:1", "a:2"]);
-    await use(kv);
-    for (const address of members) network.at.delete(address);
-    await kvErrorOf(kv.put("k", "v", { signal: AbortSignal.timeout(50) }));
-    // One of them stays away.
-    for (const at of [1, 2]) {
-      network.at.set(members[at] ?? "", nodeOf("after", at + 1, { isOld, leaderId: 3 }));
-    }
-    await until("the new cluster is used", promised(3_000), async () => {
-      await kv.put("k", "v");
-      await pauseFor(1_000);
-      return network.served.at(-1) === "a:3";
-    });
-    assert.equal(network.warnings, []);
+  for (const [at, address] of members.entries()) {
+    network.at.set(address, nodeOf("before", at + 1));
   }
+  const kv = network.connect(["a:1", "a:2"]);
+  await use(kv);
+  for (const address of members) network.at.delete(address);
+  await kvErrorOf(kv.put("k", "v", { signal: AbortSignal.timeout(50) }));
+  // One of them stays away.
+  for (const at of [1, 2]) {
+    network.at.set(members[at] ?? "", nodeOf("after", at + 1, { leaderId: 3 }));
+  }
+  await until("the new cluster is used", promised(3_000), async () => {
+    await kv.put("k", "v");
+    await pauseFor(1_000);
+    return network.served.at(-1) === "a:3";
+  });
+  assert.equal(network.warnings, []);
 });
 
 scene("without discovery the given endpoints are asked and no others", async (network) => {
@@ -167,7 +152,7 @@ test("as soon as one endpoint has HTTPS, members that the client learns are aske
   const endpoints = new Endpoints(["http://a:1", "https://a:1"], { nowMs: () => 0, warn });
   const learned = [{ id: 2, http: "b:1" }];
   const view = { term: 1, appliedIndex: 1, leaderId: 2, members: learned };
-  const status = { nodeId: 1, clusterId: "ours", checksCluster: true, usesHttps: false, view };
+  const status = { nodeId: 1, clusterId: "ours", usesHttps: false, view };
   endpoints.learn("http://a:1", status);
   assert.equal(endpoints.doubtful(true), ["https://b:1", "https://a:1"]);
 });

@@ -9,8 +9,6 @@ export interface FakeNode {
   /** The HTTP addresses of the members, by node id from 1 on, as they tell them. */
   readonly members: readonly string[];
   readonly leaderId?: number;
-  /** Nodes of older versions do not look at the header. */
-  readonly isOld?: boolean;
   /** It has a certificate, and says so on its plain port too. Other nodes do not understand HTTPS. */
   readonly https?: boolean;
 }
@@ -54,8 +52,7 @@ export class FakeNetwork {
     const headers = new Headers(init.headers);
     const isStatus = pathname === "/v1/status";
     const meant = headers.get("x-kv-cluster");
-    const isRefused =
-      typeof node === "object" && !node.isOld && meant !== null && meant !== node.clusterId;
+    const isRefused = typeof node === "object" && meant !== null && meant !== node.clusterId;
     const cluster = typeof node === "object" && !isRefused ? node.clusterId : null;
     this.requests.push({ to: host + pathname, scheme, isStatus, cluster, headers });
     // As over a network: nothing is answered in the turn in which it is asked.
@@ -71,11 +68,11 @@ export class FakeNetwork {
   }
 }
 
-function statusOf({ clusterId, nodeId, members, leaderId = 1, isOld, https }: FakeNode): Response {
+function statusOf({ clusterId, nodeId, members, leaderId = 1, https }: FakeNode): Response {
   const listed = members.map((http, at) => ({ id: at + 1, http }));
   const view = { term: 3, appliedIndex: 9, leaderId, members: listed };
   const known = { nodeId, clusterId, ...view, https };
-  return new Response(JSON.stringify({ ...known, ...(isOld ? {} : { checksCluster: true }) }));
+  return new Response(JSON.stringify(known));
 }
 
 function untilAborted(signal: AbortSignal | null | undefined): Promise<never> {

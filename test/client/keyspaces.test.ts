@@ -223,7 +223,7 @@ test("the leader of a keyspace comes first, then its earlier leaders; that of th
   const members = ids.map((id) => ({ id, http: `n:${id}` }));
   const cluster = new Endpoints(["n:1"], { nowMs: () => 0, warn: () => {} });
   const view = { term: 1, appliedIndex: 1, leaderId: 2, members };
-  const status = { clusterId: "c", checksCluster: true, usesHttps: false, view };
+  const status = { clusterId: "c", usesHttps: false, view };
   for (const nodeId of ids) cluster.learn(`http://n:${nodeId}`, { ...status, nodeId });
   const mail = new KeyspaceEndpoints(cluster, () => 0);
   const route = new KeyspaceRoute("mail", mail);
@@ -245,7 +245,7 @@ test("the leader of a keyspace comes first, then its earlier leaders; that of th
 test("a leader that was silent for another shard comes last until it has sent its status again", () => {
   let nowMs = 0;
   const cluster = new Endpoints(["n:1", "n:2"], { nowMs: () => nowMs, warn: () => {} });
-  const status = { clusterId: "c", checksCluster: true, usesHttps: false, view: null };
+  const status = { clusterId: "c", usesHttps: false, view: null };
   for (const nodeId of [1, 2]) cluster.learn(`http://n:${nodeId}`, { ...status, nodeId });
   const shard = new KeyspaceEndpoints(cluster, () => nowMs);
   shard.hint(2);

@@ -109,7 +109,7 @@ async function shardedNodes(probeAt: (id: number) => Respond) {
     const nodeId = Number(port);
     if (pathname === "/v1/status") {
       const view = { term: 1, appliedIndex: 1, leaderId: 1, members };
-      return Response.json({ nodeId, clusterId: "c", checksCluster: true, ...view });
+      return Response.json({ nodeId, clusterId: "c", ...view });
     }
     if (pathname.endsWith("/v1/shards"))
       return Response.json({ shards: [placed, placed] }, { headers });

@@ -18,7 +18,7 @@ const members = ["a:1", "a:2", "a:3"];
 test("a client follows a second new cluster, although it has not learned the members of the first", () => {
   const endpoints = new Endpoints(["a:1"], { nowMs: () => 0, warn: () => {} });
   const learn = (nodeId: number, clusterId: string, view: NodeStatus["view"] = null): void => {
-    const status = { nodeId, clusterId, checksCluster: true, usesHttps: false, view };
+    const status = { nodeId, clusterId, usesHttps: false, view };
     endpoints.learn(`http://a:${nodeId}`, status);
   };
   const listed = members.map((http, at) => ({ id: at + 1, http }));

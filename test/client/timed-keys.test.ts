@@ -20,7 +20,7 @@ test("a client with a token learns the feature although the leader's address is 
       fetch: async (url, init) => {
         const { pathname, port } = new URL(url);
         const headers = new Headers(init.headers);
-        const node = { nodeId: Number(port), clusterId: "c", checksCluster: true };
+        const node = { nodeId: Number(port), clusterId: "c" };
         if (pathname === "/v1/status") {
           if (!headers.has("authorization")) return problem(401, "unauthorized", node);
           return Response.json({ ...node, ...view, features });

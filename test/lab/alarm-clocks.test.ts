@@ -2,7 +2,6 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { delayKey } from "../../client/objects/call-rows.ts";
 import type { Lab, LabNode } from "../../lab/lab.ts";
 import { simulate } from "../../lab/simulate.ts";
 import { must } from "../../server/base/assert.ts";
@@ -176,23 +175,18 @@ afterFastStart("a new delay returns its time of day", async (lab, correct) => {
   await assertRingsAt(lab, at, trueMs());
 });
 
-afterFastStart(
-  "a date stores a delay key for 1.2.0, but a retry does not",
-  async (lab, correct) => {
-    await correct();
-    const own = () => lab.get(bell, "a");
-    await own().setBroken(true);
-    const at = await setAlarm(lab, trueMs());
-    const ttlMs = (await lab.kv.get(delayKey(bellAlarm("a", "x"))))?.ttlMs ?? 0;
-    assert.ok(Math.abs(ttlMs - hourMs / 2) < 1_000);
-    await outage(lab, 600_000);
-    await lab.skip(at - trueMs());
-    await lab.sleep("2s");
-    assert.ok((await bellRecord(lab, "a", "x")).attempt);
-    await own().setBroken(false);
-    await lab.sleep("20s");
-    assert.is(await own().rings(), 1);
-  },
-);
+afterFastStart("the retry of a date is due after its pause", async (lab, correct) => {
+  await correct();
+  const own = () => lab.get(bell, "a");
+  await own().setBroken(true);
+  const at = await setAlarm(lab, trueMs());
+  await outage(lab, 600_000);
+  await lab.skip(at - trueMs());
+  await lab.sleep("2s");
+  assert.ok((await bellRecord(lab, "a", "x")).attempt);
+  await own().setBroken(false);
+  await lab.sleep("20s");
+  assert.is(await own().rings(), 1);
+});
 
 test.run();

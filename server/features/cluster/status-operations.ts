@@ -38,7 +38,7 @@ const showStatus = operation({
     return plainJson({
       ...found.status,
       access: node.gate.isOpen ? "open" : "tokens",
-      // Clients send `X-KV-Cluster` only to nodes that check it.
+      // Clients of 1.4.0 send `X-KV-Cluster` only to nodes that check it.
       checksCluster: node.clusterId !== undefined,
       https: node.usesHttps?.() ?? false,
     });
