@@ -37,18 +37,16 @@
  *   keyspaces/connections.ts   what the clients of several keyspaces share
  *   keyspaces/shard-map.ts     which node gets the requests of each shard
  *   cluster.ts                 status, members and backups, for operators
- *   json.ts                    the codec for JSON, with or without a schema
+ *   values/json-form.ts        the five rules by which a write of JSON loses nothing
  *   typed-store.ts             the keys under one prefix, with values of one type
  *   per-request.ts             one client for each request of a Cloudflare Worker
  *   adapters/                  kv as the storage of other libraries
  */
 
-import { storeName } from "./values/losses.ts";
-import { codecRulesOf } from "./json.ts";
 import type { Value } from "./values/bytes.ts";
 import type { RawRequest, Reply } from "./requests/call.ts";
 import { ClusterAdmin, type ClusterStatus } from "./cluster.ts";
-import type { Codec } from "./values/codec.ts";
+import { storable, type GivenValue } from "./values/forms.ts";
 import type { DirectPort } from "./requests/direct.ts";
 import { Connections } from "./keyspaces/connections.ts";
 import { nameOfDefault } from "./keyspaces/keyspace-name.ts";
@@ -87,10 +85,11 @@ import type {
 } from "./requests/options.ts";
 import {
   checkChange,
-  checkCodec,
   checkKeys,
   checkSelection,
+  codecOf,
   codecsOfQueue,
+  type CodecOrSchema,
 } from "./known-options.ts";
 import { follow, type LineReader } from "./watch/line-stream.ts";
 import { datedOptionsAtCall } from "./keys/lifetime.ts";
@@ -133,9 +132,10 @@ export type {
   MemberAddresses,
   MemberChangeOptions,
 } from "./cluster.ts";
-export { json } from "./json.ts";
+export { json } from "./values/json.ts";
 export { bytes, text } from "./values/codec.ts";
-export type { Codec, JsonOptions, StandardSchema } from "./values/codec.ts";
+export type { Codec, JsonOptions } from "./values/codec.ts";
+export type { StandardSchema } from "./values/schema.ts";
 export type { ExpiryDate } from "./values/date.ts";
 export { Entry } from "./values/entry.ts";
 export { KvError } from "./values/error.ts";
@@ -412,14 +412,16 @@ export class Client {
     this.close();
   }
 
+  /** An object or an array is stored as JSON. */
   async put(
     key: string,
-    value: Value,
+    value: GivenValue,
     options: PutOptions = {},
   ): Promise<{ readonly revision: number }> {
     checkOptions("put", options);
     options = datedOptionsAtCall("put", options);
-    const { revision } = await this.#keys.put(key, valueAtCall(value), options);
+    const [stored, described] = storable(value, options, key);
+    const { revision } = await this.#keys.put(key, valueAtCall(stored), described);
     return { revision };
   }
 
@@ -452,7 +454,7 @@ export class Client {
    */
   async update(
     key: string,
-    change: ChangeOf<Entry | undefined, Value>,
+    change: ChangeOf<Entry | undefined, GivenValue>,
     options: UpdateOptions = {},
   ): Promise<Entry | undefined> {
     options = checkOptions("update", options);
@@ -638,12 +640,15 @@ export class Client {
   }
 
   /** A queue whose values have one type. Without `results`, a result is a string, a `Uint8Array` or JSON. */
-  jobs<T, R = unknown>(name: string, codec: Codec<T>, results?: Codec<R>): TypedJobs<T, R>;
+  jobs<T, R = unknown>(
+    name: string,
+    codec: CodecOrSchema<T>,
+    results?: CodecOrSchema<R>,
+  ): TypedJobs<T, R>;
   /** A queue of jobs. Its jobs are keys that begin with `name` and a slash. */
   jobs(name: string): Jobs;
-  jobs(name: string, codec?: Codec<unknown>, results?: Codec<unknown>): unknown {
-    const rules = codecRulesOf(this.#warn, storeName("queue", name));
-    const codecs = new JobCodecs(codecsOfQueue(codec, results), rules);
+  jobs(name: string, codec?: CodecOrSchema<unknown>, results?: CodecOrSchema<unknown>): unknown {
+    const codecs = new JobCodecs(codecsOfQueue(codec, results));
     return new Jobs(name, { port: this.#jobPort, batches: this.#jobBatches, codecs });
   }
 
@@ -708,10 +713,9 @@ export class Client {
     return new KindObjects(this, kind, { warn: this.#warn });
   }
 
-  /** The keys under `prefix`, with values of one type. */
-  typed<T>(codec: Codec<T>, prefix = ""): TypedStore<T> {
-    checkCodec(codec);
-    return new TypedStore(this, codec, prefix, this.#warn);
+  /** The keys under `prefix`, with values of one type. A schema stands for `json(schema)`. */
+  typed<T>(codec: CodecOrSchema<T>, prefix = ""): TypedStore<T> {
+    return new TypedStore(this, codecOf(codec), prefix, this.#warn);
   }
 
   /**

@@ -1,7 +1,9 @@
 /** Finds wrong arguments in programs that no compiler has checked. */
 
 import { badArgument, type Outcome } from "./values/error.ts";
+import { json } from "./values/json.ts";
 import type { Codec } from "./values/codec.ts";
+import { isSchema, type StandardSchema } from "./values/schema.ts";
 
 const isObject = (value: unknown): boolean => typeof value === "object" && value !== null;
 
@@ -24,25 +26,26 @@ export function checkChange(change: unknown): void {
   throw badArgument(detail, "change", { outcome: "not_applied" });
 }
 
-type MaybeCodec = Partial<Codec<unknown>> | null | undefined;
+/** A schema stands for `json(schema)`. */
+export type CodecOrSchema<T> = Codec<T> | StandardSchema<T>;
 
-/** A codec that only reads, or only writes, is accepted. */
-const isCodec = (codec: MaybeCodec): codec is Codec<unknown> =>
-  typeof codec?.decode === "function" || typeof codec?.encode === "function";
-
-const codecAdvice = "is not a codec; use `json()`, `json(schema)`, `text` or `bytes`";
-
-export function checkCodec(codec: MaybeCodec, field = "codec"): asserts codec is Codec<unknown> {
-  if (!isCodec(codec)) throw badArgument(`\`${field}\` ${codecAdvice}`, field);
+export function codecOf<T>(given: CodecOrSchema<T> | undefined, field = "codec"): Codec<T> {
+  // A schema of Zod has `encode` and `decode` too.
+  if (isSchema(given)) return json(given);
+  // A codec that only reads, or only writes, is accepted.
+  if (typeof given?.decode === "function" || typeof given?.encode === "function") return given;
+  const advice = "use a schema, `json()`, `text` or `bytes`";
+  throw badArgument(`\`${field}\` is neither a schema nor a codec; ${advice}`, field);
 }
 
 /** A queue without a codec for its values has no codec for its results either. */
 export function codecsOfQueue(
-  values: Codec<unknown> | null | undefined,
-  results: Codec<unknown> | undefined,
+  values: CodecOrSchema<unknown> | undefined,
+  results: CodecOrSchema<unknown> | undefined,
 ): { readonly values?: Codec<unknown>; readonly results?: Codec<unknown> | undefined } {
   if ((values ?? results) === undefined) return {};
-  checkCodec(values);
-  if (results !== undefined) checkCodec(results, "results");
-  return { values, results };
+  return {
+    values: codecOf(values),
+    results: results === undefined ? undefined : codecOf(results, "results"),
+  };
 }

@@ -1,14 +1,8 @@
 /** The keys under one prefix, with values of one type. */
 
-import {
-  encodedBy,
-  type Codec,
-  type CodecRules,
-  type Encoder,
-  type UpdateEncoder,
-} from "./values/codec.ts";
+import type { Codec } from "./values/codec.ts";
 import type { Entry } from "./values/entry.ts";
-import { decoded, KvError } from "./values/error.ts";
+import { badArgument, decoded, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
 import { decoderOf, FieldCheck } from "./indexes/field-check.ts";
 import { FieldIndex } from "./indexes/field-index.ts";
@@ -31,16 +25,15 @@ import type {
 } from "./requests/options.ts";
 import { checkOptions } from "./requests/option-checks.ts";
 import { optionsAtCall } from "./requests/options.ts";
-import { codecRulesOf } from "./json.ts";
+import { replacementKey } from "./keys/pinned-puts.ts";
+import { TypedValues } from "./typed-values.ts";
 import { warnOnConsole, type Warn } from "./values/warning.ts";
-import { storeName } from "./values/losses.ts";
 import type { Selection } from "./values/selection.ts";
 import type { Duration } from "./values/time.ts";
 import type { Transaction } from "./keys/transaction.ts";
 import { stoppable } from "./watch/stoppable.ts";
-import { isPromised, type ChangeOf, type UpdateOptions } from "./keys/update.ts";
+import type { ChangeOf, UpdateOptions } from "./keys/update.ts";
 import { versionsWith, type EntryVersions } from "./keys/versions.ts";
-import type { Value } from "./values/bytes.ts";
 import type { Change } from "./watch/change.ts";
 import type { WatchSelection } from "./watch/watch.ts";
 import type { Client } from "./client.ts";
@@ -86,36 +79,38 @@ type ValueOfType<T> =
 type Written = Promise<{ readonly revision: number }>;
 type Deleted = Promise<{ readonly deleted: number; readonly revision: number }>;
 
-/** At most this many indexes can cover a key. */
-const fieldChecksMax = 8;
-
 /** Every method does what that of the client does, with keys relative to the prefix, and decoded values. */
 export class TypedStore<T> {
   readonly #client: Client;
   readonly #codec: Codec<T>;
   readonly #prefix: string;
-  /** The subject of warnings. */
-  readonly #name: string;
   readonly #warn: Warn;
-  readonly #codecs: CodecRules;
-  /** The checks of writes, by the JSON of the definition of their index. */
-  readonly #fieldChecks = new Map<string, FieldCheck>();
+  readonly #values: TypedValues<T>;
 
   constructor(client: Client, codec: Codec<T>, prefix: string, warn: Warn = warnOnConsole) {
     this.#client = client;
     this.#warn = warn;
-    this.#name = storeName("store", prefix);
-    this.#codecs = codecRulesOf(warn, this.#name);
-    this.#codecs.checkOptions(codec);
     this.#codec = codec;
-    this.#prefix = prefix;
+    this.#values = new TypedValues(codec);
+    this.#prefix = textOf(prefix, "prefix");
   }
 
+  /** With a revision in `ifMatch`, it keeps the stored parts that the schema hides, as `update` does. */
   async put(key: string, value: T, options: PutOptions = {}): Written {
-    checkOptions("put", options);
-    const { contentType } = this.#codec;
-    const encoded = this.#encoded(this.#prefix + key, value);
-    return this.#client.put(this.#prefix + key, encoded, { contentType, ...options });
+    const { contentType = this.#codec.contentType, ifMatch } = checkOptions("put", options);
+    const whole = this.#keyOf(key);
+    const { value: bytes, [replacementKey]: replacement } = this.#values.ofPut(whole, value);
+    const described = { ...optionsAtCall(options), contentType };
+    const stored = typeof ifMatch === "number" ? replacement?.storedAt(ifMatch) : undefined;
+    if (replacement !== undefined && typeof ifMatch === "number" && stored === undefined)
+      return this.#client.put(whole, bytes, {
+        ...described,
+        [replacementKey]: replacement,
+      } as PutOptions);
+    const written = stored && replacement ? replacement.over(stored) : bytes;
+    const { revision } = await this.#client.put(whole, written, described);
+    this.#values.remember(whole, { value: written, revision });
+    return { revision };
   }
 
   /** Rejects with `undecodable` if the codec cannot read the value. */
@@ -125,8 +120,11 @@ export class TypedStore<T> {
     key: string,
     options: GetOptions | WaitOptions = {},
   ): Promise<TypedEntry<T> | undefined | null> {
-    const entry: Entry | undefined | null = await this.#client.get(this.#prefix + key, options);
-    return entry === null ? null : readable(this.#typedIfFound(entry));
+    const whole = this.#keyOf(key);
+    const entry: Entry | undefined | null = await this.#client.get(whole, options);
+    if (entry === null) return null;
+    this.#values.remember(whole, entry);
+    return readable(this.#typedIfFound(entry));
   }
 
   async getMany(
@@ -134,11 +132,14 @@ export class TypedStore<T> {
     options?: GetOptions,
   ): Promise<(TypedEntry<T> | undefined)[]> {
     checkKeys(keys);
-    const entries = await this.#client.getMany(keys.map(this.#keyOf), options);
+    const entries = await this.#client.getMany(
+      Array.from(keys, (key) => this.#keyOf(key)),
+      options,
+    );
     return entries.map((entry) => this.#typedIfFound(entry));
   }
 
-  /** Calls `change` with the value of the key, and writes what it returns. See `JsonOptions` for stored fields that a schema does not name. */
+  /** Calls `change` with the value of the key, and writes what it returns, with the stored parts that the schema hides. */
   async update(
     key: string,
     change: ChangeOf<T | undefined, T>,
@@ -146,36 +147,23 @@ export class TypedStore<T> {
   ): Promise<TypedEntry<T> | undefined> {
     checkChange(change);
     options = checkOptions("update", options);
-    const { contentType } = this.#codec;
-    /** Only the last try can have been stored. */
-    let last: UpdateEncoder<T> | undefined;
-    const encodedChange: ChangeOf<Entry | undefined, Value> = (entry) => {
-      last = undefined;
-      const given = readable(this.#typedIfFound(entry))?.value;
-      last = this.#codecs.ofUpdate(this.#codec, entry, given);
-      const { encoder } = last;
-      const encoded = (changed: T | undefined): Uint8Array | undefined =>
-        changed === undefined ? undefined : this.#encoded(this.#prefix + key, changed, encoder);
-      const changed = change(given);
-      return isPromised(changed) ? changed.then(encoded) : encoded(changed);
-    };
-    const more = { contentType, ...options };
-    try {
-      return this.#typedIfFound(await this.#client.update(this.#prefix + key, encodedChange, more));
-    } catch (error) {
-      if (KvError.is(error) && error.outcome === "not_applied") last = undefined;
-      throw error;
-    } finally {
-      last?.onStored?.();
-    }
+    const { contentType = this.#codec.contentType } = options;
+    const whole = this.#keyOf(key);
+    const encoded = this.#values.ofUpdate(whole, change);
+    const entry = await this.#client.update(whole, encoded, {
+      ...optionsAtCall(options),
+      contentType,
+    });
+    this.#values.remember(whole, entry);
+    return this.#typedIfFound(entry);
   }
 
-  delete(key: string, options?: DeleteOptions): ReturnType<Client["delete"]> {
-    return this.#client.delete(this.#prefix + key, options);
+  async delete(key: string, options?: DeleteOptions): ReturnType<Client["delete"]> {
+    return this.#client.delete(this.#keyOf(key), options);
   }
 
   async getAndDelete(key: string, options?: WriteCallOptions): Promise<TypedEntry<T> | undefined> {
-    return this.#typedIfFound(await this.#client.getAndDelete(this.#prefix + key, options));
+    return this.#typedIfFound(await this.#client.getAndDelete(this.#keyOf(key), options));
   }
 
   async touch(
@@ -183,17 +171,17 @@ export class TypedStore<T> {
     end: Duration | Date | null,
     options?: WriteCallOptions,
   ): Promise<TypedEntry<T> | undefined> {
-    return this.#typedIfFound(await this.#client.touch(this.#prefix + key, end, options));
+    return this.#typedIfFound(await this.#client.touch(this.#keyOf(key), end, options));
   }
 
   /** For stores of numbers. */
-  incr(
+  async incr(
     this: TypedStore<number>,
     key: string,
     by?: Integer,
     options?: IncrementOptions,
   ): ReturnType<Client["incr"]> {
-    return this.#client.incr(this.#prefix + key, by, options);
+    return this.#client.incr(this.#keyOf(key), by, options);
   }
 
   list(options: ListOptions = {}): Listing<TypedEntry<T>> {
@@ -220,8 +208,6 @@ export class TypedStore<T> {
   ): FieldIndex<TypedEntry<V>, FieldValues<V, Fields>> {
     const definition = indexDefinition(this.#prefix, fields, options);
     const check = new FieldCheck(definition, decoderOf(this.#codec), this.#warn);
-    if (this.#fieldChecks.size < fieldChecksMax)
-      this.#fieldChecks.set(JSON.stringify(definition), check);
     const view = (entry: Entry): TypedEntry<V> => {
       const typed = this.#typed(entry);
       check.compare(entry, () => typed.value);
@@ -231,7 +217,7 @@ export class TypedStore<T> {
   }
 
   history(key: string, options?: HistoryOptions): EntryVersions<TypedEntry<T>> {
-    const versions = this.#client.history(this.#prefix + key, options);
+    const versions = this.#client.history(this.#keyOf(key), options);
     return versionsWith(versions, (entry) => this.#typed(entry));
   }
 
@@ -263,7 +249,7 @@ export class TypedStore<T> {
     const selection = optionsAtCall(checkOptions("the selection of a typed watch", given));
     const { since, prev, signal } = selection;
     const where =
-      "key" in selection ? { key: this.#prefix + selection.key } : this.#within(selection);
+      "key" in selection ? { key: this.#keyOf(selection.key) } : this.#within(selection);
     // A watch leaves out the fields that are undefined.
     const asked = { ...where, since, signal, prev: prev === true } as WatchSelection;
     return this.#client.watch(asked, options);
@@ -277,7 +263,7 @@ export class TypedStore<T> {
       const fields = { type, key: key.slice(this.#prefix.length), revision, last };
       const old = before === undefined ? {} : { prev: this.#typed(before) };
       const read = (): T | undefined =>
-        value === undefined ? undefined : this.#codec.decode(value);
+        value === undefined ? undefined : this.#values.decode(key, value);
       const typed = withValue({ ...fields, ...old }, key, read);
       Object.defineProperty(typed, "revisions", { value: change.revisions });
       yield typed as unknown as TypedChange<T> & ValueOfType<T>;
@@ -303,44 +289,27 @@ export class TypedStore<T> {
     return this.#client.txn({
       condition: (condition) => {
         if (!("key" in condition)) return condition;
-        const placed = { ...condition, key: this.#prefix + condition.key };
+        const placed = { ...condition, key: this.#keyOf(condition.key) };
         if (!("value" in placed)) return placed;
         return {
           ...placed,
-          value: encodedBy(this.#codecs.ofCondition(this.#codec), placed.value),
+          value: this.#values.ofCondition(placed.key, placed.value),
         };
       },
       operation: (operation) => {
         if (!("key" in operation)) {
           return { ...operation, ...this.#within(operation) };
         }
-        const key = this.#prefix + operation.key;
+        const key = this.#keyOf(operation.key);
         if (operation.op !== "put") return { ...operation, key };
-        const { contentType } = this.#codec;
-        return {
-          contentType,
-          ...operation,
-          key,
-          value: this.#encoded(key, operation.value),
-        };
+        const { contentType = this.#codec.contentType } = operation;
+        return { ...operation, key, contentType, ...this.#values.ofPut(key, operation.value) };
       },
       entry: (entry) => this.#typed(entry),
     });
   }
 
-  /** `key` has the prefix. */
-  #encoded(key: string, given: T, encoder?: Encoder<T>): Uint8Array {
-    const codec = this.#codec;
-    const value = encodedBy(encoder ?? this.#codecs.ofPut(codec), given);
-    let read: T | undefined;
-    // A codec may change the bytes that it decodes, so it gets a copy.
-    const decode = (): T =>
-      (read ??= decoderOf(codec) === "json" ? given : codec.decode(new Uint8Array(value)));
-    for (const check of this.#fieldChecks.values()) check.compare({ key, value }, decode);
-    return value;
-  }
-
-  readonly #keyOf = (key: string): string => this.#prefix + key;
+  readonly #keyOf = (key: string, field = "key"): string => this.#prefix + textOf(key, field);
 
   /** Checks the options of a caller for misspelled names, and puts the prefix before the keys. */
   #selected(method: Parameters<typeof checkOptions>[0], options: Selection): Selection {
@@ -357,9 +326,9 @@ export class TypedStore<T> {
 
   #within({ prefix = "", start, end }: Selection): Selection {
     return {
-      prefix: this.#prefix + prefix,
-      ...(start !== undefined && { start: this.#prefix + start }),
-      ...(end !== undefined && { end: this.#prefix + end }),
+      prefix: this.#keyOf(prefix, "prefix"),
+      ...(start !== undefined && { start: this.#keyOf(start, "start") }),
+      ...(end !== undefined && { end: this.#keyOf(end, "end") }),
     };
   }
 
@@ -373,8 +342,15 @@ export class TypedStore<T> {
     const lives = ttlMs === undefined ? {} : { ttlMs };
     const dated = expiresAtMs === undefined ? {} : { expiresAtMs };
     const fields = { key: key.slice(this.#prefix.length), revision, ...lives, ...dated };
-    return withValue(fields, key, () => this.#codec.decode(value));
+    return withValue(fields, key, () => this.#values.decode(key, value));
   }
+}
+
+/** Without this check, all callers with an undefined id would share the key `undefined`. */
+function textOf(part: unknown, field: string): string {
+  if (typeof part === "string") return part;
+  if (typeof part === "bigint" || Number.isFinite(part)) return String(part);
+  throw badArgument(`\`${field}\` is not a string`, field, { outcome: "not_applied" });
 }
 
 /** One value that cannot be decoded must not end a loop, so only reading it throws. */

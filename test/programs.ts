@@ -225,6 +225,10 @@ const bench: Record<string, Program> = {
     summary: "what a put allocates on Node.js, by function",
     command: ["node", "test/bench/allocations.ts"],
   },
+  typed: {
+    summary: "typed gets and updates, beside the client library of another checkout",
+    command: ["node", "test/bench/typed-values.ts"],
+  },
   codecs: {
     summary: "the MessagePack codecs that are written by hand, beside @msgpack/msgpack",
     command: ["bun", "--smol", "test/bench/codecs.ts"],

@@ -2,7 +2,7 @@
 
 import type { Client, TypedEntry } from "../client.ts";
 import { asOneWrite } from "../values/call-effect.ts";
-import { jsonCodec } from "../values/codec.ts";
+import { json } from "../values/json.ts";
 import { KvError } from "../values/error.ts";
 import { millisecondsOf, type Duration } from "../values/time.ts";
 import { clearPrefix } from "./clear.ts";
@@ -31,6 +31,10 @@ interface SessionData {
   readonly cookie?: Cookie | undefined;
 }
 
+/** The library expects an invalid date of the cookie to be stored as null. */
+const cookieOf = ({ cookie }: SessionData): SessionData["cookie"] =>
+  (JSON.parse(JSON.stringify({ cookie })) as SessionData).cookie;
+
 type Done<Result> = (error?: unknown, result?: Result) => void;
 
 /** Errors of the callbacks are `KvError`s. A session lives as long as its cookie. */
@@ -40,12 +44,7 @@ export function sessionStore<Store>(
   given: SessionStoreOptions = {},
 ): Store {
   const { prefix = "session/", ttl = "1d", expiry } = checkOptions("sessionStore", given);
-  const codec = jsonCodec<SessionData>();
-  // A typed store does not check the values of a codec with its own `encode`. The library expects its stores to accept an invalid `Date`.
-  const sessions = kv.typed<SessionData>(
-    { ...codec, encode: (session) => codec.encode(session) },
-    prefix,
-  );
+  const sessions = kv.typed(json<SessionData>(), prefix);
   const otherwiseMs = millisecondsOf(ttl, "ttl");
   const lifeMs = (cookie: Cookie | undefined): number => {
     const endMs = cookie?.expires ? new Date(cookie.expires).getTime() : Number.NaN;
@@ -100,12 +99,14 @@ export function sessionStore<Store>(
 
   async function set(id: string, session: SessionData): Promise<void> {
     const leftMs = lifeMs(session.cookie);
-    await (leftMs > 0 ? sessions.put(id, session, lifetimeOf(leftMs)) : sessions.delete(id));
+    if (leftMs > 0)
+      await sessions.put(id, { ...session, cookie: cookieOf(session) }, lifetimeOf(leftMs));
+    else await sessions.delete(id);
   }
 
   /** Stores the cookie, because express-session takes the end of the session from it. The other data stays. */
   async function touch(id: string, session: SessionData): Promise<void> {
-    const { cookie } = JSON.parse(JSON.stringify({ cookie: session.cookie })) as SessionData;
+    const cookie = cookieOf(session);
     const leftMs = lifeMs(cookie);
     if (leftMs <= 0) return set(id, { cookie });
     const stored = await sessions.get(id);

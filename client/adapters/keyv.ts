@@ -29,7 +29,8 @@
 
 import type { Client } from "../client.ts";
 import { asOneWrite } from "../values/call-effect.ts";
-import { encodedBy, jsonCodec } from "../values/codec.ts";
+import { json } from "../values/json.ts";
+import { encoding } from "../values/forms.ts";
 import type { Entry } from "../values/entry.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import { ttlWithin } from "../values/time.ts";
@@ -39,7 +40,7 @@ import { anyRevision } from "../requests/options.ts";
 import { wellFormed } from "../requests/request-parts.ts";
 import { unexpired } from "./unexpired.ts";
 
-const anyJson = jsonCodec<unknown>();
+const anyJson = json<unknown>();
 const jsonType = anyJson.contentType;
 
 export interface KeyvStoreOptions {
@@ -138,10 +139,14 @@ export class KeyvStore {
     try {
       await (typeof value === "string"
         ? this.#kv.put(this.#keyOf(key), value, lives)
-        : this.#kv.put(this.#keyOf(key), encodedBy(anyJson, value), {
-            contentType: jsonType,
-            ...lives,
-          }));
+        : this.#kv.put(
+            this.#keyOf(key),
+            encoding(() => anyJson.encode(value)),
+            {
+              contentType: jsonType,
+              ...lives,
+            },
+          ));
     } catch (error) {
       if (KvError.is(error)) this.#warnOfSet(error);
       throw error;

@@ -4,18 +4,18 @@
  *
  *   - the items that a query yields
  *   - the first entries of an index that `create` finds ready; a missing first field sorts first
- *   - the writes of a typed store whose `index` was called
  *
  * A difference gives one warning for each index. The warning has no value, because a value may be a secret.
  * A check never fails its call.
  */
 
+import { parseJson } from "../wire/users-json.ts";
 import { pagesOf, type ListSource, type PageOptions } from "../keys/listing.ts";
 import type { CallOptions } from "../requests/options.ts";
 import type { RequestPort } from "../requests/port.ts";
 import { jsonArgumentsOf, type Codec } from "../values/codec.ts";
 import { entryOfJson, type Entry } from "../values/entry.ts";
-import { attempt } from "../values/read-back.ts";
+import { attempt } from "../values/attempt.ts";
 import { warnOnce, type Warn } from "../values/warning.ts";
 import { definitionParameters, type IndexDefinition } from "./index-parameters.ts";
 
@@ -33,7 +33,7 @@ type Decoder = keyof typeof remedies | "json";
 export function decoderOf(codec: Codec<unknown>): Decoder {
   const made = jsonArgumentsOf(codec);
   if (made === undefined) return "codec";
-  return made.check === undefined ? "json" : "schema";
+  return made.schema === undefined ? "json" : "schema";
 }
 
 export class FieldCheck {
@@ -89,7 +89,7 @@ const utf8 = new TextDecoder();
 
 /** The JSON that the nodes index. Undefined if `bytes` are not JSON. */
 function storedJsonIn(bytes: Uint8Array): unknown {
-  const json = attempt((): unknown => JSON.parse(utf8.decode(bytes)))?.value;
+  const json = attempt((): unknown => parseJson(utf8.decode(bytes)))?.value;
   return Array.isArray(json) && json[0] === "kv:version" ? json[2] : json;
 }
 

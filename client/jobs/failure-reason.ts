@@ -1,7 +1,7 @@
 /** The texts that the nodes keep as the reason why an attempt has failed. */
 
 import { bytesOf, textOf } from "../values/bytes.ts";
-import { attempt } from "../values/read-back.ts";
+import { attempt } from "../values/attempt.ts";
 
 /** The nodes keep at most 1 KiB, and each UTF-16 code unit needs at least one byte. */
 const unitsMax = 1_024;

@@ -2,18 +2,13 @@
 
 import { isBytes } from "../wire/realms.ts";
 import { base64Of, strictTextOf, type Value } from "../values/bytes.ts";
-import {
-  bytes,
-  encodedBy,
-  jsonArgumentsOf,
-  jsonCodec,
-  text,
-  type Codec,
-  type CodecRules,
-} from "../values/codec.ts";
+import { json } from "../values/json.ts";
+import { bytes, jsonArgumentsOf, text, type Codec } from "../values/codec.ts";
+import { encoding, storable, type GivenValue } from "../values/forms.ts";
+import { checkOf } from "../values/schema.ts";
 import { bytesOfJson, type JsonEntry } from "../values/entry.ts";
 import { decoded, errorWith, KvError } from "../values/error.ts";
-import { attempt } from "../values/read-back.ts";
+import { attempt } from "../values/attempt.ts";
 import { valueBytesOf } from "../values/value-bytes.ts";
 
 /** A value or a result in a response. */
@@ -28,34 +23,34 @@ interface GivenCodecs {
 }
 
 /**
- * Without a codec, a value is bytes. A result without a codec is stored as text, as bytes or else as JSON, and its content
+ * Without a codec, a value is read as bytes. A result without a codec is stored as text, as bytes or else as JSON, and its content
  * type tells a reader which of them it is.
  */
 export class JobCodecs {
   readonly #values: Codec<unknown> | undefined;
   readonly #results: Codec<unknown> | undefined;
-  readonly #rules: CodecRules;
 
-  constructor({ values, results }: GivenCodecs, rules: CodecRules) {
+  constructor({ values, results }: GivenCodecs) {
     this.#values = values;
     this.#results = results;
-    this.#rules = rules;
-    for (const codec of [values, results]) if (codec !== undefined) rules.checkOptions(codec);
   }
 
   /** Whether `undefined` is a valid result. Of the codecs, only a schema can tell, because no bytes are stored. */
   get allowsNoResult(): boolean {
     if (this.#results === undefined) return true;
-    const check = jsonArgumentsOf(this.#results)?.check;
-    return check !== undefined && attempt(() => check(undefined) === undefined)?.value === true;
+    const schema = jsonArgumentsOf(this.#results)?.schema;
+    return (
+      schema !== undefined &&
+      attempt(() => checkOf(schema)(undefined) === undefined)?.value === true
+    );
   }
 
   /** The value for a new job, and its options with the content type of the codec. */
   encoded<O extends { readonly contentType?: string }>(value: unknown, options: O): [Value, O] {
     const codec = this.#values;
-    if (codec === undefined) return [value as Value, options];
+    if (codec === undefined) return storable(value as GivenValue, options);
     const { contentType = codec.contentType } = options;
-    return [encodedBy(this.#rules.ofPut(codec), value), { ...options, contentType }];
+    return [encodedBy(codec, value), { ...options, contentType }];
   }
 
   /** Sets `value` of `target`. If the codec cannot decode it, only reading `value` throws, so that one job ends no loop. */
@@ -69,7 +64,7 @@ export class JobCodecs {
   resultJson(result: unknown): object {
     const codec = this.#results ?? codecFor(result);
     try {
-      const encoded = valueBytesOf(encodedBy(this.#rules.ofPut(codec), result));
+      const encoded = encodedBy(codec, result);
       if (encoded.length > resultBytesMax) {
         const detail = `it has ${encoded.length} bytes; the maximum is ${resultBytesMax}`;
         throw new KvError("too_large", detail, { outcome: "not_applied" });
@@ -99,7 +94,10 @@ export function asErrorOfResult(error: KvError): KvError {
   return errorWith(error, { message, field: "result" });
 }
 
-const anyJson = jsonCodec<unknown>();
+const encodedBy = (codec: Codec<unknown>, value: unknown): Uint8Array =>
+  valueBytesOf(encoding(() => codec.encode(value)));
+
+const anyJson = json<unknown>();
 
 function codecFor(result: unknown): Codec<unknown> {
   if (typeof result === "string") return text;

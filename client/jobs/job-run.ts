@@ -15,7 +15,7 @@
 import { jsonPost } from "../requests/request-parts.ts";
 import { currentContext } from "../values/call-context.ts";
 import { errorWith, isOutage, KvError } from "../values/error.ts";
-import { attempt } from "../values/read-back.ts";
+import { attempt } from "../values/attempt.ts";
 import { after } from "../values/time.ts";
 import { warnOnce } from "../values/warning.ts";
 import { reasonOf } from "./failure-reason.ts";

@@ -11,7 +11,7 @@
 
 import type { Transaction } from "../keys/transaction.ts";
 import { isOutage, KvError } from "../values/error.ts";
-import { attempt } from "../values/read-back.ts";
+import { attempt } from "../values/attempt.ts";
 import { waitNamesMax, type StepPlace, type StepRecord } from "../wire/step-records.ts";
 import { after } from "../values/time.ts";
 import { warnOnce } from "../values/warning.ts";

@@ -1,5 +1,6 @@
 /** A job that this client has taken. The client renews its lease until the job is finished or given back. */
 
+import { parseJson } from "../wire/users-json.ts";
 import {
   keyspaceOfCommit,
   prepareCommit,
@@ -124,7 +125,7 @@ export class Job<T = Uint8Array, R = unknown> {
 
   /** The value as JSON. Throws `undecodable` if it is not JSON. */
   json(): unknown {
-    return decoded("job", () => JSON.parse(strictTextOf(this.#hold.held.value)) as unknown);
+    return decoded("job", () => parseJson(strictTextOf(this.#hold.held.value)));
   }
 
   /**

@@ -39,7 +39,7 @@ import type { CheckedMethod } from "../requests/option-names.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { escaped, wellFormed } from "../requests/request-parts.ts";
-import type { Value } from "../values/bytes.ts";
+import type { GivenValue } from "../values/forms.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import { millisecondsOf, pauseMsOf, type Duration } from "../values/time.ts";
 import { childQueues } from "./child-jobs.ts";
@@ -116,7 +116,7 @@ type Written = Promise<{ readonly revision: number }>;
 export type TypedJobs<T, R = unknown> = Jobs<T, R, T>;
 
 /** A job is added with a value of the type `Given`, taken with a value of the type `T`, and has a result of the type `R`. */
-export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
+export class Jobs<T = Uint8Array, R = unknown, Given = GivenValue> {
   readonly name: string;
   readonly #port: JobPort;
   readonly #batches: JobBatches;
@@ -318,7 +318,7 @@ export class Jobs<T = Uint8Array, R = unknown, Given = Value> {
   ): Promise<boolean> {
     const requests = this.#requests("jobs.signal", options);
     checkName(name);
-    const json = jsonOfValue(value, "the value of a signal", this.#port);
+    const json = jsonOfValue(value, "the value of a signal");
     const body = { id: jobIdText(id, "not_applied"), name, value: valueOfJson(json) };
     return requests.verdict({ method: "POST", action: "signal", body }, "first");
   }

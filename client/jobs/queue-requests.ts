@@ -7,6 +7,7 @@ import type { CheckedMethod } from "../requests/option-names.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonHeaders, queryText } from "../requests/request-parts.ts";
+import { stringifyJson } from "../wire/users-json.ts";
 import type { JobPort } from "./job-port.ts";
 
 export type JsonFields = Readonly<Record<string, unknown>>;
@@ -36,7 +37,7 @@ export class QueueRequests<O extends CallOptions = CallOptions> {
     const { signal } = this.options;
     const outcome = method === "GET" ? undefined : "not_applied";
     const path = `${this.#path}/${action}${queryText(query, outcome)}`;
-    const content = body && { headers: jsonHeaders, body: JSON.stringify(body) };
+    const content = body && { headers: jsonHeaders, body: stringifyJson(body) };
     const sending = this.#port.request({ method, path, ...content }, signal ? { signal } : {});
     return jsonOf(await sending);
   }

@@ -9,7 +9,7 @@ import type {
 import type { JsonOf, NotInferred } from "../values/json-types.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { badArgument, KvError } from "../values/error.ts";
-import { attempt } from "../values/read-back.ts";
+import { attempt } from "../values/attempt.ts";
 import type { Duration } from "../values/time.ts";
 import { awaitChildren, childQueues, newChildren, type ChildOptions } from "./child-jobs.ts";
 import type { JobCodecs } from "./job-codecs.ts";
@@ -73,11 +73,7 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
       const result = await withinStep(txn, run);
       try {
         return {
-          value: jsonOfValue(
-            result,
-            `the result of the step ${JSON.stringify(name)}`,
-            this.#parts.hold.port,
-          ),
+          value: jsonOfValue(result, `the result of the step ${JSON.stringify(name)}`),
         };
       } catch (error) {
         if (KvError.is(error)) void steps.fail(error);

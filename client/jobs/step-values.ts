@@ -1,13 +1,13 @@
 /** Checks what a program gives to steps and signals: names, times, values, and its use of a step's transaction. */
 
+import { parseJson } from "../wire/users-json.ts";
 import type { Transaction } from "../keys/transaction.ts";
-import { NoJson, storedJson, warnOfLoss } from "../values/stored-json.ts";
+import { NoJson, problemOf, storedJson } from "../values/stored-json.ts";
 import { bytesOf, textOf } from "../values/bytes.ts";
 import { isDate } from "../values/date.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import { stepNameBytesMax, stepValueBytesMax } from "../wire/step-records.ts";
 import { livesMsMax, pauseMsOf, type Duration } from "../values/time.ts";
-import type { JobPort } from "./job-port.ts";
 
 const notApplied = { outcome: "not_applied" } as const;
 
@@ -34,21 +34,14 @@ export function deadlineOf(time: Duration | Date, field: string): (nowMs: number
   throw badArgument(`\`${field}\` is too long; use at most 3650d, or for a date a Date`, field);
 }
 
-/** Throws `bad_request` or `too_large`. `subject` names the value in errors and warnings. */
-export function jsonOfValue(
-  value: unknown,
-  subject: string,
-  { warn }: JobPort,
-): string | undefined {
+/** Throws `bad_request` or `too_large`. `subject` names the value in errors. */
+export function jsonOfValue(value: unknown, subject: string): string | undefined {
   let json: string | undefined;
   try {
-    json = storedJson(value, (loss) =>
-      warnOfLoss(warn, `kv: ${subject.replace(/ ".*/s, "")}`, loss),
-    );
+    json = storedJson(value);
   } catch (error) {
     if (!(error instanceof NoJson)) throw error;
-    const detail = `${subject} has ${error.message}, which JSON cannot carry; use plain data`;
-    throw badArgument(detail, "value", notApplied);
+    throw badArgument(`${subject} has ${problemOf(error)}; use plain data`, "value", notApplied);
   }
   const bytes = json === undefined ? 0 : bytesOf(json).length;
   if (bytes <= stepValueBytesMax) return json;
@@ -57,7 +50,7 @@ export function jsonOfValue(
 }
 
 export const valueOfJson = (json: string | undefined): unknown =>
-  json === undefined ? undefined : JSON.parse(json);
+  json === undefined ? undefined : parseJson(json);
 
 const rejecting = (detail: string) => (): never => {
   throw badArgument(detail, "txn", notApplied);

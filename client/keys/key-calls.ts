@@ -14,6 +14,15 @@ import { isDotKey } from "./dot-keys.ts";
 import { KeyedWrites } from "./keyed-writes.ts";
 import { pagesOf, type ListSource, type Page, type PageOptions } from "./listing.ts";
 import { partsOfKey, partsOfTxn, type PartNames } from "./part-names.ts";
+import {
+  fetchStored,
+  hasPinnedPut,
+  replacementKey,
+  withFetchedParts,
+  withKnownParts,
+  type ReadKey,
+  type Replacing,
+} from "./pinned-puts.ts";
 import { readKey, type WaitStart } from "./read-key.ts";
 import {
   claimsOf,
@@ -67,6 +76,7 @@ import { bytesOf, type Value } from "../values/bytes.ts";
 import { checkNoDate, isDate } from "../values/date.ts";
 import { entryOfJson, isJsonRow, type Entry, type JsonEntry } from "../values/entry.ts";
 import { badArgument } from "../values/error.ts";
+import { storable, type GivenValue } from "../values/forms.ts";
 import type { Integer } from "../values/integer.ts";
 import type { Selection } from "../values/selection.ts";
 import type { Duration } from "../values/time.ts";
@@ -118,7 +128,15 @@ export class KeyCalls {
     };
   }
 
-  put(key: string, value: Value, options: PutOptions): Promise<Written> {
+  put(key: string, value: Value, options: PutOptions & Replacing): Promise<Written> {
+    const { [replacementKey]: replacement, ifMatch: revision } = options;
+    if (replacement !== undefined && typeof revision === "number") {
+      return this.#inOrder(key, "write", options, async () => {
+        const stored = await fetchStored(this.#readKey, { key, revision }, options);
+        const bytes = stored === undefined ? bytesOf(value) : replacement.over(stored);
+        return putKey(this.#writes, { key, value: bytes }, options);
+      });
+    }
     return this.#write(key, sharedPut(key, value, options), options, () =>
       putKey(this.#writes, { key, value: bytesOf(value) }, options),
     );
@@ -200,6 +218,8 @@ export class KeyCalls {
     return row === undefined ? undefined : entryOfJson(row);
   }
 
+  readonly #readKey: ReadKey = (key, options) => this.#get(key, options);
+
   /** Reads a key with its lifetime. */
   async #row(key: string, options: GetOptions): Promise<JsonEntry | undefined> {
     // No key lies between a key and the same key with the smallest character behind it.
@@ -217,7 +237,7 @@ export class KeyCalls {
 
   update(
     key: string,
-    change: ChangeOf<Entry | undefined, Value>,
+    change: ChangeOf<Entry | undefined, GivenValue>,
     options: UpdateOptions,
   ): Promise<Entry | undefined> {
     key = wellFormed(key, "key", "not_applied");
@@ -227,9 +247,10 @@ export class KeyCalls {
         const changed = change(entry);
         // The function may wait for another call on this key.
         if (isPromised(changed)) leave();
-        const value = isPromised(changed) ? await changed : changed;
-        const contentType = options.contentType ?? entry?.contentType;
-        return value === undefined ? undefined : { value: valueCopyOf(value), contentType };
+        const given = isPromised(changed) ? await changed : changed;
+        if (given === undefined) return undefined;
+        const [value, { contentType = entry?.contentType }] = storable(given, options, key);
+        return { value: valueCopyOf(value), contentType };
       }),
     );
   }
@@ -274,10 +295,16 @@ export class KeyCalls {
     );
   }
 
-  #commit(json: TransactionJson, options: RequestOptions, names: PartNames): Promise<unknown> {
+  #commit(given: TransactionJson, options: RequestOptions, names: PartNames): Promise<unknown> {
+    const json = withKnownParts(given);
     const send = transactionSender(this.#transactions, names);
     const call = { signal: options.signal, write: true };
     const claims = claimsOf(json);
+    if (hasPinnedPut(json)) {
+      return this.#order.run(claims, call, async () =>
+        send(await withFetchedParts(json, this.#readKey, options), options),
+      );
+    }
     const queues = this.#together.writeQueues;
     const joined = this.#order.laneFor(claims, queues.use);
     if (joined === null || !this.#together.takesReads || !fitsInLane(json, options)) {

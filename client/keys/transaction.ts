@@ -33,6 +33,7 @@ import { lifetimeJson, type Lifetime } from "./lifetime.ts";
 import { isDate, type ExpiryDate } from "../values/date.ts";
 import { badArgument, type KvError } from "../values/error.ts";
 import { entryOfJson, isJsonRow, bytesOfJson, type Entry } from "../values/entry.ts";
+import { isObjectValue, jsonBytesOf, storable, type GivenValue } from "../values/forms.ts";
 import { integerOf, type Integer } from "../values/integer.ts";
 import { valueCopyOf } from "../values/value-bytes.ts";
 import { ttlText } from "../requests/request-parts.ts";
@@ -82,7 +83,7 @@ export type Operation<V = Value> =
 export interface JobOperation extends AddOptions, GroupOptions {
   readonly op: "addJob";
   readonly queue: string;
-  readonly value: Value;
+  readonly value: GivenValue;
 }
 
 const encodedJob = Symbol("encodedJob");
@@ -166,9 +167,19 @@ interface StoredOperation {
   readonly entry: (entry: Entry) => unknown;
 }
 
-export const plainView: TransactionView<Value, Entry> = {
-  condition: (condition) => condition,
-  operation: (operation) => operation,
+/** The part of a transaction, with the JSON of its value if that is an object or an array. */
+function withJson<Part extends object>(part: Part): Part {
+  const { value, op, key } = part as { value?: unknown; op?: string; key?: string };
+  if (!isObjectValue(value)) return part;
+  if (op === undefined) return { ...part, value: jsonBytesOf(value, key) };
+  if (op !== "put" && op !== "addJob") return part;
+  const [stored, described] = storable(value, part, key);
+  return { ...described, value: stored };
+}
+
+export const plainView: TransactionView<GivenValue, Entry> = {
+  condition: (condition) => withJson(condition) as Condition,
+  operation: (operation) => withJson(operation) as Operation,
   entry: (entry) => entry,
 };
 
@@ -204,7 +215,7 @@ export class Transaction<
   Then extends Names = KeyNames,
   Else extends Names = KeyNames,
   Conditional extends boolean = boolean,
-  V = Value,
+  V = GivenValue,
   E = Entry,
 > {
   readonly #conditions: Condition[] = [];
@@ -344,7 +355,8 @@ export class Transaction<
   #stored(given: AnyOperation<V> | TouchOperation): StoredOperation {
     // A view changes only the key of a touch, in any of its forms.
     const operation = given as AnyOperation<V>;
-    const placed = operation.op === "addJob" ? operation : this.#view.operation(operation);
+    const placed =
+      operation.op === "addJob" ? withJson(operation) : this.#view.operation(operation);
     return { operation: copyOf(placed), entry: this.#view.entry };
   }
 }
@@ -439,7 +451,7 @@ function operationJson(operation: AnyOperation): object {
       return {
         ...operation,
         value: undefined,
-        ...newJobJson(operation.value, operation),
+        ...newJobJson(operation.value as Value, operation),
       };
     }
     default:

@@ -22,6 +22,7 @@
  * The record is the truth. An index key that does not match its record can be deleted.
  */
 
+import { stringifyJson } from "../wire/users-json.ts";
 import type { AnyOperation, Condition, Operation, Transaction } from "../keys/transaction.ts";
 import type { AddOptions, GroupOptions } from "../requests/new-job.ts";
 import type { CallOptions } from "../requests/options.ts";
@@ -210,7 +211,7 @@ export function pendingCallOf(record: Entry): PendingCall | null {
 function recordJson(call: StoredCall): string {
   const { at, method, args, hasDelay, attempt, error, isFailed, to, isDelivered, isUnchecked } =
     call;
-  return JSON.stringify({
+  return stringifyJson({
     at,
     method,
     args,

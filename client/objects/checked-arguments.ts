@@ -1,12 +1,13 @@
 /** The arguments of methods as JSON, and their check by the schemas of a kind. */
 
+import { parseJson } from "../wire/users-json.ts";
 import { isError } from "../wire/realms.ts";
-import { namesInPath, promiseProblem, validatedBy, type SchemaIssue } from "../values/codec.ts";
+import { namesInPath, promiseProblem, validatedBy, type SchemaIssue } from "../values/schema.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import { callError } from "./call-error.ts";
 import type { Kind } from "./kind.ts";
 import { Refusal } from "./refusal.ts";
-import { storedJson, type NoJson, type OnLoss } from "../values/stored-json.ts";
+import { storedJson, type NoJson } from "../values/stored-json.ts";
 
 /** Maximum characters of a schema's message and of its path. Both may repeat the argument. */
 const issueCharactersMax = 300;
@@ -15,15 +16,15 @@ const issueCharactersMax = 300;
  * Returns the JSON of a list of arguments, without `undefined` at its end. Throws `bad_request` if JSON cannot hold an
  * argument. `label` names the method, such as `show.hold`.
  */
-export const argumentsJson = (label: string, args: readonly unknown[], onLoss?: OnLoss): string =>
-  `[${jsonOfEach(label, args, onLoss).join(",")}]`;
+export const argumentsJson = (label: string, args: readonly unknown[]): string =>
+  `[${jsonOfEach(label, args).join(",")}]`;
 
-function jsonOfEach(label: string, args: readonly unknown[], onLoss?: OnLoss): string[] {
+function jsonOfEach(label: string, args: readonly unknown[]): string[] {
   const count = args.findLastIndex((each) => each !== undefined) + 1;
   return Array.from({ length: count }, (_, at) => {
     let json: string | undefined;
     try {
-      json = storedJson(args[at], onLoss);
+      json = storedJson(args[at]);
     } catch (error) {
       const problem = `it contains ${(error as NoJson).message}, which JSON cannot hold`;
       throw wrongArgument(label, at, problem);
@@ -50,7 +51,7 @@ export function checkedArguments(
     const count = schemas.length === 1 ? "1 argument" : `${schemas.length} arguments`;
     throw wrongArgument(label, extra, `the method takes ${count}`);
   }
-  const given = JSON.parse(argumentsJson(label, args)) as readonly unknown[];
+  const given = parseJson(argumentsJson(label, args)) as readonly unknown[];
   return schemas.map((schema, at) => {
     let result: ReturnType<typeof validatedBy>;
     try {

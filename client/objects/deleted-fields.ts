@@ -12,6 +12,7 @@
  * - The braces give it the shard of the object.
  */
 
+import { parseJson } from "../wire/users-json.ts";
 import { isRecord } from "./argument-copy.ts";
 
 export type FieldPath = readonly string[];
@@ -51,7 +52,7 @@ export class DeletedFields {
 
 function pathsIn(json: string): FieldPath[] {
   try {
-    return (JSON.parse(json) as FieldPath[]).filter((path) => Array.isArray(path));
+    return (parseJson(json) as FieldPath[]).filter((path) => Array.isArray(path));
   } catch {
     return [];
   }
@@ -61,10 +62,10 @@ function pathsIn(json: string): FieldPath[] {
 export function deletedPaths(initial: object, before: string, after: string): FieldPath[] {
   const nested = nestedPathsOf(initial);
   if (nested.length === 0 || before === after) return [];
-  const newState: unknown = JSON.parse(after);
+  const newState: unknown = parseJson(after);
   const missing = nested.filter((path) => !hasField(newState, path));
   if (missing.length === 0) return [];
-  const oldState: unknown = JSON.parse(before);
+  const oldState: unknown = parseJson(before);
   return missing.filter((path) => hasField(oldState, path));
 }
 

@@ -3,6 +3,7 @@
  * so a mistake has to fail the method that makes it.
  */
 
+import { parseJson } from "../wire/users-json.ts";
 import type { AddOptions } from "../requests/new-job.ts";
 import { namesOf } from "../requests/option-names.ts";
 import { warnOnce } from "../values/warning.ts";
@@ -15,7 +16,7 @@ import { checkedJobOptions } from "./job-options.ts";
 import type { AnyKind } from "./kind.ts";
 import { idProblem, kindForm, methodForm, remoteIdProblem } from "./object-id.ts";
 import { shardFitProblem } from "./shard-fit.ts";
-import { NoJson, storedJson, type OnLoss } from "../values/stored-json.ts";
+import { NoJson, storedJson } from "../values/stored-json.ts";
 import { bytesBeyond, fitsInKey } from "./stored-size.ts";
 import { isRecord } from "./argument-copy.ts";
 
@@ -44,12 +45,10 @@ export const dueAfter = (delayMs: number, nowMs: number): DueTime => ({
 /** The input of one use of a member of `self`. */
 export class EffectInputs {
   readonly #label: string;
-  readonly #onLoss: OnLoss;
 
   /** Each error begins with `label`, such as "alarms.set in show.hold". */
-  constructor(label: string, onLoss: OnLoss) {
+  constructor(label: string) {
     this.#label = label;
-    this.#onLoss = onLoss;
   }
 
   alarmName(name: unknown): string {
@@ -119,10 +118,10 @@ export class EffectInputs {
       const names = Object.keys(kind.methods).join(", ");
       throw this.#bad(`${name} has no method ${method}; it has ${names}`);
     }
-    const json = this.#labeled(() => argumentsJson(`${name}.${method}`, args, this.#onLoss));
+    const json = this.#labeled(() => argumentsJson(`${name}.${method}`, args));
     this.#checkSize(json, `the arguments of ${name}.${method} have`, argumentBytesMax);
     // A schema may change its input, so it gets a copy of its own.
-    const copy = (): unknown[] => JSON.parse(json) as unknown[];
+    const copy = (): unknown[] => parseJson(json) as unknown[];
     if (typeof kind !== "string") this.#labeled(() => checkedArguments(kind, method, copy()));
     return copy();
   }
@@ -140,7 +139,7 @@ export class EffectInputs {
   jobValue(value: unknown): string {
     let json: string | undefined;
     try {
-      json = storedJson(value, this.#onLoss);
+      json = storedJson(value);
     } catch (error) {
       if (!(error instanceof NoJson)) throw error;
       throw this.#bad(`the value contains ${error.message}, which JSON cannot hold`);

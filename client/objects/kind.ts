@@ -4,7 +4,7 @@
  */
 
 import type { AddOptions, GroupOptions } from "../requests/new-job.ts";
-import type { StandardSchema } from "../values/codec.ts";
+import type { StandardSchema } from "../values/schema.ts";
 import type { Duration } from "../values/time.ts";
 import type { JsonArguments, JsonOf } from "../values/json-types.ts";
 

@@ -6,6 +6,7 @@
  * becomes an `outgoing` call of the sender, which `delivery.ts` moves later.
  */
 
+import { stringifyJson } from "../wire/users-json.ts";
 import type { AnyOperation } from "../keys/transaction.ts";
 import { shardKeyOfPrefix, type ShardLayout } from "../wire/shard-key.ts";
 import { callError } from "./call-error.ts";
@@ -15,7 +16,6 @@ import { accepts } from "./checked-arguments.ts";
 import { dueAfter, EffectInputs } from "./effect-inputs.ts";
 import type { AlarmTime, PendingAlarm, Self, AnyKind } from "./kind.ts";
 import type { NotedReads } from "./noted-reads.ts";
-import type { OnLoss } from "../values/stored-json.ts";
 import type { ObjectHost } from "./object-host.ts";
 import { additionOfTarget, jobNameStart } from "./outgoing-jobs.ts";
 
@@ -73,17 +73,15 @@ export class MethodEffects {
   readonly #scope: EffectScope;
   /** Such as `show.hold`. */
   readonly #method: string;
-  readonly #onLoss: OnLoss;
   readonly #alarmNames = new Set<string>();
   /** The removal of the pending call that runs. */
   #removal: CallEffect | null = null;
   #isDeleting = false;
   #characters = 0;
 
-  constructor(scope: EffectScope, method: string, onLoss: OnLoss) {
+  constructor(scope: EffectScope, method: string) {
     this.#scope = scope;
     this.#method = method;
-    this.#onLoss = onLoss;
   }
 
   get isDeleting(): boolean {
@@ -289,10 +287,10 @@ export class MethodEffects {
 
   #note(effect: CallEffect): void {
     this.calls.set(recordKey(effect.place), effect);
-    this.#characters += JSON.stringify(effect.after).length;
+    this.#characters += stringifyJson(effect.after).length;
   }
 
   #inputs(member: string): EffectInputs {
-    return new EffectInputs(`${member} in ${this.#method}`, this.#onLoss);
+    return new EffectInputs(`${member} in ${this.#method}`);
   }
 }

@@ -1,5 +1,6 @@
 /** One run of one method: its `self`, and the changes that it makes through it. Nothing outside of this run is changed. */
 
+import { parseJson } from "../wire/users-json.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { wellFormed } from "../requests/request-parts.ts";
 import { dropIfPromise, isAsyncFunction } from "./async-code.ts";
@@ -9,7 +10,6 @@ import type { ObjectMethod, ObjectRows, RowsOptions, Self } from "./kind.ts";
 import { effectMembers, MethodEffects, type EffectScope } from "./method-effects.ts";
 import { checkedJson, checkedState, checkedValue, parsedValue } from "./object-values.ts";
 import { listRows } from "./row-listing.ts";
-import { warnOfLoss, type OnLoss } from "../values/stored-json.ts";
 import { fitsInKey } from "./stored-size.ts";
 
 /** A transaction has room for this many writes of a call, the state and the results of calls. */
@@ -46,8 +46,6 @@ export class MethodRun {
   /** Null until the method has an effect. */
   #effects: MethodEffects | null = null;
   #hasEnded = false;
-  readonly #onLoss: OnLoss = (loss) =>
-    warnOfLoss(this.#scope.warn, `a value of ${this.#label}`, loss);
 
   /** `due` is the pending call that runs. The run removes it. */
   constructor(scope: MethodScope, name: string, due?: PendingCall) {
@@ -69,7 +67,7 @@ export class MethodRun {
       this.#hasEnded = true;
     }
     if (dropIfPromise(returned)) throw asyncError(label);
-    const result = checkedJson(returned, `the result of ${label}`, this.#onLoss);
+    const result = checkedJson(returned, `the result of ${label}`);
     const { key, kind } = this.#scope;
     const state = this.#effects?.isDeleting
       ? tombstone
@@ -78,7 +76,6 @@ export class MethodRun {
           key,
           initial: kind.initial,
           before,
-          onLoss: this.#onLoss,
         });
     this.#checkWriteCount();
     return this.#called(state, result);
@@ -117,7 +114,7 @@ export class MethodRun {
     });
     return {
       id: this.#scope.id,
-      state: JSON.parse(state) as object,
+      state: parseJson(state) as object,
       rows: this.#objectRows(),
       now: this.#scope.nowMs - this.#scope.leadMs,
       also: (key, value) => this.#write("also", key, value),
@@ -130,7 +127,7 @@ export class MethodRun {
   }
 
   #ownEffects(): MethodEffects {
-    return (this.#effects ??= new MethodEffects(this.#scope, this.#label, this.#onLoss));
+    return (this.#effects ??= new MethodEffects(this.#scope, this.#label));
   }
 
   #objectRows(): ObjectRows {
@@ -167,7 +164,7 @@ export class MethodRun {
 
   #write(member: string, key: string, value: unknown): void {
     this.#checkWrite(member, key);
-    this.#rows.set(key, checkedValue(value, `the value of ${key}`, this.#onLoss));
+    this.#rows.set(key, checkedValue(value, `the value of ${key}`));
   }
 
   #checkWrite(member: string, key: string): void {

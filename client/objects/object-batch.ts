@@ -9,6 +9,7 @@
  * two processes run it, one of them fails, reads again and finds nothing.
  */
 
+import { parseJson, stringifyJson } from "../wire/users-json.ts";
 import type { AnyOperation } from "../keys/transaction.ts";
 import { isWrongArgument, KvError, type RefusalJson } from "../values/error.ts";
 import { runIn, type CallContext } from "../values/call-context.ts";
@@ -230,7 +231,7 @@ export class ObjectBatch {
   #resultRow(once: OnceCall, said: Omit<StoredResult, "request">): ResultRow {
     return {
       key: this.#resultKey(once),
-      value: JSON.stringify({ request: once.fingerprint, ...said }),
+      value: stringifyJson({ request: once.fingerprint, ...said }),
       ttl: Math.min(once.lifeMs, this.data.resultTtlMsMax ?? Infinity),
     };
   }
@@ -238,7 +239,7 @@ export class ObjectBatch {
   #storedResult(once: OnceCall): StoredResult | null {
     const key = this.#resultKey(once);
     const json = this.#results.get(key)?.value ?? this.data.get(key)?.json;
-    return json === undefined ? null : (JSON.parse(json) as StoredResult);
+    return json === undefined ? null : (parseJson(json) as StoredResult);
   }
 
   // ------------------------------------------------------------------ pending calls

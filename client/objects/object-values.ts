@@ -1,15 +1,9 @@
 /** The JSON of states, rows and results. Each function throws a `KvError` that says why a value cannot be read or stored. */
 
+import { parseJson } from "../wire/users-json.ts";
 import { KvError } from "../values/error.ts";
 import { callError } from "./call-error.ts";
-import {
-  LostNumber,
-  NoJson,
-  pathOfLostNumber,
-  storedJson,
-  withArticle,
-  type OnLoss,
-} from "../values/stored-json.ts";
+import { NoJson, storedJson, withArticle } from "../values/stored-json.ts";
 import { bytesBeyond } from "./stored-size.ts";
 
 /** The nodes refuse larger values. */
@@ -18,7 +12,7 @@ const keysAdvice = "keys of objects are written only by their methods";
 
 export function parsedValue(key: string, json: string): unknown {
   try {
-    return JSON.parse(json) as unknown;
+    return parseJson(json);
   } catch (cause) {
     throw callError("undecodable", `the value of ${key} is not JSON; ${keysAdvice}`, cause);
   }
@@ -34,12 +28,12 @@ export const comesFromUndefined = (error: unknown): boolean =>
   error instanceof TypeError || (KvError.is(error, "internal") && error.cause instanceof NoJson);
 
 /** Undefined if `value` is undefined. `what` names the value in an error. */
-export function checkedJson(value: unknown, what: string, onLoss: OnLoss): string | undefined {
+export function checkedJson(value: unknown, what: string): string | undefined {
   try {
-    return storedJson(value, onLoss);
+    return storedJson(value);
   } catch (error) {
     if (!(error instanceof NoJson)) throw error;
-    const path = error instanceof LostNumber ? pathOfLostNumber(value) : "";
+    const { path } = error;
     const detailAt = (place: string): string =>
       `${what} contains ${error.message}${place}, which JSON cannot hold`;
     if (path === "") throw callError("internal", detailAt(""), error);
@@ -51,8 +45,8 @@ export function checkedJson(value: unknown, what: string, onLoss: OnLoss): strin
 export class PrivatePath extends NoJson {}
 
 /** The JSON of a state or a row. */
-export function checkedValue(value: unknown, what: string, onLoss: OnLoss): string {
-  const json = checkedJson(value, what, onLoss);
+export function checkedValue(value: unknown, what: string): string {
+  const json = checkedJson(value, what);
   if (json === undefined)
     throw callError("internal", `${what} is undefined`, new NoJson("undefined"));
   const bytes = bytesBeyond(json, valueBytesMax);
@@ -68,7 +62,6 @@ interface StateChange {
   readonly initial: object;
   /** The JSON of the state that the method got. */
   readonly before: string;
-  readonly onLoss: OnLoss;
 }
 
 /**
@@ -77,7 +70,7 @@ interface StateChange {
  * another type, the field may keep that one.
  */
 export function checkedState(state: object, given: StateChange): string {
-  const { label, key, initial, before, onLoss } = given;
+  const { label, key, initial, before } = given;
   const what = `the state of ${key}`;
   if (typeOf(state) !== "object") {
     throw callError("internal", `${label} would replace ${what} by ${withArticle(typeOf(state))}`);
@@ -85,12 +78,12 @@ export function checkedState(state: object, given: StateChange): string {
   for (const [field, first] of Object.entries(initial)) {
     const [from, to] = [typeOf(first), typeOf((state as Record<string, unknown>)[field])];
     if (from === "null" || from === "undefined" || from === to) continue;
-    const stored = (JSON.parse(before) as Record<string, unknown>)[field];
+    const stored = (parseJson(before) as Record<string, unknown>)[field];
     if (stored !== undefined && typeOf(stored) === to) continue;
     const change = `change \`${field}\` from ${withArticle(from)} to ${withArticle(to)}`;
     throw callError("bad_request", `${label} would ${change}; check the arguments`);
   }
-  return checkedValue(state, what, onLoss);
+  return checkedValue(state, what);
 }
 
 /** A remembered result is a value of the store. `label` names the method. */

@@ -13,7 +13,7 @@
  */
 
 import type { NotInferred } from "../values/json-types.ts";
-import type { StandardSchema } from "../values/codec.ts";
+import type { StandardSchema } from "../values/schema.ts";
 import { methodTimeoutMs } from "./method-timeout.ts";
 import { copyOf, isRecord } from "./argument-copy.ts";
 import type {

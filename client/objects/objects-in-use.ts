@@ -3,6 +3,7 @@
  * have changed it too, or if it was the last one in use.
  */
 
+import { parseJson } from "../wire/users-json.ts";
 import { errorWith } from "../values/error.ts";
 import { callError } from "./call-error.ts";
 import type { CallPlace, Fired } from "./call-rows.ts";
@@ -106,7 +107,7 @@ function localStub(
           warnOnce(warn, notJson(`${kind.name}.${method}`, className, isShared));
       });
       const { result } = await run({ method, args });
-      return result === undefined ? undefined : (JSON.parse(result) as unknown);
+      return result === undefined ? undefined : parseJson(result);
     };
   }
   return stub;

@@ -1,9 +1,9 @@
 /** The error with which a method rejects a call, and the parts of it that reach callers in other processes. */
 
-import { warnOnce } from "../values/warning.ts";
+import { parseJson, stringifyJson } from "../wire/users-json.ts";
 import { bytesOf } from "../values/bytes.ts";
 import type { RefusalJson } from "../values/error.ts";
-import { storedJson, warnOfLoss, type NoJson, type OnLoss } from "../values/stored-json.ts";
+import { problemOf, storedJson, type NoJson } from "../values/stored-json.ts";
 
 const codeCharactersMax = 64;
 const dataBytesMax = 8_192;
@@ -53,15 +53,16 @@ const sent = Symbol.for("kv.Refusal.sent");
 export class Refusal extends Error {
   override readonly name = "Refusal";
 
-  /** A code or data that cannot be sent is left out with a warning, because released programs pass on options of their own. */
+  /** Throws a `TypeError` if the code or the data cannot be sent. */
   constructor(message?: string, options?: RefusalOptions | ErrorOptions) {
     super(message, options);
     const { code, data }: RefusalOptions = options ?? {};
     if (code === undefined && data === undefined) return;
-    const json = JSON.stringify({ code: sendableCode(code), data: sendableData(data) });
-    if (json === "{}") return;
+    if (code !== undefined) checkCode(code);
+    checkData(data);
+    const json = stringifyJson({ code, data });
     Object.defineProperty(this, sent, { value: json });
-    const fields = Object.entries(JSON.parse(json) as RefusalJson);
+    const fields = Object.entries(parseJson(json) as RefusalJson);
     // A subclass may have an accessor or a method with the name.
     Object.assign(this, Object.fromEntries(fields.filter(([name]) => !(name in this))));
   }
@@ -80,28 +81,22 @@ Object.defineProperty(Refusal.prototype, mark, { value: true });
 /** Undefined if the refusal has neither a code nor data. */
 export function refusalJson(refusal: Refusal): RefusalJson | undefined {
   const json = (refusal as { readonly [sent]?: string })[sent];
-  return json === undefined ? undefined : (JSON.parse(json) as RefusalJson);
+  return json === undefined ? undefined : (parseJson(json) as RefusalJson);
 }
 
-function sendableCode(code: unknown): unknown {
-  if (code === undefined) return undefined;
-  if (typeof code === "string" && code !== "" && code.length <= codeCharactersMax) return code;
-  return leftOut("code", `use text of 1 to ${codeCharactersMax} characters, such as "taken"`);
+function checkCode(code: unknown): void {
+  if (typeof code === "string" && code !== "" && code.length <= codeCharactersMax) return;
+  const advice = `use text of 1 to ${codeCharactersMax} characters, such as "taken"`;
+  throw new TypeError(`the code of a refusal is invalid; ${advice}`);
 }
 
-function sendableData(data: unknown): unknown {
+function checkData(data: unknown): void {
+  let bytes: number;
   try {
-    if (bytesOf(storedJson(data, onLoss) ?? "").length <= dataBytesMax) return data;
-    return leftOut("data", `use at most ${dataBytesMax} bytes of JSON`);
-  } catch (error) {
-    return leftOut("data", `it contains ${(error as NoJson).message}, which JSON cannot hold`);
+    bytes = bytesOf(storedJson(data) ?? "").length;
+  } catch (cause) {
+    throw new TypeError(`the data of a refusal has ${problemOf(cause as NoJson)}`, { cause });
   }
-}
-
-const warn = (text: string): void => console.warn(`kv: ${text}`);
-
-const onLoss: OnLoss = (loss) => warnOfLoss(warn, "the data of a refusal", loss);
-
-function leftOut(part: string, advice: string): undefined {
-  warnOnce(warn, `the ${part} of a refusal is left out; ${advice}`);
+  if (bytes > dataBytesMax)
+    throw new TypeError(`the data of a refusal has ${bytes} bytes; the maximum is ${dataBytesMax}`);
 }

@@ -6,6 +6,7 @@
  * temporary error is tried up to three times. A node that refuses connections is skipped.
  */
 
+import { parseJson } from "../wire/users-json.ts";
 import type { Reply } from "../requests/call.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import type { RequestOptions } from "../requests/options.ts";
@@ -19,7 +20,6 @@ import type { JsonArguments, JsonOf, NullForUndefined } from "../values/json-typ
 import type { Kind } from "./kind.ts";
 import { isMethodName, kindNameProblem, remoteIdProblem } from "./object-id.ts";
 import { Refusal } from "./refusal.ts";
-import { warnOfLoss } from "../values/stored-json.ts";
 
 /** The methods of an object without `self`. Arguments and results are JSON, so a result `undefined` arrives as null. */
 export type RemoteStub<M> = unknown extends M
@@ -49,9 +49,7 @@ export function remoteStub(port: RequestPort, { kind, id, options }: RemoteObjec
   const asked = { signal, idempotencyKey } as RequestOptions;
   const call = async (method: string, args: readonly unknown[]): Promise<unknown> => {
     const path = `${pathOfObject(name, id)}/${method}`;
-    const body = argumentsJson(`${name}.${method}`, args, (loss) =>
-      warnOfLoss(port.warn, `an argument of ${name}.${method}`, loss),
-    );
+    const body = argumentsJson(`${name}.${method}`, args);
     const request = { method: "POST", path, headers: jsonHeaders, body } as const;
     const routing = { needsMethod: true, shardHint: `${name}/${id}` };
     return resultIn(await port.request({ ...request, ...routing }, asked).catch(throwRefusal));
@@ -85,7 +83,7 @@ function resultIn(reply: Reply): unknown {
   // A server that is not a node may answer 200 with JSON too.
   revisionOf(reply, "unknown");
   try {
-    return JSON.parse(textOf(reply.bytes)) as unknown;
+    return parseJson(textOf(reply.bytes));
   } catch {
     throw notOfNode("unknown");
   }

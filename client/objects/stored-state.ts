@@ -5,10 +5,11 @@
  * reject every value that is not an object, so no old code overwrites a newer state.
  */
 
+import { parseJson, stringifyJson } from "../wire/users-json.ts";
 import { isError } from "../wire/realms.ts";
 import type { Entry } from "../values/entry.ts";
 import { KvError, errorWith } from "../values/error.ts";
-import { isAlike } from "../values/likeness.ts";
+import { isAlike } from "../values/parts.ts";
 import { isRecord } from "./argument-copy.ts";
 import { dropIfPromise } from "./async-code.ts";
 import { currentContext } from "../values/call-context.ts";
@@ -63,14 +64,14 @@ export function currentState(
   { key, json }: { readonly key: string; readonly json: string | null },
   isDeleted: IsDeleted,
 ): Migrated<string> {
-  if (json === null) return { state: JSON.stringify(kind.initial), deleted: [] };
+  if (json === null) return { state: stringifyJson(kind.initial), deleted: [] };
   const value = parsedValue(key, json);
   const stored = storedStateOf(value);
   if (stored === null) throw notAState(key, value);
   const { version = 1 } = kind;
   if (stored.version <= version) {
     const current = migrated(kind, key, stored);
-    return { state: JSON.stringify(completed(kind, current, isDeleted)), deleted: current.deleted };
+    return { state: stringifyJson(completed(kind, current, isDeleted)), deleted: current.deleted };
   }
   const detail = `${key} has a state of version ${stored.version}, and this code of ${kind.name} has version ${version}`;
   throw errorWith(callError("not_found", `${detail}; run the newer code`), { field: "version" });
@@ -135,9 +136,9 @@ export async function valuesToStore(
   completed(kind, current, () => (needsRecord = true));
   const record = needsRecord ? await get(deletedFieldsKey(key)) : undefined;
   const deleted = new DeletedFields(record?.text());
-  const state = JSON.stringify(completed(kind, current, (path) => deleted.has(path)));
+  const state = stringifyJson(completed(kind, current, (path) => deleted.has(path)));
   // `completed` changes the order of the fields.
-  if (stored.version === version && isAlike(stored.state, JSON.parse(state))) return "unchanged";
+  if (stored.version === version && isAlike(stored.state, parseJson(state))) return "unchanged";
   return { state: stateValue(kind, state), record: deleted.jsonWith(paths) };
 }
 
@@ -156,7 +157,7 @@ function migrationOf(
 
 function storedStateIn(json: string): StoredState | null {
   try {
-    return storedStateOf(JSON.parse(json));
+    return storedStateOf(parseJson(json));
   } catch {
     return null;
   }
@@ -202,7 +203,7 @@ function migrated(kind: StateKind, key: string, stored: StoredState): Migrated {
   if (migrate === undefined || stored.version === version)
     return { state: stored.state, deleted: [] };
   // `migrate` may change its argument.
-  const before = JSON.stringify(stored.state);
+  const before = stringifyJson(stored.state);
   let returned: unknown;
   try {
     returned = migrate(stored.state, stored.version);
@@ -213,9 +214,9 @@ function migrated(kind: StateKind, key: string, stored: StoredState): Migrated {
   if (dropIfPromise(returned) || !isRecord(returned)) {
     throw callError("internal", `${what} is not a state; return the new state at once`);
   }
-  const after = checkedValue(returned, what, () => {});
+  const after = checkedValue(returned, what);
   return {
-    state: JSON.parse(after) as Fields,
+    state: parseJson(after) as Fields,
     deleted: deletedPaths(kind.initial as Fields, before, after),
   };
 }
@@ -242,7 +243,7 @@ function completed(
 export function withEmptyFields(kind: StateKind, json: string, isDeleted: IsDeleted): string {
   const isAdded: IsAdded = (path, value) =>
     isEmpty(value) && (kind.restoreDefaults === true || !isDeleted(path));
-  return JSON.stringify(withFields(JSON.parse(json) as Fields, kind.initial as Fields, isAdded));
+  return stringifyJson(withFields(parseJson(json) as Fields, kind.initial as Fields, isAdded));
 }
 
 const isEmpty = (value: unknown): boolean =>

@@ -6,6 +6,7 @@
  *   entry       a key with its value, its revisions and its time to live
  *   value       bytes. Text is stored as UTF-8 (`bytes.ts`).
  *   codec       converts values of one type to bytes and back (`codec.ts`)
+ *   form        what a write through a codec stores; `json-form.ts` has the rules for JSON (`forms.ts`)
  *   integer     the value of a counter: a `number`, or a `bigint` if a `number` would not be exact (`integer.ts`)
  *   duration    milliseconds, or text with a unit, such as `30s` (`time.ts`)
  *   date        the time of day at which a key expires (`date.ts`)
@@ -15,6 +16,7 @@
  * In the JSON of the nodes, a value is in `value` if it is UTF-8, and otherwise in `valueBase64`.
  */
 
+import { parseJson } from "../wire/users-json.ts";
 import { bytesOf, bytesOfBase64, strictTextOf, textOf } from "./bytes.ts";
 import { decoded } from "./error.ts";
 import { inspectMethod, printed, valueFields } from "./print.ts";
@@ -57,7 +59,7 @@ export class Entry {
 
   /** The value as JSON. Throws `undecodable` if it is not JSON. For typed values, see `Client.typed`. */
   json(): unknown {
-    return decoded(this.key, () => JSON.parse(strictTextOf(this.value)) as unknown);
+    return decoded(this.key, () => parseJson(strictTextOf(this.value)));
   }
 
   /** The entry as the nodes send it: a value that is not UTF-8 is in `valueBase64`. */

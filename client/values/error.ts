@@ -1,5 +1,7 @@
 /** The error of the client. Its `code` is one that a node sends, or one of the client. */
 
+import { parseJson } from "../wire/users-json.ts";
+
 /** The codes in the `application/problem+json` of the nodes. */
 export const serverCodes = [
   "bad_request",
@@ -283,7 +285,7 @@ const sentenceIn = (headers: Headers, body: string): string =>
 /** The JSON object in `text`. Empty if there is none. */
 export function objectIn(text: string): Readonly<Record<string, unknown>> {
   try {
-    const value: unknown = JSON.parse(text);
+    const value: unknown = parseJson(text);
     return typeof value === "object" && value !== null ? (value as Record<string, unknown>) : {};
   } catch {
     return {};

@@ -1,31 +1,37 @@
-/** Tells whether the output of a schema is another spelling of its input. Both are parsed JSON. */
+/**
+ * The changes that a schema may make to a part without losing it. The list is closed: outer white space, letter case,
+ * Unicode form, a number or a boolean as text, the same instant, and `null` as absence.
+ */
 
-/** The words of a text or of JSON, without case, accents and punctuation. A text without words stays as it is. */
-export function wordsOf(part: unknown): string {
-  const text = typeof part === "string" ? part : JSON.stringify(part);
-  const plain = text.normalize("NFKD").replace(/\p{M}/gu, "").toLowerCase();
-  return plain.match(/[\p{L}\p{N}]+/gu)?.join(" ") ?? text.trim();
+import { differenceOf, type Path } from "./parts.ts";
+
+/** The first place of `given` that `result` has neither unchanged nor respelled. Null if `result` only adds and respells. */
+export const lostPlaceOf = (given: unknown, result: unknown): Path | null =>
+  differenceOf(given, result, isRespelled);
+
+function isRespelled(given: unknown, result: unknown): boolean {
+  if (given === undefined || given === null || given === result) return true;
+  if (result === undefined || typeof given === "object" || typeof result === "object") return false;
+  const [one, other] = [spellingOf(given as Scalar), spellingOf(result as Scalar)];
+  if (one === other) return true;
+  if (typeof given !== typeof result && isDecimal(one) && isDecimal(other)) return +one === +other;
+  return (isDateText(given) || isDateText(result)) && instantOf(given) === instantOf(result);
 }
 
-const truthWords = {
-  true: ["true", "1", "yes", "y", "on", "enabled"],
-  false: ["false", "0", "no", "n", "off", "disabled"],
-};
+type Scalar = string | number | boolean | bigint;
 
-/** A rounded number counts too, as does a text that is cut at its end or has more words. */
-export function isRespelled(input: unknown, output: unknown): boolean {
-  if (output === undefined || output === null) return false;
-  if (typeof output === "boolean") return truthWords[`${output}`].includes(wordsOf(input));
-  if (typeof output === "number") {
-    if (typeof input === "object") return false;
-    const decimals = String(output).split(".")[1]?.length ?? 0;
-    // The factor allows for the error of the subtraction: 0.3 - 0.2 is less than 0.1.
-    const isRounded = Math.abs(Number(input) - output) < 0.999_999 * 10 ** -decimals;
-    return isRounded || (typeof input === "string" && Date.parse(input) === output);
-  }
-  if (typeof input !== "object" && new Date(input as string).toJSON() === output) return true;
-  const [given, stored] = [wordsOf(input), wordsOf(output)];
-  if (` ${stored} `.includes(` ${given} `)) return true;
-  const isText = typeof input === "string" && typeof output === "string" && stored !== "";
-  return isText && given.replaceAll(" ", "").startsWith(stored.replaceAll(" ", ""));
-}
+/** The upper case comes first, because it spells `ß` as `SS`. */
+const spellingOf = (part: Scalar): string =>
+  String(part).normalize("NFKC").toUpperCase().toLowerCase().normalize().trim();
+
+/** Leading zeros count, as in a postal code, and so do more digits than a `number` has. */
+const isDecimal = (text: string): boolean =>
+  text.length < 16 && /^-?(0|[1-9]\d*)(\.\d+)?$/.test(text);
+
+/** `Date.parse` finds a date in many other texts. */
+const isDateText = (part: unknown): part is string =>
+  typeof part === "string" && /^\d{4}-\d\d-\d\d([T ]\d[\d:.Z+-]+)?$/.test(part);
+
+/** `NaN`, which equals nothing, unless `part` is a date or its milliseconds. */
+const instantOf = (part: unknown): number =>
+  typeof part === "number" ? part : isDateText(part) ? Date.parse(part) : NaN;

@@ -1,189 +1,241 @@
 /**
- * Finds stored data that an update loses, although the program has never seen it. An *unseen* part is a hidden
- * field, or a value for which the schema shows another, its *fallback*. Its *holder* is the object or array that contains it.
+ * Keeps the stored parts of a value that its program has not seen: rules 4 and 5 of `json-form.ts`.
  *
- *   - An update that rewrites a holder, as in a changed array, stores the fallback.
- *   - An update that moves a holder does not move the unseen part.
+ *   stored   the parsed JSON of a key
+ *   shown    the JSON that the value of its read would be stored as
+ *   unseen   a stored part that `shown` lacks, or for which it has a *substitute*, such as the fallback of an enum
+ *   holder   an object with an unseen field
  *
- * To remove a holder, or to assign another value in place of a fallback, is no loss.
+ *   1. A read with unseen parts gives each object of its value a *token*, under an enumerable symbol. So spread, `map`,
+ *      `filter` and `sort` keep the token, while `JSON.stringify` and `Object.keys` do not show it.
+ *   2. A write notes where the tokens are, and then completes each object of its JSON from the object's origin.
+ *
+ * Errors name fields and never values, because a hidden field may be a secret.
  */
 
-import { differencesOf, type Difference } from "./ignored-fields.ts";
-import { isAlike, partOf } from "./likeness.ts";
-import type { Loss } from "./losses.ts";
-import { hasParts, isPosition, namesOf, partAt, visitParts, type Path } from "./paths.ts";
-import { jsonText } from "./read-back.ts";
+import { ExactNumber } from "../wire/users-json.ts";
+import {
+  areOfOneKind,
+  hasFields,
+  hasParts,
+  isAlike,
+  isPlain,
+  namesOf,
+  partOf,
+  subjectOf,
+  type Path,
+} from "./parts.ts";
+import { lostPlaceOf } from "./respelling.ts";
 
-/** The objects and arrays in a value, with their paths. */
-export type Places = ReadonlyMap<unknown, Path>;
-
-export function placesIn(value: unknown): Places {
-  const places = new Map<unknown, Path>();
-  visitParts(value, (part, path) => {
-    if (hasParts(part)) places.set(part, [...path]);
-  });
-  return places;
-}
-
-export interface Update {
-  /** The parsed JSON that the update replaces, and its output. */
+/** A part of a read. */
+export interface Place {
   readonly stored: unknown;
-  readonly before: unknown;
-  /** The parsed JSON that the update writes, and its output. */
-  readonly written: unknown;
-  readonly after: unknown;
-  /** The objects that the program has got, and the value that it has returned. */
-  readonly given: Places;
-  readonly returned: unknown;
+  readonly shown: unknown;
+  /** Identifies the place in all reads of one stored text. Empty for the whole value. */
+  readonly id: string;
 }
 
-const details = {
-  replaced:
-    "because `update` overwrites a stored value that differs from the schema's output; if you intend this, use `put`; otherwise let the schema return unknown values, for example with z.string() in place of `.catch()`",
-  hidden:
-    "because `update` moves its object, and a field that the schema hides does not follow; let the schema return this field, for example with z.looseObject",
-};
-
-const holderOf = ({ path }: Difference): Path => path.slice(0, -1);
-
-/** A schema that changes the version of a value migrates it, and may convert its numbers. */
-const isVersion = ({ path, output }: Difference): boolean =>
-  output !== undefined && /^_*v$|^\w*version$/i.test(path.join("."));
-
-/** `only` limits the search to some of the unseen parts. */
-export function lostUnseenParts(
-  update: Update,
-  only: (part: Difference) => boolean = () => true,
-): Loss[] {
-  const { stored, before, written, after } = update;
-  const unseen = differencesOf({ input: stored, output: before }).filter(
-    (part) => part.input !== null && only(part),
-  );
-  const isRewritten = newRewriteTest(update, unseen);
-  const moves = new Moves(update);
-  const isMigration = unseen.some(isVersion);
-  return unseen.flatMap((part) => {
-    const { path, input, output, cause } = part;
-    if (isMigration && (isVersion(part) || typeof output === "number")) return [];
-    const loss = { path, detail: details[cause] };
-    if (cause === "replaced" && !isAlike(input, partAt(written, path)) && isRewritten(part))
-      return [loss];
-    const moved = moves.targetOf(holderOf(part))?.concat(path.slice(-1));
-    if (moved === undefined || isAlike(input, partAt(written, moved))) return [];
-    return isAlike(output, partAt(after, moved)) ? [loss] : [];
-  });
+/** Where a value is read or written. */
+export interface Target {
+  /** It has the prefix of its store. Undefined outside a store, as for the value of a job. */
+  readonly key: string | undefined;
+  /** The schema, or the codec of the program. */
+  readonly reader: unknown;
 }
 
-/** The parts at `path`, in all elements of the arrays on the way. */
-const partsLike = (whole: unknown, path: Path): unknown[] =>
-  path.reduce(
-    (parts, name) =>
-      parts.flatMap((part): unknown[] => (Array.isArray(part) ? part : [partOf(part, name)])),
-    [whole],
-  );
+/** A read whose value would not be stored as it is stored now. */
+export interface Reading extends Target {
+  readonly text: string;
+  readonly shownText: string;
+  /** Parses both texts at its first call. */
+  readonly root: () => Place;
+}
 
-/** Tests whether a new holder has the fallback of a part, apart from the unchanged holders that really had this value. */
-function newRewriteTest(
-  { before, after, written }: Update,
-  unseen: readonly Difference[],
-): (part: Difference) => boolean {
-  const affected = new Set(unseen.map((part) => partAt(before, holderOf(part))));
-  const results = new Map<string, boolean>();
-  const test = (part: Difference): boolean => {
-    // Without an edition, a stored value follows its element to another position.
-    if (partsLike(written, part.path).some((each) => isAlike(each, part.input))) return false;
-    if (Array.isArray(part.output)) {
-      // A program that changes an array builds on the elements that it has seen.
-      const seen = new Set(
-        partsLike(before, part.path)
-          .filter(hasParts)
-          .map((each) => jsonText(each)),
+interface Origin extends Place {
+  readonly reading: Reading;
+}
+
+const tokenKey = Symbol("kv.stored");
+
+/** A token is a function, so that a log does not print the hidden fields. */
+type Marked = { [tokenKey]?: () => Origin };
+
+const nowhere: Place = { stored: undefined, shown: undefined, id: "none" };
+
+const within = ({ stored, shown, id }: Place, name: string): Place => ({
+  stored: partOf(stored, name),
+  shown: partOf(shown, name),
+  id: `${id}\0${name}`,
+});
+
+/** Whether the program has seen the stored part. The objects within it answer for themselves. */
+function isSeen(stored: unknown, shown: unknown): boolean {
+  if (hasFields(stored) && hasFields(shown)) return true;
+  if (!Array.isArray(stored) || !Array.isArray(shown)) return lostPlaceOf(stored, shown) === null;
+  return stored.length === shown.length && stored.every((each, at) => isSeen(each, shown[at]));
+}
+
+/** Undefined unless the place has a holder. */
+const unseenFieldOf = ({ stored, shown }: Place): string | undefined =>
+  hasFields(stored) && hasFields(shown)
+    ? namesOf(stored).find((name) => !isSeen(stored[name], partOf(shown, name)))
+    : undefined;
+
+function* holdersIn(place: Place): Generator<Place> {
+  if (!areOfOneKind(place.stored, place.shown)) return;
+  if (unseenFieldOf(place) !== undefined) yield place;
+  for (const name of namesOf(place.stored)) yield* holdersIn(within(place, name));
+}
+
+/** Returns the value of a read with its tokens. It copies plain objects, because a schema may share or freeze them. */
+export function withTokens<T>(value: T, reading: Reading): T {
+  function marked(part: unknown, place: Place): unknown {
+    if (!hasParts(part) || !areOfOneKind(part, place.stored)) return part;
+    const isArray = Array.isArray(part);
+    const copy = isArray ? part.slice() : isPlain(part) ? { ...part } : part;
+    for (const name of namesOf(part)) {
+      if (hasParts(part[name])) Reflect.set(copy, name, marked(part[name], within(place, name)));
+    }
+    if (!isArray) Reflect.set(copy, tokenKey, (): Origin => ({ ...place, reading }));
+    return Object.isFrozen(part) ? Object.freeze(copy) : copy;
+  }
+  const root = reading.root();
+  return lostPlaceOf(root.stored, root.shown) === null ? value : (marked(value, root) as T);
+}
+
+export const originOf = (part: unknown): Origin | undefined =>
+  (part as Marked | null | undefined)?.[tokenKey]?.();
+
+/** The origins of a part and of the parts within it. The program may change its value after the call of a write. */
+export interface Origins {
+  readonly own: Origin | undefined;
+  readonly parts: ReadonlyMap<string, Origins>;
+}
+
+/** Whether a value of `reading` takes its unseen parts to `target`. */
+export const leadsTo = (reading: Reading, { key, reader }: Target): boolean =>
+  reading.key === undefined ? reading.reader === reader : reading.key === key;
+
+export const dropAdvice = 'accept the loss with the option unknownFields: "drop"';
+
+/** Undefined if `value` has no token for `target`. Throws if it has a holder of another key. */
+export function originsIn(
+  value: unknown,
+  target: Target,
+  above = new Map<unknown, string>(),
+): Origins | undefined {
+  // A codec may store what JSON cannot, such as bytes or a cycle.
+  if (!hasParts(value) || ArrayBuffer.isView(value) || above.has(value)) return undefined;
+  let own = originOf(value);
+  if (own !== undefined && !leadsTo(own.reading, target)) {
+    const isOfSameSchema = target.key !== undefined && own.reading.reader === target.reader;
+    const unseen = isOfSameSchema ? unseenFieldOf(own) : undefined;
+    if (unseen !== undefined) {
+      const advice =
+        "to copy it, put the bytes of the untyped `get`; to leave it out, write structuredClone(value)";
+      throw new TypeError(
+        `${subjectOf([...above.values()])} comes from another key, whose field \`${unseen}\` the schema hides or replaces; ${advice}`,
       );
-      const isChanged = (each: unknown): boolean =>
-        namesOf(each).length > 0 && !seen.has(jsonText(each));
-      if (partsLike(after, part.path).some(isChanged)) return true;
     }
-    const hasFallback = (holder: unknown): boolean =>
-      hasParts(holder) &&
-      partsLike(holder, part.path.slice(-1)).some((each) => isAlike(each, part.output));
-    const surplus = new Map<string, number>();
-    const count = (whole: unknown, step: number): void => {
-      for (const holder of partsLike(whole, holderOf(part)).filter(hasFallback)) {
-        const text = jsonText(holder);
-        if (!affected.has(holder)) surplus.set(text, (surplus.get(text) ?? 0) + step);
-      }
-    };
-    count(after, 1);
-    count(before, -1);
-    return [...surplus.values()].some((each) => each > 0);
-  };
-  return (part) => {
-    const field = jsonText(part.path.filter((name) => !isPosition(name)));
-    if (!results.has(field)) results.set(field, test(part));
-    return results.get(field) === true;
-  };
+    own = undefined;
+  }
+  let parts: Map<string, Origins> | undefined;
+  for (const name of Object.keys(value)) {
+    if (typeof value[name] !== "object") continue;
+    const inner = originsIn(value[name], target, above.set(value, name));
+    if (inner !== undefined) (parts ??= new Map()).set(name, inner);
+  }
+  above.delete(value);
+  return (own ?? parts) && { own, parts: parts ?? new Map() };
 }
 
-/** The fields with a text. Unlike a number or a boolean, a text tells which thing an object describes. */
-const textsIn = (holder: unknown): string[] =>
-  namesOf(holder).flatMap((name) => {
-    const part = partOf(holder, name);
-    return typeof part === "string" && part !== "" ? [`${name}=${part}`] : [];
-  });
+/** Completes the JSON of one write. */
+export class Restoration {
+  /** The read of the value that the write replaces. Without it, each object with a token is completed. */
+  readonly #base: Reading | undefined;
+  /** The places of `#base` whose object is in the new value. */
+  readonly #kept = new Set<string>();
+  #newObject: Path | undefined;
 
-/** Whether `other` has at least half of the fields of `one`, with equal values. */
-const resembles = (one: unknown, other: unknown): boolean =>
-  2 * namesOf(one).filter((name) => isAlike(partOf(one, name), partOf(other, name))).length >=
-  namesOf(one).length;
-
-/** Follows the objects that a program has moved: by their identity, or else as copies. */
-class Moves {
-  readonly #update: Update;
-  /** The new paths of moved objects, by the JSON of their old paths. */
-  #moved: Map<string, Path> | undefined;
-  /** The paths of new or changed objects, by each of their new texts. A new object is also listed by its JSON. */
-  #copies: Map<string, Path> | undefined;
-
-  constructor(update: Update) {
-    this.#update = update;
+  constructor(base: Reading | undefined) {
+    this.#base = base;
   }
 
-  /** Undefined if the object at `path` has stayed, or was removed. */
-  targetOf(path: Path): Path | undefined {
-    const { before, after, given, returned } = this.#update;
-    if (path.length === 0) return undefined;
-    const origin = given.get(partAt(returned, path));
-    const [old, next] = [partAt(before, path), partAt(after, path)];
-    if (origin === undefined ? isAlike(old, next) : isAlike(origin, path)) return undefined;
-    const moved = (this.#moved ??= this.#findMoved()).get(jsonText(path));
-    if (moved !== undefined) return moved;
-    const copies = (this.#copies ??= this.#findCopies());
-    const isCopyAt = (target: Path | undefined): boolean => {
-      if (target === undefined || !resembles(old, partAt(after, target))) return false;
-      if (!hasParts(next)) return true;
-      // An object that is still there was edited, unless it has changed places with the other object.
-      return isAlike(old, partAt(after, target)) && isAlike(next, partAt(before, target));
-    };
-    return [jsonText(old), ...textsIn(old)].map((text) => copies.get(text)).find(isCopyAt);
-  }
-
-  #findMoved(): Map<string, Path> {
-    const moved = new Map<string, Path>();
-    for (const [part, path] of placesIn(this.#update.returned)) {
-      const origin = this.#update.given.get(part);
-      if (origin !== undefined && !isAlike(origin, path)) moved.set(jsonText(origin), path);
+  /** Returns `after`, which is the parsed JSON of a value, with the unseen parts. Throws if it would lose one. */
+  of(after: unknown, origins: Origins | undefined): unknown {
+    this.#claim(origins);
+    const whole = this.#part(after, origins, this.#base?.root() ?? nowhere, []);
+    if (this.#base === undefined || this.#newObject === undefined) return whole;
+    for (const holder of holdersIn(this.#base.root())) {
+      if (this.#kept.has(holder.id)) continue;
+      const field = subjectOf([...holder.id.split("\0").slice(1), unseenFieldOf(holder) ?? ""]);
+      throw new TypeError(
+        `${subjectOf(this.#newObject)} is a new object, and the write would lose the stored ${field}, which the schema hides or replaces; spread the old object, remove it in a write of its own, or ${dropAdvice}`,
+      );
     }
-    return moved;
+    return whole;
   }
 
-  #findCopies(): Map<string, Path> {
-    const copies = new Map<string, Path>();
-    for (const [part, path] of placesIn(this.#update.after)) {
-      const old = partAt(this.#update.before, path);
-      if (!hasParts(old)) copies.set(jsonText(part), path);
-      const oldTexts = new Set(textsIn(old));
-      for (const text of textsIn(part)) if (!oldTexts.has(text)) copies.set(text, path);
+  /** The token of an older version does not count, because its unseen parts may have changed. */
+  #originIn(origins: Origins | undefined): Origin | undefined {
+    const own = origins?.own;
+    return this.#base === undefined || own?.reading.text === this.#base.text ? own : undefined;
+  }
+
+  #claim(origins: Origins | undefined): void {
+    const own = this.#originIn(origins);
+    if (own !== undefined) this.#kept.add(own.id);
+    origins?.parts.forEach((each) => this.#claim(each));
+  }
+
+  #part(after: unknown, origins: Origins | undefined, place: Place, path: Path): unknown {
+    const { stored, shown } = place;
+    if (!isSeen(stored, shown)) {
+      if (isAlike(after, shown)) return stored;
+      throw new TypeError(
+        `${subjectOf(path)} is changed, but the schema hides or replaces what is stored there; let the schema accept the stored value, or ${dropAdvice}`,
+      );
     }
-    return copies;
+    if (hasFields(after)) return this.#object(after, origins, place, path);
+    const isUnchanged = isAlike(after, shown);
+    if (!Array.isArray(after)) return isUnchanged && stored !== undefined ? stored : after;
+    const digits = digitsIn(stored);
+    return after.map((each, at) => {
+      // In a changed array, a position does not tell which element it has.
+      const inner = isUnchanged ? within(place, `${at}`) : nowhere;
+      const own = origins?.parts.get(`${at}`);
+      return digits.get(each) ?? this.#part(each, own, inner, [...path, `${at}`]);
+    });
+  }
+
+  #object(after: object, origins: Origins | undefined, given: Place, path: Path): unknown {
+    const place = this.#kept.has(given.id) ? nowhere : given;
+    const origin = this.#originIn(origins);
+    const isRoot = path.length === 0;
+    const own = origin ?? (isRoot || isAlike(after, place.shown) ? place : undefined);
+    // A root with the token of one of its parts is a spread of both, or that part alone.
+    if (own === undefined || (isRoot && own.id !== given.id)) this.#newObject ??= path;
+    else if (own !== nowhere) this.#kept.add(own.id);
+    const fields = namesOf(after, own?.stored).map((name) => {
+      const inner = within(own ?? place, name);
+      const part = this.#part(partOf(after, name), origins?.parts.get(name), inner, [
+        ...path,
+        name,
+      ]);
+      return [name, part] as const;
+    });
+    // An assignment would not create a field named `__proto__`.
+    return Object.fromEntries(fields);
   }
 }
+
+/** The elements of an array that have more digits than a `number`, by that number. */
+const digitsIn = (stored: unknown): ReadonlyMap<unknown, ExactNumber> =>
+  new Map(
+    (Array.isArray(stored) ? stored : [])
+      .filter(
+        (each) =>
+          each instanceof ExactNumber && /\.\d+$/.test(each.digits) && each.digits.length > 16,
+      )
+      .map((each: ExactNumber) => [Number(each.digits), each]),
+  );

@@ -2,11 +2,12 @@
 
 import { bytesOf, type Value } from "./bytes.ts";
 import { checkedText } from "./checked-text.ts";
-import { badArgument } from "./error.ts";
+import { badArgument, type KvError } from "./error.ts";
+import { withArticle } from "./stored-json.ts";
 
 const storedText = (text: string): string => checkedText(text, "value", "not_applied");
 
-/** The bytes of a value that a program wants to store. Rejects objects, which programs without types may pass. */
+/** The bytes of a value that a program wants to store. Rejects other types, which programs without types may pass. */
 export function valueBytesOf(value: Value): Uint8Array {
   const body = bytesOf(typeof value === "string" ? storedText(value) : value);
   if (body instanceof Uint8Array) return body;
@@ -14,9 +15,19 @@ export function valueBytesOf(value: Value): Uint8Array {
     const { buffer, byteOffset, byteLength } = body as ArrayBufferView;
     return new Uint8Array(buffer, byteOffset, byteLength);
   }
-  const detail = "a value is a string or a Uint8Array";
+  if (typeof value !== "object" || value === null)
+    throw noValue(withArticle(value === null ? "null" : typeof value));
+  const detail = "this value must be a string or a Uint8Array; use JSON.stringify for an object";
   throw badArgument(detail, "value", { outcome: "not_applied" });
 }
+
+/** `what` says what the program has given. */
+export const noValue = (what: string): KvError =>
+  badArgument(
+    `a value is a string, a Uint8Array, an object or an array, and not ${what}`,
+    "value",
+    { outcome: "not_applied" },
+  );
 
 /** The bytes of a value as they are now. The program may change or reuse its array as soon as a call returns. */
 export const valueCopyOf = (value: Value): Uint8Array =>

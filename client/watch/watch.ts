@@ -18,6 +18,7 @@
  * A watch without `since` begins before the later writes of its client (`watch-start.ts`).
  */
 
+import { parseJson } from "../wire/users-json.ts";
 import { strictTextOf, textOf } from "../values/bytes.ts";
 import { entryOfJson, isJsonRow, bytesOfJson, type Entry } from "../values/entry.ts";
 import { badArgument, decoded, isOutage, KvError } from "../values/error.ts";
@@ -87,7 +88,7 @@ class WatchedChange implements Change {
 
   json(): unknown {
     const { value = new Uint8Array() } = this;
-    return decoded(this.key, () => JSON.parse(strictTextOf(value)) as unknown);
+    return decoded(this.key, () => parseJson(strictTextOf(value)));
   }
 
   toJSON(): object {

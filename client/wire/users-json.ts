@@ -54,13 +54,14 @@ function parseNumbers(
 ): unknown {
   // This also rejects invalid JSON, which the marks could make valid.
   const plain = parseJsonText(text);
+  // This search is quick, but also looks into strings.
+  if (!(text.match(/(?<=^|[\s:,[])-?\d[\d.eE+-]*/g) ?? []).some(isSpecial)) return plain;
   let isInString = false;
   const marked = text.replace(/\\.|"|-?\d[\d.eE+-]*/g, (token) => {
     if (token === '"') isInString = !isInString;
     else if (!isInString && isSpecial(token)) return `"${markOf()}${token}"`;
     return token;
   });
-  if (marked.length === text.length) return plain;
   return parseJsonText(marked, (_, part: unknown) =>
     typeof part === "string" && part.startsWith(markOf())
       ? revive(part.slice(markOf().length))

@@ -54,7 +54,6 @@ const sightings = {
   create: (users: TypedStore<User>) => users.index(["email"]).create({ wait: false }),
   list: (users: TypedStore<User>) => allOf(users.index(["email"]).list()),
   first: (users: TypedStore<User>) => users.index(["email"]).first(),
-  update: (users: TypedStore<User>) => users.update("ada", () => ({ email: "ada@example.org" })),
 };
 
 for (const [name, see] of Object.entries(sightings)) {
@@ -95,14 +94,12 @@ const unindexed: [string, Codec<unknown>, object, RegExp][] = [
 ];
 
 for (const [name, codec, value, form] of unindexed) {
-  story(`${name} warns at \`create\`, and at a write`, async (kv, warnings) => {
+  story(`${name} warns at \`create\``, async (kv, warnings) => {
     const [early, late] = [kv.typed(codec, "early/"), kv.typed(codec, "late/")];
     await early.put("ada", value);
     await early.index(["email"]).create();
     await late.index(["email"]).create();
     assertOne(warnings, form);
-    await late.put("ada", value);
-    assertOne(warnings.slice(1), form);
   });
 }
 
@@ -148,20 +145,19 @@ test("`create` succeeds silently if its sample is forbidden", async () => {
   kv.close();
 });
 
-story("a query decodes each item once, and a write once more for all indexes", async (kv) => {
+story("a query decodes each item once", async (kv) => {
   let decoded = 0;
   const users = kv.typed<unknown>(
     { ...plain, decode: (bytes) => (decoded++, plain.decode(bytes)) },
     "user/",
   );
   await users.put("ada", ada);
-  assert.is(decoded, 0);
   for (const field of ["email", "name"]) await users.index([field]).create();
   decoded = 0;
   await users.put("bob", ada);
-  assert.is(decoded, 1);
+  decoded = 0;
   await allOf(users.index(["email"]).list());
-  assert.is(decoded, 3);
+  assert.is(decoded, 2);
 });
 
 async function repair(kv: Parameters<Story>[0], schema: z.ZodType): Promise<void> {

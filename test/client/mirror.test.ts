@@ -5,7 +5,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, type Client, type Entry, type KvError } from "../../client/client.ts";
 import type { Mirror, MirrorChange } from "../../client/client.ts";
-import { attempt } from "../../client/values/read-back.ts";
+import { attempt } from "../../client/values/attempt.ts";
 import { until } from "../e2e/wait.ts";
 import { simulateTime } from "../fake-time.ts";
 import { Random } from "../raft/random.ts";

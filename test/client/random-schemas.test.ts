@@ -1,386 +1,313 @@
 /**
- * Writes random values through random schemas of Zod and Valibot, with an edition. Each generator states by construction what
- * must be read, stored, rejected or warned of, so the test neither compares outputs nor merges them as the client does.
+ * Draws schemas of Zod, Valibot and ArkType, values that newer code has stored, and edits. Each write reads back right, or is
+ * rejected with nothing written.
+ *
+ * Every object has its own `id`, so the test knows which hidden field belongs to it. The client makes no use of that field.
  */
 
-import { deepStrictEqual } from "node:assert";
+import { type } from "arktype";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import * as v from "valibot";
 import { z } from "zod";
-import { connect, json, type Client } from "../../client/client.ts";
+import { KvError, type Client, type StandardSchema, type TypedStore } from "../../client/client.ts";
 import { SeededRandom } from "../../lab/world/random.ts";
-import { kvErrorOf } from "./errors.ts";
+import { must } from "../../server/base/assert.ts";
 import { withStore } from "./store.ts";
 
-/** A schema, a value for it, and an update of that value. */
-interface Sample {
-  readonly zod: z.ZodType;
-  readonly valibot: v.GenericSchema;
-  /** The value of a put. Before an update, another program has stored its JSON. */
-  readonly input: unknown;
-  readonly output: unknown;
-  /** The value that the function of the update returns, its output, and the value whose JSON is then stored. */
-  readonly next: unknown;
-  readonly nextOutput: unknown;
-  readonly nextStored: unknown;
-  readonly isChanged: boolean;
-  /** The names of the hidden fields. */
-  readonly hidden: readonly string[];
-  /** The hidden fields in changed arrays. A rejection must name one of them. */
-  readonly endangered: readonly string[];
+type Fields = Record<string, unknown>;
+type Library = "zod" | "valibot" | "arktype";
+
+/** For a number, a leaf has what a program gives, what a put stores for it, and what other code may have stored. */
+interface Leaf extends Record<Library, unknown> {
+  readonly given: (n: number) => unknown;
+  readonly json: (n: number) => unknown;
+  readonly older?: (n: number) => unknown;
 }
 
-type Schemas = Pick<Sample, "zod" | "valibot">;
+const roles = ["viewer", "editor", "owner"] as const;
+const roleOf = (n: number) => roles[n % 3];
+const isoOf = (n: number) => new Date(n * 1000).toISOString();
+const dateOf = (text: string) => new Date(text);
 
-/** For different numbers, `pair` returns an input and its output, with different outputs. */
-const leaves: readonly (Schemas & { readonly pair: (n: number) => [unknown, unknown] })[] = [
-  { zod: z.number(), valibot: v.number(), pair: (n) => [n / 4, n / 4] },
-  {
+const leaves = {
+  number: {
+    zod: z.number(),
+    valibot: v.number(),
+    arktype: "number",
+    given: (n) => n / 4,
+    json: (n) => n / 4,
+  },
+  email: {
     zod: z.string().trim().toLowerCase(),
     valibot: v.pipe(v.string(), v.trim(), v.toLowerCase()),
-    pair: (n) => [` Ada${n}`, `ada${n}`],
+    arktype: type("string.trim").to("string.lower"),
+    given: (n) => ` Ada${n}`,
+    json: (n) => `ada${n}`,
+    older: (n) => `ADA${n} `,
   },
-  {
+  count: {
     zod: z.number().default(0),
     valibot: v.optional(v.number(), 0),
-    pair: (n) => [n === 0 ? undefined : n, n],
+    arktype: "number = 0",
+    given: (n) => (n % 2 === 0 ? undefined : n),
+    json: (n) => (n % 2 === 0 ? 0 : n),
+    older: () => undefined,
   },
-  {
-    zod: z.number().catch(0),
-    valibot: v.fallback(v.number(), 0),
-    pair: (n) => [n === 0 ? "newer" : n, n],
-  },
-  {
+  date: {
     zod: z.coerce.date(),
-    valibot: v.pipe(v.unknown(), v.toDate()),
-    pair: (n) => [n % 2 === 0 ? n : new Date(n), new Date(n)],
+    valibot: v.pipe(v.string(), v.toDate()),
+    arktype: "string.date.parse",
+    given: (n) => dateOf(isoOf(n)),
+    json: isoOf,
   },
-];
-
-const hundredfold = (n: number): number => n * 100;
-const setOf = (n: number): Set<number> => new Set([n]);
-
-/** Every write of such a field must be rejected. */
-const faults: readonly (Schemas & { readonly value: unknown })[] = [
-  { zod: z.date(), valibot: v.date(), value: new Date(0) },
-  ...[hundredfold, setOf, String].map((change: (n: number) => unknown) => ({
-    zod: z.number().transform(change),
-    valibot: v.pipe(v.number(), v.transform(change)),
-    value: 3,
-  })),
-  ...[new Map(), new Set(), NaN, Infinity, new Date(NaN)].map((value) => ({
-    zod: z.unknown(),
-    valibot: v.unknown(),
-    value,
-  })),
-];
-
-function leaf(random: SeededRandom): Sample {
-  const { zod, valibot, pair } = random.pick(leaves);
-  const n = random.below(4);
-  const [input, output] = pair(n);
-  const isChanged = random.below(3) === 0;
-  const [next, nextOutput] = isChanged ? pair((n + 1) % 4) : [output, output];
-  const nextStored = isChanged ? nextOutput : (input ?? output);
-  return {
-    zod,
-    valibot,
-    input,
-    output,
-    next,
-    nextOutput,
-    nextStored,
-    isChanged,
-    hidden: [],
-    endangered: [],
-  };
-}
-
-function fields(random: SeededRandom, depth: number): Sample {
-  const parts = Array.from({ length: 1 + random.below(3) }, () => sample(random, depth - 1));
-  const all = <K extends keyof Sample>(member: K) =>
-    Object.fromEntries(parts.map((part, at) => [`f${at}`, part[member]]));
-  const more = random.below(2) === 0 ? { [`more${random.below(1e6)}`]: [{ a: 1 }] } : {};
-  const isLoose = random.below(3) === 0;
-  const shown = isLoose ? more : {};
-  return {
-    zod: isLoose ? z.looseObject(all("zod")) : z.object(all("zod")),
-    valibot: isLoose ? v.looseObject(all("valibot")) : v.object(all("valibot")),
-    input: { ...all("input"), ...more },
-    output: { ...all("output"), ...shown },
-    next: { ...all("next"), ...shown },
-    nextOutput: { ...all("nextOutput"), ...shown },
-    nextStored: { ...all("nextStored"), ...more },
-    isChanged: parts.some((part) => part.isChanged),
-    hidden: [...parts.flatMap((part) => part.hidden), ...(isLoose ? [] : Object.keys(more))],
-    endangered: parts.flatMap((part) => part.endangered),
-  };
-}
-
-/** The update may remove an entry with all its hidden fields, and add another entry. */
-function record(random: SeededRandom, depth: number): Sample {
-  const part = fields(random, depth);
-  const isMoved = random.below(2) === 0;
-  const name = isMoved ? "b" : "a";
-  return {
-    zod: z.record(z.string(), part.zod),
-    valibot: v.record(v.string(), part.valibot),
-    input: { a: part.input },
-    output: { a: part.output },
-    next: { [name]: part.next },
-    nextOutput: { [name]: part.nextOutput },
-    nextStored: { [name]: isMoved ? part.nextOutput : part.nextStored },
-    isChanged: isMoved || part.isChanged,
-    hidden: part.hidden,
-    endangered: isMoved ? [] : part.endangered,
-  };
-}
-
-/** The update may insert an element. The text shows whether the array is rewritten. */
-function array(random: SeededRandom, depth: number): Sample {
-  const part = fields(random, depth);
-  const added = random.below(3) === 0 ? [part.output] : [];
-  const isChanged = part.isChanged || added.length > 0;
-  const [input, nextOutput] = [
-    ["A", part.input],
-    ["a", ...added, part.nextOutput],
-  ];
-  return {
-    zod: z.array(z.union([z.string().toLowerCase(), part.zod])),
-    valibot: v.array(v.union([v.pipe(v.string(), v.toLowerCase()), part.valibot])),
-    input,
-    output: ["a", part.output],
-    next: ["a", ...added, part.next],
-    nextOutput,
-    nextStored: isChanged ? nextOutput : input,
-    isChanged,
-    hidden: part.hidden,
-    endangered: isChanged ? part.hidden : [],
-  };
-}
-
-const sample = (random: SeededRandom, depth: number): Sample =>
-  depth === 0 ? leaf(random) : random.pick([leaf, leaf, fields, record, array])(random, depth);
-
-async function assertStored(kv: Client, value: unknown): Promise<void> {
-  deepStrictEqual((await kv.get("k"))?.json(), JSON.parse(JSON.stringify(value)));
-}
-
-async function assertRejected(write: Promise<unknown>, names: readonly string[]): Promise<void> {
-  const { code, message } = await kvErrorOf(write);
-  assert.ok(code === "bad_request" && names.some((name) => message.includes(name)), message);
-}
-
-/** Resolves to what the update has done with hidden fields. */
-async function writeSample(
-  kv: Client,
-  library: keyof Schemas,
-  random: SeededRandom,
-): Promise<string> {
-  const made = random.pick([fields, fields, record, array])(random, 3);
-  const unknownFields = ([undefined, "keep", "drop"] as const)[random.below(3)];
-  const store = kv.typed(json(made[library], { unknownFields }));
-  await store.put("k", made.input);
-  deepStrictEqual((await store.get("k"))?.value, made.output);
-  await assertStored(kv, made.output);
-
-  const fault = random.pick(faults);
-  const faulty = {
-    zod: z.object({ good: made.zod, faulty: fault.zod }),
-    valibot: v.object({ good: made.valibot, faulty: fault.valibot }),
-  };
-  const value = { good: made.input, faulty: fault.value };
-  const other = kv.typed(json<unknown>(faulty[library]));
-  await assertRejected(other.put("k", value), ["faulty"]);
-  await assertRejected(
-    other.update("missing", () => value),
-    ["faulty"],
-  );
-
-  await kv.put("k", JSON.stringify(made.input));
-  const update = store.update("k", () => made.next);
-  const drops = unknownFields === "drop";
-  if (made.endangered.length > 0 && !drops) {
-    await assertRejected(update, made.endangered);
-    await assertStored(kv, made.input);
-    return "rejected";
-  }
-  await update;
-  deepStrictEqual((await store.get("k"))?.value, made.nextOutput);
-  await assertStored(kv, drops ? made.nextOutput : made.nextStored);
-  if (made.hidden.length === 0) return "none";
-  return drops ? "dropped" : "kept";
-}
-
-for (const library of ["zod", "valibot"] as const) {
-  test(`${library}: a write reads back as the output or is rejected by name, and no update loses a field`, () =>
-    withStore(
-      async (kv) => {
-        const seen = new Set<string>();
-        for (let seed = 1; seed <= 60; seed++) {
-          const outcome = await writeSample(kv, library, new SeededRandom(seed)).catch(
-            (cause: unknown) => {
-              throw new Error(`seed ${seed}: ${String(cause)}`, { cause });
-            },
-          );
-          seen.add(outcome);
-        }
-        assert.equal([...seen].sort(), ["dropped", "kept", "none", "rejected"]);
-      },
-      { edition: 2027, warn: () => {} },
-    ));
-}
-
-type Fields = Record<string, unknown>;
-
-/** A part that an update changes. */
-interface Risk extends Schemas {
-  readonly stored: unknown;
-  readonly change: (old: never) => unknown;
-  /** Whether a put of the changed value loses the field too. */
-  readonly isOfInput?: boolean;
-  readonly lostFields?: number;
-}
-
-const renamed = ({ cents }: Fields): Fields => (cents === undefined ? {} : { lost: cents });
-const isOn = (given: unknown): boolean => given === "on";
-
-/** If `loses` is set, the update loses the field `lost`. Otherwise it is a similar, healthy case. */
-const risks: Readonly<Record<string, (random: SeededRandom, loses: boolean) => Risk>> = {
-  renamed(random, loses) {
-    const hasDefault = random.below(2) === 0;
-    const transform = loses ? renamed : (same: Fields) => same;
-    return {
-      zod: z
-        .object({ cents: hasDefault ? z.number().default(0) : z.number().optional() })
-        .transform(transform),
-      valibot: v.pipe(
-        v.object({ cents: v.optional(v.number(), hasDefault ? 0 : undefined) }),
-        v.transform<{ cents?: number | undefined }, Fields>(transform),
-      ),
-      stored: {},
-      change: () => ({ [loses ? "lost" : "cents"]: 1 + random.below(500) }),
-      isOfInput: true,
-    };
+  codec: {
+    zod: z.codec(z.string(), z.date(), { decode: dateOf, encode: (date) => date.toISOString() }),
+    valibot: v.pipe(v.string(), v.transform(dateOf)),
+    arktype: type("string").pipe(dateOf),
+    given: (n) => dateOf(isoOf(n)),
+    json: isoOf,
   },
-  preprocess(_, loses) {
-    const convert = loses ? isOn : (given: unknown) => given === true || isOn(given);
-    return {
-      zod: z.object({ lost: z.preprocess(convert, z.boolean()) }),
-      valibot: v.object({ lost: v.pipe(v.unknown(), v.transform(convert)) }),
-      stored: { lost: "off" },
-      change: () => ({ lost: true }),
-      isOfInput: true,
-    };
+  brand: {
+    zod: z.string().brand("name"),
+    valibot: v.pipe(v.string(), v.brand("name")),
+    arktype: "string#name",
+    given: (n) => `name ${n}`,
+    json: (n) => `name ${n}`,
   },
-  emptied: (_, loses) => ({
-    zod: z.record(z.string(), z.number().min(0)).catch({}),
-    valibot: v.fallback(v.record(v.string(), v.pipe(v.number(), v.minValue(0))), {}),
-    stored: {},
-    change: () => ({ lost: loses ? -1 : 1 }),
-    isOfInput: true,
-  }),
-  appended: (_, loses) => ({
-    zod: z.object({ lost: z.array(z.enum(["a", "b"])).catch([]) }),
-    valibot: v.object({ lost: v.fallback(v.array(v.picklist(["a", "b"])), []) }),
-    stored: { lost: ["a", loses ? "secret" : "b"] },
-    change: (old: { lost: string[] }) => ({ lost: [...old.lost, "b"] }),
-  }),
-  caught(random, loses) {
-    const roles = ["viewer", "editor"] as const;
-    const harmful: ((old: Fields[]) => Fields[])[] = [
-      (old) => [...old, { id: 3, lost: "editor" }],
-      (old) => old.slice(0, 1),
-      (old) => old.toReversed(),
-      (old) => old.map((each) => ({ ...each, seen: true })),
-    ];
-    const harmless: typeof harmful = [
-      (old) => structuredClone(old),
-      (old) => old.slice(1),
-      (old) => old.with(0, { id: 1, lost: "editor" }),
-    ];
-    const isNewer = loses || random.below(2) === 0;
-    return {
-      zod: z.array(z.looseObject({ lost: z.enum(roles).catch("viewer") })),
-      valibot: v.array(v.looseObject({ lost: v.fallback(v.picklist(roles), "viewer") })),
-      stored: [
-        { id: 1, lost: isNewer ? "secret" : "editor" },
-        { id: 2, lost: "viewer" },
-      ],
-      change: random.pick(isNewer && !loses ? harmless : harmful),
-    };
+  role: {
+    zod: z.enum(roles).catch("viewer"),
+    valibot: v.fallback(v.picklist(roles), "viewer"),
+    arktype: type("string").pipe((role) => roles.find((each) => each === role) ?? "viewer"),
+    given: roleOf,
+    json: roleOf,
+    older: () => "newer",
   },
-  moved(random, loses) {
-    type Cards = { main: Fields; spare: Fields; cart: Fields[] };
-    const harmful: ((old: Cards) => Fields)[] = [
-      (old) => ({ ...old, main: old.spare, spare: old.main }),
-      (old) => ({ ...old, cart: [], ordered: old.cart }),
-      (old) => ({ ...old, cart: [], ordered: old.cart.map((each) => ({ ...each, n: 9 })) }),
-      ({ main, ...rest }) => ({ ...rest, other: main }),
-      ({ spare, cart }) => ({ main: spare, cart }),
-    ];
-    const harmless: typeof harmful = [
-      ({ main }) => ({ main, cart: [] }),
-      ({ main, cart }) => ({ main, cart, other: { name: "new", n: 2 } }),
-      (old) => ({ ...old, main: { ...old.main, n: 2 }, spare: { ...old.spare, n: 1 } }),
-    ];
-    const hides = loses || random.below(2) === 0;
-    const zod = (hides ? z.object : z.looseObject)({ name: z.string(), n: z.number() });
-    const entries = { name: v.string(), n: v.number() };
-    const valibot = hides ? v.object(entries) : v.looseObject(entries);
-    const card = (n: number) => ({ name: `card ${n}`, n, lost: `secret ${n}` });
-    const change = random.pick(hides && !loses ? harmless : harmful);
-    const copies = random.below(2) === 0;
-    return {
-      zod: z.record(z.string(), z.union([z.array(zod), zod])),
-      valibot: v.record(v.string(), v.union([v.array(valibot), valibot])),
-      stored: { main: card(1), spare: card(2), cart: [card(3)] },
-      lostFields: change === harmful[0] ? 2 : 1,
-      change: (old: Cards) => change(copies ? structuredClone(old) : old),
-    };
+} satisfies Record<string, Leaf>;
+
+/** An object has an `id` and leaves. If it has an inner shape, it also has two such objects and a list of them. */
+interface Shape {
+  readonly leaves: readonly (keyof typeof leaves)[];
+  readonly inner?: Shape;
+}
+
+function drawShape(random: SeededRandom, depth: number): Shape {
+  const names = (Object.keys(leaves) as Shape["leaves"]).filter(() => random.below(2) === 0);
+  return { leaves: names, ...(depth > 0 && { inner: drawShape(random, depth - 1) }) };
+}
+
+type Build = (part: never) => unknown;
+const builders: Record<Library, { readonly object: Build; readonly list: Build }> = {
+  zod: { object: z.object, list: z.array },
+  valibot: { object: v.object, list: v.array },
+  arktype: {
+    object: (fields: object) => type.raw({ ...fields, "+": "delete" }),
+    list: (element: { array(): unknown }) => element.array(),
   },
 };
 
-/** Puts `risk` into an object, beside a healthy part. A put of that part needs normalizing, and the update leaves it as it is. */
-function nested(risk: Risk, random: SeededRandom): Risk {
-  let healthy = sample(random, 2);
-  while (JSON.stringify([healthy.input]).includes("newer")) healthy = sample(random, 2);
-  return {
-    ...risk,
-    zod: z.object({ healthy: healthy.zod, risk: risk.zod }).brand("nested"),
-    valibot: v.pipe(v.object({ healthy: healthy.valibot, risk: risk.valibot }), v.brand("nested")),
-    stored: { healthy: healthy.input, risk: risk.stored },
-    change: (old: Fields) => ({ ...old, risk: risk.change(old["risk"] as never) }),
-  };
+function schemaOf(shape: Shape, library: Library): StandardSchema<Fields> {
+  const { object, list } = builders[library];
+  const inner = shape.inner && schemaOf(shape.inner, library);
+  return object({
+    id: leaves.number[library],
+    ...Object.fromEntries(shape.leaves.map((name) => [name, leaves[name][library]])),
+    ...(inner && { left: inner, right: inner, list: list(inner as never) }),
+  } as never) as StandardSchema<Fields>;
 }
 
-for (const library of ["zod", "valibot"] as const) {
-  for (const [name, draw] of Object.entries(risks)) {
-    test(`${library}, ${name}: each loss has one warning, and no healthy write has one`, () =>
-      withStore(async (_, __, address) => {
-        for (let seed = 1; seed <= 40; seed++) {
-          const [random, loses] = [new SeededRandom(seed), seed % 2 === 0];
-          let risk = draw(random, loses);
-          for (let depth = random.below(3); depth > 0; depth--) risk = nested(risk, random);
-          const warnings: string[] = [];
-          const kv = connect(address, { edition: 2027, warn: (text) => warnings.push(text) });
-          const store = kv.typed(json(risk[library]));
-          const puts = risk.isOfInput === true && random.below(2) === 0;
-          for (const key of ["a", "b"]) {
-            await kv.put(key, JSON.stringify(risk.stored));
-            if (puts) await store.put(key, risk.change(risk.stored as never));
-            else await store.update(key, (old) => risk.change(old as never));
-          }
-          kv.close();
-          const named = warnings.map(
-            (text) => /lost`, because .*; /.test(text) && !text.includes("secret"),
-          );
-          const expected = Array.from({ length: loses ? (risk.lostFields ?? 1) : 0 }, () => true);
-          assert.equal(named, expected, `seed ${seed}: ${warnings.join("\n")}`);
-        }
-      }));
+/** Changes one object of a value. It returns a spread of the object, or the object itself after a change in place. */
+type Edit = (old: Fields) => Fields;
+
+/** The values and edits of one seed. */
+class Scene {
+  readonly random: SeededRandom;
+  readonly shape: Shape;
+  /** What must be stored for each object, without its inner objects. */
+  readonly expected = new Map<unknown, Fields>();
+  /** The objects in which an edit has changed a value that the program could not see. */
+  readonly overwritten = new Set<unknown>();
+  readonly stored: Fields;
+  readonly edits: Edit[] = [];
+  /** Whether the program cannot lose anything by its edits. */
+  isHealthy = true;
+
+  constructor(seed: number) {
+    this.random = new SeededRandom(seed);
+    this.shape = drawShape(this.random, seed % 3);
+    this.stored = this.#object(this.shape, true);
+    const kinds = new Set<string>();
+    for (let left = 1 + this.random.below(3); left > 0; left--)
+      this.edits.push(this.#edit(this.shape, kinds));
+    if (kinds.has("rebuild") || (kinds.has("append") && kinds.has("remove")))
+      this.isHealthy = false;
   }
+
+  /** The JSON that a write of `value` must store. */
+  jsonOf(value: Fields): Fields {
+    const { left, right, list } = value as { left?: Fields; right: Fields; list: Fields[] };
+    const inner = left && {
+      left: this.jsonOf(left),
+      right: this.jsonOf(right),
+      list: list.map((each) => this.jsonOf(each)),
+    };
+    if (this.overwritten.has(value["id"])) return { mustBeRejected: true };
+    return { ...this.expected.get(value["id"]), ...inner };
+  }
+
+  /** An object that newer code has stored, or that the program adds. */
+  #object(shape: Shape, isStored: boolean): Fields {
+    const { random } = this;
+    const id = this.expected.size;
+    const hidden = isStored && random.below(2) === 0 && { hidden: { of: id } };
+    const [object, expected]: [Fields, Fields] = [
+      { id, ...hidden },
+      { id, ...hidden },
+    ];
+    this.expected.set(id, expected);
+    for (const name of shape.leaves) {
+      const [leaf, n]: [Leaf, number] = [leaves[name], random.below(100)];
+      const stored = leaf.older !== undefined && random.below(3) === 0 ? leaf.older : leaf.json;
+      const part = isStored ? stored(n) : leaf.given(n);
+      if (part !== undefined) object[name] = part;
+      // A stored spelling stays, and a default is added.
+      expected[name] = isStored ? (part ?? 0) : leaf.json(n);
+    }
+    if (shape.inner === undefined) return object;
+    const inner = () => this.#object(shape.inner as Shape, isStored);
+    const list = Array.from({ length: random.below(4) }, inner);
+    return { ...object, left: inner(), right: inner(), list };
+  }
+
+  #edit(shape: Shape, kinds: Set<string>): Edit {
+    const { random } = this;
+    const isInPlace = random.below(3) === 0;
+    const set = (old: Fields, fields: Fields) =>
+      isInPlace ? Object.assign(old, fields) : { ...old, ...fields };
+    const listOf = (old: Fields) => old["list"] as Fields[];
+    const { inner } = shape;
+    const nested = [
+      "append",
+      "remove",
+      "reverse",
+      "swap",
+      "field",
+      "field",
+      "elements",
+      "elements",
+    ];
+    const kind = random.pick(["leaf", "leaf", "leaf", "rebuild", ...(inner ? nested : [])]);
+    kinds.add(kind);
+    if (kind === "rebuild") return structuredClone;
+    if (inner === undefined || kind === "leaf") return this.#leafEdit(shape, set);
+    if (kind === "reverse") return (old) => set(old, { list: listOf(old).toReversed() });
+    if (kind === "swap") return (old) => set(old, { left: old["right"], right: old["left"] });
+    if (kind === "remove")
+      return (old) => set(old, { list: listOf(old).filter((_, at) => at > 0) });
+    if (kind === "append") {
+      const added = this.#object(inner, false);
+      return (old) => set(old, { list: [structuredClone(added), ...listOf(old)] });
+    }
+    const edit = this.#edit(inner, kinds);
+    return kind === "field"
+      ? (old) => set(old, { left: edit(old["left"] as Fields) })
+      : (old) => set(old, { list: listOf(old).map((each) => edit(each)) });
+  }
+
+  #leafEdit(shape: Shape, set: (old: Fields, fields: Fields) => Fields): Edit {
+    if (shape.leaves.length === 0) return (old) => set(old, {});
+    const name = this.random.pick(shape.leaves);
+    // This number gives a value that is neither stored nor a default.
+    const n = 101 + 6 * this.random.below(100);
+    return (old) => {
+      const expected = this.expected.get(old["id"]) as Fields;
+      if (expected[name] === "newer") this.overwritten.add(old["id"]);
+      expected[name] = leaves[name].json(n);
+      return set(old, { [name]: leaves[name].given(n) });
+    };
+  }
+}
+
+type Write = (store: TypedStore<Fields>, change: Edit) => Promise<unknown>;
+
+/** Reads with another store, so that the writing store has to fetch the version. */
+const writes: Record<string, (reader: TypedStore<Fields>) => Write> = {
+  update: () => (store, change) => store.update("k", (old) => change(old as Fields)),
+  "a put with ifMatch": (reader) => async (store, change) => {
+    const { value, revision } = must(await reader.get("k"), "the key");
+    await store.put("k", change(value), { ifMatch: revision });
+  },
+  "a put with the remembered version": () => async (store, change) => {
+    const { value, revision } = must(await store.get("k"), "the key");
+    await store.put("k", change(value), { ifMatch: revision });
+  },
+  "a transaction": (reader) => async (store, change) => {
+    const { value, revision } = must(await reader.get("k"), "the key");
+    const txn = store.txn().when({ key: "k", revision });
+    assert.ok((await txn.do({ op: "put", key: "k", value: change(value) }).commit()).succeeded);
+  },
+};
+
+const plainPut: Write = async (store, change) =>
+  store.put("k", change(must(await store.get("k"), "the key").value));
+
+/** Runs one write of a seed, and checks what is stored afterwards. */
+async function outcomeOf(kv: Client, store: TypedStore<Fields>, seed: number, write: Write) {
+  const scene = new Scene(seed);
+  const before = JSON.stringify(scene.stored);
+  await kv.put("k", before);
+  let expected: Fields = {};
+  const error: unknown = await write(store, (old) => {
+    assert.not.match(JSON.stringify(old), /hidden|newer/);
+    const changed = scene.edits.reduce((value, edit) => edit(value), old);
+    expected = scene.jsonOf(changed);
+    return changed;
+  }).then(
+    () => null,
+    (reason: unknown) => reason,
+  );
+  const entry = must(await kv.get("k"), "the key");
+  if (error === null) {
+    assert.equal(entry.json(), expected, `seed ${seed}`);
+    return "stored";
+  }
+  if (!KvError.is(error, "bad_request")) throw error as Error;
+  assert.equal([error.outcome, entry.text()], ["not_applied", before], `seed ${seed}`);
+  const mustReject = JSON.stringify(expected).includes("mustBeRejected");
+  assert.ok(mustReject || !scene.isHealthy, `seed ${seed} is healthy: ${error.message}`);
+  return "rejected";
+}
+
+const seeds = Number(process.env["KV_SCHEMA_SEEDS"] ?? 120);
+
+for (const library of ["zod", "valibot", "arktype"] as const) {
+  test(`${library}: a write keeps what its program has not seen, or is rejected`, () =>
+    withStore(async (kv) => {
+      let rejected = 0;
+      for (let seed = 1; seed <= seeds; seed++) {
+        const { shape, isHealthy } = new Scene(seed);
+        const schema = schemaOf(shape, library);
+        const outcomes = new Set<string>();
+        for (const write of Object.values(writes))
+          outcomes.add(await outcomeOf(kv, kv.typed(schema), seed, write(kv.typed(schema))));
+        if (isHealthy) outcomes.add(await outcomeOf(kv, kv.typed(schema), seed, plainPut));
+        assert.is(outcomes.size, 1, `seed ${seed}: the kinds of writes differ`);
+        if (outcomes.has("rejected")) rejected++;
+      }
+      assert.ok(rejected > seeds / 30 && rejected < seeds / 3, `${rejected} were rejected`);
+    }));
+
+  test(`${library}: only a put of a rebuilt value without a condition replaces hidden parts`, () =>
+    withStore(async (kv) => {
+      for (let seed = 1; seed <= seeds / 4; seed++) {
+        const { shape, stored } = new Scene(seed);
+        const store = kv.typed(schemaOf(shape, library));
+        await kv.put("k", stored);
+        const rebuilt = structuredClone(must(await store.get("k"), "the key").value);
+        await store.put("k", rebuilt);
+        assert.equal((await kv.get("k"))?.json(), JSON.parse(JSON.stringify(rebuilt)));
+      }
+    }));
 }
 
 test.run();

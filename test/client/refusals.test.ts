@@ -72,7 +72,10 @@ for (const [what, field, write] of writes) {
 test("an update that returns no value changes nothing", async () => {
   const { kv, asked } = fakeClient(() => new Response('{"rows":[],"revision":1}'));
   const failed = await kvErrorOf(kv.update("k", () => wrong(5)));
-  assert.equal([failed.message, asked.length], ["a value is a string or a Uint8Array", 1]);
+  assert.equal(
+    [failed.message, asked.length],
+    ["a value is a string, a Uint8Array, an object or an array, and not a number", 1],
+  );
 });
 
 const begin = async (rows: () => AsyncIterator<unknown>): Promise<unknown> => first(rows());

@@ -1,48 +1,25 @@
-/** JSON changes no value of an object without an error or a warning. */
+/** JSON changes no value of an object without an error. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { NoJson, storedJson } from "../../client/values/stored-json.ts";
 import { SeededRandom } from "../../lab/world/random.ts";
 
-function resultOf(value: unknown): {
-  json?: string | undefined;
-  error?: string;
-  losses?: string[];
-} {
-  const losses: string[] = [];
+function resultOf(value: unknown): { json?: string | undefined; error?: string } {
   try {
-    return { json: storedJson(value, ({ what, path }) => losses.push(`${what}: ${path}`)), losses };
+    return { json: storedJson(value) };
   } catch (error) {
-    if (error instanceof NoJson) return { error: error.message };
+    if (error instanceof NoJson) return { error: `${error.message}: ${error.path}` };
     throw error;
   }
 }
 
-test("an invalid date becomes null, and is reported with its path", () => {
+test("an invalid date is rejected with its path", () => {
   const d = new Date("x");
-  assert.equal(resultOf({ a: null, b: [{ d }] }), {
-    json: '{"a":null,"b":[{"d":null}]}',
-    losses: ["an invalid date: b[0].d"],
-  });
-  assert.equal(resultOf(d).losses, ["an invalid date: "]);
+  assert.equal(resultOf({ a: null, b: [{ d }] }), { error: "an invalid date: b[0].d" });
+  assert.equal(resultOf(d), { error: "an invalid date: " });
   const meant = [null, undefined, "null", new Date(0), { toJSON: () => null }];
-  assert.equal(resultOf(meant).losses, []);
-});
-
-test("a getter that gives NaN on its second read is reported with its path", () => {
-  for (const later of [NaN, 1]) {
-    const reads = [1, NaN];
-    const inner = {
-      get n() {
-        return reads.shift() ?? later;
-      },
-    };
-    assert.equal(resultOf({ a: null, inner }), {
-      json: '{"a":null,"inner":{"n":null}}',
-      losses: ["NaN or an infinity: inner.n"],
-    });
-  }
+  assert.equal(resultOf(meant), { json: JSON.stringify(meant) });
 });
 
 const usual = [0, -0, 1.5, "", "null", true, null, undefined];

@@ -78,7 +78,8 @@ test("the error says why the value cannot be decoded or encoded, if that fits on
       'the value of "limits/long" cannot be decoded',
     ]);
     const failed = kv.typed(json()).put("a", undefined);
-    const reason = "the codec cannot encode this value: this value cannot be written as JSON";
+    const reason =
+      "this value cannot be stored: it has undefined, which JSON cannot hold; convert it first";
     assert.is((await kvErrorOf(failed)).message, reason);
   }));
 

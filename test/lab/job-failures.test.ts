@@ -141,8 +141,11 @@ story("a typed queue fails a job that it cannot decode, and goes on", async (lab
 });
 
 story("`jobs` rejects an argument that is no codec", async ({ kv }) => {
-  assert.throws(() => kv.jobs("a", json as never), /`codec` is not a codec/);
-  assert.throws(() => kv.jobs("a", text, json as never), /`results` is not a codec/);
+  assert.throws(() => kv.jobs("a", json as never), /`codec` is neither a schema nor a codec/);
+  assert.throws(
+    () => kv.jobs("a", text, json as never),
+    /`results` is neither a schema nor a codec/,
+  );
 });
 
 test.run();

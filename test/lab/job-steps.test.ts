@@ -470,7 +470,7 @@ story("wrong children are rejected, and none is added", async (lab) => {
       () => job.children("a", parts, ["v"], { id: "x" } as never),
       () => job.children("b", jobs, ["v"], { group: "g" }),
       () => job.children("c", "parts" as never, []),
-      () => job.children("d", parts, ["v", {} as never]),
+      () => job.children("d", parts, ["v", 7 as never]),
       () => job.children("e", parts, ["v"], { colour: 1 } as never),
       () => job.children("f", lab.kv.jobs("parts"), ["v"]),
     ])

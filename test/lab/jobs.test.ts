@@ -129,7 +129,9 @@ test("a value that is neither text nor bytes is rejected", () =>
   simulate({ nodes: 1, seeds: 1 }, async (lab) => {
     const { kv } = lab;
     for (const value of [{ to: "Ada" }, [65], null, 7] as unknown as string[]) {
-      for (const store of [kv.jobs("mail").add(value), kv.campaign("postman", value)]) {
+      // A queue stores an object or an array as JSON.
+      const adds = Object(value) === value ? [] : [kv.jobs("mail").add(value)];
+      for (const store of [...adds, kv.campaign("postman", value)]) {
         const error: unknown = await store.catch((reason: unknown) => reason);
         assert.ok(KvError.is(error, "bad_request"), String(error));
       }

@@ -1,0 +1,130 @@
+/** Converts between values and their JSON: by `json` with its schema, or by a codec of the program. See `json-form.ts`. */
+
+import {
+  ExactNumber,
+  mayHaveLongInteger,
+  parseBigintJson,
+  parseJson,
+  stringifyJson,
+} from "../wire/users-json.ts";
+import { attempt } from "./attempt.ts";
+import { bytesOf, strictTextOf, textOf } from "./bytes.ts";
+import type { Codec, JsonOptions } from "./codec.ts";
+import { checkReadBack, readBack, type Conversion } from "./json-form.ts";
+import { hasFields, hasParts, namesOf, partOf, subjectOf } from "./parts.ts";
+import { lostPlaceOf } from "./respelling.ts";
+import { checkOf, type Check, type StandardSchema } from "./schema.ts";
+import { NoJson, problemOf, storedJson, type JsonLimits } from "./stored-json.ts";
+import { valueBytesOf } from "./value-bytes.ts";
+
+/** Throws a `TypeError` that names the part which JSON cannot hold. */
+function jsonOf(value: unknown, limits: JsonLimits): string {
+  try {
+    const text = storedJson(value, limits);
+    if (text !== undefined) return text;
+    throw new NoJson("undefined");
+  } catch (error) {
+    if (!(error instanceof NoJson)) throw error;
+    throw new TypeError(`it has ${problemOf(error)}; convert it first`, { cause: error });
+  }
+}
+
+/** `json()` without a schema. */
+export const plainConversion = <T>({ unknownFields }: JsonOptions): Conversion<T> => ({
+  reader: undefined,
+  drops: unknownFields === "drop",
+  isRepeatable: true,
+  decode: (bytes) => parseJson(strictTextOf(bytes)) as T,
+  textOf: (value) => jsonOf(value, { instances: true }),
+  written(value) {
+    return { bytes: bytesOf(this.textOf(value)), isInPlace: () => true };
+  },
+});
+
+const inputAdvice =
+  "correct the value or the schema; a Date is stored as text, so it needs a schema such as z.coerce.date()";
+const outputAdvice =
+  "a schema must accept its own output unchanged; for a conversion, use z.codec or a codec of your own";
+
+export function schemaConversion<T>(
+  schema: StandardSchema<T> | Check<T>,
+  { unknownFields }: JsonOptions,
+): Conversion<T> {
+  const check = checkOf(schema);
+  const reversible = schema as { encode?(value: T): unknown };
+  return {
+    reader: schema,
+    drops: unknownFields === "drop",
+    isRepeatable: true,
+    decode: (bytes) => outputOf(check, strictTextOf(bytes)),
+    textOf(value, stored) {
+      // Most schemas convert nothing, and this comparison costs less than their `encode`.
+      if (stored !== undefined && attempt(() => stringifyJson(value))?.value === stored)
+        return stored;
+      const encoded = attempt(() => reversible.encode?.(value))?.value;
+      return jsonOf(encoded === undefined ? value : encoded, {
+        instances: true,
+        smallBigints: true,
+      });
+    },
+    written(value) {
+      const input = this.textOf(value);
+      const output = readBack(this, input, inputAdvice);
+      if (output === undefined)
+        throw new TypeError("the schema returns undefined; let it return the value");
+      const lost = lostPlaceOf(value, output);
+      if (lost !== null) {
+        const advice =
+          "correct the value or the schema, or write schema.parse(value) if you intend that";
+        throw new TypeError(`the schema would change or drop ${subjectOf(lost)}; ${advice}`);
+      }
+      const text = this.textOf(output, input);
+      if (text !== input) checkReadBack(this, { text, output }, outputAdvice);
+      return { bytes: bytesOf(text), isInPlace: () => true };
+    },
+  };
+}
+
+/** The digits 1152921504606847000 are those of a `number` and of another `bigint`. The schema tells which of them is meant. */
+function outputOf<T>(check: Check<T>, text: string): T {
+  const read = (): T => check(parseJson(text));
+  if (!mayHaveLongInteger(text)) return read();
+  const usual = attempt(read);
+  if (usual !== null && !hasBigint(usual.value)) return usual.value;
+  return (attempt(() => check(parseBigintJson(text))) ?? usual ?? { value: read() }).value;
+}
+
+const hasBigint = (part: unknown): boolean =>
+  typeof part === "bigint" || (hasParts(part) && Object.values(part).some(hasBigint));
+
+/** The codec decides its own form, so a write adds only what the codec would lose. */
+export const codecConversion = <T>(codec: Codec<T>): Conversion<T> => ({
+  reader: codec,
+  drops: codec.unknownFields === "drop",
+  isRepeatable: false,
+  decode: (bytes) => codec.decode(bytes),
+  textOf: (value) => textOf(valueBytesOf(codec.encode(value))),
+  written(value) {
+    const bytes = valueBytesOf(codec.encode(value));
+    // `encode` may sort an array.
+    const isInPlace = () => lostPlaceOf(value, codec.decode(new Uint8Array(bytes))) === null;
+    return { bytes, isInPlace };
+  },
+  keptParts: withoutOwnFields,
+});
+
+/**
+ * Takes from `shown` each field outside of arrays that the codec writes itself. It may be a version, a time or a nonce, which
+ * differs in each write. Digits that the codec has rounded stay.
+ */
+function withoutOwnFields(stored: unknown, shown: unknown): unknown {
+  if (!hasFields(stored) || !hasFields(shown))
+    return shown === undefined || hasParts(stored) || stored instanceof ExactNumber
+      ? stored
+      : shown;
+  const fields = namesOf(stored).map((name) => [
+    name,
+    withoutOwnFields(stored[name], partOf(shown, name)),
+  ]);
+  return Object.fromEntries(fields);
+}
