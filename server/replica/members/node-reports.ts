@@ -91,7 +91,9 @@ export class NodeReports {
     network.flush();
     if (this.#awaited.size === 0) return;
     const answered = Promise.withResolvers<void>();
-    this.#answered.resolve();
+    // The callers that wait for the earlier question get the answers to this one. Their own timer still runs.
+    const earlier = this.#answered;
+    void answered.promise.then(() => earlier.resolve());
     this.#answered = answered;
     clock.after(answerMs, () => answered.resolve());
   }

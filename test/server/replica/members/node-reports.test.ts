@@ -70,6 +70,22 @@ test("a question goes to every connected member, and its answers to all who ask 
   assert.equal(await third, [[2, "c", 0]]);
 });
 
+test("a caller that waits is not answered with old reports when the next question is sent", async () => {
+  const { time, reports, collected } = scene();
+  const first = collected();
+  reports.receive(nodeId(2), { type: "report", body: body("old") });
+  await first;
+  time.run(2_000);
+  const anew = reports.collectNew();
+  const waiting = collected();
+  await new Promise(setImmediate);
+  time.run(100);
+  await new Promise(setImmediate);
+  reports.receive(nodeId(2), { type: "report", body: body("new") });
+  assert.equal(await waiting, [[2, "new", 0]]);
+  await anew;
+});
+
 test("a member is not behind because the cluster has gone on since its report", async () => {
   const { time, reports, log } = scene();
   const asked = reports.collect();
