@@ -8,7 +8,7 @@
 
 import * as v from "valibot";
 import type { Failure, Result } from "./failure.ts";
-import { documented, natural, optionalField, type ValueOf } from "./field.ts";
+import { documented, frozenList, natural, optionalField, type ValueOf } from "./field.ts";
 import type { Abortable, ListedPart, OnceOptions } from "./options.ts";
 import type { Index } from "../raft/entry.ts";
 import type { WatchOver } from "./watching.ts";
@@ -78,6 +78,13 @@ export const leaseStateJson = v.object({
   ...leaseLeft,
   keys: documented(natural, "The number of keys that are attached to the lease."),
   accessToken: optionalField(v.string(), "The id of the access token that ends with the lease."),
+  owner: optionalField(v.string(), "The name of the access token that made the lease."),
+  places: optionalField(
+    frozenList(
+      v.object({ kind: v.picklist(["lock", "election"]), name: v.string(), token: natural }),
+    ),
+    "The locks and elections that the lease holds or waits for: at most ten.",
+  ),
 });
 export type LeaseState = ValueOf<typeof leaseStateJson>;
 

@@ -14,11 +14,20 @@ import { integerOfBytes } from "../../state/commands/integer.ts";
 import type { Row } from "../../state/commands/row.ts";
 import type { Index } from "../../raft/entry.ts";
 import { closedMark, tokenOfKey } from "../../api/access/token-table.ts";
-import { leaseKey, leaseOfKey, queueNameOf, queuePrefix } from "../../state/rows/hidden-rows.ts";
+import {
+  leaseKey,
+  leaseOfKey,
+  queueNameOf,
+  queueOfPlace,
+  queuePrefix,
+  tokenOfPlace,
+} from "../../state/rows/hidden-rows.ts";
 import type { Prefetcher } from "../../state/keys/prefetch.ts";
 import type { LeaseContent } from "../../state/rows/leased-keys.ts";
 
 const stepMs = 10;
+/** Maximum places that the list names for one lease. */
+const placesMax = 10;
 
 type ListedStore = Pick<Store, "list" | "count"> & {
   /** Default: the parts of a response are not counted. */
@@ -126,14 +135,20 @@ export class StoreSessionLists implements SessionLists {
     return left.length === 0 ? null : finish();
   }
 
-  #attachedTo(lease: number): Pick<LeaseState, "keys" | "accessToken"> {
+  #attachedTo(lease: number): Omit<LeaseState, "id" | "ttlMs" | "remainingMs"> {
     const { count, hidden } = this.#contentOf(lease);
     const keys = count - hidden.length;
+    const places: NonNullable<LeaseState["places"]>[number][] = [];
+    let owner: string | undefined;
     for (const key of hidden) {
       const accessToken = tokenOfKey(key);
       // A token has a lease of its own.
       if (accessToken !== null) return { keys, accessToken };
+      const [kind, name = ""] = queueOfPlace(key)?.split(/\/(.*)/s) ?? [];
+      if (kind === "owner") owner = name;
+      if ((kind === "lock" || kind === "election") && places.length < placesMax)
+        places.push({ kind, name, token: tokenOfPlace(key) });
     }
-    return { keys };
+    return { keys, ...(owner !== undefined && { owner }), ...(places.length > 0 && { places }) };
   }
 }

@@ -58,7 +58,10 @@ test("leases are listed with the time that is left and the number of keys, page 
   // A place in a queue is not a key.
   await take("/v1/locks/deploy", { lease: ids[0] });
   const { json } = await ask("GET", "/v1/leases?limit=1");
-  assert.equal(json["leases"], [{ id: ids[0], ttlMs: 10_000, remainingMs: 10_000, keys: 2 }]);
+  const places = [{ kind: "lock", name: "deploy", token: 6 }];
+  assert.equal(json["leases"], [
+    { id: ids[0], ttlMs: 10_000, remainingMs: 10_000, keys: 2, places },
+  ]);
   const next = await ask("GET", `/v1/leases?cursor=${String(json["cursor"])}`);
   assert.equal(next.json["leases"], [{ id: ids[1], ttlMs: 10_000, remainingMs: 10_000, keys: 0 }]);
   assert.is(next.json["cursor"], undefined);
@@ -81,6 +84,25 @@ test("the lease of an access token names it, and the mark of a closed cluster is
   assert.equal(answer.leases, [
     { id: 3, ttlMs: 5_000, remainingMs: 5_000, keys: 0, accessToken: "1383b295e8c3" },
   ]);
+});
+
+test("a lease names its owner, and at most ten of its places", async () => {
+  const { store } = scene();
+  const join = (key: string, lease: number | null) => {
+    const place = { op: "join", key, value: new Uint8Array(), ttlMs: 5_000, waits: true } as const;
+    return store.transact(transactionOf([], { ...place, lease }));
+  };
+  const granted = await join("owner/worker", null);
+  assert.ok(granted.ok);
+  const id = granted.revision;
+  await join("election/a/b", id);
+  for (let at = 0; at < 10; at++) await join(`lock/${at}`, id);
+  const lists = new StoreSessionLists(store, (lease) => store.leaseContent(lease));
+  const answer = await lists.leases({ after: null, limit: 10 });
+  assert.ok(answer.ok);
+  const [{ owner, places = [], keys } = {}] = answer.leases;
+  assert.equal([owner, places.length, keys], ["worker", 10, 0]);
+  assert.equal(places[0], { kind: "election", name: "a/b", token: id + 1 });
 });
 
 test("without any, the lists are empty", async () => {
