@@ -91,11 +91,15 @@ export class Audit {
     const revision = answer.ok && !isRead ? answer.revision : undefined;
     const at = typeof revision === "number" && { revision };
     if (isOfOperator(needs)) {
-      this.#write(method, outcome, { ...who, from, ...givenText(given), ...at });
+      const fields = { ...who, from, ...givenText(given), ...at };
+      // The console repeats the lists of tokens and leases every two seconds.
+      if (isRead && answer.ok && "kind" in needs && needs.kind === "admin")
+        this.#listed(method, fields);
+      else this.#write(method, outcome, fields);
       return;
     }
     if (method === "list" || method === indexRows) {
-      if (answer.ok) this.#listed({ ...who, ...keysOf(needs as Need), from });
+      if (answer.ok) this.#listed("list", { ...who, ...keysOf(needs as Need), from });
       return;
     }
     if (method === "transactEach" && answer.ok) {
@@ -123,9 +127,9 @@ export class Audit {
   }
 
   /** Further pages are counted. Listings leave half of the counters to refusals, which are not logged without one. */
-  #listed(fields: AuditEvent["fields"]): void {
-    if (this.#gathered.size >= gatheredMax / 2) this.#write("list", "ok", fields);
-    else this.#gather(JSON.stringify(fields), { action: "list", outcome: "ok", fields });
+  #listed(action: string, fields: AuditEvent["fields"]): void {
+    if (this.#gathered.size >= gatheredMax / 2) this.#write(action, "ok", fields);
+    else this.#gather(JSON.stringify([action, fields]), { action, outcome: "ok", fields });
   }
 
   /** `about` is what the event has in common with those that follow. */

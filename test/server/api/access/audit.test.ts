@@ -132,6 +132,13 @@ test("each use of the shared secret's token is logged, and further uses are coun
   assert.equal(events, [used("10.0.0.1"), used("10.0.0.2"), more, used("10.0.0.1")]);
 });
 
+test("repeated lists of tokens and of leases have one line each", async () => {
+  const { ask, lines } = await scene("admin", { admin: true });
+  for (const path of ["/v1/tokens", "/v1/leases", "/v1/tokens", "/v1/leases"])
+    assert.is((await ask("GET", path)).status, 200);
+  assert.is(lines().length, 2, lines().join("\n"));
+});
+
 test("the line of a listing of leases has the fields that released versions print", async () => {
   const { ask, lines } = await scene("admin", { admin: true });
   assert.is((await ask("GET", "/v1/leases?limit=5")).status, 200);
