@@ -3,9 +3,9 @@
  * use it, and a cluster without tokens never asks for one.
  */
 
-import { askNode, setToken } from "./api.ts";
+import { askNode, setToken, tabToken } from "./api.ts";
 import { h, replace, textField } from "./dom.ts";
-import { dayText } from "./format.ts";
+import { momentText } from "./format.ts";
 import { chosenKeyspace, grantedIn, readablePrefixes } from "./keyspace-choice.ts";
 import { errorNote, openDialog } from "./view.ts";
 
@@ -47,14 +47,52 @@ let knownRights: TokenRights | undefined;
 export const rightsOfOwn = (token: OwnToken | null): TokenRights =>
   token?.rights ?? { admin: true };
 
-/** Null if the cluster is open. Rejects if it asks for another token. */
-export async function ownToken(): Promise<OwnToken | null> {
-  const { token } = await askNode<{ token: OwnToken | null }>("/v1/tokens/self", {});
+let tokenListener: (token: OwnToken | null) => void = () => {};
+/** The last answer of the node, as JSON. */
+let knownToken = "";
+
+/** `listener` is called when the node has told the token of this tab first, and when the token changes. */
+export function listenToToken(listener: typeof tokenListener): void {
+  tokenListener = listener;
+}
+
+function learn(token: OwnToken | null): OwnToken | null {
+  const text = JSON.stringify([token?.id, token?.expiresMs]);
   knownRights = rightsOfOwn(token);
+  if (text !== knownToken) tokenListener(token);
+  knownToken = text;
   return token;
 }
 
+const selfPath = "/v1/tokens/self";
+
+/** Null if the cluster is open. Rejects if it asks for another token. */
+export async function ownToken(): Promise<OwnToken | null> {
+  const asked = tabToken();
+  const { token } = await askNode<{ token: OwnToken | null }>(selfPath, {});
+  return asked === tabToken() ? learn(token) : ownToken();
+}
+
+/** Makes `text` the token of this tab, if the node accepts it. An open cluster accepts the empty text. */
+export async function useToken(text: string): Promise<void> {
+  // A browser cannot send other characters in a header.
+  if (/[^!-~]/.test(text))
+    throw new Error(
+      "this is not a token: a token has only letters, digits, - and _, without quotes",
+    );
+  const { token } = await askNode<{ token: OwnToken | null }>(selfPath, { token: text });
+  setToken(text);
+  learn(token);
+}
+
+/** First tokens that this tab has asked for. If one was made, it has closed the cluster. */
+const expectedTokens: string[] = [];
+
+export const expectToken = (text: string): void => void expectedTokens.push(text);
+
 const ownRights = async (): Promise<TokenRights> => knownRights ?? rightsOfOwn(await ownToken());
+
+export const tabIsAdmin = async (): Promise<boolean> => (await ownRights()).admin === true;
 
 /** The prefixes that cover all keys that begin with `begin` and that this tab may read, in the chosen keyspace. */
 export const readableBelow = async (begin: string): Promise<string[]> =>
@@ -64,30 +102,46 @@ export const readableBelow = async (begin: string): Promise<string[]> =>
 export const tabMayRead = async (prefix: string): Promise<boolean> =>
   (await readableBelow(prefix)).includes(prefix);
 
+/** Whether this tab may write some key that begins with `prefix`, in the chosen keyspace. */
+export const tabMayWriteBelow = async (prefix: string): Promise<boolean> =>
+  readablePrefixes(grantedIn(await ownRights(), chosenKeyspace()).writable, prefix).length > 0;
+
 /** Whether this tab may write all keys that begin with `prefix`, in the chosen keyspace. */
 export const tabMayWrite = async (prefix: string): Promise<boolean> =>
   grantedIn(await ownRights(), chosenKeyspace()).writable.some((own) => prefix.startsWith(own));
 
-/** Asks for a token until one is valid. The view below, and what was typed there, stay. */
-export function logIn(): Promise<OwnToken | null> {
+/** Replaces a token that the node has rejected. Resolves when the tab has a valid one, or needs none. */
+export async function logIn(): Promise<void> {
+  // A cluster on one machine is open again when its last token has ended.
+  const candidates = [...expectedTokens.splice(0), ...(tabToken() === "" ? [] : [""])];
+  setToken("");
+  for (const text of candidates) {
+    const isValid = await useToken(text).then(
+      () => true,
+      () => false,
+    );
+    if (isValid) return;
+  }
+  // A browser lets Esc close every dialog, which would leave a page that can do nothing.
+  while (!(await askForToken()));
+}
+
+/** Resolves to false if the dialog was closed without a valid token. */
+function askForToken(): Promise<boolean> {
   const field = textField("Token", { type: "password", autocomplete: "current-password" });
   const said = h("div");
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    useToken(field.value.trim()).then(
+      () => dialog.close("valid"),
+      (error: unknown) => replace(said, errorNote(error)),
+    );
+  };
+  const form = h("form.editor", { submit }, field, said, h("button.primary", "Log in"));
+  const dialog = openDialog("This cluster asks for a token", form);
+  dialog.addEventListener("cancel", (event) => event.preventDefault());
   return new Promise((resolve) => {
-    const submit = async (event: Event): Promise<void> => {
-      event.preventDefault();
-      setToken(field.value);
-      try {
-        const token = await ownToken();
-        dialog.close();
-        resolve(token);
-      } catch (error) {
-        replace(said, errorNote(error));
-      }
-    };
-    const form = h("form.editor", { submit }, field, said, h("button.primary", "Log in"));
-    const dialog = openDialog("This cluster asks for a token", form);
-    // Esc would leave a page that can do nothing.
-    dialog.addEventListener("cancel", (event) => event.preventDefault());
+    dialog.addEventListener("close", () => resolve(dialog.returnValue === "valid"));
   });
 }
 
@@ -99,7 +153,7 @@ export function showToken({ name, rights, expiresMs }: OwnToken): void {
   };
   openDialog(
     name,
-    h("p", `${shortRights(rights)}, until ${dayText(expiresMs)}`),
+    h("p", `${shortRights(rights)}, until ${momentText(expiresMs)}`),
     h(
       "form.actions",
       { method: "dialog" },

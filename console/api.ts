@@ -36,6 +36,8 @@ export interface Request {
   readonly body?: unknown;
   /** The node reads a whole range before it responds. */
   readonly isScan?: boolean;
+  /** Sent in place of the token of this tab. If the node rejects it, the tab keeps its own. */
+  readonly token?: string;
   readonly signal?: AbortSignal;
 }
 
@@ -51,10 +53,11 @@ export function withQuery(path: string, parameters: QueryParameters): string {
   return pairs.length === 0 ? path : `${path}?${pairs.join("&")}`;
 }
 
-/** Told after each request whether the node has answered, and when it asks for another token. */
+/** Told after each request whether the node has answered, when it asks for another token, and when a write is retried. */
 export interface RequestListener {
   contact(isHeard: boolean): void;
   refused(): void;
+  retrying(): void;
 }
 
 let listener: RequestListener;
@@ -73,13 +76,15 @@ let clockLeadMs = 0;
 export const nodeTimeMs = (): number =>
   Date.now() + (clockLeadMs > -2_000 && clockLeadMs <= 0 ? 0 : clockLeadMs);
 
+export const tabToken = (): string => sessionStorage.getItem(tokenName) ?? "";
+
 /** An empty text forgets the token. */
 export const setToken = (token: string): void => sessionStorage.setItem(tokenName, token);
 
-/** Yields the head of the answer, and then its body in parts. Throws a `RequestError`, or the reason of the signal. */
+/** Yields the head of the answer, and then its body in parts. Throws a `RequestError`, or for a read the reason of the signal. */
 async function* open(path: string, request: Request): AsyncGenerator<string> {
-  const { method = "GET", headers, body, signal = never } = request;
-  const token = sessionStorage.getItem(tokenName);
+  const { method = "GET", headers, body, token = tabToken(), signal = never } = request;
+  signal.throwIfAborted();
   const isWrite = method !== "GET";
   const given = new AbortController();
   let timer: ReturnType<typeof setTimeout> | undefined;
@@ -100,12 +105,16 @@ async function* open(path: string, request: Request): AsyncGenerator<string> {
       signal: AbortSignal.any([signal, given.signal]),
       cache: "no-store",
     });
+    if (!response.ok) {
+      const problem = problemOf(response.status, await response.text(), isWrite);
+      listener.contact(problem.code !== "unreachable");
+      // Another request may have led to a new token meanwhile.
+      const isOwn = request.token === undefined && token === tabToken();
+      if (response.status === 401 && isOwn) listener.refused();
+      throw problem;
+    }
     listener.contact(true);
     clockLeadMs = Date.parse(response.headers.get("Date") ?? "") - Date.now() || 0;
-    // Another request may have led to a new token meanwhile.
-    const isCurrent = token === sessionStorage.getItem(tokenName);
-    if (response.status === 401 && isCurrent) listener.refused();
-    if (!response.ok) throw problemOf(response.status, await response.text(), isWrite);
     const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
     for (;;) {
       const { done = true, value = "" } = (await reader?.read()) ?? {};
@@ -114,8 +123,9 @@ async function* open(path: string, request: Request): AsyncGenerator<string> {
       yield value;
     }
   } catch (error) {
-    signal.throwIfAborted();
     if (error instanceof RequestError) throw error;
+    if (signal.aborted && isWrite) throw abandoned();
+    signal.throwIfAborted();
     listener.contact(false);
     throw new RequestError("unreachable", "the node did not answer", { isUnsure: isWrite });
   } finally {
@@ -124,18 +134,23 @@ async function* open(path: string, request: Request): AsyncGenerator<string> {
   }
 }
 
+const abandoned = (): RequestError =>
+  new RequestError("abandoned", "the page has stopped sending it", { isUnsure: true });
+
 function problemOf(status: number, body: string, isWrite: boolean): RequestError {
   try {
     const { code, detail, outcome } = JSON.parse(body) as Record<string, string>;
+    if (code === undefined || detail === undefined) throw new Error("no problem of a node");
     const isOfOneTry = status === 401 || status === 429 || status >= 500;
-    return new RequestError(code ?? "", detail ?? "", {
+    return new RequestError(code, detail, {
       isUnsure: outcome === "unknown",
       isOfOneTry,
     });
   } catch {
     // A proxy has answered. With a status from 500 on, it may have passed the request on.
-    const isUnsure = isWrite && status >= 500;
-    return new RequestError("", `the server answered with status ${status}`, { isUnsure });
+    if (status < 500) return new RequestError("", `a proxy answered with status ${status}`, {});
+    const message = `the node did not answer: a proxy answered with status ${status}`;
+    return new RequestError("unreachable", message, { isUnsure: isWrite });
   }
 }
 
@@ -166,13 +181,9 @@ export async function* stream<Line>(
 
 /**
  * Sends a change that the nodes execute once, however often it arrives. So while its outcome is unknown, the same
- * request is sent again, and `unsure` is told.
+ * request is sent again, until the signal aborts.
  */
-export async function change<Answer>(
-  path: string,
-  request: Request,
-  unsure: () => void = () => {},
-): Promise<Answer> {
+export async function change<Answer>(path: string, request: Request): Promise<Answer> {
   // 128 random bits, as two numbers.
   const headers = { "Idempotency-Key": crypto.getRandomValues(new BigUint64Array(2)).join() };
   for (let tries = 1; ; tries++) {
@@ -181,18 +192,22 @@ export async function change<Answer>(
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
       if (!(error.isUnsure || (tries > 1 && error.isOfOneTry))) throw error;
-      if (tries === triesMax) {
-        const message = `it is not known whether this was done: ${error.message}`;
-        throw new RequestError(error.code, message, { isUnsure: true });
-      }
+      if (tries === triesMax || request.signal?.aborted)
+        throw new RequestError(error.code, error.message, { isUnsure: true });
     }
-    unsure();
-    await sleep(againMs);
-    request.signal?.throwIfAborted();
+    listener.retrying();
+    await sleep(againMs, request.signal);
+    if (request.signal?.aborted) throw abandoned();
   }
 }
 
-export const sleep = (ms: number): Promise<void> =>
+/** Ends early when `signal` aborts. */
+export const sleep = (ms: number, signal = never): Promise<void> =>
   new Promise((resolve) => {
-    setTimeout(resolve, ms);
+    const end = (): void => {
+      signal.removeEventListener("abort", end);
+      resolve();
+    };
+    signal.addEventListener("abort", end);
+    setTimeout(end, ms);
   });

@@ -21,7 +21,8 @@ import { nodeTimeMs } from "./api.ts";
 import { h, icon, nameLink, type Child, type LiveRow } from "./dom.ts";
 import { amountText, keyText, momentText, relativeText } from "./format.ts";
 import { committed, entriesFrom, entryFrom, keysFrom, pageClient } from "./listing.ts";
-import { pageLines, type LiveParts, type TablePage } from "./paged-table.ts";
+import type { OpenView } from "./open-view.ts";
+import { pageLines, type TablePage } from "./paged-table.ts";
 import { valueStart } from "./value.ts";
 import { confirmed, viewAddress } from "./view.ts";
 
@@ -63,24 +64,24 @@ function timeCell({ at, isFailed, isDelivered }: PendingCall): HTMLElement {
   return h("span", { title: momentText(at) }, text);
 }
 
-function buttons(call: PendingCall, parts: LiveParts): HTMLElement {
+function buttons(call: PendingCall, view: OpenView): HTMLElement {
   const { kind, id, type } = call;
   const subject = `${nameOfCall(call)} of ${kind}/${keyText(id)}`;
   const retry = async () => {
     const plan = retryingCall(call, nodeTimeMs());
-    return (await committed(plan, parts.signal)) && `The ${subject} is due again.`;
+    return (await committed(plan, view.signal)) && `The ${subject} is due again.`;
   };
   const discard = async () => {
     const text = "It will not run. This cannot be undone.";
     if (!(await confirmed({ title: `Discard ${subject}?`, text, action: "Discard" }))) return null;
-    return (await discardCall(pageClient(parts.signal), call)) && `Discarded ${subject}.`;
+    return (await discardCall(pageClient(view.signal), call)) && `Discarded ${subject}.`;
   };
   // A deletion removes the rows of its object, and an outgoing call that has not failed may have arrived already.
   const mayDiscard = type !== "deletion" && (type !== "outgoing" || call.isFailed);
   return h(
     "span",
-    call.isFailed && parts.button("Retry", subject, retry),
-    mayDiscard && parts.button("Discard…", subject, discard),
+    call.isFailed && view.button("Retry", subject, retry),
+    mayDiscard && view.button("Discard…", subject, discard),
   );
 }
 
@@ -89,7 +90,7 @@ export const callColumns = ["Name", "Call", "Time", ""];
 /** `lead` returns the cells before those of `callColumns`. */
 async function linesOf(
   calls: readonly PendingCall[],
-  parts: LiveParts,
+  view: OpenView,
   lead: (call: PendingCall) => readonly Child[],
 ): Promise<LiveRow[]> {
   const isWritable = calls[0] !== undefined && (await tabMayWrite(callsPrefix(calls[0].kind)));
@@ -99,7 +100,7 @@ async function linesOf(
     () => h("span.name.short", nameOfCall(call)),
     () => callCell(call),
     timeCell(call),
-    () => isWritable && buttons(call, parts),
+    () => isWritable && buttons(call, view),
   ]);
 }
 
@@ -107,7 +108,7 @@ const limit = String(pageLines);
 
 /** Reads pages of the calls of one object, in the order of their names. */
 export const callsOfObject =
-  (parts: LiveParts, { kind, id, type }: { kind: string; id: string; type: CallType }) =>
+  (view: OpenView, { kind, id, type }: { kind: string; id: string; type: CallType }) =>
   async (cursor: string | undefined, signal: AbortSignal): Promise<TablePage> => {
     const prefix = recordPrefix(kind, id, type);
     if (!(await tabMayRead(prefix))) {
@@ -117,11 +118,11 @@ export const callsOfObject =
     }
     const page = await entriesFrom({ prefix, limit, cursor }, signal);
     const calls = page.rows.flatMap((row) => pendingCallIn(row) ?? []);
-    return { lines: await linesOf(calls, parts, () => []), cursor: page.cursor };
+    return { lines: await linesOf(calls, view, () => []), cursor: page.cursor };
   };
 
 /** Reads pages of the calls of all objects of a kind, in the order of their times. Each line begins with the object. */
-export function callsOfKind(parts: LiveParts, kind: string, lane: CallLane) {
+export function callsOfKind(view: OpenView, kind: string, lane: CallLane) {
   /** The calls of the last page. A record is written together with its index key, so they have one revision. */
   let known = new Map<string, PendingCall | null>();
   const callOf = async ({ key, revision }: JsonEntry, signal: AbortSignal) => {
@@ -136,6 +137,6 @@ export function callsOfKind(parts: LiveParts, kind: string, lane: CallLane) {
     known = new Map(await Promise.all(page.rows.map((row) => callOf(row, signal))));
     const calls = [...known.values()].filter((call) => call !== null);
     const lead = ({ id }: PendingCall) => [nameLink(viewAddress("objects", { kind, id }), id)];
-    return { lines: await linesOf(calls, parts, lead), cursor: page.cursor };
+    return { lines: await linesOf(calls, view, lead), cursor: page.cursor };
   };
 }

@@ -1,69 +1,72 @@
-/** Changes as they happen, the newest first. */
+/**
+ * Changes as they happen, the newest first. A node does not tell the time of a change, so the page takes the time of its
+ * arrival. For that reason the watch goes on during a pause.
+ */
 
 import type { ChangeJson } from "../client/watch/watch-place.ts";
-import { h, row, searchField, setText, table } from "./dom.ts";
+import { h, row, searchField, setText, stacked, table } from "./dom.ts";
 import { followChanges, type FollowedKeys } from "./follow.ts";
-import { countText, keyText, timeText } from "./format.ts";
+import { amountText, countText, keyText, timeText } from "./format.ts";
+import type { OpenView } from "./open-view.ts";
 import { valueStart } from "./value.ts";
-import { viewAddress, go, whileVisible, type OpenView, type View } from "./view.ts";
+import { viewAddress, go, whileVisible, type View } from "./view.ts";
 
 /** The page keeps this many changes. */
 const shownMax = 500;
+const waitingText = "Waiting for changes. The newest comes first.";
 
-export function changesView({ query, signal, fail }: OpenView): View {
+export function changesView(view: OpenView): View {
+  const { query, signal } = view;
   const key = query.get("key");
   const prefix = query.get("prefix") ?? "";
   const selection: Record<string, string> = key === null ? { prefix } : { key };
   const following: FollowedKeys = { selection };
   const body = h("tbody");
-  const status = h("span", { role: "status" });
-  let running = new AbortController();
-  let waiting: ChangeJson[] = [];
+  const frame = table("Changes", ["Time", "Change", "Key", "Value", "Revision"], body);
+  const status = h("span", { role: "status" }, waitingText);
+  let isPaused = false;
+  /** Rows that are not shown yet, the oldest first. */
+  let waiting: HTMLElement[] = [];
 
   const draw = (): void => {
-    const rows = waiting.slice(-shownMax).toReversed().map(changeRow);
+    if (isPaused) return;
+    setText(status, waitingText);
+    body.prepend(...waiting.toReversed());
     waiting = [];
-    body.prepend(...rows);
     while (body.children.length > shownMax) body.lastElementChild?.remove();
+    stacked(frame);
   };
-  const start = (): void => {
-    running = new AbortController();
-    setText(status, "Waiting for changes. The newest comes first.");
-    whileVisible(AbortSignal.any([signal, running.signal]), async (visible) => {
-      try {
-        for await (const changes of followChanges(following, visible)) {
-          if (changes === null)
-            body.prepend(h("tr", h("td", { colspan: 5 }, "Changes were missed here.")));
-          // Many batches may arrive between two pictures of the screen.
-          else if (waiting.push(...changes) === changes.length) requestAnimationFrame(draw);
-        }
-      } catch (error) {
-        fail(error);
-      }
-    });
+  const add = (rows: readonly HTMLElement[]): void => {
+    // Many batches may arrive between two pictures of the screen.
+    if (waiting.length === 0) requestAnimationFrame(draw);
+    waiting = [...waiting, ...rows].slice(-shownMax);
+    if (!isPaused) return;
+    const kept = waiting.length === shownMax ? " The page keeps only the newest." : "";
+    setText(status, `Paused. ${amountText(waiting.length, "new change")}.${kept}`);
   };
-  const pause = h(
-    "button",
-    {
-      click: () => {
-        const isRunning = !running.signal.aborted;
-        if (isRunning) {
-          running.abort();
-          setText(status, "Paused. The node keeps the changes.");
-        } else start();
-        setText(pause, isRunning ? "Continue" : "Pause");
-      },
-    },
-    "Pause",
-  );
+  whileVisible(signal, async (visible) => {
+    for await (const news of followChanges(following, visible)) {
+      view.report(following, news.kind === "failed" ? news.error : null);
+      status.hidden = news.kind === "failed";
+      if (news.kind === "changes") add(news.changes.slice(-shownMax).map(changeRow));
+      if (news.kind === "missed")
+        add([h("tr", h("td", { colspan: 5 }, "Changes were missed here."))]);
+    }
+  });
+  const toggle = (): void => {
+    isPaused = !isPaused;
+    setText(pause, isPaused ? "Continue" : "Pause");
+    if (isPaused) add([]);
+    else draw();
+  };
+  const pause = h("button", { click: toggle }, "Pause");
   const choose = (text: string): void => go("changes", { prefix: text });
-  start();
   return {
     title: "Changes",
     body: [
       h("div.tools", searchField("Only keys that begin with", key ?? prefix, choose), pause),
       h("p.quiet", status),
-      table("Changes", ["Time", "Change", "Key", "Value", "Revision"], body),
+      frame,
     ],
   };
 }
@@ -75,10 +78,10 @@ export function valueCell(change: ChangeJson): HTMLElement {
   return h(isText ? "div.cut" : "div.cut.quiet", text);
 }
 
-function changeRow(change: ChangeJson): HTMLElement {
-  const { type, key, revision } = change;
+function changeRow(change: ChangeJson & { readonly isLate: boolean }): HTMLElement {
+  const { type, key, revision, isLate } = change;
   return row(
-    timeText(Date.now()),
+    (isLate ? "before " : "") + timeText(Date.now()),
     type,
     h("a.name", { href: viewAddress("key", { name: key }) }, keyText(key)),
     valueCell(change),

@@ -1,11 +1,12 @@
 /** The first view: whether the cluster works, in words, then the load, and a line for each node. */
 
-import { ownToken } from "./access.ts";
-import { askNode, codeOf } from "./api.ts";
-import { h, icon, liveTable, refresh, replace, setText, spark, type Child } from "./dom.ts";
+import { ownToken, rightsOfOwn } from "./access.ts";
+import { askNode } from "./api.ts";
+import { h, icon, liveTable, refresh, setText, spark, stacked, type Child } from "./dom.ts";
 import { bytesText, countText, durationText } from "./format.ts";
 import { quantileMs, rateBetween, type Rate, type Totals } from "./figures/rates.ts";
-import { confirmed, tellIn, note, poll, sentence, type OpenView, type View } from "./view.ts";
+import { tell, type OpenView } from "./open-view.ts";
+import { confirmed, note, sentence, showHeadline, type View } from "./view.ts";
 
 /** The answer to `GET /v1/nodes`. Fields that only a node itself knows are missing if it has not told them. */
 interface Nodes {
@@ -23,6 +24,11 @@ interface Findings {
 }
 
 const noFindings: Findings = { problems: [], warnings: [] };
+
+const unknownFindings = (error: unknown): Findings => ({
+  problems: [],
+  warnings: [`the health of the cluster is not known: ${(error as Error).message}`],
+});
 
 interface ClusterNode {
   readonly id: number;
@@ -42,8 +48,6 @@ interface ClusterNode {
   readonly latency?: Totals["latency"];
 }
 
-const pollMs = 2_000;
-const accessPollMs = 3_600_000;
 /** Totals of a node that are closer together are the same ones, or say too little. */
 const samplesMs = 500;
 /** A node that lacks more entries has fallen behind. Under load, a few thousand are normal. */
@@ -56,7 +60,7 @@ let others: readonly ClusterNode[] = [];
 /** Nodes that the page has seen. Their consoles are shown if this node does not answer. */
 export const otherNodes = (): readonly { readonly id: number; readonly http: string }[] => others;
 
-export function clusterView({ signal, fail }: OpenView): View {
+export function clusterView(view: OpenView): View {
   const headline = h("span.headline", "Cluster");
   const warnings = h("div");
   const tiles = h("dl.tiles");
@@ -64,8 +68,20 @@ export function clusterView({ signal, fail }: OpenView): View {
   const latency = tile(tiles, "Latency, 99 of 100", spark());
   const revision = tile(tiles, "Revision", spark());
   const disk = tile(tiles, "Free disk", [h("p", "on the fullest disk")]);
-  const said = h("div");
-  const lead = (id: number): void => void letLead(id, said, signal).catch(tellIn(said));
+  /** The result of a transfer, which is removed when another node leads. */
+  let transfer: { readonly to: number; readonly said: HTMLElement } | undefined;
+  const lead = (to: number): HTMLElement => {
+    const button = view.button("Let it lead", `node ${to}`, async () => {
+      const said = await letLead(to, view.signal);
+      if (said === null) return null;
+      await view.lookAgain();
+      transfer = { to, said };
+      tell(said);
+      return null;
+    });
+    button.ariaLabel = `Let it lead: node ${to}`;
+    return button;
+  };
   const [nodes, showNodes] = liveTable(
     "Nodes",
     "Node",
@@ -79,30 +95,25 @@ export function clusterView({ signal, fail }: OpenView): View {
     "Version",
     "",
   );
-  const content = h("div", { hidden: true }, warnings, tiles, h("h2", "Nodes"), nodes, said);
+  const content = h("div", { hidden: true }, warnings, tiles, h("h2", "Nodes"), nodes);
   const counted = new Map<number, Counted>();
   let lastIndex: number | undefined;
 
-  let access: Promise<Access | undefined>;
-  poll(signal, accessPollMs, async () => {
-    access = accessNow().catch(() => undefined);
-  });
-  poll(signal, pollMs, async (visible) => {
-    let answer: Nodes;
-    // Without the findings, the view still shows the nodes.
-    const asked = askNode<Findings>("/v1/health", { signal: visible }).catch(() => noFindings);
-    try {
-      answer = await askNode<Nodes>("/v1/nodes", { signal: visible });
-    } catch (error) {
-      if (content.hidden || codeOf(error) !== "unreachable") fail(error);
-      return;
-    }
+  const read = async (signal: AbortSignal) => {
+    const [answer, findings, token] = await Promise.all([
+      askNode<Nodes>("/v1/nodes", { signal }),
+      // Without the findings and the token, the view still shows the nodes.
+      askNode<Findings>("/v1/health", { signal }).catch(unknownFindings),
+      ownToken().catch(() => undefined),
+    ]);
+    return { answer, findings, token };
+  };
+  const show = ({ answer, findings, token }: Awaited<ReturnType<typeof read>>): void => {
     others = answer.nodes.filter(({ id }) => id !== answer.nodeId);
-    const findings = await asked;
-    const { tone, text, notes } = summaryOf(answer, await access, findings);
-    // The tone can change while the text stays.
-    if (headline.querySelector(`.${tone}`) === null) replace(headline);
-    refresh(headline, icon(tone), text);
+    const { tone, text, notes } = summaryOf(answer, { isOpen: token === null }, findings);
+    const isAdmin = token !== undefined && rightsOfOwn(token).admin === true;
+    if (transfer?.to !== answer.leaderId) transfer?.said.remove();
+    showHeadline(headline, tone, text);
     refresh(
       warnings,
       ...findings.problems.map((each) => note("bad", sentence(each))),
@@ -121,11 +132,17 @@ export function clusterView({ signal, fail }: OpenView): View {
     showNodes(
       answer.nodes.map((node) => [
         String(node.id),
-        ...cellsOf(node, answer, { rate: counted.get(node.id)?.rate, lead }),
+        ...cellsOf(node, answer, { rate: counted.get(node.id)?.rate, lead: isAdmin ? lead : null }),
       ]),
     );
+    stacked(nodes);
     content.hidden = false;
-  });
+  };
+  const failed = (): void => {
+    transfer?.said.remove();
+    showHeadline(headline, "warn", "The state of the cluster is not known");
+  };
+  view.follow({ read, show, failed });
   return { title: "Cluster", heading: headline, body: [content] };
 }
 
@@ -197,8 +214,6 @@ function opennessOf(nodes: readonly ClusterNode[], access?: Access): string[] {
 const absenceOf = ({ id, reachable }: ClusterNode): string[] =>
   reachable ? [] : [`node ${id} cannot be reached. Start or replace it`];
 
-const accessNow = async (): Promise<Access> => ({ isOpen: (await ownToken()) === null });
-
 // ------------------------------------------------------------------ nodes
 
 /** What a node has counted since its start, and its load between the last two answers. */
@@ -260,11 +275,17 @@ export function stateOf(node: ClusterNode): readonly [tone: Summary["tone"], tex
 function cellsOf(
   node: ClusterNode,
   { nodeId, leaderId }: Nodes,
-  { rate, lead }: { readonly rate: Rate | null | undefined; readonly lead: (id: number) => void },
+  {
+    rate,
+    lead,
+  }: {
+    readonly rate: Rate | null | undefined;
+    /** Makes the button that transfers the leadership. Null without the right. */
+    readonly lead: ((id: number) => HTMLElement) | null;
+  },
 ): Child[] {
   const { id, http, role, reachable } = node;
   const [tone, state] = stateOf(node);
-  const label = `Let it lead: node ${id}`;
   return [
     id === nodeId
       ? h("span", `Node ${id}`, h("span.quiet", " (this one)"))
@@ -277,27 +298,23 @@ function cellsOf(
     ifKnown(node.disk?.freeBytes, bytesText),
     ifKnown(node.residentBytes, bytesText),
     node.version,
-    reachable &&
-      role === "follower" &&
-      leaderId !== null &&
-      h("button", { "aria-label": label, click: () => lead(id) }, "Let it lead"),
+    reachable && role === "follower" && leaderId !== null && lead?.(id),
   ];
 }
 
-async function letLead(id: number, said: Element, signal: AbortSignal): Promise<void> {
+/** Resolves to the result, or to null if the user has cancelled. */
+async function letLead(id: number, signal: AbortSignal): Promise<HTMLElement | null> {
   const isMeant = await confirmed({
     title: `Let node ${id} lead?`,
     text: "Writes wait until the new leader has taken over.",
     action: "Let it lead",
   });
-  if (!isMeant) return;
+  if (!isMeant) return null;
   const { warning } = await askNode<{ readonly warning?: string }>("/v1/transfer", {
     method: "POST",
     body: { to: id },
     signal,
   });
-  replace(
-    said,
-    warning === undefined ? note("good", `Node ${id} leads.`) : note("warn", sentence(warning)),
-  );
+  if (warning !== undefined) return note("warn", sentence(warning));
+  return note("good", `Node ${id} leads.`);
 }

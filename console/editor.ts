@@ -1,19 +1,31 @@
 /**
- * Changes a key. A change never undoes another one unnoticed, and loses nothing that the page does not show:
+ * Changes a key. The form shows a draft (`draft.ts`), and only Save writes it. A change never undoes another one unnoticed, and
+ * loses nothing that the page does not show:
  *
  *   - It is written only if the key still has the revision that was shown. Otherwise both values are shown.
- *   - The content type is written again. The node keeps the deadline or lease, also one that was set meanwhile.
+ *   - The node keeps the deadline or lease, also one that was set meanwhile. If another write has ended it, the form asks.
  *   - The text is the stored one. Only the button "Format" changes its form.
  *   - If programs expect JSON, other text is written only after a question.
- *   - Typed text outlives the view: it is there again when the key is opened again.
+ *   - While a write is in flight, the draft cannot change. Cancel ends its retries.
  */
 
-import type { JsonEntry } from "../client/values/entry.ts";
 import { base64Of } from "../client/values/bytes.ts";
-import { change, codeOf } from "./api.ts";
-import { h, labelled, replace, scrolling, setText, textField } from "./dom.ts";
-import { countText } from "./format.ts";
-import { chosenKeyspace, dataPath } from "./keyspace-choice.ts";
+import type { JsonEntry } from "../client/values/entry.ts";
+import { change } from "./api.ts";
+import { h, labelled, replace, scrolling, setText, textField, type Child } from "./dom.ts";
+import {
+  draftAt,
+  draftPlace,
+  dropDraft,
+  keepDraft,
+  needsDeadline,
+  replacedBy,
+  ttlOf,
+  type Draft,
+} from "./draft.ts";
+import { bytesText, countText, keyText } from "./format.ts";
+import { dataPath } from "./keyspace-choice.ts";
+import { tell, tellError, type OpenView } from "./open-view.ts";
 import {
   expectsJson,
   formatted,
@@ -23,26 +35,7 @@ import {
   textIn,
   valueIn,
 } from "./value.ts";
-import { confirmed, errorNote, note } from "./view.ts";
-
-/** A key as it was read. `row` is null if it does not exist. */
-export interface Seen {
-  readonly row: JsonEntry | null;
-  readonly atMs: number;
-}
-
-interface Draft {
-  readonly text: string;
-  /** The stored value that the person began to edit. */
-  readonly seen: Seen;
-}
-
-const drafts = new Map<string, Draft>();
-
-/** A draft belongs to one keyspace. The key of a new one is null. */
-const draftName = (key: string | null): string => `${chosenKeyspace()}/${key ?? ""}`;
-
-export const hasDraft = (key: string): boolean => drafts.has(draftName(key));
+import { confirmed, note } from "./view.ts";
 
 /** Longer values are replaced by a file. */
 const editedBytesMax = 256 << 10;
@@ -51,6 +44,12 @@ const valueBytesMax = 1 << 20;
 const notJson = {
   title: "Save what is not JSON?",
   text: "The value is not valid JSON. Programs that read this key as JSON will fail.",
+  action: "Save anyway",
+};
+
+const folderName = {
+  title: "Save a key that ends with a slash?",
+  text: "This makes a key with the name of a folder. A folder needs no key of its own.",
   action: "Save anyway",
 };
 
@@ -64,179 +63,219 @@ export interface EditorOptions {
   readonly key: string | null;
   /** The beginning of a new key. */
   readonly folder?: string;
-  readonly seen: Seen;
-  readonly signal: AbortSignal;
-  /** The element in which the editor shows results. */
-  readonly said: Element;
-  /** Called when the value is written, or with null if the person has cancelled. */
+  /** The stored entry. A draft that exists has its own. */
+  readonly base: JsonEntry | null;
+  /** Called when the value is written, or with null if the user has cancelled. */
   readonly done: (written: SavedValue | null) => void;
 }
 
-/** The milliseconds that are left to a key that expires. */
-export const leftMs = ({ row, atMs }: Seen): number | null =>
-  row?.ttlMs === undefined ? null : Math.max(1, row.ttlMs - (performance.now() - atMs));
-
-/** The answer to a transaction of one write, or of one read if the key has changed. */
+/** The response to a transaction of one write, or of one read if the key has changed. */
 interface Written {
   readonly succeeded: boolean;
   readonly results: readonly [JsonEntry | null];
   readonly revision: number;
 }
 
-interface Lifetime {
-  readonly ttl?: string | undefined;
-  readonly lease?: number | undefined;
+const storedText = (entry: JsonEntry | null): string | null =>
+  entry === null ? "" : textIn(valueIn(entry));
+
+/** The line end of a value. Null if the value cannot be typed. */
+function typedLineEnd(entry: JsonEntry | null): string | null {
+  const text = storedText(entry);
+  return text === null || text.length > editedBytesMax ? null : lineEndOf(text);
 }
 
-/** Writes with `ttl: "keep"`. A cluster with a node before 1.2.0 rejects that, and gets the deadline that was read. */
-async function keepingDeadline(
-  seen: Seen,
-  write: (lifetime: Lifetime) => Promise<Written>,
-): Promise<Written> {
-  try {
-    return await write({ ttl: "keep" });
-  } catch (error) {
-    const isRejected = ["not_implemented", "bad_request"].includes(codeOf(error));
-    if (!isRejected || seen.row?.expiresAtMs !== undefined) throw error;
-    const ms = leftMs(seen);
-    return write(ms === null ? { lease: seen.row?.lease } : { ttl: `${Math.ceil(ms)}ms` });
-  }
-}
-
-export function editor(options: EditorOptions): HTMLElement {
-  const { key, folder, seen: first, signal, said, done } = options;
-  const isNew = key === null;
-  const kept = draftName(key);
-  const draft = drafts.get(kept);
-  // The draft of a new key may have met another key, which existed.
-  let { seen } = isNew || draft === undefined ? { seen: first } : draft;
-  const stored = seen.row === null ? "" : textIn(valueIn(seen.row));
-  const lineEnd = stored === null || stored.length > editedBytesMax ? null : lineEndOf(stored);
-  const isText = lineEnd !== null;
-  const theirs = h("div");
-
-  const name = textField("Key", { value: folder, required: true });
-  const ttl = textField("Expires after", { placeholder: "never, or 30s, 5m, 7d" });
-  const type = textField("Content type", { placeholder: "none, or application/json" });
-  const field = h("textarea", { "aria-label": "Value", spellcheck: "false", rows: 14 });
-  const save = h("button.primary", "Save");
-  field.value = draft?.text ?? stored ?? "";
-
-  const tell = (tone: "warn" | "bad", text: string): void => replace(said, note(tone, text));
-  const keep = (): void => {
-    drafts.set(kept, { text: field.value, seen });
+export function editor(view: OpenView, { key, folder = "", base, done }: EditorOptions): Element {
+  const place = draftPlace(key);
+  let draft: Draft = draftAt(place) ?? {
+    key: key ?? folder,
+    text: storedText(base) ?? "",
+    file: null,
+    ttl: "",
+    contentType: base?.contentType ?? "",
+    base,
+    conflict: null,
   };
+  const isText = typedLineEnd(draft.base) !== null;
+  const closed = new AbortController();
+  const signal = AbortSignal.any([view.signal, closed.signal]);
+
+  const name = textField("Key", { value: draft.key, required: true });
+  const field = h("textarea", { "aria-label": "Value", spellcheck: "false", rows: 14 });
+  const ttl = textField("Expires after", { value: draft.ttl, pattern: ".*\\S.*" });
+  const type = textField("Content type", {
+    value: draft.contentType,
+    placeholder: "none, or application/json",
+  });
+  const chooser = h("input", { type: "file", "aria-label": "Replace the value by a file" });
+  const save = h("button.primary");
+  const format = h("button", { type: "button" }, "Format");
+  const [theirs, upload, typed] = [h("div"), h("div"), key === null ? labelled(field) : field];
+  field.value = isText ? draft.text : "";
+
+  /** Ends when the last save has told its result. */
+  let saving = Promise.resolve();
+
   const leave = (written: SavedValue | null): void => {
-    drafts.delete(kept);
+    dropDraft(place);
     done(written);
   };
+  const cancel = async (): Promise<void> => {
+    tell(null);
+    closed.abort();
+    await saving;
+    leave(null);
+  };
+  const draw = (): void => {
+    const { file, conflict } = draft;
+    replace(theirs, ...conflictParts(draft, () => void cancel()));
+    replace(
+      upload,
+      file === null
+        ? !isText && note("warn", "This value cannot be typed. Replace it by a file.")
+        : fileNote(file, () => isSending() || update({ file: null })),
+    );
+    typed.hidden = format.hidden = !isText || file !== null;
+    save.hidden = !isText && file === null;
+    setText(save, conflict === null ? "Save" : "Write mine anyway");
+    ttl.required = needsDeadline(draft);
+    const keeps = ttlOf({ ...draft, ttl: "" }) === "keep" && !ttl.required;
+    ttl.placeholder = keeps ? "unchanged, or never, 5m, 7d" : "never, or 30s, 5m, 7d";
+  };
+  const keep = (changed: Partial<Draft>): void => {
+    draft = { ...draft, ...changed };
+    keepDraft(place, draft);
+  };
+  const update = (changed: Partial<Draft>): void => {
+    keep(changed);
+    draw();
+  };
+  const isSending = (): boolean => field.readOnly;
+  const setSending = (is: boolean): void => {
+    for (const each of [name, field, ttl, type]) each.readOnly = is;
+    chooser.disabled = format.disabled = is;
+    save.ariaDisabled = is ? "true" : null;
+  };
 
-  const put = async (value: Pick<JsonEntry, "value" | "valueBase64">): Promise<void> => {
-    const target = key ?? name.value;
-    const { row } = seen;
-    const contentType = type.value || row?.contentType;
-    const isBroken = expectsJson(contentType, stored) && !isValidJson(textIn(valueIn(value)) ?? "");
-    if (isBroken && !(await confirmed(notJson))) return;
-    const write = (lifetime: Lifetime): Promise<Written> => {
-      const body = {
-        if: [{ key: target, revision: row?.revision ?? 0 }],
-        then: [{ op: "put", key: target, contentType, ...lifetime, ...value }],
-        else: [{ op: "get", key: target }],
-      };
-      return change(dataPath("/v1/txn"), { method: "POST", body, signal }, () =>
-        tell("warn", "It is not known whether this was saved. The page sends it again."),
-      );
-    };
-    save.disabled = true;
-    replace(said);
-    try {
-      const { succeeded, results, revision } = await (row === null || ttl.value
-        ? write({ ttl: ttl.value || undefined })
-        : keepingDeadline(seen, write));
-      if (succeeded) {
-        leave({ key: target, revision });
-        return;
-      }
-      seen = { row: results[0], atMs: performance.now() };
-      keep();
-      setText(save, "Write mine anyway");
-      showTheirs(theirs, seen, () => leave(null));
-    } catch (error) {
-      replace(said, errorNote(error));
-    } finally {
-      save.disabled = false;
+  const put = async (): Promise<void> => {
+    const written = await writeDraft(draft, signal);
+    if (written === null) return;
+    tell(null);
+    if (written.succeeded) {
+      // The form stays until the new value is read, and must not be saved again.
+      closed.abort();
+      form.inert = true;
+      return leave({ key: draft.key, revision: written.revision });
     }
+    update({ conflict: { theirs: written.results[0] } });
+    theirs.scrollIntoView({ block: "nearest" });
   };
   const submit = (event: Event): void => {
     event.preventDefault();
-    if (isText && !save.disabled)
-      void put({ value: lineEnd === "\n" ? field.value : field.value.replaceAll("\n", lineEnd) });
+    if (isSending() || save.hidden) return;
+    setSending(true);
+    saving = put()
+      .catch(tellError)
+      .finally(() => setSending(false));
   };
-  const format = (): void => {
-    if (formsOf(field.value)[0] !== "JSON") {
-      tell("warn", "This is not valid JSON.");
-      return;
-    }
-    field.value = formatted(field.value)
-      .map(([, text]) => text)
-      .join("");
-    keep();
-  };
-  const upload = async (): Promise<void> => {
+  const choose = async (): Promise<void> => {
     const [file] = chooser.files ?? [];
+    // Otherwise a second choice of this file would cause no event.
+    chooser.value = "";
     if (file === undefined) return;
     if (file.size > valueBytesMax)
-      tell("bad", `The file is too large. A value has at most ${countText(valueBytesMax)} bytes.`);
-    else await put({ valueBase64: base64Of(new Uint8Array(await file.arrayBuffer())) });
+      throw new Error(
+        `the file is too large: a value has at most ${countText(valueBytesMax)} bytes`,
+      );
+    const bytes = new Uint8Array(await file.arrayBuffer());
+    if (!signal.aborted) update({ file: { name: file.name, bytes } });
   };
-  const chooser = h("input", {
-    type: "file",
-    "aria-label": "Replace the value by a file",
-    change: upload,
-  });
 
-  field.addEventListener("input", keep);
-  name.addEventListener("input", () => {
-    seen = first;
-    replace(theirs);
-    setText(save, "Save");
+  name.addEventListener("input", () => update({ key: name.value, conflict: null }));
+  field.addEventListener("input", () => keep({ text: field.value }));
+  ttl.addEventListener("input", () => keep({ ttl: ttl.value }));
+  type.addEventListener("input", () => keep({ contentType: type.value }));
+  chooser.addEventListener("change", () => void choose().catch(tellError));
+  format.addEventListener("click", () => {
+    if (formsOf(field.value)[0] !== "JSON") return tell(note("warn", "This is not valid JSON."));
+    const pieces = formatted(field.value).map(([, text]) => text);
+    field.value = pieces.join("");
+    keep({ text: field.value });
   });
-  return h(
+  const keydown = (event: KeyboardEvent): void => {
+    if (event.key !== "Enter" || !(event.ctrlKey || event.metaKey)) return;
+    event.preventDefault();
+    form.requestSubmit();
+  };
+  const form = h(
     "form.editor",
-    {
-      submit,
-      keydown: (event: KeyboardEvent) => {
-        if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) submit(event);
-      },
-    },
-    isNew && labelled(name),
+    { submit, keydown },
+    key === null && labelled(name),
     theirs,
-    !isText && note("warn", "This value cannot be typed. Replace it by a file."),
-    isText && (isNew ? labelled(field) : field),
-    isNew && h("div.tools", labelled(ttl), labelled(type)),
-    said,
+    upload,
+    typed,
+    h("div.tools", labelled(ttl), labelled(type)),
     h(
       "div.actions",
-      isText && save,
-      h("button", { type: "button", click: () => leave(null) }, "Cancel"),
-      isText && h("button", { type: "button", click: format }, "Format"),
+      save,
+      h("button", { type: "button", click: () => void cancel() }, "Cancel"),
+      format,
       h("label.button", "Use a file…", chooser),
     ),
   );
+  draw();
+  return form;
 }
 
-/** Shows the value that was written in the meantime, above the typed one. */
-function showTheirs(area: Element, { row }: Seen, use: () => void): void {
-  const text = row === null ? null : textIn(valueIn(row));
-  replace(
-    area,
-    note("warn", "This key has changed since you opened it. Nothing was written."),
-    h("h2", row === null ? "Now: no such key" : `Now, revision ${countText(row.revision)}`),
-    row !== null && h("pre.frame", scrolling("The value now"), text ?? "(bytes)"),
-    h(
-      "div.actions",
-      h("button", { type: "button", click: use }, row === null ? "Leave it deleted" : "Use theirs"),
-    ),
-    h("h2", "Yours"),
+function valueOfDraft({ file, text, base }: Draft): Pick<JsonEntry, "value" | "valueBase64"> {
+  if (file !== null) return { valueBase64: base64Of(file.bytes) };
+  return { value: text.replaceAll(/\r?\n/g, typedLineEnd(base) ?? "\n") };
+}
+
+/** Resolves to null if the user declines a question. */
+async function writeDraft(draft: Draft, signal: AbortSignal): Promise<Written | null> {
+  const { key, base, conflict } = draft;
+  const [value, replaced] = [valueOfDraft(draft), replacedBy(draft)];
+  const contentType = draft.contentType.trim() || undefined;
+  const isNewFolder = base === null && conflict === null && key.endsWith("/");
+  if (isNewFolder && !(await confirmed(folderName))) return null;
+  const isJson = [base, replaced].some((entry) => expectsJson(contentType, storedText(entry)));
+  const isBroken = isJson && !isValidJson(textIn(valueIn(value)) ?? "");
+  if (isBroken && !(await confirmed(notJson))) return null;
+  const body = {
+    if: [{ key, revision: replaced?.revision ?? 0 }],
+    then: [{ op: "put", key, contentType, ttl: ttlOf(draft), ...value }],
+    else: [{ op: "get", key }],
+  };
+  return change(dataPath("/v1/txn"), { method: "POST", body, signal });
+}
+
+const fileNote = ({ name, bytes }: NonNullable<Draft["file"]>, remove: () => void): HTMLElement =>
+  note(
+    "info",
+    h("p", `The new value is the file ${keyText(name)} (${bytesText(bytes.length)}).`),
+    h("button", { type: "button", click: remove }, "Remove the file"),
   );
+
+/** The value that was written in the meantime, to stand above the draft. `use` drops the draft. */
+function conflictParts(draft: Draft, use: () => void): Child[] {
+  if (draft.conflict === null) return [];
+  const { theirs } = draft.conflict;
+  const what =
+    draft.base === null && theirs !== null
+      ? "A key with this name exists."
+      : "This key has changed since you opened it.";
+  const deadline =
+    "The key has lost its deadline or lease. Under Expires after, enter a time or never.";
+  const shown =
+    theirs && (storedText(theirs) ?? `(${bytesText(valueIn(theirs).length)}, not text)`);
+  const choice = theirs === null ? "Leave it deleted" : "Use theirs";
+  return [
+    note("warn", `${what} Nothing was written.`),
+    h("h2", theirs === null ? "Now: no such key" : `Now, revision ${countText(theirs.revision)}`),
+    theirs !== null && h("pre.frame", scrolling("The value now"), shown),
+    h("div.actions", h("button", { type: "button", click: use }, choice)),
+    h("h2", "Yours"),
+    needsDeadline(draft) && note("warn", deadline),
+  ];
 }

@@ -22,36 +22,64 @@ interface Line extends Omit<ChangeJson, "type"> {
 
 const againMs = 1_000;
 
-/** Yields the changes in batches. Yields null if the node has forgotten some of them: then it goes on from now. */
+export type WatchNews =
+  | {
+      readonly kind: "changes";
+      /** A late change was made before the present connection began, so its arrival does not tell its time. */
+      readonly changes: readonly (ChangeJson & { readonly isLate: boolean })[];
+    }
+  /** The node has forgotten some changes. The watch goes on from now. */
+  | { readonly kind: "missed" }
+  | { readonly kind: "failed"; readonly error: unknown };
+
+const watchPath = ({ selection, since }: FollowedKeys): string =>
+  withQuery(dataPath("/v1/watch"), { ...selection, since: since?.toString() });
+
+/** The present revision of each shard. A token that may only watch can learn it in no other way. */
+async function presentRevisions(
+  { selection }: FollowedKeys,
+  signal: AbortSignal,
+): Promise<readonly number[]> {
+  for await (const lines of stream<Line>(watchPath({ selection }), signal)) {
+    const progress = lines.find(({ type }) => type === "progress");
+    if (progress !== undefined) return progress.revisions ?? [progress.revision];
+  }
+  throw new Error("the node has ended the watch");
+}
+
+/** Connects again after each error, until `signal` aborts. */
 export async function* followChanges(
   following: FollowedKeys,
   signal: AbortSignal,
-): AsyncGenerator<readonly ChangeJson[] | null> {
+): AsyncGenerator<WatchNews> {
   while (!signal.aborted) {
-    const { selection, since } = following;
     try {
-      const path = withQuery(dataPath("/v1/watch"), { ...selection, since: since?.toString() });
-      for await (const lines of stream<Line>(path, signal)) {
-        for (const { type, last, revision, revisions } of lines) {
-          const known = following.since;
-          if (type === "progress") following.since = revisions ?? revision;
-          else if (last)
-            following.since =
-              typeof known === "object"
-                ? known.with(shardOfRevision(revision), revision)
-                : revision;
-        }
-        yield lines.filter((line): line is ChangeJson => line.type !== "progress");
+      const present =
+        following.since === undefined ? [] : await presentRevisions(following, signal);
+      const isLate = (revision: number): boolean =>
+        revision <= (present[present.length > 1 ? shardOfRevision(revision) : 0] ?? 0);
+      for await (const lines of stream<Line>(watchPath(following), signal)) {
+        for (const line of lines) advance(following, line);
+        const changes = lines.filter((line): line is ChangeJson => line.type !== "progress");
+        yield {
+          kind: "changes",
+          changes: changes.map((change) => ({ ...change, isLate: isLate(change.revision) })),
+        };
       }
     } catch (error) {
       if (signal.aborted) return;
-      const code = codeOf(error);
-      if (["forbidden", "bad_request", "cross_shard", "no_keyspace"].includes(code)) throw error;
-      if (code === "compacted") {
-        following.since = undefined;
-        yield null;
-      }
+      const isMissed = codeOf(error) === "compacted";
+      if (isMissed) following.since = undefined;
+      yield isMissed ? { kind: "missed" } : { kind: "failed", error };
     }
     await sleep(againMs);
   }
+}
+
+function advance(following: FollowedKeys, { type, last, revision, revisions }: Line): void {
+  const known = following.since;
+  if (type === "progress") following.since = revisions ?? revision;
+  else if (last)
+    following.since =
+      typeof known === "object" ? known.with(shardOfRevision(revision), revision) : revision;
 }

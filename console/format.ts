@@ -49,19 +49,22 @@ export const leftText = (ms: number): string =>
 export const relativeText = (ms: number): string =>
   ms > 0 ? `in ${leftText(ms)}` : `${leftText(-ms)} ago`;
 
-export const dayText = (wallMs: number): string => new Date(wallMs).toLocaleDateString();
-
 export const timeText = (wallMs: number): string => new Date(wallMs).toLocaleTimeString();
 
 export const momentText = (wallMs: number): string =>
   new Date(wallMs).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" });
 
-/** A measured number: the four digits that say most, and all before the decimal point. */
-export function numberText(number: number): string {
-  const isLarge = Math.abs(number) >= 1e4 && Math.abs(number) < 1e21;
-  const rounded = isLarge ? Math.round(number) : Number(number.toPrecision(4));
+/** At least `digits` digits and two decimal places, without zeros at the end. `kv series` prints the same figures. */
+function roundedText(number: number, digits: number): string {
+  const isLarge = Math.abs(number) >= 10 ** (digits - 2);
+  const rounded = Number(isLarge ? number.toFixed(2) : number.toPrecision(digits));
   // Very large and very small numbers have an exponent.
   return /e/.test(String(rounded))
     ? String(rounded)
     : rounded.toLocaleString(undefined, { maximumSignificantDigits: 21 });
 }
+
+/** A measured number, or a sum. Further digits are errors of floating-point additions. */
+export const numberText = (number: number): string => roundedText(number, 12);
+
+export const averageText = (number: number): string => roundedText(number, 4);

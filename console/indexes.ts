@@ -7,14 +7,14 @@
 import type { IndexStatus } from "../client/indexes/field-index.ts";
 import { askNode, withQuery, type QueryParameters } from "./api.ts";
 import { h, labelled, refresh, replace, setText, textField } from "./dom.ts";
-import { amountText, keyText } from "./format.ts";
+import { amountText, keyText, timeText } from "./format.ts";
 import { KeyTable } from "./key-table.ts";
 import { dataPath } from "./keyspace-choice.ts";
 import type { ListedKeys } from "./listing.ts";
-import { go, note, poll, tellIn, type OpenView } from "./view.ts";
+import type { OpenView } from "./open-view.ts";
+import { go, note } from "./view.ts";
 
 const pageRows = 100;
-const buildPollMs = 2_000;
 
 /** The parameters that name an index, in an address and in a request. */
 const parametersOf = ({ prefix, fields, flat }: IndexStatus): QueryParameters => ({
@@ -55,17 +55,17 @@ export function indexSelector({ query, signal }: OpenView, folder: string): HTML
 
 /** Shows the progress of the chosen index until it is ready, and then its keys. */
 export function indexedKeys(view: OpenView, folder: string): HTMLElement {
-  const area = h("div", h("p.quiet", { role: "status" }, "Reading…"));
-  const ready = new AbortController();
-  const look = async (signal: AbortSignal): Promise<void> => {
-    const index = (await indexesBelow(folder, signal)).find((each) => isChosen(each, view.query));
-    if (index?.state !== "ready") return refresh(area, unreadyNote(index));
-    ready.abort();
-    replace(area, queryForm(view, index), matches(view, index));
-  };
-  poll(AbortSignal.any([view.signal, ready.signal]), buildPollMs, (visible) =>
-    look(visible).catch(tellIn(area)),
-  );
+  const area = h("div");
+  let isShown = false;
+  view.follow({
+    read: (signal) => indexesBelow(folder, signal),
+    show: (indexes) => {
+      const index = indexes.find((each) => isChosen(each, view.query));
+      if (index?.state !== "ready") refresh(area, unreadyNote(index));
+      else if (!isShown) replace(area, queryForm(view, index), matches(view, index));
+      isShown = index?.state === "ready";
+    },
+  });
   return area;
 }
 
@@ -134,30 +134,35 @@ function matches(view: OpenView, index: IndexStatus): HTMLElement {
     return askNode(index.prefix === "" ? `${path}&prefix=` : path, { signal, isScan: true });
   };
   const list = new KeyTable(view, "Keys", index.prefix);
-  const [status, said] = [h("p.quiet", { role: "status" }), h("div")];
-  const more = h("button", { hidden: true, click: () => next().catch(tellIn(said)) }, "Show more");
-  let cursor: string | undefined;
-  const next = async (): Promise<void> => {
-    const hadFocus = document.activeElement === more;
-    const paging = { reverse: query.get("reverse"), limit: String(pageRows) };
-    more.disabled = true;
-    try {
-      let rows: ListedKeys["rows"];
-      do ({ rows, cursor } = await ask<ListedKeys>({ ...paging, cursor }));
-      while (rows.length === 0 && cursor !== undefined);
-      const first = list.appendEntries(rows);
-      if (hadFocus) first?.querySelector("a")?.focus();
-      more.hidden = cursor === undefined;
-      replace(said);
-    } finally {
-      more.disabled = false;
-    }
+  const status = h("p.quiet", { role: "status" });
+  const paging = { reverse: query.get("reverse"), limit: String(pageRows) };
+  const pageAfter = async (after: string | undefined): Promise<ListedKeys> => {
+    const page = await ask<ListedKeys>({ ...paging, cursor: after });
+    return page.rows.length === 0 && page.cursor !== undefined ? pageAfter(page.cursor) : page;
   };
-  const showCount = async (): Promise<void> => {
-    const { count } = await ask<{ count: number }>({ count: "true" });
+  let shown: ListedKeys = { rows: [] };
+  const append = (page: ListedKeys): void => {
+    shown = { ...page, rows: [...shown.rows, ...page.rows] };
+    list.showEntries(shown.rows);
+    more.hidden = page.cursor === undefined;
+  };
+  const showMore = async (): Promise<null> => {
+    const [before, hadFocus] = [list.rowCount, document.activeElement === more];
+    append(await pageAfter(shown.cursor));
+    if (hadFocus) list.focusRow(before);
+    return null;
+  };
+  const click = (): void => void view.act(more, "the index", showMore);
+  const more = h("button", { hidden: true, click }, "Show more");
+  const showCount = ({ count }: { readonly count: number }): void => {
     const skipped = ` The index skips ${amountText(index.skipped, "key")} without a JSON object.`;
-    setText(status, `Found ${amountText(count, "key")}.${index.skipped > 0 ? skipped : ""}`);
+    const time = `The result is from ${timeText(Date.now())}.`;
+    setText(
+      status,
+      `Found ${amountText(count, "key")}.${index.skipped > 0 ? skipped : ""} ${time}`,
+    );
   };
-  next().then(showCount).catch(tellIn(said));
-  return h("div", status, list.element, said, more);
+  view.load({ read: () => pageAfter(undefined), show: append });
+  view.load({ read: () => ask<{ count: number }>({ count: "true" }), show: showCount });
+  return h("div", status, list.element, h("div.actions", more));
 }

@@ -4,12 +4,13 @@ import { summariesOf } from "../client/wire/step-records.ts";
 import { codeOf } from "./api.ts";
 import { h, type LiveRow } from "./dom.ts";
 import { keyText, momentText } from "./format.ts";
-import { LiveParts, pageLines, type TablePage } from "./paged-table.ts";
+import type { OpenView } from "./open-view.ts";
+import { pagedTable, pageLines, type TablePage } from "./paged-table.ts";
 import { stepsOfJob } from "./queue-jobs.ts";
 import { valueStart } from "./value.ts";
-import { trail, viewAddress, type OpenView, type View } from "./view.ts";
+import { trail, viewAddress, type View } from "./view.ts";
 
-export function jobStepsView({ signal }: OpenView, queue: string, id: string): View {
+export function jobStepsView(view: OpenView, queue: string, id: string): View {
   const read = async (cursor: string | undefined, visible: AbortSignal): Promise<TablePage> => {
     const found = await stepsOfJob(queue, id, visible).catch((error: unknown) => {
       if (codeOf(error) !== "not_found") throw error;
@@ -42,7 +43,7 @@ export function jobStepsView({ signal }: OpenView, queue: string, id: string): V
       id,
     ),
     body: [
-      new LiveParts(signal).table({ label: "Steps", columns, empty, read }),
+      pagedTable(view, { label: "Steps", columns, empty, read }),
       h(
         "p.quiet",
         "The newest step comes first. A step appears when it is stored, and not while it runs.",

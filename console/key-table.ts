@@ -2,14 +2,15 @@
 
 import type { JsonEntry } from "../client/values/entry.ts";
 import type { QueryParameters } from "./api.ts";
-import { h, icon, row, stacked, table } from "./dom.ts";
+import { h, icon, liveRows, stacked, table, type LiveRow } from "./dom.ts";
 import { countText, keyText } from "./format.ts";
 import { entriesFrom } from "./listing.ts";
+import type { OpenView } from "./open-view.ts";
 import { Preview, PreviewReader } from "./preview.ts";
-import { poll, viewAddress, type OpenView } from "./view.ts";
+import { poll, viewAddress } from "./view.ts";
 
 /** A folder has no revision. */
-interface KeyOrFolder {
+export interface KeyOrFolder {
   readonly key: string;
   readonly revision: number | null;
 }
@@ -17,7 +18,9 @@ interface KeyOrFolder {
 export class KeyTable {
   readonly element: HTMLElement;
   readonly #body = h("tbody");
-  readonly #previews: Preview[] = [];
+  readonly #showRows = liveRows(this.#body);
+  /** By the ids of their rows. */
+  #previews = new Map<string, Preview>();
   readonly #reader: PreviewReader;
   readonly #signal: AbortSignal;
   readonly #folder: string;
@@ -36,40 +39,59 @@ export class KeyTable {
     poll(signal, 1_000, async () => this.#previews.forEach((preview) => preview.countDown()));
   }
 
-  /** Returns the first new row. If `selection` lists just these items, their values come in one request. */
-  append(items: readonly KeyOrFolder[], selection?: QueryParameters): HTMLElement | undefined {
-    const before = this.#previews.length;
-    const first = this.#appendRows(items);
-    void this.#fill(this.#previews.slice(before), selection);
-    return first;
+  get rowCount(): number {
+    return this.#body.children.length;
   }
 
-  /** Appends keys whose values were read already, and returns the first new row. */
-  appendEntries(entries: readonly JsonEntry[]): HTMLElement | undefined {
-    const before = this.#previews.length;
-    const first = this.#appendRows(entries);
-    this.#previews.slice(before).forEach((preview, at) => preview.show(entries[at]));
-    return first;
+  focusRow(at: number): void {
+    this.#body.children[at]?.querySelector("a")?.focus();
   }
 
-  #appendRows(items: readonly KeyOrFolder[]): HTMLElement | undefined {
-    const rows = items.map((item) => this.#row(item));
-    this.#body.append(...rows);
+  /** Reads the values of new and changed keys. If `selection` lists just these items, their first values come in one request. */
+  show(items: readonly KeyOrFolder[], selection?: QueryParameters): void {
+    const isFirst = this.rowCount === 0;
+    void this.#fill(this.#showItems(items), isFirst ? selection : undefined);
+    // A new deadline does not change the revision of a key.
+    for (const preview of this.#previews.values()) if (preview.isOverdue) this.#reader.add(preview);
+  }
+
+  /** Shows keys whose values were read already. */
+  showEntries(entries: readonly JsonEntry[]): void {
+    const byKey = new Map(entries.map((entry) => [entry.key, entry]));
+    for (const preview of this.#showItems(entries)) preview.show(byKey.get(preview.key));
+  }
+
+  /** Returns the previews of the new and changed keys. */
+  #showItems(items: readonly KeyOrFolder[]): Preview[] {
+    const before = this.#previews;
+    const unread: Preview[] = [];
+    this.#previews = new Map();
+    const rows = items.map(({ key, revision }): LiveRow => {
+      const id = `${revision === null ? "folder" : "key"} ${key}`;
+      if (revision === null) return this.#row(id, key);
+      const preview = before.get(id) ?? new Preview(key);
+      if (preview.revision !== revision) unread.push(preview);
+      preview.revision = revision;
+      this.#previews.set(id, preview);
+      return this.#row(id, key, preview);
+    });
+    this.#showRows(rows);
     stacked(this.element);
-    return rows[0];
+    return unread;
   }
 
-  #row({ key, revision }: KeyOrFolder): HTMLElement {
-    const isFolder = revision === null;
-    const href = isFolder
-      ? viewAddress("keys", { prefix: key, revision: this.#at })
-      : viewAddress("key", { name: key, revision: this.#at });
-    const name = keyText(key.slice(this.#folder.length));
-    const link = h("a.name", { href }, icon(isFolder ? "folder" : "key"), name);
-    const preview = isFolder ? undefined : new Preview(key);
-    if (preview !== undefined) this.#previews.push(preview);
-    const expiry = this.#at ? [] : [preview?.expiry];
-    return row(link, preview?.value, preview?.size, ...expiry, !isFolder && countText(revision));
+  /** A folder has no preview. */
+  #row(id: string, key: string, preview?: Preview): LiveRow {
+    const link = (): HTMLElement => {
+      const href = preview
+        ? viewAddress("key", { name: key, revision: this.#at })
+        : viewAddress("keys", { prefix: key, revision: this.#at });
+      const name = keyText(key.slice(this.#folder.length));
+      return h("a.name", { href }, icon(preview ? "key" : "folder"), name);
+    };
+    const expiry = this.#at ? [] : [() => preview?.expiry];
+    const revision = preview && countText(preview.revision);
+    return [id, link, () => preview?.value, () => preview?.size, ...expiry, revision];
   }
 
   async #fill(previews: readonly Preview[], selection?: QueryParameters): Promise<void> {

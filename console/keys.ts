@@ -2,55 +2,40 @@
 
 import type { JsonEntry } from "../client/values/entry.ts";
 import { compareAsNodes } from "../client/wire/key-order.ts";
-import { readableBelow } from "./access.ts";
-import { change, codeOf, stream, withQuery } from "./api.ts";
-import { h, replace, searchField, setText } from "./dom.ts";
-import { amountText, countText, keyText } from "./format.ts";
+import { readableBelow, tabMayWrite, tabMayWriteBelow } from "./access.ts";
+import { codeOf, stream, withQuery } from "./api.ts";
+import { h, refresh, replace, searchField, setText, type Child } from "./dom.ts";
+import { deleteFolder } from "./folder-deletion.ts";
+import { amountText, countText, keyText, timeText } from "./format.ts";
 import { indexedKeys, indexSelector } from "./indexes.ts";
-import { KeyTable } from "./key-table.ts";
+import { KeyTable, type KeyOrFolder } from "./key-table.ts";
 import { dataPath } from "./keyspace-choice.ts";
-import { countAnswer, keysFrom, onlyKey } from "./listing.ts";
-import {
-  viewAddress,
-  confirmed,
-  tellIn,
-  go,
-  note,
-  trail,
-  type OpenView,
-  type View,
-} from "./view.ts";
+import { keysFrom, onlyKey } from "./listing.ts";
+import { tellError, tellInNextView, type OpenView } from "./open-view.ts";
+import { go, note, trail, viewAddress, type View } from "./view.ts";
 
 const pageRows = 100;
 const findsMax = 500;
-/** Maximum keys that one request deletes. */
-const deletedMax = 10_000;
 
-export function keysView(place: OpenView): View {
-  const { query } = place;
-  const folder = query.get("prefix") ?? "";
+/** The view shows the keys that begin with `prefix`. That is a folder only if it ends with a slash. */
+export function keysView(view: OpenView): View {
+  const { query } = view;
+  const prefix = query.get("prefix") ?? "";
   const text = query.get("find") ?? "";
   const revision = query.get("revision");
-  const hasIndex = query.has("fields") && !revision;
-  const ordered = hasIndex ? indexedKeys : listing;
-  const said = h("div");
-  const remove = (): void => void removeAll(place, folder, said).catch(tellIn(said));
+  const ordered = query.has("fields") && !revision ? indexedKeys : listing;
   return {
-    title: folder === "" ? "Keys" : folder,
-    heading: crumbs(folder, undefined, revision),
+    title: prefix === "" ? "Keys" : prefix,
+    heading: crumbs(prefix, undefined, revision),
     body: [
-      revision && pastNote(revision, viewAddress("keys", { prefix: folder, find: text })),
-      tools(place, folder, text),
-      text === "" ? ordered(place, folder) : finds(place, folder, text),
-      said,
-      folder !== "" &&
-        text === "" &&
-        !revision &&
-        !hasIndex &&
-        h("div.actions", h("button.danger", { click: remove }, "Delete folder…")),
+      tools(view, prefix, text),
+      text === "" ? ordered(view, prefix) : finds(view, prefix, text),
     ],
   };
 }
+
+/** The text up to the last slash. */
+export const folderOf = (key: string): string => key.slice(0, key.lastIndexOf("/") + 1);
 
 /** Says that a view shows the past. `current` is the address of the same view in the present. */
 export const pastNote = (revision: string, current: string): HTMLElement =>
@@ -83,24 +68,37 @@ export function crumbs(folder: string, last?: string, revision?: string | null):
 }
 
 export function keyCrumbs(key: string, revision?: string | null): HTMLElement {
-  const slash = key.lastIndexOf("/") + 1;
-  return crumbs(key.slice(0, slash), key.slice(slash), revision);
+  const folder = folderOf(key);
+  return crumbs(folder, key.slice(folder.length), revision);
 }
 
 /** The fields. Their text is in the address, so that Back and reload work. */
 function tools(view: OpenView, folder: string, text: string): HTMLElement {
-  const { query, signal, fail } = view;
+  const { query, signal } = view;
   const revision = query.get("revision");
   const open = async (key: string): Promise<void> => {
     if (key === "") return;
-    const { rows } = await keysFrom({ ...onlyKey(key), revision }, signal);
-    if (rows.length > 0) go("key", { name: key, revision });
-    else go("keys", { prefix: key, revision });
+    const { rows } = await keysFrom({ ...onlyKey(key), revision }, signal).catch(emptyIfForbidden);
+    if (rows.length > 0) return go("key", { name: key, revision });
+    const below = await keysFrom({ prefix: `${key}/`, limit: "1", revision }, signal).catch(
+      emptyIfForbidden,
+    );
+    go("keys", { prefix: below.rows.length > 0 && !key.endsWith("/") ? `${key}/` : key, revision });
   };
+  const newKey = h(
+    "a.button",
+    { href: viewAddress("key", { new: "yes", name: folder }), hidden: true },
+    "New key",
+  );
+  if (!revision)
+    view.follow({
+      read: () => tabMayWriteBelow(folder),
+      show: (isWritable) => (newKey.hidden = !isWritable),
+    });
   const level = query.get("level");
   return h(
     "div.tools",
-    searchField("Go to a key or folder", "", (key) => void open(key).catch(fail)),
+    searchField("Go to a key or folder", "", (key) => void open(key).catch(tellError)),
     searchField(folder === "" ? "Search all keys" : "Search below this folder", text, (find) =>
       go("keys", { prefix: folder, find, level, revision }),
     ),
@@ -114,46 +112,106 @@ function tools(view: OpenView, folder: string, text: string): HTMLElement {
       }),
     ),
     !revision && indexSelector(view, folder),
-    !revision &&
-      h("a.button", { href: viewAddress("key", { new: "yes", name: folder }) }, "New key"),
+    newKey,
   );
+}
+
+/** A token for `app/` may not read the key `app`. */
+function emptyIfForbidden(error: unknown): { readonly rows: readonly JsonEntry[] } {
+  if (codeOf(error) !== "forbidden") throw error;
+  return { rows: [] };
 }
 
 // ------------------------------------------------------------------ a folder
 
-function listing(view: OpenView, folder: string): HTMLElement {
-  const { query, signal, fail } = view;
-  const list = new KeyTable(view, "Keys", folder);
-  const more = h("button", { hidden: true, click: () => void next() }, "Show more");
-  const status = h("p.quiet", { role: "status" }, "Reading…");
-  const when = { level: query.get("level"), revision: query.get("revision") };
-  let cursor: string | undefined;
-  const next = async (): Promise<void> => {
-    const hadFocus = document.activeElement === more;
-    more.disabled = true;
-    try {
-      const asked = { prefix: folder, delimiter: "/", limit: String(pageRows), cursor, ...when };
-      const { rows, prefixes = [], cursor: behind } = await keysFrom(asked, signal);
-      const folders = prefixes.map((key) => ({ key, revision: null }));
-      const sorted = [...rows, ...folders].sort((a, b) => compareAsNodes(a.key, b.key));
-      const first = list.append(sorted, asked);
-      if (hadFocus) first?.querySelector("a")?.focus();
-      setText(status, cursor === undefined && first === undefined ? "There are no keys here." : "");
-      cursor = behind;
-      more.hidden = behind === undefined;
-    } catch (error) {
-      const code = codeOf(error);
-      // The top of the tree for a token that may read some folders only.
-      const granted = code === "forbidden" && folder === "" ? await readableBelow("") : [];
-      if (granted.length > 0) list.append(granted.map((key) => ({ key, revision: null })));
-      else fail(error);
-      replace(status, code === "no_leader" && oldData(folder));
-    } finally {
-      more.disabled = false;
+interface FolderContent {
+  readonly items: readonly KeyOrFolder[];
+  readonly hasMore: boolean;
+  readonly onlyShard?: number | undefined;
+  readonly isDeletable: boolean;
+}
+
+function listing(view: OpenView, prefix: string): HTMLElement {
+  const { query } = view;
+  const revision = query.get("revision");
+  const list = new KeyTable(view, "Keys", folderOf(prefix));
+  const [past, status] = [h("div"), h("p.quiet", { role: "status" })];
+  const remove = deleteButton(view, prefix);
+  const when = { level: query.get("level"), revision };
+  const selection = { prefix, delimiter: "/", limit: String(pageRows), ...when };
+  let pages = 1;
+
+  const read = async (signal: AbortSignal): Promise<FolderContent> => {
+    // Without the rights, the view still shows the keys.
+    const granted = await readableBelow(prefix).catch((): string[] => []);
+    const isDeletable =
+      prefix.endsWith("/") && !revision && (await tabMayWrite(prefix).catch(() => false));
+    // A token that may read some folders only.
+    if (granted.length > 0 && !granted.includes(prefix))
+      return { items: granted.map(asFolder), hasMore: false, isDeletable };
+    const items: KeyOrFolder[] = [];
+    for (let cursor: string | undefined, page = 1; ; page++) {
+      const found = await keysFrom({ ...selection, cursor }, signal);
+      items.push(...found.rows, ...(found.prefixes ?? []).map(asFolder));
+      items.sort((a, b) => compareAsNodes(a.key, b.key));
+      ({ cursor } = found);
+      if (cursor === undefined || page >= pages)
+        return { items, hasMore: cursor !== undefined, onlyShard: found.onlyShard, isDeletable };
     }
   };
-  void next();
-  return h("div", list.element, status, more);
+  const show = ({ items, hasMore, onlyShard, isDeletable }: FolderContent): void => {
+    list.show(items, selection);
+    refresh(past, ...pastNotes(view, onlyShard));
+    setText(status, items.length === 0 ? "There are no keys here." : "");
+    more.hidden = !hasMore;
+    remove.hidden = !isDeletable || items.length === 0;
+  };
+  const failed = (error: unknown): void =>
+    refresh(status, codeOf(error) === "no_leader" && oldData(prefix));
+  const look = view.follow({ read, show, failed });
+  const showMore = async (): Promise<void> => {
+    const [before, hadFocus] = [list.rowCount, document.activeElement === more];
+    pages++;
+    await look();
+    if (hadFocus) list.focusRow(before);
+  };
+  const more = h("button", { hidden: true, click: () => void showMore() }, "Show more");
+  return h("div", past, list.element, status, h("div.actions", more, remove));
+}
+
+const asFolder = (key: string): KeyOrFolder => ({ key, revision: null });
+
+/** Says if the view does not show the present. */
+function pastNotes({ query }: OpenView, onlyShard?: number): Child[] {
+  const revision = query.get("revision");
+  const current = viewAddress("keys", { prefix: query.get("prefix"), find: query.get("find") });
+  return [
+    revision && pastNote(revision, current),
+    onlyShard !== undefined &&
+      note("info", `The revision belongs to shard ${onlyShard}, so only its keys are shown.`),
+    query.get("level") === "local" &&
+      note(
+        "warn",
+        "This is the data of this node, which may be old. ",
+        h("a", { href: current }, "Show the current data"),
+      ),
+  ];
+}
+
+function deleteButton(view: OpenView, folder: string): HTMLElement {
+  const remove = async (): Promise<string | null> => {
+    const result = await deleteFolder(folder, view.signal);
+    if (result === null) return null;
+    const done = `Deleted ${amountText(result.deleted, "key")} from ${keyText(folder)}.`;
+    if (result.left > 0)
+      return `${done} It still has ${amountText(result.left, "key")}, because keys were added meanwhile.`;
+    tellInNextView(note("good", done));
+    go("keys", { prefix: folderOf(folder.slice(0, -1)) });
+    return null;
+  };
+  const click = (): void => void view.act(button, "the folder", remove);
+  const button = h("button.danger", { hidden: true, click }, "Delete folder…");
+  return button;
 }
 
 const oldData = (folder: string): HTMLElement =>
@@ -167,66 +225,51 @@ const oldData = (folder: string): HTMLElement =>
 
 /** Reads the names of all keys below `folder`, and shows those that contain `text`. Values are not searched. */
 function finds(view: OpenView, folder: string, text: string): HTMLElement {
-  const { query, signal, fail } = view;
-  const revision = query.get("revision");
-  const list = new KeyTable(view, "Found keys", folder);
-  const status = h("span", { role: "status" });
+  const revision = view.query.get("revision");
+  const list = new KeyTable(view, "Found keys", folderOf(folder));
+  const [past, status, time] = [h("div"), h("span", { role: "status" }), h("span")];
   const stopping = new AbortController();
   const stop = h("button", { click: () => stopping.abort() }, "Stop");
   const wanted = text.toLowerCase();
-  const read = async (): Promise<void> => {
+  // Every key has the name of the folder, so only a text with a slash is looked for in it.
+  const skipped = wanted.includes("/") ? 0 : folderOf(folder).length;
+  const read = async (signal: AbortSignal): Promise<void> => {
     let keys = 0;
-    let found = 0;
-    const either = AbortSignal.any([signal, stopping.signal]);
-    const tell = (how: string): void =>
-      setText(status, `Searched ${amountText(keys, "key")}${how}, found ${countText(found)}.`);
+    const found: JsonEntry[] = [];
+    const report = (how: string): void =>
+      setText(
+        status,
+        `Searched ${amountText(keys, "key")}${how}, found ${countText(found.length)}.`,
+      );
     try {
       const path = withQuery(dataPath("/v1/kv"), { keys: "true", prefix: folder, revision });
-      for await (const rows of stream<JsonEntry>(path, either)) {
+      for await (const rows of stream<JsonEntry>(
+        path,
+        AbortSignal.any([signal, stopping.signal]),
+      )) {
         keys += rows.length;
-        const some = rows.filter(({ key }) =>
-          key.slice(folder.length).toLowerCase().includes(wanted),
-        );
-        const shown = some.slice(0, findsMax - found);
-        list.append(shown);
-        found += shown.length;
-        if (found >= findsMax) break;
-        tell(" so far");
+        const some = rows.filter(({ key }) => key.slice(skipped).toLowerCase().includes(wanted));
+        found.push(...some.slice(0, findsMax - found.length));
+        if (some.length > 0) list.show(found);
+        if (found.length >= findsMax) break;
+        report(" so far");
       }
-      tell(found >= findsMax ? " and stopped" : "");
     } catch (error) {
-      if (stopping.signal.aborted) tell(" and stopped");
-      else fail(error);
+      if (!stopping.signal.aborted) throw error;
     }
+    list.show(found);
+    report(found.length >= findsMax || stopping.signal.aborted ? " and stopped" : "");
+  };
+  const show = (): void => {
+    replace(past, ...pastNotes(view));
+    setText(time, revision ? "" : `The result is from ${timeText(Date.now())}.`);
     stop.hidden = true;
   };
-  void read();
-  const end = h("a", { href: viewAddress("keys", { prefix: folder, revision }) }, "Show all");
-  return h("div", h("p.quiet", status, " ", stop, " ", end), list.element);
-}
-
-// ------------------------------------------------------------------ deleting
-
-async function removeAll({ signal }: OpenView, folder: string, said: Element): Promise<void> {
-  const { count, revisions } = await countAnswer(folder, signal);
-  const isMeant = await confirmed({
-    title: `Delete ${amountText(count, "key")}?`,
-    text: "This cannot be undone.",
-    action: `Delete ${amountText(count, "key")}`,
-    word: folder,
-  });
-  if (!isMeant) return;
-  let deleted = 0;
-  // A request deletes on one shard only.
-  for (const shard of revisions?.map((_, at) => `/shards/${at}`) ?? [""]) {
-    const path = withQuery(dataPath(`${shard}/v1/kv`), {
-      prefix: folder,
-      limit: String(deletedMax),
-    });
-    for (let last = deletedMax; last === deletedMax; deleted += last) {
-      replace(said, note("good", `Deleted ${amountText(deleted, "key")} so far.`));
-      ({ deleted: last } = await change<{ deleted: number }>(path, { method: "DELETE", signal }));
-    }
-  }
-  go("keys", { prefix: folder.replace(/[^/]*\/?$/, "") });
+  view.load({ read, show });
+  const end = h(
+    "a.button",
+    { href: viewAddress("keys", { prefix: folder, revision }) },
+    "Show all",
+  );
+  return h("div", past, h("p.quiet", status, " ", time, " ", stop, " ", end), list.element);
 }

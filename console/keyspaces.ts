@@ -6,7 +6,7 @@
  * `keyspace-choice.ts` and `keyspace-selector.ts` let the other views work in a keyspace.
  */
 
-import { askText, codeOf } from "./api.ts";
+import { askText } from "./api.ts";
 import {
   h,
   icon,
@@ -20,7 +20,8 @@ import {
   type Child,
 } from "./dom.ts";
 import { countText, keyText } from "./format.ts";
-import { go, note, poll, sentence, tellIn, viewAddress, type OpenView, type View } from "./view.ts";
+import type { OpenView } from "./open-view.ts";
+import { go, note, sentence, showHeadline, viewAddress, type View } from "./view.ts";
 import {
   gridHeadline,
   gridRows,
@@ -34,16 +35,14 @@ import {
   type ReplicaMark,
 } from "./shard-grid.ts";
 
-const pollMs = 2_000;
 /** Rows of the grid, and of the moves. With 64 nodes, more would make the page slow. */
 const shownMax = 100;
 /** The filter appears above this number of shards. */
 const unfilteredMax = 10;
 
-export function keyspacesView({ query, signal }: OpenView): View {
-  const prefix = query.get("name") ?? "";
+export function keyspacesView(view: OpenView): View {
+  const prefix = view.query.get("name") ?? "";
   const headline = h("span.headline", "Keyspaces");
-  const said = h("div", h("p.quiet", "Reading…"));
   const findings = h("div");
   const hint = h(
     "p",
@@ -65,9 +64,7 @@ export function keyspacesView({ query, signal }: OpenView): View {
     if (content.hidden) return replace(headline, "Keyspaces");
     const rows = gridRows(layout);
     const [tone, text] = gridHeadline(layout, rows);
-    // The tone can change while the text stays.
-    if (headline.querySelector(`.${tone}`) === null) replace(headline);
-    refresh(headline, icon(tone), text);
+    showHeadline(headline, tone, text);
     refresh(
       findings,
       ...layout.problems.map((each) => note("bad", sentence(each))),
@@ -93,18 +90,18 @@ export function keyspacesView({ query, signal }: OpenView): View {
   };
 
   let drawn = "";
-  poll(signal, pollMs, async (visible) => {
-    try {
-      const answer = await askText("/v1/keyspaces?details", { signal: visible });
-      replace(said);
+  view.follow({
+    read: (signal) => askText("/v1/keyspaces?details", { signal }),
+    show: (answer) => {
       if (answer !== drawn) draw(JSON.parse(answer) as ReplicaLayout);
       drawn = answer;
-    } catch (error) {
-      // The frame of the page says that the node does not answer.
-      if (drawn === "" || codeOf(error) !== "unreachable") tellIn(said)(error);
-    }
+    },
+    failed: () => {
+      drawn = "";
+      showHeadline(headline, "warn", "The state of the keyspaces is not known");
+    },
   });
-  return { title: "Keyspaces", heading: headline, body: [said, hint, content] };
+  return { title: "Keyspaces", heading: headline, body: [hint, content] };
 }
 
 type Zones = ReturnType<typeof zoneColumns>;

@@ -9,7 +9,8 @@ import {
 import { commitPlan, type PlanClient } from "../client/objects/call-rows.ts";
 import type { JsonEntry } from "../client/values/entry.ts";
 import { compareAsNodes } from "../client/wire/key-order.ts";
-import { askNode, change, withQuery, type QueryParameters } from "./api.ts";
+import { shardOfRevision } from "../client/wire/shard-key.ts";
+import { askNode, change, codeOf, withQuery, type QueryParameters } from "./api.ts";
 import { dataPath } from "./keyspace-choice.ts";
 
 /** The answer to `GET /v1/kv`. With values, it has at most 4 MiB, and so perhaps fewer rows than its `limit`. */
@@ -17,14 +18,31 @@ export interface ListedKeys {
   readonly rows: readonly JsonEntry[];
   readonly prefixes?: readonly string[];
   readonly cursor?: string;
+  /** Set if the page has the keys of this shard only, although the selection covers several. */
+  readonly onlyShard?: number;
 }
 
-/** A node may end a page before it has found a key. The result is empty only at the end of the listing. */
+/** A revision belongs to one shard, so a listing of the past has the keys of that shard. */
 export async function entriesFrom(
   selection: QueryParameters,
   signal: AbortSignal,
 ): Promise<ListedKeys> {
-  const path = dataPath("/v1/kv");
+  try {
+    return await filledPage(dataPath("/v1/kv"), selection, signal);
+  } catch (error) {
+    if (codeOf(error) !== "cross_shard" || !selection["revision"]) throw error;
+    const onlyShard = shardOfRevision(Number(selection["revision"]));
+    const page = await filledPage(dataPath(`/shards/${onlyShard}/v1/kv`), selection, signal);
+    return { ...page, onlyShard };
+  }
+}
+
+/** A node may end a page before it has found a key. The result is empty only at the end of the listing. */
+async function filledPage(
+  path: string,
+  selection: QueryParameters,
+  signal: AbortSignal,
+): Promise<ListedKeys> {
   for (let asked = selection; ;) {
     const page = await askNode<ListedKeys>(withQuery(path, asked), { signal });
     const { rows, prefixes = [], cursor } = page;

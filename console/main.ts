@@ -7,7 +7,7 @@
  *   cluster.ts   the nodes, their load and their disks      figures/     differences of what the nodes count
  *   keys.ts      folders and keys, search                   value.ts     the forms of a value (`value-panel.ts` shows them)
  *   key.ts       one key                                    editor.ts    changes a key, if it has not changed meanwhile
- *   versions.ts  the versions of one key
+ *   versions.ts  the versions of one key                    draft.ts     unsaved changes
  *   changes.ts   changes as they happen                     follow.ts    a watch that connects again
  *   locks.ts     locks, elections and leases                access.ts    the token of this tab
  *   tokens.ts    access tokens, for admins                  series.ts    charts of numbers over time
@@ -15,7 +15,7 @@
  *   objects.ts   kinds and their objects (`object.ts`)      calls.ts     their alarms and messages
  *   queues.ts    queues and their jobs (`queue-jobs.ts`)    queue-search.ts  finds the queues among all keys
  *   listing.ts   reads keys                                 preview.ts   the start of values in a list
- *   paged-table.ts  pages of a list that follow its changes
+ *   open-view.ts how views read, refresh and act            paged-table.ts  pages of a list
  *   view.ts      what the views share                       dom.ts       elements, charts, tables
  *   api.ts       requests                                   format.ts    numbers and times
  *
@@ -24,6 +24,7 @@
 
 import { keyspaceNameProblem, nameOfDefault } from "../client/keyspaces/keyspace-name.ts";
 import {
+  listenToToken,
   logIn,
   ownToken,
   rightsOfOwn,
@@ -31,10 +32,11 @@ import {
   type OwnToken,
   type TokenRights,
 } from "./access.ts";
-import { askNode, listenToRequests, setToken } from "./api.ts";
+import { askNode, listenToRequests, sleep } from "./api.ts";
 import { changesView } from "./changes.ts";
 import { clusterView, otherNodes } from "./cluster.ts";
 import { h, icon, replace, row, setAttribute } from "./dom.ts";
+import { hasDrafts } from "./draft.ts";
 import { timeText } from "./format.ts";
 import { keyView } from "./key.ts";
 import { keysView } from "./keys.ts";
@@ -43,17 +45,19 @@ import { keyspacesView } from "./keyspaces.ts";
 import { keyspaceSelector } from "./keyspace-selector.ts";
 import { locksView } from "./locks.ts";
 import { objectsView } from "./objects.ts";
+import { actionResult, OpenView, tell } from "./open-view.ts";
 import { queuesView } from "./queues.ts";
 import { seriesView } from "./series.ts";
-import { tokensView } from "./tokens.ts";
+import { hasUnsavedTokens, tokensView } from "./tokens.ts";
 import { versionsView } from "./versions.ts";
 import {
   viewAddress,
+  closeDialogs,
   errorNote,
+  note,
   go,
   openDialog,
   poll,
-  type OpenView,
   type View,
   type ViewName,
 } from "./view.ts";
@@ -99,7 +103,7 @@ const shortcuts: readonly (readonly [keys: string, what: string])[] = [
 
 const help = h("button.plain", { "aria-label": "Keyboard shortcuts", click: showHelp }, "?");
 const [selector, showSelector] = keyspaceSelector((keyspace) => {
-  go(openTab, { keyspace, prefix: grantedIn(rights ?? {}, keyspace).watchable[0] });
+  go(openTab, { keyspace, prefix: firstPrefix(openTab, keyspace) });
 });
 const account = h("span");
 const lost = h("div", { role: "alert" });
@@ -111,7 +115,7 @@ document.body.prepend(
     "header",
     h("a.brand", { href: "#cluster" }, icon("brand"), "kv"),
     h("nav", { "aria-label": "Views" }, ...tabs.map(({ link }) => link)),
-    h("span.host", location.host),
+    h("span.host", h("span", location.hostname), location.port && `:${location.port}`),
     selector,
     account,
     help,
@@ -131,28 +135,26 @@ function showHelp(): void {
 // ------------------------------------------------------------------ views
 
 let current = new AbortController();
-/** The view has no data because of an error. */
-let hasFailed = false;
+/** The node has rejected the token of this tab. No view is open then. */
+let isLoggingIn = false;
 let openTab: ViewName = "cluster";
 /** The rights of this tab. Null until the node has told them. */
 let rights: TokenRights | null = null;
 
-function open(): void {
+function closeView(): void {
   current.abort();
+  closeDialogs();
+  tell(null);
+  replace(main);
+}
+
+function open(): void {
+  if (isLoggingIn) return;
+  closeView();
   current = new AbortController();
-  hasFailed = false;
   const [given = "", query = ""] = location.hash.slice(1).split(/\?(.*)/s);
-  const name = given in views ? (given as ViewName) : "cluster";
-  const failure = h("div");
-  const place: OpenView = {
-    query: new URLSearchParams(query),
-    signal: current.signal,
-    fail: (error) => {
-      if (place.signal.aborted) return;
-      hasFailed = true;
-      replace(failure, errorNote(error));
-    },
-  };
+  const name = Object.hasOwn(views, given) ? (given as ViewName) : "cluster";
+  const place = new OpenView(new URLSearchParams(query), current.signal);
   const keyspace = place.query.get("keyspace") || nameOfDefault;
   const problem = keyspaceNameProblem(keyspace);
   chooseKeyspace(problem === null ? keyspace : nameOfDefault);
@@ -163,13 +165,19 @@ function open(): void {
   const { title, heading: text = title, body } = view;
   document.title = `${title} · kv`;
   replace(heading, text);
-  replace(main, heading, failure, ...body);
+  replace(main, heading, actionResult(), ...place.around(body));
   openTab = name === "key" || name === "versions" ? "keys" : name;
   for (const each of tabs) setAttribute(each.link, "aria-current", each.name === openTab && "page");
   showTabs();
 }
 
-/** Shows the views that the token allows in the keyspace, each with the first prefix that was granted. */
+/** These views need one prefix that the token may read. The others cover all its prefixes. */
+const firstPrefix = (view: ViewName, keyspace: string): string | undefined =>
+  ["keys", "changes", "series"].includes(view)
+    ? grantedIn(rights ?? {}, keyspace).watchable[0]
+    : undefined;
+
+/** Shows the views that the token allows in the keyspace. */
 function showTabs(): void {
   if (rights === null) return;
   const keyspace = keyspaceOfTabs(rights, chosenKeyspace());
@@ -182,7 +190,7 @@ function showTabs(): void {
   };
   for (const { name, link } of tabs) {
     link.hidden = !(ofCluster[name] ?? (name === "changes" ? watchable : readable).length > 0);
-    link.href = viewAddress(name, { keyspace, prefix: watchable[0] });
+    link.href = viewAddress(name, { keyspace, prefix: firstPrefix(name, keyspace) });
   }
   showSelector(openTab in ofCluster ? null : rights);
 }
@@ -192,6 +200,10 @@ addEventListener("hashchange", () => {
   scrollTo(0, 0);
   // The arrow keys change the selector, so it keeps the focus.
   if (document.activeElement !== selector) heading.focus({ preventScroll: true });
+});
+
+addEventListener("beforeunload", (event) => {
+  if (hasDrafts() || hasUnsavedTokens()) event.preventDefault();
 });
 
 // ------------------------------------------------------------------ a node that does not answer
@@ -204,10 +216,7 @@ function contact(isHeard: boolean): void {
   waiting?.abort();
   waiting = null;
   replace(lost);
-  if (isHeard) {
-    if (hasFailed) open();
-    return;
-  }
+  if (isHeard) return;
   const since = `No answer from this node since ${timeText(Date.now())}. Trying again.`;
   const others = otherNodes().flatMap(({ id, http }) => [
     " ",
@@ -215,24 +224,23 @@ function contact(isHeard: boolean): void {
   ]);
   replace(lost, h("div.lost", since, ...others));
   waiting = new AbortController();
-  poll(waiting.signal, 1_000, async (signal) => {
+  poll(waiting.signal, 0, async (signal) => {
     // This function is called with the answer, or with the next failure.
+    await sleep(1_000);
     await askNode("/version", { signal }).catch(() => {});
   });
 }
 
 // ------------------------------------------------------------------ the token of this tab
 
-let isAsking = false;
-
-/** The node asks for another token. The view stays as it is behind the dialog. */
+/** The node asks for another token. No data stays readable behind the dialog, and a draft returns with its view. */
 async function refused(): Promise<void> {
-  if (isAsking) return;
-  isAsking = true;
-  setToken("");
-  offer(await logIn());
-  isAsking = false;
-  if (hasFailed) open();
+  if (isLoggingIn) return;
+  isLoggingIn = true;
+  closeView();
+  await logIn();
+  isLoggingIn = false;
+  open();
 }
 
 function offer(token: OwnToken | null): void {
@@ -242,8 +250,15 @@ function offer(token: OwnToken | null): void {
   if (location.hash === "") tabs.find(({ link }) => !link.hidden)?.link.click();
 }
 
-listenToRequests({ contact, refused: () => void refused() });
-ownToken().then(offer, () => {});
+const retrying = (): void =>
+  tell(note("warn", "It is not known whether the change was made. The page sends it again."));
+
+listenToRequests({ contact, refused: () => void refused(), retrying });
+listenToToken(offer);
+// The node may be unable to tell the rights at first.
+poll(new AbortController().signal, 2_000, async () => {
+  if (rights === null && !isLoggingIn) await ownToken().catch(() => {});
+});
 
 // ------------------------------------------------------------------ keyboard
 

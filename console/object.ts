@@ -10,11 +10,12 @@ import { callColumns, callsOfObject } from "./calls.ts";
 import { h, nameLink, replace, searchField, setText, type LiveRow } from "./dom.ts";
 import { amountText, countText, keyText } from "./format.ts";
 import { countAnswer, entryFrom, keysFrom, onlyKey, pageClient } from "./listing.ts";
-import { LiveParts, pageLines, type TablePage } from "./paged-table.ts";
+import type { OpenView } from "./open-view.ts";
+import { pagedTable, pageLines, type TablePage } from "./paged-table.ts";
 import { PreviewReader } from "./preview.ts";
 import { valuePanel } from "./value-panel.ts";
 import { valueIn } from "./value.ts";
-import { confirmed, go, trail, viewAddress, type OpenView, type View } from "./view.ts";
+import { confirmed, go, trail, viewAddress, type View } from "./view.ts";
 
 const callTables = {
   alarm: "Alarms",
@@ -27,9 +28,9 @@ const callTables = {
 export const isObjectState = (entry: JsonEntry | undefined): boolean =>
   entry?.contentType === "application/json" && looksLikeState(entry.value ?? "");
 
-export function objectView({ query, signal }: OpenView, kind: string, id: string): View {
+export function objectView(view: OpenView, kind: string, id: string): View {
+  const { query, signal } = view;
   const key = `${kind}/${id}`;
-  const parts = new LiveParts(signal);
   const begin = query.get("begin") ?? "";
   const values = new PreviewReader(signal);
   const readRows = async (cursor: string | undefined, visible: AbortSignal): Promise<TablePage> => {
@@ -46,10 +47,10 @@ export function objectView({ query, signal }: OpenView, kind: string, id: string
     return { lines, cursor: page.cursor };
   };
   const calls = (Object.keys(callTables) as (keyof typeof callTables)[]).map((type) =>
-    parts.table({
+    pagedTable(view, {
       label: callTables[type],
       columns: callColumns,
-      read: callsOfObject(parts, { kind, id, type }),
+      read: callsOfObject(view, { kind, id, type }),
     }),
   );
   const filter = (text: string): void => go("objects", { kind, id, begin: text });
@@ -62,27 +63,31 @@ export function objectView({ query, signal }: OpenView, kind: string, id: string
     title: key,
     heading: trail(above, id),
     body: [
-      parts.said,
       h("h2", "State"),
-      statePanel(parts, kind, id),
+      statePanel(view, kind, id),
       h("div.calls", ...calls),
       h("h2", "Rows"),
       h("div.tools", searchField("Only rows that begin with", begin, filter)),
-      parts.table({ label: "Rows", columns: ["Row", "Value", "Revision"], empty, read: readRows }),
+      pagedTable(view, {
+        label: "Rows",
+        columns: ["Row", "Value", "Revision"],
+        empty,
+        read: readRows,
+      }),
     ],
   };
 }
 
-function statePanel(parts: LiveParts, kind: string, id: string): HTMLElement {
+function statePanel(view: OpenView, kind: string, id: string): HTMLElement {
   const key = `${kind}/${id}`;
-  const [panel, status] = [h("div"), h("div.status", "Reading…")];
-  const remove = parts.button("Delete object…", keyText(key), () =>
-    askToDelete(kind, id, parts.signal),
+  const [panel, status] = [h("div"), h("div.status")];
+  const remove = view.button("Delete object…", keyText(key), () =>
+    askToDelete(kind, id, view.signal),
   );
   remove.classList.add("danger");
   // The page that began the deletion may be closed, and perhaps no service runs.
-  const finish = parts.button("Finish deleting", keyText(key), async () => {
-    while (!(await purgeStep(pageClient(parts.signal), kind, id)));
+  const finish = view.button("Finish deleting", keyText(key), async () => {
+    while (!(await purgeStep(pageClient(view.signal), kind, id)));
     return `Deleted ${keyText(key)}.`;
   });
   const actions = h("div.pager", { hidden: true }, remove, finish);
@@ -95,8 +100,7 @@ function statePanel(parts: LiveParts, kind: string, id: string): HTMLElement {
   };
   const show = ({ entry, isWritable }: Awaited<ReturnType<typeof read>>): void => {
     const isLiving = entry !== undefined && entry.value !== tombstone;
-    const tell = (said: HTMLElement): void => replace(parts.said, said);
-    if (entry !== shown) replace(panel, isLiving && valuePanel(key, valueIn(entry), tell));
+    if (entry !== shown) replace(panel, isLiving && valuePanel(key, valueIn(entry)));
     shown = entry;
     remove.hidden = !isObjectState(entry);
     finish.hidden = entry?.value !== tombstone;
@@ -107,7 +111,7 @@ function statePanel(parts: LiveParts, kind: string, id: string): HTMLElement {
         : "This object is deleted. Its rows and alarms are being removed.";
     setText(status, isLiving ? "" : absent);
   };
-  parts.follow(read, show, status);
+  view.follow({ read, show });
   return h("div", panel, status, actions);
 }
 

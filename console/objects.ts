@@ -9,16 +9,17 @@ import { h, nameLink, searchField, type LiveRow } from "./dom.ts";
 import { countText } from "./format.ts";
 import { countBelow, entryFrom, keysFrom, startAfterPage, type ListedKeys } from "./listing.ts";
 import { isObjectState, objectView } from "./object.ts";
+import type { OpenView } from "./open-view.ts";
 import {
   choiceBar,
   choiceIn,
   countLink,
-  LiveParts,
+  pagedTable,
   pageLines,
   type TablePage,
 } from "./paged-table.ts";
 import { PreviewReader } from "./preview.ts";
-import { errorNote, go, trail, viewAddress, type OpenView, type View } from "./view.ts";
+import { errorNote, go, trail, viewAddress, type View } from "./view.ts";
 
 const sections = {
   objects: "Objects",
@@ -77,7 +78,7 @@ async function foldersFrom(start: string, signal: AbortSignal) {
   return { names, start: undefined };
 }
 
-function allKinds({ signal }: OpenView): View {
+function allKinds(view: OpenView): View {
   const verdicts = new Map<string, boolean>();
   const linesOf = async (kind: string, visible: AbortSignal): Promise<LiveRow[]> => {
     if (!verdicts.has(kind)) verdicts.set(kind, await isKind(kind, visible));
@@ -107,7 +108,7 @@ function allKinds({ signal }: OpenView): View {
     title: "Objects",
     body: [
       h("div.tools", searchField("Go to a kind, or to kind/id", "", open)),
-      new LiveParts(signal).table({ label: "Kinds", columns, empty, read }),
+      pagedTable(view, { label: "Kinds", columns, empty, read }),
     ],
   };
 }
@@ -120,17 +121,17 @@ const emptyTexts = {
   failed: "No call has failed.",
 };
 
-function oneKind({ query, signal }: OpenView, kind: string): View {
+function oneKind(view: OpenView, kind: string): View {
+  const { query, signal } = view;
   const section = choiceIn(sections, query.get("show"));
   const begin = query.get("begin") ?? "";
   const [bar, showCount] = choiceBar(sections, section, (show) =>
     viewAddress("objects", { kind, show }),
   );
-  const [parts, states] = [new LiveParts(signal), new PreviewReader(signal)];
+  const states = new PreviewReader(signal);
   const showCounts = (counts: readonly number[]): void =>
     laneNames.forEach((name, at) => showCount(name, countText(counts[at] ?? 0)));
-  // The table below reports the errors.
-  parts.follow((visible) => callCounts(kind, visible), showCounts, h("div"));
+  view.follow({ read: (visible) => callCounts(kind, visible), show: showCounts });
 
   const readObjects = async (
     start: string | undefined,
@@ -153,7 +154,7 @@ function oneKind({ query, signal }: OpenView, kind: string): View {
     section === "objects"
       ? [
           h("div.tools", searchField("Only ids that begin with", begin, filter)),
-          parts.table({
+          pagedTable(view, {
             label: "Objects",
             columns: ["Id", "State", "Revision"],
             empty: "There are no objects here.",
@@ -161,16 +162,16 @@ function oneKind({ query, signal }: OpenView, kind: string): View {
           }),
         ]
       : [
-          parts.table({
+          pagedTable(view, {
             label: sections[section],
             columns: ["Object", ...callColumns],
             empty: emptyTexts[section],
-            read: callsOfKind(parts, kind, lanes[section]),
+            read: callsOfKind(view, kind, lanes[section]),
           }),
         ];
   return {
     title: kind,
     heading: trail([["Objects", viewAddress("objects")]], kind),
-    body: [bar, parts.said, ...content],
+    body: [bar, ...content],
   };
 }

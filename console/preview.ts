@@ -22,6 +22,8 @@ export class Preview {
   readonly size = h("span");
   readonly expiry = h("span");
   readonly key: string;
+  /** The revision at which a list has last seen the key. */
+  revision = 0;
   #endMs: number | null = null;
 
   constructor(key: string) {
@@ -35,9 +37,14 @@ export class Preview {
     setText(this.value, text);
     this.value.classList.toggle("quiet", !isText);
     setText(this.size, bytesText(valueSize(entry)));
-    if (entry.lease !== undefined) setText(this.expiry, "with its lease");
-    else if (entry.ttlMs !== undefined) this.#endMs = performance.now() + entry.ttlMs;
+    const { lease, ttlMs } = entry;
+    setText(this.expiry, lease === undefined ? "" : "with its lease");
+    this.#endMs = lease === undefined && ttlMs !== undefined ? performance.now() + ttlMs : null;
     this.countDown();
+  }
+
+  get isOverdue(): boolean {
+    return this.#endMs !== null && this.#endMs < performance.now();
   }
 
   countDown(): void {

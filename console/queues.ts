@@ -14,11 +14,12 @@ import {
 } from "./format.ts";
 import { jobStepsView } from "./job-steps.ts";
 import { keysFrom } from "./listing.ts";
+import type { OpenView } from "./open-view.ts";
 import {
   choiceBar,
   choiceIn,
   countLink,
-  LiveParts,
+  pagedTable,
   pageLines,
   type TablePage,
 } from "./paged-table.ts";
@@ -37,7 +38,7 @@ import {
 } from "./queue-jobs.ts";
 import { searchQueues } from "./queue-search.ts";
 import { valueStart } from "./value.ts";
-import { confirmed, go, trail, viewAddress, type OpenView, type View } from "./view.ts";
+import { confirmed, go, trail, viewAddress, type View } from "./view.ts";
 
 const stages = Object.keys(jobStages) as JobStage[];
 
@@ -88,7 +89,8 @@ async function queueLines(found: string, signal: AbortSignal): Promise<LiveRow[]
   return [];
 }
 
-function allQueues({ query, signal }: OpenView): View {
+function allQueues(view: OpenView): View {
+  const { query } = view;
   const begin = query.get("begin") ?? "";
   const read = async (start: string | undefined, visible: AbortSignal): Promise<TablePage> => {
     const search = { prefixes: await readableBelow(begin), start, namesMax: pageLines };
@@ -112,7 +114,7 @@ function allQueues({ query, signal }: OpenView): View {
         searchField("Go to a queue", "", (name) => go("queues", { name })),
         searchField("Only queues that begin with", begin, (text) => go("queues", { begin: text })),
       ),
-      new LiveParts(signal).table({ label: "Queues", columns, empty, read }),
+      pagedTable(view, { label: "Queues", columns, empty, read }),
       h(
         "p.quiet",
         "A queue is listed while it has unfinished jobs, schedules, a pause or a limit. Waiting workers do not count.",
@@ -168,7 +170,7 @@ function timeOf({ dueInMs, endedAtMs }: ListedJob): string {
   return endedAtMs === undefined ? "" : momentText(endedAtMs);
 }
 
-function schedulesTable(parts: LiveParts, name: string): HTMLElement {
+function schedulesTable(view: OpenView, name: string): HTMLElement {
   const read = async (after: string | undefined, visible: AbortSignal): Promise<TablePage> => {
     const { schedules, next } = await schedulesPage(name, after, visible);
     const lines = schedules.map((schedule): LiveRow => {
@@ -185,15 +187,16 @@ function schedulesTable(parts: LiveParts, name: string): HTMLElement {
     return { lines, cursor: next ?? undefined };
   };
   const columns = ["Schedule", "Value", "When", "Next", "Priority"];
-  return parts.table({ label: "Schedules", columns, read });
+  return pagedTable(view, { label: "Schedules", columns, read });
 }
 
-function oneQueue({ query, signal }: OpenView, name: string): View {
+function oneQueue(view: OpenView, name: string): View {
+  const { query, signal } = view;
   const stage = choiceIn(jobStages, query.get("show"));
   const [bar, showCount] = choiceBar(jobStages, stage, (show) =>
     viewAddress("queues", { name, show }),
   );
-  const [parts, gate] = [new LiveParts(signal), h("p.warn", { hidden: true })];
+  const gate = h("p.warn", { hidden: true });
 
   const buttons = ({ id, uniqueId = id }: ListedJob): HTMLElement => {
     const subject = `job ${keyText(id)}${uniqueId === id ? "" : ` (${uniqueId})`}`;
@@ -206,8 +209,8 @@ function oneQueue({ query, signal }: OpenView, name: string): View {
     };
     return h(
       "span",
-      stage === "failed" && parts.button("Retry", subject, retry),
-      parts.button("Delete…", subject, remove),
+      stage === "failed" && view.button("Retry", subject, retry),
+      view.button("Delete…", subject, remove),
     );
   };
 
@@ -241,9 +244,8 @@ function oneQueue({ query, signal }: OpenView, name: string): View {
     body: [
       gate,
       bar,
-      parts.said,
-      parts.table({ label: "Jobs", columns, empty, read }),
-      schedulesTable(parts, name),
+      pagedTable(view, { label: "Jobs", columns, empty, read }),
+      schedulesTable(view, name),
     ],
   };
 }

@@ -4,9 +4,10 @@ import type { SeriesData } from "../client/series/series.ts";
 import { askNode, withQuery } from "./api.ts";
 import { h, replace, searchField, setText } from "./dom.ts";
 import { chartOf, valueOf } from "./figures/chart.ts";
-import { keyText, momentText, numberText } from "./format.ts";
+import { averageText, keyText, momentText, numberText } from "./format.ts";
 import { dataPath } from "./keyspace-choice.ts";
-import { go, poll, tellIn, viewAddress, type OpenView, type View } from "./view.ts";
+import type { OpenView } from "./open-view.ts";
+import { go, viewAddress, type View } from "./view.ts";
 
 /** The answer to `GET /v1/series?names`. */
 interface Names {
@@ -27,18 +28,19 @@ const ranges = {
   "-730d": "2 years",
 };
 
-export function seriesView({ query, signal }: OpenView): View {
+export function seriesView(view: OpenView): View {
+  const { query } = view;
   const [prefix, cursor] = [query.get("prefix"), query.get("cursor")];
   const from = query.get("from") ?? "-1h";
   const charts = h("dl.tiles.charts");
-  const status = h("p.quiet", "Reading…");
+  const status = h("p.quiet");
   const next = h("div.actions");
   const choices = Object.entries(ranges).map(([each, text]) => {
     const click = (): void => go("series", { prefix, cursor, from: each });
     return h("button", { click, "aria-pressed": String(each === from) }, text);
   });
   const find = (text: string): void => go("series", { prefix: text, from });
-  const read = async (visible: AbortSignal): Promise<void> => {
+  const read = async (visible: AbortSignal) => {
     const page = withQuery(dataPath("/v1/series"), {
       names: "true",
       limit: pageCharts,
@@ -46,28 +48,26 @@ export function seriesView({ query, signal }: OpenView): View {
       cursor,
     });
     const found = await askNode<Names>(page, { signal: visible });
-    if (found.names.length === 0) {
-      setText(status, "There are no series here.");
-      return;
-    }
     const ask = (names: readonly string[]) => {
       const given = names.map((name) => `&name=${encodeURIComponent(name)}`).join("");
       return askNode<SeriesData>(dataPath(`/v1/series?from=${from}${given}`), { signal: visible });
     };
     // A request reads the series of one shard only.
     const groups = found.revisions ? found.names.map((name) => [name]) : [found.names];
-    const answers = await Promise.all(groups.map(ask));
-    const [answer] = answers as [SeriesData];
-    replace(charts, ...found.names.map((name, at) => chart(name, answers[at] ?? answer)));
-    const [start, end] = [answer.from, answer.to].map(momentText);
-    setText(status, `${start} to ${end}, in steps of ${answer.step}`);
+    return { found, answers: found.names.length === 0 ? [] : await Promise.all(groups.map(ask)) };
+  };
+  const show = ({ found, answers }: Awaited<ReturnType<typeof read>>): void => {
+    const [first] = answers;
+    replace(charts, ...found.names.map((name, at) => first && chart(name, answers[at] ?? first)));
+    const range = first && `${momentText(first.from)} to ${momentText(first.to)}`;
+    setText(status, first ? `${range}, in steps of ${first.step}` : "There are no series here.");
     const more = { prefix, from, cursor: found.cursor };
     replace(
       next,
       found.cursor && h("a.button", { href: viewAddress("series", more) }, "Show more"),
     );
   };
-  poll(signal, pollMs, (visible) => read(visible).catch(tellIn(status)));
+  view.follow({ read, show, pauseMs: pollMs });
   return {
     title: "Series",
     body: [
@@ -91,7 +91,8 @@ function chart(name: string, { from, to, series, events }: SeriesData): HTMLElem
   const when = h("p", "No values in this time");
   const show = (bucket = buckets.at(-1)): void => {
     if (bucket === undefined) return;
-    setText(value, numberText(valueOf(bucket, isSum)));
+    const isAverage = !isSum && bucket.count > 1;
+    setText(value, (isAverage ? averageText : numberText)(valueOf(bucket, isSum)));
     setText(when, momentText(bucket.time));
   };
   show();

@@ -1,100 +1,164 @@
 /** Access tokens, for admins: who may do what, and until when. */
 
-import { shortRights, type OwnToken } from "./access.ts";
-import { askNode, setToken } from "./api.ts";
-import { h, labelled, liveTable, nameCell, replace, textField, type Child } from "./dom.ts";
-import { dayText } from "./format.ts";
+import { expectToken, ownToken, shortRights, useToken, type OwnToken } from "./access.ts";
+import { askNode, codeOf, RequestError } from "./api.ts";
+import {
+  h,
+  labelled,
+  liveTable,
+  nameCell,
+  refresh,
+  stacked,
+  textField,
+  type LiveRow,
+} from "./dom.ts";
+import { momentText } from "./format.ts";
+import { tell, type OpenView } from "./open-view.ts";
+import { newToken } from "./token-text.ts";
 import { copied } from "./value-panel.ts";
-import { confirmed, tellIn, note, type OpenView, type View } from "./view.ts";
+import { confirmed, note, type View } from "./view.ts";
 
 const path = "/v1/tokens";
+const wholeRights = ["monitor", "backup", "admin"];
 
-export function tokensView({ signal, fail }: OpenView): View {
-  const [tokens, showTokens] = liveTable(
-    "Tokens",
-    "Name",
-    "Rights",
-    "Expires",
-    "Last used here",
-    "",
-  );
-  const said = h("div");
+/** The texts of the tokens that this tab has asked for, by id, until the user hides them. A text is shown while its token exists. */
+const madeTexts = new Map<string, string>();
+
+export const hasUnsavedTokens = (): boolean => madeTexts.size > 0;
+
+const listTokens = async (signal: AbortSignal): Promise<readonly OwnToken[]> =>
+  (await askNode<{ tokens: OwnToken[] }>(path, { signal })).tokens;
+
+export function tokensView(view: OpenView): View {
+  const columns = ["Name", "Id", "Rights", "Expires", "Last used here", ""];
+  const [table, showRows] = liveTable("Tokens", ...columns);
+  const notes = h("div");
+  const [form, setFirst] = tokenForm(view);
+  const making = h("div", { hidden: true }, h("h2", "New token"), form, notes);
+
+  const madeNote = ({ id, name }: OwnToken): HTMLElement | false => {
+    const text = madeTexts.get(id);
+    if (text === undefined) return false;
+    const hide = (): void => {
+      madeTexts.delete(id);
+      shown.remove();
+    };
+    const shown = note(
+      "good",
+      h("p", `Copy the token ${name}. It cannot be shown after a reload: `, h("code", text)),
+      h("button", { click: () => tell(copied(text)) }, "Copy"),
+      " ",
+      h("button", { click: hide }, "Hide"),
+    );
+    return shown;
+  };
+  const rowOf = (token: OwnToken): LiveRow => [
+    token.id,
+    h("span.name.short", token.name),
+    h("code", token.id),
+    nameCell(shortRights(token.rights)),
+    momentText(token.expiresMs),
+    token.usedMs ? momentText(token.usedMs) : "",
+    () => view.button("Revoke…", `${token.name} ${token.id}`, () => revoke(token, view.signal)),
+  ];
+  view.follow({
+    read: async (signal) => ({ tokens: await listTokens(signal), own: await ownToken() }),
+    show: ({ tokens, own }) => {
+      const isFirst = tokens.length === 0 && own === null;
+      setFirst(isFirst);
+      showRows(tokens.map(rowOf));
+      stacked(table);
+      const open = isFirst && note("warn", "This cluster is open. The first token closes it.");
+      refresh(notes, open, ...tokens.map(madeNote));
+      making.hidden = false;
+    },
+  });
+  return { title: "Tokens", body: [table, making] };
+}
+
+async function revoke({ id, name }: OwnToken, signal: AbortSignal): Promise<string | false | null> {
+  const [tokens, own] = [await listTokens(signal), await ownToken()];
+  const admins = tokens.filter(({ rights }) => rights.admin);
+  const isLastAdmin = admins.length === 1 && admins[0]?.id === id;
+  const text = [
+    "Programs that use it are refused at once.",
+    own?.id === id && "This tab uses it, and is logged out.",
+    isLastAdmin &&
+      "It is the last token with the right admin. Without it, a new token needs the secret of the nodes, or the prompt of a node.",
+    tokens.length === 1 && "Without any token, a cluster on one machine is open to all programs.",
+  ];
+  const question = {
+    title: `Revoke ${name}?`,
+    text: text.filter(Boolean).join(" "),
+    action: "Revoke",
+    ...((isLastAdmin || own?.id === id) && { word: name }),
+  };
+  if (!(await confirmed(question))) return null;
+  try {
+    await askNode(`${path}/${id}`, { method: "DELETE", signal });
+  } catch (error) {
+    if (codeOf(error) === "not_found") return false;
+    throw error;
+  }
+  madeTexts.delete(id);
+  return `Revoked ${name}.`;
+}
+
+/** Returns the form, and a function that says whether it makes the first token of an open cluster. */
+function tokenForm(view: OpenView): readonly [HTMLElement, (isFirst: boolean) => void] {
   const name = textField("Name", { placeholder: "shop", required: true });
-  const rights = ["read", "write", "watch", "monitor", "backup", "admin"].map((each) =>
-    h("option", each),
-  );
+  const rights = ["read", "write", "watch", ...wholeRights].map((each) => h("option", each));
   const right = h("select", { "aria-label": "Right" }, ...rights);
   const prefix = textField("Prefix", { placeholder: "all keys, or app/" });
   const keyspace = textField("Keyspace", { placeholder: "default" });
-  const ttl = textField("Expires after", { placeholder: "10 years, or 90d" });
-  const isWhole = (): boolean => ["monitor", "backup", "admin"].includes(right.value);
+  const ttl = textField("Expires after", { placeholder: "3650d, or 90d, 1h" });
+  const button = h("button", "Make");
+  const isWhole = (): boolean => wholeRights.includes(right.value);
   const choose = (): void => {
     prefix.disabled = keyspace.disabled = isWhole();
   };
   right.addEventListener("change", choose);
-  let isFirst = false;
-
-  const show = async (): Promise<void> => {
-    const answer = await askNode<{ tokens: readonly OwnToken[] }>(path, { signal });
-    isFirst = answer.tokens.length === 0;
-    tokens.hidden = isFirst;
+  const setFirst = (isFirst: boolean): void => {
+    if (right.disabled === isFirst) return;
     right.disabled = isFirst;
-    if (isFirst) {
-      // Without an admin, a closed cluster would need its shared secret.
-      right.value = "admin";
-      choose();
-      replace(said, note("warn", "This cluster is open. The first token closes it."));
-    }
-    showTokens(answer.tokens.map((token) => [token.id, ...cellsOf(token)]));
+    // Without an admin, a closed cluster would need its shared secret.
+    right.value = isFirst ? "admin" : "read";
+    choose();
   };
-  const revoke = async ({ id, name: what }: OwnToken): Promise<void> => {
-    const text = "Programs that use it are refused at once.";
-    if (!(await confirmed({ title: `Revoke ${what}?`, text, action: "Revoke" }))) return;
-    await askNode(`${path}/${id}`, { method: "DELETE", signal });
-    await show();
-  };
-  const cellsOf = (token: OwnToken): Child[] => {
-    const label = `Revoke… ${token.name} ${token.id}`;
-    const click = (): void => void revoke(token).catch(fail);
-    return [
-      nameCell(token.name),
-      nameCell(shortRights(token.rights)),
-      dayText(token.expiresMs),
-      token.usedMs ? dayText(token.usedMs) : "",
-      h("button", { "aria-label": label, click }, "Revoke…"),
-    ];
-  };
-  const make = async (): Promise<void> => {
+
+  const make = async (): Promise<null> => {
     const granted = { [right.value]: isWhole() || [prefix.value] };
     const isOfDefault = isWhole() || ["", "default"].includes(keyspace.value);
+    const { id, text, sha256 } = newToken();
     const body = {
       name: name.value,
       rights: isOfDefault ? granted : { keyspaces: { [keyspace.value]: granted } },
       ttl: ttl.value || undefined,
+      id,
+      sha256,
     };
-    const { token } = await askNode<{ token: string }>(path, { method: "POST", body, signal });
     // The first token closes the cluster, for this page too.
-    if (isFirst) setToken(token);
-    await show();
-    replace(
-      said,
-      note("good", "This token is shown only now: ", h("code", token)),
-      h("button", { click: () => replace(said, copied(token)) }, "Copy"),
-    );
+    const isFirst = right.disabled;
+    if (isFirst) expectToken(text);
+    madeTexts.set(id, text);
+    try {
+      // The request outlives the view, which is opened again when the cluster closes.
+      await askNode(path, { method: "POST", body });
+    } catch (error) {
+      if (!(error instanceof RequestError && error.isUnsure)) madeTexts.delete(id);
+      throw error;
+    }
+    // A token needs a name, so a second click makes none.
+    name.value = "";
+    tell(null);
+    if (isFirst) await useToken(text);
+    await view.lookAgain();
+    return null;
   };
   const submit = (event: Event): void => {
     event.preventDefault();
-    make().catch(tellIn(said));
+    void view.act(button, "the token", make);
   };
-  show().catch(fail);
   const fields = [name, right, prefix, keyspace, ttl].map(labelled);
-  return {
-    title: "Tokens",
-    body: [
-      tokens,
-      h("h2", "New token"),
-      h("form.tools", { submit }, ...fields, h("button", "Make")),
-      said,
-    ],
-  };
+  return [h("form.tools", { submit }, ...fields, button), setFirst];
 }

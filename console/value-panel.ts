@@ -3,6 +3,7 @@
 import { textOf } from "../client/values/bytes.ts";
 import { h, replace, scrolling } from "./dom.ts";
 import { bytesText } from "./format.ts";
+import { tell } from "./open-view.ts";
 import { dump, formatted, formsOf, textIn, type Form } from "./value.ts";
 import { note } from "./view.ts";
 
@@ -12,11 +13,7 @@ const shownBytes = 64 << 10;
 /** The form that the person has chosen last. */
 let chosen: Form | null = null;
 
-export function valuePanel(
-  key: string,
-  value: Uint8Array,
-  tell: (said: HTMLElement) => void,
-): HTMLElement {
+export function valuePanel(key: string, value: Uint8Array): HTMLElement {
   const text = textIn(value);
   const forms = formsOf(text);
   const pre = h("pre", scrolling("Value"));

@@ -1,8 +1,8 @@
 /** The common part of all views: addresses, errors, and work that stops while the tab is hidden. */
 
 import { nameOfDefault } from "../client/keyspaces/keyspace-name.ts";
-import { sleep, withQuery, type QueryParameters } from "./api.ts";
-import { h, icon, labelled, refresh, textField, type Child } from "./dom.ts";
+import { RequestError, sleep, withQuery, type QueryParameters } from "./api.ts";
+import { h, icon, labelled, refresh, replace, textField, type Child } from "./dom.ts";
 import { keyText } from "./format.ts";
 import { chosenKeyspace } from "./keyspace-choice.ts";
 
@@ -12,15 +12,6 @@ export interface View {
   readonly title: string;
   readonly heading?: Child;
   readonly body: readonly Child[];
-}
-
-/** An open view. */
-export interface OpenView {
-  readonly query: URLSearchParams;
-  /** Aborts when another view is opened. So an old answer never reaches a newer view. */
-  readonly signal: AbortSignal;
-  /** Shows why the view has no data. When the node answers again, the view is opened again. */
-  readonly fail: (error: unknown) => void;
 }
 
 export type ViewName =
@@ -69,17 +60,19 @@ export function note(
 export const sentence = (text: string): string =>
   `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
 
-/** The node's own sentence about an error. */
-export const errorNote = (error: unknown): HTMLElement =>
-  note("bad", sentence((error as Error).message));
+/** The node's own sentence about an error, and whether a write may have happened. */
+export function errorNote(error: unknown): HTMLElement {
+  const isUnsure = error instanceof RequestError && error.isUnsure;
+  const outcome = isUnsure ? "it is not known whether the change was made: " : "";
+  return note("bad", sentence(outcome + (error as Error).message));
+}
 
-/** For `catch`: puts the error into `area`. An error that comes again is read aloud once. */
-export const tellIn =
-  (area: Element) =>
-  (error: unknown): void => {
-    // The request of a tab that was hidden.
-    if ((error as Error).name !== "AbortError") refresh(area, errorNote(error));
-  };
+/** The heading of a view that judges the cluster in one sentence. */
+export function showHeadline(headline: Element, tone: "good" | "warn" | "bad", text: string): void {
+  // The tone can change while the text stays.
+  if (headline.querySelector(`.${tone}`) === null) replace(headline);
+  refresh(headline, icon(tone), text);
+}
 
 /**
  * Runs `task` while the tab is visible, until `signal` aborts. A hidden tab sends no requests and has no open streams, so it
@@ -120,6 +113,11 @@ export function openDialog(title: string, ...parts: readonly Child[]): HTMLDialo
   document.body.append(dialog);
   dialog.showModal();
   return dialog;
+}
+
+/** A question belongs to its view, so it ends with the view, unanswered. */
+export function closeDialogs(): void {
+  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
 }
 
 /** Asks before a change that cannot be undone. With `word`, the reader has to type it first. */

@@ -4,6 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import {
   amountText,
+  averageText,
   bytesText,
   durationText,
   keyText,
@@ -26,9 +27,14 @@ test("one thing is no plural", () => {
   assert.equal([amountText(1, "key"), amountText(2_000, "key")], ["1 key", "2,000 keys"]);
 });
 
-test("measured numbers have the digits that matter", () => {
-  const numbers = [0.578_912, -3, 1_045_678, 1e99, 1e-30].map(numberText);
-  assert.equal(numbers, ["0.5789", "-3", "1,045,678", "1e+99", "1e-30"]);
+test("an average has the digits that matter", () => {
+  const numbers = [0.578_912, -3, 1_045_678, 1e99, 1e-30, 999.99].map(averageText);
+  assert.equal(numbers, ["0.5789", "-3", "1,045,678", "1e+99", "1e-30", "999.99"]);
+});
+
+test("a measured number has all its digits, without the errors of additions", () => {
+  const numbers = [0.578_912, 999.99, 10_000.1, 0.1 + 0.2].map(numberText);
+  assert.equal(numbers, ["0.578912", "999.99", "10,000.1", "0.3"]);
 });
 
 test("a key shows characters that would be invisible, or would change the order of others", () => {

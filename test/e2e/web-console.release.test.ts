@@ -10,6 +10,7 @@ import { until } from "./wait.ts";
 import { addJobsAndObjects, fillFolder } from "./web-data.ts";
 import {
   browserPath,
+  button,
   consoleOf,
   findingsOf,
   type Look,
@@ -17,8 +18,10 @@ import {
   Pages,
   pressDeleteFolder,
   setHidden,
+  shownValue,
   startBrowser,
   tabTo,
+  valueField,
   visit,
 } from "./web-page.ts";
 
@@ -57,13 +60,6 @@ const views = {
   "#locks": "There are no elections now.",
   "#tokens": "This cluster is open.",
 };
-
-async function text(page: Page): Promise<string> {
-  return (await page.getByRole("region", { name: "Value" }).first().innerText()).trim();
-}
-
-const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
-const value = (page: Page) => page.getByRole("textbox", { name: "Value" });
 
 function scenarios(path: string): void {
   const scene = shared(async (scope) => {
@@ -106,11 +102,11 @@ function scenarios(path: string): void {
     await writer.getByRole("link", { name: "lamp/" }).click();
     await writer.getByRole("link", { name: "kitchen" }).click();
     await button(writer, "Edit").click();
-    await value(writer).fill("on");
+    await valueField(writer).fill("on");
     await button(writer, "Save").click();
     await writer.getByText("Saved.").waitFor();
     await reader.getByText("Changed at").waitFor();
-    assert.is(await text(reader), "on");
+    assert.is(await shownValue(reader), "on");
   });
 
   scenario("an index shows its build, and then finds keys by their fields", async (scope) => {
@@ -161,7 +157,7 @@ function scenarios(path: string): void {
         .getByRole("link")
         .click();
       await page.getByText(`This is the data at revision ${revision}.`).waitFor();
-      assert.is(await text(page), "off");
+      assert.is(await shownValue(page), "off");
       assert.is(await button(page, "Edit").count(), 0);
       await page.getByRole("link", { name: /^past/ }).click();
       await page.getByRole("link", { name: "lamp" }).waitFor();
@@ -172,127 +168,6 @@ function scenarios(path: string): void {
       await page.getByRole("link", { name: "lamp" }).waitFor();
     },
   );
-
-  scenario(
-    "of two people who save one key, the second is told, and nothing is lost",
-    async (scope) => {
-      const { cluster } = scene();
-      const node = cluster.node(1);
-      await node.mustPut("shared", "first");
-      const [ada, bob] = await Promise.all([
-        opened(scope, "#key?name=shared"),
-        opened(scope, "#key?name=shared", { id: 2 }),
-      ]);
-      for (const page of [ada, bob]) await button(page, "Edit").click();
-      await value(ada).fill("of Ada");
-      await value(bob).fill("of Bob");
-      await button(ada, "Save").click();
-      await ada.getByText("Saved.").waitFor();
-      await button(bob, "Save").click();
-      await bob.getByText("Nothing was written.").waitFor();
-      assert.is((await node.get("shared")).text, "of Ada");
-      assert.is(await bob.getByLabel("The value now").innerText(), "of Ada");
-      assert.is(await value(bob).inputValue(), "of Bob");
-      await button(bob, "Write mine anyway").click();
-      await bob.getByText("Saved.").waitFor();
-      assert.is((await node.get("shared")).text, "of Bob");
-    },
-  );
-
-  scenario("a key with a time to live and a type is edited, and keeps both", async (scope) => {
-    const { cluster } = scene();
-    const page = await opened(scope, "#key?name=short");
-    await page.getByText("There is no such key.").waitFor();
-    const headers = { "X-TTL": "600", "Content-Type": "text/x-note" };
-    await cluster.node(1).put("short", "a", { headers });
-    await page.getByText(/^in [\d.]+ min$/).waitFor();
-    await button(page, "Edit").click();
-    await value(page).fill("b");
-    await button(page, "Save").click();
-    await page.getByText("Saved.").waitFor();
-    const { text: stored, headers: kept } = await cluster.node(1).get("short");
-    assert.equal([stored, kept["content-type"]], ["b", "text/x-note"]);
-    const leftSeconds = Number(kept["x-ttl"]);
-    assert.ok(leftSeconds > 300 && leftSeconds < 600, `${leftSeconds} s are left`);
-    await cluster.node(1).put("short", "b", { headers: { "X-TTL": "1" } });
-    await page.getByText("There is no such key.").waitFor();
-    assert.is((await cluster.node(1).get("short")).status, 404);
-  });
-
-  scenario("a key that belongs to a lease still belongs to it after an edit", async (scope) => {
-    const node = scene().cluster.node(1);
-    const headers = { "Content-Type": "application/json" };
-    const lease = await node.ask("POST", "/v1/leases", { headers, body: '{"ttl":"10m"}' });
-    const id = Number(lease.json()["id"]);
-    await node.ask("PUT", `/v1/kv/leased?lease=${id}`, { body: "a" });
-    const page = await opened(scope, "#key?name=leased");
-    await button(page, "Edit").click();
-    await value(page).fill("b");
-    await value(page).press("Control+Enter");
-    await page.getByText("Saved.").waitFor();
-    assert.is((await node.get("leased")).text, "b");
-    await node.ask("DELETE", `/v1/leases/${id}`);
-    await page.getByText("There is no such key.").waitFor();
-  });
-
-  scenario("an edit keeps a date that was set meanwhile, and the page shows it", async (scope) => {
-    const node = scene().cluster.node(1);
-    const date = "2100-06-15T12:00:00.000Z";
-    await node.ask("PUT", "/v1/kv/dated?ttl=1h", { body: "a" });
-    const page = await opened(scope, "#key?name=dated");
-    await button(page, "Edit").click();
-    await value(page).fill("b");
-    await node.ask("POST", `/v1/kv/dated?op=touch&expiresAt=${date}`);
-    await button(page, "Save").click();
-    await page.getByText("Saved.").waitFor();
-    await page.getByText(/Expires at.*2100/).waitFor();
-    assert.match(
-      (await node.ask("GET", "/v1/kv?prefix=dated")).text,
-      `"expiresAtMs":${Date.parse(date)}`,
-    );
-  });
-
-  scenario("if the cluster cannot keep a deadline, an edit writes it again", async (scope) => {
-    const node = scene().cluster.node(1);
-    await node.ask("PUT", "/v1/kv/upgrading?ttl=1h", { body: "a" });
-    const page = await opened(scope, "#key?name=upgrading");
-    const rejection = { status: 501, json: { code: "not_implemented", outcome: "not_applied" } };
-    await page.route("**/v1/txn", (route) =>
-      route.request().postData()?.includes('"keep"') ? route.fulfill(rejection) : route.continue(),
-    );
-    await button(page, "Edit").click();
-    await value(page).fill("b");
-    await button(page, "Save").click();
-    await page.getByText("Saved.").waitFor();
-    assert.match((await node.ask("GET", "/v1/kv?prefix=upgrading")).text, /"value":"b".*"ttlMs"/);
-  });
-
-  scenario("what is not JSON is saved in a key of JSON only after a question", async (scope) => {
-    const node = scene().cluster.node(1);
-    await node.put("sold", '{"sold": 0}', { headers: { "Content-Type": "application/json" } });
-    const page = await opened(scope, "#key?name=sold");
-    await button(page, "Edit").click();
-    await value(page).fill('{"sold": 1,}');
-    const cancel = page.getByRole("dialog").getByRole("button", { name: "Cancel" });
-    await value(page).press("Control+Enter");
-    await cancel.click();
-    const file = { name: "a.json", mimeType: "application/json", buffer: Buffer.from([0xff]) };
-    await page.getByLabel("Replace the value by a file").setInputFiles(file);
-    await cancel.click();
-    assert.is((await node.get("sold")).text, '{"sold": 0}');
-    await button(page, "Save").click();
-    await button(page, "Save anyway").click();
-    await page.getByText("Saved.").waitFor();
-    assert.is((await node.get("sold")).text, '{"sold": 1,}');
-    await button(page, "Edit").click();
-    await value(page).fill("1");
-    await button(page, "Save").click();
-    await until(
-      "valid JSON is saved",
-      electionMs,
-      async () => (await node.get("sold")).text === "1",
-    );
-  });
 
   scenario("folders in a script from right to left keep their order", async (scope) => {
     const page = await opened(scope, `#key?name=${encodeURIComponent("שלום/עולם/ערך")}`);
@@ -316,7 +191,7 @@ function scenarios(path: string): void {
       return (await links.count()) > 0;
     });
     await links.first().click();
-    assert.is(await text(page), markup);
+    assert.is(await shownValue(page), markup);
     assert.match(await page.title(), /^markup\/<b>key<\/b> · kv$/);
     assert.is(await page.locator("main img, main script, main b").count(), 0);
   });
@@ -335,40 +210,6 @@ function scenarios(path: string): void {
     });
     assert.is(refused, "TypeError");
   });
-
-  scenario("looking at a value and saving it unchanged changes no byte", async (scope) => {
-    const node = scene().cluster.node(1);
-    const stored = '\ufeff{"id":12345678901234567890,\r\n"a":1.0,"a":2}\r\n';
-    await node.mustPut("exact", stored);
-    const page = await opened(scope, "#key?name=exact");
-    await button(page, "Edit").click();
-    await button(page, "Save").click();
-    await page.getByText("Saved.").waitFor();
-    assert.is((await node.get("exact")).text, stored);
-  });
-
-  scenario(
-    "a new key is made, never over one that exists, and odd names are found again",
-    async (scope) => {
-      const node = scene().cluster.node(1);
-      await node.mustPut("taken", "theirs");
-      const page = await opened(scope, "#keys");
-      await page.getByRole("link", { name: "New key" }).click();
-      await page.getByLabel("Key", { exact: true }).fill("taken");
-      await value(page).fill("mine");
-      await button(page, "Save").click();
-      await page.getByText("Nothing was written.").waitFor();
-      assert.is((await node.get("taken")).text, "theirs");
-      for (const key of ["..", "odd//100% a+b/:"]) {
-        await visit(page, "#key?new=yes&name=");
-        await page.getByLabel("Key", { exact: true }).fill(key);
-        await value(page).fill("found");
-        await button(page, "Save").click();
-        await page.getByText("Edit").waitFor();
-        assert.is(await text(page), "found");
-      }
-    },
-  );
 
   scenario("a folder is searched, and deleted once its name is typed", async (scope) => {
     const node = scene().cluster.node(1);
@@ -407,7 +248,7 @@ function scenarios(path: string): void {
     await page.getByText(`${allUp}, node ${leader.id} leads`).waitFor();
     await own.getByText(`${allUp}, node ${leader.id} leads`).waitFor();
     await button(editor, "Edit").click();
-    await value(editor).fill("2");
+    await valueField(editor).fill("2");
     await leader.kill();
     // On a busy machine the node may have no leader for so long that it refuses the first attempts.
     await until("the text is saved", formationMs, async () => {

@@ -253,7 +253,7 @@ function scenarios(path: string): void {
       await admin.getByRole("alert").getByText("nowhere").waitFor();
       await field("Keyspace").fill("shop");
       await button(admin, "Make").click();
-      await admin.getByRole("row", { name: /^web read cart\/ in shop/ }).waitFor();
+      await admin.getByRole("row", { name: /^web \w+ read cart\/ in shop/ }).waitFor();
       const page = await opened(scope, "");
       await logInWith(page, await admin.locator(".note code").innerText());
       await link(page, "bob").waitFor();

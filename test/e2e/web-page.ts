@@ -49,7 +49,11 @@ export class Pages {
     browser: Browser,
     options: Partial<Look> & Pick<BrowserContextOptions, "deviceScaleFactor"> = {},
   ): Promise<Pages> {
-    const context = await browser.newContext({ locale: "en-US", ...options });
+    const context = await browser.newContext({
+      locale: "en-US",
+      ignoreHTTPSErrors: true,
+      ...options,
+    });
     context.setDefaultTimeout(patienceMs);
     const { viewport = { width: 1280, height: 720 }, colorScheme = "light" } = options;
     return new Pages(context, { viewport, colorScheme });
@@ -61,6 +65,7 @@ export class Pages {
     scope.onEnd(async () => {
       for (const event of ["pageerror", "console", "request"]) page.removeAllListeners(event);
       try {
+        await page.unrouteAll({ behavior: "ignoreErrors" });
         await page.evaluate(() => sessionStorage.clear());
         await page.goto("about:blank");
         this.#free.push(page);
@@ -85,9 +90,15 @@ export interface Look {
 export async function openConsole(
   scope: Scope,
   pages: Pages,
-  asked: { readonly node: ClusterNode; readonly view?: string; readonly look?: Partial<Look> },
+  asked: {
+    readonly node: ClusterNode;
+    /** Of a proxy in front of the node. */
+    readonly address?: string;
+    readonly view?: string;
+    readonly look?: Partial<Look>;
+  },
 ): Promise<Page> {
-  const { node, view = "", look } = asked;
+  const { node, address = consoleOf(node), view = "", look } = asked;
   const page = await pages.take(scope, look);
   const wrong: string[] = [];
   page.on("pageerror", (error) => wrong.push(String(error.stack)));
@@ -97,11 +108,11 @@ export async function openConsole(
   });
   page.on("request", (request) => {
     const url = request.url();
-    const isOwn = /^(?:data|blob):/.test(url) || url.startsWith(consoleOf(node));
+    const isOwn = /^(?:data|blob):/.test(url) || url.startsWith(address);
     if (!isOwn) wrong.push(`asked another server: ${url}`);
   });
   scope.onEnd(() => assert.equal(wrong, [], "what went wrong in the page"));
-  await page.goto(consoleOf(node) + view);
+  await page.goto(address + view);
   return page;
 }
 
@@ -119,6 +130,29 @@ export async function logInWith(page: Page, token: string): Promise<void> {
   await dialog.getByLabel("Token").fill(token);
   await dialog.getByRole("button", { name: "Log in" }).click();
   await dialog.waitFor({ state: "detached" });
+}
+
+export const button = (page: Page, name: string): Locator =>
+  page.getByRole("button", { name, exact: true });
+
+export const valueField = (page: Page): Locator => page.getByRole("textbox", { name: "Value" });
+
+export async function shownValue(page: Page): Promise<string> {
+  return (await page.getByRole("region", { name: "Value" }).first().innerText()).trim();
+}
+
+/** Types into a search field, and presses Enter. */
+export async function search(page: Page, name: string, text: string): Promise<void> {
+  await page.getByRole("searchbox", { name }).fill(text);
+  await page.keyboard.press("Enter");
+}
+
+/** Cuts the network of the browser. Returns the function that restores it. */
+export async function cutNetwork(scope: Scope, page: Page): Promise<() => Promise<void>> {
+  const restore = (): Promise<void> => page.context().setOffline(false);
+  scope.onEnd(restore);
+  await page.context().setOffline(true);
+  return restore;
 }
 
 export const linkIn = (page: Page, name: string): Locator =>
