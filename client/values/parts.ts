@@ -40,9 +40,9 @@ export const partOf = (whole: unknown, name: string): unknown =>
 export function namesOf(one: unknown, other?: unknown): string[] {
   const names = hasParts(one) ? Object.keys(one) : [];
   if (!hasParts(other)) return names;
-  return names.concat(
-    Object.keys(other).filter((name) => !hasParts(one) || !Object.hasOwn(one, name)),
-  );
+  if (names.length === 0) return Object.keys(other);
+  for (const name of Object.keys(other)) if (!Object.hasOwn(one as Fields, name)) names.push(name);
+  return names;
 }
 
 /** What counts of a part when it is compared. */

@@ -73,12 +73,16 @@ const classOf = (part: object): string =>
 /** The search for bare JSON ends here, so it also ends in a cycle. */
 const bareDepthMax = 32;
 
-/** Whether `value` has only what `JSON.parse` returns, and `undefined`. */
+/** Whether `value` has only what `JSON.parse` returns, `undefined` and valid dates. */
 function isBareJson(value: unknown, depth: number): boolean {
   if (typeof value === "number") return Number.isFinite(value);
   if (value === null || value === undefined) return true;
   if (typeof value !== "object") return typeof value === "string" || typeof value === "boolean";
-  if (depth === 0 || "toJSON" in value || !isPlain(value)) return false;
+  if ("toJSON" in value)
+    return (
+      value.toJSON === Date.prototype.toJSON && value instanceof Date && Number.isFinite(+value)
+    );
+  if (depth === 0 || !isPlain(value)) return false;
   const parts: unknown[] = Array.isArray(value) ? value : Object.values(value);
   return parts.every((each) => isBareJson(each, depth - 1));
 }

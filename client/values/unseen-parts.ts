@@ -92,11 +92,12 @@ export function withTokens<T>(value: T, reading: Reading): T {
   function marked(part: unknown, place: Place): unknown {
     if (!hasParts(part) || !areOfOneKind(part, place.stored)) return part;
     const isArray = Array.isArray(part);
-    const copy = isArray ? part.slice() : isPlain(part) ? { ...part } : part;
+    const token = (): Origin => ({ ...place, reading });
+    const copy = isArray ? part.slice() : isPlain(part) ? { ...part, [tokenKey]: token } : part;
+    if (copy === part) Reflect.set(copy, tokenKey, token);
     for (const name of namesOf(part)) {
       if (hasParts(part[name])) Reflect.set(copy, name, marked(part[name], within(place, name)));
     }
-    if (!isArray) Reflect.set(copy, tokenKey, (): Origin => ({ ...place, reading }));
     return Object.isFrozen(part) ? Object.freeze(copy) : copy;
   }
   const root = reading.root();
