@@ -222,9 +222,11 @@ recorded("a wrong part is rejected, changes nothing and sends nothing", async (l
     assert.equal([code, field, outcome], ["bad_request", "part", "not_applied"]);
     assert.match(message, advice);
   }
+  assert.match(await txn.commit().then(() => "committed", String), "lacks a part");
   await lab.sleep("1s");
   assert.equal([bodies, other.bodies], [[], []]);
-  const { results } = await txn.and(kv.keyspace("default").txn()).commit();
+  const whole = kv.txn().do({ op: "incr", key: "n" });
+  const { results } = await whole.and(kv.keyspace("default").txn()).commit();
   assert.equal(results, [{ op: "incr", value: 1 }]);
 });
 
