@@ -27,6 +27,7 @@ export function heldJobOf(json: unknown, terms: Pick<HeldJob, "path" | "ttlMs" |
     error: typeof job["error"] === "string" ? job["error"] : undefined,
     errorDetail: typeof job["errorDetail"] === "string" ? job["errorDetail"] : undefined,
     wantsResult: job["wantsResult"] === true,
+    acceptsLateResult: job["acceptsLateResult"] === true,
     schedule: occurrenceOf(job["schedule"]),
     group: typeof job["group"] === "string" ? job["group"] : undefined,
     isSuspect,

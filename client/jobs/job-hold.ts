@@ -22,6 +22,7 @@ import { AttemptCount } from "./attempt-count.ts";
 import { reasonOf } from "./failure-reason.ts";
 import type { HeldJob, JobPort } from "./job-port.ts";
 import { JobToken, type JobStep } from "./job-token.ts";
+import type { LateResult } from "./late-result.ts";
 import { outlastOutages, type Patience } from "./outages.ts";
 
 export const cancelledText = "the job was cancelled or deleted while it ran";
@@ -75,6 +76,8 @@ export class JobHold {
   readonly commits: LastCommit = new LastCommit();
   /** Set if the program has finished the job without a result. `response` is the value that its call resolves to. */
   finishWithoutResult: { readonly response: unknown } | null = null;
+  /** Set if a handler has the job, and may return its result after the finish. */
+  lateResult: LateResult | null = null;
   readonly attempts: AttemptCount;
   readonly #token: JobToken;
   readonly #lease: Lease;
@@ -85,6 +88,8 @@ export class JobHold {
   /** Aborts when the handler has exceeded its `timeout`. */
   readonly #timeout: AbortSignal | undefined;
   #signal: AbortSignal | undefined;
+  /** Null until the program has read `job.signal`. */
+  #shownSignal: AbortSignal | null = null;
   #trying: Promise<unknown> | null = null;
   /** The last call of `end`. */
   #ending: { readonly step: JobStep; readonly sent: Promise<void> } | null = null;
@@ -113,6 +118,15 @@ export class JobHold {
     const lost = this.#lease.signal;
     if (this.#timeout === undefined) return lost;
     return (this.#signal ??= AbortSignal.any([lost, this.#timeout]));
+  }
+
+  showSignal(): AbortSignal {
+    return (this.#shownSignal = this.signal);
+  }
+
+  /** Whether the program may have cut its work short, because it has `job.signal` and that has aborted. */
+  get hasShownAbort(): boolean {
+    return this.#shownSignal?.aborted === true;
   }
 
   get isOver(): boolean {

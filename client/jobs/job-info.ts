@@ -1,7 +1,7 @@
 /** Reads jobs without taking them: one by its id, all in one state, or the result of one. */
 
 import { checkListLimit } from "../keys/listing.ts";
-import { waitInParts } from "../requests/long-wait.ts";
+import { waitInParts, type WaitPart } from "../requests/long-wait.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { notOfNode } from "../requests/reply.ts";
 import { bytesOfJson } from "../values/entry.ts";
@@ -70,6 +70,7 @@ interface JobInfoJson
   readonly schedule?: unknown;
   /** False if the time for which the result was kept is over. */
   readonly keepsResult?: boolean;
+  readonly resultPending?: boolean;
   readonly result?: StoredJson;
 }
 
@@ -154,27 +155,33 @@ export async function awaitResult(
   let seen = "";
   // The node holds the first request only for a moment, so that the call does not wait for a job that keeps no result.
   const firstHoldMs = 1;
-  const finished = await waitInParts(
-    waitMs,
-    async (part) => {
-      const { job } = await requests.wait({ action: "job", query: { id } }, part);
-      if (job === null) throw new KvError("not_found", `${name} ${seen ? isGone : isUnknown}`);
-      const json = checked(job);
-      seen = json.state === "due" ? "; no worker has asked for it" : `; it is ${json.state}`;
-      if (json.waitsInGroup === true) seen = "; it waits for earlier jobs of its group";
-      if (json.waitsFor !== undefined) seen = `; it waits for ${JSON.stringify(json.waitsFor)}`;
-      if (json.error !== undefined) seen += `. Its last error: ${json.error}`;
-      // The call may have used the id in the token of the job.
-      name = `the job ${JSON.stringify(json.id)}`;
-      if (json.state === "failed")
-        throw new KvError("refused", `${name} has failed: ${json.error ?? "no reason is known"}`);
-      if (json.keepsResult === false)
-        throw new KvError("not_found", `${name} has finished, but its result is no longer kept`);
-      if (json.keepsResult !== true) throw keepsNoResult(id);
-      return json.state === "finished" ? json : undefined;
-    },
-    firstHoldMs,
-  );
+  const ask = async (part: WaitPart) => {
+    const { job } = await requests.wait({ action: "job", query: { id } }, part);
+    if (job === null) throw new KvError("not_found", `${name} ${seen ? isGone : isUnknown}`);
+    const json = checked(job);
+    seen = json.state === "due" ? "; no worker has asked for it" : `; it is ${json.state}`;
+    if (json.waitsInGroup === true) seen = "; it waits for earlier jobs of its group";
+    if (json.waitsFor !== undefined) seen = `; it waits for ${JSON.stringify(json.waitsFor)}`;
+    if (json.error !== undefined) seen += `. Its last error: ${json.error}`;
+    // The call may have used the id in the token of the job.
+    name = `the job ${JSON.stringify(json.id)}`;
+    if (json.state === "failed")
+      throw new KvError("refused", `${name} has failed: ${json.error ?? "no reason is known"}`);
+    if (json.keepsResult === false)
+      throw new KvError(
+        "not_found",
+        `${name} has finished, but its result is no longer kept, or its worker has not stored it`,
+      );
+    if (json.keepsResult !== true) throw keepsNoResult(id);
+    return json.state === "finished" ? json : undefined;
+  };
+  const endMs = performance.now() + waitMs;
+  let finished = await waitInParts(waitMs, ask, firstHoldMs);
+  while (finished?.resultPending === true) {
+    seen = "; its handler has finished it, but has not returned";
+    const leftMs = Math.ceil(endMs - performance.now());
+    finished = leftMs > 0 ? await waitInParts(leftMs, ask) : undefined;
+  }
   if (finished === undefined)
     throw new KvError(
       "timeout",

@@ -80,6 +80,8 @@ export interface HeldJob {
   readonly errorDetail?: string | undefined;
   /** Whether the nodes keep a result of the job. */
   readonly wantsResult?: boolean;
+  /** Whether the result may follow the finish (`late-result.ts`). */
+  readonly acceptsLateResult?: boolean;
   readonly schedule?: JobOccurrence | undefined;
   readonly group?: string | undefined;
   /** Whether the job may have killed its earlier takers. */

@@ -2,6 +2,8 @@
  * One attempt of a worker at one job: it calls the handler, and ends the job unless the handler has.
  *
  *   the handler returns               finish, with the returned value if the job keeps a result
+ *   it returns after its own finish   store the returned value (`late-result.ts`)
+ *   it returns after `job.signal`     give back, if it has read the signal, because it may have left work undone
  *   it throws, or its result is bad   give back, with the error as the reason
  *   the nodes reject its result       give back for the time of a lease, with the rejection as the reason
  *   it exceeds `timeout`              give back and abort `job.signal`. The handler may go on, but can no longer end the job
@@ -17,7 +19,6 @@ import { currentContext } from "../values/call-context.ts";
 import { errorWith, isOutage, KvError } from "../values/error.ts";
 import { attempt } from "../values/attempt.ts";
 import { after } from "../values/time.ts";
-import { warnOnce } from "../values/warning.ts";
 import { reasonOf } from "./failure-reason.ts";
 import type { JobBatches, JobPlace } from "./job-batches.ts";
 import { asErrorOfResult, type JobCodecs } from "./job-codecs.ts";
@@ -26,6 +27,7 @@ import type { HeldJob, JobPort } from "./job-port.ts";
 import { JobSteps, type Interruption } from "./job-steps.ts";
 import type { JobStep } from "./job-token.ts";
 import { committing, type Job } from "./job.ts";
+import { LateResult } from "./late-result.ts";
 import type { Patience } from "./outages.ts";
 import { ResumableJob } from "./resumable-job.ts";
 
@@ -58,6 +60,8 @@ export class JobRun {
   #steps: JobSteps | null = null;
   /** Ends the wait for the handler. Null once that wait is over. */
   #leaveHandler: ((result: undefined) => void) | null = null;
+  /** The result that the handler has returned after its own finish. */
+  #lateValue: { readonly value: unknown } | null = null;
 
   constructor(options: JobRunOptions, held: HeldJob, patience: Patience) {
     const { port, batches, codecs, timeoutMs } = options;
@@ -65,6 +69,7 @@ export class JobRun {
     this.#patience = patience;
     this.#timeout = timeoutMs === undefined ? undefined : new AbortController();
     this.#hold = new JobHold(port, held, this.#timeout?.signal);
+    if (held.acceptsLateResult === true) this.#hold.lateResult = new LateResult(port, held);
     this.#job = new ResumableJob({
       hold: this.#hold,
       codecs,
@@ -101,6 +106,7 @@ export class JobRun {
   async run(place: JobPlace): Promise<void> {
     await this.#attempt(place);
     await this.#hold.settle(this.#patience);
+    await this.#storeLateResult();
   }
 
   async #attempt(place: JobPlace): Promise<void> {
@@ -120,7 +126,7 @@ export class JobRun {
     if (result === timedOut) return this.#endAfterTimeout();
     if (this.#steps?.interruption) return this.#endInterrupted(this.#steps.interruption);
     const hasResult = result !== undefined && hold.held.wantsResult === true;
-    if (hasResult) this.#warnIfTooLate(result);
+    this.#lateValue = this.#lateValueOf(result);
     if (hold.isOver) return;
     if (hold.cutOff !== null) return this.#endAfterCutOff(hasResult ? result : undefined);
     if (hasResult) return this.#finishWith(result);
@@ -166,14 +172,27 @@ export class JobRun {
       await this.#end(step).catch((lost: unknown) => this.#reportLost(lost, what));
   }
 
-  #warnIfTooLate(result: unknown): void {
-    const finish = this.#hold.finishWithoutResult;
+  /** Null unless the handler has finished its job without a result, and has then returned one. */
+  #lateValueOf(result: unknown): { readonly value: unknown } | null {
+    const { finishWithoutResult: finish, held } = this.#hold;
     // The handler `(job) => job.commit(txn)` returns the response of the commit, which is no result.
-    if (finish === null || finish.response === result) return;
-    const { port, queue } = this.#options;
-    const message = `kv: the handler of ${queue} has returned a result after it has finished its job, so the result is lost; use \`job.commit(txn, { result })\` or \`job.finish({ result })\``;
-    // `run` never rejects, but the `warn` of a program may throw.
-    attempt(() => warnOnce(port.warn, message));
+    const isResult = result !== undefined && result !== finish?.response;
+    return isResult && held.wantsResult === true && finish !== null ? { value: result } : null;
+  }
+
+  async #storeLateResult(): Promise<void> {
+    const { codecs, onError } = this.#options;
+    const { lateResult } = this.#hold;
+    const late = this.#lateValue;
+    if (lateResult === null) {
+      if (late !== null) onError(new KvError("conflict", tooLateText), this.#job);
+      return;
+    }
+    try {
+      await lateResult.end(this.#patience, late ? () => codecs.resultJson(late.value) : undefined);
+    } catch (error) {
+      if (late !== null) onError(KvError.is(error) ? asErrorOfResult(error) : error, this.#job);
+    }
   }
 
   /** The handler has returned although an outage has cut off its own ending. `result` is undefined unless the job keeps it. */
@@ -210,11 +229,13 @@ export class JobRun {
     // A handler may change its context, and the next job of this place must not inherit that.
     let result: unknown;
     let hasReturned = false;
+    let isCutShort: boolean;
     try {
       result = await currentContext().runInAsyncScope(
         guard ? () => guard.run({ queue, token }, call) : call,
       );
       hasReturned = true;
+      isCutShort = this.#hold.hasShownAbort;
     } finally {
       this.#leaveHandler = null;
       if (this.#steps !== null) await this.#steps.end(hasReturned);
@@ -222,7 +243,10 @@ export class JobRun {
     if (this.#steps?.interruption) return undefined;
     // If the handler has not awaited a `commit` that fails, the job must not count as done.
     if (this.#hold.trying !== null) await this.#hold.trying;
-    if (!this.#hold.isOver) this.#hold.commits.onReturn();
+    if (this.#hold.isOver) return result;
+    // An ending that an outage has cut off is repeated.
+    if (isCutShort && this.#hold.cutOff?.again === undefined) throw this.#hold.signal.reason;
+    this.#hold.commits.onReturn();
     return result;
   }
 
@@ -242,6 +266,7 @@ export class JobRun {
     // After the abort, the hold rejects every ending.
     const returning = this.#hold.isOver ? undefined : this.#giveBack(error);
     this.#timeout?.abort(error);
+    this.#hold.lateResult?.drop();
     onError(error, this.#job);
     await returning;
   }
@@ -313,3 +338,5 @@ export class JobRun {
 
 const notFinished = "finished, and may be done again";
 const notContinued = "continued";
+const tooLateText =
+  "the handler has returned a result after it has finished its job, and this job cannot get a result later; use `job.commit(txn, { result })` or `job.finish({ result })`";

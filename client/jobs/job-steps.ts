@@ -135,7 +135,11 @@ export class JobSteps {
     if (this.#failure !== null) return this.#interrupt({ kind: "error", ...this.#failure });
     if (isOver) return this.#interrupt({ kind: "error", error: endedBefore(name) });
     if (this.#patience.signal.aborted) return this.#interrupt({ kind: "pause" });
-    if (!signal.aborted) return null;
+    return signal.aborted ? this.#interruptByAbort() : null;
+  }
+
+  #interruptByAbort(): Promise<never> {
+    const { signal } = this.#hold;
     // The lease is no longer renewed. An attempt that has got further is not to blame for that.
     const isOfLease = this.records.hasStored && !KvError.is(signal.reason, "timeout");
     return this.#interrupt(isOfLease ? { kind: "pause" } : { kind: "error", error: signal.reason });
@@ -151,6 +155,8 @@ export class JobSteps {
       return { error };
     }
     if (this.#hold.isOver) void this.#interrupt({ kind: "error", error: endedBefore(place.name) });
+    // The step may have returned early because of the signal.
+    else if (place.kind === "step" && this.#hold.hasShownAbort) void this.#interruptByAbort();
     else {
       const error = await this.#stored(txn, record);
       if (KvError.is(error, "too_large")) void this.fail(error);

@@ -41,17 +41,25 @@ interface CommitTerms {
 
 /** The step that finishes a job in a transaction. Throws if the result cannot be encoded. */
 export function committing<Done extends CommitVerdict>(
-  { port, held }: JobHold,
+  { port, held, lateResult }: JobHold,
   transaction: PreparableCommit<Done>,
   { codecs, result, signal }: CommitTerms,
 ): JobStep<Done> {
   const send = transaction[prepareCommit]();
   const isKept = result !== undefined && held.wantsResult === true;
   const queue = queueOfPath(held.path);
-  const finish = { op: "finishJob", queue, ...(isKept && codecs.resultJson(result)) };
+  const late = result === undefined ? lateResult : null;
+  const finish = {
+    op: "finishJob",
+    queue,
+    ...(isKept ? codecs.resultJson(result) : late?.placeholder),
+  };
   const explain = (error: unknown) =>
     explainLoss(error, port.keyspace, transaction[keyspaceOfCommit]);
-  return (token) => send(signal ? { signal } : {}, { ...finish, token }).catch(explain);
+  return (token) => {
+    const sent = send(signal ? { signal } : {}, { ...finish, token }).catch(explain);
+    return late?.follow(sent) ?? sent;
+  };
 }
 
 /** `T` is the type of the value, and `R` is the type of the result. */
@@ -108,10 +116,11 @@ export class Job<T = Uint8Array, R = unknown> {
 
   /**
    * Aborts when the job is cancelled or lost. It is lost if no node has renewed its lease in time, or if its handler has exceeded
-   * the `timeout` of `work`. Another client may have the job then.
+   * the `timeout` of `work`. Another client may have the job then. If a handler has read the signal and returns after the abort,
+   * the attempt fails, unless the handler has called `finish`.
    */
   get signal(): AbortSignal {
-    return this.#hold.signal;
+    return this.#hold.showSignal();
   }
 
   /** `finish` or `giveBack` was called, or another call has ended the job or may have. */
@@ -137,15 +146,17 @@ export class Job<T = Uint8Array, R = unknown> {
     const { result } = checkOptions("job.finish", options);
     if (result === undefined && !this.#hold.isOver)
       this.#hold.finishWithoutResult = { response: undefined };
-    if (result === undefined || held.wantsResult !== true) return this.#hold.end(this.#finish);
-    const step = committing(this.#hold, port.txn(), { codecs: this.#codecs, result });
-    await this.#hold.tryToEnd(step);
+    const inTransaction = () =>
+      committing(this.#hold, port.txn(), { codecs: this.#codecs, result });
+    if (result !== undefined && held.wantsResult === true)
+      await this.#hold.tryToEnd(inTransaction());
+    else await this.#hold.end(this.#hold.lateResult === null ? this.#finish : inTransaction());
   }
 
   /**
    * Commits a transaction of `txn()`, and finishes the job together with the operations of `do`. So these count once, however
    * often the job runs. If a condition is not met, the operations of `otherwise` are executed, and this client still has the job.
-   * The attempt fails if a handler returns after a commit that has executed nothing. Otherwise, `work` finishes the job.
+   * The attempt fails if a handler returns after a commit that has written nothing. Otherwise, `work` finishes the job.
    *
    * Rejects with `conflict` and writes nothing if the job is lost. After the outcome `unknown`, this client no longer has the
    * job: the job is finished and the transaction is executed, or the job returns to its queue.

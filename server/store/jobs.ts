@@ -72,6 +72,7 @@ export interface TakenJob {
   readonly error?: string | undefined;
   readonly errorDetail?: string | undefined;
   readonly wantsResult?: true | undefined;
+  readonly acceptsLateResult?: true | undefined;
   readonly schedule?: JobSchedule | undefined;
   readonly group?: string | undefined;
   /** The job may have killed its earlier takers. */

@@ -43,13 +43,16 @@ story("a result without space is the stored reason", async (lab) => {
   assert.is(worker.lost.length, 1);
 });
 
-story("an attempt fails if its last commit has executed nothing", async (lab) => {
+story("an attempt fails if its last commit has written nothing", async (lab) => {
   const { kv, warnings } = relayedClient(lab);
   const unmet = () => kv.txn().when({ key: "a", exists: true });
   const handlers: readonly (readonly [string, (job: Job) => Promise<unknown>])[] = [
     ["failed", (job) => job.commit(unmet())],
     ["failed", async (job) => (await job.commit(unmet())).succeeded || job.isOver],
     ["failed", (job) => job.commit(kv.txn().do({ op: "incr", key: "" })).catch(() => {})],
+    ["failed", (job) => job.commit(unmet().otherwise({ op: "get", key: "n" }))],
+    ["failed", (job) => job.commit(unmet().otherwise({ op: "range", prefix: "n" }))],
+    ["finished", (job) => job.commit(kv.txn().do({ op: "get", key: "n" }))],
     ["finished", (job) => job.commit(unmet().otherwise({ op: "incr", key: "n" }))],
     ["finished", (job) => job.commit(unmet()).then(() => job.finish())],
     ["finished", (job) => job.commit(unmet()).then(() => job.commit(kv.txn()))],
@@ -60,7 +63,7 @@ story("an attempt fails if its last commit has executed nothing", async (lab) =>
     const worker = startWorker(jobs, handler);
     await until(lab, () => hasState(jobs, "a", state));
     await worker.stop();
-    assert.match(worker.errors.join(), state === "failed" ? /has executed nothing/ : /^$/);
+    assert.match(worker.errors.join(), state === "failed" ? /has written nothing/ : /^$/);
   }
   assert.equal(warnings, []);
 });

@@ -123,7 +123,7 @@ story("a missing result is `undefined` only if its schema allows that", async ({
     assert.is((await rejection(kv.jobs("sum", text, codec).result(id))).code, "undecodable");
 });
 
-story("a result that is returned after the job has finished gets one warning", async (lab) => {
+story("a result that is returned after the job has finished is kept", async (lab) => {
   const { kv, warnings } = relayedClient(lab);
   const txn = () => kv.txn().do({ op: "put", key: "k", value: "v" });
   const handlers: Record<string, (job: Job) => Promise<unknown>> = {
@@ -141,16 +141,15 @@ story("a result that is returned after the job has finished gets one warning", a
   };
   for (const [name, handler] of Object.entries(handlers)) {
     const jobs = kv.jobs(name);
-    for (const value of ["a", "b"]) await jobs.add(value, name === "unwanted" ? {} : kept);
+    const { id } = await jobs.add("a", name === "unwanted" ? { id: "a" } : kept);
     const worker = startWorker(jobs, handler);
     await lab.sleep("1s");
     await worker.stop();
     assert.equal(worker.errors, []);
+    const hasResult = ["afterCommit", "afterFinish", "stored"].includes(name);
+    assert.is((await jobs.get(id))?.result, hasResult ? 7 : undefined, name);
   }
-  assert.equal(
-    warnings.map((each) => /handler of (\w+) .*commit\(txn, \{ result \}\)/.exec(each)?.[1]),
-    ["afterCommit", "afterFinish"],
-  );
+  assert.equal(warnings, []);
 });
 
 test.run();

@@ -203,6 +203,8 @@ const takenJobOf = (token: string, state: JobState, value: Row): TakenJob => ({
   id: idOfJob(token, state),
   attemptsLeft: state.retryMs && Math.max(0, state.retryMs.length + 1 - state.attempt),
   wantsResult: state.keepResultMs || state.parent ? true : undefined,
+  // A parent gets the end of its child in the entry of the finish.
+  acceptsLateResult: state.keepResultMs && !state.parent ? true : undefined,
   schedule: scheduleIn(state),
   group: state.group,
   ...(state.failure && reasonIn(state, state.failure.hasLeaseEnded)),

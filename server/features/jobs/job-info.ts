@@ -23,7 +23,7 @@ import {
 } from "../../store/field.ts";
 import { valueJson } from "../../store/format/json-row.ts";
 import { jobSchedule } from "./fields.ts";
-import type { StoredJob } from "./job-lookup.ts";
+import { pendingForMs, type StoredJob } from "./job-lookup.ts";
 
 /** The states of the jobs that a queue has. */
 export const listedStates = ["due", "delayed", "taken", "failed"] as const;
@@ -67,7 +67,11 @@ export const jobInfo = namedObject("JobInfo", {
   ...contentProperties,
   keepsResult: optionalField(
     v.boolean(),
-    "Set if the job has `keepResult`. False if that time is over.",
+    "Set if the job has `keepResult`. False if that time is over, or if a pending result has not come.",
+  ),
+  resultPending: optionalField(
+    v.boolean(),
+    "Set if the handler has finished the job, and may still return a result. A further request with `wait` waits for it.",
   ),
   result: v.optional(v.object(contentProperties)),
 });
@@ -91,7 +95,7 @@ export const stateInQueue = ({ isTaken }: JobState, dueInMs: number): ListedStat
 /** A finished job may be remembered for longer than its result. It must not look like a job that has returned nothing then. */
 function keepsResult(job: StoredJob, state: JobState): boolean | undefined {
   if (!state.keepResultMs) return undefined;
-  if (job.place !== "done" || job.result !== null) return true;
+  if (job.place !== "done" || job.result !== null) return pendingForMs(job) !== 0;
   return keptMsOf(state) - (job.state.ttlMs ?? 0) < state.keepResultMs;
 }
 
@@ -99,6 +103,7 @@ function keepsResult(job: StoredJob, state: JobState): boolean | undefined {
 export function infoOf(job: StoredJob, idInKeys: string, clocks: JobClocks): JobInfo {
   const state = jobStateIn(job.state.value);
   const { failure } = state;
+  const pendingMs = pendingForMs(job);
   const common = {
     id: state.id ?? idInKeys,
     uniqueId: state.id && (reusedIdIn(job.state.key) ?? undefined),
@@ -111,8 +116,9 @@ export function infoOf(job: StoredJob, idInKeys: string, clocks: JobClocks): Job
     groupMax: state.groupMax,
     hasSteps: (job.place !== "done" && state.clearedLeases !== undefined) || undefined,
     keepsResult: keepsResult(job, state),
+    resultPending: (pendingMs ?? 0) > 0 || undefined,
     ...(job.place === "done"
-      ? { result: job.result ? contentJson(job.result) : undefined }
+      ? { result: job.result && pendingMs === null ? contentJson(job.result) : undefined }
       : contentJson(job.value)),
   } as const;
   const parts = job.place === "queue" ? partsOfToken(job.token) : null;

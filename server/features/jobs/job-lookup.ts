@@ -22,6 +22,8 @@ import type { Row } from "../../state/commands/row.ts";
 import { indexKeyOf, tokenInIndex } from "../../state/jobs/job-index.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import type { Waiting } from "./job-search.ts";
+import { jobStateIn, keptMsOf } from "../../state/jobs/job-state.ts";
+import { pendingMsIn } from "../../../client/wire/pending-result.ts";
 import type { QueueAccess } from "./queue-access.ts";
 import { local } from "./queue-lanes.ts";
 
@@ -154,26 +156,37 @@ async function readJob(
   return found({ place: "failed", token: failedToken, state: failedState, value: failedValue });
 }
 
-/** Finds the job again when it has left its queue, or when the wait ends. */
+/** The time for which the result of a finished job may still come. Null unless the result is a placeholder. */
+export function pendingForMs(job: StoredJob): number | null {
+  const ms = job.place === "done" ? pendingMsIn(job.result?.contentType) : null;
+  if (ms === null) return null;
+  const ageMs = keptMsOf(jobStateIn(job.state.value)) - (job.state.ttlMs ?? 0);
+  return Math.max(0, ms - ageMs);
+}
+
+/** Finds the job again when it has left its queue, when its pending result has changed, or when the wait ends. */
 export async function awaitJobEnd(
   access: QueueAccess,
   found: FoundJob,
   { waitMs, gone }: Waiting,
 ): Promise<FoundJob> {
-  if (!found.ok || found.job?.place !== "queue" || waitMs === 0) return found;
-  const { key } = found.job.value;
-  const watch = await access.store.watch({
-    key,
-    since: found.revision,
-    forMs: waitMs,
-    signal: gone,
-  });
+  if (!found.ok || found.job === null) return found;
+  const { job } = found;
+  const isQueued = job.place === "queue";
+  const key = job.place === "done" ? job.result?.key : job.value.key;
+  const forMs = isQueued ? waitMs : Math.min(waitMs, pendingForMs(job) ?? 0);
+  if (key === undefined || forMs === 0) return found;
+  const watch = await access.store.watch({ key, since: found.revision, forMs, signal: gone });
   // Without the history, the client has to ask again.
   if (!watch.ok) return watch.code === "compacted" ? found : watch;
   for await (const batch of watch.batches) {
     const over = batch.find((event) => event.type === "over");
     if (over?.failure) return over.failure;
-    if (batch.some(({ type }) => type === "delete")) break;
+    if (batch.some(({ type }) => type === "delete" || (type === "put" && !isQueued))) break;
   }
-  return findJob(access, partsOfToken(found.job.token)?.id ?? "");
+  const id = key.slice(
+    jobValueKey(access.queue, "").length,
+    isQueued ? undefined : -".result".length,
+  );
+  return findJob(access, id);
 }

@@ -1,0 +1,105 @@
+/** A handler returns after its own finish, or after its signal has aborted. The nodes are simulated. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import type { Job, ResumableJob } from "../../client/client.ts";
+import { hasState, startWorker, story, until } from "./job-scene.ts";
+import { refusal, rejection, relayedClient } from "./relayed-client.ts";
+
+const kept = { keepResult: "1h", retry: [] } as const;
+
+for (const workMs of [0, 1_000, 20_000]) {
+  story(`a value that is returned ${workMs} ms after the finish is the result`, async (lab) => {
+    const { kv, warnings } = relayedClient(lab);
+    const commit = (job: Job) => job.commit(kv.txn().do({ op: "incr", key: "n" }));
+    const endings = [commit, (job: Job) => job.finish()];
+    for (const [at, end] of endings.entries()) {
+      const jobs = kv.jobs(`q${at}`);
+      for (const value of [{ sum: 3 }, "text", undefined]) {
+        const added = await jobs.add("", { ...kept, id: "a/b c", idUntil: "taken", priority: 5 });
+        const handler = async (job: Job): Promise<unknown> => {
+          await end(job);
+          await lab.sleep(workMs);
+          return value;
+        };
+        const worker = startWorker(jobs, handler, { ttl: "3s" });
+        assert.equal(await added.result(), value);
+        await worker.stop();
+        assert.equal([worker.errors, worker.lost], [[], []]);
+      }
+    }
+    assert.equal([(await kv.get("n"))?.text(), warnings], ["3", []]);
+    for await (const { key, ttlMs } of kv.list({ prefix: "q" })) assert.ok(ttlMs, key);
+  });
+}
+
+story("the response of a commit is no result, and neither is an error after it", async ({ kv }) => {
+  const commit = (job: Job) => job.commit(kv.txn());
+  const failing = (job: Job) => commit(job).then(() => Promise.reject(new Error("late")));
+  for (const handler of [commit, failing]) {
+    const added = await kv.jobs("q").add("", kept);
+    const worker = startWorker(kv.jobs("q"), handler);
+    assert.is(await added.result({ wait: "5s" }), undefined);
+    await worker.stop();
+  }
+});
+
+story("result rejects if a value after the commit is not stored", async (lab) => {
+  for (const fate of ["invalid", "closed", "hangs"]) {
+    const { kv } = relayedClient(lab);
+    const added = await lab.kv.jobs(fate).add("", { ...kept, id: "a" });
+    const handler = async (job: Job): Promise<unknown> => {
+      await job.commit(kv.txn());
+      if (fate === "closed") kv.close();
+      if (fate === "hangs") await lab.sleep("1m");
+      return fate === "invalid" ? Number.NaN : 1;
+    };
+    const worker = startWorker(kv.jobs(fate), handler, { ttl: "3s", timeout: "5s" });
+    assert.is((await rejection(added.result({ wait: "20s" }))).code, "not_found");
+    const { state, result } = (await lab.kv.jobs(fate).get("a")) ?? {};
+    assert.equal([state, result], ["finished", undefined]);
+    assert.is(worker.errors.length, 1, fate);
+    await worker.stop();
+  }
+});
+
+story("a child may commit without a result, and a value after that is an error", async ({ kv }) => {
+  const [parents, children] = [kv.jobs("parents"), kv.jobs("children")];
+  const added = await parents.add("", kept);
+  const parent = startWorker(parents, async (job) =>
+    (await job.children("all", children, ["", "late"])).map(({ status }) => status),
+  );
+  const child = startWorker(children, async (job) => {
+    await job.commit(kv.txn());
+    return job.text() || undefined;
+  });
+  assert.equal(await added.result(), ["fulfilled", "fulfilled"]);
+  await Promise.all([parent.stop(), child.stop()]);
+  assert.is(child.errors.length, 1);
+  assert.match(String(child.errors), "cannot get a result later");
+});
+
+story("a return after the abort of a signal that was read fails the attempt", async (lab) => {
+  const { kv } = relayedClient(lab, ({ path }, send) =>
+    path.endsWith("/renew") ? refusal(403, "forbidden") : send(),
+  );
+  const untilAbort = (job: Job) => until(lab, () => job.signal.aborted);
+  const handlers: readonly (readonly [string, (job: ResumableJob) => unknown])[] = [
+    ["failed", untilAbort],
+    ["failed", (job) => job.step("work", () => untilAbort(job))],
+    ["finished", (job) => untilAbort(job).then(() => job.finish())],
+    ["finished", (job) => untilAbort(job).then(() => job.commit(kv.txn()))],
+    ["finished", (job) => job.signal.throwIfAborted()],
+    ["finished", () => lab.sleep("5s")],
+  ];
+  for (const [at, [state, handler]] of handlers.entries()) {
+    const jobs = kv.jobs(`q${at}`);
+    await jobs.add("", { id: "a", retry: [] });
+    const worker = startWorker(jobs, handler, { ttl: "3s" });
+    await until(lab, () => hasState(jobs, "a", state));
+    await worker.stop();
+    assert.match(worker.errors.join(), state === "failed" ? /lease of the job is lost/ : /^$/);
+  }
+});
+
+test.run();
