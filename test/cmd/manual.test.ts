@@ -3,8 +3,6 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import * as client from "../../client/client.ts";
-import { commands } from "../../cmd/commands.ts";
-import { flagUsage } from "../../node/config/flag.ts";
 import { exitCodes } from "../../node/process/exit.ts";
 import { commandNames } from "../../repl/parse/usage.ts";
 import { declaredRows } from "../../scripts/reference/declared-rows.ts";
@@ -12,7 +10,8 @@ import { markedTables, withCurrentTables } from "../../scripts/reference/tables.
 import { documentOf } from "../server/api/access/described-operations.ts";
 import { describeOperations } from "../../server/api/operations/description.ts";
 import { declared } from "../../server/app/operations.ts";
-import { codeBlocks, manualPages, manualText } from "../style/manual.ts";
+import { manualPages, manualText } from "../style/manual.ts";
+import { unknownFlagsIn } from "./manual-flags.ts";
 
 const text = manualText();
 
@@ -55,26 +54,7 @@ test("the manual knows every command of the prompt", () => {
 });
 
 test("the flags of the manual's commands exist", () => {
-  const shell = manualPages().flatMap((page) =>
-    ["sh", "console"].flatMap((language) => codeBlocks(page.text, language)),
-  );
-  const lines = shell.flatMap((block) => block.replaceAll("\\\n", "").split("\n"));
-  const used = lines.flatMap((line) => {
-    const [, name = "", rest = ""] =
-      /^(?:\$ )?(?:\.\/)?kv(?!:)(?: ([a-z]+)\b)?(.*)$/.exec(line) ?? [];
-    const [own = ""] = rest.split(/ (?:--|\|) /);
-    return Array.from(own.matchAll(/ (--[a-z-]+)/g), ([, flag = ""]) => ({ name, flag, line }));
-  });
-  assert.ok(used.length > 30, `${used.length} flags`);
-  const wrong = used.filter(({ name, flag }) => {
-    const known = Object.entries(commands.get(name)?.flags ?? {});
-    return !known.some((each) =>
-      flagUsage(...each)
-        .split(/[ ,]+/)
-        .includes(flag),
-    );
-  });
-  assert.equal(wrong, []);
+  assert.equal(unknownFlagsIn(manualPages()), []);
 });
 
 test("the manual knows every parameter of the HTTP API", () => {

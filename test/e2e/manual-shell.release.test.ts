@@ -4,12 +4,10 @@ import { spawnSync } from "node:child_process";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { lacksProgram } from "../harness/skipped.ts";
-import { manualPages } from "../style/manual.ts";
 import { Cluster } from "./cluster.ts";
 import { Numbers, stepsIn } from "./console.ts";
-import { ManualShell } from "./manual-shell.ts";
+import { assertCommandsPrint, pagesWithCommands } from "./manual-commands.ts";
 import { scenario, shared } from "./scope.ts";
-import { until } from "./wait.ts";
 
 test("steps are cut into commands and outputs", () => {
   const text = "```console\n$ a '{\n>  b}'\nc\nd\n$ e\n```\n```sh\n$ f\n```\n";
@@ -30,28 +28,11 @@ test("a revision in the manual stands for one of the run, and always for the sam
 });
 
 const cluster = shared((scope) => Cluster.start(scope));
-// These pages start clusters of their own: `manual-keyspaces.release.test.ts`, `tutorial.long.test.ts`.
-const pages = manualPages()
-  .filter(({ path }) => path !== "docs/operate/keyspaces.md" && path !== "docs/start/tutorial.md")
-  .map(({ path, text }) => ({ path, steps: stepsIn(text) }));
 
-for (const { path, steps } of pages.filter((page) => page.steps.length > 0)) {
+for (const { path, steps } of pagesWithCommands()) {
   scenario(`the shell commands of ${path} print what it says`, async (scope) => {
     if (spawnSync("curl", ["--version"]).status !== 0) return lacksProgram("there is no curl");
-    const { nodes } = cluster();
-    const emptied = await nodes[0]?.ask("DELETE", "/v1/kv?prefix=");
-    assert.is(emptied?.status, 200, emptied?.text);
-    const shell = new ManualShell(scope, nodes);
-    const numbers = new Numbers();
-    for (const { command, prints } of steps) {
-      const check = async (): Promise<true> => {
-        const actual = await shell.run(numbers.inCommand(command));
-        assert.is(actual, numbers.inOutput(prints, actual), command);
-        return true;
-      };
-      // The keys of a shard are counted in the background, and reported only while it has a leader.
-      await (command.startsWith("./kv keyspace show ") ? until(command, 10_000, check) : check());
-    }
+    await assertCommandsPrint(scope, cluster().nodes, steps);
   });
 }
 

@@ -14,7 +14,7 @@ import type { Scope } from "./scope.ts";
 const programRuntimes = { node: [], bun: [], deno: ["run", "-A"] } as const;
 
 /** Packages that programs in the manual import. */
-const libraries = ["@deno/kv", "express-session", "keyv", "rate-limiter-flexible", "zod"];
+export const libraries = ["@deno/kv", "express-session", "keyv", "rate-limiter-flexible", "zod"];
 
 interface Program {
   readonly name: string;

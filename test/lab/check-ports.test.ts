@@ -4,32 +4,12 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { checkLogStore, checkNetwork, type LogStore, type Network } from "../../lab/simulate.ts";
 import { index } from "../../server/raft/entry.ts";
-import { RaftLog } from "../../storage/log/raft-log.ts";
+import type { RaftLog } from "../../storage/log/raft-log.ts";
 import { identityOf } from "../server/peer-identities.ts";
 import { closeStations, pair } from "../server/station.ts";
-import { directory, openedLog } from "../storage/log-scene.ts";
-import { MemoryDisk } from "../storage/memory-disk.ts";
-import { createSynced } from "../storage/synced-scene.ts";
+import { logs } from "./checked-logs.ts";
 
 test.after.each(closeStations);
-
-/** The log of kv, each time changed by `change`. */
-function logs(change: (log: RaftLog) => LogStore): (isAgain: boolean) => LogStore {
-  let disk = new MemoryDisk();
-  let log: RaftLog | null = null;
-  return (isAgain) => {
-    // The state machine has applied the entries that are gone.
-    const applied = isAgain && log !== null ? log.firstIndex - 1 : 0;
-    if (!isAgain) {
-      disk = new MemoryDisk();
-      disk.makeDirectory(directory);
-      RaftLog.create({ disk, directory, group: 0, drawSalt: () => 12_345 });
-      createSynced(disk);
-    }
-    log = openedLog(disk, applied);
-    return change(log);
-  };
-}
 
 /** `log` with some methods replaced. */
 const withOther = (log: RaftLog, other: Partial<LogStore>): LogStore =>

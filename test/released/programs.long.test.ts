@@ -7,38 +7,39 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster } from "../e2e/cluster.ts";
-import { type ProgramForm, lastRelease as release, root } from "../e2e/executable.ts";
+import { lastRelease } from "../e2e/executable.ts";
 import { assertPrograms, readmePrograms } from "../e2e/readme-programs.ts";
-import { scenario } from "../e2e/scope.ts";
-import { skipped } from "../harness/skipped.ts";
-import { buildReleased, checkOutReleased, whyNoHistory } from "./history.ts";
+import { buildReleased, checkOutReleased } from "./history.ts";
+import { manualTest } from "./manual.ts";
 
-/** Such a program uses no cluster, so its run with the new client on new nodes shows all that it can. */
-const onlySimulates = (code: string): boolean =>
-  code.includes('from "kv/testing"') && !/\bconnect\(|localhost/.test(code);
+/** The programs that use a cluster. The others only simulate, so they show nothing about mixed versions. */
+const programsWithNodes = (manual: string) =>
+  readmePrograms("ts", manual).filter(
+    ({ code }) => !code.includes('from "kv/testing"') || /\bconnect\(|localhost/.test(code),
+  );
 
-const pairs: [client: ProgramForm, nodes: ProgramForm][] = [
-  [release, "executable"],
-  ["executable", "executable"],
-  ["executable", release],
-];
+manualTest("the programs of 1.4.0 run with this version", async (scope, manual) => {
+  const programs = readmePrograms("ts", manual);
+  assert.ok(programs.length > 50);
+  const { nodes } = await Cluster.start(scope);
+  await assertPrograms(scope, programs, { runtime: "bun", nodes });
+});
 
-for (const [client, form] of pairs) {
-  const [ofClient, ofNodes] = [client, form].map((each) => (each === release ? "its" : "new"));
-  const name = `the programs of ${release} run with ${ofClient} client on ${ofNodes} nodes`;
-  scenario(name, async (scope) => {
-    const reason = whyNoHistory(release);
-    if (reason !== null) return skipped(reason);
-    const source = checkOutReleased(scope, release);
-    if (form === release) buildReleased(scope, release);
-    const programs = readmePrograms("ts", source).filter(
-      ({ code }) => client === form || !onlySimulates(code),
-    );
-    assert.ok(programs.length >= 4);
-    const { nodes } = await Cluster.start(scope, { forms: [form, form, form] });
-    const project = client === release ? source : root;
-    await assertPrograms(scope, programs, { runtime: "bun", nodes, project });
-  });
-}
+manualTest("the programs of 1.4.0 run with its client on nodes of this version", async (scope) => {
+  const project = checkOutReleased(scope, lastRelease);
+  const { nodes } = await Cluster.start(scope);
+  await assertPrograms(scope, programsWithNodes(project), { runtime: "bun", nodes, project });
+});
+
+manualTest(
+  "the programs of 1.4.0 run with this client on nodes of 1.4.0",
+  async (scope, manual) => {
+    buildReleased(scope, lastRelease);
+    const { nodes } = await Cluster.start(scope, {
+      forms: [lastRelease, lastRelease, lastRelease],
+    });
+    await assertPrograms(scope, programsWithNodes(manual), { runtime: "bun", nodes });
+  },
+);
 
 test.run();

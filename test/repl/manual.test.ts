@@ -1,40 +1,10 @@
 /** What the manual shows at the prompt is what the prompt says. */
 
 import { test } from "uvu";
-import * as assert from "uvu/assert";
-import { LineExecutor } from "../../repl/line-executor.ts";
-import { codeBlocks, manualPages } from "../style/manual.ts";
-import { PromptStore } from "./prompt-store.ts";
+import { manualPages } from "../style/manual.ts";
+import { assertPromptExamples } from "./manual-prompt.ts";
 
-const prompt = /^kv\[[\w ]+\]> /;
-const continued = /^\.\.\. /;
-
-const isTyped = (line: string): boolean => prompt.test(line) || continued.test(line);
-
-/** The manual shows the revisions of a cluster, which has more entries of its own. */
-const withoutRevisions = (text: string): string => text.replaceAll(/revision \d+/g, "revision N");
-
-/** The block with what the prompt says today. */
-async function replay(block: string): Promise<string> {
-  const executor = new LineExecutor(new PromptStore());
-  const lines: string[] = [];
-  for (const line of block.split("\n").filter(isTyped)) {
-    lines.push(line);
-    const typed = line.replace(prompt, "").replace(continued, "");
-    const { text } = await executor.execute(typed, { columns: null });
-    if (text !== null) lines.push(text);
-  }
-  return `${lines.join("\n")}\n`;
-}
-
-test("the manual's lines at the prompt get the answers that it shows", async () => {
-  const blocks = manualPages()
-    .flatMap(({ text }) => codeBlocks(text, "text"))
-    .filter((block) => prompt.test(block));
-  assert.ok(blocks.length >= 2);
-  for (const block of blocks) {
-    assert.is(withoutRevisions(await replay(block)), withoutRevisions(block));
-  }
-});
+test("the manual's lines at the prompt get the answers that it shows", () =>
+  assertPromptExamples(manualPages()));
 
 test.run();
