@@ -158,6 +158,7 @@ export type { AddedJob, Jobs, TakeOptions, TypedJobs, WorkOptions } from "./jobs
 export type { QueueRate, QueueStatus, RetryFailedOptions } from "./jobs/queue-control.ts";
 export type { JobSchedule, ScheduleOptions, ScheduleTimes } from "./jobs/schedules.ts";
 export type { PendingCall } from "./objects/call-rows.ts";
+export type { MigratedValues, MigrateValuesOptions } from "./indexes/migrate-values.ts";
 export type { MigrateAllOptions, MigrationCounts } from "./objects/migrate-all.ts";
 export type { KindObjects, ListedObject, ObjectListOptions } from "./objects/kind-objects.ts";
 export type { Lease } from "./locks/lease.ts";
@@ -710,12 +711,12 @@ export class Client {
 
   /** Lists and deletes the objects of a kind, and shows their rows and pending calls. The name of the kind is enough. */
   objects<S = Readonly<Record<string, unknown>>>(kind: Kind<S> | string): KindObjects<S> {
-    return new KindObjects(this, kind, { warn: this.#warn });
+    return new KindObjects(this, kind);
   }
 
   /** The keys under `prefix`, with values of one type. A schema stands for `json(schema)`. */
   typed<T>(codec: CodecOrSchema<T>, prefix = ""): TypedStore<T> {
-    return new TypedStore(this, codecOf(codec), prefix, this.#warn);
+    return new TypedStore(this, codecOf(codec), prefix);
   }
 
   /**

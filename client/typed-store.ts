@@ -4,10 +4,15 @@ import type { Codec } from "./values/codec.ts";
 import type { Entry } from "./values/entry.ts";
 import { badArgument, decoded, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
-import { decoderOf, FieldCheck } from "./indexes/field-check.ts";
 import { FieldIndex } from "./indexes/field-index.ts";
 import type { FieldValues, IndexFields } from "./indexes/field-types.ts";
 import { indexDefinition, type IndexOptions } from "./indexes/index-parameters.ts";
+import {
+  migrateValues,
+  type MigratedValues,
+  type MigrateValuesOptions,
+} from "./indexes/migrate-values.ts";
+import { TypedFields } from "./indexes/typed-fields.ts";
 import { listingWith, type Listing } from "./keys/listing.ts";
 import { checkChange, checkKeys, checkSelection } from "./known-options.ts";
 import type { Mirror, MirrorOptions } from "./watch/mirror.ts";
@@ -27,7 +32,6 @@ import { checkOptions } from "./requests/option-checks.ts";
 import { optionsAtCall } from "./requests/options.ts";
 import { replacementKey } from "./keys/pinned-puts.ts";
 import { TypedValues } from "./typed-values.ts";
-import { warnOnConsole, type Warn } from "./values/warning.ts";
 import type { Selection } from "./values/selection.ts";
 import type { Duration } from "./values/time.ts";
 import type { Transaction } from "./keys/transaction.ts";
@@ -84,12 +88,10 @@ export class TypedStore<T> {
   readonly #client: Client;
   readonly #codec: Codec<T>;
   readonly #prefix: string;
-  readonly #warn: Warn;
   readonly #values: TypedValues<T>;
 
-  constructor(client: Client, codec: Codec<T>, prefix: string, warn: Warn = warnOnConsole) {
+  constructor(client: Client, codec: Codec<T>, prefix: string) {
     this.#client = client;
-    this.#warn = warn;
     this.#codec = codec;
     this.#values = new TypedValues(codec);
     this.#prefix = textOf(prefix, "prefix");
@@ -207,13 +209,21 @@ export class TypedStore<T> {
     options: IndexOptions = {},
   ): FieldIndex<TypedEntry<V>, FieldValues<V, Fields>> {
     const definition = indexDefinition(this.#prefix, fields, options);
-    const check = new FieldCheck(definition, decoderOf(this.#codec), this.#warn);
-    const view = (entry: Entry): TypedEntry<V> => {
-      const typed = this.#typed(entry);
-      check.compare(entry, () => typed.value);
-      return typed;
-    };
-    return new FieldIndex(this.#client, definition, view);
+    const { check } = new TypedFields(this.#codec, definition);
+    return new FieldIndex(this.#client, { ...definition, check }, (entry) => this.#typed(entry));
+  }
+
+  /**
+   * Stores these fields of each value as they are read, such as with a new default, so that an index finds them. All other
+   * parts, deadlines and concurrent writes stay. An error names the key, and the `after` that continues.
+   */
+  async migrateAll<V>(
+    this: TypedStore<V>,
+    fields: IndexFields<V>,
+    options: MigrateValuesOptions = {},
+  ): Promise<MigratedValues> {
+    const store = { client: this.#client, codec: this.#codec, prefix: this.#prefix };
+    return migrateValues(store, fields, options);
   }
 
   history(key: string, options?: HistoryOptions): EntryVersions<TypedEntry<T>> {

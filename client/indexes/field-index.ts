@@ -19,6 +19,7 @@ import { deletePages, type DeletedMatches } from "../keys/delete-listed.ts";
 import type { KeyCalls } from "../keys/key-calls.ts";
 import {
   OldestRevisions,
+  pagesOf,
   revisionProperties,
   type ListSource,
   type Page,
@@ -34,7 +35,6 @@ import { asOneWrite } from "../values/call-effect.ts";
 import { entryOfJson, type Entry, type JsonEntry } from "../values/entry.ts";
 import { badArgument, errorWith, KvError } from "../values/error.ts";
 import { pause } from "../values/time.ts";
-import { checkSample } from "./field-check.ts";
 import type { FieldValue, IndexSelection } from "./field-types.ts";
 import { firstLiveRow } from "./first-row.ts";
 import {
@@ -45,6 +45,7 @@ import {
 } from "./index-parameters.ts";
 import type { GivenSelection, IndexDefinition } from "./index-parameters.ts";
 import { filterOfRepeats } from "./repeated-keys.ts";
+import { coveredEntries, firstMismatch, type FieldCheck } from "./stored-fields.ts";
 
 export interface IndexStatus extends IndexDefinition {
   /** `incomplete`: a shard lacks the index, because `create` or `drop` was interrupted. Repeat either. */
@@ -60,7 +61,7 @@ export interface IndexStatus extends IndexDefinition {
 }
 
 export interface IndexCreateOptions extends CallOptions {
-  /** With false, `create` does not wait until the index is ready. */
+  /** With false, `create` does not wait for the build. */
   readonly wait?: boolean | undefined;
 }
 
@@ -100,7 +101,18 @@ export interface IndexPort extends RequestPort {
 /** The port of each client. It is no member of the client, because programs could then depend on it. */
 export const indexPorts: WeakMap<object, IndexPort> = new WeakMap();
 
-type ClientDefinition = IndexDefinition & { readonly isOfObjects?: boolean };
+export function indexPortOf(client: object): IndexPort {
+  const port = indexPorts.get(client);
+  if (port !== undefined) return port;
+  const advice = "use `typed` of a client from `connect`";
+  throw badArgument(`the client of this store has no indexes; ${advice}`, "client");
+}
+
+interface ClientDefinition extends IndexDefinition {
+  readonly isOfObjects?: boolean;
+  /** Undefined if reads return all fields as they are stored. */
+  readonly check: FieldCheck | undefined;
+}
 
 /** Null leaves the entry out. */
 type IndexView<Item> = (entry: Entry, options: CallOptions) => Item | Promise<Item | null>;
@@ -115,12 +127,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
   readonly #view: IndexView<Item>;
 
   constructor(client: object, definition: ClientDefinition, view: IndexView<Item>) {
-    const port = indexPorts.get(client);
-    if (port === undefined) {
-      const advice = "use `typed` of a client from `connect`";
-      throw badArgument(`the client of this store has no indexes; ${advice}`, "client");
-    }
-    this.#port = port;
+    this.#port = indexPortOf(client);
     this.#definition = definition;
     this.#view = view;
   }
@@ -128,10 +135,16 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
   /**
    * Creates the index unless it exists, and waits until it is ready, without a time limit. `signal` ends the wait, but not the
    * build. It needs the right `admin`, or `read` if the index exists. It rejects with `no_space` if the build pauses.
+   *
+   * Before it creates an index, it reads all keys. If one stores a field otherwise than it is read, it rejects with `conflict`,
+   * and names the `migrateAll` that repairs the keys.
    */
   async create(options: IndexCreateOptions = {}): Promise<{ readonly created: boolean }> {
     const { wait, signal } = checkOptions("index.create", options);
     const waits = checkedFlag(wait, "wait") ?? true;
+    await this.#checkStored(signal === undefined ? {} : { signal }).catch((error: unknown) => {
+      throw KvError.is(error) ? error.withOutcome("not_applied") : error;
+    });
     const { created, state } = await this.#change("PUT", signal);
     if (typeof created !== "boolean") throw notOfNode("unknown");
     try {
@@ -139,13 +152,22 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     } catch (error) {
       throw KvError.is(error) ? errorWith(error, { outcome: "unknown" }) : error;
     }
-    if (waits || state === "ready")
-      await checkSample(this.#port.read, {
-        definition: this.#definition,
-        view: this.#view,
-        signal,
-      });
     return { created };
+  }
+
+  /** It does not wait for earlier writes, because the function of an `update` may call `create`. */
+  async #checkStored(call: CallOptions): Promise<void> {
+    const { check } = this.#definition;
+    const exists = async () => ((await this.status(call))?.state ?? "dropping") !== "dropping";
+    if (check === undefined || (await exists())) return;
+    const entries = coveredEntries(
+      (page) => pagesOf(this.#port.read, page),
+      this.#definition,
+      call,
+    );
+    const error = await firstMismatch(entries, (entry) => check(entry, call));
+    // Another process may have created the index meanwhile.
+    if (error !== null && !(await exists())) throw error;
   }
 
   async #untilReady(given: AbortSignal | undefined): Promise<void> {

@@ -8,14 +8,14 @@
  */
 
 import { itemListing, type ItemListing } from "../requests/item-listing.ts";
-import { FieldCheck } from "../indexes/field-check.ts";
 import { FieldIndex } from "../indexes/field-index.ts";
 import type { FieldValues, IndexFields } from "../indexes/field-types.ts";
 import { indexDefinition } from "../indexes/index-parameters.ts";
+import { indexedAt, indexedJsonIn, type FieldCheck } from "../indexes/stored-fields.ts";
 import { checkListLimit, type Listing } from "../keys/listing.ts";
+import { checkedAfter } from "../keys/migration.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { optionsAtCall, type CallOptions, type ListOptions } from "../requests/options.ts";
-import type { Warn } from "../values/warning.ts";
 import type { Entry } from "../values/entry.ts";
 import { badArgument } from "../values/error.ts";
 import { compareAsNodes } from "../wire/key-order.ts";
@@ -60,9 +60,7 @@ interface ObjectsClient extends PlanClient {
   list(options: ListOptions): Listing<Entry>;
 }
 
-interface ObjectsHost<S> extends Pick<StateReader<S>, "guard"> {
-  readonly warn: Warn;
-}
+type ObjectsHost<S> = Pick<StateReader<S>, "guard">;
 
 /** Maximum number of states and of groups of rows in one request. */
 const pageKeysMax = 1_000;
@@ -73,11 +71,10 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
   readonly #kv: ObjectsClient;
   readonly #name: string;
   readonly #reader: StateReader<S>;
-  readonly #warn: Warn;
   /** False for a kind that was given by its name. */
   readonly #hasCode: boolean;
 
-  constructor(kv: ObjectsClient, kind: Kind<S> | string, { warn, guard }: ObjectsHost<S>) {
+  constructor(kv: ObjectsClient, kind: Kind<S> | string, { guard }: ObjectsHost<S> = {}) {
     // A program without types may pass anything.
     const name: unknown = typeof kind === "string" ? kind : (kind as Kind | undefined)?.name;
     const problem = kindNameProblem(name);
@@ -88,7 +85,6 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
       kind: typeof kind === "string" ? { name: kind, initial: {} as S } : kind,
       guard,
     };
-    this.#warn = warn;
     this.#hasCode = typeof kind !== "string";
   }
 
@@ -143,9 +139,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
       const detail = `migrateAll needs the code of ${this.#name}; give \`objects\` the kind, and not its name`;
       throw badArgument(detail, "kind", { outcome: "not_applied" });
     }
-    const after = given.after ?? undefined;
-    if (after !== undefined && typeof after !== "string")
-      throw badArgument("`after` is an id; use a string", "after", { outcome: "not_applied" });
+    const after = checkedAfter(given.after);
     const migration = { kv: this.#kv, reader: this.#reader, call: signalOf(given) };
     return migrateAll(migration, this.#entries(given), after);
   }
@@ -159,11 +153,23 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     const prefix = `${this.#name}/`;
     // The keys of rows, results and alarms have a further slash.
     const definition = { ...indexDefinition(prefix, fields, { flat: true }), isOfObjects: true };
-    const check = new FieldCheck(definition, "kind", this.#warn);
-    return new FieldIndex(this.#kv, definition, async (entry, options) => {
-      const get = (key: string) => this.#kv.get(key, options);
-      const state = await stateIn(this.#reader, { key: entry.key, json: entry.text() }, get);
-      if (state !== null) check.compare(entry, () => state);
+    const read = (entry: Entry, options: CallOptions) =>
+      stateIn(this.#reader, { key: entry.key, json: entry.text() }, (key) =>
+        this.#kv.get(key, options),
+      );
+    const check: FieldCheck = async (entry, options) => {
+      const state = await read(entry, options);
+      if (state === null) return null;
+      const stored = indexedJsonIn(entry.value);
+      const field = definition.fields.find(
+        (each) => indexedAt(state, each) !== indexedAt(stored, each),
+      );
+      const remedy = "when all processes have the new code, call objects(kind).migrateAll()";
+      return field === undefined ? null : { field, remedy };
+    };
+    const checked = { ...definition, check: this.#hasCode ? check : undefined };
+    return new FieldIndex(this.#kv, checked, async (entry, options) => {
+      const state = await read(entry, options);
       const id = entry.key.slice(prefix.length);
       return state === null ? null : { id, state: state as State, revision: entry.revision };
     });

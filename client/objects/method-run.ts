@@ -3,6 +3,7 @@
 import { parseJson } from "../wire/users-json.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { wellFormed } from "../requests/request-parts.ts";
+import { watchAssignments } from "./assignments.ts";
 import { dropIfPromise, isAsyncFunction } from "./async-code.ts";
 import { callError } from "./call-error.ts";
 import { tombstone, type PendingCall } from "./call-rows.ts";
@@ -30,6 +31,8 @@ export interface Called {
   /** JSON. Undefined if the method returned nothing. */
   readonly result: string | undefined;
   readonly state: string;
+  /** Whether the method has assigned a field that was not stored as the method got it. */
+  readonly hasAssigned: boolean;
   readonly rows: MethodScope["written"];
   readonly effects: MethodEffects | null;
   /** The most operations that the call adds to a transaction, without the state. */
@@ -54,12 +57,18 @@ export class MethodRun {
     if (due !== undefined) this.#ownEffects().takeDue(due);
   }
 
-  /** `before` is the JSON of the state. */
-  call(method: ObjectMethod<object>, args: readonly unknown[], before: string): Called {
+  /** `before` is the JSON of the state. `stored` is the stored state, if it may differ from `before`. */
+  call(
+    method: ObjectMethod<object>,
+    args: readonly unknown[],
+    { before, stored }: { readonly before: string; readonly stored: object | undefined },
+  ): Called {
     const label = this.#label;
     // The code after an `await` would run without a time limit.
     if (isAsyncFunction(method)) throw asyncError(label);
     const self = this.#self(before);
+    // The method may also replace the whole state.
+    const hasAssigned = stored && watchAssignments(self, { ...self, state: stored });
     let returned: unknown;
     try {
       returned = method(self, ...(args as never[]));
@@ -78,7 +87,7 @@ export class MethodRun {
           before,
         });
     this.#checkWriteCount();
-    return this.#called(state, result);
+    return this.#called(state, result, hasAssigned?.());
   }
 
   /** Has the changes of a method that only calls `self.delete()`. */
@@ -87,12 +96,12 @@ export class MethodRun {
     return this.#called(tombstone, undefined);
   }
 
-  #called(state: string, result: string | undefined): Called {
+  #called(state: string, result: string | undefined, hasAssigned = false): Called {
     const [rows, effects] = [this.#rows, this.#effects];
     let characters = effects?.characters ?? 0;
     for (const value of rows.values()) characters += value?.length ?? 0;
     const operationCount = rows.size + (effects?.operationCount ?? 0);
-    return { result, state, rows, effects, operationCount, characters };
+    return { result, state, hasAssigned, rows, effects, operationCount, characters };
   }
 
   #checkWriteCount(): void {

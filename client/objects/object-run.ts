@@ -29,7 +29,7 @@ import { NotedReads } from "./noted-reads.ts";
 import type { ObjectData } from "./object-data.ts";
 import type { ObjectHost } from "./object-host.ts";
 import { comesFromUndefined } from "./object-values.ts";
-import { currentState, stateValue, withEmptyFields } from "./stored-state.ts";
+import { currentState, stateValue, storedStateIn, withEmptyFields } from "./stored-state.ts";
 
 const contentType = "application/json";
 
@@ -51,6 +51,7 @@ export class ObjectRun {
   readonly #jobs: AnyOperation<string>[] = [];
   #effectOperations = 0;
   #hasEffects = false;
+  #hasAssigned = false;
   /** Null if the object does not exist. */
   readonly #stored: string | null;
   /** The state that the first call gets. Null until a method needs it, because a deletion works with any stored value. */
@@ -86,9 +87,10 @@ export class ObjectRun {
     this.#state = this.#before;
   }
 
-  keep({ state, rows, effects }: Called): void {
+  keep({ state, hasAssigned, rows, effects }: Called): void {
     for (const [key, value] of rows) this.#written.set(key, value);
     this.#state = state;
+    this.#hasAssigned ||= hasAssigned;
     if (effects === null) return;
     for (const [key, effect] of effects.calls) this.#calls.set(key, effect);
     this.#jobs.push(...effects.jobs);
@@ -103,7 +105,12 @@ export class ObjectRun {
 
   /** The state is written with every change, because its revision tells other nodes that the object has changed. */
   get isChanged(): boolean {
-    return this.#written.size > 0 || this.#hasEffects || this.#state !== this.#before;
+    return (
+      this.#written.size > 0 ||
+      this.#hasEffects ||
+      this.#hasAssigned ||
+      this.#state !== this.#before
+    );
   }
 
   /** Whether a kept call stores a job with a group for another shard key. */
@@ -160,9 +167,11 @@ export class ObjectRun {
     const method = kind.methods[name];
     if (method === undefined) throw new Error(`${kind.name} has no method ${name}`);
     const checked = checkedArguments(kind, name, args);
+    const stored = this.#outdatedState(state);
     const runOn = (json: string): Called => {
       const run = new MethodRun(this.#scope, name, due);
-      return this.#withDeletedFields(run.call(method, copyOfArguments(checked), json), json);
+      const called = run.call(method, copyOfArguments(checked), { before: json, stored });
+      return this.#withDeletedFields(called, json);
     };
     try {
       return runOn(state);
@@ -172,6 +181,14 @@ export class ObjectRun {
       if (filled === state) throw error;
       return runOn(filled);
     }
+  }
+
+  /** The stored state, unless it has the text of `state`, or the run replaces it anyway. */
+  #outdatedState(state: string): object | undefined {
+    const stored = this.#stored;
+    if (stored === null || this.isChanged || stored === stateValue(this.#scope.kind, state))
+      return undefined;
+    return storedStateIn(stored)?.state;
   }
 
   #deletedFields(): DeletedFields {
@@ -187,6 +204,7 @@ export class ObjectRun {
     // The migrated state is stored only with a change, so a call that only reads must not write the record.
     const isChange =
       called.state !== this.#before ||
+      called.hasAssigned ||
       called.rows.size > 0 ||
       called.effects?.changesObject === true;
     const ofCall = deletedPaths(this.#scope.kind.initial, before, called.state);

@@ -155,7 +155,7 @@ function migrationOf(
   return whenAdmitted(() => guard.run(begun, () => migratedForReader(kind, key, stored)));
 }
 
-function storedStateIn(json: string): StoredState | null {
+export function storedStateIn(json: string): StoredState | null {
   try {
     return storedStateOf(parseJson(json));
   } catch {

@@ -159,6 +159,7 @@ export const checkedMethods = {
   "job.finish": writes(["result"]),
   "job.commit": writes([...call, "result"]),
   "series.lengthen": writes(write),
+  migrateAll: writes([...call, "after", "flat"]),
   "objects.migrateAll": writes([...call, "after"]),
   "objects.retry": writes(call),
   "objects.discard": writes(call),

@@ -197,7 +197,7 @@ export async function serve(kinds: readonly Kind[], options?: ServeOptions): Pro
   return {
     ...served,
     get: (kind, objectId) => registry.objects.stub(kind as unknown as AnyKind, objectId) as never,
-    objects: (kind) => new KindObjects(kv, kind, { warn, guard: registry.guard }),
+    objects: (kind) => new KindObjects(kv, kind, { guard: registry.guard }),
     changes: (kind, asked = {}) =>
       changesOf(kv, { kind, guard: registry.guard }, checkOptions("changes", asked)),
   };

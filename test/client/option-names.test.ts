@@ -85,6 +85,7 @@ const calls: Readonly<Record<string, (kv: Client, options: never) => unknown>> =
   "series.lengthen": (kv, options) => kv.series.lengthen({ "10s": "7d" }, options),
   "a typed get": (kv, options) => kv.typed(json()).get("k", options),
   "the options of a typed watch": (kv, options) => kv.typed(json()).watch({}, options).next(),
+  "a typed migration": (kv, options) => kv.typed(json()).migrateAll(["a"], options),
   "a typed update": (kv, options) => kv.typed(json()).update("k", () => 1, options),
   "a typed deletion": (kv, options) => kv.typed(json()).deleteRange(options),
   "a typed watch": (kv, options) => kv.typed(json()).watch(options).next(),

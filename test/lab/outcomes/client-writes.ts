@@ -202,6 +202,11 @@ const indexWrites: WriteCases = {
     for (const id of ["a", "b"]) await kv.put(`indexed/${id}`, '{"a":1}');
     return { call: () => indexOf(kv).deleteMatches({ equals: [1] }) };
   },
+  "typed.migrateAll": async ({ kv }) => {
+    for (const id of ["a", "b"]) await kv.put(`filled/${id}`, "{}");
+    const filled = json((stored) => ({ added: 0, ...(stored as object) }));
+    return { call: () => kv.typed(filled, "filled/").migrateAll(["added"]) };
+  },
   "index.drop": async ({ kv, lab }) => {
     await indexOf(lab.kv).create();
     return { call: () => indexOf(kv).drop(), state: hasIndex(lab) };

@@ -105,7 +105,7 @@ story("`migrate` runs under the guard of a service", async (kv) => {
       return work();
     },
   };
-  await new KindObjects(kv, cents, { warn: console.warn, guard }).migrateAll();
+  await new KindObjects(kv, cents, { guard }).migrateAll();
   assert.equal(guarded, ["purse/a", "migrate"]);
 });
 

@@ -1,0 +1,80 @@
+/**
+ * An index sees the stored JSON, and a program sees the value that its schema, codec or kind reads. If they differ in an
+ * indexed field, queries miss the key. So `create` of a new index first reads all keys, and rejects at the first such key.
+ */
+
+import type { Page, PageOptions } from "../keys/listing.ts";
+import type { CallOptions } from "../requests/options.ts";
+import { attempt } from "../values/attempt.ts";
+import { entryOfJson, type Entry } from "../values/entry.ts";
+import { KvError } from "../values/error.ts";
+import { hasFields, partOf } from "../values/parts.ts";
+import { parseJsonText } from "../wire/json-names.ts";
+import type { FieldValue } from "./field-types.ts";
+import type { IndexDefinition } from "./index-parameters.ts";
+
+/** A field that is stored otherwise than it is read. */
+export interface Mismatch {
+  readonly field: string;
+  readonly remedy: string;
+}
+
+/** Null if the index would find the entry as the program reads it. */
+export type FieldCheck = (
+  entry: Entry,
+  options: CallOptions,
+) => Mismatch | null | Promise<Mismatch | null>;
+
+/** Yields the keys that an index covers. Unlike a listing, it does not collect the groups that `flat` leaves out. */
+export async function* coveredEntries(
+  list: (options: PageOptions) => AsyncIterable<Page>,
+  { prefix, flat }: IndexDefinition,
+  options: Pick<PageOptions, "after" | "signal">,
+): AsyncGenerator<Entry, void> {
+  for await (const { rows } of list({ ...options, prefix, ...(flat && { delimiter: "/" }) }))
+    for (const row of rows) yield entryOfJson(row);
+}
+
+/** The error for the first mismatch, or null. It has no value, because a value may be a secret. */
+export async function firstMismatch(
+  entries: AsyncIterable<Entry>,
+  check: (entry: Entry) => ReturnType<FieldCheck>,
+): Promise<KvError | null> {
+  for await (const entry of entries) {
+    const found = await check(entry);
+    if (found === null) continue;
+    const detail = `the new index would miss keys, because ${entry.key} stores \`${found.field}\` otherwise than it is read; ${found.remedy}`;
+    return new KvError("conflict", detail, { field: "fields", key: entry.key });
+  }
+  return null;
+}
+
+/** Like the nodes, it ignores a byte order mark. */
+const utf8 = new TextDecoder();
+
+/** The JSON that the nodes index. Undefined if `bytes` are not JSON. */
+export function indexedJsonIn(bytes: Uint8Array): unknown {
+  const json = attempt(() => parseJsonText(utf8.decode(bytes)))?.value;
+  return Array.isArray(json) && json.length === 3 && json[0] === "kv:version" ? json[2] : json;
+}
+
+/** The part at a path such as `address.city`, after `toJSON`. */
+export function fieldAt(whole: unknown, field: string): unknown {
+  let part = asJson(whole);
+  for (const name of field.split("."))
+    part = hasFields(part) ? asJson(partOf(part, name)) : undefined;
+  return part;
+}
+
+function asJson(part: unknown): unknown {
+  const own = part as { toJSON?: unknown } | null | undefined;
+  return typeof own?.toJSON === "function" ? own.toJSON() : part;
+}
+
+/** The value that an index has for a field. */
+export function indexedAt(whole: unknown, field: string): FieldValue {
+  const part = fieldAt(whole, field);
+  if (typeof part === "bigint") return Number(part);
+  const isIndexed = typeof part === "string" || typeof part === "boolean" || Number.isFinite(part);
+  return isIndexed ? (part as FieldValue) : null;
+}
