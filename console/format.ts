@@ -30,10 +30,12 @@ const times: Units = [
   ["days", 864e5],
 ];
 
-/** Uses the largest unit that fits. */
+/** Uses the largest unit that fits. `digits` limits only the decimal places, so 365 days stay 365. */
 function inUnits(amount: number, units: Units, digits = 3): string {
   const [unit, size] = units.findLast((each, at) => amount >= each[1] || at === 0) ?? ["", 1];
-  const text = `${countText(Number((amount / size).toPrecision(digits)))} ${unit}`;
+  const count = amount / size;
+  const rounded = count >= 10 ** digits ? Math.round(count) : Number(count.toPrecision(digits));
+  const text = `${countText(rounded)} ${unit}`;
   return text.replace(/^(1 \w{2,})s$/, "$1");
 }
 

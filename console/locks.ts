@@ -177,9 +177,9 @@ function heldCells(kind: QueueKind, held: Held, leases: readonly Lease[]): Child
   const queue = h(
     "div.lines",
     ...waiters.map((place) => h("div", clientText(place.lease))),
-    waiters.length === 0 ? countText(waiting) : others > 0 && `and ${countText(others)} more`,
+    others > 0 && `and ${countText(others)} more`,
   );
-  return [nameCell(name), holder, String(token), queue];
+  return [nameCell(name), holder, String(token), waiters.length === 0 ? countText(waiting) : queue];
 }
 
 const placesText = ({ places = [] }: Lease): string =>

@@ -21,6 +21,8 @@ const pollMs = 2_000;
  */
 const restFactor = 20;
 const restMsMax = 60_000;
+/** If a look takes longer, the page says how old its data is. The request times out much later. */
+const lateMs = 5_000;
 
 /** A part of a view that shows data. */
 export interface ViewPart<Found> {
@@ -33,6 +35,7 @@ export interface ViewPart<Found> {
 
 interface PartState {
   readonly error?: Error;
+  readonly isLate?: boolean;
   /** The wall time of the data that the part shows. */
   readonly shownMs?: number | undefined;
 }
@@ -150,6 +153,7 @@ export class OpenView {
     const look = async (signal = until): Promise<void> => {
       const [own, startMs] = [++newest, performance.now()];
       [lastMs, beforeMs] = [0, lastMs];
+      const timer = setTimeout(() => own === newest && this.#markLate(part), lateMs);
       try {
         const found = await read(signal);
         lastMs = performance.now() - startMs;
@@ -160,6 +164,8 @@ export class OpenView {
         if (own !== newest || signal.aborted) return;
         failed?.(error);
         this.report(part, error);
+      } finally {
+        clearTimeout(timer);
       }
     };
     this.#parts.set(part, {});
@@ -171,10 +177,17 @@ export class OpenView {
     return look;
   }
 
+  #markLate(part: object): void {
+    this.#parts.set(part, { ...this.#parts.get(part), isLate: true });
+    this.#showStates();
+  }
+
   #showStates(): void {
     const states = [...this.#parts.values()];
     const messages = new Set(states.flatMap(({ error }) => error?.message ?? []));
-    const oldTimes = states.flatMap(({ error, shownMs }) => (error && shownMs) ?? []);
+    const oldTimes = states.flatMap(({ error, isLate, shownMs = [] }) =>
+      error || isLate ? shownMs : [],
+    );
     const isOld = oldTimes.length > 0;
     refresh(
       this.#errors,

@@ -21,6 +21,7 @@ test("sizes and durations use the largest unit that fits", () => {
 
 test("a time that counts down has no more digits than a person can follow", () => {
   assert.equal([1, 8_400, 11_600, 599_000].map(leftText), ["1 s", "9 s", "12 s", "10 min"]);
+  assert.equal([365 * 864e5, 3_650 * 864e5].map(leftText), ["365 days", "3,650 days"]);
 });
 
 test("one thing is no plural", () => {

@@ -161,6 +161,22 @@ function scenarios(path: string): void {
     assert.ok(counts.filter((count) => count < 3).length <= 1, counts.join());
   });
 
+  scenario("a frozen node shows before the request times out", async (scope) => {
+    const { cluster } = scene();
+    const [node] = await cluster.followers();
+    assert.ok(node);
+    const page = await opened(scope, "#cluster", node);
+    await page.getByText("All 3 nodes are up").waitFor();
+    scope.onEnd(() => node.process.signal("SIGCONT"));
+    node.process.signal("SIGSTOP");
+    const age = page.getByText("The data below is from");
+    await age.waitFor();
+    assert.is(await alerts(page).count(), 0);
+    node.process.signal("SIGCONT");
+    await age.waitFor({ state: "detached" });
+    await cluster.whole();
+  });
+
   scenario("the result of a transfer ends with the leadership", async (scope) => {
     const { cluster } = scene();
     const [own, next] = await cluster.followers();

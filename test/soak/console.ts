@@ -35,6 +35,13 @@ const press =
   (page: Page): Promise<void> =>
     page.getByRole("button", { name }).first().click();
 
+const ask =
+  (name: string) =>
+  async (page: Page): Promise<void> => {
+    await press(name)(page);
+    await page.getByRole("dialog").waitFor();
+  };
+
 /** Runs in the page. */
 const isRead = (): boolean => !/^(?:Reading)?…$/m.test(document.body.innerText);
 
@@ -51,27 +58,45 @@ const pictures: readonly (readonly [
   ["search", "#keys?find=o"],
   ["json", "#key?name=shop/orders/1001"],
   ["long-key", `#key?name=${longKey}`],
-  ["delete", "#key?name=shop/orders/1001", press("Delete…")],
-  ["delete-folder", "#keys?prefix=shop/orders/", press("Delete folder…")],
+  ["delete", "#key?name=shop/orders/1001", ask("Delete…")],
+  ["delete-folder", "#keys?prefix=shop/orders/", ask("Delete folder…")],
   ["editor", "#key?name=shop/orders/1001", press("Edit")],
   ["bytes", "#key?name=shop/logo"],
   ["missing-key", "#key?name=nothing"],
   ["new-key", "#key?new=yes&name=shop/"],
-  ["changes", "#changes"],
+  [
+    "conflict",
+    "#key?new=yes&name=motd",
+    async (page) => {
+      await press("Save")(page);
+      await page.getByText("Nothing was written.").waitFor();
+    },
+  ],
+  ["versions", "#versions?name=visits/1"],
+  ["changes", "#changes", (page) => page.getByRole("row").nth(5).waitFor()],
   ["kinds", "#objects"],
   ["objects", "#objects?kind=show"],
   ["waiting-calls", "#objects?kind=show&show=waiting"],
   ["failed-calls", "#objects?kind=show&show=failed"],
   ["object", "#objects?kind=show&id=hamlet"],
-  ["delete-object", "#objects?kind=show&id=hamlet", press("Delete object…")],
+  ["delete-object", "#objects?kind=show&id=hamlet", ask("Delete object…")],
   ["queues", "#queues"],
   ["due-jobs", "#queues?name=mail/eu"],
   ["taken-jobs", "#queues?name=mail/eu&show=taken"],
   ["failed-jobs", "#queues?name=mail/eu&show=failed"],
   ["series", "#series?from=-1d"],
   ["locks", "#locks"],
-  ["revoke-lease", "#locks", press("Revoke…")],
+  ["revoke-lease", "#locks", ask("Revoke…")],
   ["tokens", "#tokens"],
+  ["revoke-token", "#tokens", ask("Revoke…")],
+  [
+    "outage",
+    "#keys?prefix=shop/",
+    async (page) => {
+      await page.route(/\/v1\/kv\?/, (route) => route.abort(), { times: 1 });
+      await page.getByText("The data below is from").waitFor();
+    },
+  ],
   ["shortcuts", "#keys", press("Keyboard shortcuts")],
   [
     "many-shards",
