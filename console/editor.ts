@@ -205,7 +205,8 @@ export function editor(view: OpenView, { key, folder = "", base, done }: EditorO
   const keydown = (event: KeyboardEvent): void => {
     if (event.key !== "Enter" || !(event.ctrlKey || event.metaKey)) return;
     event.preventDefault();
-    form.requestSubmit();
+    // The shortcut means Save, and never "Write mine anyway".
+    if (draft.conflict === null) form.requestSubmit();
   };
   const form = h(
     "form.editor",

@@ -260,6 +260,23 @@ poll(new AbortController().signal, 2_000, async () => {
   if (rights === null && !isLoggingIn) await ownToken().catch(() => {});
 });
 
+// ------------------------------------------------------------------ repeated input
+
+/** A question can appear between the halves of a double click, or while Enter is held. Such input must not answer it. */
+function ignoreRepetition(event: MouseEvent | KeyboardEvent): void {
+  if (!(event.target instanceof Element)) return;
+  const isRepeated =
+    event instanceof KeyboardEvent
+      ? event.key === "Enter" && event.repeat && !event.target.matches("textarea")
+      : event.detail > 1 && event.target.matches("button.primary, button.danger");
+  if (!isRepeated) return;
+  event.preventDefault();
+  event.stopPropagation();
+}
+
+for (const type of ["click", "keydown"] as const)
+  document.addEventListener(type, ignoreRepetition, { capture: true });
+
 // ------------------------------------------------------------------ keyboard
 
 let hasPressedG = false;

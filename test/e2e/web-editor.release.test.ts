@@ -6,7 +6,15 @@ import * as assert from "uvu/assert";
 import { electionMs } from "./cluster.ts";
 import { until } from "./wait.ts";
 import { forEachEntrance } from "./web-entrances.ts";
-import { button, cutNetwork, linkIn, shownValue, valueField, visit } from "./web-page.ts";
+import {
+  button,
+  clickAgain,
+  cutNetwork,
+  linkIn,
+  shownValue,
+  valueField,
+  visit,
+} from "./web-page.ts";
 
 const keyField = (page: Page) => page.getByLabel("Key", { exact: true });
 const ttlField = (page: Page) => page.getByLabel("Expires after");
@@ -309,6 +317,26 @@ forEachEntrance(({ scenario, cluster, opened }) => {
     await button(page, "Use theirs").click();
     await button(page, "Edit").waitFor();
     assert.is((await node.get("left")).text, "later");
+  });
+
+  scenario("a repeated key or a double click does not decide a conflict", async (scope) => {
+    const node = cluster().node(1);
+    await node.mustPut("hasty", "first");
+    const page = await opened(scope, "#key?name=hasty");
+    await button(page, "Edit").click();
+    await valueField(page).fill("mine");
+    await node.mustPut("hasty", "theirs");
+    let saves = 0;
+    page.on("request", (request) => (saves += Number(request.method() === "POST")));
+    await button(page, "Save").focus();
+    await page.keyboard.down("Enter");
+    await page.getByText("Nothing was written.").waitFor();
+    await page.keyboard.down("Enter");
+    await page.keyboard.up("Enter");
+    await valueField(page).press("Control+Enter");
+    await clickAgain(button(page, "Write mine anyway"));
+    await page.waitForResponse(/start=hasty/);
+    assert.equal([saves, (await node.get("hasty")).text], [1, "theirs"]);
   });
 
   scenario("a write during a visit to another view is a conflict", async (scope) => {

@@ -12,6 +12,7 @@ import {
   answerDialog,
   browserPath,
   button,
+  clickAgain,
   linkIn,
   openConsole,
   Pages,
@@ -62,7 +63,8 @@ function scenarios(path: string): void {
     await button(page, "Delete 1 key").waitFor();
     for (const name of [1, 2, 3, 4]) await kv.put(`grown/${name}`, "1");
     await confirmFolder(page, "grown/", "Delete 1 key");
-    await button(page, "Delete 5 keys").waitFor();
+    await clickAgain(button(page, "Delete 5 keys"));
+    assert.is(await page.locator("dialog[open]").count(), 1);
     assert.is(await kv.count({ prefix: "grown/" }), 5);
     await answerDialog(page, "Delete 5 keys");
     await page.getByText("Deleted 5 keys from grown/.").waitFor();

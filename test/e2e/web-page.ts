@@ -135,6 +135,13 @@ export async function logInWith(page: Page, token: string): Promise<void> {
 export const button = (page: Page, name: string): Locator =>
   page.getByRole("button", { name, exact: true });
 
+/** The second half of a double click, whose first half has hit another element. */
+export async function clickAgain(target: Locator): Promise<void> {
+  await target.hover();
+  await target.page().mouse.down({ clickCount: 2 });
+  await target.page().mouse.up({ clickCount: 2 });
+}
+
 export const valueField = (page: Page): Locator => page.getByRole("textbox", { name: "Value" });
 
 export async function shownValue(page: Page): Promise<string> {

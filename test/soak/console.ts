@@ -168,6 +168,7 @@ async function pictureOfShards(scope: Scope, browser: Browser, path: string): Pr
   const node = cluster.node(1);
   await createKeyspaceAt(node, { name: "shop", shards: 6, maxBytes: 12e6 });
   await createKeyspaceAt(node, { name: "mail" });
+  await outcomeAt(scope, cluster, "repair --off");
   const rows = Array.from({ length: 12_000 }, (_, at) => `cart/${at},${"x".repeat(300)}\n`);
   await outcomeAt(scope, cluster, "import --keyspace shop --columns key,value", {
     input: rows.join(""),
@@ -176,7 +177,10 @@ async function pictureOfShards(scope: Scope, browser: Browser, path: string): Pr
     node,
     view: "#keyspaces",
   });
-  await page.getByRole("row", { name: /^shop 5 ready [\d,]+ keys/ }).waitFor();
+  await page
+    .getByRole("row", { name: /^shop \d ready [\d,]+ keys/ })
+    .nth(5)
+    .waitFor();
   await page.screenshot({ path: join(path, "console.png") });
   await node.ask("PUT", "/v1/members/6/drain");
   await cluster.node(3).kill();
