@@ -55,6 +55,7 @@ const pictures: readonly (readonly [
   ["in-keyspace", "#keys?keyspace=mail"],
   ["keys", "#keys"],
   ["folder", "#keys?prefix=shop/orders/"],
+  ["index", "#keys?prefix=shop/orders/&fields=customer,total"],
   ["search", "#keys?find=o"],
   ["json", "#key?name=shop/orders/1001"],
   ["long-key", `#key?name=${longKey}`],
@@ -84,6 +85,7 @@ const pictures: readonly (readonly [
   ["due-jobs", "#queues?name=mail/eu"],
   ["taken-jobs", "#queues?name=mail/eu&show=taken"],
   ["failed-jobs", "#queues?name=mail/eu&show=failed"],
+  ["steps", "#queues?name=mail/eu&job=none"],
   ["series", "#series?from=-1d"],
   ["locks", "#locks"],
   ["revoke-lease", "#locks", ask("Revoke…")],
@@ -118,6 +120,7 @@ async function fill(node: ClusterNode): Promise<void> {
     "shop/logo",
     Uint8Array.from({ length: 200 }, (_, at) => (at * 37) % 256),
   );
+  await node.ask("PUT", "/v1/indexes?prefix=shop/orders/&fields=customer,total");
   await node.put("shop/currency", "EUR");
   await node.put("sessions/ada", "signed in", { headers: { "X-TTL": "1800" } });
   await node.put("motd", "Good morning");
@@ -245,9 +248,14 @@ await run(async (scope) => {
     }
   };
   await Promise.all([pauseFor(loadMs), ...pages.map(({ how, other }) => take(how, other))]);
-  for (const { how, cluster: page } of pages) await save(page, how, "cluster");
+  for (const { how, cluster: page } of pages) {
+    await save(page, how, "cluster");
+    await page.evaluate(() => sessionStorage.clear());
+    await page.getByRole("dialog").waitFor();
+    await save(page, how, "login");
+  }
   loading.abort();
   await loaded;
   await pictureOfShards(scope, browser, directory);
-  console.log(`${pages.length * (pictures.length + 1) + 2} pictures are in ${directory}`);
+  console.log(`${pages.length * (pictures.length + 2) + 2} pictures are in ${directory}`);
 });
