@@ -89,6 +89,7 @@ import {
   checkSelection,
   codecOf,
   codecsOfQueue,
+  prefixIn,
   type CodecOrSchema,
 } from "./known-options.ts";
 import { follow, type LineReader } from "./watch/line-stream.ts";
@@ -715,8 +716,9 @@ export class Client {
   }
 
   /** The keys under `prefix`, with values of one type. A schema stands for `json(schema)`. */
-  typed<T>(codec: CodecOrSchema<T>, prefix = ""): TypedStore<T> {
-    return new TypedStore(this, codecOf(codec), prefix);
+  typed<T>(codec: CodecOrSchema<T>, prefix?: string): TypedStore<T>;
+  typed<T>(codec: CodecOrSchema<T>, ...rest: unknown[]): TypedStore<T> {
+    return new TypedStore(this, codecOf(codec), prefixIn(rest));
   }
 
   /**

@@ -38,6 +38,15 @@ export function codecOf<T>(given: CodecOrSchema<T> | undefined, field = "codec")
   throw badArgument(`\`${field}\` is neither a schema nor a codec; ${advice}`, field);
 }
 
+/** The prefix among the further arguments of `typed`. With an unset variable, a store would cover the whole keyspace. */
+export function prefixIn(rest: readonly unknown[]): string {
+  if (rest[1] !== undefined) {
+    const advice = 'give options to `json`, as in json(schema, { unknownFields: "drop" })';
+    throw badArgument(`typed takes no third argument; ${advice}`, "options");
+  }
+  return rest.length === 0 ? "" : (rest[0] as string);
+}
+
 /** A queue without a codec for its values has no codec for its results either. */
 export function codecsOfQueue(
   values: CodecOrSchema<unknown> | undefined,

@@ -97,14 +97,19 @@ export class TypedStore<T> {
     this.#prefix = textOf(prefix, "prefix");
   }
 
-  /** With a revision in `ifMatch`, it keeps the stored parts that the schema hides, as `update` does. */
+  /** With a condition, it keeps the stored parts that the schema hides, as `update` does. */
   async put(key: string, value: T, options: PutOptions = {}): Written {
-    const { contentType = this.#codec.contentType, ifMatch } = checkOptions("put", options);
+    const {
+      contentType = this.#codec.contentType,
+      ifMatch,
+      ifNoneMatch,
+    } = checkOptions("put", options);
     const whole = this.#keyOf(key);
     const { value: bytes, [replacementKey]: replacement } = this.#values.ofPut(whole, value);
     const described = { ...optionsAtCall(options), contentType };
     const stored = typeof ifMatch === "number" ? replacement?.storedAt(ifMatch) : undefined;
-    if (replacement !== undefined && typeof ifMatch === "number" && stored === undefined)
+    const isPinned = ifMatch === undefined ? typeof ifNoneMatch === "number" : ifMatch !== 0;
+    if (replacement !== undefined && isPinned && stored === undefined)
       return this.#client.put(whole, bytes, {
         ...described,
         [replacementKey]: replacement,
@@ -231,7 +236,11 @@ export class TypedStore<T> {
     return versionsWith(versions, (entry) => this.#typed(entry));
   }
 
-  async deleteRange(selection: Selection = {}, options?: DeleteRangeOptions): Deleted {
+  /** Without arguments, it deletes all keys of the store. A selection that is `undefined` is rejected. */
+  async deleteRange(
+    ...given: [] | [selection: Selection, options?: DeleteRangeOptions | undefined]
+  ): Deleted {
+    const [selection, options] = given.length === 0 ? [{}] : given;
     checkOptions("the selection of deleteRange", selection);
     return this.#client.deleteRange(this.#listed(selection), options);
   }

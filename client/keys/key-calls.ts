@@ -129,8 +129,9 @@ export class KeyCalls {
   }
 
   put(key: string, value: Value, options: PutOptions & Replacing): Promise<Written> {
-    const { [replacementKey]: replacement, ifMatch: revision } = options;
-    if (replacement !== undefined && typeof revision === "number") {
+    const { [replacementKey]: replacement, ifMatch } = options;
+    if (replacement !== undefined) {
+      const revision = typeof ifMatch === "number" ? ifMatch : undefined;
       return this.#inOrder(key, "write", options, async () => {
         const stored = await fetchStored(this.#readKey, { key, revision }, options);
         const bytes = stored === undefined ? bytesOf(value) : replacement.over(stored);

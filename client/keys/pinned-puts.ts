@@ -1,7 +1,7 @@
 /**
- * A put is *pinned* if a condition names the revision or the value of its key. Like an update, the pinned put of a typed store
- * keeps the stored parts that its schema hides. It needs the version that it replaces, and reads it unless its store knows it.
- * The condition ensures that the put replaces no other version.
+ * A put is *pinned* if a condition on its key can hold while the key exists. Like an update, the pinned put of a typed store keeps the stored parts
+ * that its schema hides. It needs the version that it replaces, and reads it unless its store or the condition has it.
+ * If the condition names a revision or a value, the put replaces no other version.
  */
 
 import type { GetOptions, RequestOptions } from "../requests/options.ts";
@@ -26,15 +26,16 @@ export interface Replacing {
 
 export type ReadKey = (key: string, options: GetOptions) => Promise<Entry | undefined | null>;
 
-/** The value of `key` at `revision`. Undefined if the condition of the put will fail, or if the token may not read. */
+/** The value of `key` at `revision`, or without one its current value. Undefined if the condition of the put will fail, or if the token may not read. */
 export async function fetchStored(
   read: ReadKey,
-  { key, revision }: { readonly key: string; readonly revision: number },
+  { key, revision }: { readonly key: string; readonly revision: number | undefined },
   { signal, idempotencyKey }: RequestOptions,
 ): Promise<Uint8Array | undefined> {
   const call = signal === undefined ? {} : { signal };
   try {
     let entry = await read(key, call);
+    if (revision === undefined) return entry?.value;
     // The repetition of an executed write must have the same bytes.
     if (typeof idempotencyKey === "string" && (entry?.revision ?? 0) > revision)
       entry = await read(key, { ...call, revision });
@@ -45,18 +46,23 @@ export async function fetchStored(
   }
 }
 
-type Part = Partial<JsonEntry> & Replacing & { readonly not?: boolean };
+type Part = Partial<JsonEntry> & Replacing & { readonly not?: boolean; readonly exists?: boolean };
 
 /** The condition that pins the put `operation`. */
 function pinOf(json: TransactionJson, operation: Part): Part | undefined {
   if (operation[replacementKey] === undefined) return undefined;
-  return (json.if as readonly Part[]).find(
-    ({ key, not, revision = 0, value, valueBase64 }) =>
-      key === operation.key &&
-      not !== true &&
-      (revision > 0 || (value ?? valueBase64) !== undefined),
-  );
+  const own = (json.if as readonly Part[]).filter(({ key }) => key === operation.key);
+  return own.find(namesVersion) ?? own.find(allowsKey);
 }
+
+const hasValue = ({ value, valueBase64 }: Part): boolean => (value ?? valueBase64) !== undefined;
+
+const namesVersion = (condition: Part): boolean =>
+  condition.not !== true && ((condition.revision ?? 0) > 0 || hasValue(condition));
+
+/** Whether the condition can hold for a key that exists. */
+const allowsKey = ({ not = false, exists, revision, createRevision }: Part): boolean =>
+  not ? exists !== true : exists !== false && revision !== 0 && createRevision !== 0;
 
 const replacing = (operation: Part, stored: Uint8Array | undefined): Part => {
   const { [replacementKey]: replacement, ...put } = operation;
@@ -68,7 +74,7 @@ export function withKnownParts(json: TransactionJson): TransactionJson {
   if (!hasPinnedPut(json)) return json;
   const then = json.then.map((operation: Part) => {
     const pin = pinOf(json, operation);
-    if (pin === undefined) return operation;
+    if (pin === undefined || !namesVersion(pin)) return operation;
     const stored =
       pin.revision === undefined
         ? bytesOfJson(pin)
@@ -88,9 +94,10 @@ export async function withFetchedParts(
   options: RequestOptions,
 ): Promise<TransactionJson> {
   const completed = json.then.map(async (operation: Part) => {
-    const { key, revision } = pinOf(json, operation) ?? {};
-    if (key === undefined || revision === undefined) return operation;
-    return replacing(operation, await fetchStored(read, { key, revision }, options));
+    const pin = pinOf(json, operation);
+    if (pin?.key === undefined) return operation;
+    const version = { key: pin.key, revision: namesVersion(pin) ? pin.revision : undefined };
+    return replacing(operation, await fetchStored(read, version, options));
   });
   return { ...json, then: await Promise.all(completed) };
 }

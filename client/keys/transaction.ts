@@ -405,10 +405,22 @@ function checkSameClient(own: ClientOfView, part: ClientOfView): void {
 
 /** For programs that no compiler has checked. */
 function checkPart(this: "when" | "do" | "otherwise", part: unknown): void {
-  if (typeof part === "object" && part !== null) return;
+  if (typeof part === "object" && part !== null) return checkGuards(this, part);
   const example = this === "when" ? '{ key: "a", exists: true }' : '{ op: "get", key: "a" }';
   const detail = `\`${this}\` takes objects, such as ${example}`;
   throw badArgument(detail, this, { outcome: "not_applied" });
+}
+
+const comparisons = ["revision", "createRevision", "exists", "value", "token"];
+
+/** JSON leaves out a field that is undefined, so the nodes could not reject it. */
+function checkGuards(method: string, part: object): void {
+  const guards = method === "when" ? comparisons : ["ifMatch", "ifNoneMatch"];
+  const unset = guards.find((name) => name in part && Reflect.get(part, name) === undefined);
+  if (unset === undefined) return;
+  const advice = method === "when" ? "set it, or leave it out" : "conditions belong in `when`";
+  const detail = `\`${unset}\` in ${method} is undefined; ${advice}`;
+  throw badArgument(detail, unset, { outcome: "not_applied" });
 }
 
 /** A condition or an operation as it is now. The program may change or reuse its object, its lists and its bytes. */

@@ -20,7 +20,7 @@ export function checkOptions<T extends object>(method: CheckedMethod, options: T
   const names = namesOf(method);
   const given = options as Fields;
   for (const name of Object.keys(options)) {
-    if (given[name] === undefined) continue;
+    if (given[name] === undefined && !(name === "key" && method.endsWith("deleteRange"))) continue;
     if (!names.includes(name) || (name === "edition" && given[name] !== 2027))
       throw unknownOption(method, name);
   }

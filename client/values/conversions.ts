@@ -11,11 +11,21 @@ import { attempt } from "./attempt.ts";
 import { bytesOf, strictTextOf, textOf } from "./bytes.ts";
 import type { Codec, JsonOptions } from "./codec.ts";
 import { checkReadBack, readBack, type Conversion } from "./json-form.ts";
-import { hasFields, hasParts, namesOf, partOf, subjectOf } from "./parts.ts";
-import { lostPlaceOf } from "./respelling.ts";
+import {
+  differenceOf,
+  hasFields,
+  hasParts,
+  isAlike,
+  namesOf,
+  partOf,
+  subjectOf,
+  type Path,
+} from "./parts.ts";
+import { lostPlaceOf, withoutFilledNulls } from "./respelling.ts";
 import { checkOf, type Check, type StandardSchema } from "./schema.ts";
 import { NoJson, problemOf, storedJson, type JsonLimits } from "./stored-json.ts";
 import { valueBytesOf } from "./value-bytes.ts";
+import { inputOf } from "./schema-input.ts";
 
 /** Throws a `TypeError` that names the part which JSON cannot hold. */
 function jsonOf(value: unknown, limits: JsonLimits): string {
@@ -41,8 +51,8 @@ export const plainConversion = <T>({ unknownFields }: JsonOptions): Conversion<T
   },
 });
 
-const inputAdvice =
-  "correct the value or the schema; a Date is stored as text, so it needs a schema such as z.coerce.date()";
+const inputAdvice = "correct the value or the schema";
+const dateAdvice = `${inputAdvice}; a Date is stored as text, so it needs a schema such as z.coerce.date()`;
 const outputAdvice =
   "a schema must accept its own output unchanged; for a conversion, use z.codec or a codec of your own";
 
@@ -51,7 +61,6 @@ export function schemaConversion<T>(
   { unknownFields }: JsonOptions,
 ): Conversion<T> {
   const check = checkOf(schema);
-  const reversible = schema as { encode?(value: T): unknown };
   return {
     reader: schema,
     drops: unknownFields === "drop",
@@ -61,28 +70,37 @@ export function schemaConversion<T>(
       // Most schemas convert nothing, and this comparison costs less than their `encode`.
       if (stored !== undefined && attempt(() => stringifyJson(value))?.value === stored)
         return stored;
-      const encoded = attempt(() => reversible.encode?.(value))?.value;
-      return jsonOf(encoded === undefined ? value : encoded, {
-        instances: true,
-        smallBigints: true,
-      });
+      return jsonOf(inputOf(schema as object, value), { instances: true, smallBigints: true });
     },
     written(value) {
       const input = this.textOf(value);
-      const output = readBack(this, input, inputAdvice);
+      const output = readBack(this, input, /\d\.\d{3}Z"/.test(input) ? dateAdvice : inputAdvice);
       if (output === undefined)
         throw new TypeError("the schema returns undefined; let it return the value");
-      const lost = lostPlaceOf(value, output);
+      const lost = lostPlaceOf(value, output) ?? coercedNullIn(this, value, output);
       if (lost !== null) {
         const advice =
-          "correct the value or the schema, or write schema.parse(value) if you intend that";
-        throw new TypeError(`the schema would change or drop ${subjectOf(lost)}; ${advice}`);
+          "or write schema.parse(value) if you intend that; write it by `update` or with `ifMatch`, because a plain put of a rebuilt value replaces hidden fields";
+        throw new TypeError(
+          `the schema would change or drop ${subjectOf(lost)}; ${inputAdvice}, ${advice}`,
+        );
       }
       const text = this.textOf(output, input);
       if (text !== input) checkReadBack(this, { text, output }, outputAdvice);
       return { bytes: bytesOf(text), isInPlace: () => true };
     },
   };
+}
+
+/** A schema may treat `null` as absence, but not turn it into a value of its own, such as 0 or the year 1970. */
+function coercedNullIn<T>(conversion: Conversion<T>, value: T, output: T): Path | null {
+  const bare = withoutFilledNulls(value, output) as T;
+  if (bare === value) return null;
+  const absent = attempt(() => conversion.decode(bytesOf(conversion.textOf(bare))));
+  const isFilled = absent !== null && isAlike(absent.value, output);
+  return isFilled
+    ? null
+    : differenceOf(value, bare, (given, kept) => given !== null || kept === null);
 }
 
 /** The digits 1152921504606847000 are those of a `number` and of another `bigint`. The schema tells which of them is meant. */

@@ -20,6 +20,7 @@ import {
   leadsTo,
   originOf,
   originsIn,
+  readingIn,
   Restoration,
   withTokens,
   type Origins,
@@ -135,12 +136,15 @@ export class JsonForm<T> implements Form<T> {
     if (drops) return () => bytes;
     const found = originsIn(value, { key, reader });
     const origins = found !== undefined && isInPlace() ? found : undefined;
-    const own = readingOf(value);
+    // A spread of the value may have kept only the tokens of its parts.
+    const own = readingOf(value) ?? (key === undefined ? undefined : readingIn(origins));
     const linked = own !== undefined && leadsTo(own, { key, reader }) ? own : undefined;
-    return (base = linked) =>
-      base === null || (base ?? origins) === undefined
-        ? bytes
-        : this.#restored(bytes, origins, base);
+    return (given) => {
+      // This schema may see all that is stored, while the schema of the value has not.
+      const base = given ?? (given === null && linked?.reader === reader ? undefined : linked);
+      const hasNone = given === null ? base === undefined : (base ?? origins) === undefined;
+      return hasNone ? bytes : this.#restored(bytes, origins, base);
+    };
   }
 
   #restored(bytes: Uint8Array, origins: Origins | undefined, base?: Reading): Uint8Array {
@@ -149,7 +153,11 @@ export class JsonForm<T> implements Form<T> {
     if (whole === text) return bytes;
     const conversion = this.#conversion;
     const advice = `the stored parts that the schema hides or replaces cause this; ${dropAdvice}`;
-    checkReadBack(conversion, { text: whole, output: conversion.decode(bytesOf(text)) }, advice);
+    // This schema may show the parts that another schema has hidden.
+    if ((readingIn(origins) ?? base)?.reader !== conversion.reader)
+      readBack(conversion, whole, advice);
+    else
+      checkReadBack(conversion, { text: whole, output: conversion.decode(bytesOf(text)) }, advice);
     return bytesOf(whole);
   }
 

@@ -3,7 +3,7 @@
  * Unicode form, a number or a boolean as text, the same instant, and `null` as absence.
  */
 
-import { differenceOf, type Path } from "./parts.ts";
+import { differenceOf, hasParts, partOf, type Path } from "./parts.ts";
 
 /** The first place of `given` that `result` has neither unchanged nor respelled. Null if `result` only adds and respells. */
 export const lostPlaceOf = (given: unknown, result: unknown): Path | null =>
@@ -29,9 +29,26 @@ const isDecimal = (text: string): boolean =>
   text.length < 16 && /^-?(0|[1-9]\d*)(\.\d+)?$/.test(text);
 
 /** `Date.parse` finds a date in many other texts. */
-const isDateText = (part: unknown): part is string =>
+export const isDateText = (part: unknown): part is string =>
   typeof part === "string" && /^\d{4}-\d\d-\d\d([T ]\d[\d:.Z+-]+)?$/.test(part);
 
 /** `NaN`, which equals nothing, unless `part` is a date or its milliseconds. */
 const instantOf = (part: unknown): number =>
-  typeof part === "number" ? part : isDateText(part) ? Date.parse(part) : NaN;
+  typeof part === "number" ? part : isDateText(part) && isDay(part) ? Date.parse(part) : NaN;
+
+/** `Date.parse` turns February 30 into a day of March. */
+const isDay = (text: string): boolean =>
+  new Date(text.slice(0, 10)).getUTCDate() === Number(text.slice(8, 10));
+
+/** `given` without each `null` for which `result` has a value. It is `given` itself if there is no such `null`. */
+export function withoutFilledNulls(given: unknown, result: unknown): unknown {
+  if (given === null) return result === null || result === undefined ? null : undefined;
+  if (!hasParts(given)) return given;
+  let copy: object | undefined;
+  for (const [name, part] of Object.entries(given)) {
+    const kept = typeof part === "object" ? withoutFilledNulls(part, partOf(result, name)) : part;
+    if (!Object.is(kept, part))
+      Reflect.set((copy ??= Array.isArray(given) ? given.slice() : { ...given }), name, kept);
+  }
+  return copy ?? given;
+}

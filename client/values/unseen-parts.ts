@@ -6,8 +6,9 @@
  *   unseen   a stored part that `shown` lacks, or for which it has a *substitute*, such as the fallback of an enum
  *   holder   an object with an unseen field
  *
- *   1. A read with unseen parts gives each object of its value a *token*, under an enumerable symbol. So spread, `map`,
- *      `filter` and `sort` keep the token, while `JSON.stringify` and `Object.keys` do not show it.
+ *   1. A read with unseen parts gives each object of its value a *token*. An object whose copy must be recognized has its token
+ *      under an enumerable symbol, which a spread keeps, while `JSON.stringify` and `Object.keys` do not show it. Other objects
+ *      have no symbol, because `new Headers(object)` and `z.record` reject it.
  *   2. A write notes where the tokens are, and then completes each object of its JSON from the object's origin.
  *
  * Errors name fields and never values, because a hidden field may be a secret.
@@ -25,7 +26,7 @@ import {
   subjectOf,
   type Path,
 } from "./parts.ts";
-import { lostPlaceOf } from "./respelling.ts";
+import { isDateText, lostPlaceOf } from "./respelling.ts";
 
 /** A part of a read. */
 export interface Place {
@@ -60,6 +61,9 @@ const tokenKey = Symbol("kv.stored");
 /** A token is a function, so that a log does not print the hidden fields. */
 type Marked = { [tokenKey]?: () => Origin };
 
+/** The tokens of the objects that have no symbol. */
+const tokens = new WeakMap<object, () => Origin>();
+
 const nowhere: Place = { stored: undefined, shown: undefined, id: "none" };
 
 const within = ({ stored, shown, id }: Place, name: string): Place => ({
@@ -89,23 +93,29 @@ function* holdersIn(place: Place): Generator<Place> {
 
 /** Returns the value of a read with its tokens. It copies plain objects, because a schema may share or freeze them. */
 export function withTokens<T>(value: T, reading: Reading): T {
-  function marked(part: unknown, place: Place): unknown {
+  const root = reading.root();
+  if (lostPlaceOf(root.stored, root.shown) === null) return value;
+  const holders = new Set(Array.from(holdersIn(root), ({ id }) => id));
+  // If a write removes a holder, the copy of an element must not look like its replacement.
+  const marksElements = holders.size > (holders.has(root.id) ? 1 : 0);
+  function marked(part: unknown, place: Place, isElement: boolean): unknown {
     if (!hasParts(part) || !areOfOneKind(part, place.stored)) return part;
     const isArray = Array.isArray(part);
-    const token = (): Origin => ({ ...place, reading });
-    const copy = isArray ? part.slice() : isPlain(part) ? { ...part, [tokenKey]: token } : part;
-    if (copy === part) Reflect.set(copy, tokenKey, token);
+    const copy = isArray ? part.slice() : isPlain(part) ? { ...part } : part;
     for (const name of namesOf(part)) {
-      if (hasParts(part[name])) Reflect.set(copy, name, marked(part[name], within(place, name)));
+      if (!hasParts(part[name])) continue;
+      Reflect.set(copy, name, marked(part[name], within(place, name), isArray));
     }
+    const token = (): Origin => ({ ...place, reading });
+    const needsSymbol = !isArray && (holders.has(place.id) || (isElement && marksElements));
+    if (!isArray && !(needsSymbol && Reflect.set(copy, tokenKey, token))) tokens.set(copy, token);
     return Object.isFrozen(part) ? Object.freeze(copy) : copy;
   }
-  const root = reading.root();
-  return lostPlaceOf(root.stored, root.shown) === null ? value : (marked(value, root) as T);
+  return marked(value, root, false) as T;
 }
 
 export const originOf = (part: unknown): Origin | undefined =>
-  (part as Marked | null | undefined)?.[tokenKey]?.();
+  ((part as Marked | null | undefined)?.[tokenKey] ?? tokens.get(part as object))?.();
 
 /** The origins of a part and of the parts within it. The program may change its value after the call of a write. */
 export interface Origins {
@@ -113,11 +123,15 @@ export interface Origins {
   readonly parts: ReadonlyMap<string, Origins>;
 }
 
+/** The read of the first token. */
+export const readingIn = (origins: Origins | undefined): Reading | undefined =>
+  origins?.own?.reading ?? (origins && readingIn(origins.parts.values().next().value));
+
 /** Whether a value of `reading` takes its unseen parts to `target`. */
 export const leadsTo = (reading: Reading, { key, reader }: Target): boolean =>
   reading.key === undefined ? reading.reader === reader : reading.key === key;
 
-export const dropAdvice = 'accept the loss with the option unknownFields: "drop"';
+export const dropAdvice = 'accept the loss with json(schema, { unknownFields: "drop" })';
 
 /** Undefined if `value` has no token for `target`. Throws if it has a holder of another key. */
 export function originsIn(
@@ -150,31 +164,50 @@ export function originsIn(
   return (own ?? parts) && { own, parts: parts ?? new Map() };
 }
 
+/** Where a part of a write is. */
+interface Spot {
+  /** The part of the read that it replaces. */
+  readonly place: Place;
+  readonly path: Path;
+  /** Whether the nearest object around the part has a token. */
+  readonly isSpread: boolean;
+}
+
 /** Completes the JSON of one write. */
 export class Restoration {
   /** The read of the value that the write replaces. Without it, each object with a token is completed. */
   readonly #base: Reading | undefined;
   /** The places of `#base` whose object is in the new value. */
   readonly #kept = new Set<string>();
+  /** The stored numbers that have more digits than a `number`, by that number. */
+  readonly #digits = new Map<unknown, ExactNumber>();
   #newObject: Path | undefined;
 
   constructor(base: Reading | undefined) {
     this.#base = base;
+    this.#noteDigits(base?.root().stored);
   }
 
   /** Returns `after`, which is the parsed JSON of a value, with the unseen parts. Throws if it would lose one. */
   of(after: unknown, origins: Origins | undefined): unknown {
     this.#claim(origins);
-    const whole = this.#part(after, origins, this.#base?.root() ?? nowhere, []);
+    const place = this.#base?.root() ?? nowhere;
+    const whole = this.#part(after, origins, { place, path: [], isSpread: false });
     if (this.#base === undefined || this.#newObject === undefined) return whole;
     for (const holder of holdersIn(this.#base.root())) {
       if (this.#kept.has(holder.id)) continue;
       const field = subjectOf([...holder.id.split("\0").slice(1), unseenFieldOf(holder) ?? ""]);
       throw new TypeError(
-        `${subjectOf(this.#newObject)} is a new object, and the write would lose the stored ${field}, which the schema hides or replaces; spread the old object, remove it in a write of its own, or ${dropAdvice}`,
+        `${subjectOf(this.#newObject)} is a new object, and the write would lose the stored ${field}, which the schema hides or replaces; spread the old object, remove it in a write of its own, let the schema keep unknown fields, as z.looseObject does, or ${dropAdvice}`,
       );
     }
     return whole;
+  }
+
+  #noteDigits(stored: unknown): void {
+    if (hasParts(stored)) for (const part of Object.values(stored)) this.#noteDigits(part);
+    else if (stored instanceof ExactNumber && /^(?=.{17}).*\.\d+$/.test(stored.digits))
+      this.#digits.set(Number(stored.digits), stored);
   }
 
   /** The token of an older version does not count, because its unseen parts may have changed. */
@@ -189,54 +222,54 @@ export class Restoration {
     origins?.parts.forEach((each) => this.#claim(each));
   }
 
-  #part(after: unknown, origins: Origins | undefined, place: Place, path: Path): unknown {
+  #part(after: unknown, origins: Origins | undefined, at: Spot): unknown {
+    const { place, path, isSpread } = at;
     const { stored, shown } = place;
     if (!isSeen(stored, shown)) {
-      if (isAlike(after, shown)) return stored;
+      // In a new object, a value that equals the substitute may be meant.
+      if (isAlike(after, shown) && (shown === undefined || isSpread)) return stored;
       throw new TypeError(
-        `${subjectOf(path)} is changed, but the schema hides or replaces what is stored there; let the schema accept the stored value, or ${dropAdvice}`,
+        `${subjectOf(path)} is written, but the schema hides or replaces what is stored there; to keep that, spread the old value and leave the field alone; to change it, let the schema accept the stored value, or ${dropAdvice}`,
       );
     }
-    if (hasFields(after)) return this.#object(after, origins, place, path);
+    if (hasFields(after)) return this.#object(after, origins, at);
     const isUnchanged = isAlike(after, shown);
-    if (!Array.isArray(after)) return isUnchanged && stored !== undefined ? stored : after;
-    const digits = digitsIn(stored);
-    return after.map((each, at) => {
-      // In a changed array, a position does not tell which element it has.
-      const inner = isUnchanged ? within(place, `${at}`) : nowhere;
-      const own = origins?.parts.get(`${at}`);
-      return digits.get(each) ?? this.#part(each, own, inner, [...path, `${at}`]);
-    });
+    if (!Array.isArray(after)) {
+      // An index must find the text that the program has written. A date keeps its zone and its microseconds.
+      const isText = typeof stored === "string" && !isDateText(stored);
+      if (isUnchanged && stored !== undefined && !isText) return stored;
+      return this.#digits.get(after) ?? after;
+    }
+    return after.map((each, nth) =>
+      this.#part(each, origins?.parts.get(`${nth}`), {
+        // In a changed array, a position does not tell which element it has.
+        place: isUnchanged ? within(place, `${nth}`) : nowhere,
+        path: [...path, `${nth}`],
+        isSpread,
+      }),
+    );
   }
 
-  #object(after: object, origins: Origins | undefined, given: Place, path: Path): unknown {
+  #object(after: object, origins: Origins | undefined, { place: given, path }: Spot): unknown {
     const place = this.#kept.has(given.id) ? nowhere : given;
     const origin = this.#originIn(origins);
     const isRoot = path.length === 0;
-    const own = origin ?? (isRoot || isAlike(after, place.shown) ? place : undefined);
+    // The copy of an object without unseen fields has no token.
+    const isSuccessor = hasFields(place.stored) && unseenFieldOf(place) === undefined;
+    const own =
+      origin ?? (isRoot || isSuccessor || isAlike(after, place.shown) ? place : undefined);
     // A root with the token of one of its parts is a spread of both, or that part alone.
     if (own === undefined || (isRoot && own.id !== given.id)) this.#newObject ??= path;
     else if (own !== nowhere) this.#kept.add(own.id);
     const fields = namesOf(after, own?.stored).map((name) => {
-      const inner = within(own ?? place, name);
-      const part = this.#part(partOf(after, name), origins?.parts.get(name), inner, [
-        ...path,
-        name,
-      ]);
+      const part = this.#part(partOf(after, name), origins?.parts.get(name), {
+        place: within(own ?? place, name),
+        path: [...path, name],
+        isSpread: origin !== undefined,
+      });
       return [name, part] as const;
     });
     // An assignment would not create a field named `__proto__`.
     return Object.fromEntries(fields);
   }
 }
-
-/** The elements of an array that have more digits than a `number`, by that number. */
-const digitsIn = (stored: unknown): ReadonlyMap<unknown, ExactNumber> =>
-  new Map(
-    (Array.isArray(stored) ? stored : [])
-      .filter(
-        (each) =>
-          each instanceof ExactNumber && /\.\d+$/.test(each.digits) && each.digits.length > 16,
-      )
-      .map((each: ExactNumber) => [Number(each.digits), each]),
-  );

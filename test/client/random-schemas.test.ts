@@ -170,8 +170,8 @@ class Scene {
       const stored = leaf.older !== undefined && random.below(3) === 0 ? leaf.older : leaf.json;
       const part = isStored ? stored(n) : leaf.given(n);
       if (part !== undefined) object[name] = part;
-      // A stored spelling stays, and a default is added.
-      expected[name] = isStored ? (part ?? 0) : leaf.json(n);
+      // A write normalizes text, and adds a default.
+      expected[name] = isStored && name !== "email" ? (part ?? 0) : leaf.json(n);
     }
     if (shape.inner === undefined) return object;
     const inner = () => this.#object(shape.inner as Shape, isStored);

@@ -113,7 +113,7 @@ story("a value that JSON would lose is rejected, with or without a schema", asyn
   }
   const parts = [
     ...[new Map(), new Set(), new Date(NaN), NaN, -Infinity, () => 1, Symbol("s"), new Secret()],
-    ...[new Error("no"), Promise.resolve(), new Uint8Array(1), Buffer.from("a"), new Headers()],
+    ...[new Error("no"), Promise.resolve(), new Uint8Array(1), Buffer.from("a"), new WeakMap()],
     ...foreign,
   ];
   for (const codec of [json<unknown>(), json(z.unknown())]) {
@@ -246,7 +246,10 @@ story("an update keeps unchanged and hidden fields, and `drop` repairs them", as
   const schema = user.extend({ role: z.enum(["user"]).catch("user") });
   const stored = '{"email":"Ada","role":"new","__proto__":{"a":1},"constructor":2}';
   for (const codec of [json(schema), json(schema, { unknownFields: "keep" })])
-    assert.is(await updater(kv, codec)(stored, (old) => old), stored.replace(",", ',"n":0,'));
+    assert.is(
+      await updater(kv, codec)(stored, (old) => old),
+      stored.replace('"Ada",', '"ada","n":0,'),
+    );
   assert.is(
     await updater(kv, json(schema, drop))(stored, counted),
     '{"email":"ada","n":1,"role":"user"}',
@@ -354,6 +357,123 @@ story("an update that changes its argument must return it", async (kv) => {
     assert.is(await update('{"n":0}', () => undefined), '{"n":0}');
     assert.is(await update('{"n":0}', (old) => Object.assign(old, { n: 1 })), '{"n":1}');
   }
+});
+
+story("a new object that equals a substitute is rejected", async (kv) => {
+  const role = z.enum(["user"]).catch("user");
+  await assertRejected(
+    updater(kv, z.object({ role }))('{"role":"owner"}', () => ({ role: "user" as const })),
+    /`role`/,
+  );
+  await assertRejected(
+    updater(kv, role)('"owner"', () => "user" as const),
+    /the value/,
+  );
+});
+
+story("only an object that must be recognized has a symbol", async (kv) => {
+  const texts = z.record(z.string(), z.string());
+  const schema = z.object({
+    headers: texts,
+    rows: z.array(texts),
+    users: z.record(z.string(), user),
+  });
+  const known = { headers: { a: "1" }, rows: [{ b: "2" }], users: { ada: { email: "a", n: 0 } } };
+  await kv.put("k", { ...known, plan: "pro" });
+  const store = kv.typed(schema);
+  const { value } = must(await store.get("k"), "the key");
+  assert.equal(schema.parse(value), known);
+  assert.is(new Headers(value.headers).get("a"), "1");
+  await kv.put("k", { ...known, users: { ada: { ...known.users.ada, plan: "pro" } } });
+  const read = must(await store.get("k"), "the key").value;
+  assert.equal([read, read.headers, read.users].flatMap(Object.getOwnPropertySymbols), []);
+  await assertRejected(
+    store.put("k", { ...read, users: { ada: { email: "b", n: 0 } } }),
+    /`users.ada.plan`/,
+  );
+});
+
+story("another schema of the same key, and the untyped client, keep hidden fields", async (kv) => {
+  const newer = kv.typed(user.extend({ plan: z.string().optional() }));
+  for (const write of [
+    (value: z.infer<typeof user>) => kv.put("k", value),
+    (value: z.infer<typeof user>) => newer.put("k", value),
+    (value: z.infer<typeof user>, ifMatch: number) => newer.put("k", value, { ifMatch }),
+  ]) {
+    await kv.put("k", { email: "a", n: 0, plan: "pro" });
+    const { value, revision } = must(await kv.typed(user).get("k"), "the key");
+    await write(counted(value), revision);
+    assert.is(await storedIn(kv), '{"email":"a","n":1,"plan":"pro"}');
+  }
+});
+
+story("each condition that allows the key to exist keeps hidden fields", async (kv) => {
+  const [users, value] = [kv.typed(user), { email: "b", n: 1 }];
+  const putIf = (condition: object) =>
+    users
+      .txn()
+      .when({ key: "k", ...condition } as never)
+      .do({ op: "put", key: "k", value })
+      .commit();
+  for (const write of [
+    () => users.put("k", value, { ifMatch: "*" }),
+    () => users.put("k", value, { ifNoneMatch: 1_000 }),
+    () => putIf({ exists: true }),
+    () => putIf({ revision: 0, not: true }),
+  ]) {
+    await kv.put("k", { email: "a", n: 0, plan: "pro" });
+    await write();
+    assert.is(await storedIn(kv), '{"email":"b","n":1,"plan":"pro"}');
+  }
+});
+
+story("an update stores text as the program sees it, and keeps a date's spelling", async (kv) => {
+  const update = updater(kv, user.extend({ at: z.coerce.date() }));
+  const at = '"at":"2030-01-01T00:00:00.123456+02:00"';
+  assert.is(await update(`{"email":"Ada","n":0,${at}}`, counted), `{"email":"ada","n":1,${at}}`);
+});
+
+story("a moved number keeps its digits", async (kv) => {
+  const update = updater(kv, json<{ rate: number }[]>());
+  const long = '{"rate":0.12345678901234567891}';
+  assert.is(await update(`[${long}]`, (old) => [{ rate: 1 }, ...old]), `[{"rate":1},${long}]`);
+});
+
+story("a schema may fill a null only as it fills an absent field", async (kv) => {
+  for (const at of [z.coerce.date(), z.coerce.string(), z.coerce.number()])
+    await assertRejected(put(kv, z.object({ at }), { at: null }), /`at`/);
+  await assertRejected(put(kv, z.object({ at: z.coerce.date() }), { at: "2030-02-30" }), /`at`/);
+  const filling = z.object({ a: n.nullish().transform((x) => x ?? 7), b: z.null() });
+  assert.is(await put(kv, filling, { a: null, b: null }), '{"a":7,"b":null}');
+});
+
+story("`z.codec` works beside a transform and a missing default", async (kv) => {
+  const seconds = z.codec(n, z.date(), {
+    decode: (s) => new Date(s * 1000),
+    encode: (at) => +at / 1000,
+  });
+  const name = z.string().transform((each) => each.trim());
+  const visit = z.object({ at: seconds, n: n.default(0) });
+  const schema = z.object({ n, name, visits: z.array(visit.extend({ name })).optional() });
+  assert.is(await put(kv, visit, { at: new Date(5000) }), '{"at":5,"n":0}');
+  const stored = '{"n":0,"name":"a","visits":[{"at":5,"n":0,"name":"b"}]}';
+  assert.is(
+    await put(kv, schema, { n: 0, name: " a", visits: [{ at: new Date(5000), name: "b" }] }),
+    stored,
+  );
+  assert.is(await updater(kv, schema)(stored, counted), stored.replace(":0", ":1"));
+});
+
+story("an unset variable widens neither a store, a deletion nor a condition", async (kv) => {
+  const [users, unset] = [kv.typed(user, "user/"), undefined as never];
+  await users.put("a", { email: "a", n: 0 });
+  assert.throws(() => kv.typed(user, unset), /`prefix`/);
+  assert.throws(() => Reflect.apply(kv.typed.bind(kv), kv, [user, "", drop]), /json\(schema/);
+  await assertRejected(users.deleteRange(unset), /takes an object/);
+  await assertRejected(users.deleteRange({ key: unset } as object), /`key`/);
+  assert.throws(() => users.txn().when({ key: "a", exists: true, revision: unset }), /`revision`/);
+  assert.throws(() => kv.txn().do({ op: "delete", key: "a", ifMatch: unset } as never), /`when`/);
+  assert.is((await users.deleteRange()).deleted, 1);
 });
 
 // ------------------------------------------------------------------ codecs
