@@ -238,13 +238,15 @@ export function errorOf({ status, headers, body }: ErrorAnswer, write: boolean):
   const retryAfterSeconds = Number(headers.get("retry-after"));
   // A proxy that answers with 5xx may have passed the request on. With 4xx it has rejected the request.
   const refused = status >= 400 && status < 500;
-  const outcome = fields["outcome"] ?? headers.get(outcomeHeader);
+  // A write of Deno KV with an unknown outcome gets status 409 and text, because Deno would repeat it after a 5xx.
+  // So that response proves no rejection if a proxy has dropped its header.
+  const ofStatus = write && status === 409 && isPlainText(headers) ? "unknown" : null;
+  const outcome = fields["outcome"] ?? headers.get(outcomeHeader) ?? ofStatus;
   const said = outcome === "not_applied" || outcome === "unknown" ? outcome : undefined;
   // For the clients of Deno KV, the nodes answer with text.
   const asksForToken = status === 401 && /^bearer/i.test(headers.get("www-authenticate") ?? "");
   const isOtherCluster = status === 421 && /^this node belongs to (?:no )?cluster /.test(body);
   const lacksKeyspace = status === 404 && body.startsWith("there is no keyspace ");
-  // A write of Deno KV with an unknown outcome gets status 409, because Deno would repeat it after a 5xx.
   const isUndecided = status === 409 && said === "unknown";
   const ofOther = lacksKeyspace ? "no_keyspace" : isUndecided ? "timeout" : "protocol";
   const codeOfText = asksForToken ? "unauthorized" : isOtherCluster ? "wrong_host" : ofOther;

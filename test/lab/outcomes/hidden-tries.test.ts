@@ -10,16 +10,16 @@ import { fakeClient } from "../../client/fake-server.ts";
 import { lost, rawEntry, rawProblem, RawServer } from "../../client/raw-server.ts";
 import { rejection, relayedClient, type ClientRelay } from "../relayed-client.ts";
 
-for (const nodes of ["this version", "1.0.0"]) {
-  test(`a sum of Deno KV without a majority is retried, and then unknown, with the responses of ${nodes}`, () =>
+for (const header of ["passes", "drops"]) {
+  test(`a sum of Deno KV without a majority is retried, and then unknown, if a proxy ${header} the header with the outcome`, () =>
     simulate({ seeds: 1 }, async (lab) => {
       const [keys, said] = [[] as unknown[], [] as unknown[]];
       const relay: ClientRelay = async ({ path, headers }, send) => {
-        if (path === "/v2/atomic_write") keys.push(headers?.["Idempotency-Key"]);
+        if (path.startsWith("/v2/atomic_write")) keys.push(headers?.["Idempotency-Key"]);
         if (keys.length > 1) throw new TypeError("connect ECONNREFUSED");
         const response = await send();
         if (!response.ok) said.push(response.status, response.headers.get("x-kv-outcome"));
-        if (nodes === "1.0.0") response.headers.delete("x-kv-outcome");
+        if (header === "drops") response.headers.delete("x-kv-outcome");
         return response;
       };
       const { leader } = lab;
@@ -34,9 +34,9 @@ for (const nodes of ["this version", "1.0.0"]) {
     }));
 }
 
-test("a write of Deno KV that a released node rejects because of older members is not applied", async () => {
+test("a write of Deno KV that a node rejects because of older members is not applied", async () => {
   const text = "these nodes do not run, or run a version that does not know it: 2";
-  const headers = { "Content-Type": "text/plain; charset=utf-8" };
+  const headers = { "Content-Type": "text/plain; charset=utf-8", "X-KV-Outcome": "not_applied" };
   const { kv, asked } = fakeClient(() => new Response(text, { status: 409, headers }));
   const error = await rejection(kv.request({ method: "POST", path: "/v2/atomic_write" }));
   assert.equal([error.outcome, asked.length], ["not_applied", 1]);
