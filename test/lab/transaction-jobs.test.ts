@@ -100,7 +100,7 @@ test("a wrong job or an impossible operation is named by its place, and nothing 
       [[mail, { ...mail, dealy: "1s" }], "bad_request", "do[1].dealy"],
       [[{ ...mail, delay: "soon" }], "bad_request", "delay"],
       [[{ ...mail, retry: "1s" }], "bad_request", "retry"],
-      [[{ ...mail, value: { to: "Ada" } }], "bad_request", "value"],
+      [[{ ...mail, value: 7 }], "bad_request", "value"],
       [[{ ...mail, keysIfFailed: ["other/1"] }], "bad_request", "do[0].keysIfFailed"],
       [[mail, mail, { op: "incr", key: "text" }], "conflict", "do[2].key"],
     ];

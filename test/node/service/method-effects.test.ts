@@ -220,17 +220,12 @@ test("a message to an id that cannot be part of a URL arrives, with a warning", 
     assert.match(String(warnings[0]), 'send in desk.does: the id "." cannot be part of a URL');
   }));
 
-test("an invalid date in the state gives one warning with its path", () =>
+test("an invalid date in the state fails the call with its path", () =>
   simulate(alone, async (lab) => {
-    const { run, warnings } = scriptOn(lab.kv);
-    for (const name of ["d", "e"])
-      await run(({ state }) => void Object.assign(state, { [name]: new Date("x") }));
-    assert.is((await lab.kv.get("desk/one"))?.text(), '{"count":0,"d":null,"e":null}');
-    assert.is(warnings.length, 1);
-    assert.match(
-      String(warnings[0]),
-      "desk.does has an invalid date at `d`, which JSON turns into null",
-    );
+    const { run } = scriptOn(lab.kv);
+    const call = run(({ state }) => void Object.assign(state, { d: new Date("x") }));
+    assert.match(await failureLine(call), "an invalid date at `d`, which JSON cannot hold");
+    assert.equal(await keysOn(lab.kv, ""), []);
   }));
 
 const bytes = Buffer.from("hi");
@@ -244,18 +239,12 @@ const usesOfBuffer: readonly ((self: Desk) => unknown)[] = [
   (s) => s.send("other", "a")["take"]?.(bytes),
 ];
 
-test("a Buffer keeps its JSON form, and gives one warning wherever a method uses it", () =>
+test("a Buffer fails the call wherever a method uses it, and nothing is stored", () =>
   simulate(alone, async (lab) => {
-    for (const use of usesOfBuffer) {
-      const { run, warnings } = scriptOn(lab.kv);
-      await run(use);
-      await run(use);
-      assert.is(warnings.length, 1, String(use));
-      assert.match(String(warnings[0]), /^a value of desk.does has a Buffer, .*"base64"/);
-    }
-    const { run, warnings } = scriptOn(lab.kv);
-    assert.equal(await run(({ rows }) => rows.get("row")), { type: "Buffer", data: [104, 105] });
-    assert.equal(warnings, []);
+    const { run } = scriptOn(lab.kv);
+    for (const use of usesOfBuffer)
+      assert.match(await failureLine(run(use)), /a Buffer.*, which JSON cannot hold/, String(use));
+    assert.equal(await keysOn(lab.kv, ""), []);
   }));
 
 test("a member of `self` that is used after its method says so", () =>

@@ -244,7 +244,11 @@ scenario("what JSON cannot hold is rejected, and a method has to return at once"
   const cycle: { self?: unknown } = {};
   cycle.self = cycle;
   await assertKvError(some.set(cycle), "internal", /^the state of odd\/json contains a cycle, /);
-  await assertKvError(some.set(new Map()), "internal", /contains a Map, which JSON cannot hold$/);
+  await assertKvError(
+    some.set(new Map()),
+    "internal",
+    /contains a Map at `any`, which JSON cannot hold$/,
+  );
   await assertKvError(some.set(1n), "internal", /contains a bigint/);
   await assertKvError(some.turn(Number.NaN), "internal", /contains NaN/);
   await assertKvError(

@@ -99,15 +99,16 @@ test("a call that is alone, or that has options for an older node, is a plain re
     ]);
   }));
 
-test("at an older node a second write of a key has the next request, and reads of one key share an answer", () =>
+test("if a proxy rejects batches of calls, writes of one key go alone in their order, and reads of one key share an answer", () =>
   withBatches(async ({ kv, server, store }) => {
     const writes = ["a", "b", "a", "c"].map((key, at) => kv.put(key, String(at)));
     const revisions = (await Promise.all(writes)).map(({ revision }) => revision);
-    assert.is(new Set(revisions).size, 2);
-    assert.equal(sizes(server), [0, 3, 1]);
+    assert.is(new Set(revisions).size, 4);
+    assert.is(store.rows.get("a")?.value, "2");
+    assert.equal(sizes(server), [4, 1, 1, 1, 1]);
     store.rows.set("a", { value: "x", revision: 9 });
     const [one, two, other] = await Promise.all([kv.get("a"), kv.get("a"), kv.get("b")]);
-    assert.equal(sizes(server), [0, 3, 1, 2]);
+    assert.equal(sizes(server), [4, 1, 1, 1, 1, 2]);
     one?.value.fill(0);
     assert.equal([two?.text(), two?.revision, other?.text()], ["x", 9, "1"]);
   }));
@@ -304,18 +305,6 @@ test("if an older node rejects a batch whose answer was lost, its writes are not
       );
     },
     (request, turn) => (turn === 1 ? lost(request) : rawProblem(404, "not_found")),
-  ));
-
-test("if no node says whether it takes batches of calls, none of them is sent", () =>
-  withBatches(
-    async ({ kv, server }) => {
-      const calls = names(300).map(() => kv.put("k", "v"));
-      const errors = await Promise.all(calls.map(kvErrorOf));
-      assert.equal(new Set(errors.map(({ outcome }) => outcome)), new Set(["not_applied"]));
-      assert.ok(sizes(server).every((size) => size === 0));
-    },
-    () => null,
-    { timeout: 100 },
   ));
 
 test("without idempotency keys, a batch without an answer leaves all its writes in doubt", () =>
