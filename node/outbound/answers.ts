@@ -33,7 +33,9 @@ export async function answered<T extends object>(ask: () => Promise<T>): Promise
 }
 
 export function failureOf(error: KvError): Failure {
-  const { outcome, field, revision, succeeded, oldestRevision, leader, retryAfterSeconds } = error;
+  const { outcome, field, succeeded, oldestRevision, leader, retryAfterSeconds } = error;
+  // For a missing key, the client has the revision 0, and a failure has no revision.
+  const revision = error.revision === 0 ? undefined : error.revision;
   const more = { outcome, field, revision, succeeded, oldestRevision, leader, retryAfterSeconds };
   const { keys, shard, refusal } = error;
   const given = Object.entries({ ...more, keys, shard, refusal }).filter(
