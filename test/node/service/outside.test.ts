@@ -5,7 +5,6 @@ import * as assert from "uvu/assert";
 import * as v from "valibot";
 import { z } from "zod";
 import { connect, type Client, type ConnectOptions } from "../../../client/client.ts";
-import { refusalJson } from "../../../client/objects/refusal.ts";
 import { runCall } from "../../../cmd/requests/call.ts";
 import { simulate } from "../../../lab/simulate.ts";
 import { object, Refusal, serve } from "../../../node/service/service.ts";
@@ -308,23 +307,19 @@ test("a definition with wrong options says what would be right", () => {
   }
 });
 
-test("a refusal leaves out a code or data that cannot be sent, and says so once", () => {
-  const warnings: string[] = [];
-  const warn = console.warn.bind(console);
-  console.warn = (text: string) => void warnings.push(text);
-  try {
-    for (const [options, sent] of [
-      [{ code: "x".repeat(65), data: 1 }, { data: 1 }],
-      [{ code: 409 }, undefined],
-      [{ code: "a", data: [new Map()] }, { code: "a" }],
-      [{ data: "é".repeat(4_096) }, undefined],
-    ] as const) {
-      assert.equal(refusalJson(new Refusal("no", options as never)), sent);
-    }
-  } finally {
-    console.warn = warn;
+test("a refusal throws if its code or its data cannot be sent", () => {
+  for (const [options, problem] of [
+    [{ code: "x".repeat(65), data: 1 }, "1 to 64 characters"],
+    [{ code: 409 }, "1 to 64 characters"],
+    [{ code: "a", data: [new Map()] }, "a Map"],
+    [{ data: "é".repeat(4_096) }, "the maximum is 8192"],
+  ] as const) {
+    assert.throws(
+      () => new Refusal("no", options as never),
+      (error: unknown) => error instanceof TypeError && error.message.includes(problem),
+      problem,
+    );
   }
-  assert.match(warnings.join("\n"), /^.*1 to 64 characters.*\n.*contains a Map.*\n.*8192 bytes.*$/);
 });
 
 test("a subclass of a refusal has only its own instances", () => {
