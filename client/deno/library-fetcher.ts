@@ -1,7 +1,8 @@
 /** Sends the requests of the library `@deno/kv` through the client, for programs that open a database with the library. */
 
 import type { RawRequest } from "../requests/call.ts";
-import { isOutage } from "../values/error.ts";
+import { isOutage, KvError } from "../values/error.ts";
+import { pause } from "../values/time.ts";
 import type { DenoClient } from "./connection.ts";
 import { chunksIn } from "./watch.ts";
 
@@ -20,7 +21,7 @@ export function fetcherOf(kv: DenoClient): Fetcher {
       body: body as Uint8Array | string,
     } as const;
     if (pathname.endsWith("/v2/watch")) {
-      const stream = await watchOf(kv, call);
+      const stream = watchOf(kv, call);
       return new Response(stream, { headers: { "content-type": "application/octet-stream" } });
     }
     // The library shows the text of these answers.
@@ -32,28 +33,56 @@ export function fetcherOf(kv: DenoClient): Fetcher {
   };
 }
 
+/** The average pause between two tries to open a watch. */
+const pauseMs = 1_000;
+
 /**
- * Never fails, because the library reads a watch in a task whose error would end the program. If the stream ends, the
- * library opens another watch. After an error that another try would get too, the stream stays silent.
+ * Never fails, because the library reads a watch in a task whose error would end the program. The library passes no end on to
+ * its reader either: if the stream ends, it opens another watch.
  */
-async function watchOf(kv: DenoClient, call: RawRequest): Promise<ReadableStream<Uint8Array>> {
+function watchOf(kv: DenoClient, call: RawRequest): ReadableStream<Uint8Array> {
   const cancelled = new AbortController();
-  let response: Response | null = null;
-  try {
-    response = await kv.open(call, { signal: cancelled.signal });
-  } catch (error) {
-    if (!isOutage(error)) {
-      console.error("kv: a watch of Deno KV reports no more changes", error);
-      return new ReadableStream();
-    }
-  }
-  const chunks = chunksIn(response);
+  const opening = openWatch(kv, call, cancelled.signal).then((open) => open && chunksIn(open));
   return new ReadableStream({
     async pull(stream) {
+      const chunks = await opening;
+      if (chunks === null) return;
       const { value } = await chunks.next();
       if (value === undefined) stream.close();
       else stream.enqueue(value);
     },
-    cancel: () => cancelled.abort(),
+    async cancel() {
+      cancelled.abort();
+      // The library drops its reader after this call. Its task must have seen the end by then, or it throws.
+      await new Promise((resolve) => setTimeout(resolve));
+    },
   });
+}
+
+/**
+ * Tries until a node accepts the watch, which then begins with the current entries. Null if the watch is cancelled or the client
+ * is closed. The library's own tries would go on after both.
+ */
+async function openWatch(
+  kv: DenoClient,
+  call: RawRequest,
+  signal: AbortSignal,
+): Promise<Response | null> {
+  let isPrinted = false;
+  while (!signal.aborted) {
+    try {
+      return await kv.open(call, { signal });
+    } catch (error) {
+      if (KvError.is(error, "aborted")) {
+        if (!signal.aborted) console.error("kv: a watch of Deno KV reports no more changes", error);
+        break;
+      }
+      if (!isOutage(error) && !isPrinted) {
+        isPrinted = true;
+        console.error("kv: a watch of Deno KV has failed, and tries again", error);
+      }
+    }
+    await pause(pauseMs * (0.5 + Math.random()), signal);
+  }
+  return null;
 }

@@ -95,7 +95,7 @@ test("the reader of a watch gets an error if the client is closed", () =>
     assert.is((await kvErrorOf(events.read())).code, "aborted");
   }));
 
-test("with `fetcherOf`, a watch of the library continues after an outage, and prints a refusal", () =>
+test("with `fetcherOf`, a watch of the library continues after an outage, and after a refusal, which it prints", () =>
   withLine(async (kv, line) => {
     const options = { accessToken: "any", fetcher: fetcherOf(kv), encodeV8, decodeV8 };
     const db = await library.openKv("http://kv", { implementation: "remote", ...options });
@@ -111,8 +111,14 @@ test("with `fetcherOf`, a watch of the library continues after an outage, and pr
     console.error = (...parts) => void printed.push(...parts);
     try {
       line.cut(status(403));
-      db.watch([["k"]]);
+      const refused = db.watch([["k"]]).getReader();
       await untilHolds("the refusal is printed", () => printed.some((part) => KvError.is(part)));
+      const { failures } = line;
+      await untilHolds("the watch has tried again", () => line.failures > failures);
+      await db.set(["k"], 2);
+      line.cut(null);
+      assert.is((await refused.read()).value?.[0].value, 2);
+      assert.is(printed.filter((part) => KvError.is(part)).length, 1);
     } finally {
       console.error = error;
     }
