@@ -127,6 +127,11 @@ export async function awaitChildren(
 function resultOf(end: StepRecord, codecs: JobCodecs): unknown {
   const child = `the child ${end.at} of ${JSON.stringify(end.name)}`;
   if (end.problem === "cancelled") throw new KvError("not_found", `${child} was cancelled`);
+  if (end.problem === "unstored")
+    throw new KvError(
+      "not_found",
+      `${child} has finished, but its worker has not stored its result`,
+    );
   if (end.problem === "too_large") {
     const detail = `the result of ${child} has more than ${stepValueBytesMax} bytes, or does not fit beside the other steps; store it in a key`;
     throw new KvError("too_large", detail);

@@ -12,7 +12,14 @@
 export const stepKinds = ["step", "sleep", "wait", "signal", "children", "child"] as const;
 export type StepKind = (typeof stepKinds)[number];
 
-export const stepProblems = ["timeout", "failed", "lost", "cancelled", "too_large"] as const;
+export const stepProblems = [
+  "timeout",
+  "failed",
+  "lost",
+  "cancelled",
+  "too_large",
+  "unstored",
+] as const;
 export type StepProblem = (typeof stepProblems)[number];
 
 /** A job has at most one record with these fields. `at` is 0 except for children. */

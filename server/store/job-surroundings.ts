@@ -12,6 +12,8 @@ export interface JobReplica extends Pick<Store, "get" | "list"> {
   readonly logTime: { readonly ms: number; readonly isRecent: boolean };
   /** Whether the feature `job-steps` is in force. */
   readonly hasJobSteps: boolean;
+  /** Whether the feature `late-child-results` is in force. */
+  readonly hasLateChildResults: boolean;
   /** Whether the feature `job-options` is in force. */
   readonly hasJobOptions: boolean;
   /** Whether the feature `job-turns` is in force. */

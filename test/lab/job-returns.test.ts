@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { Job, ResumableJob } from "../../client/client.ts";
+import type { Job, Jobs, KvError, ResumableJob } from "../../client/client.ts";
 import { hasState, startWorker, story, until } from "./job-scene.ts";
 import { refusal, rejection, relayedClient } from "./relayed-client.ts";
 
@@ -63,20 +63,59 @@ story("result rejects if a value after the commit is not stored", async (lab) =>
   }
 });
 
-story("a child may commit without a result, and a value after that is an error", async ({ kv }) => {
-  const [parents, children] = [kv.jobs("parents"), kv.jobs("children")];
-  const added = await parents.add("", kept);
-  const parent = startWorker(parents, async (job) =>
-    (await job.children("all", children, ["", "late"])).map(({ status }) => status),
+/** Returns the value of each child, or the code of its rejection. */
+const parentOf =
+  (children: Jobs, values: string[], options = {}) =>
+  async (job: ResumableJob) =>
+    (await job.children("all", children, values, options)).map((end) =>
+      end.status === "fulfilled" ? (end.value ?? "nothing") : (end.reason as KvError).code,
+    );
+
+for (const options of [{}, { keepResult: "1m" }]) {
+  story(
+    `a parent gets what a child with ${JSON.stringify(options)} returns after its finish`,
+    async (lab) => {
+      const { kv } = lab;
+      const [parents, children] = [kv.jobs("parents"), kv.jobs("children")];
+      const added = await parents.add("", kept);
+      const handler = parentOf(children, ["", "commit", "finish", "slow"], options);
+      const first = startWorker(parents, handler);
+      await until(lab, () => hasState(parents, added.id, "delayed"));
+      await first.stop();
+      const work = async (job: Job): Promise<unknown> => {
+        await (job.text() === "finish" ? job.finish() : job.commit(kv.txn()));
+        if (job.text() === "slow") await lab.sleep("20s");
+        return job.text() || undefined;
+      };
+      const child = startWorker(children, work, { ttl: "3s" });
+      await lab.sleep("2m");
+      await child.stop();
+      for await (const { key } of kv.list({ prefix: "children/job/" })) assert.unreachable(key);
+      const second = startWorker(parents, handler);
+      assert.equal(await added.result({ wait: "5s" }), ["nothing", "commit", "finish", "slow"]);
+      await second.stop();
+      assert.equal([child.errors, child.lost], [[], []]);
+    },
   );
-  const child = startWorker(children, async (job) => {
-    await job.commit(kv.txn());
-    return job.text() || undefined;
-  });
-  assert.equal(await added.result(), ["fulfilled", "fulfilled"]);
-  await Promise.all([parent.stop(), child.stop()]);
-  assert.is(child.errors.length, 1);
-  assert.match(String(child.errors), "cannot get a result later");
+}
+
+story("a child is rejected if its value after the commit is not stored", async (lab) => {
+  for (const fate of ["invalid", "closed", "hangs"]) {
+    const { kv } = relayedClient(lab);
+    const parents = lab.kv.jobs("parents");
+    const added = await parents.add("", kept);
+    const parent = startWorker(parents, parentOf(lab.kv.jobs(fate), [""]));
+    const handler = async (job: Job): Promise<unknown> => {
+      await job.commit(kv.txn());
+      if (fate === "closed") kv.close();
+      if (fate === "hangs") await lab.sleep("1m");
+      return fate === "invalid" ? Number.NaN : 1;
+    };
+    const child = startWorker(kv.jobs(fate), handler, { ttl: "3s", timeout: "5s" });
+    assert.equal(await added.result({ wait: "20s" }), ["not_found"], fate);
+    for await (const { key } of lab.kv.list({ prefix: `${fate}/job/` })) assert.unreachable(key);
+    await Promise.all([parent.stop(), child.stop()]);
+  }
 });
 
 story("a return after the abort of a signal that was read fails the attempt", async (lab) => {

@@ -154,10 +154,11 @@ export class JobExchange {
       if (!read.ok) return read;
       rows.push(...read.rows);
     }
+    const { hasLateChildResults } = this.#port.node.replica;
     return tokens.flatMap((token, at) => {
       const [state, value] = [rows[2 * at], rows[2 * at + 1]];
       if (!state || !value) return [];
-      const job = takenJobOf(token, jobStateIn(state.value), value);
+      const job = takenJobOf(token, jobStateIn(state.value), value, hasLateChildResults);
       return suspects.includes(token) ? { ...job, isSuspect: true } : job;
     });
   }
@@ -196,15 +197,19 @@ function obstaclesIn({ answer }: JobRound): string {
   return step?.op === "nextJobs" && step.taken.length === 0 ? step.usedUp.join() : "";
 }
 
-const takenJobOf = (token: string, state: JobState, value: Row): TakenJob => ({
+const takenJobOf = (
+  token: string,
+  state: JobState,
+  value: Row,
+  hasLateChildResults: boolean,
+): TakenJob => ({
   token,
   attempt: state.attempt,
   lostLeases: state.lostLeases,
   id: idOfJob(token, state),
   attemptsLeft: state.retryMs && Math.max(0, state.retryMs.length + 1 - state.attempt),
   wantsResult: state.keepResultMs || state.parent ? true : undefined,
-  // A parent gets the end of its child in the entry of the finish.
-  acceptsLateResult: state.keepResultMs && !state.parent ? true : undefined,
+  acceptsLateResult: (state.parent ? hasLateChildResults : state.keepResultMs) ? true : undefined,
   schedule: scheduleIn(state),
   group: state.group,
   ...(state.failure && reasonIn(state, state.failure.hasLeaseEnded)),

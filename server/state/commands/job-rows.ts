@@ -7,6 +7,7 @@
  * | `QUEUE/job/ID` | the value of the job |
  * | `QUEUE/job/ID.done` | the last state of a job that has ended. It has a time to live, and keeps the id taken |
  * | `QUEUE/job/ID.result` | the result of a job, with a time to live |
+ * | `QUEUE/job/ID.parent` | the last state of a finished child whose result may still come (`jobs/late-ends.ts`) |
  * | `QUEUE/job/ID.steps000` | the first records of its steps (`jobs/step-pages.ts`) |
  * | `QUEUE/due/_paused`, `_limit`, `_used`, `_concurrency` | the pause and the limits of the queue (`jobs/job-gate.ts`) |
  *
@@ -257,6 +258,9 @@ export const jobDoneKey = (queue: string, id: string): string => `${jobValueKey(
 
 export const jobResultKey = (queue: string, id: string): string =>
   `${jobValueKey(queue, id)}.result`;
+
+export const jobParentKey = (queue: string, id: string): string =>
+  `${jobValueKey(queue, id)}.parent`;
 
 /** The keys of the jobs in a lane that are due, and of the later ones. */
 export function rangesOfLane(

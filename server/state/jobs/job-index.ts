@@ -23,6 +23,7 @@ import type { DueJob } from "./due-jobs.ts";
 import { HeldSchedules } from "./held-schedules.ts";
 import { groupIndexPrefix, JobGroups } from "./job-groups.ts";
 import { pageOfKey } from "./step-pages.ts";
+import { LateEnds } from "./late-ends.ts";
 import { stepsIndexPrefix, StepUpkeep } from "./step-upkeep.ts";
 import { isHidden } from "../rows/hidden-rows.ts";
 import type { NewRow, Rows } from "../rows/rows.ts";
@@ -68,10 +69,14 @@ export class IndexedJobs extends RowsLayer {
   readonly #groups: JobGroups | null;
   /** Null without the feature `step-records`. */
   readonly #steps: StepUpkeep | null;
+  /** Null without the feature `late-child-results`. */
+  readonly #lateEnds: LateEnds | null;
 
   constructor(
     rows: Rows,
-    features: { has(name: "job-turns" | "job-groups" | "step-records"): boolean },
+    features: {
+      has(name: "job-turns" | "job-groups" | "step-records" | "late-child-results"): boolean;
+    },
   ) {
     super(rows);
     const hasJobTurns = features.has("job-turns");
@@ -80,7 +85,9 @@ export class IndexedJobs extends RowsLayer {
     this.#taken = hasJobTurns ? new TakenJobs(rows) : null;
     this.#held = hasJobTurns ? new HeldSchedules(this) : null;
     this.#groups = features.has("job-groups") ? new JobGroups(this) : null;
-    this.#steps = features.has("step-records") ? new StepUpkeep(this) : null;
+    const hasLateEnds = features.has("late-child-results");
+    this.#steps = features.has("step-records") ? new StepUpkeep(this, hasLateEnds) : null;
+    this.#lateEnds = hasLateEnds ? new LateEnds(this) : null;
   }
 
   /** For older members, a key with a turn or in the lane of a group is no job. */
@@ -101,6 +108,7 @@ export class IndexedJobs extends RowsLayer {
     const job = this.#jobOf(row.key, known);
     // A lane names its group itself.
     const old = job && isInGroupLane(job.lane) ? undefined : this.#oldState(job, row.key);
+    if (job === null) this.#lateEnds?.beforeChange(row.key);
     const before = this.#rows.put(row, revision);
     if (job === null) {
       this.#taken?.afterOtherChange(row.key);
@@ -123,6 +131,7 @@ export class IndexedJobs extends RowsLayer {
   override remove(key: string, why?: "delete" | "expire", known?: QueuedJob): RowRevisions | null {
     const job = this.#jobOf(key, known);
     if (job !== null) this.#held?.beforeRemoval(job, key);
+    else this.#lateEnds?.beforeChange(key, why);
     const old = this.#oldState(job, key);
     const before = this.#rows.remove(key, why);
     if (before === null) return null;
@@ -149,6 +158,7 @@ export class IndexedJobs extends RowsLayer {
   }
 
   finish(revision: Index): void {
+    this.#lateEnds?.finish(revision);
     this.#steps?.finish(revision);
     this.#groups?.finish(revision);
     this.#held?.release(revision);

@@ -25,6 +25,7 @@ import { tokenAfterRelease } from "./job-groups.ts";
 import { indexKeyOf, queued, removeState, tokenInIndex } from "./job-index.ts";
 import { jobStateIn, keptMsOf } from "./job-state.ts";
 import type { JobTurns } from "./job-turn.ts";
+import { deferReport } from "./late-ends.ts";
 import { removePages } from "./step-pages.ts";
 import { endWithResult, reportToParent } from "./step-records.ts";
 import type { Rows } from "../rows/rows.ts";
@@ -35,6 +36,8 @@ export interface JobEntry {
   readonly revision: Index;
   /** The feature `step-records` is in force. */
   readonly hasStepRecords: boolean;
+  /** The feature `late-child-results` is in force. Only a finish with a result needs it. */
+  readonly hasLateChildResults?: boolean;
 }
 
 /** The id is taken if one of these keys exists. */
@@ -73,7 +76,7 @@ export const needsLostJob = (rows: Rows, operation: TransactionOperation): boole
 export function finishJob(
   rows: Rows,
   { queue, token: given, result }: Omit<FinishJobOperation, "op">,
-  { revision, hasStepRecords }: JobEntry,
+  { revision, hasStepRecords, hasLateChildResults = false }: JobEntry,
 ): boolean {
   const token = tokenAfterRelease(rows, queue, given);
   const row = rows.get(dueKey(queue, token));
@@ -84,8 +87,11 @@ export function finishJob(
   rows.remove(jobValueKey(queue, id));
   const state = jobStateIn(row.value);
   if (state.isTaken === true) rows.jobEnded?.(queue, "finished");
-  if (hasStepRecords && state.parent !== undefined && state.isTaken === true)
-    reportToParent(rows, state.parent, { end: endWithResult(result), revision });
+  if (hasStepRecords && state.parent !== undefined && state.isTaken === true) {
+    const child = { queue, id, state: row.value, result };
+    if (!hasLateChildResults || !deferReport(rows, child, revision))
+      reportToParent(rows, state.parent, { end: endWithResult(result), revision });
+  }
   const keptMs = keptMsOf(state);
   if (keptMs === 0 || state.isTaken !== true) return true;
   const done = { key: jobDoneKey(queue, id), value: row.value, contentType: json };

@@ -16,6 +16,7 @@ import {
   dueKey,
   failedQueue,
   isWallLane,
+  jobParentKey,
   jobStateBytes,
   originOfFailed,
   tokenAt,
@@ -40,6 +41,8 @@ const encoder = new TextEncoder();
 
 export class StepUpkeep {
   readonly #rows: IndexedRows;
+  /** Whether a finished child may report later (`late-ends.ts`). */
+  readonly #hasLateEnds: boolean;
   /** The jobs that have lost a state. Most of them have only moved. */
   readonly #removed: NamedJob[] = [];
   readonly #children: (NamedJob & { readonly parent: JobParent })[] = [];
@@ -48,8 +51,9 @@ export class StepUpkeep {
   /** By queue: the number of jobs with pages, as it is stored and as it is now. */
   #counts: Map<string, { readonly stored: number; now: number }> | null = null;
 
-  constructor(rows: IndexedRows) {
+  constructor(rows: IndexedRows, hasLateEnds: boolean) {
     this.#rows = rows;
+    this.#hasLateEnds = hasLateEnds;
   }
 
   afterPut(job: QueuedJob, state: Uint8Array): void {
@@ -77,6 +81,7 @@ export class StepUpkeep {
     for (const { queue, id, parent } of this.#children) {
       const present = rows.stateOf(queue, id);
       if (present !== null && jobStateIn(present.value).parent?.link === parent.link) continue;
+      if (this.#hasLateEnds && rows.revisions(jobParentKey(queue, id)) !== null) continue;
       reportToParent(rows, parent, { end: this.#endOf(queue, id), revision });
     }
     for (const { queue, id } of this.#removed) {

@@ -58,6 +58,8 @@ const firstReleases = {
   "job-groups": "1.4.0",
   /** Jobs may have records of their steps, be suspended, and report to a parent. A transaction may have `appendStep`. */
   "step-records": "1.4.0",
+  /** A child that finishes with the placeholder of a result reports to its parent when the result has come, or is lost. */
+  "late-child-results": "2.0.0",
   /** The log may have commands of the catalog, the cluster more than 16 members, and the peer port frames of shards. */
   keyspaces: "0.3.0",
   /** A keyspace may have several shards. An earlier version would take the first one for the whole keyspace. */

@@ -289,7 +289,11 @@ class Run {
   }
 
   get #jobEntry(): JobEntry {
-    return { revision: this.#revision, hasStepRecords: this.#features.has("step-records") };
+    return {
+      revision: this.#revision,
+      hasStepRecords: this.#features.has("step-records"),
+      hasLateChildResults: this.#features.has("late-child-results"),
+    };
   }
 
   #put(operation: PutOperation): TransactionOperationResult | Failed {

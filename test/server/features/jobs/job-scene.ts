@@ -10,7 +10,11 @@ import { TestTime } from "../../../test-time.ts";
 export type JobJson = Record<string, unknown>;
 
 /** The features that a cluster lacks while a member does not know the first of them. */
-export const withoutGroups: readonly Feature[] = ["job-groups", "step-records"];
+export const withoutGroups: readonly Feature[] = [
+  "job-groups",
+  "step-records",
+  "late-child-results",
+];
 export const withoutTurns: readonly Feature[] = ["job-turns", ...withoutGroups];
 export const withoutOptions: readonly Feature[] = ["job-options", ...withoutTurns];
 export const withoutSteps: readonly Feature[] = ["job-steps", ...withoutOptions];
@@ -41,6 +45,7 @@ export class JobScene {
   overlook(features: readonly Feature[]): void {
     const flags = {
       hasJobSteps: "job-steps",
+      hasLateChildResults: "late-child-results",
       hasJobOptions: "job-options",
       hasJobTurns: "job-turns",
     } as const;
