@@ -80,6 +80,8 @@ type ValueOfType<T> =
   | { readonly type: "put"; readonly value: T }
   | { readonly type: "delete" | "expire"; readonly value: undefined };
 
+type Writable<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] };
+
 type Written = Promise<{ readonly revision: number }>;
 type Deleted = Promise<{ readonly deleted: number; readonly revision: number }>;
 
@@ -107,17 +109,11 @@ export class TypedStore<T> {
     const whole = this.#keyOf(key);
     const { value: bytes, [replacementKey]: replacement } = this.#values.ofPut(whole, value);
     const described = { ...optionsAtCall(options), contentType };
-    const stored = typeof ifMatch === "number" ? replacement?.storedAt(ifMatch) : undefined;
+    const known = typeof ifMatch === "number" ? replacement?.overKnown(ifMatch) : undefined;
     const isPinned = ifMatch === undefined ? typeof ifNoneMatch === "number" : ifMatch !== 0;
-    if (replacement !== undefined && isPinned && stored === undefined)
-      return this.#client.put(whole, bytes, {
-        ...described,
-        [replacementKey]: replacement,
-      } as PutOptions);
-    const written = stored && replacement ? replacement.over(stored) : bytes;
-    const { revision } = await this.#client.put(whole, written, described);
-    this.#values.remember(whole, { value: written, revision });
-    return { revision };
+    const replacing = isPinned && known === undefined && replacement;
+    const asked = replacing ? { ...described, [replacementKey]: replacing } : described;
+    return this.#client.put(whole, known ?? bytes, asked);
   }
 
   /** Rejects with `undecodable` if the codec cannot read the value. */
@@ -129,9 +125,7 @@ export class TypedStore<T> {
   ): Promise<TypedEntry<T> | undefined | null> {
     const whole = this.#keyOf(key);
     const entry: Entry | undefined | null = await this.#client.get(whole, options);
-    if (entry === null) return null;
-    this.#values.remember(whole, entry);
-    return readable(this.#typedIfFound(entry));
+    return entry && readable(this.#typed(entry, entry.revision));
   }
 
   async getMany(
@@ -161,7 +155,6 @@ export class TypedStore<T> {
       ...optionsAtCall(options),
       contentType,
     });
-    this.#values.remember(whole, entry);
     return this.#typedIfFound(entry);
   }
 
@@ -356,12 +349,16 @@ export class TypedStore<T> {
     return entry && this.#typed(entry);
   }
 
-  #typed(entry: Entry): TypedEntry<T> {
+  /** With `known`, the store remembers the entry as the version of that revision. */
+  #typed(entry: Entry, known?: number): TypedEntry<T> {
     const { key, value, revision, ttlMs, expiresAtMs } = entry;
-    const lives = ttlMs === undefined ? {} : { ttlMs };
-    const dated = expiresAtMs === undefined ? {} : { expiresAtMs };
-    const fields = { key: key.slice(this.#prefix.length), revision, ...lives, ...dated };
-    return withValue(fields, key, () => this.#values.decode(key, value));
+    const fields: Writable<Omit<TypedEntry<T>, "value">> = {
+      key: key.slice(this.#prefix.length),
+      revision,
+    };
+    if (ttlMs !== undefined) fields.ttlMs = ttlMs;
+    if (expiresAtMs !== undefined) fields.expiresAtMs = expiresAtMs;
+    return withValue(fields, key, () => this.#values.decode(key, value, known));
   }
 }
 
@@ -379,7 +376,7 @@ function withValue<Fields extends object, V>(
   decode: () => V,
 ): Fields & { readonly value: V; readonly error?: KvError } {
   try {
-    return { ...fields, value: decoded(key, decode) };
+    return Object.assign(fields, { value: decoded(key, decode) });
   } catch (error) {
     if (!KvError.is(error)) throw error;
     const get = (): never => {

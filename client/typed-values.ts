@@ -10,35 +10,36 @@ import { encoding, formOf } from "./values/forms.ts";
 import type { Form } from "./values/json-form.ts";
 import type { Reading } from "./values/unseen-parts.ts";
 
-/** A store remembers at most this many versions, and only small ones. */
+/** A store remembers at most this many versions, and only small ones with their text. */
 const versionsMax = 256;
 const versionBytesMax = 16_384;
 
-type Version = Pick<Entry, "value" | "revision">;
+interface Version {
+  readonly revision: number;
+  readonly reading: Reading | null;
+  /** False after a put of the key. */
+  isLatest: boolean;
+}
 
 export class TypedValues<T> {
   readonly #form: Form<T>;
-  /** The latest versions that the store has read or written. They save a pinned put its read. */
-  readonly #versions = new Map<string, Version & { isLatest: boolean }>();
+  /** The latest versions that `get` has returned. They save a pinned put its read. */
+  readonly #versions = new Map<string, Version>();
 
   constructor(codec: Codec<T>) {
     this.#form = formOf(codec);
   }
 
-  /** Throws the error of the codec. */
-  decode(key: string, bytes: Uint8Array): T {
-    return this.#form.read(bytes, key).value;
-  }
-
-  remember(key: string, version: Version | undefined): void {
-    if (!this.#form.hides) return;
+  /** Throws the error of the codec. With a `revision`, it remembers the version. */
+  decode(key: string, bytes: Uint8Array, revision?: number): T {
+    const { value, reading } = this.#form.decode(bytes, key);
+    if (revision === undefined || !this.#form.hides) return value;
     const versions = this.#versions;
     versions.delete(key);
-    if (version === undefined || version.value.length > versionBytesMax) return;
-    // The bytes may be a part of a large response.
-    const { value, revision } = version;
-    versions.set(key, { value: new Uint8Array(value), revision, isLatest: true });
+    if (reading === null || bytes.length <= versionBytesMax)
+      versions.set(key, { revision, reading, isLatest: true });
     if (versions.size > versionsMax) versions.delete(versions.keys().next().value ?? key);
+    return value;
   }
 
   /** The bytes of a put, and what it needs if a condition pins it. Throws `bad_request`. */
@@ -49,10 +50,8 @@ export class TypedValues<T> {
     const last = this.#versions.get(key);
     if (last !== undefined) last.isLatest = false;
     const replacement: Replacement = {
-      storedAt: (revision) => {
-        const version = this.#versions.get(key);
-        return version?.revision === revision ? version.value : undefined;
-      },
+      overKnown: (revision) =>
+        last?.revision === revision ? encoding(() => draft(last.reading)) : undefined,
       over: (stored) => encoding(() => draft(this.#readingOf(key, stored))),
     };
     return { value, [replacementKey]: replacement };
@@ -61,7 +60,7 @@ export class TypedValues<T> {
   /** The bytes that a condition compares. Throws `bad_request`. */
   ofCondition(key: string, given: T): Uint8Array {
     const last = this.#versions.get(key);
-    const reading = last?.isLatest === true ? this.#readingOf(key, last.value) : undefined;
+    const reading = last?.isLatest === true ? last.reading : undefined;
     return encoding(() => this.#form.compared(given, key, reading));
   }
 

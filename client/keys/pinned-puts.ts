@@ -14,8 +14,8 @@ import type { TransactionJson } from "./transaction.ts";
 export const replacementKey: unique symbol = Symbol("replacement");
 
 export interface Replacement {
-  /** The value of the key at a revision, if the store remembers it. */
-  readonly storedAt: (revision: number) => Uint8Array | undefined;
+  /** Like `over`, for the value at a revision. Undefined unless the store remembers that version. */
+  readonly overKnown: (revision: number) => Uint8Array | undefined;
   /** The bytes to store in place of `stored`. Throws `bad_request` if a stored part would be lost. */
   readonly over: (stored: Uint8Array) => Uint8Array;
 }
@@ -64,10 +64,11 @@ const namesVersion = (condition: Part): boolean =>
 const allowsKey = ({ not = false, exists, revision, createRevision }: Part): boolean =>
   not ? exists !== true : exists !== false && revision !== 0 && createRevision !== 0;
 
-const replacing = (operation: Part, stored: Uint8Array | undefined): Part => {
-  const { [replacementKey]: replacement, ...put } = operation;
-  return stored && replacement ? { ...put, valueBase64: base64Of(replacement.over(stored)) } : put;
-};
+/** The put with its final bytes. Without them, it stores its value as it is. */
+function completed(operation: Part, bytes: Uint8Array | undefined): Part {
+  const { [replacementKey]: _, ...put } = operation;
+  return bytes === undefined ? put : { ...put, valueBase64: base64Of(bytes) };
+}
 
 /** Completes the pinned puts that need no read. */
 export function withKnownParts(json: TransactionJson): TransactionJson {
@@ -75,11 +76,12 @@ export function withKnownParts(json: TransactionJson): TransactionJson {
   const then = json.then.map((operation: Part) => {
     const pin = pinOf(json, operation);
     if (pin === undefined || !namesVersion(pin)) return operation;
-    const stored =
+    const replacement = operation[replacementKey];
+    const bytes =
       pin.revision === undefined
-        ? bytesOfJson(pin)
-        : operation[replacementKey]?.storedAt(pin.revision);
-    return stored === undefined ? operation : replacing(operation, stored);
+        ? replacement?.over(bytesOfJson(pin))
+        : replacement?.overKnown(pin.revision);
+    return bytes === undefined ? operation : completed(operation, bytes);
   });
   return { ...json, then };
 }
@@ -93,11 +95,12 @@ export async function withFetchedParts(
   read: ReadKey,
   options: RequestOptions,
 ): Promise<TransactionJson> {
-  const completed = json.then.map(async (operation: Part) => {
+  const then = json.then.map(async (operation: Part) => {
     const pin = pinOf(json, operation);
     if (pin?.key === undefined) return operation;
     const version = { key: pin.key, revision: namesVersion(pin) ? pin.revision : undefined };
-    return replacing(operation, await fetchStored(read, version, options));
+    const stored = await fetchStored(read, version, options);
+    return completed(operation, stored && operation[replacementKey]?.over(stored));
   });
-  return { ...json, then: await Promise.all(completed) };
+  return { ...json, then: await Promise.all(then) };
 }

@@ -7,6 +7,7 @@ import {
   parseJson,
   stringifyJson,
 } from "../wire/users-json.ts";
+import { parseJsonText } from "../wire/json-names.ts";
 import { attempt } from "./attempt.ts";
 import { bytesOf, strictTextOf, textOf } from "./bytes.ts";
 import type { Codec, JsonOptions } from "./codec.ts";
@@ -22,6 +23,7 @@ import {
   type Path,
 } from "./parts.ts";
 import { lostPlaceOf, withoutFilledNulls } from "./respelling.ts";
+import { isSameJson } from "./same-json.ts";
 import { checkOf, type Check, type StandardSchema } from "./schema.ts";
 import { NoJson, problemOf, storedJson, type JsonLimits } from "./stored-json.ts";
 import { valueBytesOf } from "./value-bytes.ts";
@@ -45,6 +47,10 @@ export const plainConversion = <T>({ unknownFields }: JsonOptions): Conversion<T
   drops: unknownFields === "drop",
   isRepeatable: true,
   decode: (bytes) => parseJson(strictTextOf(bytes)) as T,
+  decodeText(text) {
+    const value = parseJson(text) as T;
+    return { value, isSame: isSameJson(value, value, text) };
+  },
   textOf: (value) => jsonOf(value, { instances: true }),
   written(value) {
     return { bytes: bytesOf(this.textOf(value)), isInPlace: () => true };
@@ -66,6 +72,11 @@ export function schemaConversion<T>(
     drops: unknownFields === "drop",
     isRepeatable: true,
     decode: (bytes) => outputOf(check, strictTextOf(bytes)),
+    decodeText(text) {
+      let input: unknown;
+      const value = outputOf((parsed) => check((input = parsed)), text);
+      return { value, isSame: isSameJson(value, input, text) };
+    },
     textOf(value, stored) {
       // Most schemas convert nothing, and this comparison costs less than their `encode`.
       if (stored !== undefined && attempt(() => stringifyJson(value))?.value === stored)
@@ -105,8 +116,8 @@ function coercedNullIn<T>(conversion: Conversion<T>, value: T, output: T): Path 
 
 /** The digits 1152921504606847000 are those of a `number` and of another `bigint`. The schema tells which of them is meant. */
 function outputOf<T>(check: Check<T>, text: string): T {
+  if (!mayHaveLongInteger(text)) return check(parseJsonText(text));
   const read = (): T => check(parseJson(text));
-  if (!mayHaveLongInteger(text)) return read();
   const usual = attempt(read);
   if (usual !== null && !hasBigint(usual.value)) return usual.value;
   return (attempt(() => check(parseBigintJson(text))) ?? usual ?? { value: read() }).value;

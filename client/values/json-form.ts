@@ -12,7 +12,7 @@
 
 import { parseExactJson, stringifyJson } from "../wire/users-json.ts";
 import { attempt } from "./attempt.ts";
-import { bytesOf, textOf } from "./bytes.ts";
+import { bytesOf, strictTextOf, textOf } from "./bytes.ts";
 import { reasonIn } from "./error.ts";
 import { differenceOf, subjectOf } from "./parts.ts";
 import {
@@ -46,6 +46,8 @@ export type Draft = (base?: Reading | null) => Uint8Array;
 export interface Form<T> {
   /** Whether a read can hide stored parts that a write must keep. */
   readonly hides: boolean;
+  /** Like `read`, with less work. */
+  decode(bytes: Uint8Array, key?: string): Omit<Read<T>, "wasChanged">;
   read(bytes: Uint8Array, key?: string): Read<T>;
   /** Takes the value as it is now. Throws if a rule rejects it. */
   draft(value: T, key?: string): Draft;
@@ -61,6 +63,8 @@ export interface Conversion<T> {
   /** Whether one value always has the same JSON. */
   readonly isRepeatable: boolean;
   decode(bytes: Uint8Array): T;
+  /** Decodes, and tells whether the value would certainly be stored as `text`. */
+  decodeText?(text: string): { readonly value: T; readonly isSame: boolean };
   /** The JSON of a value that no schema has checked. If it would read back from `stored`, this may be `stored`. */
   textOf(value: T, stored?: string): string;
   written(value: T): Written;
@@ -96,6 +100,14 @@ export class JsonForm<T> implements Form<T> {
     this.#conversion = conversion;
   }
 
+  decode(bytes: Uint8Array, key?: string): Omit<Read<T>, "wasChanged"> {
+    const conversion = this.#conversion;
+    if (isDecoding || conversion.decodeText === undefined) return this.read(bytes, key);
+    const text = strictTextOf(bytes);
+    const { value, isSame } = conversion.decodeText(text);
+    return isSame ? { value, reading: null } : this.#read(value, text, key);
+  }
+
   read(bytes: Uint8Array, key?: string): Read<T> {
     const conversion = this.#conversion;
     if (isDecoding)
@@ -109,6 +121,11 @@ export class JsonForm<T> implements Form<T> {
     } finally {
       isDecoding = false;
     }
+    return this.#read(value, text, key);
+  }
+
+  #read(value: T, text: string, key: string | undefined): Read<T> {
+    const conversion = this.#conversion;
     // A value that cannot be stored counts as a substitute for the whole stored value.
     const show = (shown: T): string =>
       attempt(() => conversion.textOf(shown, text))?.value ?? "null";

@@ -19,7 +19,7 @@ export function json<T>(schema?: StandardSchema<T> | Check<T>, options?: JsonOpt
   const given = checkedOptions(options);
   const form = jsonFormOf({ schema, ...given });
   const encode = (value: T): Uint8Array => form.draft(value)();
-  const decode = (bytes: Uint8Array): T => form.read(bytes).value;
+  const decode = (bytes: Uint8Array): T => form.decode(bytes).value;
   Object.defineProperty(encode, argumentsKey, { value: { schema, encode, decode } });
   return { contentType: jsonType, encode, decode, ...given };
 }

@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { isSameJson } from "../../client/values/same-json.ts";
 import { NoJson, storedJson } from "../../client/values/stored-json.ts";
 import { SeededRandom } from "../../lab/world/random.ts";
 
@@ -53,6 +54,20 @@ test("the fast way for bare JSON gives the result of the full check", () => {
     if (checked.error !== undefined) rejected++;
   }
   assert.ok(rejected > 300 && rejected < 2_000, `${rejected} values were rejected`);
+});
+
+test("the quick comparison finds the same JSON only where `JSON.stringify` does", () => {
+  let same = 0;
+  for (let seed = 1; seed <= 3_000; seed++) {
+    const random = new SeededRandom(seed);
+    const output = [drawValue(random, 2)];
+    const stored = resultOf(random.below(2) === 0 ? output : [drawValue(random, 2)]).json ?? "[]";
+    const text = random.below(4) === 0 ? stored.replace(/[:,]/, "$& ") : stored;
+    if (!isSameJson(output, JSON.parse(text), text)) continue;
+    assert.is(JSON.stringify(output), text, `seed ${seed}`);
+    same++;
+  }
+  assert.ok(same > 500, `${same} values were the same`);
 });
 
 test.run();

@@ -263,6 +263,23 @@ story("a program neither sees nor prints a hidden field", async (kv) => {
   assert.not.match(JSON.stringify(value) + inspect(value, { depth: null }), "secret");
 });
 
+story("a field stays that a check deletes from its input", async (kv) => {
+  const store = kv.typed(
+    json((input) => (Reflect.deleteProperty(input as object, "x"), input as { n: number })),
+  );
+  await kv.put("k", { n: 0, x: 1 });
+  await store.put("k", counted(must(await store.get("k"), "the key").value));
+  assert.is(await storedIn(kv), '{"n":1,"x":1}');
+});
+
+story("a listed value is a condition, whatever its stored spelling", async (kv) => {
+  await kv.put("k", '{ "email": "a", "n": 1.0 }');
+  for (const store of [kv.typed<unknown>(user), kv.typed(json())]) {
+    const [entry] = await store.list().toArray();
+    assert.ok((await store.txn().when({ key: "k", value: entry?.value }).commit()).succeeded);
+  }
+});
+
 story("hidden fields follow their objects", async (kv) => {
   const item = z.object({ n });
   const update = updater(kv, z.object({ a: item.optional(), list: z.array(item) }));
