@@ -30,7 +30,6 @@ import type {
 } from "./requests/options.ts";
 import { checkOptions } from "./requests/option-checks.ts";
 import { optionsAtCall } from "./requests/options.ts";
-import { replacementKey } from "./keys/pinned-puts.ts";
 import { TypedValues } from "./typed-values.ts";
 import type { Selection } from "./values/selection.ts";
 import type { Duration } from "./values/time.ts";
@@ -101,19 +100,10 @@ export class TypedStore<T> {
 
   /** With a condition, it keeps the stored parts that the schema hides, as `update` does. */
   async put(key: string, value: T, options: PutOptions = {}): Written {
-    const {
-      contentType = this.#codec.contentType,
-      ifMatch,
-      ifNoneMatch,
-    } = checkOptions("put", options);
+    const { contentType = this.#codec.contentType } = checkOptions("put", options);
     const whole = this.#keyOf(key);
-    const { value: bytes, [replacementKey]: replacement } = this.#values.ofPut(whole, value);
-    const described = { ...optionsAtCall(options), contentType };
-    const known = typeof ifMatch === "number" ? replacement?.overKnown(ifMatch) : undefined;
-    const isPinned = ifMatch === undefined ? typeof ifNoneMatch === "number" : ifMatch !== 0;
-    const replacing = isPinned && known === undefined && replacement;
-    const asked = replacing ? { ...described, [replacementKey]: replacing } : described;
-    return this.#client.put(whole, known ?? bytes, asked);
+    const { value: bytes, ...replacing } = this.#values.ofPut(whole, value);
+    return this.#client.put(whole, bytes, { ...optionsAtCall(options), contentType, ...replacing });
   }
 
   /** Rejects with `undecodable` if the codec cannot read the value. */

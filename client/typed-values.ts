@@ -32,7 +32,7 @@ export class TypedValues<T> {
 
   /** Throws the error of the codec. With a `revision`, it remembers the version. */
   decode(key: string, bytes: Uint8Array, revision?: number): T {
-    const { value, reading } = this.#form.decode(bytes, key);
+    const { value, reading } = this.#form.read(bytes, key);
     if (revision === undefined || !this.#form.hides) return value;
     const versions = this.#versions;
     versions.delete(key);
@@ -49,10 +49,10 @@ export class TypedValues<T> {
     if (!this.#form.hides) return { value };
     const last = this.#versions.get(key);
     if (last !== undefined) last.isLatest = false;
-    const replacement: Replacement = {
-      overKnown: (revision) =>
-        last?.revision === revision ? encoding(() => draft(last.reading)) : undefined,
-      over: (stored) => encoding(() => draft(this.#readingOf(key, stored))),
+    const replacement: Replacement = async (revision, fetch) => {
+      const isKnown = last !== undefined && last.revision === revision;
+      const base = isKnown ? last.reading : this.#readingOf(key, await fetch());
+      return encoding(() => draft(base));
     };
     return { value, [replacementKey]: replacement };
   }
@@ -65,9 +65,8 @@ export class TypedValues<T> {
   }
 
   /** Undefined if the value is undecodable. The program cannot have read it, so it means to replace it. */
-  #readingOf(key: string, stored: Uint8Array): Reading | null | undefined {
-    // A codec may change the bytes that it decodes.
-    return attempt(() => this.#form.read(new Uint8Array(stored), key))?.value.reading;
+  #readingOf(key: string, stored: Uint8Array | undefined): Reading | null | undefined {
+    return stored && attempt(() => this.#form.read(stored, key))?.value.reading;
   }
 
   /** Turns the function of a typed update into that of an untyped one. */
@@ -80,7 +79,7 @@ export class TypedValues<T> {
       const encoded = (changed: T | undefined): Uint8Array | undefined => {
         if (changed !== undefined)
           return encoding(() => this.#form.draft(changed, key)(read?.reading));
-        if (read?.wasChanged(read.value) !== true) return undefined;
+        if (read?.wasChanged?.() !== true) return undefined;
         const detail =
           "`change` has changed its argument, but returned nothing; return the value to store it, or change a copy";
         throw badArgument(detail, "change", { outcome: "not_applied" });

@@ -1,6 +1,6 @@
 /** `migrateAll` of a typed store. Each repair is an `update`, so it keeps other writes, the deadline and the lease of its key. */
 
-import { checkedAfter, migrateEach } from "../keys/migration.ts";
+import { migrateEach } from "../keys/migration.ts";
 import type { ChangeOf } from "../keys/update.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { optionsAtCall, type CallOptions } from "../requests/options.ts";
@@ -44,7 +44,7 @@ export function migrateValues<T>(
   options: MigrateValuesOptions,
 ): Promise<MigratedValues> {
   const { flat, signal, ...given } = optionsAtCall(checkOptions("migrateAll", options));
-  const after = checkedAfter(given.after);
+  const after = given.after ?? undefined;
   const definition = indexDefinition(prefix, fields, { flat });
   const typed = new TypedFields(codec, definition);
   const call = signal === undefined ? {} : { signal };

@@ -8,7 +8,7 @@ import type { CallOptions } from "../requests/options.ts";
 import { attempt } from "../values/attempt.ts";
 import { entryOfJson, type Entry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
-import { hasFields, partOf } from "../values/parts.ts";
+import { contentOf, hasFields, partOf } from "../values/parts.ts";
 import { parseJsonText } from "../wire/json-names.ts";
 import type { FieldValue } from "./field-types.ts";
 import type { IndexDefinition } from "./index-parameters.ts";
@@ -60,15 +60,10 @@ export function indexedJsonIn(bytes: Uint8Array): unknown {
 
 /** The part at a path such as `address.city`, after `toJSON`. */
 export function fieldAt(whole: unknown, field: string): unknown {
-  let part = asJson(whole);
+  let part = contentOf(whole);
   for (const name of field.split("."))
-    part = hasFields(part) ? asJson(partOf(part, name)) : undefined;
+    part = hasFields(part) ? contentOf(partOf(part, name)) : undefined;
   return part;
-}
-
-function asJson(part: unknown): unknown {
-  const own = part as { toJSON?: unknown } | null | undefined;
-  return typeof own?.toJSON === "function" ? own.toJSON() : part;
 }
 
 /** The value that an index has for a field. */

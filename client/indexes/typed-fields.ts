@@ -87,7 +87,7 @@ export class TypedFields<T> {
   /** Null if the value is undecodable. */
   #compare({ key, value }: Stored): Comparison | null {
     // A codec may change the bytes that it decodes.
-    const found = attempt(() => this.#form.read(value.slice(), key))?.value;
+    const found = attempt(() => this.#form.read(new Uint8Array(value), key))?.value;
     if (found === undefined) return null;
     const { value: read, reading } = found;
     const stored = indexedJsonIn(value);

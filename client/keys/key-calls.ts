@@ -18,9 +18,7 @@ import {
   fetchStored,
   hasPinnedPut,
   replacementKey,
-  withFetchedParts,
-  withKnownParts,
-  type ReadKey,
+  withStoredParts,
   type Replacing,
 } from "./pinned-puts.ts";
 import { readKey, type WaitStart } from "./read-key.ts";
@@ -129,18 +127,17 @@ export class KeyCalls {
   }
 
   put(key: string, value: Value, options: PutOptions & Replacing): Promise<Written> {
-    const { [replacementKey]: replacement, ifMatch } = options;
-    if (replacement !== undefined) {
-      const revision = typeof ifMatch === "number" ? ifMatch : undefined;
-      return this.#inOrder(key, "write", options, async () => {
-        const stored = await fetchStored(this.#readKey, { key, revision }, options);
-        const bytes = stored === undefined ? bytesOf(value) : replacement.over(stored);
-        return putKey(this.#writes, { key, value: bytes }, options);
-      });
-    }
-    return this.#write(key, sharedPut(key, value, options), options, () =>
-      putKey(this.#writes, { key, value: bytesOf(value) }, options),
-    );
+    const { [replacementKey]: replacement, ifMatch, ifNoneMatch } = options;
+    const isPinned = ifMatch === undefined ? typeof ifNoneMatch === "number" : ifMatch !== 0;
+    const alone = (given: Value) => () =>
+      putKey(this.#writes, { key, value: bytesOf(given) }, options);
+    if (replacement === undefined || !isPinned)
+      return this.#write(key, sharedPut(key, value, options), options, alone(value));
+    const revision = typeof ifMatch === "number" ? ifMatch : undefined;
+    return this.#inOrder(key, "write", options, async () => {
+      const bytes = await replacement(revision, () => this.#stored(key, revision, options));
+      return this.#together.write(sharedPut(key, bytes, options), options, alone(bytes));
+    });
   }
 
   delete(key: string, options: DeleteOptions): Promise<Written> {
@@ -219,7 +216,9 @@ export class KeyCalls {
     return row === undefined ? undefined : entryOfJson(row);
   }
 
-  readonly #readKey: ReadKey = (key, options) => this.#get(key, options);
+  #stored(key: string, revision: number | undefined, options: RequestOptions) {
+    return fetchStored((asked) => this.#get(key, asked), revision, options);
+  }
 
   /** Reads a key with its lifetime. */
   async #row(key: string, options: GetOptions): Promise<JsonEntry | undefined> {
@@ -296,14 +295,13 @@ export class KeyCalls {
     );
   }
 
-  #commit(given: TransactionJson, options: RequestOptions, names: PartNames): Promise<unknown> {
-    const json = withKnownParts(given);
+  #commit(json: TransactionJson, options: RequestOptions, names: PartNames): Promise<unknown> {
     const send = transactionSender(this.#transactions, names);
     const call = { signal: options.signal, write: true };
     const claims = claimsOf(json);
     if (hasPinnedPut(json)) {
       return this.#order.run(claims, call, async () =>
-        send(await withFetchedParts(json, this.#readKey, options), options),
+        send(await withStoredParts(json, (key, at) => this.#stored(key, at, options)), options),
       );
     }
     const queues = this.#together.writeQueues;

@@ -4,7 +4,7 @@
  */
 
 import type { Entry } from "../values/entry.ts";
-import { badArgument, errorWith, KvError } from "../values/error.ts";
+import { errorWith, KvError } from "../values/error.ts";
 
 export interface Migration<Result extends string> {
   /** The keys after `after`, in order. */
@@ -22,13 +22,6 @@ export interface Migration<Result extends string> {
   readonly migrateOne: (entry: Entry) => Promise<Result | "stored" | null>;
   /** The text of the call that begins after a key. */
   readonly callAfter: (after: string | undefined) => string;
-}
-
-export function checkedAfter(after: unknown): string | undefined {
-  if (after === undefined || after === null || typeof after === "string") return after ?? undefined;
-  throw badArgument("`after` is no string; use a key or an id", "after", {
-    outcome: "not_applied",
-  });
 }
 
 export async function migrateEach<Result extends string>(

@@ -13,7 +13,6 @@ import type { FieldValues, IndexFields } from "../indexes/field-types.ts";
 import { indexDefinition } from "../indexes/index-parameters.ts";
 import { indexedAt, indexedJsonIn, type FieldCheck } from "../indexes/stored-fields.ts";
 import { checkListLimit, type Listing } from "../keys/listing.ts";
-import { checkedAfter } from "../keys/migration.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { optionsAtCall, type CallOptions, type ListOptions } from "../requests/options.ts";
 import type { Entry } from "../values/entry.ts";
@@ -139,7 +138,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
       const detail = `migrateAll needs the code of ${this.#name}; give \`objects\` the kind, and not its name`;
       throw badArgument(detail, "kind", { outcome: "not_applied" });
     }
-    const after = checkedAfter(given.after);
+    const after = given.after ?? undefined;
     const migration = { kv: this.#kv, reader: this.#reader, call: signalOf(given) };
     return migrateAll(migration, this.#entries(given), after);
   }

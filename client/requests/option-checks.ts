@@ -29,7 +29,9 @@ export function checkOptions<T extends object>(method: CheckedMethod, options: T
   checkGuards(method, given);
   // In other calls, these names are revisions, or values of an index. The bounds of `rows.list` are often arguments of a
   // method, and JSON turns a missing argument into null.
-  const hasBounds = names.includes("prefix") ? method !== "rows.list" : method === "objects.list";
+  const hasBounds = names.includes("prefix")
+    ? method !== "rows.list"
+    : /^objects.list|migrateAll/.test(method);
   if (hasBounds) checkBounds(method, options);
   return options;
 }

@@ -1,12 +1,6 @@
 /** Converts between values and their JSON: by `json` with its schema, or by a codec of the program. See `json-form.ts`. */
 
-import {
-  ExactNumber,
-  mayHaveLongInteger,
-  parseBigintJson,
-  parseJson,
-  stringifyJson,
-} from "../wire/users-json.ts";
+import { ExactNumber, mayHaveLongInteger, parseBigintJson, parseJson } from "../wire/users-json.ts";
 import { parseJsonText } from "../wire/json-names.ts";
 import { attempt } from "./attempt.ts";
 import { bytesOf, strictTextOf, textOf } from "./bytes.ts";
@@ -45,15 +39,14 @@ function jsonOf(value: unknown, limits: JsonLimits): string {
 export const plainConversion = <T>({ unknownFields }: JsonOptions): Conversion<T> => ({
   reader: undefined,
   drops: unknownFields === "drop",
-  isRepeatable: true,
-  decode: (bytes) => parseJson(strictTextOf(bytes)) as T,
-  decodeText(text) {
+  decode(bytes) {
+    const text = strictTextOf(bytes);
     const value = parseJson(text) as T;
-    return { value, isSame: isSameJson(value, value, text) };
+    return { value, text, isSame: isSameJson(value, value, text) };
   },
   textOf: (value) => jsonOf(value, { instances: true }),
   written(value) {
-    return { bytes: bytesOf(this.textOf(value)), isInPlace: () => true };
+    return { bytes: bytesOf(this.textOf(value)) };
   },
 });
 
@@ -70,19 +63,14 @@ export function schemaConversion<T>(
   return {
     reader: schema,
     drops: unknownFields === "drop",
-    isRepeatable: true,
-    decode: (bytes) => outputOf(check, strictTextOf(bytes)),
-    decodeText(text) {
+    decode(bytes) {
+      const text = strictTextOf(bytes);
       let input: unknown;
       const value = outputOf((parsed) => check((input = parsed)), text);
-      return { value, isSame: isSameJson(value, input, text) };
+      return { value, text, isSame: isSameJson(value, input, text) };
     },
-    textOf(value, stored) {
-      // Most schemas convert nothing, and this comparison costs less than their `encode`.
-      if (stored !== undefined && attempt(() => stringifyJson(value))?.value === stored)
-        return stored;
-      return jsonOf(inputOf(schema as object, value), { instances: true, smallBigints: true });
-    },
+    textOf: (value) =>
+      jsonOf(inputOf(schema as object, value), { instances: true, smallBigints: true }),
     written(value) {
       const input = this.textOf(value);
       const output = readBack(this, input, /\d\.\d{3}Z"/.test(input) ? dateAdvice : inputAdvice);
@@ -96,9 +84,9 @@ export function schemaConversion<T>(
           `the schema would change or drop ${subjectOf(lost)}; ${inputAdvice}, ${advice}`,
         );
       }
-      const text = this.textOf(output, input);
+      const text = this.textOf(output);
       if (text !== input) checkReadBack(this, { text, output }, outputAdvice);
-      return { bytes: bytesOf(text), isInPlace: () => true };
+      return { bytes: bytesOf(text) };
     },
   };
 }
@@ -107,7 +95,7 @@ export function schemaConversion<T>(
 function coercedNullIn<T>(conversion: Conversion<T>, value: T, output: T): Path | null {
   const bare = withoutFilledNulls(value, output) as T;
   if (bare === value) return null;
-  const absent = attempt(() => conversion.decode(bytesOf(conversion.textOf(bare))));
+  const absent = attempt(() => conversion.decode(bytesOf(conversion.textOf(bare))).value);
   const isFilled = absent !== null && isAlike(absent.value, output);
   return isFilled
     ? null
@@ -130,8 +118,8 @@ const hasBigint = (part: unknown): boolean =>
 export const codecConversion = <T>(codec: Codec<T>): Conversion<T> => ({
   reader: codec,
   drops: codec.unknownFields === "drop",
-  isRepeatable: false,
-  decode: (bytes) => codec.decode(bytes),
+  // The codec may change the bytes that it decodes, so the text comes first.
+  decode: (bytes) => ({ text: textOf(bytes), value: codec.decode(bytes) }),
   textOf: (value) => textOf(valueBytesOf(codec.encode(value))),
   written(value) {
     const bytes = valueBytesOf(codec.encode(value));

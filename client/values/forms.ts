@@ -23,8 +23,7 @@ export function formOf<T>(codec: Codec<T>): Form<T> {
   const encoded = (value: T): Uint8Array => valueBytesOf(codec.encode(value));
   return {
     hides: false,
-    decode: (bytes) => ({ value: codec.decode(bytes), reading: null }),
-    read: (bytes) => ({ value: codec.decode(bytes), reading: null, wasChanged: () => false }),
+    read: (bytes) => ({ value: codec.decode(bytes), reading: null }),
     draft(value) {
       const bytes = encoded(value);
       return () => bytes;

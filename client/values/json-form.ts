@@ -12,15 +12,15 @@
 
 import { parseExactJson, stringifyJson } from "../wire/users-json.ts";
 import { attempt } from "./attempt.ts";
-import { bytesOf, strictTextOf, textOf } from "./bytes.ts";
+import { bytesOf, textOf } from "./bytes.ts";
 import { reasonIn } from "./error.ts";
 import { differenceOf, subjectOf } from "./parts.ts";
 import {
   dropAdvice,
   leadsTo,
-  originOf,
   originsIn,
   readingIn,
+  readingOf,
   Restoration,
   withTokens,
   type Origins,
@@ -32,8 +32,8 @@ export interface Read<T> {
   readonly value: T;
   /** Null if the value would be stored as it is stored now. */
   readonly reading: Reading | null;
-  /** Whether the program has changed the value of this read in place. False if that cannot be known. */
-  readonly wasChanged: (value: T) => boolean;
+  /** Whether the program has changed the value of this read in place. False or missing if that cannot be known. */
+  readonly wasChanged?: () => boolean;
 }
 
 /**
@@ -46,8 +46,6 @@ export type Draft = (base?: Reading | null) => Uint8Array;
 export interface Form<T> {
   /** Whether a read can hide stored parts that a write must keep. */
   readonly hides: boolean;
-  /** Like `read`, with less work. */
-  decode(bytes: Uint8Array, key?: string): Omit<Read<T>, "wasChanged">;
   read(bytes: Uint8Array, key?: string): Read<T>;
   /** Takes the value as it is now. Throws if a rule rejects it. */
   draft(value: T, key?: string): Draft;
@@ -60,13 +58,14 @@ export interface Conversion<T> {
   readonly reader: unknown;
   /** Whether the program accepts the loss of unseen parts. */
   readonly drops: boolean;
-  /** Whether one value always has the same JSON. */
-  readonly isRepeatable: boolean;
-  decode(bytes: Uint8Array): T;
-  /** Decodes, and tells whether the value would certainly be stored as `text`. */
-  decodeText?(text: string): { readonly value: T; readonly isSame: boolean };
-  /** The JSON of a value that no schema has checked. If it would read back from `stored`, this may be `stored`. */
-  textOf(value: T, stored?: string): string;
+  /** `isSame`: whether the value would certainly be stored as `text`. A codec of the program cannot tell. */
+  decode(bytes: Uint8Array): {
+    readonly value: T;
+    readonly text: string;
+    readonly isSame?: boolean;
+  };
+  /** The JSON of a value that no schema has checked. */
+  textOf(value: T): string;
   written(value: T): Written;
   /** The parts of `stored` that a write should keep. */
   keptParts?(stored: unknown, shown: unknown): unknown;
@@ -76,16 +75,7 @@ export interface Conversion<T> {
 export interface Written {
   readonly bytes: Uint8Array;
   /** False if the parts of the value are at other places in the JSON. */
-  readonly isInPlace: () => boolean;
-}
-
-/** The reads of whole values. A token cannot link an array, nor a value without unseen parts. */
-const readings = new WeakMap<object, Reading>();
-
-function readingOf(value: unknown): Reading | undefined {
-  if (typeof value !== "object" || value === null) return undefined;
-  const origin = originOf(value);
-  return readings.get(value) ?? (origin?.id === "" ? origin.reading : undefined);
+  readonly isInPlace?: () => boolean;
 }
 
 /** True while a form decodes. If its codec calls `json`, only the outer form looks for unseen parts. */
@@ -100,38 +90,26 @@ export class JsonForm<T> implements Form<T> {
     this.#conversion = conversion;
   }
 
-  decode(bytes: Uint8Array, key?: string): Omit<Read<T>, "wasChanged"> {
-    const conversion = this.#conversion;
-    if (isDecoding || conversion.decodeText === undefined) return this.read(bytes, key);
-    const text = strictTextOf(bytes);
-    const { value, isSame } = conversion.decodeText(text);
-    return isSame ? { value, reading: null } : this.#read(value, text, key);
-  }
-
   read(bytes: Uint8Array, key?: string): Read<T> {
-    const conversion = this.#conversion;
-    if (isDecoding)
-      return { value: conversion.decode(bytes), reading: null, wasChanged: () => false };
-    // A codec may change the bytes that it decodes.
-    const text = textOf(bytes);
-    let value: T;
+    const [conversion, isInner] = [this.#conversion, isDecoding];
+    let decoded: ReturnType<Conversion<T>["decode"]>;
     try {
       isDecoding = true;
-      value = conversion.decode(bytes);
+      decoded = conversion.decode(bytes);
     } finally {
-      isDecoding = false;
+      isDecoding = isInner;
     }
-    return this.#read(value, text, key);
-  }
-
-  #read(value: T, text: string, key: string | undefined): Read<T> {
-    const conversion = this.#conversion;
+    const { value, text, isSame } = decoded;
     // A value that cannot be stored counts as a substitute for the whole stored value.
-    const show = (shown: T): string =>
-      attempt(() => conversion.textOf(shown, text))?.value ?? "null";
-    const shownText = show(value);
-    const wasChanged = (now: T): boolean => conversion.isRepeatable && show(now) !== shownText;
-    if (shownText === text) return { value, reading: null, wasChanged };
+    const show = (shown: T): string => attempt(() => conversion.textOf(shown))?.value ?? "null";
+    const shownText = isSame === true || isInner ? text : show(value);
+    const found = (shown: T, reading: Reading | null): Read<T> => ({
+      value: shown,
+      reading,
+      // A codec of the program may write a time or a nonce.
+      wasChanged: () => isSame !== undefined && show(shown) !== shownText,
+    });
+    if (shownText === text) return found(value, null);
     let root: Place | undefined;
     const parse = (): Place => {
       const [stored, shown] = [parseExactJson(text), parseExactJson(shownText)];
@@ -139,12 +117,9 @@ export class JsonForm<T> implements Form<T> {
     };
     const { reader } = conversion;
     const reading = { key, reader, text, shownText, root: () => (root ??= parse()) };
-    const marked = this.hides ? attempt(() => withTokens(value, reading)) : { value };
+    const marked = attempt(() => withTokens(value, reading, this.hides));
     // A codec may read and write text that is not JSON.
-    if (marked === null) return { value, reading: null, wasChanged };
-    if (typeof marked.value === "object" && marked.value !== null)
-      readings.set(marked.value, reading);
-    return { value: marked.value, reading, wasChanged };
+    return marked === null ? found(value, null) : found(marked.value, reading);
   }
 
   draft(value: T, key?: string): Draft {
@@ -152,7 +127,7 @@ export class JsonForm<T> implements Form<T> {
     const { bytes, isInPlace } = this.#conversion.written(value);
     if (drops) return () => bytes;
     const found = originsIn(value, { key, reader });
-    const origins = found !== undefined && isInPlace() ? found : undefined;
+    const origins = found !== undefined && isInPlace?.() !== false ? found : undefined;
     // A spread of the value may have kept only the tokens of its parts.
     const own = readingOf(value) ?? (key === undefined ? undefined : readingIn(origins));
     const linked = own !== undefined && leadsTo(own, { key, reader }) ? own : undefined;
@@ -173,8 +148,7 @@ export class JsonForm<T> implements Form<T> {
     // This schema may show the parts that another schema has hidden.
     if ((readingIn(origins) ?? base)?.reader !== conversion.reader)
       readBack(conversion, whole, advice);
-    else
-      checkReadBack(conversion, { text: whole, output: conversion.decode(bytesOf(text)) }, advice);
+    else checkReadBack(conversion, { text: whole, output: conversion.decode(bytes).value }, advice);
     return bytesOf(whole);
   }
 
@@ -193,7 +167,7 @@ type Decoder<T> = Pick<Conversion<T>, "decode">;
 /** What a read of `text` returns. If that read would fail, the error ends with `advice`. */
 export function readBack<T>(decoder: Decoder<T>, text: string, advice: string): T {
   try {
-    return decoder.decode(bytesOf(text));
+    return decoder.decode(bytesOf(text)).value;
   } catch (cause) {
     throw new TypeError(`no read could decode its JSON${reasonIn(cause)}; ${advice}`, { cause });
   }

@@ -3,6 +3,7 @@
 import { argumentsKey, type Codec, type JsonOptions } from "./codec.ts";
 import { badArgument } from "./error.ts";
 import { jsonFormOf, jsonType } from "./forms.ts";
+import { hasFields, namesOf } from "./parts.ts";
 import { isSchema, type Check, type StandardSchema } from "./schema.ts";
 
 /**
@@ -19,26 +20,21 @@ export function json<T>(schema?: StandardSchema<T> | Check<T>, options?: JsonOpt
   const given = checkedOptions(options);
   const form = jsonFormOf({ schema, ...given });
   const encode = (value: T): Uint8Array => form.draft(value)();
-  const decode = (bytes: Uint8Array): T => form.decode(bytes).value;
+  const decode = (bytes: Uint8Array): T => form.read(bytes).value;
   Object.defineProperty(encode, argumentsKey, { value: { schema, encode, decode } });
   return { contentType: jsonType, encode, decode, ...given };
 }
 
-const optionsAdvice = 'its options are an object, such as { unknownFields: "drop" }';
-
-function checkedOptions(options: JsonOptions | number | undefined): JsonOptions {
+function checkedOptions(options: JsonOptions | number = {}): JsonOptions {
   // The last signature of `json` allows a number.
-  if (options === undefined || typeof options === "number") return {};
-  const unknown =
-    typeof options !== "object" || options === null
-      ? "options"
-      : Object.entries(options).find(
-          ([name, value]) => name !== "unknownFields" && value !== undefined,
-        )?.[0];
-  if (unknown !== undefined)
-    throw badArgument(`json cannot use \`${unknown}\`; ${optionsAdvice}`, unknown);
-  const { unknownFields } = options;
-  if (unknownFields === undefined) return {};
-  if (["keep", "drop"].includes(unknownFields)) return { unknownFields };
-  throw badArgument('`unknownFields` is invalid; use "keep" or "drop"', "unknownFields");
+  if (typeof options === "number") return {};
+  const unknown = hasFields(options)
+    ? namesOf(options).find((name) => name !== "unknownFields" && options[name] !== undefined)
+    : "options";
+  const { unknownFields } = options ?? {};
+  if (unknown === undefined && [undefined, "keep", "drop"].includes(unknownFields))
+    return unknownFields === undefined ? {} : { unknownFields };
+  const field = unknown ?? "unknownFields";
+  const advice = 'its options are an object, with `unknownFields` as "keep" or "drop"';
+  throw badArgument(`json cannot use \`${field}\`; ${advice}`, field);
 }

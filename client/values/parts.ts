@@ -46,7 +46,7 @@ export function namesOf(one: unknown, other?: unknown): string[] {
 }
 
 /** What counts of a part when it is compared. */
-function contentOf(part: unknown): unknown {
+export function contentOf(part: unknown): unknown {
   if (typeof part === "function") return Function;
   if (!isObject(part) || Array.isArray(part)) return part;
   if (part instanceof ExactNumber)

@@ -92,9 +92,13 @@ function* holdersIn(place: Place): Generator<Place> {
 }
 
 /** Returns the value of a read with its tokens. It copies plain objects, because a schema may share or freeze them. */
-export function withTokens<T>(value: T, reading: Reading): T {
+export function withTokens<T>(value: T, reading: Reading, hides: boolean): T {
+  if (!hides || lostPlaceOf(reading.root().stored, reading.root().shown) === null) {
+    // The whole value keeps its stored spelling, in a write and in a condition.
+    if (hasParts(value)) tokens.set(value, () => ({ ...reading.root(), reading }));
+    return value;
+  }
   const root = reading.root();
-  if (lostPlaceOf(root.stored, root.shown) === null) return value;
   const holders = new Set(Array.from(holdersIn(root), ({ id }) => id));
   // If a write removes a holder, the copy of an element must not look like its replacement.
   const marksElements = holders.size > (holders.has(root.id) ? 1 : 0);
@@ -108,14 +112,20 @@ export function withTokens<T>(value: T, reading: Reading): T {
     }
     const token = (): Origin => ({ ...place, reading });
     const needsSymbol = !isArray && (holders.has(place.id) || (isElement && marksElements));
-    if (!isArray && !(needsSymbol && Reflect.set(copy, tokenKey, token))) tokens.set(copy, token);
+    if (!(needsSymbol && Reflect.set(copy, tokenKey, token))) tokens.set(copy, token);
     return Object.isFrozen(part) ? Object.freeze(copy) : copy;
   }
   return marked(value, root, false) as T;
 }
 
-export const originOf = (part: unknown): Origin | undefined =>
+const originOf = (part: unknown): Origin | undefined =>
   ((part as Marked | null | undefined)?.[tokenKey] ?? tokens.get(part as object))?.();
+
+/** The read that has returned this whole value. */
+export function readingOf(value: unknown): Reading | undefined {
+  const origin = originOf(value);
+  return origin?.id === "" ? origin.reading : undefined;
+}
 
 /** The origins of a part and of the parts within it. The program may change its value after the call of a write. */
 export interface Origins {

@@ -2,6 +2,7 @@
 
 import { inspect } from "node:util";
 import { runInNewContext } from "node:vm";
+import { gunzipSync, gzipSync } from "node:zlib";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { z } from "zod";
@@ -362,6 +363,18 @@ story("a codec of the program with a JSON content type keeps hidden fields", asy
   const stored = '{"version":1,"n":0,"more":1}';
   assert.is(await updater(kv, own)(stored, counted), '{"version":2,"n":1,"more":1}');
   assert.is(await updater(kv, { ...own, ...drop })(stored, counted), '{"version":2,"n":1}');
+});
+
+story("a codec with a JSON content type may store other bytes", async (kv) => {
+  const packed: Codec<{ n: number }> = {
+    contentType: "application/json",
+    encode: (value) => gzipSync(JSON.stringify(value)),
+    decode: (bytes) => JSON.parse(gunzipSync(bytes).toString()) as { n: number },
+  };
+  const store = kv.typed(packed);
+  const { revision } = await store.put("k", { n: 0 });
+  await store.put("k", { n: 1 }, { ifMatch: revision });
+  assert.equal((await store.update("k", (old) => old && counted(old)))?.value, { n: 2 });
 });
 
 story("an update that changes its argument must return it", async (kv) => {
