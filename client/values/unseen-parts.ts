@@ -6,9 +6,9 @@
  *   unseen   a stored part that `shown` lacks, or for which it has a *substitute*, such as the fallback of an enum
  *   holder   an object with an unseen field
  *
- *   1. A read with unseen parts gives each object of its value a *token*. An object whose copy must be recognized has its token
- *      under an enumerable symbol, which a spread keeps, while `JSON.stringify` and `Object.keys` do not show it. Other objects
- *      have no symbol, because `new Headers(object)` and `z.record` reject it.
+ *   1. A read gives its value a *token*. If the value has an inner holder, each of its objects gets one. An object whose copy
+ *      must be recognized has its token under an enumerable symbol, which a spread keeps and `JSON.stringify` does not show.
+ *      Other objects have no symbol, because `new Headers(object)` and `z.record` reject it.
  *   2. A write notes where the tokens are, and then completes each object of its JSON from the object's origin.
  *
  * Errors name fields and never values, because a hidden field may be a secret.
@@ -74,7 +74,7 @@ const within = ({ stored, shown, id }: Place, name: string): Place => ({
 
 /** Whether the program has seen the stored part. The objects within it answer for themselves. */
 function isSeen(stored: unknown, shown: unknown): boolean {
-  if (hasFields(stored) && hasFields(shown)) return true;
+  if (stored === shown || (hasFields(stored) && hasFields(shown))) return true;
   if (!Array.isArray(stored) || !Array.isArray(shown)) return lostPlaceOf(stored, shown) === null;
   return stored.length === shown.length && stored.every((each, at) => isSeen(each, shown[at]));
 }
@@ -85,37 +85,38 @@ const unseenFieldOf = ({ stored, shown }: Place): string | undefined =>
     ? namesOf(stored).find((name) => !isSeen(stored[name], partOf(shown, name)))
     : undefined;
 
-function* holdersIn(place: Place): Generator<Place> {
-  if (!areOfOneKind(place.stored, place.shown)) return;
-  if (unseenFieldOf(place) !== undefined) yield place;
-  for (const name of namesOf(place.stored)) yield* holdersIn(within(place, name));
+function holdersIn(place: Place, holders: Place[] = []): Place[] {
+  if (!hasParts(place.stored) || !areOfOneKind(place.stored, place.shown)) return holders;
+  if (unseenFieldOf(place) !== undefined) holders.push(place);
+  for (const [name, part] of Object.entries(place.stored))
+    if (typeof part === "object") holdersIn(within(place, name), holders);
+  return holders;
 }
 
 /** Returns the value of a read with its tokens. It copies plain objects, because a schema may share or freeze them. */
 export function withTokens<T>(value: T, reading: Reading, hides: boolean): T {
-  if (!hides || lostPlaceOf(reading.root().stored, reading.root().shown) === null) {
+  const holders = new Set(hides ? holdersIn(reading.root()).map(({ id }) => id) : []);
+  // A write can move or remove an inner holder. The copy of an element must not look like its replacement.
+  const marksParts = holders.size > (holders.has("") ? 1 : 0);
+  if (holders.size === 0) {
     // The whole value keeps its stored spelling, in a write and in a condition.
     if (hasParts(value)) tokens.set(value, () => ({ ...reading.root(), reading }));
     return value;
   }
-  const root = reading.root();
-  const holders = new Set(Array.from(holdersIn(root), ({ id }) => id));
-  // If a write removes a holder, the copy of an element must not look like its replacement.
-  const marksElements = holders.size > (holders.has(root.id) ? 1 : 0);
   function marked(part: unknown, place: Place, isElement: boolean): unknown {
     if (!hasParts(part) || !areOfOneKind(part, place.stored)) return part;
     const isArray = Array.isArray(part);
     const copy = isArray ? part.slice() : isPlain(part) ? { ...part } : part;
-    for (const name of namesOf(part)) {
+    for (const name of marksParts ? namesOf(part) : []) {
       if (!hasParts(part[name])) continue;
       Reflect.set(copy, name, marked(part[name], within(place, name), isArray));
     }
     const token = (): Origin => ({ ...place, reading });
-    const needsSymbol = !isArray && (holders.has(place.id) || (isElement && marksElements));
+    const needsSymbol = !isArray && (holders.has(place.id) || isElement);
     if (!(needsSymbol && Reflect.set(copy, tokenKey, token))) tokens.set(copy, token);
     return Object.isFrozen(part) ? Object.freeze(copy) : copy;
   }
-  return marked(value, root, false) as T;
+  return marked(value, reading.root(), false) as T;
 }
 
 const originOf = (part: unknown): Origin | undefined =>
