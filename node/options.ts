@@ -79,6 +79,8 @@ export interface EmbeddedNodeOptions {
   readonly tlsKey?: string;
   /** Only accept clients with a certificate that is signed by one of this file. */
   readonly tlsClientCa?: string;
+  /** Serve plain HTTP on a network address, behind a proxy or a mesh with TLS. Has no effect with `tlsCert`. */
+  readonly noTls?: boolean;
   /** Listen for other nodes at this address instead of the one in `cluster`. */
   readonly raft?: string;
   /** The secret that all nodes share, at least 16 bytes. Required on a network. */

@@ -171,6 +171,10 @@ export const nodeFlags = {
     help: "Accept only clients with a certificate of this CA (PEM)",
     needs: "tls-cert",
   },
+  "no-tls": {
+    help: "Serve plain HTTP on a network, behind a proxy or mesh with TLS (or KV_NO_TLS=1)",
+    field: "allowsPlainHttp",
+  },
   "allowed-hosts": {
     value: "LIST",
     help: "Additional host names by which clients may address this node, separated by commas",
