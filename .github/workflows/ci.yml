@@ -52,8 +52,8 @@ jobs:
         with:
           go-version: stable
           cache: false
-      - name: Install micromamba, with which .ci/run installs SeaweedFS and Kubernetes
-        uses: mamba-org/setup-micromamba@v2
+      - name: Install micromamba, with which .ci/run installs SeaweedFS, Kubernetes and Compose
+        uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
