@@ -29,7 +29,8 @@ USER kv
 VOLUME /data
 EXPOSE 8001 63001
 
-# A node listens on all addresses of the container. KV_NODEID, KV_CLUSTER and KV_SECRET are for you to set.
+# A node listens on all addresses of the container. KV_NODEID, KV_CLUSTER and KV_SECRET are for you to set,
+# and KV_TLS_CERT with KV_TLS_KEY, or KV_NO_TLS=1.
 ENV KV_DATA_DIR=/data KV_HTTP=0.0.0.0:8001 KV_RAFT=0.0.0.0:63001 KV_NO_REPL=1
 # For commands in the container, such as: docker exec NAME kv status
 # The health check uses it too. With a certificate, set it and KV_CA_FILE as docs/operate/deployment.md says.

@@ -1,11 +1,14 @@
-# Rendered from the Helm chart of kv, with its default values. Check the image before you apply this file.
+# Rendered from the Helm chart of kv, for a cluster on plain HTTP, which exposes tokens to the network.
+# Check the image before you apply this file.
 ---
 # The archiver of kv. docs/operate/kubernetes.md#the-archiver has the steps, and the variables of its secret.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: kv-archive
-  annotations: { helm.sh/resource-policy: keep }
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
 spec:
   # The largest shard, and the changes that wait while the store is down. These changes must outlast the pod.
   accessModes: [ReadWriteOnce]

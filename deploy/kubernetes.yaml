@@ -1,4 +1,5 @@
-# Rendered from the Helm chart of kv, with its default values. Check the image before you apply this file.
+# Rendered from the Helm chart of kv, for a cluster on plain HTTP, which exposes tokens to the network.
+# Check the image before you apply this file.
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -76,6 +77,7 @@ spec:
             - name: KV_ZONE
               valueFrom:
                 fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" }
+            - { name: KV_NO_TLS, value: "1" }
           resources:
             limits:
               memory: 1Gi

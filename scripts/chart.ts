@@ -6,21 +6,34 @@ import { join } from "node:path";
 
 export const chartDirectory = "deploy/chart";
 
-const heading = `# Rendered from the Helm chart of kv, with its default values. Check the image before you apply this file.\n`;
+/** The names without a suffix stay on plain HTTP, so that applying a newer file never disconnects the clients of a cluster. */
+const variants = [
+  { suffix: "-https", value: "tls.secretName=kv-tls", use: "with HTTPS" },
+  {
+    suffix: "",
+    value: "tls.disabled=true",
+    use: "on plain HTTP, which exposes tokens to the network",
+  },
+];
 
-function rendered(chart: string, template: string, ...flags: string[]): string {
+function rendered(chart: string, template: string, ...values: string[]): string {
+  const flags = values.map((value) => `--set=${value}`);
   const words = ["template", "kv", chart, "--show-only", `templates/${template}`, ...flags];
   const text = execFileSync("helm", words, { encoding: "utf8" });
   // Versions of Helm differ in their empty lines.
-  return heading + text.replaceAll(/^(?:# Source: .*)?\n/gm, "");
+  return text.replaceAll(/^(?:# Source: .*)?\n/gm, "");
 }
 
 /** The text of each file, by its name. */
 export function renderedFiles(chart: string): Record<string, string> {
-  return {
-    "kubernetes.yaml": rendered(chart, "nodes.yaml"),
-    "archive.yaml": rendered(chart, "archiver.yaml", "--set=archiver.location=s3://bucket/prod"),
-  };
+  const files: Record<string, string> = {};
+  for (const { suffix, value, use } of variants) {
+    const heading = `# Rendered from the Helm chart of kv, for a cluster ${use}.\n# Check the image before you apply this file.\n`;
+    const location = "archiver.location=s3://bucket/prod";
+    files[`kubernetes${suffix}.yaml`] = heading + rendered(chart, "nodes.yaml", value);
+    files[`archive${suffix}.yaml`] = heading + rendered(chart, "archiver.yaml", value, location);
+  }
+  return files;
 }
 
 export function writeRenderedFiles(chart: string, directory: string): void {

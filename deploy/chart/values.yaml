@@ -21,9 +21,12 @@ resources:
 # An existing secret, whose key `secret` all nodes share.
 secretName: kv
 
+# Set one of these two values. There is no default, because a change disconnects the clients of a running cluster.
 tls:
   # For HTTPS: an existing secret with tls.crt, tls.key and ca.crt.
   secretName: ""
+  # For plain HTTP, which sends tokens and values unencrypted: behind a mesh, or until a cluster has moved to HTTPS.
+  disabled: false
 
 # Holds back the features of later releases, so that an upgrade can be undone. Example: 1.4.0
 featuresOf: ""

@@ -38,7 +38,7 @@ test("every flag of a unit is one of its command", () => {
 test("the npm package has the files that need no source, and no secrets", () => {
   const manifest = readFileSync(join(root, "package.json"), "utf8");
   const packed = (JSON.parse(manifest) as { files: string[] }).files;
-  const forSource = ["Dockerfile", "compose.yaml", ".env"];
+  const forSource = ["Dockerfile", "compose", "compose.yaml", ".env"];
   const expected = readdirSync(directory).filter((name) => !forSource.includes(name));
   assert.equal(
     packed.filter((path) => path.startsWith("deploy")),

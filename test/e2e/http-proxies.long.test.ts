@@ -170,6 +170,33 @@ function scenarios(name: ProxyName, program: string): void {
     },
   );
 
+  scenario(`${name}: a client that leaves no longer waits for a lock`, async () => {
+    const { port, caFile, token } = scene();
+    const path = `/v1/locks/left-${name}`;
+    const headers = { ...json, Authorization: `Bearer ${token}` };
+    const body = JSON.stringify({ ttl: "10m", wait: "5m" });
+    const untilWaiting = (count: number) =>
+      until(`${count} clients wait`, formationMs, async () => {
+        return (JSON.parse((await ask("GET", path)).text) as { waiting: number }).waiting === count;
+      });
+    await ask("POST", path, { headers, body });
+    const tls = { ca: readFileSync(caFile), checkServerIdentity: () => undefined };
+    const options = {
+      host: "127.0.0.1",
+      port,
+      method: "POST",
+      path,
+      headers,
+      agent: false,
+      ...tls,
+    };
+    const waiter = request(options).on("error", () => {});
+    waiter.end(body);
+    await untilWaiting(1);
+    waiter.destroy();
+    await untilWaiting(0);
+  });
+
   if (name === "nginx") {
     scenario("a key that nginx refuses in a path passes in a transaction", async () => {
       const key = "../../../x";

@@ -41,9 +41,10 @@ class Machines {
     writeFileSync(join(this.#directory, "secret"), randomBytes(16).toString("hex"), {
       mode: 0o600,
     });
-    const settings = textOf("deploy/kv.env").replaceAll(/(\d)=10\.[\d.:/]+/g, (_, id) =>
-      this.#member(Number(id)),
-    );
+    // The addresses are on loopback, which needs no certificate.
+    const settings = textOf("deploy/kv.env")
+      .replaceAll(/^KV_TLS_.*/gm, "")
+      .replaceAll(/(\d)=10\.[\d.:/]+/g, (_, id) => this.#member(Number(id)));
     for (const id of [1, 2, 3]) {
       mkdirSync(this.#rooted(id, "/etc/"), { recursive: true });
       writeFileSync(this.#rooted(id, "/etc/kv.env"), settings);

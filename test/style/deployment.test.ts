@@ -89,7 +89,9 @@ test("the chart, its rendered files and the manual name the image of this versio
   const paths = [
     "chart/Chart.yaml",
     "kubernetes.yaml",
+    "kubernetes-https.yaml",
     "archive.yaml",
+    "archive-https.yaml",
     "../docs/operate/deployment.md",
   ];
   for (const path of paths) {
@@ -98,6 +100,20 @@ test("the chart, its rendered files and the manual name the image of this versio
     );
     assert.equal([...new Set(named)], [version], path);
   }
+});
+
+test("the manual fetches the chart and the executable of this version", () => {
+  for (const [path, pattern] of [
+    ["docs/operate/kubernetes.md", /(?<=--version |chart-)\d[\d.]+/g],
+    ["docs/start/install.md", /(?<=download\/v|kv-)\d+\.\d+\.\d+/g],
+  ] as const) {
+    assert.equal([...new Set(textOf(path).match(pattern))], [version], path);
+  }
+});
+
+test("the header of the compose file writes the secret as the manual does, for its owner alone", () => {
+  const [line = "none"] = /\(umask 077 .*deploy\/\.env\)/.exec(textOf("deploy/compose.yaml")) ?? [];
+  assert.ok(textOf("docs/operate/deployment.md").includes(line));
 });
 
 test("the README says when a cluster is open", () => {

@@ -5,6 +5,11 @@ leave a failed release, and removing that release deletes the StatefulSet, also 
 {{- define "kv.checks" }}
 {{- $manual := "docs/operate/kubernetes.md" }}
 {{- $replicas := int .Values.replicas }}
+{{- if not (or .Values.tls.secretName .Values.tls.disabled) }}
+  {{- fail (printf "set tls.secretName for HTTPS, as in %s#install. To keep a cluster on plain HTTP, set tls.disabled to true" $manual) }}
+{{- else if and .Values.tls.secretName .Values.tls.disabled }}
+  {{- fail "tls.secretName and tls.disabled are both set. Remove one of them" }}
+{{- end }}
 {{- with (lookup "apps/v1" "StatefulSet" .Release.Namespace "kv").spec }}
   {{- if ne .updateStrategy.type "OnDelete" }}
     {{- fail (printf "the StatefulSet kv has rolling updates, which can take the majority. First run the kubectl patch of %s#adopt-an-installation-of-130" $manual) }}
@@ -27,8 +32,8 @@ leave a failed release, and removing that release deletes the StatefulSet, also 
 {{- end }}
 {{- end }}
 
-{{/* Kubernetes stores 1024Gi as 1Ti. */}}
+{{/* Kubernetes stores 1024Gi as 1Ti, and 1.2Ti as 1319413953331200m. */}}
 {{- define "kv.bytes" }}
-{{- $units := dict "" 1 "M" 1e6 "G" 1e9 "T" 1e12 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 }}
+{{- $units := dict "m" 1e-3 "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 "Pi" 1125899906842624 }}
 {{- mulf (regexFind "^[0-9.]+" .) (get $units (regexFind "[A-Za-z]*$" .)) | int64 }}
 {{- end }}

@@ -10,7 +10,9 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: kv-archive
-  annotations: { helm.sh/resource-policy: keep }
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
 spec:
   # The largest shard, and the changes that wait while the store is down. These changes must outlast the pod.
   {{- include "kv.claim" $archiver.storage | nindent 2 }}
@@ -39,7 +41,8 @@ spec:
               test -s "$KV_TOKEN_FILE" || unset KV_TOKEN_FILE
               exec kv "$@"
             - kv
-          args: [archive, run, {{ replace "$" "$$" $archiver.location | quote }}, --keep, {{ quote $archiver.keep }}, --spool-dir, /data]
+          {{- /* The key is a flag, because kv 1.3.0 ignores its variable and would upload plain objects. */}}
+          args: [archive, run, {{ replace "$" "$$" $archiver.location | quote }}, --keep, {{ quote $archiver.keep }}, --spool-dir, /data{{ if $archiver.keySecretName }}, --key-file, /key/key{{ end }}]
           envFrom: [{ secretRef: { name: {{ quote $archiver.secretName }} } }]
           env:
             - { name: KV_TOKEN_FILE, value: /secret/KV_TOKEN }
@@ -48,7 +51,7 @@ spec:
             - { name: KV_CA_FILE, value: /tls/ca.crt }
             {{- end }}
             {{- if $archiver.keySecretName }}
-            - { name: KV_KEY_FILE, value: /key/key }
+            - { name: KV_KEY_FILE, value: /key/key } # for commands inside the pod
             {{- end }}
           resources: {{- toYaml $archiver.resources | nindent 12 }}
           volumeMounts:

@@ -76,7 +76,9 @@ spec:
             - { name: KV_TLS_KEY, value: /tls/tls.key }
             # For commands inside the pod, so that the certificate need not name 127.0.0.1.
             - { name: KV_PLAIN_HTTP, value: "127.0.0.1:8080" }
-            - { name: KV_ENDPOINTS, value: "127.0.0.1:8080" }
+            - { name: KV_ENDPOINTS, value: "http://127.0.0.1:8080" }
+            {{- else }}
+            - { name: KV_NO_TLS, value: "1" }
             {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           readinessProbe: # paces updates and evictions

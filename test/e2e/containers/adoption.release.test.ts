@@ -1,4 +1,4 @@
-/** The chart and its rendered file take over a cluster of 1.4.0 that has the manifest in the manual of 1.3.0, while one pod is down. */
+/** The chart and its rendered file take over a cluster of 1.4.0 that has the manifest in the manual of 1.3.0, while one pod is down. An installation from the chart of 1.4.0 is upgraded, and moves to HTTPS only when asked. */
 
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -40,6 +40,7 @@ async function finishAdoption(site: Site, before: readonly string[]): Promise<vo
   site.kubelet.failures.clear();
   assert.equal(await site.replacePods(), ["kv-2", "kv-1"]);
   assert.is(await site.tags(), `${version} ${version} ${version}`);
+  assert.equal(site.areHttps, [false, false, false]);
   await site.assertSound();
 }
 
@@ -47,14 +48,14 @@ async function withHelm(site: Site): Promise<void> {
   const before = await startOld(site);
   await site.shell.fails("sh deploy/chart/replace-pods.sh", /has the strategy RollingUpdate/);
   // A mistake must leave no failed release, whose removal would delete the pods.
-  const adopt = "helm install kv deploy/chart --take-ownership";
+  const adopt = "helm install kv deploy/chart --take-ownership --set tls.disabled=true";
   const [patch] = kubernetesSteps("--take-ownership").split("\n");
   await site.shell.fails(adopt, /First run the kubectl patch/);
   await site.shell.fails(`${patch}; ${adopt} --set storage.size=20Gi`, /Set storage.size to 10Gi/);
   assert.is(await site.shell.run("kubectl get secrets --output name"), "secret/kv");
   await site.shell.run(`${adopt} --dry-run=server --set storage.size=10240Mi`);
   await site.shell.run(`
-    echo 'featuresOf: 1.4.0' > kv-values.yaml
+    printf '%s\\n' 'featuresOf: 1.4.0' 'tls: { disabled: true }' > kv-values.yaml
     ${kubernetesSteps("--take-ownership").replace(/^sh .*/m, "")}`);
   await finishAdoption(site, before);
   // The hold has kept the way back.
@@ -73,6 +74,35 @@ async function withRenderedFile(site: Site): Promise<void> {
   await finishAdoption(site, before);
 }
 
+async function withOldChart(site: Site): Promise<void> {
+  // Kubernetes stores this size in thousandths of a byte.
+  await site.shell.run(`
+    git -C ${root} archive --prefix old/ ${lastRelease}:deploy/chart | tar -x
+    kubectl create secret generic kv --from-file=secret=secret
+    echo 'storage: { size: 1.2Ti }' > kv-values.yaml
+    helm install kv old --values kv-values.yaml`);
+  await site.replacePods();
+  await site.makeToken();
+  site.startWrites();
+  await site.assertSound();
+
+  await site.shell.fails(kubernetesSteps("helm upgrade"), /set tls.disabled to true/);
+  assert.equal(await site.replacePods(), []);
+  await site.shell.run("echo 'tls: { disabled: true }' >> kv-values.yaml");
+  await site.follow("helm upgrade");
+  assert.is(await site.tags(), `${version} ${version} ${version}`);
+  assert.equal(site.areHttps, [false, false, false]);
+  await site.assertSound();
+
+  const certificate = kubernetesSteps("helm install").match(/^(?:kv cert|kubectl .* kv-tls) .*/gm);
+  await site.shell.run(`
+    ${certificate?.join("\n")}
+    sed -i 's/disabled: true/secretName: kv-tls/' kv-values.yaml`);
+  await site.follow("helm upgrade");
+  assert.equal(site.areHttps, [true, true, true]);
+  await site.assertSound();
+}
+
 /** The control: without it, these tests could pass because the scripted kubelet hides the fault. */
 async function withOldManifest(site: Site): Promise<void> {
   await startOld(site);
@@ -82,18 +112,21 @@ async function withOldManifest(site: Site): Promise<void> {
   );
 }
 
-scopedTest("an installation without the chart is adopted beside a dead pod", async (scope) => {
-  if (isSkipped(...kubernetesPrograms)) return;
-  const lacking = whyNoHistory(lastRelease);
-  if (lacking !== null) return skipped(lacking);
-  buildReleased(scope, lastRelease);
-  const plane = await startKubernetes(scope);
-  for (const tag of ["latest", "1.4.0"])
-    addImage(`${repository}:${tag}`, releasedExecutable(lastRelease));
-  for (const story of [withHelm, withRenderedFile, withOldManifest]) {
-    console.log(`story: ${story.name}`);
-    await Site.use(scope, { plane, namespace: story.name.toLowerCase(), family: 4 }, story);
-  }
-});
+scopedTest(
+  "an installation of the last release is upgraded or adopted under writes",
+  async (scope) => {
+    if (isSkipped(...kubernetesPrograms)) return;
+    const lacking = whyNoHistory(lastRelease);
+    if (lacking !== null) return skipped(lacking);
+    buildReleased(scope, lastRelease);
+    const plane = await startKubernetes(scope);
+    for (const tag of ["latest", "1.4.0"])
+      addImage(`${repository}:${tag}`, releasedExecutable(lastRelease));
+    for (const story of [withOldChart, withHelm, withRenderedFile, withOldManifest]) {
+      console.log(`story: ${story.name}`);
+      await Site.use(scope, { plane, namespace: story.name.toLowerCase(), family: 4 }, story);
+    }
+  },
+);
 
 test.run();

@@ -19,6 +19,8 @@ const all = (tag: string): string => `${tag} ${tag} ${tag}`;
 async function firstStart(site: Site): Promise<void> {
   await site.restrict();
   assert.match(await site.follow("helm install"), "all 3 pods are ready");
+  assert.equal(site.areHttps, [true, true, true]);
+  await site.shell.fails("kubectl exec kv-0 -- kv put greeting open", /token/);
   await site.makeToken();
   assert.is(await site.kv("get greeting"), "hello");
   assert.is(await site.tags(), all(version));
@@ -89,13 +91,7 @@ async function replacedVolume(site: Site): Promise<void> {
 }
 
 /** The S3 server listens on loopback, so a relay offers it to the pods. */
-async function httpsAndArchiver(site: Site, scope: Scope): Promise<void> {
-  await site.follow("kv cert ca");
-  await site.follow("helm upgrade");
-  assert.equal(
-    site.kubelet.nodes.map(({ isHttps }) => isHttps),
-    [true, true, true],
-  );
+async function archiver(site: Site, scope: Scope): Promise<void> {
   const s3 = await startS3(scope);
   const relay = createServer((socket) => {
     const onward = connect(Number(new URL(s3.AWS_ENDPOINT_URL).port), "127.0.0.1");
@@ -111,7 +107,6 @@ async function httpsAndArchiver(site: Site, scope: Scope): Promise<void> {
     `printf '%s\\n' 'AWS_ENDPOINT_URL=${url}' KV_ENDPOINTS=kv-0.kv:8001 > archive.env`,
   );
   await site.follow("--from-env-file");
-  await site.follow("kubectl patch secret");
   const { revision } = JSON.parse(await site.kv("put greeting archived -o json"));
   const members = await site.shell.run("kubectl exec kv-0 -- printenv KV_CLUSTER");
   const command = `rm -rf new; kv restore s3://bucket/prod --key-file archive.key --data-dir new --cluster ${members}`;
@@ -192,7 +187,7 @@ scopedTest("a cluster from the chart keeps its majority and its writes", async (
         repairOfTwoPods,
         replacedVolume,
       ],
-      ...[httpsAndArchiver, uninstall, restore, fiveNodes, repairOfWrongSecret, tooFewPods],
+      ...[archiver, uninstall, restore, fiveNodes, repairOfWrongSecret, tooFewPods],
     ];
     for (const step of steps) {
       console.log(`step: ${step.name}`);

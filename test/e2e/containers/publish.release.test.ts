@@ -12,6 +12,7 @@ import { isSkipped, startEngine } from "./engine.ts";
 import { Shell } from "../bash.ts";
 
 const image = `ghcr.io/some-owner/kv:${version}`;
+const rendered = ["archive-https.yaml", "archive.yaml", "kubernetes-https.yaml", "kubernetes.yaml"];
 
 scopedTest(
   "a tag gives images, a chart and checksums under the name of the owner",
@@ -51,13 +52,7 @@ scopedTest(
     assert.not.match(printed, variables.GH_TOKEN);
     assert.match(printed, `podman manifest push --all --format=v2s2 ${image} docker://${image}\n`);
     const files = readdirSync(release);
-    const added = [
-      "SHA256SUMS",
-      "archive.yaml",
-      "kubernetes.yaml",
-      `kv-chart-${version}.tgz`,
-      "replace-pods.sh",
-    ];
+    const added = ["SHA256SUMS", ...rendered, `kv-chart-${version}.tgz`, "replace-pods.sh"];
     assert.equal(files.toSorted(), [...added, ...Object.values(executables)].sort());
     assert.equal(
       printed
@@ -71,10 +66,10 @@ scopedTest(
       files.length - 1,
     );
     for (const text of [
-      await shell.run(`helm template kv release/kv-chart-${version}.tgz`),
-      ...["kubernetes.yaml", "archive.yaml"].map((name) =>
-        readFileSync(join(release, name), "utf8"),
+      await shell.run(
+        `helm template kv release/kv-chart-${version}.tgz --set tls.secretName=kv-tls`,
       ),
+      ...rendered.map((name) => readFileSync(join(release, name), "utf8")),
     ]) {
       assert.equal(text.match(/(?<=image: ).*/g), [`"${image}"`]);
     }

@@ -20,8 +20,9 @@ import { Shell } from "../bash.ts";
 export const repository = "registry.example.org/kv";
 export const stepMs = 120_000;
 
-/** The kubelet has no streams, so `kubectl exec` goes to podman. */
+/** The kubelet has no streams, so `kubectl exec` goes to podman. An audit log would record the arguments. */
 const kubectl = (real: string): string => `#!/bin/sh
+case "$*" in *"\${KV_TOKEN:-no token}"*) echo "the token is in the arguments of kubectl" >&2; exit 1 ;; esac
 case " $* " in *" exec "*" -- "*) ;; *) exec ${real} "$@" ;; esac
 while [ "$1" != exec ]; do shift; done
 if [ "$2" = -i ]; then input=-i; shift; fi
@@ -32,6 +33,8 @@ exec podman exec $input "$pod" "$@"`;
 
 export const kubernetesSteps = (text: string): string =>
   stepsWith(text, "docs/operate/kubernetes.md");
+
+const [inPod = ""] = /^in_pod\(\).*/m.exec(kubernetesSteps("in_pod()")) ?? [];
 
 /** The image has the tag of this version, and the tag `next`. */
 export async function startKubernetes(scope: Scope): Promise<ControlPlane> {
@@ -103,7 +106,7 @@ export class Site {
   /** Runs the block of the manual that has `text`. The secret of the nodes is in the directory of the shell. */
   follow(text: string): Promise<string> {
     return this.shell.run(
-      `export WAIT_SECONDS=120\n${kubernetesSteps(text).replace("/etc/kv-secret", "secret")}`,
+      `export WAIT_SECONDS=120\n${inPod}\n${kubernetesSteps(text).replace("/etc/kv-secret", "secret")}`,
     );
   }
 
@@ -123,7 +126,7 @@ export class Site {
   }
 
   kv(words: string, pod = "kv-1"): Promise<string> {
-    return this.shell.run(`kubectl exec ${pod} -- env KV_TOKEN=$KV_TOKEN kv ${words}`);
+    return this.shell.run(`${inPod.replace("kv-0", pod)}; in_pod ${words}`);
   }
 
   /** A field of each node's pod, in the order of their names. */
@@ -136,6 +139,11 @@ export class Site {
 
   ids(): Promise<string[]> {
     return this.ofPods(".metadata.uid");
+  }
+
+  /** Whether each running node serves HTTPS. */
+  get areHttps(): boolean[] {
+    return this.kubelet.nodes.map(({ isHttps }) => isHttps);
   }
 
   async tags(): Promise<string> {

@@ -11,7 +11,7 @@ import { root } from "../executable.ts";
 import { Shell } from "../bash.ts";
 
 const shell = new Shell();
-const template = `helm template kv ${chartDirectory}`;
+const template = `helm template kv ${chartDirectory} --set tls.secretName=kv-tls`;
 
 function helmTest(name: string, run: () => void | Promise<void>): void {
   test(name, () => (spawnSync("helm", ["version"]).error ? lacksProgram("helm") : run()));
@@ -31,6 +31,9 @@ helmTest("an unknown or wrong value is rejected with its name", async () => {
     ["archiver.enabled=true", /enabled/],
     ["replicas=2", /replicas/],
     ["storage.size=10GB", /storage.size/],
+    ["storage.size=500m", /storage.size/],
+    ["tls.secretName=", /set tls.secretName for HTTPS.*set tls.disabled to true/],
+    ["tls.disabled=true", /are both set/],
     ["resources.limits.memory=1m", /limits.memory/],
     ["archiver.keep=week", /archiver.keep/],
     ["secretName=", /secretName/],
@@ -70,6 +73,18 @@ helmTest("every value reaches the objects, and the chart makes no secret", async
     [],
   );
   assert.not.match(text, "kind: Secret");
+});
+
+helmTest("a parent chart may set its condition", async () => {
+  await shell.run(`${template} --set enabled=true`);
+});
+
+helmTest("the archiver gets its key as a flag, and Argo CD keeps its spool", async () => {
+  const archiver = `${template} --set archiver.location=s3://bucket/prod`;
+  assert.not.match(await shell.run(archiver), "--key-file");
+  const text = await shell.run(`${archiver} --set archiver.keySecretName=key`);
+  assert.match(text, /args: \[archive, .*, --key-file, \/key\/key\]/);
+  assert.match(text, "argocd.argoproj.io/sync-options: Prune=false");
 });
 
 test("the script explains wrong arguments before it asks the cluster", async () => {

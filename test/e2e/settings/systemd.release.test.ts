@@ -10,15 +10,21 @@ import { scopedTest } from "../scope.ts";
 import { bootMachine, whyNoSystemd, type Machine } from "./systemd-machine.ts";
 
 const release = "27f6b16c";
-const variables = { KV_ENDPOINTS: "127.0.0.1:8001" };
+const plain = { KV_ENDPOINTS: "127.0.0.1:8001" };
+const secure = { KV_ENDPOINTS: "https://127.0.0.1:8001", KV_CA_FILE: "/etc/kv-tls/ca.pem" };
 const asAdmin = "export KV_TOKEN_FILE=ops\n";
 const createAdmin = "kv token create ops --admin --secret-file /etc/kv-secret --out ops";
 const mountDisk = (path: string): string =>
   `mkdir ${path}; mount -t tmpfs -o mode=755 disk ${path}; mkdir -m 700 ${path}/lost+found`;
 
 const stepsWith = (text: string): string => stepsOfPage(text, "docs/operate/deployment.md");
+const quickStart = (text: string): string => stepsOfPage(text, "docs/start/quick-start.md");
 
-function machineTest(name: string, check: (machine: Machine) => Promise<void>): void {
+function machineTest(
+  name: string,
+  check: (machine: Machine) => Promise<void>,
+  variables: Record<string, string> = secure,
+): void {
   scopedTest(name, async (scope) => {
     const lacking = whyNoSystemd();
     if (lacking !== null) return skipped(lacking);
@@ -27,19 +33,26 @@ function machineTest(name: string, check: (machine: Machine) => Promise<void>): 
     const machine = await bootMachine(scope, variables);
     await machine.run(`
       mkdir old; echo ${old.stdout.toString("base64")} | base64 -d | tar -xz -C old
-      sed -i 's/,.*//; s/10.0.0.1/127.0.0.1/g' deploy/kv.env
-      umask 077; systemd-id128 new > /etc/kv-secret`);
+      ${quickStart("kv secret")}`);
     await check(machine);
   });
 }
 
+const oneOnLoopback = "sed -i '/^KV_CLUSTER/ { s/,.*//; s/10.0.0.1/127.0.0.1/g }'";
+const addAddresses = "for id in 1 2 3; do ip address add 10.0.0.$id dev lo; done";
+
 async function install({ run, retry }: Machine): Promise<void> {
+  await run(
+    `${oneOnLoopback} deploy/kv.env; ${quickStart("kv cert").replace("10.0.0.1", "127.0.0.1")}`,
+  );
   await run(stepsWith("cp deploy/kv.service"));
   await retry("kv put k first");
 }
 
 async function installOld({ run, retry }: Machine, unit: string): Promise<void> {
-  await run(`cp old/*.service /etc/systemd/system; cp deploy/kv.env /etc; systemctl start ${unit}`);
+  await run(
+    `cp old/*.service /etc/systemd/system; cp old/kv.env /etc; ${oneOnLoopback} /etc/kv.env; systemctl start ${unit}`,
+  );
   await retry("kv put k first");
 }
 
@@ -74,6 +87,7 @@ for (const [unit, disk] of [
         await assertServes(machine);
       }
     },
+    plain,
   );
 }
 
@@ -84,24 +98,55 @@ machineTest("a node keeps its data on a disk at /var/lib/kv", async (machine) =>
   assert.is(await machine.run("stat -c '%U %a' /var/lib/kv"), "kv 700");
 });
 
+/** Follows the quick start from its first token on. */
+async function assertClosedWithHttps({ run, retry }: Machine): Promise<void> {
+  const curl =
+    "curl --silent --output /dev/null --write-out '%{http_code}' --cacert /etc/kv-tls/ca.pem";
+  for (const id of [1, 2, 3]) {
+    await retry(`${curl} --fail https://10.0.0.${id}:8001/memberz`);
+    assert.is(await run(`${curl} https://10.0.0.${id}:8001/v1/kv/greeting`), "401");
+  }
+  const output = await run(
+    `export HOME=/root; ${quickStart("kv token")}${quickStart("kv health")}`,
+  );
+  assert.match(output, /hello$/);
+}
+
 machineTest(
-  "a node serves HTTPS, and renews its certificate without a restart",
+  "the quick start gives a closed cluster with HTTPS",
   async (machine) => {
-    const steps = stepsWith("KV_TLS_KEY");
-    const [renewal] = steps.split("\n");
-    await install(machine);
-    for (const [ca, script] of [
-      ["a", steps],
-      ["b", `${renewal}; systemctl kill -s HUP kv`],
-    ]) {
+    await machine.run(`${addAddresses}; ${quickStart("kv cert")}`);
+    for (const id of [1, 2, 3]) {
       await machine.run(
-        `kv cert ca --out ${ca}; kv cert node --ca ${ca} --host 127.0.0.1 --out tls --force\n${script}`,
+        quickStart("KV_CLUSTER").replace(
+          /--nodeid 1(.*)/,
+          `--nodeid ${id}$1 --no-repl >> /log 2>&1 &`,
+        ),
       );
-      await machine.retry(`kv get k --endpoints https://$KV_ENDPOINTS --ca-file ${ca}/ca.pem`);
     }
-    assert.is(await machine.run("systemctl show --value -p NRestarts kv"), "0");
+    await assertClosedWithHttps(machine);
   },
+  {},
 );
+
+machineTest(
+  "the units give a closed cluster with HTTPS",
+  async (machine) => {
+    await machine.run(`${addAddresses}; ${quickStart("kv cert")}${stepsWith("cp deploy/kv.service")}
+    cp deploy/kv@.service /etc/systemd/system; systemctl start kv@2 kv@3`);
+    await assertClosedWithHttps(machine);
+  },
+  {},
+);
+
+machineTest("a node renews its certificate without a restart", async (machine) => {
+  await install(machine);
+  await machine.run(`
+    kv cert ca --out next; kv cert node --ca next --host 127.0.0.1 --out tls
+    ${stepsWith("install -D")}systemctl kill -s HUP kv`);
+  await machine.retry("kv get k --ca-file next/ca.pem");
+  assert.is(await machine.run("systemctl show --value -p NRestarts kv"), "0");
+});
 
 machineTest(
   "the steps of a restore bring back the backup, and keep the old data",
@@ -157,6 +202,7 @@ machineTest(
     await machine.run(changeUnits("deploy", "kv-archive"));
     await assertArchives(machine, location);
   },
+  plain,
 );
 
 test.run();
