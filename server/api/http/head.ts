@@ -139,7 +139,7 @@ export class HeaderFields {
  */
 const plainLines = /^[\t -~\x80-\xff]*(?:\r\n[\t -~\x80-\xff]*)*$/;
 const requestLine = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+) ([!-~\x80-\xff]+) HTTP\/1\.(\d)$/;
-const absoluteForm = /^http:\/\/([^/?#]*)([^#]*)$/i;
+const absoluteForm = /^https?:\/\/([^/?#]*)([^#]*)$/i;
 export const fieldName: RegExp = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
 export const lengthForm: RegExp = /^\d{1,15}$/;
 

@@ -126,6 +126,7 @@ test("a whole URL as the target names path and host", () => {
     "/v1/kv/a%2Fb?x=1",
     "localhost:8001",
   ]);
+  assert.equal(asked("https://x:8001/a?b"), ["/a?b", "x:8001"]);
   assert.equal(asked("HTTP://x"), ["/", "x"]);
   assert.equal(asked("http://x?a"), ["/?a", "x"]);
   assertRefused("GET http:///v1/kv/k HTTP/1.1\r\nHost: x", /target/);
