@@ -49,8 +49,38 @@ const calendarOf = (cron: string, timeZone: string): Cron =>
 /** The first occurrence after a wall time. Null if the timing never occurs again. Throws if the timing is invalid. */
 export function occurrenceAfter(timing: Timing, afterMs: number): number | null {
   if ("everyMs" in timing) return afterMs - (afterMs % timing.everyMs) + timing.everyMs;
-  const nextMs = calendarOf(timing.cron, timing.timeZone).nextRun(new Date(afterMs))?.getTime();
+  const { cron, timeZone } = timing;
+  const nextMs = nextRunOf(cron, timeZone, afterMs);
+  if (nextMs === null) return null;
+  return Math.min(nextMs, midnightAfterGap(cron, timeZone, afterMs) ?? nextMs);
+}
+
+function nextRunOf(cron: string, timeZone: string, afterMs: number): number | null {
+  const nextMs = calendarOf(cron, timeZone).nextRun(new Date(afterMs))?.getTime();
   return nextMs !== undefined && nextMs > afterMs ? nextMs : null;
+}
+
+const dayMs = 86_400_000;
+
+/**
+ * croner omits a fixed time if the clocks skip from before it to midnight, as in America/Nuuk. Returns that midnight if the
+ * next time of `cron` is such a time, otherwise null. A local time is the reading of the zone's clocks, taken as UTC.
+ */
+function midnightAfterGap(cron: string, timeZone: string, afterMs: number): number | null {
+  const isFixed = !/[*?/]/.test(fieldsOf(cron).slice(0, -3).join());
+  if (!isFixed || timeZone === "UTC") return null;
+  const format = new Intl.DateTimeFormat("en", { timeZone, timeZoneName: "longOffset" });
+  const offsetMs = (atMs: number): number => {
+    const [, sign, hours, minutes] = /GMT([+-])(\d+):(\d+)/.exec(format.format(atMs)) ?? [];
+    return sign === undefined ? 0 : Number(`${sign}60000`) * (60 * Number(hours) + Number(minutes));
+  };
+  const localMs = nextRunOf(cron, "UTC", afterMs + offsetMs(afterMs));
+  if (localMs === null) return null;
+  const localMidnightMs = localMs - (localMs % dayMs) + dayMs;
+  const midnightMs = localMidnightMs - offsetMs(localMidnightMs + dayMs);
+  const gapMs = offsetMs(midnightMs) - offsetMs(midnightMs - 1);
+  const endsAtMidnight = midnightMs + offsetMs(midnightMs) === localMidnightMs;
+  return endsAtMidnight && localMs >= localMidnightMs - gapMs ? midnightMs : null;
 }
 
 /** The failure names the field that is wrong. */

@@ -87,6 +87,16 @@ test("a fixed time runs once on the days on which summer time begins and ends", 
   assert.equal(await during(72, "2027-10-29T12:00Z", timing), autumn);
 });
 
+test("a fixed time runs at midnight if the clocks skip from before it to midnight", async () => {
+  const inNuuk = (cron: string) =>
+    during(72, "2027-03-26T12:00Z", { cron, timeZone: "America/Nuuk" });
+  const [friday, midnight, sunday] = ["2027-03-27T01:30", "2027-03-28T01:00", "2027-03-29T00:30"];
+  assert.equal(await inNuuk("30 23 * * *"), [friday, midnight, sunday]);
+  assert.equal(await inNuuk("0,30 23 * * 6"), [midnight]);
+  assert.equal(await inNuuk("30 22 * * 6"), ["2027-03-28T00:30"]);
+  assert.equal(await inNuuk("*/30 23 * * 6"), []);
+});
+
 test("an hourly pattern runs in each hour that passes when summer time begins and ends", async () => {
   for (const day of ["2027-03-27", "2027-10-30"]) {
     const all = await during(6, `${day}T22:00Z`, { cron: "30 * * * *", timeZone: "Europe/Berlin" });
