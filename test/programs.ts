@@ -201,6 +201,10 @@ const bench: Record<string, Program> = {
     summary: "CPU time and memory of kv delrange; --nodes 3 measures the leader of three",
     command: ["node", "test/bench/delete-range.ts"],
   },
+  bodies: {
+    summary: "term and memory of a leader under sixteen of the worst JSON bodies at once",
+    command: ["node", "test/bench/worst-bodies.ts"],
+  },
   million: {
     summary: "memory with a million keys, and the time until a killed node serves again",
     command: ["node", "test/bench/million-keys.ts"],

@@ -17,6 +17,7 @@ import { servedOperations } from "../../server/app/openapi.ts";
 import { must } from "../../server/base/assert.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { batchPartsMax, batchResultBytesMax } from "../../server/state/commands/batch.ts";
+import { jsonDepthMax, jsonValuesMax } from "../../server/store/format/request-json.ts";
 import { failureCodes, httpStatusOf } from "../../server/store/failure.ts";
 import type { DeclaredRow, RowSources } from "./tables.ts";
 
@@ -89,6 +90,7 @@ function limits(): { name: string; value: number; meaning: string }[] {
     "server/api/http/http-limits.ts": shownHttp1Limits(http1Limits),
     "server/api/http/admission-limit.ts": admissionLimits,
     "server/state/commands/batch.ts": { batchPartsMax, batchResultBytesMax },
+    "server/store/format/request-json.ts": { jsonDepthMax, jsonValuesMax },
   };
   const meaning = commentOf("repl/parse/words.ts", "lineBytesMax");
   return Object.entries(byFile)

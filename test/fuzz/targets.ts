@@ -27,6 +27,7 @@ import { checkClientDate } from "./client-dates.ts";
 import { checkExactJson } from "./exact-json.ts";
 import { checkFieldIndex } from "./field-index.ts";
 import { checkQueueRenames } from "./queue-renames.ts";
+import { checkRequestJson } from "./request-json.ts";
 import { checkShardKey } from "./shard-key.ts";
 import * as smallFiles from "./small-files.ts";
 import * as snapshot from "./snapshot.ts";
@@ -67,6 +68,7 @@ export const targets: readonly Target[] = [
   onTape("peer-session", { tapeBytesMax: 512, testRuns: 100 }, peer.checkSession),
   onTape("peer-node", { tapeBytesMax: 1024, testRuns: 20 }, checkNode),
   onTape("exact-json", { tapeBytesMax: 128, testRuns: 500 }, checkExactJson),
+  onTape("request-json", { tapeBytesMax: 256, testRuns: 1_000 }, checkRequestJson),
   onTape("relay", { tapeBytesMax: 1024, testRuns: 100 }, checkRelay),
   onTape("log-crashes", { tapeBytesMax: 512, testRuns: 20 }, record.checkCrashes),
   onTape("log-flips", { tapeBytesMax: 256, testRuns: 40 }, record.checkFlips),

@@ -9,6 +9,7 @@ import type { ClusterGuardOptions } from "../access/cluster-guard.ts";
 import type { Gate } from "../access/gate.ts";
 import type { WebGuardOptions } from "../access/web-guard.ts";
 import type { WebPage } from "../http/web-page.ts";
+import type { BodyQueue } from "./body-queue.ts";
 import type { KeyspaceRouter } from "./keyspace-request.ts";
 
 /** Information about the node that every operation may read. It gives no access to stored data. */
@@ -25,6 +26,8 @@ export interface NodeFacts extends ClusterGuardOptions {
   wallMs(): number;
   readonly jobs: JobSurroundings;
   readonly responses: ResponseBudget;
+  /** One for all keyspaces of the node. Without it, no body waits. */
+  readonly bodyQueue?: BodyQueue;
 }
 
 export interface HttpOptions extends NodeFacts, WebGuardOptions {

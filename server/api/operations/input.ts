@@ -11,12 +11,14 @@ import {
   type FieldSet,
   type ValuesOf,
 } from "../../store/field.ts";
-import { Fields, parseJson, reading } from "../../store/format/json-fields.ts";
+import { Fields, reading } from "../../store/format/json-fields.ts";
 import { decodedPath, pathOf, queryOf } from "../../store/format/key-path.ts";
+import { parseRequestJson, type JsonReading } from "../../store/format/request-json.ts";
 import { idempotencyOf } from "../headers.ts";
 import { isWrite, type RequestHead } from "../http/answer.ts";
 import { problemAnswer } from "../http/problem.ts";
 import { parseQuery } from "../query.ts";
+import { unqueuedBodyBytesMax } from "./body-queue.ts";
 import { placingParameters, selectingParameters } from "./effective-names.ts";
 import {
   fieldOfSegment,
@@ -33,10 +35,15 @@ import {
 type Values = Record<string, unknown>;
 type Read = Result<{ readonly values: Values }>;
 
-export async function runOperation(
-  operation: HttpOperation,
-  call: Admitted,
-): Promise<OperationAnswer> {
+export function runOperation(operation: HttpOperation, call: Admitted): Promise<OperationAnswer> {
+  const { head, body, node } = call;
+  const isLargeJson = isBytes(body) && body.length > unqueuedBodyBytesMax && declaresJson(head);
+  return isLargeJson && node.bodyQueue !== undefined
+    ? node.bodyQueue.run(() => runNow(operation, call))
+    : runNow(operation, call);
+}
+
+async function runNow(operation: HttpOperation, call: Admitted): Promise<OperationAnswer> {
   const input = inputOf(operation, call);
   const result = input.ok ? await operation.run?.(call.port, input.values, input.call) : input;
   if (result instanceof Response || !isResult(result)) return result as OperationAnswer;
@@ -215,11 +222,8 @@ const notJson: Failure = {
 export const declaresJson = ({ headers }: RequestHead): boolean =>
   /^application\/json\s*(;|$)/i.test(headers.get("content-type") ?? "");
 
-export const jsonOfBody = (
-  head: RequestHead,
-  body: Uint8Array,
-  parse?: (text: string) => unknown,
-) => (declaresJson(head) ? parseJson(body, parse) : notJson);
+export const jsonOfBody = (head: RequestHead, body: Uint8Array, options?: JsonReading) =>
+  declaresJson(head) ? parseRequestJson(body, options) : notJson;
 
 function jsonOf(declared: JsonBody<FieldSet> | undefined, { head, body }: CheckedCall) {
   const isLeftOut = declared === undefined || (declared.isOptional === true && body.length === 0);

@@ -25,6 +25,7 @@ import {
   type RequestHead,
   type Requester,
 } from "../../api/http/answer.ts";
+import { parseRequestJson } from "../../store/format/request-json.ts";
 import { BodyPieces, wholeBodyBytesMax } from "../../api/http/pieces.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import type { Random } from "../../ports.ts";
@@ -117,13 +118,9 @@ export function answerMetadata(
 }
 
 function newestVersion(body: Uint8Array): 2 | 3 | null {
-  let asked: unknown;
-  try {
-    asked = JSON.parse(new TextDecoder().decode(body));
-  } catch {
-    return null;
-  }
-  const versions = (asked as { supportedVersions?: unknown } | null)?.supportedVersions;
+  const asked = parseRequestJson(body);
+  if (!asked.ok) return null;
+  const versions = (asked.value as { supportedVersions?: unknown } | null)?.supportedVersions;
   if (!Array.isArray(versions)) return null;
   if (versions.includes(3)) return 3;
   return versions.includes(2) ? 2 : null;

@@ -4,12 +4,14 @@ import * as v from "valibot";
 import {
   stepKinds,
   stepProblems,
+  stepValueBytesMax,
   summariesOf,
   type StepRecord,
 } from "../../../client/wire/step-records.ts";
-import { ExactNumber, parseExactJson, stringifyJson } from "../../../client/wire/users-json.ts";
+import { parseExactJson, stringifyJson } from "../../../client/wire/users-json.ts";
 import { jsonKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand } from "../../api/operations/command.ts";
+import { jsonOfBody } from "../../api/operations/input.ts";
 import { jobIdField } from "../../api/operations/job-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import { stepNameField, valueProblem } from "../../api/operations/step-fields.ts";
@@ -37,6 +39,7 @@ import { contentProperties } from "./job-info.ts";
 import { contentText, dateText, withNodesWithoutSteps } from "./job-text.ts";
 import { findNewestJob } from "./named-jobs.ts";
 import { accessTo, type QueueAccess } from "./queue-access.ts";
+import { valueJsonIn } from "./signal-value.ts";
 import { tokenOfJob } from "./token-operations.ts";
 
 /** The id in the keys of the job. Null unless the job waits, runs or has failed. */
@@ -161,23 +164,8 @@ const signalled = namedObject("SignalledJob", {
   revision: natural,
 });
 
-/**
- * The JSON of the field `value` in the valid body of a signal, with its digits. Null if it is nested too deeply for the runtime,
- * or has a number such as 1e999, which a handler would read as infinite.
- */
-function valueJsonIn(body: Uint8Array): string | undefined | null {
-  try {
-    const { value } = parseExactJson(new TextDecoder().decode(body)) as { value?: unknown };
-    if (value === undefined) return undefined;
-    return stringifyJson(value, function (name, part) {
-      const given = this[name];
-      if (given instanceof ExactNumber && !Number.isFinite(+given.digits)) throw new RangeError();
-      return part;
-    });
-  } catch {
-    return null;
-  }
-}
+/** An element of an array takes at least two bytes. The body, its `id` and its `name` are values too. */
+const signalJson = { valuesMax: stepValueBytesMax / 2 + 3 };
 
 const unfitValue = badRequest(
   "`value` is nested too deeply, or has a number above 1e308; send it as a string",
@@ -196,15 +184,19 @@ export const signalJob = operation({
       name: stepNameField,
       value: optionalField(withTraits(v.unknown(), { jsonSchema: {} }), "Any JSON."),
     },
+    parse: (head, body) => jsonOfBody(head, body, signalJson),
   },
   answer: writtenKind("Whether the signal counts.", signalled),
   errors: { ...noJob, 409: noFeature, 413: "The value, or all records of the job, are too large." },
   async run(_, { queue, id, name }, call) {
-    const value = valueJsonIn(call.body);
-    if (value === null) return unfitValue;
     const access = accessTo(queue, call);
-    const own = valueProblem(value, "value") ?? (await unfinishedId(access, id));
+    // This read checks the rights, so it comes before the work on the value.
+    const own = await unfinishedId(access, id);
     if (own !== null && typeof own !== "string") return notApplied(own);
+    const value = valueJsonIn(new TextDecoder().decode(call.body));
+    if (value === null) return unfitValue;
+    const tooLarge = valueProblem(value, "value");
+    if (tooLarge !== null) return notApplied(tooLarge);
     // Without a job, the request is still written, because its idempotency key may have a result.
     const token = jobToken(0, own ?? idInKeys(id));
     const storedMs = clocksOf(access.node).wallMs;

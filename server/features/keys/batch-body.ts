@@ -29,7 +29,8 @@ import type {
   TransactionOperation,
   TransactionOperationResult,
 } from "../../state/commands/transaction.ts";
-import { Fields, isShortKey, parseJson, reading } from "../../store/format/json-fields.ts";
+import { Fields, isShortKey, reading } from "../../store/format/json-fields.ts";
+import { parseRequestJson } from "../../store/format/request-json.ts";
 import { defaultLimits } from "../../limits.ts";
 import { badRequest, invalidValue, type Failure, type Result } from "../../store/failure.ts";
 import { isCount } from "../../base/json.ts";
@@ -130,7 +131,7 @@ function batchLineOf(
       "body",
     );
   }
-  const json = parseJson(body.subarray(0, end));
+  const json = parseRequestJson(body.subarray(0, end));
   if (!json.ok) return json;
   const items = json.value;
   if (!Array.isArray(items) || (items.length === 0 && !mayBeEmpty)) {

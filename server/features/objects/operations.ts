@@ -25,6 +25,9 @@ const notAnArray = badRequest(
   "body",
 );
 
+/** Only the size of the body limits the number of values. */
+const anyArguments = { parse: parseJson, valuesMax: Infinity };
+
 export const callObject = operation({
   id: "call",
   summary: "Calls a method of a replicated object",
@@ -63,7 +66,7 @@ export const callObject = operation({
     const decoded = decodedPath(id);
     if (!decoded.ok) return decoded;
     const json =
-      body.length === 0 ? ({ ok: true, value: [] } as const) : jsonOfBody(head, body, parseJson);
+      body.length === 0 ? ({ ok: true, value: [] } as const) : jsonOfBody(head, body, anyArguments);
     if (!json.ok) return json;
     if (!Array.isArray(json.value)) return notAnArray;
     const called = await objects.call({

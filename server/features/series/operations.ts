@@ -31,7 +31,7 @@ import {
   withTraits,
   type ValuesOf,
 } from "../../store/field.ts";
-import { parseJson } from "../../store/format/json-fields.ts";
+import { parseRequestJson } from "../../store/format/request-json.ts";
 import { levelsJson, seriesJson } from "../../store/format/series-json.ts";
 import { parseTimePoint, timePointForm, timePointText } from "../../store/format/time-point.ts";
 import {
@@ -107,7 +107,7 @@ const hasLines = ({ headers }: RequestHead): boolean =>
 function valuesIn(head: RequestHead, body: Uint8Array) {
   if (hasLines(head)) return seriesValuesInText(new TextDecoder().decode(body));
   if (!declaresJson(head)) return neitherForm;
-  const json = parseJson(body);
+  const json = parseRequestJson(body);
   return json.ok ? seriesValuesInJson(json.value) : json;
 }
 

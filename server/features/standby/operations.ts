@@ -23,7 +23,7 @@ import {
   withTraits,
   type Field,
 } from "../../store/field.ts";
-import { parseJson } from "../../store/format/json-fields.ts";
+import { parseRequestJson } from "../../store/format/request-json.ts";
 import {
   followerJson,
   promotedJson,
@@ -274,7 +274,7 @@ export const limitStandby = operation({
   ownBody: { types: { "application/json": v.object({ bytes: rateLimit }) } },
   ignoresKey: true,
   async run({ operations }, _, { body }) {
-    const json = parseJson(body);
+    const json = parseRequestJson(body);
     if (!json.ok) return json;
     const bytes = (json.value as { readonly bytes?: unknown } | null)?.bytes;
     if (!v.is(rateLimit, bytes)) return invalidValue("bytes", bytes ?? "missing", rateForm);

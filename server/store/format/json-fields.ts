@@ -50,7 +50,7 @@ const base64 = /^[A-Za-z0-9+/]*={0,2}$/;
 /** Drops a byte order mark, which some editors put before the JSON (RFC 8259 §8.1). */
 const bodyDecoder = new TextDecoder("utf-8", { fatal: true });
 
-/** A body with JSON of users needs a `parse` of `client/wire/users-json.ts`. */
+/** Has no limits, so the body of a request needs `parseRequestJson`. */
 export function parseJson(
   body: Uint8Array,
   parse: (text: string) => unknown = JSON.parse,
