@@ -3,9 +3,8 @@
 import { badArgument, type Outcome } from "./values/error.ts";
 import { json } from "./values/json.ts";
 import type { Codec } from "./values/codec.ts";
+import { isObject } from "./values/parts.ts";
 import { isSchema, type StandardSchema } from "./values/schema.ts";
-
-const isObject = (value: unknown): boolean => typeof value === "object" && value !== null;
 
 /** For methods that need a selection. */
 export function checkSelection(selection: object, outcome?: Outcome): void {

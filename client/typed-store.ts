@@ -2,7 +2,7 @@
 
 import type { Codec } from "./values/codec.ts";
 import type { Entry } from "./values/entry.ts";
-import { badArgument, decoded, KvError } from "./values/error.ts";
+import { decoded, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
 import { FieldIndex } from "./indexes/field-index.ts";
 import type { FieldValues, IndexFields } from "./indexes/field-types.ts";
@@ -30,6 +30,7 @@ import type {
 } from "./requests/options.ts";
 import { checkOptions } from "./requests/option-checks.ts";
 import { optionsAtCall } from "./requests/options.ts";
+import { wellFormed } from "./requests/request-parts.ts";
 import { TypedValues } from "./typed-values.ts";
 import type { Selection } from "./values/selection.ts";
 import type { Duration } from "./values/time.ts";
@@ -95,7 +96,7 @@ export class TypedStore<T> {
     this.#client = client;
     this.#codec = codec;
     this.#values = new TypedValues(codec);
-    this.#prefix = textOf(prefix, "prefix");
+    this.#prefix = wellFormed(prefix, "prefix");
   }
 
   /** With a condition, it keeps the stored parts that the schema hides, as `update` does. */
@@ -311,7 +312,8 @@ export class TypedStore<T> {
     });
   }
 
-  readonly #keyOf = (key: string, field = "key"): string => this.#prefix + textOf(key, field);
+  readonly #keyOf = (key: string, field = "key"): string =>
+    this.#prefix + wellFormed(key, field, "not_applied");
 
   /** Checks the options of a caller for misspelled names, and puts the prefix before the keys. */
   #selected(method: Parameters<typeof checkOptions>[0], options: Selection): Selection {
@@ -350,13 +352,6 @@ export class TypedStore<T> {
     if (expiresAtMs !== undefined) fields.expiresAtMs = expiresAtMs;
     return withValue(fields, key, () => this.#values.decode(key, value, known));
   }
-}
-
-/** Without this check, all callers with an undefined id would share the key `undefined`. */
-function textOf(part: unknown, field: string): string {
-  if (typeof part === "string") return part;
-  if (typeof part === "bigint" || Number.isFinite(part)) return String(part);
-  throw badArgument(`\`${field}\` is not a string`, field, { outcome: "not_applied" });
 }
 
 /** One value that cannot be decoded must not end a loop, so only reading it throws. */

@@ -2,7 +2,7 @@
 
 import { parseJson } from "../wire/users-json.ts";
 import type { Transaction } from "../keys/transaction.ts";
-import { NoJson, problemOf, storedJson } from "../values/stored-json.ts";
+import { problemOf, storedJson } from "../values/stored-json.ts";
 import { bytesOf, textOf } from "../values/bytes.ts";
 import { isDate } from "../values/date.ts";
 import { badArgument, KvError } from "../values/error.ts";
@@ -36,13 +36,9 @@ export function deadlineOf(time: Duration | Date, field: string): (nowMs: number
 
 /** Throws `bad_request` or `too_large`. `subject` names the value in errors. */
 export function jsonOfValue(value: unknown, subject: string): string | undefined {
-  let json: string | undefined;
-  try {
-    json = storedJson(value);
-  } catch (error) {
-    if (!(error instanceof NoJson)) throw error;
-    throw badArgument(`${subject} has ${problemOf(error)}; use plain data`, "value", notApplied);
-  }
+  const json = storedJson(value, (lost) =>
+    badArgument(`${subject} has ${problemOf(lost)}; use plain data`, "value", notApplied),
+  );
   const bytes = json === undefined ? 0 : bytesOf(json).length;
   if (bytes <= stepValueBytesMax) return json;
   const detail = `${subject} has ${bytes} bytes; the maximum is ${stepValueBytesMax}, so store it in a key`;

@@ -5,6 +5,8 @@
  * `structuredClone` does not fit: it rejects functions and proxies, and objects of a class would lose their methods.
  */
 
+import { isObject } from "../values/parts.ts";
+
 /** Is called with the name of the class of each object that is neither an array nor a plain object. */
 type OnClass = (className: string, isShared: boolean) => void;
 
@@ -44,8 +46,6 @@ export function copyOf<T>(value: T, onClass?: OnClass): T {
 /** Most calls have only text and numbers. */
 export const copyOfArguments = (args: readonly unknown[], onClass?: OnClass): readonly unknown[] =>
   args.some(isObject) ? copyOf(args, onClass) : args;
-
-const isObject = (value: unknown): value is object => typeof value === "object" && value !== null;
 
 /** Classes are told by name, because a test runner may have its own `Object` and `Date`. */
 const classNameOf = (value: object): string =>

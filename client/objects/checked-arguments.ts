@@ -7,7 +7,7 @@ import { badArgument, KvError } from "../values/error.ts";
 import { callError } from "./call-error.ts";
 import type { Kind } from "./kind.ts";
 import { Refusal } from "./refusal.ts";
-import { storedJson, type NoJson } from "../values/stored-json.ts";
+import { storedJson } from "../values/stored-json.ts";
 
 /** Maximum characters of a schema's message and of its path. Both may repeat the argument. */
 const issueCharactersMax = 300;
@@ -22,13 +22,9 @@ export const argumentsJson = (label: string, args: readonly unknown[]): string =
 function jsonOfEach(label: string, args: readonly unknown[]): string[] {
   const count = args.findLastIndex((each) => each !== undefined) + 1;
   return Array.from({ length: count }, (_, at) => {
-    let json: string | undefined;
-    try {
-      json = storedJson(args[at]);
-    } catch (error) {
-      const problem = `it contains ${(error as NoJson).message}, which JSON cannot hold`;
-      throw wrongArgument(label, at, problem);
-    }
+    const json = storedJson(args[at], ({ message }) =>
+      wrongArgument(label, at, `it contains ${message}, which JSON cannot hold`),
+    );
     if (json !== undefined) return json;
     throw wrongArgument(label, at, "JSON cannot hold undefined before other arguments; use null");
   });

@@ -6,7 +6,6 @@
 import { parseJson } from "../wire/users-json.ts";
 import type { AddOptions } from "../requests/new-job.ts";
 import { namesOf } from "../requests/option-names.ts";
-import { warnOnce } from "../values/warning.ts";
 import { KvError } from "../values/error.ts";
 import { shardKeyOfPrefix, type ShardLayout } from "../wire/shard-key.ts";
 import { livesMsMax, pauseMsOf, type Duration } from "../values/time.ts";
@@ -14,9 +13,9 @@ import { callError } from "./call-error.ts";
 import { argumentsJson, checkedArguments } from "./checked-arguments.ts";
 import { checkedJobOptions } from "./job-options.ts";
 import type { AnyKind } from "./kind.ts";
-import { idProblem, kindForm, methodForm, remoteIdProblem } from "./object-id.ts";
+import { idProblem, kindForm, methodForm } from "./object-id.ts";
 import { shardFitProblem } from "./shard-fit.ts";
-import { NoJson, storedJson } from "../values/stored-json.ts";
+import { storedJson } from "../values/stored-json.ts";
 import { bytesBeyond, fitsInKey } from "./stored-size.ts";
 import { isRecord } from "./argument-copy.ts";
 
@@ -99,12 +98,9 @@ export class EffectInputs {
     return given as AnyKind | string;
   }
 
-  receiverId(id: unknown, layout: ShardLayout | null, warn: (text: string) => void): string {
+  receiverId(id: unknown, layout: ShardLayout | null): string {
     const problem = idProblem(id) ?? shardFitProblem(id as string, layout);
     if (problem !== null) throw this.#bad(problem);
-    const ofUrl = remoteIdProblem(id);
-    if (ofUrl !== null)
-      warnOnce(warn, `${this.#label}: ${ofUrl}, or no client can call the receiver over HTTP`);
     return id as string;
   }
 
@@ -137,13 +133,9 @@ export class EffectInputs {
   }
 
   jobValue(value: unknown): string {
-    let json: string | undefined;
-    try {
-      json = storedJson(value);
-    } catch (error) {
-      if (!(error instanceof NoJson)) throw error;
-      throw this.#bad(`the value contains ${error.message}, which JSON cannot hold`);
-    }
+    const json = storedJson(value, (error) =>
+      this.#bad(`the value contains ${error.message}, which JSON cannot hold`),
+    );
     if (json === undefined) throw this.#bad("the value is undefined; use a value of JSON");
     this.#checkSize(json, "the value has", jobValueBytesMax);
     return json;

@@ -46,7 +46,6 @@ export interface EffectScope {
   readonly kept: ReadonlyMap<string, CallEffect>;
   readonly randomBytes: (count: number) => Uint8Array;
   readonly kindNamed: ObjectHost["kindNamed"] | undefined;
-  readonly warn: (text: string) => void;
 }
 
 type Members = Pick<Self<object>, "alarms" | "send" | "addJob" | "delete" | "expire">;
@@ -186,12 +185,12 @@ export class MethodEffects {
   /** Returns the methods of the receiver. `checkUse` throws if the method that got them has returned. */
   sending(given: { kind: unknown; id: unknown; options: unknown }, checkUse: () => void): object {
     const inputs = this.#inputs("send");
-    const { kind: sender, id: senderId, layout, nowMs, kindNamed, warn } = this.#scope;
+    const { kind: sender, id: senderId, layout, nowMs, kindNamed } = this.#scope;
     const kind = inputs.receiverKind(given.kind, sender);
     const kindName = typeof kind === "string" ? kind : kind.name;
     // The sender exists, so its id is possible, even if no URL can have it.
     const isOwn = kindName === sender.name && given.id === senderId;
-    const to = { kind: kindName, id: isOwn ? senderId : inputs.receiverId(given.id, layout, warn) };
+    const to = { kind: kindName, id: isOwn ? senderId : inputs.receiverId(given.id, layout) };
     const { delay = 0 } = inputs.options(given.options, ["delay"]);
     const { at, delayMs } = dueAfter(inputs.delayMs(delay), nowMs);
     const isDirect = layout === null || isOwn;

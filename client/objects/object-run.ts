@@ -80,7 +80,6 @@ export class ObjectRun {
       layout: host.layout?.() ?? null,
       randomBytes: host.randomBytes ?? cryptoBytes,
       kindNamed: host.kindNamed,
-      warn: host.warn,
     };
     this.#stored = row?.json ?? null;
     this.#before = this.hasTombstone ? tombstone : null;

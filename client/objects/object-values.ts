@@ -29,16 +29,12 @@ export const comesFromUndefined = (error: unknown): boolean =>
 
 /** Undefined if `value` is undefined. `what` names the value in an error. */
 export function checkedJson(value: unknown, what: string): string | undefined {
-  try {
-    return storedJson(value);
-  } catch (error) {
-    if (!(error instanceof NoJson)) throw error;
-    const { path } = error;
+  return storedJson(value, (lost) => {
     const detailAt = (place: string): string =>
-      `${what} contains ${error.message}${place}, which JSON cannot hold`;
-    if (path === "") throw callError("internal", detailAt(""), error);
-    throw callError("internal", detailAt(` at \`${path}\``), new PrivatePath(detailAt("")));
-  }
+      `${what} contains ${lost.message}${place}, which JSON cannot hold`;
+    if (lost.path === "") return callError("internal", detailAt(""), lost);
+    return callError("internal", detailAt(` at \`${lost.path}\``), new PrivatePath(detailAt("")));
+  });
 }
 
 /** The cause of an error whose text has a path, which may repeat stored keys. Its own message is that text without the path. */

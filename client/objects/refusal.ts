@@ -3,7 +3,7 @@
 import { parseJson, stringifyJson } from "../wire/users-json.ts";
 import { bytesOf } from "../values/bytes.ts";
 import type { RefusalJson } from "../values/error.ts";
-import { problemOf, storedJson, type NoJson } from "../values/stored-json.ts";
+import { problemOf, storedJson } from "../values/stored-json.ts";
 
 const codeCharactersMax = 64;
 const dataBytesMax = 8_192;
@@ -91,12 +91,11 @@ function checkCode(code: unknown): void {
 }
 
 function checkData(data: unknown): void {
-  let bytes: number;
-  try {
-    bytes = bytesOf(storedJson(data) ?? "").length;
-  } catch (cause) {
-    throw new TypeError(`the data of a refusal has ${problemOf(cause as NoJson)}`, { cause });
-  }
+  const json = storedJson(
+    data,
+    (cause) => new TypeError(`the data of a refusal has ${problemOf(cause)}`, { cause }),
+  );
+  const bytes = bytesOf(json ?? "").length;
   if (bytes > dataBytesMax)
     throw new TypeError(`the data of a refusal has ${bytes} bytes; the maximum is ${dataBytesMax}`);
 }

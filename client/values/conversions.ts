@@ -23,16 +23,13 @@ import { NoJson, problemOf, storedJson, type JsonLimits } from "./stored-json.ts
 import { valueBytesOf } from "./value-bytes.ts";
 import { inputOf } from "./schema-input.ts";
 
-/** Throws a `TypeError` that names the part which JSON cannot hold. */
+const lossError = (cause: NoJson): TypeError =>
+  new TypeError(`it has ${problemOf(cause)}; convert it first`, { cause });
+
 function jsonOf(value: unknown, limits: JsonLimits): string {
-  try {
-    const text = storedJson(value, limits);
-    if (text !== undefined) return text;
-    throw new NoJson("undefined");
-  } catch (error) {
-    if (!(error instanceof NoJson)) throw error;
-    throw new TypeError(`it has ${problemOf(error)}; convert it first`, { cause: error });
-  }
+  const text = storedJson(value, lossError, limits);
+  if (text === undefined) throw lossError(new NoJson("undefined"));
+  return text;
 }
 
 /** `json()` without a schema. */

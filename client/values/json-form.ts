@@ -58,18 +58,16 @@ export interface Conversion<T> {
   readonly reader: unknown;
   /** Whether the program accepts the loss of unseen parts. */
   readonly drops: boolean;
-  /** `isSame`: whether the value would certainly be stored as `text`. A codec of the program cannot tell. */
-  decode(bytes: Uint8Array): {
-    readonly value: T;
-    readonly text: string;
-    readonly isSame?: boolean;
-  };
+  decode(bytes: Uint8Array): Decoded<T>;
   /** The JSON of a value that no schema has checked. */
   textOf(value: T): string;
   written(value: T): Written;
   /** The parts of `stored` that a write should keep. */
   keptParts?(stored: unknown, shown: unknown): unknown;
 }
+
+/** `isSame`: whether the value would certainly be stored as `text`. A codec of the program cannot tell. */
+type Decoded<T> = { readonly value: T; readonly text: string; readonly isSame?: boolean };
 
 /** What a write stores unless it has to restore something. */
 export interface Written {
@@ -92,7 +90,7 @@ export class JsonForm<T> implements Form<T> {
 
   read(bytes: Uint8Array, key?: string): Read<T> {
     const [conversion, isInner] = [this.#conversion, isDecoding];
-    let decoded: ReturnType<Conversion<T>["decode"]>;
+    let decoded: Decoded<T>;
     try {
       isDecoding = true;
       decoded = conversion.decode(bytes);
@@ -133,9 +131,9 @@ export class JsonForm<T> implements Form<T> {
     const linked = own !== undefined && leadsTo(own, { key, reader }) ? own : undefined;
     return (given) => {
       // This schema may see all that is stored, while the schema of the value has not.
-      const base = given ?? (given === null && linked?.reader === reader ? undefined : linked);
-      const hasNone = given === null ? base === undefined : (base ?? origins) === undefined;
-      return hasNone ? bytes : this.#restored(bytes, origins, base);
+      if (given === null && (linked === undefined || linked.reader === reader)) return bytes;
+      const base = given ?? linked;
+      return (base ?? origins) === undefined ? bytes : this.#restored(bytes, origins, base);
     };
   }
 
@@ -162,12 +160,10 @@ export class JsonForm<T> implements Form<T> {
   }
 }
 
-type Decoder<T> = Pick<Conversion<T>, "decode">;
-
 /** What a read of `text` returns. If that read would fail, the error ends with `advice`. */
-export function readBack<T>(decoder: Decoder<T>, text: string, advice: string): T {
+export function readBack<T>(conversion: Conversion<T>, text: string, advice: string): T {
   try {
-    return decoder.decode(bytesOf(text)).value;
+    return conversion.decode(bytesOf(text)).value;
   } catch (cause) {
     throw new TypeError(`no read could decode its JSON${reasonIn(cause)}; ${advice}`, { cause });
   }
@@ -175,10 +171,10 @@ export function readBack<T>(decoder: Decoder<T>, text: string, advice: string): 
 
 /** Throws unless a read of `text` returns `output`. */
 export function checkReadBack<T>(
-  decoder: Decoder<T>,
+  conversion: Conversion<T>,
   { text, output }: { readonly text: string; readonly output: T },
   advice: string,
 ): void {
-  const path = differenceOf(output, readBack(decoder, text, advice));
+  const path = differenceOf(output, readBack(conversion, text, advice));
   if (path !== null) throw new TypeError(`a read would change ${subjectOf(path)}; ${advice}`);
 }

@@ -19,7 +19,8 @@ export function isPlain(value: object): boolean {
   return Object.getPrototypeOf(prototype) === null && prototype.constructor?.name === "Object";
 }
 
-const isObject = (value: unknown): value is Fields => typeof value === "object" && value !== null;
+export const isObject = (value: unknown): value is Fields =>
+  typeof value === "object" && value !== null;
 
 /** Whether JSON writes the value as its fields or its elements. */
 export const hasParts = (value: unknown): value is Fields =>

@@ -17,17 +17,22 @@ export interface JsonLimits {
   readonly smallBigints?: boolean;
 }
 
-/** Undefined if `value` is undefined. Throws `NoJson`. */
-export function storedJson(value: unknown, limits: JsonLimits = {}): string | undefined {
+/** Undefined if `value` is undefined. Throws the result of `errorOf`. */
+export function storedJson(
+  value: unknown,
+  errorOf: (lost: NoJson) => Error = (lost) => lost,
+  limits: JsonLimits = {},
+): string | undefined {
   try {
     // A replacer takes several times as long as the rest, and most values need none.
     return isBareJson(value, bareDepthMax) ? JSON.stringify(value) : checkedJson(value, limits);
   } catch (cause) {
-    if (cause instanceof NoJson) throw cause;
+    if (cause instanceof NoJson) throw errorOf(cause);
     // A getter or `toJSON` may throw, and deep nesting overflows the stack. Their text may repeat stored data.
     const { name = "error", message } = (cause ?? {}) as Partial<Error>;
     const isCycle = name === "TypeError" && /circular|cyclic/i.test(String(message));
-    throw new NoJson(isCycle ? "a cycle" : `a value that throws ${withArticle(name)}`, { cause });
+    const what = isCycle ? "a cycle" : `a value that throws ${withArticle(name)}`;
+    throw errorOf(new NoJson(what, { cause }));
   }
 }
 

@@ -211,13 +211,12 @@ test("an object whose id cannot be part of a URL can send a message to itself", 
     assert.equal([message?.type, message?.id], ["message", ".."]);
   }));
 
-test("a message to an id that cannot be part of a URL arrives, with a warning", () =>
+test("a message to an id that cannot be part of a URL arrives", () =>
   simulate(alone, async (lab) => {
     const { run, fire, count, warnings } = scriptOn(lab.kv);
     for (const id of [".", ".", ".."]) await run(({ send }) => send(desk, id).add());
     for (const message of await placesOn(lab.kv)) await fire(message);
-    assert.equal([await count("."), await count(".."), warnings.length], [2, 1, 2]);
-    assert.match(String(warnings[0]), 'send in desk.does: the id "." cannot be part of a URL');
+    assert.equal([await count("."), await count(".."), warnings], [2, 1, []]);
   }));
 
 test("an invalid date in the state fails the call with its path", () =>
