@@ -112,7 +112,7 @@ export const tabMayWrite = async (prefix: string): Promise<boolean> =>
 
 /** Replaces a token that the node has rejected. Resolves when the tab has a valid one, or needs none. */
 export async function logIn(): Promise<void> {
-  // A cluster on one machine is open again when its last token has ended.
+  // The node may run with `--open` now.
   const candidates = [...expectedTokens.splice(0), ...(tabToken() === "" ? [] : [""])];
   setToken("");
   for (const text of candidates) {

@@ -84,8 +84,7 @@ async function revoke({ id, name }: OwnToken, signal: AbortSignal): Promise<stri
     "Programs that use it are refused at once.",
     own?.id === id && "This tab uses it, and is logged out.",
     isLastAdmin &&
-      "It is the last token with the right admin. Without it, a new token needs the secret of the nodes, or the prompt of a node.",
-    tokens.length === 1 && "Without any token, a cluster on one machine is open to all programs.",
+      "It is the last token with the right admin. Without it, a new token needs the secret of the nodes, or the files or the prompt of a node.",
   ];
   const question = {
     title: `Revoke ${name}?`,

@@ -32,6 +32,8 @@ import { localFetch, localOrigin } from "./http/local-fetch.ts";
 import { NodeBackups } from "./backup/node-backups.ts";
 import { HttpService } from "./http/http-service.ts";
 import { keepClosed, warnOfAccess } from "./access/closed-clusters.ts";
+import { requireSafeListener } from "./access/network-listener.ts";
+import { OwnerSecret } from "./access/owner-secret.ts";
 import { NeededCertificates } from "./access/needed-certificates.ts";
 import { clientCertificates } from "./outbound/certificates.ts";
 import { connectionsWithin } from "./process/descriptors.ts";
@@ -83,6 +85,8 @@ export class NodeServer {
   readonly #peers: Peers;
   readonly #bugs: RequestBugs;
   readonly #following: Following;
+  /** Null if the node has a shared secret, or no HTTP port. */
+  readonly #ownerSecret: OwnerSecret | null;
   #directory: NodeDirectory | null = null;
   #directoryCheck: Timer | null = null;
   #hasLoggedFirstLines = false;
@@ -117,6 +121,10 @@ export class NodeServer {
       write: print,
     });
     this.blocked = new BlockedNodes(clock, (text) => this.log.warn(text));
+    this.#ownerSecret =
+      options.hasHttp && config.secret === null
+        ? new OwnerSecret(absolute(config.directory), (text) => this.log.warn(text))
+        : null;
     this.#hooks = observe ? new Hooks(observe, (text) => this.log.warn(text)) : null;
     this.#context = {
       shared: new SharedResources(config.limits, clock, processorMs),
@@ -240,10 +248,6 @@ export class NodeServer {
       following: () => this.#following,
       programWarnings: () => [...this.blocked.warnings, ...(this.#objects.warnings?.() ?? [])],
       certificateWarning: () => this.http.certificates?.warning ?? needed.warning,
-      isExposed: () =>
-        this.#options.hasHttp &&
-        this.http.gate.isOpen &&
-        !isLoopback(this.#context.config.httpListen.host),
       catalogChanged: () => this.#following.shards?.follow(),
     });
   }
@@ -297,7 +301,14 @@ export class NodeServer {
       following: this.#following,
       usesHttps: () => this.#usesHttps,
       bugs: this.#bugs,
+      isOnNetwork: this.#isOnNetwork,
+      ownerTokens: () => this.#ownerSecret?.tokens ?? [],
     });
+  }
+
+  /** Whether other machines may reach the HTTP port. */
+  get #isOnNetwork(): boolean {
+    return this.#options.hasHttp && !isLoopback(this.#config.httpListen.host);
   }
 
   /** The replica of `default`. Null until the cluster has formed, and on a standby. */
@@ -332,10 +343,14 @@ export class NodeServer {
         limits: this.#config.limits,
         warn: (text) => this.log.warn(text),
       },
-      beforeCreation: () => this.#openPorts(),
+      beforeCreation: (place, identity) => {
+        if (this.#isOnNetwork) requireSafeListener(this.#config, place, identity);
+        return this.#openPorts();
+      },
     });
     this.#directory = opened;
     if (this.#config.isSingle) requireOwnCluster(this.#config, opened);
+    this.#ownerSecret?.renew();
     this.#directoryCheck = this.clock.every(directoryCheckMs, () => {
       const deletion = opened.deletionError();
       if (deletion) this.#options.failed(deletion);
@@ -553,11 +568,9 @@ export class NodeServer {
   async #startAccess(): Promise<void> {
     const { tokenTable } = this.store;
     await this.store.refresh();
-    const { gate } = this.http;
     // The tokens of a standby arrive with its first entries.
     const hasTokens = this.#following.isActive || tokenTable.hasKnown;
-    const state = () => ({ isOpen: gate.isOpen, hasTokens });
-    warnOfAccess(this.#context, state);
+    if (this.#options.hasHttp) warnOfAccess(this.#context, hasTokens);
     this.#keepClosed();
   }
 
@@ -567,6 +580,10 @@ export class NodeServer {
       identity: this.#directory?.identity,
       clock: this.clock,
       isOver: () => this.#isOver,
+      closed: () => {
+        this.#ownerSecret?.provide();
+        if (this.#isOnNetwork) this.#directory?.noteClosed();
+      },
     });
   }
 

@@ -1,6 +1,6 @@
 /**
- * A cluster that was formed on a network asks for tokens before there is one. Any other one on a network is closed by its
- * first token for good: it does not open when the last token has expired. A mark among the tokens says so to all nodes.
+ * A cluster that was formed on a network asks for tokens before there is one. Any other cluster is closed by its first token
+ * for good: it does not open when the last token has ended. A mark among the tokens says so to all nodes.
  */
 
 import { isLoopback, type NodeConfig } from "../config/node-config.ts";
@@ -14,11 +14,13 @@ import type { NodeContext } from "../running/node-context.ts";
 const retryMs = 10_000;
 
 export interface KeepClosedOptions {
-  readonly config: Pick<NodeConfig, "httpListen" | "isOpen">;
+  readonly config: Pick<NodeConfig, "isOpen">;
   readonly identity: Pick<Identity, "asksForTokens"> | undefined;
   readonly clock: Pick<Clock, "after" | "soon">;
   /** The node stops. */
   readonly isOver: () => boolean;
+  /** Called once, when the cluster is closed. */
+  readonly closed: () => void;
 }
 
 interface ClosableStore {
@@ -29,46 +31,37 @@ interface ClosableStore {
 /** Makes the mark now, or after the first token. Tries again until there is one. */
 export function keepClosed(
   { tokens, tokenTable }: ClosableStore,
-  { config: { httpListen, isOpen }, identity, clock, isOver }: KeepClosedOptions,
+  { config: { isOpen }, identity, clock, isOver, closed }: KeepClosedOptions,
 ): void {
-  const isOnNetwork = !isLoopback(httpListen.host);
   const close = async (): Promise<void> => {
     if (tokenTable.hasClosedMark || isOver()) return;
     const failure = await tokens.close();
     if (failure !== null) clock.after(retryMs, () => void close());
   };
   // The table changes while an entry is applied, and no write may begin there.
-  const closeSoon = (): void => clock.soon(() => void close());
-  if (tokenTable.hasClosedMark) return;
-  const isClosed = isOnNetwork && tokenTable.closed.aborted;
-  if ((identity?.asksForTokens === true && !isOpen) || isClosed) closeSoon();
-  else if (isOnNetwork) tokenTable.closed.addEventListener("abort", closeSoon, { once: true });
+  const closeSoon = (): void =>
+    clock.soon(() => {
+      if (!isOver()) closed();
+      void close();
+    });
+  if ((identity?.asksForTokens === true && !isOpen) || tokenTable.closed.aborted) closeSoon();
+  else tokenTable.closed.addEventListener("abort", closeSoon, { once: true });
 }
 
 const dayMs = 86_400_000;
 
-interface AccessState {
-  /** Requests without a token are let in. */
-  readonly isOpen: boolean;
-  readonly hasTokens: boolean;
-}
-
-/** A node on a network warns after its start if other programs can reach its data, and repeats that every day with `--open`. */
-export function warnOfAccess({ config, clock, log }: NodeContext, state: () => AccessState): void {
-  const { httpListen, isOpen: isOpenOnPurpose, tls } = config;
+/** A node on a network warns after its start if it has no tokens yet, and every day if it runs with `--open`. */
+export function warnOfAccess({ config, clock, log }: NodeContext, hasTokens: boolean): void {
+  const { httpListen, isOpen, tls } = config;
   if (isLoopback(httpListen.host)) return;
-  const address = formatAddress(httpListen);
-  const warnIfOpen = (): void => {
-    if (!state().isOpen) return;
-    const advice = isOpenOnPurpose
-      ? "start the node without --open to ask for tokens"
-      : "the first token closes the cluster (kv token create ops --admin)";
-    log.warn(`every program that reaches ${address} may read and change everything; ${advice}`);
-  };
-  warnIfOpen();
-  if (isOpenOnPurpose) clock.every(dayMs, warnIfOpen);
-  const { isOpen, hasTokens } = state();
-  if (!isOpen && !hasTokens) {
+  if (isOpen) {
+    const warn = (): void =>
+      log.warn(
+        `every program that reaches ${formatAddress(httpListen)} may read and change everything; start the node without --open to ask for tokens`,
+      );
+    warn();
+    clock.every(dayMs, warn);
+  } else if (!hasTokens) {
     const command = "kv token create ops --admin --secret-file FILE";
     log.warn(
       `this cluster has no tokens yet: requests are refused until there is one (${command})`,

@@ -7,7 +7,7 @@ import { configuration } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import { DirectoryLock } from "../../storage/directory/directory-lock.ts";
 import { forwardingTo } from "../../storage/disk/closing-on-error.ts";
-import type { Disk } from "../../storage/disk/disk.ts";
+import { DiskError, type Disk } from "../../storage/disk/disk.ts";
 import { createGroup } from "../../storage/directory/group-files.ts";
 import { foundGroup } from "../../storage/directory/group-making.ts";
 import {
@@ -81,16 +81,16 @@ export class NodeDirectory {
     path: string;
     nodeId: NodeId;
     probing: QuotaProbing;
-    beforeCreation: () => Promise<void>;
+    beforeCreation: (place: DiskPlace, found: Identity | null) => Promise<void>;
   }): Promise<NodeDirectory> {
     return inDirectory(options.path, async ({ disk, driver, path }) => {
       const isNew = !disk.exists(path);
-      if (isNew) await options.beforeCreation();
+      if (isNew) await options.beforeCreation({ disk, driver, path }, null);
       if (isNew) createDirectory(disk, path);
       const lock = acquireLock(driver, path);
       try {
         const found = ownIdentity(disk, path, options.nodeId);
-        if (!isNew) await options.beforeCreation();
+        if (!isNew) await options.beforeCreation({ disk, driver, path }, found);
         const identity = found ?? newIdentity(disk, path, options.nodeId);
         return new NodeDirectory({ disk, driver, path, lock, identity }, options.probing);
       } catch (error) {
@@ -188,6 +188,19 @@ export class NodeDirectory {
   saveStandby(standby: StandbySettings, access: Pick<Identity, "asksForTokens"> = {}): void {
     this.#identity = { ...this.#identity, ...access, standby };
     writeIdentity(this.#parts.disk, this.#parts.path, this.#identity);
+  }
+
+  /** Notes that the cluster asks for tokens, so that later starts need not look for them in the state. */
+  noteClosed(): void {
+    if (this.#identity.asksForTokens === true) return;
+    const identity = { ...this.#identity, asksForTokens: true } as const;
+    try {
+      writeIdentity(this.#parts.disk, this.#parts.path, identity);
+      this.#identity = identity;
+    } catch (error) {
+      // The note only saves time, and a node must run on a full disk.
+      if (!(error instanceof DiskError)) throw error;
+    }
   }
 
   /** Replaces the identity after `make` has changed the files. Call `group.leave` first. */

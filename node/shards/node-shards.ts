@@ -69,8 +69,6 @@ export interface NodeShardsOptions extends NodeContext, Pick<ShardKeeperOptions,
   readonly programWarnings: () => readonly string[];
   /** Null unless a certificate that the node needs is near its end. */
   readonly certificateWarning: () => string | null;
-  /** Whether other machines can send requests without a token. */
-  readonly isExposed: () => boolean;
   /** It must not read the catalog at once. */
   readonly catalogChanged: () => void;
 }
@@ -143,7 +141,7 @@ export class NodeShards {
   }
 
   get report(): ReplicasReport {
-    const { clock, config, isExposed, ofDefault, network } = this.#options;
+    const { clock, config, ofDefault, network } = this.#options;
     const certificateWarning = this.#options.certificateWarning();
     const report = reportOfReplicas(
       this.replicas,
@@ -153,7 +151,7 @@ export class NodeShards {
     return {
       ...report,
       ...tokenUseIn(ofDefault.store.tokenTable, clock.wallMs()),
-      ...((config.isOpen || isExposed()) && { isOpenOnPurpose: config.isOpen }),
+      ...(config.isOpen && { isOpenOnPurpose: true }),
       backupRoomBytes: this.#options.shared.diskRoom.backupDataBytes,
       ...(certificateWarning !== null && { certificateWarning }),
     };

@@ -37,7 +37,7 @@ import type { Identity, StandbySettings } from "../../storage/directory/identity
 import { reloadedToken } from "../config/client-token.ts";
 import { parseEndpoints } from "../config/endpoints.ts";
 import { parseRate } from "../config/follow-settings.ts";
-import { isLoopback, isOnNetwork } from "../config/node-config.ts";
+import { isLoopback } from "../config/node-config.ts";
 import type { Promotion } from "../directory/new-cluster.ts";
 import type { NodeDirectory } from "../directory/node-directory.ts";
 import { StartError } from "../process/exit.ts";
@@ -73,7 +73,7 @@ const isIncomplete = conflict(
 );
 
 const unexposed =
-  "the source has no tokens, and only its own machine reaches it: this node is on a network, so it refuses requests until " +
+  "the source has no tokens, and this node is on a network, so it refuses requests until " +
   "the source has a token (kv token create); --open accepts requests without one";
 
 const heldWarning = (keyspaces: readonly string[]): string =>
@@ -278,7 +278,7 @@ export class Following implements StandbyPort {
       }
       formed = formedBy(source);
       const asksForTokens = source.asksForTokens || this.#token() !== null;
-      const isClosed = asksForTokens || this.#wouldExpose(source);
+      const isClosed = asksForTokens || this.#wouldExpose();
       const access = isClosed ? ({ asksForTokens: true } as const) : {};
       const { https } = source;
       directory.saveFormation(formed, { standby: { ...settings, https }, ...access });
@@ -340,10 +340,10 @@ export class Following implements StandbyPort {
     return this.#pace.bytesPerSecond !== null && this.#shards?.links.length ? this.#pace : null;
   }
 
-  /** Whether other machines would reach data here that only the machine of the source can reach so far. */
-  #wouldExpose({ members }: FormedSource): boolean {
+  /** Whether other machines would reach the data of an open source here. */
+  #wouldExpose(): boolean {
     const { httpListen, isOpen } = this.#options.config;
-    if (isLoopback(httpListen.host) || isOnNetwork(members)) return false;
+    if (isLoopback(httpListen.host)) return false;
     if (!isOpen) this.#options.log.warn(unexposed);
     return true;
   }

@@ -34,7 +34,11 @@ test("token revoke names the tokens that it has revoked before the failure", asy
     madeMs: 1,
     expiresMs: 2,
   }));
-  const store = storeWith([200, { tokens }], [200, { revoked: tokens[0], waitingFor: [] }]);
+  const store = storeWith(
+    [200, { token: null }],
+    [200, { tokens }],
+    [200, { revoked: tokens[0], waitingFor: [] }],
+  );
   const revoke = declared.commands.find(({ name }) => name === "token revoke");
   assertPartly(await revoke?.run?.(store, { which: "shop" }), /^no; revoked token a "shop"$/);
 });

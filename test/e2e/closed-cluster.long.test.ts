@@ -76,7 +76,7 @@ scenario(
     assert.is((await shell.run(["put", "k", "v"], { KV_TOKEN: ops })).code, 0);
 
     // All admins' tokens are lost: one command makes a new one, and the cluster never opens.
-    assert.is((await shell.run(["token", "revoke", "ops"], { KV_TOKEN: ops })).code, 0);
+    assert.is((await shell.run(["token", "revoke", "ops", "--force"], { KV_TOKEN: ops })).code, 0);
     for (const node of cluster.nodes) assert.is((await node.get("k")).status, 401);
     const replaced = await shell.run(create);
     assert.is(replaced.code, 0, replaced.error);
@@ -139,7 +139,7 @@ scenario(
     };
     assert.is(await startWith([]), 404);
     await node.stop();
-    assert.is(await startWith(onNetwork), 404, "what was open goes on to be");
+    assert.is(await startWith([...onNetwork, "--open"]), 404);
     const short = { name: "short", rights: { read: [""] }, ttl: "1s" };
     await until("the first token", 10_000, async () => {
       const body = JSON.stringify(short);
@@ -150,7 +150,8 @@ scenario(
       const { status, text } = await node.ask("GET", "/v1/tokens", { headers });
       return status === 200 && !text.includes("short");
     });
-    assert.is((await node.get("k")).status, 401);
+    await node.stop();
+    assert.is(await startWith(onNetwork), 401);
 
     // A cluster of a backup asks for tokens where other machines can reach it, and not on one machine.
     const directory = scope.temporaryDirectory();

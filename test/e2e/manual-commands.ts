@@ -22,12 +22,14 @@ export function pagesWithCommands(project = root): { path: string; steps: Steps 
     .filter(({ steps }) => steps.length > 0);
 }
 
-/** Deletes all keys, and runs the commands of one page. */
+/** Deletes all keys, and runs the commands of one page. A token closes a cluster for good, so such a page gets its own. */
 export async function assertCommandsPrint(
   scope: Scope,
-  nodes: readonly ClusterNode[],
+  shared: readonly ClusterNode[],
   steps: Steps,
 ): Promise<void> {
+  const makesToken = steps.some(({ command }) => /token create|v1\/tokens/.test(command));
+  const nodes = makesToken ? (await Cluster.start(scope)).nodes : shared;
   const emptied = await nodes[0]?.ask("DELETE", "/v1/kv?prefix=");
   assert.is(emptied?.status, 200, emptied?.text);
   const shell = new ManualShell(scope, nodes);

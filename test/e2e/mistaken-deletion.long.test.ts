@@ -90,7 +90,7 @@ scenario("a deleted prefix returns in all shards, and a newer write stays", asyn
   assert.equal(stdout.trim().split("\n").sort(), lines.with(1, newer).sort());
 
   assert.is((await run(scope, "token revoke web", ops)).stderr, "");
-  assert.match((await run(scope, "token revoke ops", ops)).stderr, "the cluster is open");
+  assert.is((await run(scope, "token revoke ops --force", ops)).stderr, "");
   const log = cluster()
     .nodes.map((node) => node.process.stderr)
     .join("");

@@ -1,11 +1,11 @@
-/** A cluster on a network gets the mark that keeps it closed, also if the first attempts fail. */
+/** A cluster gets the mark that keeps it closed, also if the first attempts fail. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { keepClosed } from "../../node/access/closed-clusters.ts";
 import { noLeader } from "../../server/replica/requests/failures.ts";
 
-function scene({ host = "10.0.0.1", closed = new AbortController(), failures = 0 } = {}) {
+function scene({ closed = new AbortController(), failures = 0 } = {}) {
   const due: (() => void)[] = [];
   const table = { hasClosedMark: false, closed: closed.signal };
   const later = (run: () => void) => void due.push(run);
@@ -20,10 +20,11 @@ function scene({ host = "10.0.0.1", closed = new AbortController(), failures = 0
   keepClosed(
     { tokens, tokenTable: table },
     {
-      config: { httpListen: { host, port: 8001 }, isOpen: false },
+      config: { isOpen: false },
       identity: undefined,
       clock: { soon: later, after: (_ms, run) => (later(run), { cancel() {} }) },
       isOver: () => state.isOver,
+      closed() {},
     },
   );
   const settle = async () => {
@@ -48,13 +49,6 @@ test("a node that stops does not try again", async () => {
   const { state, closed, settle } = scene({ failures: Infinity });
   closed.abort();
   state.isOver = true;
-  await settle();
-  assert.is(state.attempts, 0);
-});
-
-test("a cluster on one machine stays as it is", async () => {
-  const { state, closed, settle } = scene({ host: "127.0.0.1" });
-  closed.abort();
   await settle();
   assert.is(state.attempts, 0);
 });

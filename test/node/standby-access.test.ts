@@ -43,7 +43,9 @@ scenario(
     };
     assert.is(await answer("127.0.0.1"), 200);
     assert.is(await answer("0.0.0.0"), 401);
-    assert.ok(lines.some((line) => line.includes("the source has no tokens")));
+    await until("the standby says why", 20_000, () =>
+      lines.join().includes("the source has no tokens"),
+    );
     assert.is(await answer("0.0.0.0", true), 200);
   },
 );

@@ -121,8 +121,8 @@ export abstract class RecordedData {
     }
   }
 
-  /** Revokes the tokens, so that the cluster is open again. */
-  async open(): Promise<void> {
+  /** Revokes the tokens. */
+  async revokeTokens(): Promise<void> {
     for (const name of this.token === null ? [] : tokenNames.toReversed()) {
       assert.is((await this.ask("DELETE", `/v1/tokens/${tokenIdOf(name)}`)).status, 200);
     }
@@ -190,7 +190,8 @@ export abstract class RecordedData {
     while (this.#known < appliedIndex) {
       const trace = await this.ask("GET", this.targetOf(`/v1/trace/${++this.#known}`));
       // The number of these entries depends on the time.
-      const isTimed = trace.json()["operation"] === "expire" || trace.text.includes("kv-standby/");
+      const isTimed =
+        trace.json()["operation"] === "expire" || /kv-standby\/|token\/closed/.test(trace.text);
       if (!isTimed) this.#writes.push(this.#known);
     }
   }

@@ -5,6 +5,8 @@
 
 import { Agent } from "node:http";
 import * as assert from "uvu/assert";
+import { tokenQueue } from "../../server/api/access/token-table.ts";
+import { transactionOf } from "../../server/state/commands/transaction.ts";
 import { must } from "../../server/base/assert.ts";
 import type { Rights } from "../../server/store/tokens.ts";
 import { askPort, type HttpQuestion } from "../e2e/http.ts";
@@ -34,7 +36,7 @@ class RecordedKeyspace extends RecordedData {
 
   async start(scope: Scope): Promise<this> {
     scope.onEnd(() => this.#agent.destroy());
-    scope.onEnd(() => this.open());
+    scope.onEnd(() => this.#reopen());
     await this.#nodes.create({ name: this.#name, on: [replicaNode], startIndex });
     assert.is(this.#nodes.serverOf(askedNode).shards.replicas.running.size, 0);
     await this.prepare(scope, (await this.#status()).clusterId ?? "");
@@ -54,8 +56,16 @@ class RecordedKeyspace extends RecordedData {
   /** In `default`, each token takes a revision. */
   override async close(): Promise<void> {
     await super.close();
-    const { count } = this.#nodes.serverOf(askedNode).store.tokenTable;
+    const count = [...this.#nodes.serverOf(askedNode).store.tokenTable.all].length;
     for (let at = 0; at < count; at++) await this.ask("DELETE", this.targetOf("/v1/kv/fill"));
+  }
+
+  /** The next transcript needs an open cluster. No request can remove the mark that keeps it closed. */
+  async #reopen(): Promise<void> {
+    await this.revokeTokens();
+    const { store } = this.#nodes.serverOf(askedNode);
+    for (const [id, token] of store.tokenTable.places)
+      await store.transact(transactionOf([], { op: "leave", key: tokenQueue(id), token }));
   }
 
   protected rightsOf(rights: Rights): Rights {

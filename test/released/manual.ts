@@ -19,7 +19,14 @@ interface IntendedBreak {
   readonly to: string;
 }
 
-const intendedBreaks: readonly IntendedBreak[] = [];
+const intendedBreaks: readonly IntendedBreak[] = [
+  {
+    page: "docs/operate/security.md",
+    why: "a closed cluster stays closed, and no admin is locked out by mistake",
+    from: "revoke ops --token-file ops-token > /dev/null\nwarning: the cluster is open: a request without a token has all rights",
+    to: "revoke ops --force --token-file ops-token > /dev/null",
+  },
+];
 
 /** Returns a directory with the pages for users, after the steps of the intended breaks. */
 function writeManual(scope: Scope): string {

@@ -10,7 +10,7 @@ export const noToken = unauthorized(
 );
 export const noFirstToken = unauthorized(
   "this cluster asks for a token, and has none yet; make the first one on a node's machine: " +
-    "kv token create NAME --admin --secret-file FILE",
+    "kv token create NAME --admin --secret-file FILE, with the secret of the nodes, or else the file owner-secret in the node's directory",
 );
 
 export const tooPowerful = unauthorized(

@@ -33,7 +33,7 @@ export const tokenNameForm = /^[a-z0-9._-]{1,64}$/;
 export const tokenQueue = (id: string): Queue => `token/${id}`;
 
 /**
- * The row with this id is no token. It keeps a cluster on a network closed: before the first token, and when the last one
+ * The row with this id is no token. It keeps a cluster closed: before the first token, and when the last one
  * has expired. So nodes that join later do not take it for a cluster without tokens, which is open.
  */
 export const closedMark = "closed";

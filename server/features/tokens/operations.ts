@@ -21,7 +21,13 @@ import {
   keyspaceNameRule,
 } from "../../state/catalog/catalog.ts";
 import type { CommandStore } from "../../store/command-store.ts";
-import { badRequest, partlyApplied, type Failure } from "../../store/failure.ts";
+import {
+  badRequest,
+  conflict,
+  notApplied,
+  partlyApplied,
+  type Failure,
+} from "../../store/failure.ts";
 import {
   documented,
   frozenList,
@@ -287,7 +293,7 @@ const listTokens = operation({
     name: "token list",
     help: "List the tokens",
     reply({ tokens }) {
-      if (tokens.length === 0) return nothing("no tokens: the cluster is open", tokens);
+      if (tokens.length === 0) return nothing("no tokens", tokens);
       const table = () => ({
         header: ["id", "name", "rights", "made", "ends", "last used here"],
         rows: tokens.map(({ id, name, rights, madeMs, expiresMs, usedMs }) => [
@@ -334,11 +340,15 @@ const revokeToken = operation({
 const revokeCommand = ownCommand({
   name: "token revoke",
   help: "End a token, or all tokens with a name",
-  fields: { which: tokenWord("ID", "the id or the name of a token") },
+  fields: {
+    which: tokenWord("ID", "the id or the name of a token"),
+    force: v.optional(booleanField),
+  },
   words: ["which"],
+  flags: { force: "Revoke your own token, even if no other token has --admin" },
   isWrite: true,
-  async run(store, { which }) {
-    const ids = await idsOf(store, which);
+  async run(store, { which, force = false }) {
+    const ids = await revocationOrder(store, which, force);
     if ("ok" in ids) return ids;
     if (ids.length === 0)
       return nothing(`no token has the name ${renderKey(which)}`, { revoked: [] });
@@ -370,16 +380,38 @@ function revocationWarning(count: number, isOpen: boolean): string | undefined {
 }
 
 /**
- * `which` is an id, or else a name, which may have several tokens. The text of a token has its id: after a slip, the token
+ * The ids to revoke. `which` is an id, or else a name, which may have several tokens. The text of a token has its id: after a slip, the token
  * in the history of the shell is not valid any more.
  */
-async function idsOf(store: CommandStore, which: string): Promise<string[] | Failure> {
-  const id = idIn(which) ?? which;
-  if (isTokenId(id)) return [id];
+async function revocationOrder(
+  store: CommandStore,
+  which: string,
+  isForced: boolean,
+): Promise<string[] | Failure> {
+  const caller = await sendOperation(store, ownToken, {});
+  if (!caller.ok) return notApplied(caller);
+  const ownId = caller.answer.token?.id;
+  const given = idIn(which) ?? which;
+  if (isTokenId(given) && (given !== ownId || isForced)) return [given];
   const sent = await sendOperation(store, listTokens, {});
-  if (!sent.ok) return sent;
-  return sent.answer.tokens.filter(({ name }) => name === which).map((token) => token.id);
+  if (!sent.ok) return notApplied(sent);
+  const { tokens } = sent.answer;
+  const ids = isTokenId(given)
+    ? [given]
+    : tokens.filter(({ name }) => name === which).map(({ id }) => id);
+  if (ownId === undefined || !ids.includes(ownId)) return ids;
+  const keepsAdmin = tokens.some(({ id, rights }) => rights.admin && !ids.includes(id));
+  if (!keepsAdmin && !isForced) return lastAdmin;
+  // After its own token, the command can revoke no other.
+  return [...ids.filter((id) => id !== ownId), ownId];
 }
+
+const lastAdmin = notApplied(
+  conflict(
+    "this revokes your own token, and leaves no token with `admin`, but the cluster stays closed; " +
+      "make another one first (kv token create NAME --admin), or add --force",
+  ),
+);
 
 const ownToken = operation({
   id: "ownToken",

@@ -72,7 +72,7 @@ const replicasShape = v.object({
   endingTokens: v.optional(v.array(v.string())),
   /** The ids of the expired tokens that programs send to the node. Versions up to 1.2.0 lack the field. */
   expiredTokens: v.optional(v.array(v.string())),
-  /** True if the node runs with `--open`. False if it is open on a network without that flag. Otherwise left out. */
+  /** True if the node runs with `--open`. False if a node of 1.4.0 is open on a network without that flag. Otherwise left out. */
   isOpenOnPurpose: v.optional(v.boolean()),
   problems: v.array(v.string()),
   /** The node is left behind, and serves no keyspace, because it could not copy the tokens and the catalog. */

@@ -16,12 +16,10 @@ import { standbyElections, standbyReportMs } from "../../../server/store/standby
 import type { NewToken } from "../../../server/store/tokens.ts";
 import { askPort } from "../../e2e/http.ts";
 import { runKv } from "../../e2e/https-scene.ts";
-import { freePorts } from "../../e2e/ports.ts";
 import { scenario, type Scope } from "../../e2e/scope.ts";
 import { storeCertificate } from "../../e2e/secure-cluster.ts";
 import { until } from "../../e2e/wait.ts";
 import { freeCluster } from "../embedded-nodes.ts";
-import { startSingle } from "../single/single-nodes.ts";
 import { endpointOf, loneNode } from "./backup-scene.ts";
 import { keyspaceNodes, recordKeyspace, settleMs, untilShardsSettle } from "./keyspace-nodes.ts";
 import { freeMember, typeAt } from "./managed-nodes.ts";
@@ -420,29 +418,5 @@ scenario("the advised command makes a token with the same rights and life", asyn
   ]);
   assert.equal(made.slice(4), made.slice(0, 4));
 });
-
-scenario(
-  "a single node that moves to a network is a warning until its first token",
-  async (scope) => {
-    const dataDir = scope.temporaryDirectory();
-    const single = await startSingle(scope, { dataDir });
-    await single.kv.put("a", "1");
-    await single.stop();
-    const http = `0.0.0.0:${(await freePorts(1)).join()}`;
-    const grown = { dataDir, secret: "0123456789abcdef".repeat(2) };
-    for (const more of [{}, { http, open: true }]) {
-      const { warnings, stop } = await sourceOf(scope, { ...grown, ...more });
-      assert.not.match(await warnings(), "token");
-      await stop();
-    }
-    const { server, warnings } = await sourceOf(scope, { ...grown, http });
-    const endpoints = ["--endpoints", endpointOf(server)];
-    const advice = /without a token.*\(kv (.*)\)/.exec(
-      await runKv(scope, ["health", ...endpoints]),
-    );
-    await runKv(scope, [...must(advice?.[1], "health warns").split(" "), ...endpoints]);
-    assert.not.match(await warnings(), "token");
-  },
-);
 
 test.run();

@@ -1,0 +1,42 @@
+/** What a node needs before it serves HTTP on a network address. The checks change no file. */
+
+import { tokenKeyStart, TokenTable } from "../../server/api/access/token-table.ts";
+import { formatAddress } from "../../server/socket/address.ts";
+import { prefixRange } from "../../server/state/commands/key-range.ts";
+import { hasRows } from "../../storage/directory/group-peek.ts";
+import type { Identity } from "../../storage/directory/identity.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+import { groupIn, type DiskPlace } from "../directory/group-directory.ts";
+import { UsageError } from "../process/exit.ts";
+
+/** Throws a `UsageError` that names the missing setting. `identity` is null for a new directory. */
+export function requireSafeListener(
+  config: NodeConfig,
+  place: DiskPlace,
+  identity: Identity | null,
+): void {
+  if (config.isOpen) return;
+  const address = formatAddress(config.httpListen);
+  // Otherwise the node would pass its probes, and reject every client.
+  if (identity !== null && isOpenCluster(place, identity)) {
+    throw new UsageError(
+      `the cluster in ${place.path} has no token, so this node would reject every client at the network address ${address}; ` +
+        "start it with --open (KV_OPEN=1); to close the cluster later, make the first token (kv token create ops --admin), " +
+        "give all clients a token, and remove the setting",
+    );
+  }
+}
+
+/** False if the files do not tell. The node then starts, and asks for tokens. */
+function isOpenCluster(place: DiskPlace, identity: Identity): boolean {
+  if (identity.clusterId === null || identity.asksForTokens === true) return false;
+  const hasTokens = hasRows(groupIn(place, identity), {
+    range: prefixRange(tokenKeyStart),
+    isInLog(log, appliedIndex) {
+      const table = new TokenTable();
+      table.awaitFrom(log, appliedIndex);
+      return table.isAwaited(appliedIndex);
+    },
+  });
+  return hasTokens === false;
+}
