@@ -1,5 +1,6 @@
 /** Finds flags and variables that are valid, but have no effect where they are given. Scripts may have them, so they are no errors. */
 
+import { endpointsOf } from "../../node/config/endpoints.ts";
 import { isKnownVariable } from "../../node/config/environment.ts";
 import { variableOf, type Environment } from "../../node/config/flag.ts";
 import type { Invocation, Subcommand } from "./subcommand.ts";
@@ -36,11 +37,10 @@ export function idleSettings(
     idle("KV_TOKEN", " beside KV_TOKEN_FILE");
   if (isGiven("token-file") && isGiven("secret-file"))
     idle("--token-file", " beside --secret-file");
-  const isPlain = !String(given.flags["endpoints"] ?? environment["KV_ENDPOINTS"] ?? "").includes(
-    "https://",
-  );
+  const isPlain = (): boolean =>
+    endpointsOf(given.flags["endpoints"]?.toString()).every((url) => url.startsWith("http:"));
   for (const flag of ["ca-file", "cert"]) {
-    if (isPlain && isGiven(flag)) idle(`--${flag}`, ", because no endpoint begins with https://");
+    if (isGiven(flag) && isPlain()) idle(`--${flag}`, ", because no endpoint begins with https://");
   }
   return warnings;
 }

@@ -3,6 +3,7 @@
 import { keyspaceNameProblem, nameOfDefault } from "../../client/keyspaces/keyspace-name.ts";
 import { modes, type Mode } from "../../server/store/format/mode.ts";
 import { formatAddress } from "../../server/socket/address.ts";
+import { clientCertificates } from "../outbound/certificates.ts";
 import { UsageError } from "../process/exit.ts";
 import { certificateFlags } from "./client-certificates.ts";
 import { tokenFlags } from "./client-token.ts";
@@ -62,7 +63,13 @@ export const endpointsOf = (flag: string | undefined): string[] =>
     ? parseEndpoints(process.env["KV_ENDPOINTS"], "KV_ENDPOINTS")
     : parseEndpoints(flag, "--endpoints");
 
-/** Parses a list of `HOST:PORT`, `http://HOST[:PORT]` or `https://HOST[:PORT]`. Returns URLs with a port and no path. */
+/** A program that embeds a standby has no flags, and reads the variable only before a request over HTTPS. */
+const hasCa = (): boolean => !!process.env["KV_CA_FILE"] || clientCertificates().ca !== undefined;
+
+/**
+ * Parses a list of `HOST:PORT`, `http://HOST[:PORT]` or `https://HOST[:PORT]`. Returns URLs with a port and no path. With a
+ * CA, `HOST:PORT` means HTTPS, so that a forgotten scheme sends no token in the clear.
+ */
 export function parseEndpoints(text: string | undefined, from: string): string[] {
   if (text === undefined) {
     const plan = parseCluster({ text: builtInCluster, from: "--cluster" });
@@ -76,8 +83,9 @@ export function parseEndpoints(text: string | undefined, from: string): string[]
   if (text.includes("/keyspaces/")) {
     throw new UsageError(`${from}: an address has no path; name the keyspace with --keyspace`);
   }
+  const usual = hasCa() ? "https" : "http";
   return text.split(",").map((part) => {
-    const [, scheme = "http", inUrl] = /^(https?):\/\/([^/]*)\/?$/.exec(part.trim()) ?? [];
+    const [, scheme = usual, inUrl] = /^(https?):\/\/([^/]*)\/?$/.exec(part.trim()) ?? [];
     const isPortless = inUrl !== undefined && /^(?:[\w.-]+|\[.*\])$/.test(inUrl);
     const defaultPort = isPortless ? `:${scheme === "https" ? 443 : 80}` : "";
     const { host, port } = addressOf((inUrl ?? part.trim()) + defaultPort, from);

@@ -12,7 +12,7 @@ scenario(
     for (const [script, says] of [
       ["$kv cert ca --out ca --host a", "--host has no effect; it is for kv cert node"],
       [
-        "$kv count --ca-file ca/ca.pem",
+        "$kv count --ca-file ca/ca.pem --endpoints http://$KV_ENDPOINTS",
         "--ca-file has no effect, because no endpoint begins with https://",
       ],
       ["KV_TTL=5s $kv put a 1", "KV_TTL has no effect; use --ttl"],
