@@ -126,6 +126,7 @@ export class NodeShards {
       },
     });
     this.keyspaces = new ClusterKeyspaces({
+      tokens: options.ofDefault.store.tokenTable,
       ...member,
       whenMember: () => options.ofDefault.store.becomeNewest(),
       ownReport: () => this.report,

@@ -57,6 +57,12 @@ export const outsideKeyspace = (name: string, keyspace: string): Failure => ({
   detail: `token "${name}" has no rights in the keyspace ${keyspace}; make one with kv token create NAME --keyspace ${keyspace} and --read PREFIX or --write PREFIX, or with --backup for a standby or an archiver`,
 });
 
+export const formerKeyspace = (name: string, keyspace: string): Failure => ({
+  ok: false,
+  code: "forbidden",
+  detail: `token "${name}" was made for a deleted keyspace with the name ${keyspace}; make a new one with kv token create NAME --keyspace ${keyspace}`,
+});
+
 function textOf(need: Need): string {
   switch (need.kind) {
     case "key":

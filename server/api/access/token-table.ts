@@ -103,6 +103,12 @@ export class KnownToken {
     return this.#end.signal;
   }
 
+  /** Whether the token has rights under the name of this keyspace, which is not `default`. */
+  names(keyspace: string): boolean {
+    const { keyspaces } = this.stored.rights;
+    return keyspaces !== undefined && Object.hasOwn(keyspaces, keyspace);
+  }
+
   rightsIn(keyspace: string): Rights {
     if (this.#lastRights?.keyspace !== keyspace)
       this.#lastRights = { keyspace, rights: rightsFor(this.stored.rights, keyspace) };

@@ -260,12 +260,14 @@ export class KeyspaceRequests {
   }
 
   async #answerByNewest(request: KeyspaceRequest, access: Access): Promise<OperationAnswer> {
-    const { catalog, isStandby } = this.#options;
-    const { path, refuse } = request;
+    const { catalog, gate, isStandby } = this.#options;
+    const { path, refuse, token } = request;
     if (isStandby()) return refuse(notOnStandby(path.name));
     const newest = await catalog.newest();
     if (!newest.ok) return refuse(uncertainName(path.name, newest));
-    return this.#answerByCatalog(request, access, true);
+    // The name may belong to a new keyspace now.
+    const failure = access === "trusted" ? null : await gate.enter(path.name, token);
+    return failure === null ? this.#answerByCatalog(request, access, true) : refuse(failure);
   }
 
   #choiceFor(request: KeyspaceRequest, found: FoundKeyspace): Choice {

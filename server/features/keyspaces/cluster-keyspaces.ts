@@ -39,6 +39,7 @@ import type {
   RepairState,
   ShardSettings,
 } from "../../store/keyspaces.ts";
+import type { KnownToken, TokenTable } from "../../api/access/token-table.ts";
 import { keyspaceInfo, keyspaceNamed, movesBetween } from "./placement/catalog-views.ts";
 import { withMovesCancelled } from "./placement/cancelling.ts";
 import { deletionWarning, keptCopiesText } from "./health/copies.ts";
@@ -85,6 +86,8 @@ export interface ClusterKeyspacesOptions
   readonly ownReport: () => ReplicasReport;
   /** Warnings about this node alone, such as the shards that a standby lacks. Default: there are none. */
   readonly ownWarnings?: () => string[];
+  /** Default: the cluster has no tokens. */
+  readonly tokens?: Pick<TokenTable, "all">;
   /** Default: the cluster has no archives. */
   readonly archives?: () => readonly {
     readonly location: string;
@@ -106,6 +109,17 @@ type Planned = Result<{ readonly before: Catalog; readonly catalog: Catalog }>;
 
 const listed = <Info extends KeyspaceInfo>(all: readonly Info[]): Info[] =>
   all.filter(({ state }) => state !== "deleted").sort((a, b) => (a.name < b.name ? -1 : 1));
+
+const namedTokensMax = 8;
+
+function tokensText(tokens: readonly KnownToken[]): string[] {
+  if (tokens.length === 0) return [];
+  const named = tokens.slice(0, namedTokensMax).map(({ id, stored }) => `${id} "${stored.name}"`);
+  if (tokens.length > named.length) named.push(`and ${tokens.length - named.length} more`);
+  return [
+    `these tokens keep their rights for a restore of the keyspace, and get none in a new keyspace of this name: ${named.join(", ")}`,
+  ];
+}
 
 export class ClusterKeyspaces implements KeyspacePort {
   readonly #options: ClusterKeyspacesOptions;
@@ -198,9 +212,19 @@ export class ClusterKeyspaces implements KeyspacePort {
     const planned = await this.#place((newest, topology) => {
       const { features = [] } = this.#cluster.replica.configurations.committed;
       const wallMs = this.#options.clock.wallMs();
-      return withNewKeyspace(newest, topology, { ...settings, name, features, wallMs });
+      const lastToken = this.#tokensOf(name).at(-1)?.place;
+      return withNewKeyspace(newest, topology, { ...settings, name, features, wallMs, lastToken });
     });
     return planned.ok ? this.#after("forming", this.#named(planned.catalog, name)) : planned;
+  }
+
+  /** The tokens with rights in the keyspace of this name, the oldest first. */
+  #tokensOf(name: string): KnownToken[] {
+    const { catalog, tokens } = this.#options;
+    const former = catalog.table.lastFormerToken(name);
+    return [...(tokens?.all ?? [])]
+      .filter((token) => token.place > former && token.names(name))
+      .sort((a, b) => a.place - b.place);
   }
 
   async set(name: string, settings: KeyspaceSettings): Promise<Result<KeyspaceInfo>> {
@@ -221,7 +245,7 @@ export class ClusterKeyspaces implements KeyspacePort {
       this.#cluster.replica.configurations.committed.retired.length === 0
         ? null
         : deletionWarning({ ...(await this.survey()), catalog: planned.before }, keyspace);
-    const warnings = [ofRemoved ?? [], losses].flat();
+    const warnings = [ofRemoved ?? [], losses, tokensText(this.#tokensOf(name))].flat();
     return warnings.length === 0 ? info : { ...info, warning: warnings.join("; ") };
   }
 

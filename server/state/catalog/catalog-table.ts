@@ -87,6 +87,12 @@ export class CatalogTable {
     return this.#currentViews.byName.get(name) ?? null;
   }
 
+  /** Tokens up to this place that name the keyspace were made for an earlier one. 0 if there are none. */
+  lastFormerToken(name: string): number {
+    const { formerTokens } = this.current.head;
+    return formerTokens && Object.hasOwn(formerTokens, name) ? (formerTokens[name] ?? 0) : 0;
+  }
+
   shard(group: number): Shard | null {
     return this.#currentViews.byGroup.get(group) ?? null;
   }

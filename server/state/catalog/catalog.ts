@@ -61,6 +61,11 @@ export interface CatalogHead {
   readonly repairAfterMs?: number | null;
   /** The last decisions of self-repair, the oldest first. Default: none. */
   readonly repairs?: readonly RepairDecision[];
+  /**
+   * By the name of a keyspace that was created again: the place of the last token that was made for an earlier one. It is
+   * not in `Keyspace`, because it must outlast a deletion and a restore. Default: none.
+   */
+  readonly formerTokens?: Readonly<Record<string, number>>;
 }
 
 export interface RepairDecision {

@@ -45,6 +45,8 @@ export interface NewKeyspace extends KeyspaceSettings, ShardSettings {
   readonly wallMs: number;
   /** The features in force in group 0. */
   readonly features: readonly string[];
+  /** The place of the last token that names the keyspace already. Default: there is none. */
+  readonly lastToken?: number | undefined;
 }
 
 export function withNewKeyspace(
@@ -59,7 +61,7 @@ export function withNewKeyspace(
     unknownZone(topology, zones) ??
     smallQuota(maxBytes, count);
   if (obstacle !== null) return obstacle;
-  const { wallMs, features } = asked;
+  const { wallMs, features, lastToken } = asked;
   const { head, keyspaces, shards } = catalog;
   const id = head.nextGroup;
   const keyspace = { id, name, replicas, maxBytes, zones, createdMs: wallMs, isDeleted: false };
@@ -69,7 +71,11 @@ export function withNewKeyspace(
   );
   const next = {
     ...catalog,
-    head: { ...head, nextGroup: id + count },
+    head: {
+      ...head,
+      nextGroup: id + count,
+      ...(lastToken !== undefined && { formerTokens: { ...head.formerTokens, [name]: lastToken } }),
+    },
     keyspaces: [...keyspaces, count === 1 ? keyspace : { ...keyspace, shardDepth }],
     shards: [...shards, ...added],
   };
