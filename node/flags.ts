@@ -196,5 +196,5 @@ function withOptionNames(sentence: string): string {
     /--([a-z][a-z-]*)/g,
     (text, name: string) => flagOptions.find(({ flag }) => flag === name)?.option ?? text,
   );
-  return named.replaceAll("KV_SECRET", "secret");
+  return named.replaceAll("KV_SECRET", "secret").replaceAll(/ \(KV_(?:OPEN|NO_TLS)=1\)/g, "");
 }

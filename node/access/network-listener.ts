@@ -25,6 +25,11 @@ export function requireSafeListener(
         "give all clients a token, and remove the setting",
     );
   }
+  if (config.tls !== null || config.allowsPlainHttp) return;
+  throw new UsageError(
+    `tokens and values would cross the network in the clear at ${address}; ` +
+      "to keep plain HTTP, as behind a proxy or a mesh with TLS, start with --no-tls (KV_NO_TLS=1); for HTTPS, give a certificate with --tls-cert and --tls-key",
+  );
 }
 
 /** False if the files do not tell. The node then starts, and asks for tokens. */

@@ -1,12 +1,13 @@
 /** A closed cluster stays closed, a node on a network is never open unasked, and its owner is never locked out. */
 
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster } from "./cluster.ts";
 import { scenario, type Scope } from "./scope.ts";
+import { storeCertificate } from "./secure-cluster.ts";
 import { scripts } from "./shell-scripts.ts";
 import { until } from "./wait.ts";
 
@@ -16,7 +17,7 @@ async function lonely(scope: Scope, environment: Record<string, string> = {}) {
   node.environment = environment;
   const directory = join(cluster.dataDirectory, "node-1");
   const files = (): string[] =>
-    readdirSync(cluster.dataDirectory, { recursive: true, withFileTypes: true })
+    (existsSync(directory) ? readdirSync(directory, { recursive: true, withFileTypes: true }) : [])
       .filter((entry) => entry.isFile())
       .map(({ parentPath, name }) => join(parentPath, name))
       .map((path) => `${path} ${createHash("sha256").update(readFileSync(path)).digest("hex")}`)
@@ -81,12 +82,27 @@ scenario("an open directory needs --open on a network, until it has a token", as
   assert.is((await run("$kv get k --token-file ops")).out, "v");
 });
 
-scenario("a directory with tokens starts on a network after a clean stop", async (scope) => {
-  const { node, onNetwork, run, start } = await lonely(scope, withSecret);
+scenario("a closed cluster keeps plain HTTP on a network with KV_NO_TLS", async (scope) => {
+  const { node, onNetwork, refusal, run, start } = await lonely(scope, withSecret);
   await start();
   assert.is((await run("$kv token create ops --admin --out ops")).code, 0);
   await node.stop();
-  assert.is(await start(...onNetwork, "--no-tls"), 401);
+  assert.match(await refusal(...onNetwork), "--no-tls (KV_NO_TLS=1)");
+  node.environment = { ...withSecret, KV_NO_TLS: "1" };
+  assert.is(await start(...onNetwork), 401);
+});
+
+scenario("a new node on a network needs a certificate, or --no-tls", async (scope) => {
+  const { directory, node, onNetwork, refusal, run } = await lonely(scope, withSecret);
+  assert.match(await refusal(...onNetwork), /in the clear.*--no-tls.*--tls-cert/);
+  assert.not(existsSync(directory));
+  const tls = storeCertificate(scope);
+  node.start({
+    flags: [...onNetwork, "--tls-cert", `${tls}/cert.pem`, "--tls-key", `${tls}/key.pem`],
+  });
+  await until("the node asks for a token", 20_000, async () =>
+    (await run(`$kv get k --ca-file ${tls}/ca.pem`)).err.includes("asks for a token"),
+  );
 });
 
 scenario("token revoke keeps the last admin, and revokes its own token last", async (scope) => {

@@ -49,7 +49,7 @@ scenario(
     });
     const start = (flags: readonly string[] = []): void => {
       for (const node of cluster.nodes) {
-        node.start({ flags: ["--http", `0.0.0.0:${node.httpPort}`, ...flags] });
+        node.start({ flags: ["--http", `0.0.0.0:${node.httpPort}`, "--no-tls", ...flags] });
       }
     };
     start();
@@ -130,7 +130,7 @@ scenario(
     const headers = { authorization: `Bearer ${masterTokenOf(Buffer.from(secret))}` };
     const cluster = await Cluster.prepare(scope, { size: 1 });
     const node = cluster.node(1);
-    node.environment = { KV_SECRET: secret };
+    node.environment = { KV_SECRET: secret, KV_NO_TLS: "1" };
     const onNetwork = ["--http", `0.0.0.0:${node.httpPort}`];
     const startWith = async (flags: readonly string[]): Promise<number> => {
       node.start({ flags });

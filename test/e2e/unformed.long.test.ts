@@ -33,6 +33,7 @@ scenario(
         mounts,
         "sh",
         ...commandLineOf("executable"),
+        "--no-tls",
         "--nodeid",
         "1",
       ],

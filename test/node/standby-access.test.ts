@@ -34,7 +34,10 @@ scenario(
     await source.node.kv.put("k", "v");
     const follow = `http://127.0.0.1:${source.http}`;
     const answer = async (host: string, open = false): Promise<number> => {
-      const { node } = await start({ follow, open, secret: "the secret of a standby" }, host);
+      const { node } = await start(
+        { follow, open, noTls: true, secret: "the secret of a standby" },
+        host,
+      );
       return until("the standby has the data", 20_000, async () => {
         const request = new Request("http://localhost/v1/kv/k?level=local");
         const { status } = await node.fetch(request);
