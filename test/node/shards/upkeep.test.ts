@@ -382,7 +382,7 @@ scenario("an expired token is a warning while a program sends it", async (scope)
   const text = await token(shop);
   setDay(91);
   pass(91 * dayMs);
-  await until("the token expires", settleMs, () => server.store.tokenTable.count === 1);
+  await until("the token expires", settleMs, () => [...server.store.tokenTable.all].length === 1);
   const port = must(server.http.listener, "the port is open").port;
   const forged = text.slice(0, -1) + (text.endsWith("A") ? "E" : "A");
   await askPort(port, "GET", "/v1/kv/a", bearing(forged));
