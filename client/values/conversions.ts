@@ -99,7 +99,7 @@ function coercedNullIn<T>(conversion: Conversion<T>, value: T, output: T): Path 
     : differenceOf(value, bare, (given, kept) => given !== null || kept === null);
 }
 
-/** The digits 1152921504606847000 are those of a `number` and of another `bigint`. The schema tells which of them is meant. */
+/** The digits 1152921504606847000 can mean a `number` or a `bigint` with another value. The schema decides. */
 function outputOf<T>(check: Check<T>, text: string): T {
   if (!mayHaveLongInteger(text)) return check(parseJsonText(text));
   const read = (): T => check(parseJson(text));

@@ -42,7 +42,7 @@ export function encoding<T>(encode: () => T): T {
   }
 }
 
-/** What a write without a codec takes. An object or an array is stored as JSON. */
+/** The value of a write without a codec. An object or an array is stored as JSON. */
 export type GivenValue = Value | object;
 
 export const isObjectValue = (value: unknown): value is object =>

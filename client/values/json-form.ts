@@ -69,7 +69,7 @@ export interface Conversion<T> {
 /** `isSame`: whether the value would certainly be stored as `text`. A codec of the program cannot tell. */
 type Decoded<T> = { readonly value: T; readonly text: string; readonly isSame?: boolean };
 
-/** What a write stores unless it has to restore something. */
+/** The bytes of a write, before unseen parts are restored. */
 export interface Written {
   readonly bytes: Uint8Array;
   /** False if the parts of the value are at other places in the JSON. */
@@ -160,7 +160,7 @@ export class JsonForm<T> implements Form<T> {
   }
 }
 
-/** What a read of `text` returns. If that read would fail, the error ends with `advice`. */
+/** Decodes `text`. If that fails, the error ends with `advice`. */
 export function readBack<T>(conversion: Conversion<T>, text: string, advice: string): T {
   try {
     return conversion.decode(bytesOf(text)).value;

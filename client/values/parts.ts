@@ -46,7 +46,7 @@ export function namesOf(one: unknown, other?: unknown): string[] {
   return names;
 }
 
-/** What counts of a part when it is compared. */
+/** The form in which a part is compared. */
 export function contentOf(part: unknown): unknown {
   if (typeof part === "function") return Function;
   if (!isObject(part) || Array.isArray(part)) return part;

@@ -123,7 +123,7 @@ type Edit = (old: Fields) => Fields;
 class Scene {
   readonly random: SeededRandom;
   readonly shape: Shape;
-  /** What must be stored for each object, without its inner objects. */
+  /** The expected JSON of each object, without its inner objects. */
   readonly expected = new Map<unknown, Fields>();
   /** The objects in which an edit has changed a value that the program could not see. */
   readonly overwritten = new Set<unknown>();
