@@ -82,10 +82,7 @@ export const addToSeries = operation({
     const values = valuesIn(head, body);
     return values.ok ? values.value[0]?.name : undefined;
   }),
-  answer: writtenKind(
-    "The values were added.",
-    v.object({ added: natural, revision: natural, warning: v.optional(v.string()) }),
-  ),
+  answer: writtenKind("The values were added.", v.object({ added: natural, revision: natural })),
   errors: {
     ...notYet,
     413: `There are more than ${seriesValuesMax} values.`,
@@ -95,7 +92,7 @@ export const addToSeries = operation({
     const values = valuesIn(head, body);
     if (!values.ok) return values;
     const done = await store.series.add(values.value, once);
-    if (done.ok) return { ...done, warning: values.warning };
+    if (done.ok) return done;
     const isTimeOfLine = hasLines(head) && done.field?.endsWith(".time") === true;
     return isTimeOfLine ? { ...done, detail: `${done.detail}; ${lineOrder}` } : done;
   },

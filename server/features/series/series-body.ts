@@ -26,11 +26,7 @@ import { isLikeSeconds, parseTimePoint, timePointForm } from "../../store/format
 import { levels } from "../../state/series/series-levels.ts";
 import { badRequest, invalidValue, type Failure, type Result } from "../../store/failure.ts";
 
-type SeriesValues = Result<{
-  readonly value: readonly SeriesValue[];
-  /** Says what may be a mistake. */
-  readonly warning?: string | undefined;
-}>;
+type SeriesValues = Result<{ readonly value: readonly SeriesValue[] }>;
 
 export const seriesValuesInJson = (json: unknown): SeriesValues =>
   reading(() => {
@@ -97,7 +93,6 @@ export const lineOrder =
 
 export function seriesValuesInText(text: string): SeriesValues {
   const values: SeriesValue[] = [];
-  let warning: string | undefined;
   for (const [at, line] of text.split("\n").entries()) {
     const words = line.trim().split(/\s+/);
     if (words[0] === "") continue;
@@ -105,13 +100,14 @@ export function seriesValuesInText(text: string): SeriesValues {
     if ("ok" in value) return value;
     values.push(value);
     if (words.length === 3 && mayBeExchanged(value)) {
-      warning ??= `the value in line ${at + 1} looks like a time; ${lineOrder}`;
+      const detail = `the value in line ${at + 1} looks like a time; ${lineOrder}; send such a value as JSON`;
+      return badRequest(detail, `line ${at + 1}`);
     }
   }
-  return { ok: true, value: values, warning };
+  return { ok: true, value: values };
 }
 
-/** Such a line is not refused, because a series may have times as its values. */
+/** Graphite's time is the present, so it is later than a value that also passes for a time. */
 const mayBeExchanged = ({ timeMs, bucket: { sum } }: SeriesValue): boolean =>
   isLikeSeconds(sum) && sum * 1_000 > (timeMs ?? Infinity);
 

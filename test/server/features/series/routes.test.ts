@@ -117,7 +117,8 @@ test("a time in another unit or order is refused with the right one", async () =
     assert.match(String((await asked).json["detail"]), detail);
   }
   const { json } = await lines(`a ${seconds} 5\na ${seconds - 9_000} ${seconds}`);
-  assert.match(String(json["warning"]), `line 2 looks like a time; a line is ${order}`);
+  assert.match(String(json["detail"]), `line 2 looks like a time; a line is ${order}`);
+  assert.is((await lines(`a ${seconds} 5\na ${seconds} ${seconds - 9_000}`)).status, 200);
   assert.is((await ask("GET", `${path}?name=a&from=1`)).status, 200);
 });
 
