@@ -42,6 +42,7 @@ import {
 } from "../../node/config/endpoints.ts";
 import type { KeyspaceUpload } from "../directory/keyspace-upload.ts";
 import type { CommandWords } from "./child-command.ts";
+import { uncompacted } from "./compaction.ts";
 import { cutCommand, givenCommand } from "./given-command.ts";
 import type { TakeValues } from "./hold.ts";
 import { runList } from "./listing.ts";
@@ -162,7 +163,7 @@ async function runClientCommand(
   if (out !== undefined && existsSync(out)) throw new UsageError(`--out: ${out} exists already`);
   const { own: before, command: held } = cutCommand(words, wordsBehind, name);
   const command = await givenCommand(name, before, options);
-  if (name === "compact") process.exit(await askEach({ endpoints, keyspace }, command, mode));
+  if (name === "compact") process.exit(await compactEach({ endpoints, keyspace }, command, mode));
   if (held !== null)
     return hold(command, held, { endpoints, keyspace, mode, flags: options.flags });
   await confirmWholeDeletion(command, keyspace);
@@ -259,15 +260,17 @@ function answerOf(
 }
 
 /** Sends a request to every endpoint. The exit code is that of the last failure. */
-async function askEach(
+async function compactEach(
   { endpoints, keyspace }: DataTarget,
   question: DeclaredQuestion,
   mode: Mode,
 ): Promise<ExitCode> {
   let code: ExitCode = exitCodes.done;
+  const replies: ReplyForms[] = [];
   for (const endpoint of endpoints) {
     const answer = await ask(new RemoteStore([endpoint], { keyspace }), question);
     if (answer.ok) {
+      replies.push(answer);
       await write(process.stdout, `${renderReply(mode, answer, null)}\n`);
       continue;
     }
@@ -278,7 +281,12 @@ async function askEach(
     const detail = isNamed ? answer.detail : `${address}: ${answer.detail}`;
     printStderr(refusedIn(mode, { ...answer, detail }));
   }
-  return code;
+  if (replies.length === 0) return code;
+  const revision = question.values["revision"] as number | undefined;
+  const rest = await uncompacted({ endpoints, keyspace }, replies, revision);
+  if (rest === null) return code;
+  printStderr(refusedIn(mode, rest));
+  return code === exitCodes.done ? exitCodeOf(rest) : code;
 }
 
 function refusedIn(mode: Mode, failure: Failure): string {

@@ -95,7 +95,7 @@ scenario("an export goes on with the node that still has its revision", async ()
     await transfer(1);
     for (const { httpPort } of nodes.slice(0, 2)) {
       const endpoint = `--endpoints 127.0.0.1:${httpPort}`;
-      await run(`$kv count ${endpoint} && $kv compact ${endpoint}`);
+      await run(`$kv count ${endpoint} && { $kv compact ${endpoint} || true; }`);
     }
   });
   assertWhole(out);

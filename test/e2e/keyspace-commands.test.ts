@@ -45,6 +45,10 @@ scenario("commands about data use the keyspace, and leave default empty", async 
   assert.is(shell, "0 keyspace mail\n1\nkeyspace default\n0\n");
   assert.match(members, /^0 member/);
   assert.match(await kv("compact"), /^0 node 3: /);
+  const [first, ...others] = cluster().nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`);
+  const compact = (...at: unknown[]) => kv(`compact --keyspace default --endpoints ${at.join()}`);
+  assert.match(await compact(first), /^1 node 1: [^]*the history stays on nodes 2, 3/);
+  assert.match(await compact(first, ...others), /^0 node 1: .*\nnode 2: .*\nnode 3: /);
 });
 
 scenario("an unknown keyspace is one line and exit code 2", async (scope) => {
