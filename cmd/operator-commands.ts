@@ -17,6 +17,7 @@ import type { Setting } from "../node/config/flag.ts";
 import { nodeFlags, type NodeFlagValues } from "../node/config/node-flags.ts";
 import { NodeSettings } from "../node/config/node-settings.ts";
 import { report } from "../node/process/output.ts";
+import { keepTtlsHelp } from "../server/features/keyspaces/held-dates.ts";
 import { subcommand } from "./command-line/subcommand.ts";
 import { keyFlags } from "./archive/key/key-flag.ts";
 import { isArchiveLocation, restoreTargetOf, targetFlags } from "./archive/restore/target.ts";
@@ -64,7 +65,10 @@ const restoreCommand = subcommand({
   flags: {
     "data-dir": nodeFlags["data-dir"],
     cluster: nodeFlags.cluster,
-    "no-tokens": { help: "Leave out the access tokens of the backup" },
+    "keep-tokens": { help: "Restore the access tokens of the backup, also if revoked since" },
+    "no-tokens": { help: "Replace the access tokens of the backup by one new admin token" },
+    "keep-ttls": { help: keepTtlsHelp },
+    "accept-loss": { help: "Restore even if messages may be lost, or an archive has a gap" },
     "hold-dates": holdDatesFlag,
     ...targetFlags,
     "skip-damaged": { help: "Leave out the keyspaces of an archive that need a damaged object" },
@@ -72,11 +76,15 @@ const restoreCommand = subcommand({
   },
   example: "kv restore monday.sqlite --data-dir new-data",
   async run({ words, flags }) {
+    if (flags["keep-tokens"] === true && flags["no-tokens"] === true)
+      throw new UsageError("--keep-tokens cannot be combined with --no-tokens; use one of them");
     const options = {
       dataDir: dataDirOf(flags),
       file: backupName(words),
       plan: settingsOf(flags).value("cluster"),
-      keepsTokens: flags["no-tokens"] !== true,
+      keepsTokens: flags["no-tokens"] === true ? false : flags["keep-tokens"] === true || undefined,
+      keepsTtls: flags["keep-ttls"] === true,
+      acceptsLoss: flags["accept-loss"] === true,
       holdsDates: flags["hold-dates"] === true,
     };
     const target = restoreTargetOf(flags, Date.now());

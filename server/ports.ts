@@ -194,9 +194,14 @@ export interface SnapshotInfo {
 export interface BackupStore {
   /**
    * Begins a backup of the applied state. `layout` is given if the group is one of several shards. "busy": another backup or a
-   * snapshot is being made. `spareBytes` returns the space that the backup may still use only to be faster.
+   * snapshot is being made. `spareBytes` returns the space that the backup may still use only to be faster. `madeMs` is the
+   * wall clock.
    */
-  begin(layout?: ShardLayout, spareBytes?: () => number): BackupMaking | "busy" | "full";
+  begin(
+    layout?: ShardLayout,
+    spareBytes?: () => number,
+    madeMs?: number,
+  ): BackupMaking | "busy" | "full";
 }
 
 /** A backup that is being made. */

@@ -44,7 +44,7 @@ const archiveFlags = {
   "spool-dir": {
     ...ofRun,
     value: "DIR",
-    help: "run: Directory for those changes and for bases, which should outlast a restart (default: TMPDIR)",
+    help: "run: Directory for those changes and for bases (default: ~/.local/state/kv)",
   },
   quick: {
     actions: ["verify"],

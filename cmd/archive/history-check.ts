@@ -58,6 +58,7 @@ class GroupHistory {
       logMs: Infinity,
       doubtLogMs: Infinity,
       lastSequence: Infinity,
+      madeMs: Infinity,
     };
     const replay = await ShardReplay.ofBase(place, { point, next: point, ...ends }).catch(
       asDamageResult,

@@ -129,6 +129,7 @@ async function rebuildNewest(
     target: { kind: "newest" },
     keyspace: defaultKeyspace,
     withOthers: true,
+    acceptsLoss: true,
     warn,
     ifLost: ({ keyspace, detail }) =>
       void problems.push(

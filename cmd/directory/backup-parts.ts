@@ -15,7 +15,7 @@ import {
   type ArchiveLayout,
   type ArchivePart,
 } from "../../storage/snapshots/backup-archive.ts";
-import { BackupReader } from "../../storage/snapshots/backup-file.ts";
+import { BackupReader, type BackupHead } from "../../storage/snapshots/backup-file.ts";
 import { StateDamaged } from "../../storage/tables/state-damaged.ts";
 import { fileStartOf, sqliteStart } from "../process/file-start.ts";
 import { withTemporaryFile } from "../process/temporary-file.ts";
@@ -42,23 +42,50 @@ export class BackupParts {
     this.parts = this.archive?.parts ?? [whole];
   }
 
-  /** Prints a warning for each keyspace that may be no consistent cut. `only` selects one keyspace. */
-  warnOfCuts(only?: string): void {
+  /** Prints a warning for each keyspace that may be no consistent cut. */
+  warnOfCuts(): void {
     for (const name of this.archive?.contents.inconsistent ?? [])
-      if (name === (only ?? name)) printStderr(`kv: warning: ${inconsistencyOf(name)}`);
+      printStderr(`kv: warning: ${inconsistencyOf(name)}`);
   }
 
-  /** Calls `run` with a part, after every page and row of it is verified. Throws `StateDamaged`. */
+  /** Throws a `StartError` if a keyspace may be no consistent cut. `only` selects one keyspace. */
+  refuseCuts(only?: string): void {
+    const { inconsistent = [] } = this.archive?.contents ?? {};
+    const names = inconsistent.filter((name) => name === (only ?? name));
+    if (names.length === 0) return;
+    throw new StartError(
+      `the backup of keyspace ${names.join(", ")} may be no consistent cut, so messages and jobs between objects of two shards may be lost or count twice; ` +
+        "to restore it nevertheless, add --accept-loss",
+    );
+  }
+
+  /** Calls `run` with a part, after every page and row of it is verified, and `inspect` before that. Throws `StateDamaged`. */
   read<T>(
     part: ArchivePart,
     run: (backup: BackupReader, rowCount: number) => T | Promise<T>,
+    inspect?: (backup: BackupReader) => void,
   ): Promise<T> {
+    return this.#open(part, (backup) => {
+      this.#naming(part, () => inspect?.(backup));
+      return run(
+        backup,
+        this.#naming(part, () => backup.verify()),
+      );
+    });
+  }
+
+  /** Does not verify the rows. Throws `StateDamaged`. */
+  headOf(part: ArchivePart): Promise<BackupHead> {
+    return this.#open(part, ({ head }) => head);
+  }
+
+  #open<T>(part: ArchivePart, run: (backup: BackupReader) => T | Promise<T>): Promise<T> {
     const { driver, path, unpackIn } = this.#place;
     const readFile = async (file: string): Promise<T> => {
-      const backup = this.#naming(part, () => BackupReader.open(driver, file));
+      const madeMs = this.archive?.contents.createdMs;
+      const backup = this.#naming(part, () => BackupReader.open(driver, file, madeMs));
       try {
-        const rowCount = this.#naming(part, () => backup.verify());
-        return await run(backup, rowCount);
+        return await run(backup);
       } finally {
         backup.close();
       }

@@ -8,6 +8,7 @@ import { sendOperation } from "../../server/api/operations/sending.ts";
 import { olderNodeText } from "../../server/features/keyspaces/operations.ts";
 import {
   afterOldNodes,
+  cutObstacle,
   restoreEach,
   sendRestore,
   uploadBackup,
@@ -47,13 +48,17 @@ export async function restoreFromFile(options: KeyspaceUpload): Promise<ReplyFor
   return inDirectory(file, (place) =>
     restoringFrom(place, async (backup) => {
       const { parts, settings } = partsOf(backup, source, resolve(file));
-      backup.warnOfCuts(source);
       const partOf = (shard: number) => (parts.length === 1 ? parts[0] : parts[shard]);
       const selected = values.shard === undefined ? parts : [partOf(values.shard) ?? []].flat();
       if (selected.length === 0)
         throw new UsageError(
           `keyspace ${source} in the backup has no shard ${values.shard}; use 0 to ${parts.length - 1}`,
         );
+      // The verification may take long.
+      if (values.acceptLoss !== true && (backup.archive === null || parts.length > 1)) {
+        const refusal = await refusalOfParts(options, backup, selected);
+        if (refusal !== null) return refusal;
+      }
       // This comes first, because a node may advise to delete the keyspace that the file should replace.
       const heads: BackupHead[] = [];
       const sizes = new Map<ArchivePart, ShardSize>();
@@ -68,18 +73,58 @@ export async function restoreFromFile(options: KeyspaceUpload): Promise<ReplyFor
       const { shards = 1, depth: shardDepth } = head.layout ?? {};
       const only = values.shard ?? (parts.length === 1 ? shardOfBackup(head) : undefined);
       const layout = shards > 1 && { shards, shardDepth };
-      return restoreEach({ shard: only, shardCount: shards, isOneBackup: true }, (shard) => {
+      const isOneBackup = backup.archive?.contents.inconsistent?.includes(source) !== true;
+      return restoreEach({ shard: only, shardCount: shards, isOneBackup }, (shard) => {
         const part = must(partOf(shard) ?? null, "the backup has the shard");
         const bytes = () => backup.bytesOf(part, uploadPieceBytesMax);
-        const revision = must(heads[selected.indexOf(part)], "it was read").applied.appliedIndex;
+        const { applied, madeMs } = must(heads[selected.indexOf(part)], "it was read");
+        const revision = applied.appliedIndex;
+        // The parts of a backup before 2.0.0 record no time, so a node keeps their times to live unless it is told one.
+        const isUndated = madeMs === backup.archive?.contents.createdMs;
+        const age = values.keepTtls === true ? { keepTtls: undefined } : { madeMs };
         return restorePart(
           options,
-          { ...values, ...settings, ...layout, shard },
+          { ...values, ...settings, ...layout, ...(isUndated && age), shard },
           { bytes, size: sizes.get(part), revision },
         );
       });
     }),
   );
+}
+
+async function refusalOfParts(
+  options: KeyspaceUpload,
+  backup: BackupParts,
+  selected: readonly ArchivePart[],
+): Promise<Failure | null> {
+  const heads: BackupHead[] = [];
+  for (const part of selected) heads.push(await backup.headOf(part));
+  const head = must(heads[0], "a part is selected");
+  const { values, source = values.name } = options;
+  const shard = values.shard ?? (backup.archive === null ? shardOfBackup(head) : undefined);
+  const layout = { shards: head.layout?.shards, shardDepth: head.layout?.depth };
+  return refusalOfCut(
+    { ...options, values: { ...values, ...layout, shard } },
+    heads.map(({ applied }) => applied.appliedIndex),
+    backup.archive?.contents.inconsistent?.includes(source) !== true,
+  );
+}
+
+/** See `cutObstacle`. `values` has the layout of the source, and `revisions` the last entry of each shard that it selects. */
+export async function refusalOfCut(
+  { endpoints, values }: KeyspaceUpload,
+  revisions: readonly number[],
+  isCut = true,
+): Promise<Failure | null> {
+  if (values.acceptLoss === true) return null;
+  const shards = { shard: values.shard, shardCount: values.shards ?? 1, isOneBackup: isCut };
+  return cutObstacle(shards, async (shard) => {
+    const revision = must(revisions[values.shard === undefined ? shard : 0], "it is selected");
+    const asked = { ...values, shard, revision, upload: randomUUID(), dryRun: true };
+    const chosen = await firstReady(endpoints, (node) => sendRestore(node, asked));
+    if (chosen.ok) chosen.node.close();
+    return chosen;
+  });
 }
 
 /** Asks the cluster before a backup is made at some cost. Null unless the restore is sure to fail, whatever the backup has. */
@@ -100,6 +145,9 @@ export async function refusalBeforeUpload(
   return refusal;
 }
 
+const cannotAge =
+  "the asked node runs an older version, which cannot subtract the age of the backup from times to live; upgrade it, or add --keep-ttls";
+
 interface UploadedPart {
   readonly bytes: () => AsyncIterable<Uint8Array>;
   /** Default: the caller has checked the room. */
@@ -109,7 +157,7 @@ interface UploadedPart {
 
 export async function restorePart(
   { endpoints, tell }: KeyspaceUpload,
-  values: RestoreValues,
+  values: Parameters<typeof sendRestore>[1],
   { bytes, size, revision }: UploadedPart,
 ): ReturnType<typeof sendRestore> {
   const asked = { ...values, upload: randomUUID() };
@@ -127,7 +175,11 @@ export async function restorePart(
       return room;
     }),
   );
-  if (!chosen.ok) return notApplied({ ...chosen, detail: olderNodeText(chosen) ?? chosen.detail });
+  if (!chosen.ok) {
+    const isOlder = chosen.code === "bad_request" && chosen.detail.includes("madeMs");
+    const detail = isOlder ? cannotAge : (olderNodeText(chosen) ?? chosen.detail);
+    return notApplied({ ...chosen, detail });
+  }
   const { node } = chosen;
   try {
     let offset = 0;

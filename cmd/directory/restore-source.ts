@@ -3,7 +3,7 @@
 import { defaultKeyspace, type Catalog } from "../../server/state/catalog/catalog.ts";
 import type { GroupSource, StateFileSource } from "../../storage/directory/group-making.ts";
 import type { ArchivedKeyspace } from "../../storage/snapshots/backup-archive.ts";
-import type { BackupHead } from "../../storage/snapshots/backup-file.ts";
+import type { BackupHead, BackupReader } from "../../storage/snapshots/backup-file.ts";
 import { must } from "../../server/base/assert.ts";
 import { pausesForSignals } from "../process/interruption.ts";
 import type { BackupParts } from "./backup-parts.ts";
@@ -30,20 +30,27 @@ export interface RestoreSource {
   readonly progress: (text: string) => Promise<void>;
 }
 
-export const sourceOfBackup = (file: BackupParts): RestoreSource => ({
+/** `inspect` gets each part before it is verified. */
+export const sourceOfBackup = (
+  file: BackupParts,
+  inspect?: (backup: BackupReader) => void,
+): RestoreSource => ({
   hasDefault: file.parts.some(({ keyspace }) => keyspace === defaultKeyspace),
   keyspaces: file.archive?.contents.keyspaces ?? [],
   missingText: (name) =>
     `keyspace ${name} is not in the backup, and is missing until kv keyspace restore ${name} --file BACKUP`,
   read(keyspace, shard, use) {
     const part = file.parts.find((each) => each.keyspace === keyspace && each.shard === shard);
-    return file.read(must(part, "the backup has each shard"), (backup, rowCount) =>
-      use({
-        head: backup.head,
-        rowCount,
-        catalog: () => backup.catalog(),
-        sourceFor: () => backup,
-      }),
+    return file.read(
+      must(part, "the backup has each shard"),
+      (backup, rowCount) =>
+        use({
+          head: backup.head,
+          rowCount,
+          catalog: () => backup.catalog(),
+          sourceFor: () => backup,
+        }),
+      inspect,
     );
   },
   progress: pausesForSignals(),

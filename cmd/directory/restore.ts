@@ -1,12 +1,10 @@
 /** `kv restore`: creates the data directories of a new cluster. All nodes get group 0, and some get each keyspace. */
 
 import { counted } from "../../server/store/format/counted.ts";
-import { createWriteStream } from "node:fs";
+import { createWriteStream, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { TokenTable, tokenQueue } from "../../server/api/access/token-table.ts";
 import { deadlineLines, type ShardDeadlines } from "../../server/features/keyspaces/held-dates.ts";
-import { transactionOf, type TransactionCommand } from "../../server/state/commands/transaction.ts";
 import { clusterIdOf, type PlannedMember } from "../../server/replica/members/formation.ts";
 import { refuseNewerFeatures } from "../../server/replica/members/features.ts";
 import { must } from "../../server/base/assert.ts";
@@ -14,7 +12,11 @@ import { configuration, type Member } from "../../server/raft/configuration.ts";
 import { index, term } from "../../server/raft/entry.ts";
 import { defaultKeyspace, emptyCatalog, type Catalog } from "../../server/state/catalog/catalog.ts";
 import { featuresForMembers } from "../../server/state/keys/known-features.ts";
-import { isBackupOfShard, shardOfBackup } from "../../storage/snapshots/backup-file.ts";
+import {
+  isBackupOfShard,
+  shardOfBackup,
+  type BackupReader,
+} from "../../storage/snapshots/backup-file.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { restoreGroup, type GroupSource } from "../../storage/directory/group-making.ts";
 import { writeIdentity, type Identity } from "../../storage/directory/identity.ts";
@@ -29,6 +31,7 @@ import {
   deadlineOptionsOf,
   type KeyspaceMaking,
 } from "./restored-keyspaces.ts";
+import { refuseTokensIn, RestoredTokens, type KeepsTokens } from "./restored-tokens.ts";
 import {
   createDirectory,
   drawIncarnation,
@@ -44,7 +47,11 @@ export interface RestoreOptions {
   readonly dataDir: string;
   readonly plan: readonly PlannedMember[];
   /** Whether the access tokens of the backup are valid in the new cluster. */
-  readonly keepsTokens: boolean;
+  readonly keepsTokens: KeepsTokens;
+  /** Whether times to live resume with the time that they had left, whatever the age of the data. Default: false. */
+  readonly keepsTtls?: boolean;
+  /** Whether a backup without a consistent cut, or an archive with a gap, is restored. Default: false. */
+  readonly acceptsLoss?: boolean;
   /** Whether keys past their date stay until `kv dates resume`. Default: false. */
   readonly holdsDates?: boolean;
 }
@@ -58,8 +65,11 @@ export async function restore(options: RestoreOptions): Promise<Report> {
   await requireEmptyNodes(options);
   return inDirectory(options.dataDir, (place) =>
     restoringFrom({ ...place, path: resolve(options.file) }, (file) => {
-      file.warnOfCuts();
-      return restoreFrom(options, (_, make) => make(sourceOfBackup(file)));
+      if (options.acceptsLoss !== true) file.refuseCuts();
+      const inspect = (backup: BackupReader): void => {
+        if (options.keepsTokens === undefined) refuseTokensIn(backup, "has", backup.head.madeMs);
+      };
+      return restoreFrom(options, (_, make) => make(sourceOfBackup(file, inspect)));
     }),
   );
 }
@@ -87,7 +97,8 @@ export function restoreFrom(
   });
 }
 
-interface Restoring extends DiskPlace, Pick<RestoreOptions, "plan" | "keepsTokens" | "holdsDates"> {
+interface Restoring
+  extends DiskPlace, Pick<RestoreOptions, "plan" | "keepsTokens" | "keepsTtls" | "holdsDates"> {
   /** The directories of the nodes are made here, and moved to `path` at the end. */
   readonly temporary: string;
   readonly source: RestoreSource;
@@ -109,7 +120,7 @@ async function makeCluster(restoring: Restoring, backup: RestoredGroup | null): 
   });
   const cluster = { members, clusterId: clusterIdOf(members), wallMs: systemClock.wallMs() };
   const planned = plannedCatalog(backup?.catalog() ?? emptyCatalog, source.keyspaces, cluster);
-  const tokens = new RestoredTokens(keepsTokens);
+  const tokens = new RestoredTokens(keepsTokens, { ...cluster, madeMs: backup?.head.madeMs });
   // The backup of a shard has no tokens, whether or not its cluster had some.
   const wasOnNetwork =
     backup !== null && !isBackupOfShard(backup.head) && isOnNetwork(before?.members ?? []);
@@ -125,6 +136,13 @@ async function makeCluster(restoring: Restoring, backup: RestoredGroup | null): 
   ];
   const making = { ...place, backup, catalog, features, tokens, asksForTokens };
   for (const member of members) await makeNode(making, member);
+  // The file of an earlier restore may have the only token of its cluster.
+  const isTaken = restoring.disk.exists(`${path}/admin.token`);
+  const tokenFile = isTaken ? `admin-${cluster.clusterId}.token` : "admin.token";
+  if (tokens.adminText !== null) {
+    const file = `${restoring.temporary}/${tokenFile}`;
+    writeFileSync(file, `${tokens.adminText}\n`, { mode: 0o600, flush: true });
+  }
   const data = backup
     ? `with ${counted(backup.rowCount, "row", "rows")} as of entry ${backup.head.applied.appliedIndex}`
     : "without tokens and with an empty keyspace default, which the backup lacks";
@@ -135,7 +153,7 @@ async function makeCluster(restoring: Restoring, backup: RestoredGroup | null): 
     ...deadlineLines(restored),
     ...(plan.length > advisedVotersMax ? [manyVotersLine(plan.length)] : []),
     "to use several machines, copy each directory to the machine of its node",
-    ...tokens.lines,
+    ...tokens.lines(`${path}/${tokenFile}`),
   ];
 }
 
@@ -171,43 +189,6 @@ interface Making extends KeyspaceMaking {
   readonly asksForTokens: () => boolean;
 }
 
-/** Removes the tokens from the new state, or says that it has some. */
-class RestoredTokens {
-  readonly #isKept: boolean;
-  #count = 0;
-  #wasOpen = true;
-
-  constructor(isKept: boolean) {
-    this.#isKept = isKept;
-  }
-
-  /** Whether the cluster of the backup let in requests without a token. */
-  get wasOpen(): boolean {
-    return this.#wasOpen;
-  }
-
-  changes(machine: Parameters<TokenTable["load"]>[0]): TransactionCommand[] {
-    const table = new TokenTable();
-    table.load(machine);
-    this.#count = [...table.all].length;
-    this.#wasOpen = table.count === 0;
-    if (this.#isKept) return [];
-    return [...table.places].map(([id, token]) =>
-      transactionOf([], { op: "leave", key: tokenQueue(id), token }),
-    );
-  }
-
-  get lines(): string[] {
-    if (this.#count === 0) return [];
-    const tokens = counted(this.#count, "token", "tokens");
-    return [
-      this.#isKept
-        ? `the backup has ${tokens}, also if revoked since; --no-tokens leaves them out`
-        : `without the ${tokens} of the backup`,
-    ];
-  }
-}
-
 /** Creates all directories under a temporary name, so that a failure or a signal leaves nothing behind. */
 async function staged<T>(
   { disk, path, plan }: DiskPlace & Pick<RestoreOptions, "plan">,
@@ -230,6 +211,8 @@ async function staged<T>(
     // A node may have been started meanwhile.
     for (const { id } of plan) requireEmpty(disk, `${path}/node-${id}`);
     for (const { id } of plan) disk.rename(`${temporary}/node-${id}`, `${path}/node-${id}`);
+    for (const name of disk.list(temporary).filter((each) => each.endsWith(".token")))
+      disk.rename(`${temporary}/${name}`, `${path}/${name}`);
     disk.remove(temporary);
     disk.syncDirectory(path);
     return made;
@@ -246,6 +229,7 @@ async function makeNode(making: Making, { id, incarnation }: Member): Promise<vo
   const { disk, source, members, clusterId, wallMs, catalog, features } = making;
   const { backup, tokens, asksForTokens } = making;
   const identity: Identity = { nodeId: id, incarnation, clusterId, members };
+  const isLast = id === members.at(-1)?.id;
   disk.makeDirectory(path);
   const work = restoreGroup(
     {
@@ -253,10 +237,11 @@ async function makeNode(making: Making, { id, incarnation }: Member): Promise<vo
       members: configuration(members, { features }),
       wallMs,
       catalog,
-      ...deadlineOptionsOf(making, defaultKeyspace),
+      ...deadlineOptionsOf(making, backup, { name: defaultKeyspace, isLast }),
+      inspect: (machine) => tokens.inspect(machine),
       changes: (machine) => tokens.changes(machine),
     },
-    backup?.sourceFor({ isLast: id === members.at(-1)?.id }) ?? noData,
+    backup?.sourceFor({ isLast }) ?? noData,
   );
   for (const _ of work) await source.progress(`creating group-0 of node-${id}`);
   disk.syncDirectory(path);

@@ -34,6 +34,7 @@ import {
 } from "../../storage/directory/group-making.ts";
 import { writeIdentity } from "../../storage/directory/identity.ts";
 import type { ArchivedKeyspace } from "../../storage/snapshots/backup-archive.ts";
+import { ageOfBackup } from "../../storage/snapshots/backup-file.ts";
 import type { RestoredGroup, RestoreSource } from "./restore-source.ts";
 
 interface NewCluster {
@@ -47,13 +48,20 @@ interface NewCluster {
 export interface KeyspaceMaking extends DiskPlace, NewCluster {
   readonly source: RestoreSource;
   readonly holdsDates?: boolean;
-  /** Is called for each replica. */
+  readonly keepsTtls?: boolean;
+  /** Is called once for each shard. */
   readonly noteDeadlines: (shard: ShardDeadlines) => void;
 }
 
-export const deadlineOptionsOf = (making: KeyspaceMaking, name: string): DeadlineOptions => ({
+/** `isLast` is true for the last replica of a shard. */
+export const deadlineOptionsOf = (
+  making: KeyspaceMaking,
+  restored: RestoredGroup | null,
+  { name, isLast }: { readonly name: string; readonly isLast: boolean },
+): DeadlineOptions => ({
   holdsDates: making.holdsDates,
-  onDeadlines: (deadlines) => making.noteDeadlines({ name, deadlines }),
+  ageMs: making.keepsTtls === true ? undefined : ageOfBackup(restored?.head.madeMs, making.wallMs),
+  onDeadlines: (deadlines) => isLast && making.noteDeadlines({ name, deadlines }),
 });
 
 /**
@@ -162,9 +170,15 @@ async function makeShard(
   for (const { node: nodeId, incarnation } of founders) {
     const identity = { nodeId, incarnation, clusterId, members: members.members };
     const group = groupIn({ disk, driver, path: `${path}/node-${nodeId}` }, identity, shard.group);
-    const data = restored.sourceFor({ isLast: nodeId === shard.wanted.at(-1) });
+    const isLast = nodeId === shard.wanted.at(-1);
+    const data = restored.sourceFor({ isLast });
     const text = `creating group-${shard.group} of node-${nodeId}`;
-    const seed = { ...group, members, index, ...deadlineOptionsOf(making, name) };
+    const seed = {
+      ...group,
+      members,
+      index,
+      ...deadlineOptionsOf(making, restored, { name, isLast }),
+    };
     for (const _ of seedGroup(seed, data)) await source.progress(text);
     writeIdentity(disk, group.directory, identity);
   }

@@ -62,6 +62,10 @@ export const standbyCommand = subcommand({
       help: "Promote the standby even if keyspaces are missing, but not if its source answers",
       actions: ["promote"],
     },
+    "accept-loss": {
+      help: "Promote the standby even if messages between shards may be lost or count twice",
+      actions: ["promote"],
+    },
     ...clientFlags,
   },
   actions: Object.fromEntries(
@@ -75,6 +79,7 @@ export const standbyCommand = subcommand({
     const { json, text } = await answerTo(words, endpointsOf(flags.endpoints), {
       isForced: flags.force === true,
       acceptsMissing: flags["accept-missing"] === true,
+      acceptsLoss: flags["accept-loss"] === true,
     });
     await write(process.stdout, `${mode === "json" ? jsonLine(json) : text}\n`);
   },
@@ -83,6 +88,7 @@ export const standbyCommand = subcommand({
 interface PromotionFlags {
   readonly isForced: boolean;
   readonly acceptsMissing: boolean;
+  readonly acceptsLoss: boolean;
 }
 
 async function answerTo(
@@ -145,7 +151,12 @@ async function promote(endpoints: readonly string[], flags: PromotionFlags): Pro
   const force = flags.isForced ? "" : undefined;
   // `force` includes it, and nodes of earlier versions reject it.
   const acceptMissing = flags.acceptsMissing && !flags.isForced ? "" : undefined;
-  const promoted = answerIn(await sendOperation(nodes, promoteStandby, { force, acceptMissing }));
+  const send = (acceptLoss?: "") =>
+    sendOperation(nodes, promoteStandby, { force, acceptMissing, acceptLoss });
+  // A node of 1.4.0 rejects `acceptLoss`, and never asks for it.
+  const first = await send();
+  const isAsked = !first.ok && first.detail.includes("--accept-loss");
+  const promoted = answerIn(isAsked && flags.acceptsLoss ? await send("") : first);
   const late = early === undefined ? promoted.messageWarning : undefined;
   for (const text of [late, promoted.warning])
     if (text !== undefined) printStderr(`warning: ${text}`);

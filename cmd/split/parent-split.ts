@@ -196,7 +196,7 @@ class ParentSplit {
 
   finish(): void {
     const { layout, runMark, shardMarks } = this.#parent.plan;
-    const { clusterId, applied, digest } = this.#parent.source.head;
+    const { clusterId, applied, digest, madeMs } = this.#parent.source.head;
     for (const key of [runMark, ...shardMarks]) {
       const shard = shardIn(layout, key);
       if (this.#children.has(shard))
@@ -214,7 +214,13 @@ class ParentSplit {
         appliedIndex: movedTo(shard, applied.appliedIndex),
         configuration: ofShard,
       };
-      child.finish({ clusterId, applied: moved, digest, ...(layout && { layout }) });
+      child.finish({
+        clusterId,
+        applied: moved,
+        digest,
+        ...(layout && { layout }),
+        ...(madeMs !== undefined && { madeMs }),
+      });
     }
   }
 

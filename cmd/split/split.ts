@@ -55,7 +55,7 @@ export function restoreSplit(options: KeyspaceUpload): Promise<ReplyForms | Fail
   return inDirectory(file, (place) =>
     restoringFrom(place, async (backup) => {
       const plan = splitPlanOf(backup, place, options);
-      backup.warnOfCuts(plan.source.name);
+      if (values.acceptLoss !== true) backup.refuseCuts(plan.source.name);
       return withTemporaryFile(async (path) => {
         const split = () => splitBackup(backup, plan, { ...place, path: dirname(path), tell });
         const target = new SplitTarget(plan, options);

@@ -63,6 +63,7 @@ import {
   type Result,
 } from "../../server/store/failure.ts";
 import { shardIndexAfterLoss, type MakingSteps } from "../../storage/directory/group-making.ts";
+import { ageOfBackup } from "../../storage/snapshots/backup-file.ts";
 import { writeIdentity } from "../../storage/directory/identity.ts";
 import { DiskError, isFullDisk } from "../../storage/disk/disk.ts";
 import { isFullDatabase, SqliteError } from "../../storage/sqlite/port.ts";
@@ -404,8 +405,11 @@ export class KeyspaceRestorer implements Restoring {
     const identity = { nodeId, incarnation, clusterId: this.#clusterId, members: members.members };
     const target = { group, identity, members, index, directory: replicas.unfinishedPathOf(group) };
     let deadlines: BuiltSeed["deadlines"];
+    const { holdsDates, keepsTtls = false } = asked;
+    const madeMs = asked.upload === null ? undefined : (source.madeMs ?? asked.madeMs);
+    const ageMs = keepsTtls ? undefined : ageOfBackup(madeMs, timeMs);
     const steps = files.seed(
-      { ...target, holdsDates: asked.holdsDates, onDeadlines: (found) => (deadlines = found) },
+      { ...target, ageMs, holdsDates, onDeadlines: (found) => (deadlines = found) },
       source,
     );
     if (!(await this.#work(steps, source))) return stopping;

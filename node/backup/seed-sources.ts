@@ -34,6 +34,8 @@ import type { ShardKeeper } from "../shards/shard-keeper.ts";
 import { BackupUpload } from "./backup-upload.ts";
 
 export interface SeedSource extends GroupSource {
+  /** The time that a backup records. */
+  readonly madeMs?: number | undefined;
   /** The log of a replica. */
   readonly log?: LogReader;
   close(): void;
@@ -88,7 +90,7 @@ export interface SeedFiles {
 
 export interface SeedPlace extends Pick<
   SeedGroupOptions,
-  "group" | "directory" | "members" | "index" | "holdsDates" | "onDeadlines"
+  "group" | "directory" | "members" | "index" | "ageMs" | "holdsDates" | "onDeadlines"
 > {
   readonly identity: Identity;
 }
@@ -122,6 +124,7 @@ function uploadedSource(
     return {
       ok: true,
       head: backup.head,
+      madeMs: backup.head.madeMs,
       batches: () => backup.batches(),
       close: () => backup.close(),
     };

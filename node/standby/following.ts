@@ -466,7 +466,11 @@ export class Following implements StandbyPort {
     return this.standby();
   }
 
-  async promote(isForced: boolean, acceptsMissing = false): Promise<Result<Promoted>> {
+  async promote(
+    isForced: boolean,
+    acceptsMissing = false,
+    acceptsLoss = false,
+  ): Promise<Result<Promoted>> {
     if (this.#standby === null) return notStandby;
     await untilTrue(() => this.#shards?.isSettled !== false, openingMs);
     const lack = await this.#lackOfSource();
@@ -481,6 +485,14 @@ export class Following implements StandbyPort {
         `${lackOfStandby(shards.missing)}; promote with --accept-missing (over HTTP: ?acceptMissing), and fill what is missing from a backup ` +
         "with kv keyspace restore";
       return conflict(detail);
+    }
+    // If the source confirms that nothing is missing, all shards are of one instant.
+    const delivering = acceptsLoss || lack?.mayLose === false ? [] : shards.delivering;
+    if (delivering.length > 0) {
+      return conflict(
+        `the shards of ${delivering.join(", ")} may end at different instants, so recent messages and jobs between their objects may be lost or count twice; ` +
+          "to promote nevertheless, add --accept-loss (over HTTP: ?acceptLoss)",
+      );
     }
     const revision = replica.appliedIndex;
     const loss = lack?.mayLose

@@ -63,6 +63,10 @@ export interface RestoreRequest {
   readonly areOldNodesStopped?: boolean;
   /** Whether keys past their date stay until `kv dates resume`. Default: false. */
   readonly holdsDates?: boolean;
+  /** Whether times to live and leases of an upload resume with the time that they had left. Default: false. */
+  readonly keepsTtls?: boolean;
+  /** When the upload was made, if it does not record that. */
+  readonly madeMs?: number | undefined;
   /** The last entry of the backup, if the client says so before its upload. */
   readonly backupRevision?: number | undefined;
   /** Only checks the request, before the upload. */
@@ -74,7 +78,11 @@ export interface RestoreRequest {
 }
 
 const restoredDeadlinesJson = v.object({
-  ttls: documented(v.boolean(), "Whether there are times to live or leases, which resume."),
+  ttls: documented(v.boolean(), "Whether there are times to live or leases."),
+  endedKeys: optionalField(
+    natural,
+    "The keys that have expired within the age of the backup. Missing if that age was not subtracted.",
+  ),
   dates: documented(
     v.picklist(["none", "running", "held"]),
     "`running`: keys past their date are deleted at once. `none`: no key has a date.",

@@ -153,9 +153,13 @@ export interface StandbyPort {
   changeStandby(change: StandbyChange): Promise<Result<StandbyInfo>>;
   /**
    * Makes this node a cluster of its own. Fails with `conflict` if the source still answers or keyspaces are missing, unless
-   * forced. `acceptsMissing` skips only the second check.
+   * forced. `acceptsMissing` skips only the second check. Only `acceptsLoss` permits the loss of messages between shards.
    */
-  promote(isForced: boolean, acceptsMissing?: boolean): Promise<Result<Promoted>>;
+  promote(
+    isForced: boolean,
+    acceptsMissing?: boolean,
+    acceptsLoss?: boolean,
+  ): Promise<Result<Promoted>>;
 }
 
 export const notStandby: Failure = conflict("this node is not a standby; start one with --follow");

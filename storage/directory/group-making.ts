@@ -56,6 +56,7 @@ import {
   type GroupOptions,
   type OpenGroupOptions,
 } from "./group-files.ts";
+import { expiredPerEntry } from "../../server/state/rows/deadlines.ts";
 import { setStateAside } from "./set-aside.ts";
 
 /** The deadlines that a restored group begins with. */
@@ -63,15 +64,21 @@ export interface GroupDeadlines {
   /** Whether there are times to live or leases. */
   readonly ttls: boolean;
   readonly dates: "none" | "running" | "held";
+  /** The number of keys whose time to live or lease has ended within `ageMs`. Missing without `ageMs`. */
+  readonly endedKeys?: number;
 }
 
 export interface DeadlineOptions {
   /** Whether keys past their date stay until `kv dates resume`. A hold in the source stays in any case. Default: false. */
   readonly holdsDates?: boolean | undefined;
+  /** The time of the log advances by this much, so times to live and leases are shorter. It must be equal for all members. */
+  readonly ageMs?: number | undefined;
   readonly onDeadlines?: (deadlines: GroupDeadlines) => void;
 }
 
 export interface RestoreGroupOptions extends NewClusterOptions, DeadlineOptions {
+  /** Gets the state as the backup has it. */
+  readonly inspect?: (machine: KeyValueStore) => void;
   /** Returns changes to the restored state. They must be equal for all members. */
   readonly changes?: (machine: KeyValueStore) => readonly TransactionCommand[];
   /** Replaces the catalog of the restored state. */
@@ -104,6 +111,8 @@ export interface NewClusterOptions extends GroupOptions {
 
 /** Bytes of log entries that are read at a time. */
 const applyBytes = 2 << 20;
+/** Limits the memory for deleted rows that are not written yet. */
+const expiriesPerSync = 25;
 
 /**
  * Maximum index that follows from the clock. A wrong clock must not use up all indexes, which end at 2^48 in earlier versions.
@@ -161,9 +170,10 @@ export function* restoreGroup(
   };
   yield* making(options, function* ({ machine, log, hardState }) {
     yield* fillStore(machine, { ...options, applied }, backup);
+    options.inspect?.(machine);
+    yield* beginDeadlines(machine, options);
     for (const change of options.changes?.(machine) ?? [])
       machine.apply(nextEntry(machine, encodeCommand(change), machineNumbers.keys));
-    beginDeadlines(machine, options);
     if (options.catalog) replaceCatalog(machine, options.catalog);
     makeDurable(options, machine);
     const base = { lastIndex: machine.applied.appliedIndex, lastTerm: applied.appliedTerm };
@@ -203,7 +213,7 @@ export function* beginSeed(files: SeedFiles, options: SeedPlace): MakingSteps {
   const { machine, hardState } = files;
   const { log } = options;
   if (log) yield* applyRest(options, { machine, log });
-  beginDeadlines(machine, options);
+  yield* beginDeadlines(machine, options);
   const { appliedTerm, appliedTimeMs: timeMs, configuration: last } = machine.applied;
   hardState.save({ term: appliedTerm, vote: null });
   const rest = { features: last?.features ?? [], revision: options.index };
@@ -212,16 +222,38 @@ export function* beginSeed(files: SeedFiles, options: SeedPlace): MakingSteps {
 }
 
 /** A state without the feature `deadlines` has no dates. It gets no hold, because its version could not end one. */
-function beginDeadlines(machine: StateMachine, { holdsDates, onDeadlines }: DeadlineOptions): void {
+function* beginDeadlines(machine: StateMachine, options: DeadlinePlace): MakingSteps {
+  const { ageMs, holdsDates, onDeadlines } = options;
+  const ended = ageMs !== undefined && { endedKeys: yield* passTime(machine, options, ageMs) };
   if (holdsDates === true && isActive(machine.applied.configuration, "deadlines"))
     machine.apply(holdEntry(machine));
   onDeadlines?.(
     machine.readRows((rows) => {
       const { next, nextDate } = rows.deadlines;
       const unheld = nextDate === null ? "none" : "running";
-      return { ttls: next !== null, dates: areDatesHeld(rows) ? "held" : unheld };
+      return { ttls: next !== null, dates: areDatesHeld(rows) ? "held" : unheld, ...ended };
     }),
   );
+}
+
+type DeadlinePlace = DeadlineOptions & Pick<GroupOptions, "directory">;
+
+/** Advances the time of the log, and deletes the rows whose time to live ends meanwhile. Returns the number of users' keys among them. */
+function* passTime(
+  machine: StateMachine,
+  place: DeadlinePlace,
+  ms: number,
+): Generator<"more", number> {
+  const timeMs = machine.applied.appliedTimeMs + ms;
+  const command = encodeCommand({ op: "expire" });
+  for (let count = 0, entries = 1; ; entries++) {
+    const result = machine.apply({ ...nextEntry(machine, command, machineNumbers.keys), timeMs });
+    const keys = result?.op === "expired" ? result.keys : [];
+    count += keys.filter((key) => !key.startsWith("\0")).length;
+    if (keys.length < expiredPerEntry) return count;
+    if (entries % expiriesPerSync === 0) makeDurable(place, machine);
+    yield "more";
+  }
 }
 
 /** Creates empty files, and closes them after `work`, also if the caller takes no further step. */

@@ -68,7 +68,7 @@ export const nameOfPart = ({ keyspace, shard }: Pick<ArchivePart, "keyspace" | "
 /** The warning for a keyspace in `inconsistent`. */
 export const inconsistencyOf = (keyspace: string): string =>
   `the backup of keyspace ${keyspace} may be no consistent cut: if its objects sent messages or jobs between shards at that time, ` +
-  "a restore may lose them or count them twice; a consistent backup needs that all nodes run this version and respond, " +
+  "a restore may lose them or count them twice, and needs --accept-loss; a consistent backup needs that all nodes run this version and respond, " +
   "and that the endpoint is no standby";
 
 export function archiveLayout(contents: ArchiveContents): ArchiveLayout {

@@ -70,7 +70,13 @@ export interface BackupHead {
   readonly digest: StateDigest;
   /** Set if the backup is of one of several shards. The applied index names the shard. */
   readonly layout?: { readonly shards: number; readonly depth: number };
+  /** The wall clock when the cluster had this state. Missing in kept copies, and in backups before 2.0.0. */
+  readonly madeMs?: number;
 }
+
+/** The time that a restore subtracts from times to live. Undefined if the backup records no time. */
+export const ageOfBackup = (madeMs: number | undefined, wallMs: number): number | undefined =>
+  madeMs === undefined ? undefined : Math.max(0, Math.floor(wallMs - madeMs));
 
 export const shardOfBackup = ({ applied, layout }: BackupHead): number =>
   layout === undefined ? 0 : Math.floor(applied.appliedIndex / indexesOfShard);
@@ -194,7 +200,7 @@ export function beginBackup(database: SqliteDatabase, kib: number): void {
 }
 
 export function writeHead(database: SqliteDatabase, head: BackupHead): void {
-  const { clusterId, applied, digest, layout } = head;
+  const { clusterId, applied, digest, layout, madeMs } = head;
   const { members = [], features } = applied.configuration ?? {};
   const values: Record<string, string> = {
     format: String(features === undefined ? format : featuredFormat),
@@ -205,6 +211,7 @@ export function writeHead(database: SqliteDatabase, head: BackupHead): void {
     members: JSON.stringify(members),
     ...(features && { features: JSON.stringify(features) }),
     ...(layout && { shards: String(layout.shards), shardDepth: String(layout.depth) }),
+    ...(madeMs !== undefined && { madeMs: String(Math.ceil(madeMs)) }),
     stateHash: digest.stateHash,
     historyHash: digest.entryChainHash,
     bookHash: digest.bookHash,
@@ -227,18 +234,21 @@ export class BackupReader {
   #byKey: SqliteStatement | undefined;
   #byLease: SqliteStatement | undefined;
 
-  private constructor(path: string, database: SqliteDatabase) {
+  private constructor(path: string, database: SqliteDatabase, madeMs: number | undefined) {
     this.#path = path;
     this.#database = database;
-    this.head = readHead(path, database);
+    this.head = { ...(madeMs !== undefined && { madeMs }), ...readHead(path, database) };
   }
 
-  /** Throws `StateDamaged` if the file is not a valid backup, and `SqliteError` if it cannot be read. */
-  static open(driver: SqliteDriver, path: string): BackupReader {
+  /**
+   * `madeMs` counts if the file records no time. Throws `StateDamaged` if the file is not a valid backup, and `SqliteError` if
+   * it cannot be read.
+   */
+  static open(driver: SqliteDriver, path: string, madeMs?: number): BackupReader {
     if (isTruncated(path)) throw new StateDamaged(path, "its end is missing");
     const database = driver.open(path);
     try {
-      return new BackupReader(path, database);
+      return new BackupReader(path, database, madeMs);
     } catch (error) {
       database.close();
       throw asDamage(path, error);
@@ -263,14 +273,20 @@ export class BackupReader {
   /** The catalog in a backup of group 0. Call `verify` first. */
   catalog(): Catalog {
     const table = new CatalogTable();
-    const rows = this.#database
-      .prepare("SELECT * FROM kv WHERE key >= ? AND key < ?")
-      .all(catalogPrefix, `${catalogPrefix}~`);
-    for (const found of rows) {
-      const key = String(found["key"]);
-      table.changed({ key, row: readRow(key, found) });
-    }
+    for (const row of this.rowsWith(catalogPrefix)) table.changed({ key: row.key, row });
     return table.current;
+  }
+
+  /** The rows whose keys are `prefix` and then an ASCII name. Throws `StateDamaged`. */
+  rowsWith(prefix: string): Row[] {
+    try {
+      return this.#database
+        .prepare("SELECT * FROM kv WHERE key >= ? AND key < ?")
+        .all(prefix, `${prefix}~`)
+        .map((found) => readRow(String(found["key"]), found));
+    } catch (error) {
+      throw asDamage(this.#path, error);
+    }
   }
 
   /** Returns the rows of all tables. */
@@ -342,6 +358,7 @@ function readHead(path: string, database: SqliteDatabase): BackupHead {
   return {
     clusterId: text("clusterId"),
     ...(layout.shards > 1 && { layout }),
+    ...("madeMs" in rest && { madeMs: Number(text("madeMs")) }),
     applied: {
       appliedIndex,
       appliedTerm: term(Number(text("term"))),

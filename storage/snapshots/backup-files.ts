@@ -23,7 +23,11 @@ export class BackupFiles implements BackupStore {
     this.#options = options;
   }
 
-  begin(layout?: BackupHead["layout"], spareBytes?: () => number): BackupMaking | "busy" | "full" {
+  begin(
+    layout?: BackupHead["layout"],
+    spareBytes?: () => number,
+    madeMs?: number,
+  ): BackupMaking | "busy" | "full" {
     if (this.#isBusy) return "busy";
     const { driver, machine, clusterId, formed } = this.#options;
     const view = machine.prepareSnapshot();
@@ -34,6 +38,7 @@ export class BackupFiles implements BackupStore {
       applied: { ...view.applied, configuration: view.applied.configuration ?? formed },
       digest: view.digest,
       ...(layout && { layout }),
+      ...(madeMs !== undefined && { madeMs }),
     };
     try {
       const writer = new BackupWriter({ driver, path, view, head, spareBytes });

@@ -153,7 +153,7 @@ scenario(
     await node.stop();
     assert.is(await startWith(onNetwork), 401);
 
-    // A cluster of a backup asks for tokens where other machines can reach it, and not on one machine.
+    // A cluster of a backup with tokens stays closed, also on one machine.
     const directory = scope.temporaryDirectory();
     const file = join(directory, "backup.sqlite");
     const shell = new Shell(scope, { KV_ENDPOINTS: `127.0.0.1:${node.httpPort}` });
@@ -161,7 +161,7 @@ scenario(
     assert.is((await shell.run(["backup", file], { KV_TOKEN: token })).code, 0);
     await node.stop();
     for (const [host, status] of [
-      ["127.0.0.1", 404],
+      ["127.0.0.1", 401],
       ["0.0.0.0", 401],
     ] as const) {
       cluster.dataDirectory = join(directory, host);

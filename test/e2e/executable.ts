@@ -1,6 +1,7 @@
 /** The program under test in its forms: the executable, and the same source on each runtime. */
 
 import { existsSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { withoutAws } from "../harness/aws-environment.ts";
@@ -46,5 +47,13 @@ export function commandLineOf(form: ProgramForm): [program: string, ...args: str
 /** The environment without what would configure the program behind a test's back. */
 export function cleanEnvironment(more: Record<string, string> = {}): NodeJS.ProcessEnv {
   const own = Object.entries(withoutAws(process.env)).filter(([name]) => !name.startsWith("KV_"));
-  return { ...Object.fromEntries(own), TERM: "xterm", DENO_NO_UPDATE_CHECK: "1", ...more };
+  // An archiver must not leave its spool in the home of the user.
+  const state = { XDG_STATE_HOME: tmpdir() };
+  return {
+    ...Object.fromEntries(own),
+    ...state,
+    TERM: "xterm",
+    DENO_NO_UPDATE_CHECK: "1",
+    ...more,
+  };
 }

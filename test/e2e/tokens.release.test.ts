@@ -185,10 +185,10 @@ scenario(
     await cluster.stopAll();
     cluster.token = null;
     for (const [words, status, says] of [
-      [[], 401, /the backup has 1 token, .*--no-tokens leaves them out/],
-      [["--no-tokens"], 200, /without the 1 token of the backup/],
+      [["--keep-tokens"], 401, /with 1 token .*also if revoked since/],
+      [["--no-tokens"], 401, /without the 1 token of the backup\na new admin token is in /],
     ] as const) {
-      cluster.dataDirectory = join(directory, `restored-${status}`);
+      cluster.dataDirectory = join(directory, `restored${words[0]}`);
       const restore = ["restore", file, "--data-dir", cluster.dataDirectory, ...words];
       const { code, out, error } = await run(scope, restore, environment);
       assert.is(code, 0, error);

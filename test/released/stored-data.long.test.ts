@@ -3,7 +3,7 @@
  * `stored-directories.long.test.ts` checks the content of the data directories.
  */
 
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -60,6 +60,12 @@ async function kv(scope: Scope, ...words: readonly string[]): Promise<string> {
   return child.stdout;
 }
 
+function tokenFileOf(scope: Scope, token: string): string {
+  const path = join(scope.temporaryDirectory(), "token");
+  writeFileSync(path, token, { mode: 0o600 });
+  return path;
+}
+
 /** Starts a cluster of one node from a backup or an archive. `flags` are for `kv restore`. */
 async function restored(
   scope: Scope,
@@ -75,6 +81,8 @@ async function restored(
     cluster.dataDirectory,
     "--cluster",
     cluster.spec,
+    "--keep-ttls",
+    "--keep-tokens",
     ...flags,
   );
   cluster.token = token;
@@ -226,9 +234,9 @@ for (const [release, sample] of keyspaceSamples) {
       await assertKeyspaceChanges(node, sample);
 
       const endpoint = urlOfNode(
-        await restored(scope, archive, { flags: ["--at", early.at, "--no-tokens"] }),
+        await restored(scope, archive, { token, flags: ["--at", early.at] }),
       );
-      using client = connect(endpoint);
+      using client = connect(endpoint, { token });
       for (const [keyspace, rows] of Object.entries(early.rows)) {
         const found = await Array.fromAsync(client.keyspace(keyspace).list(), (entry) => [
           entry.key,
@@ -244,7 +252,18 @@ for (const [release, sample] of keyspaceSamples) {
         "--revision",
         String(revision.revision),
       ];
-      await kv(scope, "keyspace", "restore", "past", ...source, "--endpoints", endpoint);
+      await kv(
+        scope,
+        "keyspace",
+        "restore",
+        "past",
+        ...source,
+        "--keep-ttls",
+        "--endpoints",
+        endpoint,
+        "--token-file",
+        tokenFileOf(scope, token),
+      );
       assert.is((await client.keyspace("past").get(revision.key))?.text(), revision.value);
     },
   );
@@ -260,8 +279,9 @@ for (const [release, sample] of keyspaceSamples) {
       const [closedPort] = await freePorts(1);
       const archiver = startStoredArchiver(scope, { sample, directory }, `127.0.0.1:${closedPort}`);
       await archiver.endsWithin(commandMs);
-      const node = await restored(scope, join(directory, "archive"), { flags: ["--no-tokens"] });
-      using client = connect(urlOfNode(node));
+      const token = sample.tokens.ops;
+      const node = await restored(scope, join(directory, "archive"), { token });
+      using client = connect(urlOfNode(node), { token });
       for (const keyspace of Object.keys(sample.keyspaces)) {
         for (const [key, value] of Object.entries(sample.archive.spool.rows))
           assert.is((await client.keyspace(keyspace).get(key))?.text(), value, archiver.stderr);
@@ -279,6 +299,8 @@ for (const [release, sample] of keyspaceSamples) {
         file,
         "--endpoints",
         urlOfNode(node),
+        "--token-file",
+        tokenFileOf(scope, token),
       );
       assert.equal(await contentOf(client.keyspace("kept")), keptRows);
     },

@@ -8,7 +8,7 @@
  *   2. If a point has new writes, or a minute has passed, the entries and the head are saved in the spool, which uploads
  *      them (`spool.ts`).
  *
- * Beside the turns, bases are made (`base-maker.ts`), old objects are deleted (`retention.ts`), and lost ones are noticed.
+ * Beside the turns, bases are made (`base-maker.ts`), old objects are deleted (`retention.ts`), and lost or damaged ones are noticed.
  * The cluster is told the age of the state that the store has confirmed (`stored-archive.ts`). All times come from
  * `archive-clock.ts`, and all I/O passes `ports.ts`.
  *
@@ -42,6 +42,7 @@ const turnMs = 750;
 /** A killed archiver reads at most this much again. The log of a node keeps twice as much by default. */
 const partBytes = 2 << 20;
 const retentionMsMax = 600_000;
+const baseCheckMs = 86_400_000;
 /** The time between two reports while segments are stored. The nodes add the age of a report to its lag. */
 const busyReportMs = 2_000;
 /** A stop waits this long for the last points, and then twice as long for the store. */
@@ -145,6 +146,9 @@ class Archiver {
       this.#replaceLost(await this.#stored.countLost()),
     );
     this.#repeat("checking the newest objects", archiveReportMs, () => this.#probe());
+    this.#repeat("verifying the newest bases", baseCheckMs, async () =>
+      this.#replaceLost(await this.#stored.countDamaged(signal)),
+    );
     while (!signal.aborted) await Promise.all([this.#turn(), this.#clock.pause(turnMs, signal)]);
     await this.#stop();
   }

@@ -2,8 +2,8 @@
 
 import { createHash } from "node:crypto";
 import { lstatSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { homedir, tmpdir } from "node:os";
+import { dirname, isAbsolute, join } from "node:path";
 import { StartError } from "../../../node/process/exit.ts";
 import { DirectoryLock } from "../../../storage/directory/directory-lock.ts";
 import { NodeDisk } from "../../../storage/disk/node-disk.ts";
@@ -20,7 +20,7 @@ interface SpoolOwner {
   readonly location: string;
   /** The address of an S3 server, or empty. Two servers may have buckets of the same name. */
   readonly server: string;
-  /** Default: `TMPDIR`. */
+  /** Default: `kv` in the user's state directory. */
   readonly parent: string | undefined;
 }
 
@@ -30,18 +30,22 @@ export async function withSpoolDirectory<T>(
   use: (directory: SpoolDirectory) => Promise<T>,
 ): Promise<T> {
   const name = createHash("sha256").update(`${server} ${location}`);
-  const path = join(parent ?? tmpdir(), `${prefix}${name.digest("hex").slice(0, 16)}`);
+  const folder = `${prefix}${name.digest("hex").slice(0, 16)}`;
   const disk = new NodeDisk();
   const driver = await loadSqlite();
-  const setting = parent === undefined ? "TMPDIR" : "--spool-dir";
-  const left = disk.exists(path) ? undefined : leftSpoolOf(location, dirname(path), driver);
+  // Up to 1.4.0, the default was `TMPDIR`. A spool there stays in use until an orderly stop has emptied it.
+  const former = parent === undefined ? [tmpdir()] : [];
+  const isUsed = (each: string) => unlessFailing(() => isOwnDirectory(join(each, folder))) === true;
+  const path = join(parent ?? former.find(isUsed) ?? madeStateDirectory(), folder);
+  const left = (disk.exists(path) ? [] : [dirname(path), ...former])
+    .map((each) => leftSpoolOf(location, each, driver))
+    .find((each) => each !== undefined);
   if (left !== undefined)
     throw new StartError(
-      `${left} has changes that wait for ${location} at another address; if only the address of the store has changed, rename it to ${path}; otherwise keep it, and set ${setting} to another directory`,
+      `${left} has changes that wait for ${location} at another address; if only the address of the store has changed, rename it to ${path}; otherwise keep it, and set --spool-dir to another directory`,
     );
   const make = (): void => {
-    if (makePrivate(path, setting))
-      unlessFailing(() => writeFileSync(join(path, locationFile), location));
+    if (makePrivate(path)) unlessFailing(() => writeFileSync(join(path, locationFile), location));
   };
   make();
   const lock = DirectoryLock.acquire(driver, path);
@@ -59,6 +63,20 @@ export async function withSpoolDirectory<T>(
     )
       rmSync(path, { recursive: true });
     lock.release();
+  }
+}
+
+/** Follows the XDG Base Directory Specification, which ignores a relative path. */
+function madeStateDirectory(): string {
+  const given = process.env["XDG_STATE_HOME"] ?? "";
+  try {
+    const path = join(isAbsolute(given) ? given : join(homedir(), ".local", "state"), "kv");
+    mkdirSync(path, { recursive: true, mode: 0o700 });
+    return path;
+  } catch (error) {
+    throw new StartError(
+      `the state directory of this user cannot be made (${(error as NodeJS.ErrnoException).code}); set --spool-dir to a directory that outlasts a restart`,
+    );
   }
 }
 
@@ -90,7 +108,7 @@ function isOwnDirectory(path: string): boolean {
 }
 
 /** Other users can guess the name. They must neither read the data nor supply it. Returns whether the directory is new. */
-function makePrivate(path: string, setting: string): boolean {
+function makePrivate(path: string): boolean {
   try {
     mkdirSync(path, { mode: 0o700 });
     return true;
@@ -98,11 +116,11 @@ function makePrivate(path: string, setting: string): boolean {
     const { code } = error as NodeJS.ErrnoException;
     if (code !== "EEXIST")
       throw new StartError(
-        `${path} cannot be made (${code}); set ${setting} to a writable directory that exists`,
+        `${path} cannot be made (${code}); set --spool-dir to a writable directory that exists`,
       );
     if (!isOwnDirectory(path))
       throw new StartError(
-        `${path} is not a directory of this user; if an archiver has left it, it may have the only copy of some changes, so run as its owner, or change the owner with chown -R; otherwise set ${setting} to a private directory`,
+        `${path} is not a directory of this user; if an archiver has left it, it may have the only copy of some changes, so run as its owner, or change the owner with chown -R; otherwise set --spool-dir to a private directory`,
       );
     return false;
   }

@@ -1,8 +1,8 @@
 /** The state of the archive that the store has confirmed. A report counts only this state, and no change that waits. */
 
 import type { ArchiveReport } from "../../../server/store/archive.ts";
-import type { Archive } from "../read/archive.ts";
-import { nameOfSegment, placeOfBase, type SegmentHead } from "../read/format.ts";
+import { ArchiveDamaged, type Archive } from "../read/archive.ts";
+import { nameOfSegment, placeOfBase, type ArchiveBase, type SegmentHead } from "../read/format.ts";
 import { basesOf, gapsOf, oldestNeededBy } from "../read/heads.ts";
 import { ColdObject } from "../store/object-store.ts";
 import { clockToleranceMs } from "./archive-clock.ts";
@@ -79,6 +79,27 @@ export class StoredArchive {
     const bases = basesOf(head);
     if (bases.length === 0 || this.needsLost()) return 0;
     return this.#archive.missingCount(bases, Math.max(1, oldestNeededBy(head)), head.sequence);
+  }
+
+  /** Reads the bases of the newest points, and compares their checksums. Resolves to the number of damaged ones. */
+  async countDamaged(signal: AbortSignal): Promise<number> {
+    const damaged: string[] = [];
+    for (const base of this.needsLost() ? [] : basesOf(this.head))
+      if (await this.#isDamaged(base, signal)) damaged.push(base.name);
+    // Meanwhile, the archiver may have replaced a base, or have begun to.
+    if (this.needsLost()) return 0;
+    return basesOf(this.head).filter(({ name }) => damaged.includes(name)).length;
+  }
+
+  async #isDamaged(base: ArchiveBase, signal: AbortSignal): Promise<boolean> {
+    try {
+      if (!signal.aborted)
+        for await (const _ of this.#archive.partsOf(base)) if (signal.aborted) break;
+      return false;
+    } catch (error) {
+      if (error instanceof ArchiveDamaged || error instanceof ColdObject) return true;
+      throw error;
+    }
   }
 
   /** From now on, only bases that begin in this segment or a later one count. */

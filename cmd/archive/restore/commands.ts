@@ -2,20 +2,23 @@
 
 import { StartError, UsageError, type Report } from "../../../node/process/exit.ts";
 import { printStderr } from "../../../node/process/output.ts";
+import { must } from "../../../server/base/assert.ts";
 import { defaultKeyspace, indexesOfShard } from "../../../server/state/catalog/catalog.ts";
 import {
   refusalBeforeUpload,
+  refusalOfCut,
   restoreFromFile,
   type KeyspaceUpload,
 } from "../../directory/keyspace-upload.ts";
 import { requireEmptyNodes, restoreFrom, type RestoreOptions } from "../../directory/restore.ts";
+import { refuseTokensIn } from "../../directory/restored-tokens.ts";
 import { readArchiveKey } from "../key/key-flag.ts";
 import { Archive, ArchiveDamaged } from "../read/archive.ts";
 import { isoTime } from "../read/heads.ts";
 import { openStore } from "../store/open-store.ts";
 import { KeyspaceLost } from "./keyspace-lost.ts";
 import { RestorePlanner, type RestoreWish } from "./plan.ts";
-import { withRebuiltState, type RebuiltState } from "./rebuild.ts";
+import { withRebuiltState, type RebuildOptions, type RebuiltState } from "./rebuild.ts";
 import type { RestoreTarget } from "./target.ts";
 
 const warn = (text: string): void => printStderr(`kv: warning: ${text}`);
@@ -40,8 +43,10 @@ async function planned({ file, keyFile }: NamedArchive, wish: Omit<RestoreWish, 
       `${archive.store.location}: that time has become older than --keep during the restore; choose a later one, or stop the archiver first`,
     );
   };
-  const rebuilt = <T>(use: (state: RebuiltState) => Promise<T>, below?: string): Promise<T> =>
-    withRebuiltState({ archive, warn, below }, plans, use).catch(explain);
+  const rebuilt = <T>(
+    use: (state: RebuiltState) => Promise<T>,
+    more: Pick<RebuildOptions, "below" | "inspect"> = {},
+  ): Promise<T> => withRebuiltState({ archive, warn, ...more }, plans, use).catch(explain);
   return { plans, clusterId: newest.clusterId, rebuilt };
 }
 
@@ -59,10 +64,14 @@ export async function restoreFromArchive(
     target,
     keyspace: defaultKeyspace,
     withOthers: true,
+    acceptsLoss: options.acceptsLoss,
     ifLost: options.skipsDamaged === true ? ifLost : undefined,
   });
-  return restoreFrom(options, (directory, make) =>
-    rebuilt(async ({ lines, source }) => [...lines, ...(await make(source))], directory),
+  const inspect: RebuildOptions["inspect"] = (base, { madeMs }) => {
+    if (options.keepsTokens === undefined) refuseTokensIn(base, "its base has", madeMs);
+  };
+  return restoreFrom(options, (below, make) =>
+    rebuilt(async ({ lines, source }) => [...lines, ...(await make(source))], { below, inspect }),
   ).catch((error: unknown) => {
     if (!(error instanceof KeyspaceLost) || plans.length === 1 || losses.length > 0) throw error;
     const result =
@@ -100,7 +109,20 @@ export async function restoreKeyspaceFromArchive(
         `that revision concerns only shard ${shard} of keyspace ${keyspace}; add --shard ${shard}, or use --at for all shards`,
       );
   }
-  const refusal = await refusalBeforeUpload(upload, plans.flatMap(({ shards }) => shards).length);
+  const { settings, shards, shardCount } = must(plans[0], "a restore has a keyspace");
+  const layout = { shards: shardCount, shardDepth: settings?.shardDepth };
+  const selected =
+    target.kind === "revision" ? shards : shards.filter((_, at) => at === (values.shard ?? at));
+  const revisions = selected.map(({ point, revision }) =>
+    target.kind === "revision" ? revision : point.revision,
+  );
+  if (selected.length === 0)
+    throw new UsageError(
+      `keyspace ${keyspace} in the archive has no shard ${values.shard}; use 0 to ${shardCount - 1}`,
+    );
+  const refusal =
+    (await refusalBeforeUpload(upload, shards.length)) ??
+    (await refusalOfCut({ ...upload, values: { ...values, ...layout } }, revisions));
   if (refusal !== null) return refusal;
   return rebuilt(async ({ lines, toFile }) => {
     const file = await toFile(clusterId);

@@ -32,11 +32,15 @@ export interface ShardPlan {
   readonly doubtLogMs: number;
   /** The segments up to this one have the entries of `next`. */
   readonly lastSequence: number;
+  /** No entry of the target is later than this wall clock time. */
+  readonly madeMs: number;
 }
 
 export interface KeyspacePlan extends Pick<RecordedKeyspace, "settings"> {
   /** With a revision as the target, only its shard. */
   readonly shards: readonly ShardPlan[];
+  /** The number of all shards of the keyspace. */
+  readonly shardCount: number;
   /** The result has every write that was acknowledged before this time. */
   readonly reachedMs: number;
   /** The time from `reachedMs` to the wanted time. */
@@ -51,6 +55,8 @@ export interface RestoreWish extends Pick<KeyspacePlan, "ifLost"> {
   readonly keyspace: string;
   /** Whether the other keyspaces of that time are restored too. */
   readonly withOthers: boolean;
+  /** Whether another keyspace may be missing, or older than the target. Default: false. */
+  readonly acceptsLoss?: boolean | undefined;
   readonly warn: (text: string) => void;
 }
 
@@ -97,18 +103,22 @@ export class RestorePlanner {
     const main =
       target.kind === "revision" ? planOfRevision(found, target.revision) : planOfTime(found, ms);
     const plans = [main];
+    const losses: string[] = [];
     for (const other of withOthers
       ? found.head.keyspaces.filter((each) => each !== found.keyspace)
       : []) {
       const around = await this.#around(found.head, other, ({ endMs }) => endMs > ms);
       const lacks = `the archive lacks keyspace ${recordedName(other)}`;
-      if (around === null) warn(`${lacks} at that time, because it had no base yet`);
+      if (around === null) losses.push(`${lacks} at that time, because it had no base yet`);
       else plans.push(planOfTime(around, ms));
       if (around?.next === null && around.point.endMs < main.reachedMs - usualDistanceMs)
-        warn(
-          `${lacks} from ${isoTime(around.point.endMs)} to that time, so it is restored to an earlier time`,
+        losses.push(
+          `${lacks} from ${isoTime(around.point.endMs)} to that time, so it gets an earlier state`,
         );
     }
+    if (losses.length > 0 && wish.acceptsLoss !== true)
+      throw new StartError(`${losses.join("; ")}; to restore nevertheless, add --accept-loss`);
+    for (const loss of losses) warn(loss);
     return plans.map((plan) => ({ ...plan, ifLost }));
   }
 
@@ -234,8 +244,15 @@ function planOfRevision({ keyspace, point, next }: Neighbours, revision: number)
     logMs: Infinity,
     doubtLogMs: Infinity,
     lastSequence: last.sequence,
+    madeMs: last.endMs,
   };
-  return { settings: keyspace.settings, shards: [shard], reachedMs: point.startMs, shortfallMs: 0 };
+  return {
+    settings: keyspace.settings,
+    shards: [shard],
+    shardCount: point.shards.length,
+    reachedMs: point.startMs,
+    shortfallMs: 0,
+  };
 }
 
 export function planOfTime(
@@ -254,6 +271,7 @@ export function planOfTime(
       logMs,
       doubtLogMs: shard.isOfLeader ? shard.logMs + (ms - point.startMs) + roundingMs : Infinity,
       lastSequence: last.sequence,
+      madeMs: Math.min(ms, last.endMs),
     };
   });
   // An entry that is left out is this much log time after the first point, and so at least as much real time.
@@ -261,5 +279,11 @@ export function planOfTime(
     each.point.isOfLeader ? point.startMs + each.logMs - each.point.logMs - roundingMs : 0,
   );
   const reachedMs = Math.max(point.startMs, Math.min(ms, last.startMs, ...reached));
-  return { settings: keyspace.settings, shards, reachedMs, shortfallMs: ms - reachedMs };
+  return {
+    settings: keyspace.settings,
+    shards,
+    shardCount: shards.length,
+    reachedMs,
+    shortfallMs: ms - reachedMs,
+  };
 }

@@ -33,14 +33,14 @@ export interface RebuiltState {
   readonly source: RestoreSource;
 }
 
-interface RebuildOptions extends Pick<ReplayPlace, "archive" | "warn"> {
+export interface RebuildOptions extends Pick<ReplayPlace, "archive" | "inspect" | "warn"> {
   /** A directory in `--data-dir` for the files. Default: `TMPDIR`. */
   readonly below?: string | undefined;
 }
 
 /** Gives `work` a temporary directory and a display of its progress. `path` is a free name in that directory. */
 export function withReplayPlace<T>(
-  { archive, warn, below }: RebuildOptions,
+  { archive, inspect, warn, below }: RebuildOptions,
   shardCount: number,
   work: (
     place: ReplayPlace,
@@ -57,6 +57,7 @@ export function withReplayPlace<T>(
       directory: dirname(path),
       shardCount,
       progress: shown.show,
+      inspect,
       warn,
     };
     return work(place, { path, endProgress })

@@ -33,6 +33,8 @@ export interface ReplayPlace {
   /** Shows the progress, and lets the process handle signals. */
   readonly progress: (text: string) => Promise<void>;
   readonly warn: (text: string) => void;
+  /** Gets each base as soon as it is downloaded. It may throw to end the restore. */
+  readonly inspect?: ((base: BackupReader, plan: ShardPlan) => void) | undefined;
 }
 
 /** A store flushes far earlier, unless its disk is full. */
@@ -88,7 +90,11 @@ export class ShardReplay {
     try {
       const backup = BackupReader.open(driver, file);
       const { head } = backup;
-      backup.close();
+      try {
+        place.inspect?.(backup, plan);
+      } finally {
+        backup.close();
+      }
       replay = new ShardReplay(place, plan, { path: `${directory}/${group}.sqlite`, base: head });
       for (const bytes of replay.machine.copyUnverified(head.applied, head.digest, file))
         await progress(`copying the rows of ${base.name}: ${byteSizeText(bytes)}`);
@@ -181,7 +187,8 @@ export class ShardReplay {
   }
 
   get #head(): BackupHead {
-    return { ...this.#base, applied: this.machine.applied, digest: this.machine.digest() };
+    const [{ applied }, { madeMs }] = [this.machine, this.plan];
+    return { ...this.#base, applied, digest: this.machine.digest(), madeMs };
   }
 
   /** Compares the rows with the hashes. All other checks compare only the hashes, so a restore calls it after the last entry. */

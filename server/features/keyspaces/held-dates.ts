@@ -8,6 +8,7 @@ import { defaultKeyspace } from "../../state/catalog/catalog.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
 import type { RestoredShard } from "../../store/backup.ts";
 import { namedObject, natural } from "../../store/field.ts";
+import { counted } from "../../store/format/counted.ts";
 import { reply } from "../../store/format/reply-forms.ts";
 import { revisionsOfParts, shardByShard } from "../../store/shard-by-shard.ts";
 
@@ -63,12 +64,22 @@ export const heldDatesDeclarations: readonly Declaration[] = [
   resumeCommand,
 ];
 
+export const keepTtlsHelp = "Do not subtract the age of the data from times to live and leases";
+
 export type ShardDeadlines = Pick<RestoredShard, "name" | "deadlines">;
 
 /** Tells the user what happens to the deadlines of the restored shards. */
 export function deadlineLines(shards: readonly ShardDeadlines[]): string[] {
   const lines = new Set<string>();
-  if (shards.some(({ deadlines }) => deadlines?.ttls))
+  const ended = shards.reduce((sum, { deadlines }) => sum + (deadlines?.endedKeys ?? 0), 0);
+  if (
+    ended > 0 ||
+    shards.some(({ deadlines }) => deadlines?.ttls && deadlines.endedKeys !== undefined)
+  )
+    lines.add(
+      `times to live and leases are shorter by the age of the data, so ${counted(ended, "key has", "keys have")} expired; a restore with --keep-ttls keeps them`,
+    );
+  if (shards.some(({ deadlines }) => deadlines?.ttls && deadlines.endedKeys === undefined))
     lines.add("times to live and leases resume with the time that they had left");
   if (shards.some(({ deadlines }) => deadlines?.dates === "running"))
     lines.add("keys past their date are deleted at once; a restore with --hold-dates keeps them");

@@ -30,7 +30,7 @@ import { flagNameOf } from "../../store/format/flag-name.ts";
 import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
 import { waitsForOldNodes } from "./health/copies.ts";
 import { defaultReplicas } from "./placement/decisions.ts";
-import { deadlineLines, heldDatesDeclarations } from "./held-dates.ts";
+import { deadlineLines, heldDatesDeclarations, keepTtlsHelp } from "./held-dates.ts";
 import { nameField } from "./name-field.ts";
 import {
   depthWithoutShards,
@@ -41,7 +41,7 @@ import {
 } from "./operations.ts";
 import { nodesPhrase, shardsPhrase } from "./placement/phrases.ts";
 import { untilAborted } from "../../base/delay.ts";
-import { isIntact } from "./placement/restoring.ts";
+import { isIntact, restoreConflict } from "./placement/restoring.ts";
 
 export const uploadPieceBytesMax = 1 << 20;
 /** A node answers when it has copied all data. */
@@ -105,6 +105,8 @@ const restoreKeyspace = operation({
         v.boolean(),
         "Keep keys past their date, until `POST /v1/dates/resume`.",
       ),
+      keepTtls: optionalField(v.boolean(), `${keepTtlsHelp}.`),
+      madeMs: optionalField(natural, "When the upload was made, if its file does not record that."),
       dryRun: optionalField(v.boolean(), "Only check whether this node could restore it."),
       revision: optionalField(natural, "With `dryRun`: the last entry of the backup, to compare."),
       ...settingFields,
@@ -134,6 +136,8 @@ const restoreKeyspace = operation({
       acceptsLoss: asked.acceptLoss === true,
       areOldNodesStopped: asked.oldNodesStopped === true,
       holdsDates: asked.holdDates === true,
+      keepsTtls: asked.keepTtls === true,
+      madeMs: asked.madeMs,
       backupRevision: asked.revision,
       ...(shards > 1 && { layout: { shards, depth } }),
     });
@@ -149,6 +153,7 @@ const commandFields = {
   acceptLoss: v.optional(v.boolean()),
   oldNodesStopped: v.optional(v.boolean()),
   holdDates: v.optional(v.boolean()),
+  keepTtls: v.optional(v.boolean()),
 };
 
 /** Only a shell can split a backup (`cmd/split/split.ts`). */
@@ -158,7 +163,8 @@ const splitFields = {
   renameQueue: v.optional(withTraits(v.array(v.string()), { label: "OLD=NEW", isRepeated: true })),
 };
 
-export type RestoreValues = ValuesOf<typeof commandFields> & Partial<ValuesOf<typeof splitFields>>;
+export type RestoreValues = Omit<ValuesOf<typeof commandFields>, "keepTtls"> &
+  Partial<ValuesOf<typeof commandFields & typeof splitFields>>;
 
 /** A split makes a whole new keyspace, so it takes no flag that replaces a shard. */
 function splitProblem(values: RestoreValues): readonly [what: string, advice: string] | null {
@@ -166,7 +172,7 @@ function splitProblem(values: RestoreValues): readonly [what: string, advice: st
   const misplaced =
     shards === undefined
       ? (["shardDepth", "dryRun", "renameQueue"] as const)
-      : (["shard", "fromNode", "empty", "force", "acceptLoss", "oldNodesStopped"] as const);
+      : (["shard", "fromNode", "empty", "force", "oldNodesStopped"] as const);
   const given = misplaced.find((name) => values[name] !== undefined);
   if (given === undefined)
     return shards === 1 && shardDepth !== undefined
@@ -182,6 +188,7 @@ export function sendRestore(
   values: RestoreValues & {
     readonly upload?: string;
     readonly revision?: number;
+    readonly madeMs?: number | undefined;
   },
   signal?: AbortSignal,
 ) {
@@ -223,8 +230,38 @@ interface RestoredShards {
   /** Default: each shard that is missing or lost. */
   readonly shard: number | undefined;
   readonly shardCount: number;
-  /** The source is one backup of all shards. That backup warns if it is no consistent cut. */
+  /** The source is one consistent cut of all shards. */
   readonly isOneBackup?: boolean;
+}
+
+/**
+ * Rejects a restore after which the shards would be of different instants. `rehearse` is a dry run for one shard. The message
+ * also has the loss of newer copies, because the same flag accepts it.
+ */
+export async function cutObstacle(
+  { shard: named, shardCount, isOneBackup = false }: RestoredShards,
+  rehearse: (shard: number) => Promise<Result<object>>,
+): Promise<Failure | null> {
+  if (shardCount === 1) return null;
+  const shards = named === undefined ? Array.from({ length: shardCount }, (_, at) => at) : [named];
+  const restored: number[] = [];
+  const losses = new Set<string>();
+  let keepsOthers = named !== undefined || !isOneBackup;
+  for (const shard of shards) {
+    const sent = await rehearse(shard);
+    if (sent.ok || waitsForOldNodes(sent)) restored.push(shard);
+    else if (isIntact(sent)) keepsOthers = true;
+    else if (sent.code !== "conflict") return notApplied(sent);
+    else if (sent.detail.includes("--accept-loss"))
+      losses.add(`; that flag also accepts this: ${sent.detail}`);
+  }
+  if (!keepsOthers || restored.length === 0) return null;
+  return notApplied(
+    restoreConflict(
+      `${shardsPhrase(restored)} may get another instant than the other shards, so messages and jobs between objects of two shards may be lost or count twice; ` +
+        `to restore nevertheless, add --accept-loss${[...losses].join("")}`,
+    ),
+  );
 }
 
 const remarkOn = (restored: readonly RestoredShard[], isCut: boolean): string | null =>
@@ -306,9 +343,10 @@ const restoreCommand = ownCommand({
     fromNode: "Take the data from the replica on this node",
     empty: "Start the lost or missing shards without data; needs --force",
     force: "Replace a shard that has lost most of its replicas",
-    acceptLoss: "Restore even if a node has a newer copy, or one that cannot be compared",
+    acceptLoss: "Restore even if a node may have a newer copy, or messages may be lost",
     oldNodesStopped: "The removed nodes are stopped: do not wait ten minutes for that",
     holdDates: "Keep keys past their date, until kv dates resume",
+    keepTtls: keepTtlsHelp,
     ...shardFlags,
     dryRun: "With --shards, print the sizes and what does not fit, and create nothing",
     renameQueue: "With --shards, rename a queue of jobs, such as 'mail={mail}'",
@@ -332,6 +370,12 @@ const restoreCommand = ownCommand({
     if (!listed.ok) return notApplied(listed);
     const { shardCount = 1 } =
       listed.answer.keyspaces.find(({ name }) => name === values.name) ?? {};
+    const rehearse = (shard: number) =>
+      sendRestore(store, { ...values, shard, dryRun: true }, signal);
+    // `--empty` asks for the loss of all data of its shards.
+    const isAccepted = values.acceptLoss === true || values.empty === true;
+    const obstacle = isAccepted ? null : await cutObstacle({ ...values, shardCount }, rehearse);
+    if (obstacle !== null) return obstacle;
     return restoreEach({ ...values, shardCount }, (shard) =>
       afterOldNodes({ store, signal, tell }, () =>
         sendRestore(store, { ...values, shard }, signal),

@@ -22,6 +22,7 @@ import { lackOfStandby, messageWarningOf, type FollowedShardInfo } from "../../s
 import { isReplaced, keptCopyWarning, obstacleOfKept, originIn } from "./kept-copies.ts";
 import type { OfferedReplica } from "./offer.ts";
 import { progressOf, shardWarning } from "./progress.ts";
+import { hasDeliveries } from "./recent-deliveries.ts";
 import type { StandbyOptions } from "./standby-options.ts";
 import { Standby } from "./standby.ts";
 
@@ -168,6 +169,16 @@ export class FollowedShards {
       return shards.length > 1 && shards.some(({ group }) => onDisk.includes(group));
     });
     return names.length === 0 ? null : messageWarningOf(names);
+  }
+
+  /** The keyspaces whose objects have recently sent messages or jobs between shards. It reads the logs. */
+  get delivering(): string[] {
+    const { replicas, table } = this.#options;
+    return keyspaceNames(table.current).filter((name) => {
+      const shards = table.find(name)?.shards ?? [];
+      const logs = shards.flatMap(({ group }) => replicas.at(group)?.offered?.log ?? []);
+      return shards.length > 1 && logs.some(hasDeliveries);
+    });
   }
 
   #isComplete({ group, start }: Shard): boolean {

@@ -293,10 +293,11 @@ export const promoteStandby = operation({
   query: {
     force: mark("Promote even if the source still answers, or keyspaces are missing."),
     acceptMissing: mark("Promote even if keyspaces are missing, but not if the source answers."),
+    acceptLoss: mark("Promote even if messages between shards may be lost or count twice."),
   },
   answer: plainKind("The new cluster.", promotedJson),
-  run: ({ operations }, { force, acceptMissing }) =>
-    operations.promote(isSet(force), isSet(acceptMissing)),
+  run: ({ operations }, { force, acceptMissing, acceptLoss }) =>
+    operations.promote(isSet(force), isSet(acceptMissing), isSet(acceptLoss)),
 });
 
 const otherPaths = (below: string, variables: string, advice: string): Declaration => ({

@@ -3,7 +3,7 @@
  * present. So this decides when to propose `expire`, and never whether a row exists.
  */
 
-import { isOverdue, msSince, type Moment } from "../../state/commands/dates.ts";
+import { isDate, isOverdue, msSince, type Moment } from "../../state/commands/dates.ts";
 import { areDatesHeld } from "../../state/keys/expire.ts";
 import { isActive } from "../../state/keys/known-features.ts";
 import type { ReplicaParts } from "./replica-options.ts";
@@ -78,6 +78,14 @@ export class DeadlineClock {
   get hasOverdueDate(): boolean {
     const { dateMs } = this.#earliest;
     return dateMs !== null && isOverdue(dateMs, this.now);
+  }
+
+  /** Whether `expiresMs` is a date that has passed, by the best estimate of the time of day. Throws if the state is damaged. */
+  isPastDate(expiresMs: number | undefined, ownWallMs: number): boolean {
+    if (expiresMs === undefined || !isDate(expiresMs)) return false;
+    this.update();
+    const now = { ...this.now, wallMs: this.#options.conditions.agreedWallMs(ownWallMs) };
+    return !this.#earliest.isHeld && isOverdue(expiresMs, now);
   }
 
   get dates(): ExpiryState["dates"] {

@@ -276,7 +276,11 @@ export class Backups {
       },
     };
     const spareBytes = (): number => room.bytes - unwrittenBytes(backup);
-    const making = source.store.begin(source.layout, isLent ? spareBytes : undefined);
+    const making = source.store.begin(
+      source.layout,
+      isLent ? spareBytes : undefined,
+      clock.wallMs(),
+    );
     if (typeof making === "string") return making;
     const backup: RunningBackup = {
       source,

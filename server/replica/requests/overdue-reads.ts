@@ -6,11 +6,13 @@
 
 import type { Clock } from "../../ports.ts";
 import { encodeCommand } from "../../state/commands/command-codec.ts";
+import type { QueryResult } from "../../state/commands/command.ts";
 import { isDate, isOverdue } from "../../state/commands/dates.ts";
 import type { Deadline } from "../../state/rows/deadlines.ts";
 import { deadlineOf, expireCommandsOf, namedKeysIn } from "../../state/keys/expire.ts";
 import type { Need } from "../../state/keys/prefetch.ts";
 import { staleFailure, type Failure } from "../../store/failure.ts";
+import type { DeadlineClock } from "../loop/deadline-clock.ts";
 import type { WriteAnswer } from "../loop/pending-writes.ts";
 import type { Replica } from "../loop/replica.ts";
 import { noLeader, stoppingFailure } from "./failures.ts";
@@ -21,6 +23,17 @@ const notDeleted = staleFailure("the key has expired, but could not be deleted i
 const noRoom = staleFailure(
   "the date of the key has passed, but a full disk prevents its deletion; free space (see kv health), and try again",
 );
+
+/** A local read cannot write, and a standby without its source gets no deletion. So a local get hides a key past its date. */
+export function withoutPastDates(
+  result: QueryResult,
+  deadlines: DeadlineClock,
+  clock: Clock,
+): QueryResult {
+  const isPast =
+    result.type === "get" && deadlines.isPastDate(result.row?.expiresMs, clock.wallMs());
+  return isPast ? { type: "get", row: null } : result;
+}
 
 export class OverdueReads {
   readonly #replica: Replica;

@@ -186,6 +186,21 @@ check("list and verify name a gap, also one that has not ended", async (written)
   assert.match(brief(await written.list()), /^0 [^]*gap: 02s to 05s\n/);
 });
 
+check(
+  "a gap of another keyspace fails the restore, unless its loss is accepted",
+  async (written) => {
+    const shop = written.create("shop");
+    await written.point(1_000);
+    shop.beginGap();
+    written.keyspaces = [written.main];
+    await written.point(9_000);
+    written.keyspaces.push(shop);
+    await written.seal(9_100);
+    assert.match(await written.restore(), /^error: .*lacks keyspace shop .*add --accept-loss$/);
+    assert.match(await written.restore(undefined, { acceptsLoss: true }), /shop reached .*01.000Z/);
+  },
+);
+
 /** Both keyspaces have a point in each second from 1 to 8. `default` gets a new base at 4 s, and `shop` after a gap at 6 s. */
 async function writeEightSeconds(written: WrittenArchive): Promise<void> {
   const [{ main }, shop] = [written, written.create("shop")];

@@ -58,7 +58,9 @@ scenario(
     await createKeyspaceAt(cluster.node(1), { name: "shop", replicas: 1, shards: 1 });
     await scene.head(() => true, 3);
     const [advice] = /--shard \d/.exec(await restore(`older --revision ${revision}`)) ?? [];
-    assert.match(await restore(`older --revision ${revision} ${advice}`), /^0 /);
+    const ofShard = `older --revision ${revision} ${advice}`;
+    assert.match(await restore(ofShard), /^1 (?![^]*reached)[^]*add --accept-loss/);
+    assert.match(await restore(`${ofShard} --accept-loss`), /^0 /);
     assert.is((await clientOfCluster(scope, cluster, "older").get("a/1"))?.text(), "x");
   },
 );

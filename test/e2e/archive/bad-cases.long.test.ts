@@ -79,8 +79,9 @@ scenario(
     assert.equal(await scene.content(`--at ${beforeMs}`), { a: "1" });
     assert.equal(await scene.content(), { a: "2" });
     assert.is(
-      readdirSync(scene.environment["TMPDIR"] ?? "").filter((name) => name.startsWith("kv-"))
-        .length,
+      readdirSync(`${scene.environment["XDG_STATE_HOME"]}/kv`).filter((name) =>
+        name.startsWith("kv-"),
+      ).length,
       1,
     );
   },
@@ -178,6 +179,34 @@ scenario(
     assert.equal(await scene.content(), { a: "3" });
   },
 );
+
+scenario("a restarted archiver replaces a damaged base", async (scope) => {
+  const { scene, archiver, kv } = await archivedNode(scope);
+  await scene.reached((await kv.put("a", "1")).revision);
+  await scene.stop(archiver);
+  const base = `base/${readdirSync(join(scene.location, "base"))[0]}`;
+  const path = join(scene.location, base);
+  writeFileSync(
+    path,
+    readFileSync(path).map((byte, at) => (at === 150 ? byte ^ 1 : byte)),
+  );
+  await says(scene.start("archive run @"), /WARN +the store has lost 1 object .* new bases begin/);
+  await scene.head(({ shards }) => shards[0]?.base.name !== base);
+  assert.equal(await scene.content(), { a: "1" });
+});
+
+scenario("the spool is in the state directory, unless TMPDIR has an earlier one", async (scope) => {
+  const { scene, archiver, kv } = await archivedNode(scope);
+  await scene.reached((await kv.put("a", "1")).revision);
+  await archiver.kill();
+  const [state, former] = [
+    `${scene.environment["XDG_STATE_HOME"]}/kv`,
+    scene.environment["TMPDIR"],
+  ];
+  const [name] = readdirSync(state);
+  renameSync(`${state}/${name}`, `${former}/${name}`);
+  await says(scene.start("archive run @"), new RegExp(`from the spool in ${former}/${name}`));
+});
 
 scenario("a restore passes a lost base, and the archiver replaces it", async (scope) => {
   const { scene, archiver, kv } = await archivedNode(scope);

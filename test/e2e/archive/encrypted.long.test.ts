@@ -98,7 +98,10 @@ ageTest(
 ageTest("no other key changes the archive or its spool", async (scope, cluster) => {
   const [{ directory }, kv] = [await shellWithKeys(scope), clientOfCluster(scope, cluster)];
   const scene = new ArchiveScene(scope, cluster);
-  const [{ location }, spools] = [scene, must(scene.environment["TMPDIR"], "the spools")];
+  const [{ location }, spools] = [
+    scene,
+    `${must(scene.environment["XDG_STATE_HOME"], "the spools")}/kv`,
+  ];
   const [own = "", other = ""] = ["other.key", "archive.key"].map((name) => join(directory, name));
   await scene.useKey(own);
   delete scene.environment["KV_KEY_FILE"];
@@ -163,7 +166,7 @@ ageTest(
     await scene.reached(0);
     await archiver.kill();
     assert.match(await scene.run(line), /^1 kv: the spool .* is not encrypted; /);
-    const elsewhere = { TMPDIR: scope.temporaryDirectory() };
+    const elsewhere = { XDG_STATE_HOME: scope.temporaryDirectory() };
     assert.match(await scene.run(line, elsewhere), /^1 kv: .*\.kva is not encrypted; /);
     rmSync(join(scene.location, "log"), { recursive: true });
     const before = checksumsIn(scene.location);

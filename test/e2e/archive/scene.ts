@@ -1,5 +1,6 @@
 /** A cluster, its archive, and the commands of both. */
 
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { connect } from "../../../client/client.ts";
@@ -22,7 +23,11 @@ const addressesOf = ({ nodes }: Cluster): string =>
   nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`).join();
 
 export function clientOfCluster(scope: Scope, cluster: Cluster, keyspace = "default") {
-  const kv = connect(addressesOf(cluster), { keyspace, timeout: loadTimeoutMs });
+  const kv = connect(addressesOf(cluster), {
+    keyspace,
+    timeout: loadTimeoutMs,
+    ...(cluster.token !== null && { token: cluster.token }),
+  });
   scope.onEnd(() => kv.close());
   return kv;
 }
@@ -53,6 +58,7 @@ export class ArchiveScene {
       ...s3,
       KV_ENDPOINTS: addressesOf(cluster),
       TMPDIR: scope.temporaryDirectory(),
+      XDG_STATE_HOME: scope.temporaryDirectory(),
     };
     this.archive = new Archive(
       s3 ? new S3Store(s3SettingsOf(this.location, s3)) : new DirectoryStore(this.location),
@@ -113,6 +119,8 @@ export class ArchiveScene {
       `restore @ --data-dir ${cluster.dataDirectory} --cluster ${cluster.spec} ${flags}`.trim(),
     );
     assert.match(said, /^0 keyspace default reached /, said);
+    const tokenFile = join(cluster.dataDirectory, "admin.token");
+    if (existsSync(tokenFile)) cluster.token = readFileSync(tokenFile, "utf8").trim();
     cluster.node(1).program = program;
     cluster.startAll();
     await cluster.whole();

@@ -109,7 +109,7 @@ async function archiver(site: Site, scope: Scope): Promise<void> {
   await site.follow("--from-env-file");
   const { revision } = JSON.parse(await site.kv("put greeting archived -o json"));
   const members = await site.shell.run("kubectl exec kv-0 -- printenv KV_CLUSTER");
-  const command = `rm -rf new; kv restore s3://bucket/prod --key-file archive.key --data-dir new --cluster ${members}`;
+  const command = `rm -rf new; kv restore s3://bucket/prod --key-file archive.key --keep-tokens --data-dir new --cluster ${members}`;
   await until("the archive has the write", stepMs, async () => {
     const output = await site.shell.run(command);
     return Number(/revision (\d+)/.exec(output)?.[1]) >= revision;

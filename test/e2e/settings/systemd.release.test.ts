@@ -69,7 +69,9 @@ async function assertArchives({ run, retry }: Machine, location: string): Promis
   const { revision } = JSON.parse(await run(`${asAdmin}kv put k next -o json`)) as {
     revision: number;
   };
-  await retry(`rm -rf new; kv restore ${location} --revision ${revision} --data-dir new`);
+  await retry(
+    `rm -rf new; kv restore ${location} --revision ${revision} --keep-tokens --data-dir new`,
+  );
 }
 
 for (const [unit, disk] of [
@@ -164,7 +166,7 @@ machineTest("the archiver fills a directory, and reloads its token", async (mach
   const location = "/srv/kv-archive/prod";
   await install(machine);
   await machine.run(`${createAdmin}; ${asAdmin}${stepsWith("cp deploy/kv-archive.service")}`);
-  await machine.retry(`kv restore ${location} --data-dir new`);
+  await machine.retry(`kv restore ${location} --keep-tokens --data-dir new`);
   const whoami = await machine.run("kv token whoami --token-file /etc/kv-archive-token -o json");
   await machine.run(`${asAdmin}
     kv token create archiver --backup --out next
@@ -185,7 +187,7 @@ machineTest("the unit passes the key of an encrypted archive", async (machine) =
     `${createAdmin}; ${asAdmin}${steps}${stepsWith("--archive-key")}systemctl start kv-archive`,
   );
   const withKey = `${location} --key-file /etc/kv-archive.key`;
-  await machine.retry(`kv restore ${withKey} --data-dir new`);
+  await machine.retry(`kv restore ${withKey} --keep-tokens --data-dir new`);
   await assertArchives(machine, withKey);
 });
 
@@ -198,7 +200,7 @@ machineTest(
     await machine.run(`${createAdmin}
     printf '%s\\n' ARCHIVE=${location} KV_ENDPOINTS=$KV_ENDPOINTS KV_TOKEN=$(cat ops) > /etc/kv-archive.env
     systemctl start kv-archive`);
-    await machine.retry(`kv restore ${location} --data-dir new`);
+    await machine.retry(`kv restore ${location} --keep-tokens --data-dir new`);
     await machine.run(changeUnits("deploy", "kv-archive"));
     await assertArchives(machine, location);
   },

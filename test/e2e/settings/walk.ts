@@ -73,7 +73,15 @@ export async function walk(scope: Scope, program: readonly string[]): Promise<vo
   await stopAndCheck();
 
   cluster.moveToEmptyDirectory();
-  await kv("restore", backup, "--data-dir", cluster.dataDirectory, "--cluster", cluster.spec);
+  await kv(
+    "restore",
+    backup,
+    "--keep-tokens",
+    "--data-dir",
+    cluster.dataDirectory,
+    "--cluster",
+    cluster.spec,
+  );
   cluster.startAll();
   await cluster.whole();
   await expectData();

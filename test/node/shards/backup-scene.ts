@@ -77,12 +77,25 @@ export async function restoredCluster(
   scope: Scope,
   file: string,
   count: number,
-  { more = (text: string) => text, holdsDates = false } = {},
+  {
+    more = (text: string) => text,
+    holdsDates = false,
+    keepsTtls = false,
+    acceptsLoss = false,
+  } = {},
 ) {
   const cluster = more((await freeCluster()).split(",").slice(0, count).join());
   const dataDir = join(scope.temporaryDirectory(), "new");
   const plan = new NodeSettings({ cluster }, {}).value("cluster");
-  const { lines } = await restore({ file, dataDir, plan, keepsTokens: true, holdsDates });
+  const { lines } = await restore({
+    file,
+    dataDir,
+    plan,
+    keepsTokens: true,
+    keepsTtls,
+    acceptsLoss,
+    holdsDates,
+  });
   const start = async () => {
     const nodes = await Promise.all(
       plan.map(({ id }) => loneNode(scope, { id, cluster, dataDir })),

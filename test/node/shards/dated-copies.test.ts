@@ -28,6 +28,9 @@ import {
 import { recordKeyspace, untilShardsSettle } from "./keyspace-nodes.ts";
 import { standbyOf } from "./standby-scene.ts";
 
+/** The keys with a time to live outlast the two hours that pass. */
+const keepsTtls = true;
+
 const inBoth = (kv: Client, run: (keyspace: Client) => Promise<unknown>) =>
   Promise.all([kv, kv.keyspace("shop")].map(run));
 
@@ -64,7 +67,7 @@ const file = shared(async (scope) => {
 });
 
 scenario("a date passes while all nodes are down, and a time to live does not", async (scope) => {
-  const { start } = await restoredCluster(scope, file(), 3);
+  const { start } = await restoredCluster(scope, file(), 3, { keepsTtls });
   const before = await start();
   await inBoth(before.kv, putDatedKeys);
   await before.stop();
@@ -76,7 +79,7 @@ scenario(
   "a restored cluster lacks the keys past their date, as the restore says",
   async (scope) => {
     passTwoHours(scope);
-    const { start, text } = await restoredCluster(scope, file(), 1);
+    const { start, text } = await restoredCluster(scope, file(), 1, { keepsTtls });
     assert.match(
       text,
       /^times to live and leases resume.*\nkeys past their date are deleted at once/m,
@@ -96,7 +99,10 @@ scenario(
   "a hold is equal on all nodes, lasts, and ends for one keyspace at a time",
   async (scope) => {
     passTwoHours(scope);
-    const { start, text, dataDir } = await restoredCluster(scope, file(), 3, { holdsDates: true });
+    const { start, text, dataDir } = await restoredCluster(scope, file(), 3, {
+      holdsDates: true,
+      keepsTtls,
+    });
     assert.match(text, /until kv dates resume --keyspace shop\n.*until kv dates resume\n/);
     assert.not.match(text, "deleted");
     assert.is((await check(dataDir)).code, 0);
@@ -121,8 +127,8 @@ scenario(
   "a restored keyspace lacks the keys past their date, unless they are held",
   async (scope) => {
     passTwoHours(scope);
-    const { kv, server } = await (await restoredCluster(scope, file(), 1)).start();
-    const from = { file: file(), source: "shop" };
+    const { kv, server } = await (await restoredCluster(scope, file(), 1, { keepsTtls })).start();
+    const from = { keepTtls: true, file: file(), source: "shop" };
     assert.match(await restoreAt(server, "copy", from), "is restored");
     await assertCodesExpired(kv.keyspace("copy"));
     assert.match(await restoreAt(server, "held", { ...from, holdDates: true }), "is restored");
@@ -131,7 +137,9 @@ scenario(
 );
 
 scenario("only an admin ends a hold", async (scope) => {
-  const { server } = await (await restoredCluster(scope, file(), 1, { holdsDates: true })).start();
+  const { server } = await (
+    await restoredCluster(scope, file(), 1, { holdsDates: true, keepsTtls })
+  ).start();
   const tokenOf = async (name: string, rights: Rights): Promise<string> => {
     const made = await server.store.tokens.create({ name, rights, ttlMs: 3_600_000 });
     return (made.ok ? made.text : null) ?? "no token was made";
@@ -153,7 +161,7 @@ scenario("only an admin ends a hold", async (scope) => {
 scenario(
   "a standby follows expiry, and its promotion deletes the keys past their date",
   async (scope) => {
-    const source = await (await restoredCluster(scope, file(), 1)).start();
+    const source = await (await restoredCluster(scope, file(), 1, { keepsTtls })).start();
     const standby = await standbyOf(scope, { follow: endpointOf(source.server) });
     for (const key of codes) await standby.untilValue("shop", key, "v");
     await source.kv.put("count", "5", { expiresAt: Date.now() - 1_000 });
@@ -161,7 +169,9 @@ scenario(
     await standby.untilValue("default", "count", "1");
     await source.stop();
     await standby.restart(() => passTwoHours(scope));
-    await standby.untilValue("default", "code/1", "v");
+    await standby.untilValue("default", "count", "1");
+    assert.is((await standby.ask("GET /v1/kv/code/1?level=local")).status, 404);
+    assert.match((await standby.ask("GET /v1/kv?prefix=code/&level=local")).text, "code/1");
     assert.is((await standby.ask("POST /v1/standby/promote")).status, 200);
     await inBoth(standby.node().kv, assertCodesExpired);
   },
@@ -169,7 +179,7 @@ scenario(
 
 for (const holdsDates of [false, true]) {
   scenario(`kv recover ${holdsDates ? "holds" : "warns of"} dates`, async (scope) => {
-    const { start, dataDir } = await restoredCluster(scope, file(), 1);
+    const { start, dataDir } = await restoredCluster(scope, file(), 1, { keepsTtls });
     passTwoHours(scope);
     for (const isForced of [false, true]) {
       const { lines, code } = await recover({ nodeId: 1, dataDir, isForced, holdsDates });

@@ -62,12 +62,15 @@ scenario("the backup of a standby restores a shard that its source has lost", as
   const part = join(folder, "part");
   writeFileSync(part, body);
   for (const each of [file, part]) {
-    const answer = await restoreAt(server, "shop", { file: each, force: true });
+    const answer = await restoreAt(server, "shop", { file: each, force: true, acceptLoss: true });
     assert.match(answer, /^shard 2 of keyspace shop is restored[^\n]*$/);
     assert.equal(await values(), keys);
     if (each === file) await lose();
   }
-  assert.match((await restoredCluster(scope, whole, 1)).text, "shop with 12 rows in 3 shards");
+  assert.match(
+    (await restoredCluster(scope, whole, 1, { acceptsLoss: true })).text,
+    "shop with 12 rows in 3 shards",
+  );
 });
 
 scenario("a standby keeps its copy of a restored shard, at most twice", async (scope) => {
@@ -93,7 +96,7 @@ scenario("a standby keeps its copy of a restored shard, at most twice", async (s
   const file = join(scope.temporaryDirectory(), "kept");
   assert.match(await refusalOf(saveKeptCopy(`${standby.path}/group-1`, file)), "not a kept");
   await saveKeptCopy(kept, file);
-  assert.match(await restoreAt(server, "old", { file }), /is restored/);
+  assert.match(await restoreAt(server, "old", { file, acceptLoss: true }), /is restored/);
   assert.is((await nodeOf(1).kv.keyspace("old").get(lostKey))?.text(), lostKey);
   rmSync(kept, { recursive: true });
   await standby.untilValue("shop", lostKey, "third");

@@ -19,6 +19,7 @@ import { scenario, shared } from "../../e2e/scope.ts";
 import { endpointOf, loneNode, refusalOf, restoreAt, restoredCluster } from "./backup-scene.ts";
 import { keyspaceNodes } from "./keyspace-nodes.ts";
 
+const acceptLoss = true;
 const layout = { shards: 3, depth: 1 };
 const keys = Array.from({ length: 20 }, (_, at) => `${at}/key`);
 
@@ -112,23 +113,26 @@ scenario("a copy is made shard by shard, and no part reaches a wrong shard", asy
     /has 2 shards of depth 2, but the backup has 3/,
   );
   assert.match(
-    await restoreAt(server, "copy", { file, source, shard: 2 }),
+    await restoreAt(server, "copy", { file, source, shard: 2, acceptLoss }),
     /^shard 2 of keyspace copy is restored/,
   );
   const { problems } = (await ask(1, "GET /v1/health")).json();
   assert.match(String(problems), /keyspace copy, shards 0, 1: missing/);
   assert.match(
-    await restoreAt(server, "copy", { file: parts[1], shard: 0 }),
+    await restoreAt(server, "copy", { file: parts[1], shard: 0, acceptLoss }),
     /backup of shard 1, not of shard 0/,
   );
-  assert.match(await restoreAt(server, "copy", { file: parts[1] }), /^shard 1 of keyspace copy is/);
   assert.match(
-    await restoreAt(server, "copy", { file, source }),
+    await restoreAt(server, "copy", { file: parts[1], acceptLoss }),
+    /^shard 1 of keyspace copy is/,
+  );
+  assert.match(
+    await restoreAt(server, "copy", { file, source, acceptLoss }),
     /^shard 0 of keyspace copy is restored[^\n]*$/,
   );
   await assertRestored(nodeOf(3).kv.keyspace("copy"));
 
-  await restoreAt(server, "half", { file, source: "wide", shard: 1 });
+  await restoreAt(server, "half", { file, source: "wide", shard: 1, acceptLoss });
   assert.match(
     await restoreAt(server, "half", { file: parts[0], shard: 0 }),
     /has 2 shards of depth 2, but the backup has 3/,
@@ -141,7 +145,10 @@ scenario("the file of one shard never passes for a whole keyspace", async (scope
     await refusalOf(restoredCluster(scope, parts[0], 1)),
     /has only shard 0 of 3; .*kv keyspace restore/,
   );
-  assert.match(await restoreAt(serverOf(2), "one", { file: parts[0] }), /^shard 0 of keyspace one/);
+  assert.match(
+    await restoreAt(serverOf(2), "one", { file: parts[0], acceptLoss }),
+    /^shard 0 of keyspace one/,
+  );
   const { problems } = (await ask(1, "GET /v1/health")).json();
   assert.match(String(problems), /keyspace one, shards 1, 2: missing/);
   // A program that calls the routes itself may leave out the layout.
@@ -172,7 +179,7 @@ scenario("a restore warns unless it takes all shards from one backup", async () 
   const { file, parts, serverOf } = scene();
   const endpoints = [endpointOf(serverOf(2))];
   const warns = async (name: string, upload: { file: string; source?: string }, shard?: number) => {
-    const values = { name, shard } as KeyspaceUpload["values"];
+    const values = { name, shard, acceptLoss } as KeyspaceUpload["values"];
     const answer = await restoreFromFile({ values, endpoints, source: undefined, ...upload });
     assert.ok(answer.ok, JSON.stringify(answer));
     return /may be lost or count twice/.test(answer.remark ?? "");
@@ -212,10 +219,14 @@ scenario(
     const { kv, server } = await loneNode(scope, options[0]);
     assert.match(
       await restoreAt(server, "shop", { fromNode: nodeId(1) }),
+      /^conflict: shards 0, .*2 may get another instant .*add --accept-loss/,
+    );
+    assert.match(
+      await restoreAt(server, "shop", { fromNode: nodeId(1), acceptLoss }),
       /^conflict: restored shards 0, 2, but not shard 1: this node has no data/,
     );
     assert.match(
-      await restoreAt(server, "shop", { file }),
+      await restoreAt(server, "shop", { file, acceptLoss }),
       /^shard 1 of keyspace shop is restored[^\n]*$/,
     );
     await assertRestored(kv.keyspace("shop"));

@@ -251,7 +251,6 @@ scenario("flags that contradict a split are rejected", async (scope) => {
     "--from-node 1",
     "--empty",
     "--force",
-    "--accept-loss",
     "--old-nodes-stopped",
   ])
     assert.match(await restore(`--shards 2 ${flag}`), "--shards cannot be combined");

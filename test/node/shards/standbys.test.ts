@@ -87,7 +87,7 @@ scenario("a standby follows each shard, and serves them after its promotion", as
   await standby.restart(async () => assert.is((await check(standby.path)).code, 0));
   assert.is((await standby.node().kv.keyspace("far").get("k"))?.text(), "4");
   assert.match(
-    await restoreAt(standby.node().server, "copy", { file, source: "shop" }),
+    await restoreAt(standby.node().server, "copy", { file, source: "shop", acceptLoss: true }),
     /restored/,
   );
   assert.is((await standby.node().kv.keyspace("copy").get("cart/7"))?.text(), "cart/7");
