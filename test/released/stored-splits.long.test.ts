@@ -61,14 +61,14 @@ for (const { release, name, counts, reads } of samples) {
     const file = join(unpackStored(scope, release), name);
     const [cluster, dataDir] = [await freeMember(1), join(scope.temporaryDirectory(), "new")];
     const plan = new NodeSettings({ cluster }, {}).value("cluster");
-    await restore({ file, dataDir, plan, keepsTokens: false, holdsDates: false });
+    await restore({ file, dataDir, plan, keepsTokens: true, keepsTtls: true });
     const [plain, { kv, split }] = [
       await splitScene(scope, { cluster, dataDir }),
       await splitScene(scope),
     ];
     for (const [source, shards] of Object.entries(counts)) {
       assert.match(
-        await split(file, { name: `new-${source}`, source, shards }),
+        await split(file, { name: `new-${source}`, source, shards, keepTtls: true }),
         /^ok.*cannot tell.*from another cluster$/s,
       );
       const moved = kv.keyspace(`new-${source}`);
