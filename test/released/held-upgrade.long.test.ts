@@ -126,9 +126,10 @@ async function contentsOf(cluster: Cluster): Promise<Record<string, string>> {
 async function restoredContents(site: Site, source: string): Promise<Record<string, string>> {
   const restored = await Cluster.prepare(site.scope, { size: 1, forms: [site.release] });
   restored.token = site.cluster.token;
+  const flag = site.commands.form === site.release ? "" : " --keep-tokens";
   await mustRun(
     site.commands,
-    `restore ${source} --data-dir ${restored.dataDirectory} --cluster ${restored.spec}`,
+    `restore ${source}${flag} --data-dir ${restored.dataDirectory} --cluster ${restored.spec}`,
   );
   restored.startAll();
   await restored.whole();
